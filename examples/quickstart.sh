@@ -15,7 +15,7 @@ umask 022
 unset CDPATH
 
 packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-dev libuv1-dev libsqlite3-dev libssl-dev libprotobuf-c-dev
-    protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev)
+    protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libarchive-dev)
 
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(dirname "$here")
@@ -115,10 +115,10 @@ Try, with M='$mnt':
     echo 10.0.0.7:80 > "\$M/web1"              # one atomic, durable commit
     cat "\$M/web1"
     getfattr --only-values -n user.quorum "\$M/web1"    # revisions, version, writer (package attr)
-    $here/publish.sh /etc/default "\$M" conf   # (package rsync) publish a directory at once, again after each change
+    $here/publish.sh /etc/default "\$M" conf   # publish a directory at once, again after each change
     cat "\$M/.quorum/README" "\$M/.quorum/status"
     cat "\$M/.quorum/watch/.events" &                  # every change as it happens, exactly once
-    echo 10.0.0.8:80 > "\$M/web1"; diff -r "\$M/.quorum/at/head-1" "\$M"      # what the last change did
+    echo 10.0.0.8:80 > "\$M/web1"; diff -r --no-dereference "\$M/.quorum/at/head-1/" "\$M"      # what the last change did
     cp "\$M/.quorum/snapshot.db" backup.db            # a backup, which brings all of it back:
     $quorumfs init NEWDIR --from backup.db
 

@@ -44,6 +44,13 @@ rev=$(basename "$(cd "$root/.quorum/at/$2" && pwd -P)")
 txn=$(mktemp -d "$root/.quorum/txn/rollback-XXXXXX")
 trap 'rmdir "$txn"' EXIT
 now=$(cat "$root/.quorum/revision")
-rsync -aX --checksum --delete "$root/.quorum/at/$rev$path/" "$txn/tree$path/"
+old=$root/.quorum/at/$rev
+# rsync takes away what has come since, and mends what differs. Files that are gone come back as one archive.
+rsync -aX --checksum --delete --existing "$old$path/" "$txn/tree$path/"
+names() { (cd "$1" && find ".$path" -print0 | LC_ALL=C sort -z); }
+LC_ALL=C comm -z -23 <(names "$old") <(names "$txn/tree") |
+    tar -c -b 256 --format=posix --xattrs -C "$old" --no-recursion --null -T - >"$txn/tree.tar" ||
+    fail "nothing was changed: $(cat "$txn/status")"
+rsync -aX --size-only "$old$path/" "$txn/tree$path/" # the times of directories and symbolic links
 /bin/echo >"$txn/commit" || fail "nothing was changed: $(cat "$txn/status")"
 echo "$dir is as of revision $rev; to undo this: $0 $1 $now"

@@ -20,10 +20,12 @@ add_library(qfs_fs STATIC
     commit/locks_hooks.c
     control/at.c
     control/at_name.c
+    control/at_rev.c
     control/bookmarks.c
     control/claim.c
     control/config.c
     control/control.c
+    control/copy.c
     control/lease/leases.c
     control/lease/leases_alive.c
     control/lease/leases_keys.c
@@ -44,9 +46,14 @@ add_library(qfs_fs STATIC
     control/status.c
     control/sweep.c
     control/table.c
+    control/tar/tar.c
+    control/tar/tar_make.c
+    control/tar/unpack.c
     control/txn/txn.c
     control/txn/txn_commit.c
     control/txn/txn_require.c
+    control/txn/txn_take.c
+    control/txn/txn_tar.c
     control/txn/txn_tree.c
     control/txn/txn_view.c
     control/txn/txn_xattr.c
@@ -60,12 +67,13 @@ add_library(qfs_fs STATIC
     file/inode.c
     file/pages.c
     file/sharing.c
-    fresh/barrier.c
     fresh/gate.c
+    fresh/lookup.c
     fresh/moves.c
     fresh/walk.c
     host/device.c
     host/errmap.c
+    host/helper.c
     host/kernel.c
     host/perm.c
     host/proc.c
@@ -103,7 +111,7 @@ add_library(qfs_fs STATIC
     wait/numbers.c
     wait/pending.c
     wait/work.c)
-target_link_libraries(qfs_fs PUBLIC qfs_replica PkgConfig::FUSE3 PRIVATE PkgConfig::INIH PkgConfig::JSONC)
+target_link_libraries(qfs_fs PUBLIC qfs_replica PkgConfig::FUSE3 PRIVATE PkgConfig::INIH PkgConfig::JSONC PkgConfig::ARCHIVE)
 
 add_executable(quorumfs main.c)
 target_link_libraries(quorumfs PRIVATE qfs_fs)

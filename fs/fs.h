@@ -19,7 +19,7 @@
 /* Node ids: view << 48 | number. View 0 is the live tree, and only its numbers are the same on all members. */
 enum fs_view { FS_VIEW_LIVE = 0, FS_VIEW_CONTROL = 1, FS_VIEW_LOCAL = 2, FS_VIEW_AT = 3, FS_VIEW_SNAPSHOT = 4, FS_VIEW_WATCH = 5, FS_VIEW_SINCE = 6,
                FS_VIEW_HISTORY = 7, FS_VIEW_MEMBERS = 8, FS_VIEW_BOOKMARKS = 9, FS_VIEW_TXN = 10, FS_VIEW_LOCKS = 11, FS_VIEW_LEASES = 12,
-               FS_VIEW_LEASE_KEYS = 13, FS_VIEW_LEASE_ALIVE = 14 };
+               FS_VIEW_LEASE_KEYS = 13, FS_VIEW_LEASE_ALIVE = 14, FS_VIEW_TAR = 15 };
 #define FS_VIEW_SHIFT 48
 static inline enum fs_view fs_view_of(fuse_ino_t node) { return (enum fs_view)(node >> FS_VIEW_SHIFT); }
 static inline uint64_t fs_number_of(fuse_ino_t node) { return node & ((UINT64_C(1) << FS_VIEW_SHIFT) - 1); }
@@ -46,7 +46,7 @@ struct late;
 struct lookers;
 struct workers;
 struct replay;
-struct walk_table;
+struct walk;
 struct pages;
 
 /* What is shared. What one module alone remembers is in a struct of its own, which its files declare. */
@@ -59,6 +59,7 @@ struct fs {
     gid_t owner_gid;
     int64_t started_ns; /* clock_boottime_ns at start */
     uint32_t member;    /* our number */
+    struct helpers *helpers; /* helper.h; none can be had if the mount is read-only */
     char dev[32];       /* the device number of the mount: "MAJOR:MINOR" */
 
     /* FUSE loop only. */
@@ -69,6 +70,7 @@ struct fs {
     bool names_wait;  /* replay.c: watchers are still to be told of changes of names, so the kernel may keep none */
     bool uncached;    /* a test passes changes off as another member's: the kernel may keep nothing */
     bool unseen[2];   /* callers that we cannot see: close.h, enum close_unseen */
+    int64_t left_ns;  /* when a close was last answered whose commit is left to RELEASE, which follows at once if it was the last one */
     bool mounted;     /* and to be unmounted by us */
     bool initialized; /* the kernel has said hello: the tree is usable */
     bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is still to be asked to */
@@ -83,9 +85,9 @@ struct fs {
     struct workers *workers;         /* work.c; made with the first long read */
     struct lock_table *locks;        /* flock.c; made with the first lock */
     struct lock_client *lock_client; /* locks.c */
-    struct walk_table *walks;        /* walk.c; made with the first walk */
+    struct walk *walks;              /* walk.c: by thread */
     struct move_wait *moves;         /* moves.c: who waits */
-    struct store_reader *old_reader; /* barrier.c, for a failpoint */
+    int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
     struct feed *_Atomic feed;       /* made with the first stream */

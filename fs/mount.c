@@ -14,20 +14,23 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/commit/close.h"
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/commit/late.h"
 #include "fs/commit/locks.h"
 #include "fs/control/control.h"
 #include "fs/control/majority.h"
+#include "fs/control/tar/unpack.h"
 #include "fs/file/pages.h"
 #include "fs/file/sharing.h"
-#include "fs/fresh/barrier.h"
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
 #include "fs/host/device.h"
+#include "fs/host/helper.h"
 #include "fs/host/kernel.h"
 #include "fs/inotify/replay.h"
+#include "fs/inotify/replayer.h"
 #include "fs/ops.h"
 #include "fs/settings/reach.h"
 #include "fs/stream/feed.h"
@@ -40,6 +43,7 @@
 #define SPIN_STOLEN_NS INT64_C(500000) /* a look that took this long was interrupted by somebody else's work */
 #define SPIN_REST_NS INT64_C(1000000000)
 #define STOP_READS_NS INT64_C(1000000000)
+#define LEFT_NS INT64_C(100000000) /* far more than a RELEASE takes after the close */
 enum {
     SPIN_MISSES = 3,
     HOLD_MAX = 16,        /* requests whose commands and barriers are passed on together */
@@ -52,6 +56,7 @@ struct mount {
     struct fs fs;            /* the first, for mount_of */
     struct buf *why;         /* while it is opened: what was wrong, as a sentence; borrowed */
     struct fuse_buf request; /* memory for one request */
+    struct helpers helpers;
     int signals;             /* signalfd */
     int fatal;               /* eventfd: the member has to stop */
     char why_fatal[512];     /* set before `fatal` is written */
@@ -146,7 +151,6 @@ static const struct pending_hooks pending_hooks = {
     .let_go = replay_let_go,
     .applied = replay_answered,
     .timed_out = replay_timed_out,
-    .settled = barrier_settled,
 };
 
 static void mount_tell(const struct fs *fs, struct buf *text)
@@ -224,9 +228,31 @@ static void signals_close(struct fs *fs)
         close(m->fatal);
 }
 
-static int replayers_fork(struct fs *fs)
+static int helpers_open(struct fs *fs)
 {
-    return replay_fork(fs, mount_of(fs)->why);
+    struct replayer_place place;
+    const struct helper_kind kinds[HELPER_N] = {
+        [HELPER_REPLAYER] = {.name = "qfs-replayer", .main = replayer_main, .data = &place},
+        [HELPER_UNPACKER] = {.name = "qfs-unpacker", .main = unpack_main, .harmless = true},
+    };
+    int err;
+
+    fs->helpers = &mount_of(fs)->helpers;
+    if (fs->opt->read_only)
+        return 0;
+    err = replayer_find(fs->opt->mountpoint, &place);
+    if (err) {
+        buf_printf(mount_of(fs)->why, "cannot open the directory that has the mount point \"%s\": %s", fs->opt->mountpoint, strerror(errno));
+        return err;
+    }
+    err = helpers_fork(fs->helpers, kinds, place.parent, mount_of(fs)->why);
+    close(place.parent);
+    return err;
+}
+
+static void helpers_end(struct fs *fs)
+{
+    helpers_close(fs->helpers);
 }
 
 static int session_open(struct fs *fs)
@@ -327,8 +353,9 @@ static const struct part {
     {late_open, late_close},
     {inode_open_table, inode_close_table},
     {NULL, commit_close},
-    {replayers_fork, replay_close},   /* forked before there are threads; ended when /dev/fuse is
+    {helpers_open, helpers_end},      /* forked before there are threads; ended when /dev/fuse is
                                        * closed, since a replayer may wait for an answer */
+    {replay_begin, replay_close},
     {session_open, session_close},    /* requests that end are answered through it */
     {NULL, handles_close},
     {NULL, flock_close},              /* locks point to open files */
@@ -341,7 +368,6 @@ static const struct part {
     {NULL, pending_end},              /* nobody answers any more what still waits for replica */
     {member_open, member_close},      /* all readers below are closed before the store is */
     {NULL, moves_close},
-    {NULL, barrier_close},            /* has a reader */
     {NULL, commit_log_lost},          /* looks for paths in the store */
     {NULL, work_close},               /* workers have readers */
     {NULL, claim_close},              /* gives locks back while the cluster can be told */
@@ -400,6 +426,8 @@ static void mount_begin_stop(struct mount *m)
     fs->stage = FS_STOPPING;
     pending_stopping(fs);
     replay_stop(fs);
+    helpers_stop(fs->helpers);
+    work_hurry(fs);
     m->stop_deadline_ns = clock_boottime_ns() + (fs->opt->timeout_ms + INT64_C(1000)) * 1000000;
     m->stop_reads_ns = clock_boottime_ns() + STOP_READS_NS;
     watch_stop(fs);
@@ -414,7 +442,7 @@ static bool mount_may_end(struct mount *m)
 
     if (m->fs.stage != FS_STOPPING || (now < m->stop_reads_ns && watch_in_use(&m->fs)))
         return false;
-    return pending_none(&m->fs) || now >= m->stop_deadline_ns;
+    return (pending_none(&m->fs) && look_none(&m->fs) && now - m->fs.left_ns > LEFT_NS) || now >= m->stop_deadline_ns;
 }
 
 enum served { SERVED_ONE, SERVED_NONE, SERVED_GONE /* the connection has ended */ };
@@ -534,8 +562,7 @@ static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
             return 1;
         if (fds[3].revents) {
             log_error("mount", "the member stops: %s", m->why_fatal);
-            device_unmount(fs);
-            return status_of_failure(m->why_fatal);
+            return status_of_failure(m->why_fatal); /* the mount stays, dead: without it programs would write into the directory below */
         }
         if (fds[1].revents) {
             pending_woken(fs);
@@ -547,6 +574,7 @@ static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
             mount_begin_stop(m);
         if (fds[0].revents && !mount_serve_burst(m)) {
             fs->mounted = false; /* by umount(8) */
+            close_gone(fs);
             mount_begin_stop(m);
             fds[0].fd = -1;
         }

@@ -11,7 +11,8 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/control/control.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
+#include "fs/fresh/walk.h"
 #include "fs/inotify/replay.h"
 #include "fs/tree/tree.h"
 
@@ -20,27 +21,16 @@ enum side {
     SIDE_WORKER,  /* inotify/: the caller is a worker */
     SIDE_CONTROL, /* control/ */
     SIDE_LIVE,    /* the live tree */
-    SIDE_NONE,    /* it has been answered */
-};
-
-/* What an operation does to names of the live tree. */
-enum effect {
-    NO_NAMES = 0,
-    MAKES_NAME = 1, /* its LOOKUP may have said ENOENT, so that ESTALE can be the answer here */
-    ENDS_WALK = 2,  /* it is what its system call was for: the next one begins a walk of its own */
 };
 
 /* Every operation that can change names begins with this, and some others that workers ask for. */
-static enum side begin(fuse_req_t req, fuse_ino_t node, unsigned effect)
+static enum side begin(fuse_req_t req, fuse_ino_t node)
 {
     if (replay_is_worker(req))
         return SIDE_WORKER;
     if (fs_is_control(node))
         return SIDE_CONTROL;
-    if ((effect & MAKES_NAME) && barrier_make_again(req))
-        return SIDE_NONE;
-    if (effect & ENDS_WALK)
-        barrier_end_walk(req);
+    walk_pause(req);
     return SIDE_LIVE;
 }
 
@@ -79,7 +69,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     } else if (replay_is_worker(req)) {
         replay_view_lookup(req, parent, name);
     } else {
-        barrier_lookup(req, parent, name);
+        gate_lookup(req, parent, name);
     }
 }
 
@@ -111,17 +101,16 @@ static void op_getattr(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
     else if (fi)
         attr_get_open(req, node, fi);
     else
-        barrier_getattr(req, node);
+        gate_getattr(req, node);
 }
 
 static void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr, int to_set,
                        struct fuse_file_info *fi)
 {
-    switch (begin(req, node, NO_NAMES)) {
+    switch (begin(req, node)) {
     case SIDE_WORKER: replay_view_setattr(req, node); break;
     case SIDE_CONTROL: control_setattr(req, node, attr, to_set, fi); break;
     case SIDE_LIVE: attr_set(req, node, attr, to_set, fi); break;
-    case SIDE_NONE: break;
     }
 }
 
@@ -130,36 +119,33 @@ static void op_readlink(fuse_req_t req, fuse_ino_t node)
     if (fs_is_control(node))
         control_readlink(req, node);
     else
-        barrier_readlink(req, node);
+        gate_readlink(req, node);
 }
 
 static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
 {
-    switch (begin(req, parent, MAKES_NAME | ENDS_WALK)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_make(req, parent, name); break;
     case SIDE_CONTROL: control_mknod(req, parent, name, mode, rdev); break;
     case SIDE_LIVE: name_mknod(req, parent, name, mode, rdev); break;
-    case SIDE_NONE: break;
     }
 }
 
 static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
 {
-    switch (begin(req, parent, MAKES_NAME | ENDS_WALK)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_make(req, parent, name); break;
     case SIDE_CONTROL: control_mkdir(req, parent, name, mode); break;
     case SIDE_LIVE: name_mkdir(req, parent, name, mode); break;
-    case SIDE_NONE: break;
     }
 }
 
 static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
 {
-    switch (begin(req, parent, MAKES_NAME | ENDS_WALK)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_make(req, parent, name); break;
     case SIDE_CONTROL: control_symlink(req, target, parent, name); break;
     case SIDE_LIVE: name_symlink(req, target, parent, name); break;
-    case SIDE_NONE: break;
     }
 }
 
@@ -173,11 +159,10 @@ static void op_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const ch
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-    switch (begin(req, parent, ENDS_WALK)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_remove(req, parent, name); break;
     case SIDE_CONTROL: control_unlink(req, parent, name); break;
     case SIDE_LIVE: name_unlink(req, parent, name); break;
-    case SIDE_NONE: break;
     }
 }
 
@@ -187,11 +172,10 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
         fuse_reply_err(req, EPERM);
         return;
     }
-    switch (begin(req, parent, ENDS_WALK)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_remove(req, parent, name); break;
     case SIDE_CONTROL: control_rmdir(req, parent, name); break;
     case SIDE_LIVE: name_rmdir(req, parent, name); break;
-    case SIDE_NONE: break;
     }
 }
 
@@ -206,32 +190,29 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
         fuse_reply_err(req, EPERM);
         return;
     }
-    switch (begin(req, parent, ENDS_WALK)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_rename(req, parent, name, parent2, name2); break;
     case SIDE_CONTROL: control_rename(req, parent, name, parent2, name2, flags); break;
     case SIDE_LIVE: name_rename(req, parent, name, parent2, name2, flags); break;
-    case SIDE_NONE: break;
     }
 }
 
 static void op_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    switch (begin(req, node, NO_NAMES)) {
+    switch (begin(req, node)) {
     case SIDE_WORKER: replay_view_open(req, node, fi); break;
     case SIDE_CONTROL: control_open(req, node, fi); break;
-    case SIDE_LIVE: barrier_open(req, node, fi); break;
-    case SIDE_NONE: break;
+    case SIDE_LIVE: gate_open(req, node, fi); break;
     }
 }
 
 static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                       struct fuse_file_info *fi)
 {
-    switch (begin(req, parent, MAKES_NAME)) {
+    switch (begin(req, parent)) {
     case SIDE_WORKER: replay_view_create(req, parent, name, fi); break;
     case SIDE_CONTROL: control_create(req, parent, name, mode, fi); break;
-    case SIDE_LIVE: barrier_create(req, parent, name, mode, fi); break;
-    case SIDE_NONE: break;
+    case SIDE_LIVE: gate_create(req, parent, name, mode, fi); break;
     }
 }
 
@@ -306,7 +287,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
     if (fs_is_control(node))
         control_opendir(req, node, fi);
     else
-        barrier_opendir(req, node, fi);
+        gate_opendir(req, node, fi);
 }
 
 static void op_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
@@ -314,7 +295,7 @@ static void op_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, 
     if (fs_is_control(node))
         control_readdir(req, node, size, off, fi, false);
     else
-        barrier_readdir(req, node, size, off, fi);
+        gate_readdir(req, node, size, off, fi);
 }
 
 static void op_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
@@ -338,7 +319,7 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_
     else if (fs_is_control(node))
         control_getxattr(req, node, name, size);
     else
-        barrier_getxattr(req, node, name, size);
+        gate_getxattr(req, node, name, size);
 }
 
 static void op_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
@@ -346,7 +327,7 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
     if (fs_is_control(node))
         control_listxattr(req, node, size);
     else
-        barrier_listxattr(req, node, size);
+        gate_listxattr(req, node, size);
 }
 
 static void op_setxattr(fuse_req_t req, fuse_ino_t node, const char *name, const char *value, size_t size, int flags)

@@ -57,6 +57,7 @@ add_library(qfs_replica STATIC
     dir/starts.c
     dir/transport.c
     guard/guard.c
+    guard/guard_elect.c
     guard/guard_glance.c
     guard/guard_peer.c
     net/address.c

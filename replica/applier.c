@@ -94,9 +94,10 @@ int applier_push(struct replica *r, const struct applier_item *item)
             a->bytes += item->data.len;
             atomic_store(&a->pushed, item->index);
         }
-        pthread_cond_signal(&a->more);
     }
     pthread_mutex_unlock(&a->lock);
+    if (!err)
+        pthread_cond_signal(&a->more); /* not under the lock, for which the thread would sleep again */
     return err;
 }
 

@@ -111,8 +111,12 @@ static void say(struct replica *r)
     struct authority *a = &r->authority;
     time_t from, until, now = time(NULL);
     char text[sizeof a->said] = "";
+    struct store_glance g;
 
-    if (a->doubts > 1)
+    store_glance(r->store, &g);
+    if (!g.closed)
+        snprintf(text, sizeof text, "tls-ca and tls-cert have no effect, since the cluster is open: write yes to .quorum/config/closed");
+    else if (a->doubts > 1)
         snprintf(text, sizeof text, "%s", a->doubt);
     else if (pki_dates(a->pki, &from, &until) && now >= until)
         snprintf(text, sizeof text, "the certificate in \"%.100s\" has ended", a->files.cert);

@@ -4,7 +4,6 @@
 #include "replica/copy.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,6 +31,7 @@ static void let_go(struct copy *c)
 {
     if (c->fd >= 0)
         close(c->fd);
+    replica_passing(c->r, -c->x.bytes);
     free(c->piece);
     c->fd = -1;
     c->piece = NULL;
@@ -60,13 +60,8 @@ static void make(uv_work_t *work)
 {
     struct copy *c = work->data;
 
-    if (FAILPOINT("replica.copy.make"))
-        c->fd = -1;
-    else
-        c->fd = open(c->r->dir.path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (c->fd < 0)
-        c->err = errno == ENOSPC ? QE_DISKFULL : QE_IO;
-    else
+    c->err = FAILPOINT("replica.copy.make") ? QE_IO : replica_passing_file(c->r, &c->fd);
+    if (!c->err)
         c->err = replica_export(c->r, c->fd, go_on, c, &c->x);
 }
 

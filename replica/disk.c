@@ -18,10 +18,17 @@
  * one when an entry is applied; while writes are refused none is, so the leader then appends one
  * of its own. And deletions are let through like the member's own commands, or a full disk would
  * stay full. */
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 #include "store/base/log.h"
 
 #define SEGMENT ((int64_t)MEMBER_SEGMENT_BYTES)
@@ -33,7 +40,7 @@ static const int64_t START_BYTES = 1 << 20;         /* free for a session and th
 static const int64_t LOOK_CLOSELY_BYTES = 32 * SEGMENT; /* with more free, what the member itself takes does not matter */
 static const int64_t SHORT_BYTES = 4 * SEGMENT;     /* free; more than that by SHORT_MARGIN_MAX, and history begins to go */
 static const int64_t SHORT_MARGIN_MAX = INT64_C(256) << 20; /* of a small disk a quarter */
-static const int64_t LOW_BYTES = SHORT_BYTES + MEMBER_MARKER_BYTES; /* free, or the log has to be short: it takes as much between two markers */
+static const int64_t LOW_BYTES = SHORT_BYTES + 8 * SEGMENT; /* free, or the log has to be short */
 static const int64_t NEW_BYTES = 14 * SEGMENT;      /* free for a new member: one segment for what it will hold */
 static const int64_t SHORTEN_EVERY_NS = 1000000000;
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
@@ -48,12 +55,13 @@ static int64_t room(struct replica *r)
 
 static void look(struct replica *r, int64_t now)
 {
-    int64_t size = 0, free_bytes = dir_free_bytes(r->dir.path, &size);
+    int64_t size = 0, passed = atomic_exchange(&r->passed_bytes, 0), free_bytes = dir_free_bytes(r->dir.path, &size);
 
     r->disk_checked_ns = now;
     atomic_store(&r->disk_bytes, size);
     atomic_store(&r->own_bytes, free_bytes < LOOK_CLOSELY_BYTES ? dir_passing_bytes(r->dir.path) : 0);
     atomic_store(&r->free_bytes, free_bytes);
+    atomic_fetch_sub(&r->passing_bytes, passed); /* in this order: what went is never missing from both */
 }
 
 /* Whether the next segments fit, if need be in place of the ballast. */
@@ -145,7 +153,7 @@ bool disk_short(struct replica *r, int64_t reusable)
     int64_t free_bytes = atomic_load(&r->free_bytes), margin = atomic_load(&r->disk_bytes) / 4;
 
     margin = margin < SHORT_MARGIN_MAX ? margin : SHORT_MARGIN_MAX;
-    return free_bytes >= 0 && free_bytes + reusable < SHORT_BYTES + margin;
+    return free_bytes >= 0 && free_bytes + atomic_load(&r->passing_bytes) + reusable < SHORT_BYTES + margin;
 }
 
 bool disk_low(struct replica *r)
@@ -160,6 +168,45 @@ int64_t replica_room(struct replica *r)
     int64_t free_bytes = atomic_load(&r->free_bytes), left = free_bytes + atomic_load(&r->own_bytes) + atomic_load(&r->reusable_bytes) - OWN_BYTES;
 
     return free_bytes < 0 ? INT64_MAX : left > 0 ? left : 0;
+}
+
+int replica_may_take(struct replica *r, int64_t bytes)
+{
+    int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+
+    return free_bytes >= 0 && free_bytes - bytes < OWN_BYTES ? QE_DISKFULL : 0;
+}
+
+void replica_passing(struct replica *r, int64_t bytes)
+{
+    if (bytes > 0)
+        atomic_fetch_add(&r->passing_bytes, bytes);
+    else
+        atomic_fetch_sub(&r->passed_bytes, bytes);
+}
+
+/* Where the file system has no O_TMPFILE. */
+static int open_and_unlink(const char *dir)
+{
+    char path[PATH_MAX];
+    int fd;
+
+    if ((size_t)snprintf(path, sizeof path, "%s/snapshot.XXXXXX", dir) >= sizeof path)
+        return -1;
+    fd = mkostemp(path, O_CLOEXEC);
+    if (fd >= 0)
+        (void)unlink(path);
+    return fd;
+}
+
+int replica_passing_file(struct replica *r, int *fd)
+{
+    const bool no_tmpfile = FAILPOINT("replica.passing.named");
+
+    *fd = no_tmpfile ? -1 : open(r->dir.path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (*fd < 0 && (no_tmpfile || errno == EOPNOTSUPP || errno == EISDIR))
+        *fd = open_and_unlink(r->dir.path);
+    return *fd >= 0 ? 0 : errno == ENOSPC ? QE_DISKFULL : QE_IO;
 }
 
 int disk_suffices(const char *dir, struct buf *why)

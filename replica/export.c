@@ -66,13 +66,19 @@ int replica_export(struct replica *r, int fd, bool (*go_on)(void *data), void *d
     for (int i = 0; i < TRIES; i++) {
         err = begin(r, out, go_on, data);
         if (err)
-            return err;
+            break;
         err = make_room(fd, out->bytes);
-        if (!err)
+        if (!err) {
+            replica_passing(r, out->bytes);
             err = store_export_copy(r->store, out, fd, go_on, data);
+            if (err)
+                replica_passing(r, -out->bytes);
+        }
         end(r, out);
         if (err != QE_AGAIN || ftruncate(fd, 0) || lseek(fd, 0, SEEK_SET))
             break;
     }
+    if (err)
+        out->bytes = 0;
     return err == QE_AGAIN ? QE_BUSY : err;
 }

@@ -30,13 +30,13 @@ static _Atomic uint64_t *place(struct fresh *f, uint64_t ino)
     return &f->touched[(ino * UINT64_C(0x9E3779B97F4A7C15)) >> 52];
 }
 
-/* What must be applied for these inodes. */
-static uint64_t needed_for(struct fresh *f, const uint64_t *inos, size_t n)
+/* What must be applied for these inodes and names. */
+static uint64_t needed_for(struct fresh *f, const uint64_t *keys, size_t n)
 {
     uint64_t needed = atomic_load(&f->needed), most = atomic_load(&f->all);
 
     for (size_t i = 0; i < n; i++) {
-        uint64_t index = atomic_load(place(f, inos[i]));
+        uint64_t index = atomic_load(place(f, keys[i]));
 
         most = index > most ? index : most;
     }
@@ -45,7 +45,7 @@ static uint64_t needed_for(struct fresh *f, const uint64_t *inos, size_t n)
 
 /* What the store has reached is looked at first and what is needed last, so that nothing slips in between: whatever had returned anywhere
  * before this call is needed by now. Who sees `needed` of another era has seen the end of the lease, or the other era. */
-bool replica_fresh_for(struct replica *r, uint64_t reached, const uint64_t *inos, size_t n)
+bool replica_fresh_for(struct replica *r, uint64_t reached, const uint64_t *keys, size_t n)
 {
     struct fresh *f = &r->fresh;
     unsigned era = atomic_load(&f->era);
@@ -55,7 +55,7 @@ bool replica_fresh_for(struct replica *r, uint64_t reached, const uint64_t *inos
     atomic_store(&f->used_ns, now);
     if (now >= atomic_load(&f->until_ns) || FAILPOINT("replica.fresh.none"))
         return false;
-    needed = !rule(f, FRESH_WAIT) ? 0 : inos ? needed_for(f, inos, n) : atomic_load(&f->needed);
+    needed = !rule(f, FRESH_WAIT) ? 0 : keys ? needed_for(f, keys, n) : atomic_load(&f->needed);
     return reached >= needed && atomic_load(&f->era) == era;
 }
 
@@ -93,17 +93,17 @@ static void raise_to(_Atomic uint64_t *to, uint64_t index)
 static void touch(struct replica *r, uint64_t index, const struct raft_entry *e)
 {
     struct fresh *f = &r->fresh;
-    uint64_t inos[64];
+    uint64_t keys[FRESH_PLACES / 4];
     size_t n = 0;
 
     if (e->type != RAFT_COMMAND)
         return;
-    if (!f->asked_ns || clock_boottime_ns() - f->asked_ns > TELL_NS || !store_entry_touches(e->buf.base, e->buf.len, inos, sizeof inos / sizeof *inos, &n)) {
+    if (!f->asked_ns || clock_boottime_ns() - f->asked_ns > TELL_NS || !store_entry_touches(e->buf.base, e->buf.len, keys, sizeof keys / sizeof *keys, &n)) {
         raise_to(&f->all, index);
         return;
     }
     for (size_t i = 0; i < n; i++)
-        raise_to(place(f, inos[i]), index);
+        raise_to(place(f, keys[i]), index);
 }
 
 static void last_until(struct fresh *f, int64_t until_ns)
@@ -307,10 +307,13 @@ uint64_t fresh_counts(struct replica *r, raft_id member, uint64_t index)
 static void count_again(struct replica *r)
 {
     struct fresh *f = &r->fresh;
+    int64_t waited;
 
     if (!f->awaited)
         return;
-    f->awaited->delay_ns += clock_boottime_ns() - f->awaited_ns;
+    waited = clock_boottime_ns() - f->awaited_ns;
+    f->awaited->delay_ns += waited;
+    hist_add(&r->noted_time, waited);
     f->awaited = NULL;
     guard_recount(&r->guard);
 }
@@ -372,6 +375,11 @@ void fresh_tick(struct replica *r)
     struct fresh *f = &r->fresh;
     int64_t now = clock_boottime_ns();
     struct store_glance g;
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < f->n; i++)
+        n += f->holders[i].until_ns > now;
+    atomic_store(&f->n_out, n);
 
     if (!f->on && !atomic_load(&r->stopping)) {
         store_glance(r->store, &g);

@@ -24,7 +24,7 @@
  * Who has no lease asks for each read (barrier.h), and gets one with the answer. It is asked for again every FRESH_BEAT_MS while somebody reads.
  * Leases need level 3 of the store: from there on all members can promise for that long.
  *
- * A machine that stands still without its clock noticing it may answer old reads for 0.3 s. Members take leases with reads = leased only. */
+ * A machine that stands still without its clock noticing it may answer old reads for 0.3 s. Who minds has reads = linearizable. */
 #ifndef QFS_REPLICA_FRESH_H
 #define QFS_REPLICA_FRESH_H
 
@@ -67,10 +67,11 @@ struct fresh {
     _Atomic unsigned era;
     _Atomic uint64_t needed;    /* must be applied before a read is answered: what was noted; at the leader what is committed */
     _Atomic uint64_t all;       /* up to here entries may touch anything */
-    /* The highest index of an entry that touches an inode, by a hash of that. Never cleaned: what is applied says nothing any more. What an
+    /* The highest index of an entry that touches an inode or a name, by a hash of that. Never cleaned: what is applied says nothing any more. What an
      * earlier term has left above `needed` counts as that. */
     _Atomic uint64_t touched[FRESH_PLACES];
     _Atomic int64_t used_ns;    /* somebody read */
+    _Atomic unsigned n_out;     /* leases of others, as the leader knew a moment ago */
 
     /* The raft loop's. */
     bool on;                    /* the store has come to FRESH_LEVEL, and this member does not stop */

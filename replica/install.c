@@ -79,10 +79,12 @@ void install_wanted(struct replica *r, uint32_t leader, uint64_t index)
     struct install *in = &r->install;
 
     in->needed = index;
-    if (in->at == INSTALL_IDLE && atomic_load(&r->applier.applied) >= index)
+    if (in->at == INSTALL_IDLE && atomic_load(&r->applier.applied) >= index) {
         in->at = INSTALL_RELEASING;
-    else if (in->at == INSTALL_IDLE)
+        loop_wake(r); /* libraft cannot be called from within the guard's hook */
+    } else if (in->at == INSTALL_IDLE) {
         begin(r, leader);
+    }
 }
 
 /* ---- Verifying ----------------------------------------------------------------------------------------------------------- */

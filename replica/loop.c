@@ -138,6 +138,8 @@ static void wake_cb(uv_async_t *wake)
     }
     if (atomic_exchange(&r->members_changed, false))
         network_members_changed(r);
+    if (r->install.at == INSTALL_RELEASING)
+        install_tick(r, clock_boottime_ns());
     loop_step(r);
 }
 
@@ -205,6 +207,18 @@ static void loop_beat(struct replica *r)
     barrier_step(r);
 }
 
+/* What can be read of a damaged database goes on being served; without its root nothing can. */
+static void damage_look(struct replica *r)
+{
+    enum store_damage damage = store_damage(r->store);
+
+    if (damage == STORE_UNREADABLE)
+        member_fail(r, "the database in \"%s\" is damaged, and cannot be read", r->dir.path);
+    else if (damage == STORE_DAMAGED && !r->damaged)
+        log_error("replica", "the database in \"%s\" is damaged: what that concerns cannot be read; quorumfs check says what", r->dir.path);
+    r->damaged = damage != STORE_SOUND;
+}
+
 void loop_tick(struct replica *r)
 {
     int64_t now;
@@ -224,9 +238,11 @@ void loop_tick(struct replica *r)
     if (leaderless && atomic_load(&r->stopping))
         submit_refuse(r, QE_SHUTDOWN, true); /* also the member's own: nobody is there to take them */
     disk_look(r);
+    damage_look(r);
     steady_look(&r->steady);
     r->guard.hurry = disk_low(r);
     r->guard.keep_bytes = disk_short(r, 0) ? 0 : MEMBER_KEEP_MARKERS * r->guard.marker_bytes;
+    r->guard.away_bytes = r->guard.hurry || r->guard.keep_bytes < MEMBER_AWAY_BYTES ? 0 : MEMBER_AWAY_BYTES; /* who answers comes first */
     serve_tick(r, now);
     forward_tick(r, now);
     fresh_tick(r);

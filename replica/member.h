@@ -40,8 +40,9 @@
 
 enum {
     MEMBER_SEGMENT_BYTES = 8 << 20,   /* of one raft log segment: small by default */
-    MEMBER_MARKER_BYTES = 64 << 20,   /* of log kept in memory before a marker snapshot is taken */
-    MEMBER_KEEP_MARKERS = 4,          /* times that: kept below a marker for members that are there and lack it, unless the disk is nearly full */
+    MEMBER_MARKER_BYTES = 16 << 20,   /* of log kept in memory before a marker snapshot is taken */
+    MEMBER_KEEP_MARKERS = 16,         /* times that: kept below a marker for members that are there and lack it, unless the disk is nearly full */
+    MEMBER_AWAY_BYTES = 64 << 20,     /* likewise for members that are away */
     MEMBER_BATCH_BYTES = 256 << 10,   /* of commands in one entry, unless a single command is larger */
     MEMBER_BATCH_COMMANDS = 256,      /* in one entry: what one SQLite transaction likes to hold */
     MEMBER_APPLY_QUEUE_BYTES = 8 << 20, /* committed and not applied: above it nothing new is proposed */
@@ -145,11 +146,14 @@ struct replica {
     _Atomic int64_t free_bytes;   /* on the disk of DIR */
     _Atomic int64_t own_bytes;    /* on the disk of DIR: the log, SQLite's WAL and the ballast; 0 while much is free */
     _Atomic int64_t disk_bytes;   /* its size */
+    _Atomic int64_t passing_bytes; /* of files there that come and go: replica_passing, */
+    _Atomic int64_t passed_bytes;  /* and of those that went since free_bytes was looked at */
     _Atomic int64_t reusable_bytes; /* of the database file: known while the disk is short; set by the store thread */
     _Atomic bool disk_full;       /* writes are refused until there is room */
+    bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
     _Atomic bool stopping;        /* replica_stop was called */
-    struct hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time;
+    struct hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time;
 };
 
 /* loop.c */

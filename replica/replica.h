@@ -183,6 +183,13 @@ int replica_writable(struct replica *r);
 /* How much more the disk of DIR takes: INT64_MAX when that is not known. Any thread, cheap. */
 int64_t replica_room(struct replica *r);
 
+/* Whether a file in DIR that somebody reads for a while may take so much more: 0, or QE_DISKFULL: it would take what writes need. Any thread. */
+int replica_may_take(struct replica *r, int64_t bytes);
+/* Such a file has so much more, or, if negative, less: history does not have to go for its sake. Any thread. */
+void replica_passing(struct replica *r, int64_t bytes);
+/* Opens one that is empty and has no name. 0, QE_DISKFULL or QE_IO: then *fd is -1. Any thread. */
+int replica_passing_file(struct replica *r, int *fd);
+
 /* A fresh inode number of that kind, or 0 when none is reserved just now. Any thread. */
 uint64_t replica_new_ino(struct replica *r, enum store_kind kind);
 bool replica_has_ino(struct replica *r); /* one is; any thread */
@@ -205,11 +212,10 @@ bool replica_barrier_needed(struct replica *r);
 /* Whether the store has everything that was committed before this call: then a linearizable read
  * needs no barrier. False also if that is not known without asking. Any thread, cheap. */
 bool replica_fresh(struct replica *r);
-/* The same for what these inodes show, which may be true while others are written. Before that their
- * directories are among them, since a name may be on its way to another file; and before these are
- * looked up, `reached` is what replica_reached says. */
+/* The same for some inodes and names, which may be true while others are written. `keys` are as those of
+ * store_entry_touches. `reached` is what replica_reached said before the keys were looked up. */
 uint64_t replica_reached(struct replica *r); /* index up to which everything is in the store, entries without commands counted */
-bool replica_fresh_for(struct replica *r, uint64_t reached, const uint64_t *inos, size_t n);
+bool replica_fresh_for(struct replica *r, uint64_t reached, const uint64_t *keys, size_t n);
 /* Calls back (rev: what is readable) when the store has everything that was committed before
  * this call. Any thread. */
 void replica_barrier(struct replica *r, struct replica_request *req);
@@ -221,7 +227,8 @@ void replica_glance(struct replica *r, struct store_glance *out);          /* an
  * program can open. `go_on` (may be NULL) is asked now and then. QE_BUSY: too many copies at
  * once, or writers needed the room in the WAL again and again; QE_DISKFULL, QE_SHUTDOWN, QE_IO.
  * Any thread but replica's own; waits, in constant memory; must have returned before
- * replica_stop. */
+ * replica_stop. The file takes out->bytes (0 after an error), as replica_passing knows: who frees
+ * it gives them back. */
 int replica_export(struct replica *r, int fd, bool (*go_on)(void *data), void *data, struct store_export *out);
 
 /* ---- Sessions and leases (lessor.h) ------------------------------------------------------------------------------------------- */
@@ -259,11 +266,13 @@ struct replica_status {
     uint64_t log_bytes;      /* kept in libraft's memory since the last marker snapshot */
     uint64_t n_waiting;      /* submitted and not answered */
     int64_t free_bytes;      /* on the disk of DIR */
+    bool read_lease;         /* this member answers reads at once */
+    uint32_t read_leases;    /* how many others do, while it leads */
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
     char alarm[160];         /* "" or one sentence: what is wrong */
     char certificate[160];   /* the same about the files of tls-ca, tls-cert and tls-key */
-    struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time; /* submit..answer, entry..applied, log write,
-                                                                  * checkpoint, read barrier */
+    struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time; /* submit..answer, entry..applied, log
+                                                                  * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
 void replica_status(struct replica *r, struct replica_status *out);        /* any thread */
 /* Where a member listens, as this one knows it; "" without a network. QE_NOENT: no such member;

@@ -278,6 +278,7 @@ static int start_raft(struct replica *r, struct buf *why)
     rv = raft_start(&r->raft);
     if (rv)
         return raft_error(r, rv, why);
+    guard_started(&r->guard);
     loop_publish(r);
     reach_name(r, wider, sizeof wider);
     snprintf(r->change.address, sizeof r->change.address, "%s", member_address(r->opt.listen, r->opt.advertise));

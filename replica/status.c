@@ -33,6 +33,8 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->log_bytes = atomic_load(&r->log_bytes);
     out->n_waiting = submit_count(r);
     out->free_bytes = atomic_load(&r->free_bytes);
+    out->read_lease = clock_boottime_ns() < atomic_load(&r->fresh.until_ns);
+    out->read_leases = out->leader == out->member ? atomic_load(&r->fresh.n_out) : 0;
     out->leases_renewed = atomic_load(&r->tenure.n_renewed);
     out->leases_expired = atomic_load(&r->tenure.n_expired);
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
@@ -47,11 +49,14 @@ void replica_status(struct replica *r, struct replica_status *out)
     pthread_mutex_unlock(&r->standing.lock);
     if (!out->alarm[0] && atomic_load(&r->disk_full))
         snprintf(out->alarm, sizeof out->alarm, "the disk of the data directory is nearly full: writes are refused");
+    if (!out->alarm[0] && store_damage(r->store) != STORE_SOUND)
+        snprintf(out->alarm, sizeof out->alarm, "the database is damaged: what that concerns fails with EIO here; quorumfs check says what");
     hist_copy(&r->commit_time, &out->commit_time);
     hist_copy(&r->apply_time, &out->apply_time);
     hist_copy(&r->fsync_time, &out->fsync_time);
     hist_copy(&r->checkpoint_time, &out->checkpoint_time);
     hist_copy(&r->barrier_time, &out->barrier_time);
+    hist_copy(&r->noted_time, &out->noted_time);
 }
 
 static const char *state_of(const struct member_row *row, const struct standing_member *m, bool self, uint64_t lag)

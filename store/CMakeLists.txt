@@ -58,6 +58,7 @@ add_library(qfs_store STATIC
     owners.c
     past.c
     read.c
+    recent.c
     restore.c
     retain.c
     session.c
@@ -68,6 +69,7 @@ add_library(qfs_store STATIC
     tree.c
     value.c
     verify.c
+    whole.c
     xattr.c
     ${STORE_GEN}/schema.c
     ${STORE_GEN}/command.pb-c.c)

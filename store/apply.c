@@ -346,6 +346,7 @@ int store_commit(struct store *s)
         err = conn_do(&s->conn, STMT_COMMIT);
     if (err)
         return err;
+    recent_committed(&s->stamps);
     if (FAILPOINT("store.committed"))
         return QE_IO;
     glance_publish(s);

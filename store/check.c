@@ -244,6 +244,8 @@ static int check_tables(struct check *k)
     if (!err)
         err = check_lives(k);
     if (!err)
+        err = check_chains_open(k);
+    if (!err)
         err = check_inodes(k);
     if (!err)
         err = check_names(k);
@@ -251,6 +253,7 @@ static int check_tables(struct check *k)
         err = check_versions(k);
     if (!err)
         check_sums(k);
+    check_chains_close(k);
     return err;
 }
 

@@ -10,7 +10,6 @@ struct check_inode {
     bool reached;           /* a way to the root has been found */
     uint32_t nlink;
     int64_t subdirs;        /* live directories in it, counted */
-    int64_t born;
 };
 
 struct check {
@@ -19,7 +18,8 @@ struct check {
     void *data;                 /* for say */
     int64_t n_damaged;          /* things found wrong */
     struct check_inode *inodes; /* owned; ascending */
-    size_t n_inodes;
+    size_t n_inodes, cap_inodes;
+    struct chain *chain;        /* owned; check_versions.c */
     int64_t n_versions, n_big;  /* found on the chains of the inodes */
     struct state found;         /* counters and hash, recomputed */
 };
@@ -36,7 +36,12 @@ int check_database(const char *path, store_say_cb say, void *data);
 /* Each returns 0 also when it has found damage; an error means that it could not look. */
 int check_inodes(struct check *k);   /* check_tree.c: node: the tree, links, counters */
 int check_names(struct check *k);    /* check_tree.c: name_h */
-int check_versions(struct check *k); /* check_versions.c: ver and big */
 int check_lives(struct check *k);    /* check_lives.c: lease and lock; the sessions are loaded */
+
+/* check_versions.c: ver and big. */
+int check_chains_open(struct check *k);
+int check_chain(struct check *k, const struct node *n); /* the versions of one inode; check_inodes calls it */
+int check_versions(struct check *k);                    /* after that: the sums */
+void check_chains_close(struct check *k);
 
 #endif

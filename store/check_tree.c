@@ -8,27 +8,6 @@
 
 /* ---- Inodes -------------------------------------------------------------------------------------------------------------- */
 
-static int collect(struct check *k)
-{
-    sqlite3_stmt *q;
-    int64_t count = 0;
-    bool found;
-    int err = conn_pragma(&k->s->conn, "SELECT count(*) FROM node", &count);
-
-    if (!err)
-        err = check_query(k, "SELECT ino, parent, nlink, born FROM node ORDER BY ino", &q);
-    if (err)
-        return err;
-    k->inodes = calloc((size_t)count + 1, sizeof *k->inodes);
-    if (!k->inodes)
-        err = QE_NOMEM;
-    while (!err && !(err = conn_row(&k->s->conn, q, &found)) && found && k->n_inodes < (size_t)count)
-        k->inodes[k->n_inodes++] = (struct check_inode){.ino = col_u(q, 0), .parent = col_u(q, 1), .live = !col_is_null(q, 1),
-                                                        .nlink = (uint32_t)col_i(q, 2), .born = col_i(q, 3)};
-    sqlite3_finalize(q);
-    return err;
-}
-
 static void check_one(struct check *k, const struct node *n)
 {
     const struct state *st = &k->s->st;
@@ -48,7 +27,6 @@ static void check_one(struct check *k, const struct node *n)
         return;
     if (root ? n->parent != 0 || n->name_len != 0 : name_check(n->parent, (struct store_bytes){n->name, n->name_len}) != 0)
         check_damage(k, "inode %" PRIu64 " has a name that is not allowed", n->ino);
-    k->found.hash += hash_node(n);
     k->found.tree += hash_node(n);
     k->found.live_bytes += node_cost(n);
     if (store_ino_kind(n->ino) == STORE_DIR)
@@ -59,18 +37,22 @@ static void check_one(struct check *k, const struct node *n)
         k->found.n_files++;
 }
 
-static int check_rows(struct check *k)
+static int check_row(void *data, const struct node *n)
 {
-    int err = 0;
+    struct check *k = data;
 
-    for (size_t i = 0; !err && i < k->n_inodes; i++) {
+    if (ARRAY_RESERVE(k->inodes, k->cap_inodes, k->n_inodes + 1))
+        return QE_NOMEM;
+    k->inodes[k->n_inodes++] = (struct check_inode){.ino = n->ino, .parent = n->parent, .live = n->live, .nlink = n->nlink};
+    check_one(k, n);
+    return check_chain(k, n);
+}
+
+static void check_parents(struct check *k)
+{
+    for (size_t i = 0; i < k->n_inodes; i++) {
         struct check_inode *in = &k->inodes[i], *dir;
-        struct node n;
 
-        err = node_load(k->s, in->ino, &n);
-        if (!err)
-            check_one(k, &n);
-        node_fini(&n);
         if (!in->live || in->ino == STORE_ROOT_INO)
             continue;
         dir = check_find(k, in->parent);
@@ -79,7 +61,6 @@ static int check_rows(struct check *k)
         else if (store_ino_kind(in->ino) == STORE_DIR)
             dir->subdirs++;
     }
-    return err;
 }
 
 /* A way up that has not met the root after as many steps as there are inodes goes in a circle. */
@@ -101,12 +82,12 @@ static void check_connected(struct check *k, struct check_inode *in)
 int check_inodes(struct check *k)
 {
     struct check_inode *root;
-    int err = collect(k);
+    int err = nodes_each(k->s, check_row, k);
 
-    if (!err)
-        err = check_rows(k);
     if (err)
         return err;
+    k->found.hash += k->found.tree;
+    check_parents(k);
     root = check_find(k, STORE_ROOT_INO);
     if (!root || !root->live)
         check_damage(k, "there is no root directory");

@@ -39,9 +39,9 @@ struct chain {
 };
 
 enum { COL_INO, COL_OP, COL_PREV, COL_JUMP, COL_JVER, COL_PARENT, COL_NAME, COL_MODE, COL_UID, COL_GID, COL_MTIME, COL_CTIME, COL_SIZE,
-       COL_CREATE_REV, COL_VERSION, COL_VSEQ, COL_CHASH, COL_XATTR, COL_LEASE, COL_VALUE_LEN, COL_BIG_LEN, COL_OLD_PARENT, COL_OLD_NAME };
+       COL_CREATE_REV, COL_VERSION, COL_VSEQ, COL_CHASH, COL_XATTR, COL_LEASE, COL_VALUE, COL_BIG_LEN, COL_OLD_PARENT, COL_OLD_NAME };
 static const char sql_row[] = "SELECT ino, op, prev, jump, jver, parent, name, mode, uid, gid, mtime, ctime, size, create_rev, version, vseq, chash, xattr, coalesce(lease, 0), "
-                              "coalesce(length(value), 0), (SELECT length(data) FROM big WHERE vid = vseq AND size > 4096), "
+                              "value, CASE WHEN size > 4096 THEN (SELECT length(data) FROM big WHERE vid = vseq) END, "
                               "old_parent, old_name FROM ver WHERE seq = ?1";
 static const char sql_named[] = "SELECT from_rev, to_rev, ino FROM name_h WHERE parent = ?1 AND name = ?2 AND from_rev < ?3 ORDER BY from_rev DESC LIMIT 1";
 
@@ -78,7 +78,8 @@ static int check_bytes(struct check *k, const struct chain *c, const struct node
 {
     struct content_at where = {seq, col_i(c->q, COL_VSEQ), col_i(c->q, COL_SIZE), col_u(c->q, COL_CHASH)};
     struct buf content = {0};
-    int err = content_of(&k->s->conn, &where, &content);
+    int err = where.size > STORE_INLINE_MAX ? content_of(&k->s->conn, &where, &content) :
+              where.size ? content_check(&k->s->conn, &where, col_b(c->q, COL_VALUE)) : 0;
 
     buf_fini(&content);
     if (err != QE_CORRUPT)
@@ -93,7 +94,7 @@ static int check_content(struct check *k, struct chain *c, const struct node *n,
     int64_t size = col_i(c->q, COL_SIZE), vseq = col_i(c->q, COL_VSEQ), want_inline = size > STORE_INLINE_MAX ? 0 : size;
     bool has_big = !col_is_null(c->q, COL_BIG_LEN);
 
-    if (col_i(c->q, COL_VALUE_LEN) != want_inline)
+    if ((int64_t)col_b(c->q, COL_VALUE).len != want_inline)
         check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " has not its size", n->ino, rev_of(seq));
     if (size <= STORE_INLINE_MAX)
         return needed ? check_bytes(k, c, n, seq) : 0;
@@ -282,19 +283,15 @@ static void check_jumps(struct check *k, const struct chain *c, const struct nod
         check_damage(k, "inode %" PRIu64 " and its newest version have different jump pointers", n->ino);
 }
 
-static int check_inode(struct check *k, struct chain *c, uint64_t ino)
+int check_chain(struct check *k, const struct node *n)
 {
-    struct node n;
-    int err = node_load(k->s, ino, &n);
+    int err = walk(k, k->chain, n);
 
-    if (!err)
-        err = walk(k, c, &n);
-    if (!err) {
-        check_jumps(k, c, &n);
-        k->n_versions += (int64_t)c->n;
-    }
-    node_fini(&n);
-    return err;
+    if (err)
+        return err;
+    check_jumps(k, k->chain, n);
+    k->n_versions += (int64_t)k->chain->n;
+    return 0;
 }
 
 /* ---- All ----------------------------------------------------------------------------------------------------------------- */
@@ -350,17 +347,29 @@ static int check_counts(struct check *k, const struct chain *c)
 
 int check_versions(struct check *k)
 {
-    struct chain c = {0};
-    int err = check_query(k, sql_row, &c.q);
+    int err = check_hist(k);
 
-    if (!err)
-        err = check_query(k, sql_named, &c.named);
-    for (size_t i = 0; !err && i < k->n_inodes; i++)
-        err = check_inode(k, &c, k->inodes[i].ino);
-    sqlite3_finalize(c.q);
-    sqlite3_finalize(c.named);
-    free(c.links);
-    if (!err)
-        err = check_hist(k);
-    return err ? err : check_counts(k, &c);
+    return err ? err : check_counts(k, k->chain);
+}
+
+int check_chains_open(struct check *k)
+{
+    int err;
+
+    k->chain = calloc(1, sizeof *k->chain);
+    if (!k->chain)
+        return QE_NOMEM;
+    err = check_query(k, sql_row, &k->chain->q);
+    return err ? err : check_query(k, sql_named, &k->chain->named);
+}
+
+void check_chains_close(struct check *k)
+{
+    if (!k->chain)
+        return;
+    sqlite3_finalize(k->chain->q);
+    sqlite3_finalize(k->chain->named);
+    free(k->chain->links);
+    free(k->chain);
+    k->chain = NULL;
 }

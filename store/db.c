@@ -4,6 +4,7 @@
 #include "store/level.h"
 
 #include <assert.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,8 @@ int conn_error(struct conn *c, int rc)
     case SQLITE_NOMEM: return QE_NOMEM;
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
+        c->damaged = true;
+        return QE_CORRUPT;
     case SQLITE_CONSTRAINT:
     case SQLITE_MISMATCH: return QE_CORRUPT;
     default: return QE_IO;
@@ -87,7 +90,9 @@ static int configure(struct conn *c, enum conn_kind kind, size_t cache_bytes)
     if (kind != CONN_WRITER) /* while the writer recovers or starts the WAL over */
         (void)sqlite3_busy_timeout(c->db, 1000);
     if (!err && kind != CONN_WRITER)
-        err = conn_exec(c, "PRAGMA query_only = ON; PRAGMA mmap_size = 1073741824;");
+        err = conn_exec(c, "PRAGMA query_only = ON");
+    if (!err && kind == CONN_OFFLINE) /* a reader beside a writer would map the file anew after each commit */
+        err = conn_exec(c, "PRAGMA mmap_size = 2147418112");
     if (!err && kind == CONN_WRITER) /* Debian compiles secure_delete on: deleting 1 MiB would write it once more */
         err = conn_exec(c, "PRAGMA page_size = 4096; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA secure_delete = OFF; "
                            "PRAGMA mmap_size = 0; PRAGMA cell_size_check = ON;");
@@ -155,12 +160,21 @@ static int open_unwritable(struct conn *c, const char *path)
     return rc;
 }
 
+/* SQLite counts the memory that it takes, under one lock for all threads. Nobody asks for that count.
+ * Where a test has used SQLite before, this is refused, and it goes on counting. */
+static void stop_counting(void)
+{
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+}
+
 int conn_open(struct conn *c, const char *path, enum conn_kind kind, bool create, size_t cache_bytes)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | (create ? SQLITE_OPEN_CREATE : 0);
     int64_t format = FORMAT_OF_LEVEL_1; /* what schema.sql makes */
     int rc, err;
 
+    pthread_once(&once, stop_counting);
     *c = (struct conn){0};
     /* unix-excl: the file is this process's alone, as the lock of its directory says anyway; a
      * transaction needs no locks on the file, then. */
@@ -226,6 +240,8 @@ int conn_get(struct conn *c, sqlite3_stmt *q, int missing)
     bool found;
     int err = conn_row(c, q, &found);
 
+    if (!err && !found)
+        c->damaged = c->damaged || missing == QE_CORRUPT;
     return err ? err : found ? 0 : missing;
 }
 

@@ -23,6 +23,7 @@ struct conn {
     sqlite3_stmt *stmts[STMT_N];  /* owned; NULL: not for this kind of connection */
     char msg[256];                /* detail of the last failure */
     int level;                    /* of the database: level.h */
+    bool damaged;                 /* it has met pages, or a content, that are not what was written */
     bool idle;                    /* a reader between two transactions: when the next one begins, all statements may be made anew */
 };
 

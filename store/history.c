@@ -56,7 +56,7 @@ static uint32_t type_bits(uint64_t ino)
 }
 
 /* From a row of the columns that NODE_ATTR and VER_ATTR begin with. */
-static void attr_from_row(sqlite3_stmt *q, struct store_attr *out)
+void attr_from_row(sqlite3_stmt *q, struct store_attr *out)
 {
     out->ino = col_u(q, 0);
     out->parent = out->ino == STORE_ROOT_INO ? STORE_ROOT_INO : col_u(q, 1);
@@ -73,7 +73,7 @@ static void attr_from_row(sqlite3_stmt *q, struct store_attr *out)
     out->lease = col_u(q, 13);
 }
 
-static struct content_at where_from_row(sqlite3_stmt *q)
+struct content_at where_from_row(sqlite3_stmt *q)
 {
     return (struct content_at){.seq = col_i(q, 10), .vseq = col_i(q, 11), .size = col_i(q, 7), .chash = col_u(q, 12)};
 }
@@ -147,6 +147,16 @@ int lookup_at(struct conn *c, int64_t at, uint64_t parent, struct store_bytes na
     return err == QE_NOENT ? lookup_in(c, conn_stmt(c, STMT_NAMEH_GET), parent, name, at, ino) : err;
 }
 
+int content_check(struct conn *c, const struct content_at *where, struct store_bytes content)
+{
+    if (!content.data && where->size && sqlite3_errcode(c->db) == SQLITE_NOMEM)
+        return QE_NOMEM;
+    if (content.len == (size_t)where->size && hash_content(content.data, content.len) == where->chash)
+        return 0;
+    c->damaged = true;
+    return QE_CORRUPT;
+}
+
 int content_of(struct conn *c, const struct content_at *where, struct buf *out)
 {
     bool large = where->size > STORE_INLINE_MAX;
@@ -161,11 +171,8 @@ int content_of(struct conn *c, const struct content_at *where, struct buf *out)
     if (err)
         return err;
     content = col_b(q, 0);
-    if (!content.data && sqlite3_errcode(c->db) == SQLITE_NOMEM)
-        err = QE_NOMEM;
-    else if (content.len != (size_t)where->size || hash_content(content.data, content.len) != where->chash)
-        err = QE_CORRUPT; /* SQLite has no checksums of its own: damage on the disk shows here */
-    else
+    err = content_check(c, where, content);
+    if (!err)
         err = buf_append(out, content.data, content.len);
     conn_reset(q);
     return err;

@@ -144,6 +144,7 @@ int store_switch(struct store *s, struct buf *why)
     old = s->path;
     s->path = path;
     atomic_fetch_add(&s->generation, 1);
+    atomic_store(&s->damage, STORE_SOUND);
     pthread_mutex_unlock(&s->where);
     s->installed_at = cur.installed_at;
     s->checkpoint_retry = 0;

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 
 #include "store/db.h"
+#include "store/recent.h"
 
 enum {
     STORE_EDITS_MAX = 1 << 20,      /* edits of an operation */
@@ -133,8 +134,10 @@ struct store {
 
     /* Any thread. */
     struct store_glance_atomics glance;
+    struct recent_stamps stamps;
     pthread_mutex_t where;       /* over `path`, which changes when a copy is installed */
     _Atomic uint64_t generation; /* raised then: readers open the new one */
+    _Atomic int damage;          /* enum store_damage: what readers have met */
     _Atomic uint64_t exports;    /* copies under way, see export.c: no checkpoint may run */
 };
 
@@ -174,6 +177,7 @@ struct txn {
     int64_t token;     /* the revision that answers, when it is not the current one; else 0 */
     bool stands;       /* what it did stays although its answer is an error: a lock that is waited for */
     bool unasked;      /* it deletes what nobody's call asked to delete */
+    uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */
 };
 
 void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
@@ -181,6 +185,8 @@ void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
 int node_load(struct store *s, uint64_t ino, struct node *n);
 int node_load_name(struct store *s, uint64_t parent, struct store_bytes name, struct node *n);
 void node_fini(struct node *n);
+/* All rows, by ascending number and without `was`, until `cb` returns an error. */
+int nodes_each(struct store *s, int (*cb)(void *data, const struct node *n), void *data);
 /* What the inode counts in live_bytes as it is in memory, less what it counts now. */
 int64_t node_growth(const struct node *n);
 int64_t node_cost(const struct node *n);
@@ -364,6 +370,12 @@ int version_by(struct conn *c, uint64_t ino, int64_t limit, int64_t *seq); /* at
 int attr_at(struct conn *c, int64_t at, uint64_t ino, struct store_attr *out, struct content_at *where);
 int lookup_at(struct conn *c, int64_t at, uint64_t parent, struct store_bytes name, uint64_t *ino);
 int content_of(struct conn *c, const struct content_at *where, struct buf *out); /* QE_CORRUPT when it is not what was written */
+int xattrs_of(struct conn *c, const struct content_at *where, struct buf *out); /* encoded, appended */
+/* Whether the bytes that SQLite has just given are what was written. SQLite has no checksums of its own: damage on the disk shows here. */
+int content_check(struct conn *c, const struct content_at *where, struct store_bytes content);
+/* The first columns of a row of node or ver, in the order of ATTR_COLUMNS (stmt.c). */
+void attr_from_row(sqlite3_stmt *q, struct store_attr *out);
+struct content_at where_from_row(sqlite3_stmt *q);
 
 /* ---- Bookmarks (bookmark.c) ---------------------------------------------------------------------------------------------- */
 

@@ -25,7 +25,7 @@ static void remember(struct node *n)
     memcpy(n->was.name, n->name, n->name_len);
 }
 
-static int from_row(struct conn *c, sqlite3_stmt *q, struct node *n)
+static int from_row(sqlite3_stmt *q, struct node *n)
 {
     struct store_bytes name = col_b(q, 1), xattr = col_b(q, 20);
 
@@ -57,7 +57,6 @@ static int from_row(struct conn *c, sqlite3_stmt *q, struct node *n)
     n->jjver = col_i(q, 19);
     n->entries = col_i(q, 21);
     n->lease = col_u(q, 22);
-    (void)c;
     return buf_append(&n->xattr, xattr.data, xattr.len);
 }
 
@@ -88,7 +87,7 @@ int node_load(struct store *s, uint64_t ino, struct node *n)
     err = conn_get(&s->conn, q, QE_NOENT);
     if (err)
         return err;
-    err = from_row(&s->conn, q, n);
+    err = from_row(q, n);
     conn_reset(q);
     if (!err)
         remember(n);
@@ -111,6 +110,25 @@ int node_load_name(struct store *s, uint64_t parent, struct store_bytes name, st
     conn_reset(q);
     err = node_load(s, ino, n);
     return err == QE_NOENT ? QE_CORRUPT : err;
+}
+
+int nodes_each(struct store *s, int (*cb)(void *data, const struct node *n), void *data)
+{
+    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_NODE_ALL);
+    bool found;
+    int err = 0;
+
+    while (!err && !(err = conn_row(&s->conn, q, &found)) && found) {
+        struct node n;
+
+        node_clear(&n, col_u(q, 23));
+        err = from_row(q, &n);
+        if (!err)
+            err = cb(data, &n);
+        node_fini(&n);
+    }
+    conn_reset(q);
+    return err;
 }
 
 void node_fini(struct node *n)
@@ -379,10 +397,13 @@ void node_bind(struct node *n, struct txn *t, uint64_t parent, struct store_byte
     n->born = t->rev;
 }
 
-static int64_t next_seq(struct txn *t)
+static void next_version(struct txn *t, struct node *n)
 {
     invariant(t->sub < INT64_C(1) << STORE_SUB_BITS); /* else it would be a position of the next revision */
-    return seq_of(t->rev, t->sub++);
+    n->seq = seq_of(t->rev, t->sub++);
+    t->takes_rev = true;
+    if (t->touched == n->ino)
+        t->touched = 0;
 }
 
 int node_save(struct store *s, struct txn *t, struct node *n, enum store_event_op op, const struct store_bytes *content)
@@ -395,8 +416,7 @@ int node_save(struct store *s, struct txn *t, struct node *n, enum store_event_o
         err = link_version(s, n);
     if (err)
         return err;
-    n->seq = next_seq(t);
-    t->takes_rev = true;
+    next_version(t, n);
     if (content) {
         n->vseq = n->seq;
         n->size = (int64_t)content->len;
@@ -428,8 +448,7 @@ int node_delete(struct store *s, struct txn *t, struct node *n)
         err = link_version(s, n);
     if (err)
         return err;
-    n->seq = next_seq(t);
-    t->takes_rev = true;
+    next_version(t, n);
     s->st.hist_total += superseded(n, true) + STORE_VER_COST + (int64_t)n->name_len;
     n->vseq = n->seq;
     n->size = 0;
@@ -457,6 +476,7 @@ int node_touch(struct store *s, struct txn *t, struct node *dir, int subdirs)
     dir->mtime = dir->ctime = t->cmd->time_ns;
     dir->nlink = (uint32_t)((int64_t)dir->nlink + subdirs);
     dir->entries = t->rev;
+    t->touched = dir->ino;
     bind_u(q, 1, dir->ino);
     bind_i(q, 2, dir->mtime);
     bind_i(q, 3, dir->ctime);

@@ -253,8 +253,15 @@ static int open_for_copies(struct store *s)
     return 0;
 }
 
+/* A copy that has just come was looked over by store_stage_verify, and nothing was written since. */
+static bool is_verified(const struct store *s, const struct current *cur, bool written)
+{
+    return cur->installed_at && cur->installed_at == s->st.applied && !written;
+}
+
 int store_open_database(struct store *s, const struct current *cur, struct buf *why)
 {
+    const bool written = wal_bytes(s->path) > 0;
     int err;
 
     if (open_for_copies(s)) /* before SQLite has locks that closing a descriptor would drop */
@@ -264,7 +271,7 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
         err = conn_prepare(&s->conn, CONN_WRITER);
     if (!err)
         err = store_reload(s);
-    if (!err)
+    if (!err && !is_verified(s, cur, written))
         err = store_verify(s);
     if (err)
         return why_set(why, err, "cannot open \"%s\": %s", s->path, s->conn.msg[0] ? s->conn.msg : qfs_strerror(err));
@@ -272,6 +279,7 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
         return why_set(why, QE_CORRUPT, "\"%s\" and \"%s/CURRENT\" do not belong together (epochs %" PRIu64 " and %" PRIu64 ")", s->path, s->dir,
                        s->epoch, cur->epoch);
     s->wal_frames = frames_left_behind(s->path);
+    recent_watch(&s->stamps, s->conn.db);
     (void)sqlite3_wal_hook(s->conn.db, on_commit, s);
     (void)sqlite3_busy_timeout(s->conn.db, STORE_BUSY_MS);
     return 0;
@@ -292,7 +300,7 @@ int store_open_as(const struct store_options *options, const struct current *cur
     }
     if (!err) {
         s->installed_at = cur->installed_at;
-        s->cache_bytes = options->cache_bytes ? options->cache_bytes : 64 << 20;
+        s->cache_bytes = options->cache_bytes ? options->cache_bytes : 16 << 20;
         s->reader_cache_bytes = options->reader_cache_bytes ? options->reader_cache_bytes : 8 << 20;
         s->wal_limit_frames = wal_limit / WAL_FRAME_SIZE;
         if (access(s->path, F_OK))

@@ -59,7 +59,19 @@ static int follow(struct store_reader *r)
         return 0;
     if (r->conn.db)
         conn_close(&r->conn);
+    memset(&r->recent, 0, sizeof r->recent);
     return open_database(r);
+}
+
+enum store_damage store_damage(const struct store *s)
+{
+    return (enum store_damage)atomic_load(&s->damage);
+}
+
+static void tell_damage(struct store_reader *r, enum store_damage damage)
+{
+    if (r->generation == atomic_load(&r->store->generation) && atomic_load(&r->store->damage) < (int)damage)
+        atomic_store(&r->store->damage, damage);
 }
 
 static int begin(struct store_reader *r)
@@ -67,14 +79,19 @@ static int begin(struct store_reader *r)
     sqlite3_stmt *q;
     int err = follow(r);
 
+    if (err == QE_CORRUPT)
+        tell_damage(r, STORE_UNREADABLE);
     if (err)
         return err;
     r->conn.idle = false;
+    r->note = atomic_load(&r->store->stamps.committed);
     q = conn_stmt(&r->conn, STMT_META_SPAN);
     err = conn_do(&r->conn, STMT_BEGIN_READ);
     if (!err)
         err = conn_get(&r->conn, q, QE_CORRUPT); /* the first row read fixes what is seen */
     if (err) {
+        if (err == QE_CORRUPT)
+            tell_damage(r, STORE_UNREADABLE);
         conn_rollback(&r->conn);
         r->conn.idle = true;
         return err;
@@ -89,6 +106,9 @@ static void end(struct store_reader *r)
 {
     if (conn_do(&r->conn, STMT_COMMIT))
         conn_rollback(&r->conn);
+    if (r->conn.damaged)
+        tell_damage(r, STORE_DAMAGED);
+    r->conn.damaged = false;
     r->conn.idle = true;
 }
 
@@ -147,6 +167,12 @@ int reader_open(struct store_reader *r)
 
 /* ---- Entries ------------------------------------------------------------------------------------------------------------- */
 
+/* Whether what was read lately may answer. Within a transaction all is of that one's revision. */
+static bool may_remember(const struct store_reader *r, int64_t at)
+{
+    return at == STORE_HEAD && !r->begun && !r->depth && r->generation == atomic_load(&r->store->generation);
+}
+
 /* A directory's times and links go on in its node row without a version: as of a revision it
  * shows none of that, also as of the newest one. */
 static int attr_as_of(struct store_reader *r, int64_t asked, int64_t at, uint64_t ino, struct store_attr *out)
@@ -155,6 +181,8 @@ static int attr_as_of(struct store_reader *r, int64_t asked, int64_t at, uint64_
     struct content_at where;
     int err = attr_at(&r->conn, store_ino_kind(ino) == STORE_DIR ? asked : at, ino, &attr, &where);
 
+    if (!err && asked == STORE_HEAD)
+        recent_keep_attr(&r->recent, r->note, &attr);
     if (!err)
         *out = attr;
     return err;
@@ -163,12 +191,18 @@ static int attr_as_of(struct store_reader *r, int64_t asked, int64_t at, uint64_
 int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void *name, size_t len, struct store_attr *out)
 {
     const int64_t asked = at;
+    const struct store_bytes bytes = {name, len};
     uint64_t ino;
-    int err = reader_open_at(r, &at);
+    int err;
 
+    if (may_remember(r, at) && recent_lookup(&r->recent, &r->store->stamps, parent, bytes, out))
+        return 0;
+    err = reader_open_at(r, &at);
     if (err)
         return err;
-    err = lookup_at(&r->conn, at, parent, (struct store_bytes){name, len}, &ino);
+    err = lookup_at(&r->conn, at, parent, bytes, &ino);
+    if (!err && asked == STORE_HEAD && len <= STORE_NAME_MAX)
+        recent_keep_name(&r->recent, r->note, parent, bytes, ino);
     if (!err)
         err = attr_as_of(r, asked, at, ino, out);
     reader_close_at(r);
@@ -178,11 +212,16 @@ int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void
 int store_getattr(struct store_reader *r, int64_t at, uint64_t ino, struct store_attr *out)
 {
     const int64_t asked = at;
-    int err = reader_open_at(r, &at);
+    int err;
 
+    if (may_remember(r, at) && recent_attr(&r->recent, &r->store->stamps, ino, out))
+        return 0;
+    err = reader_open_at(r, &at);
     if (err)
         return err;
     err = attr_as_of(r, asked, at, ino, out);
+    if (err == QE_CORRUPT && ino == STORE_ROOT_INO && asked == STORE_HEAD)
+        tell_damage(r, STORE_UNREADABLE);
     reader_close_at(r);
     return err;
 }
@@ -268,18 +307,13 @@ int store_list(struct store_reader *r, int64_t at, uint64_t dir, const void *aft
 
 /* ---- Extended attributes ------------------------------------------------------------------------------------------------- */
 
-/* The encoded attributes, appended. */
-static int xattrs_at(struct conn *c, int64_t at, uint64_t ino, struct buf *out)
+int xattrs_of(struct conn *c, const struct content_at *where, struct buf *out)
 {
     sqlite3_stmt *q = conn_stmt(c, STMT_VER_XATTR);
-    struct store_attr attr;
     struct store_bytes blob;
-    struct content_at where;
-    int err = attr_at(c, at, ino, &attr, &where);
+    int err;
 
-    if (err)
-        return err;
-    bind_i(q, 1, where.seq);
+    bind_i(q, 1, where->seq);
     err = conn_get(c, q, QE_CORRUPT);
     if (err)
         return err;
@@ -287,6 +321,15 @@ static int xattrs_at(struct conn *c, int64_t at, uint64_t ino, struct buf *out)
     err = buf_append(out, blob.data, blob.len);
     conn_reset(q);
     return err;
+}
+
+static int xattrs_at(struct conn *c, int64_t at, uint64_t ino, struct buf *out)
+{
+    struct store_attr attr;
+    struct content_at where;
+    int err = attr_at(c, at, ino, &attr, &where);
+
+    return err ? err : xattrs_of(c, &where, out);
 }
 
 int store_getxattr(struct store_reader *r, int64_t at, uint64_t ino, const void *name, size_t len, struct buf *out)

@@ -11,6 +11,8 @@ struct store_reader {
     bool begun;             /* between store_read_begin and store_read_end */
     int depth;              /* functions at work: a callback may read, too */
     int64_t rev, compacted; /* of the transaction begun */
+    uint64_t note;          /* likewise: recent.h */
+    struct recent recent;
 };
 
 /* Each public function is reader_open_at ... reader_close_at: within the transaction begun, or

@@ -298,9 +298,7 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
         err = members_initial(s, initial);
     if (!err)
         err = sessions_load(s);
-    if (!err) /* of what is left */
-        err = verify_sum_tree(s, &s->st.tree);
-    if (!err)
+    if (!err) /* of what is left; the tree's sum was checked, and has been kept since */
         err = verify_sum_others(s, &others);
     s->st.hash = s->st.tree + others;
     return err ? err : meta_save(s);

@@ -3,6 +3,9 @@
 
 /* The columns of a state, in the order of node__attr_from_row. */
 #define ATTR_COLUMNS "ino, parent, mode, uid, gid, mtime, ctime, size, create_rev, version, seq, vseq, chash, lease"
+#define NODE_COLUMNS \
+    "parent, name, born, mode, uid, gid, mtime, ctime, size, create_rev, version, nlink, seq, vseq, chash, ord, jump, jver, jj, jjver, " \
+    "xattr, entries, lease"
 #define VER_COLUMNS \
     "seq, ino, op, prev, jump, jver, parent, name, old_parent, old_name, mode, uid, gid, mtime, ctime, size, create_rev, version, " \
     "vseq, chash, hist, xattr, cause, lease, w_member, w_uid, w_pid, w_comm, value"
@@ -31,8 +34,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_META_SPAN] = {"SELECT rev, compacted FROM meta WHERE id = 1", READ},
     [STMT_META_TIME] = {"SELECT time FROM meta WHERE id = 1", READ},
 
-    [STMT_NODE_GET] = {"SELECT parent, name, born, mode, uid, gid, mtime, ctime, size, create_rev, version, nlink, seq, vseq, chash, "
-                       "ord, jump, jver, jj, jjver, xattr, entries, lease FROM node WHERE ino = ?1", WRITE},
+    [STMT_NODE_GET] = {"SELECT " NODE_COLUMNS " FROM node WHERE ino = ?1", WRITE},
+    [STMT_NODE_ALL] = {"SELECT " NODE_COLUMNS ", ino FROM node ORDER BY ino", WRITE},
     [STMT_NODE_ATTR] = {"SELECT " ATTR_COLUMNS ", nlink FROM node WHERE ino = ?1", READ},
     [STMT_NODE_XATTR] = {"SELECT xattr FROM node WHERE ino = ?1 AND parent IS NOT NULL", READ},
     [STMT_NODE_BY_NAME] = {"SELECT ino FROM node WHERE parent = ?1 AND name = ?2", READ},
@@ -89,6 +92,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_LIST_NOW] = {"SELECT name, ino FROM node WHERE parent = ?1 AND name > ?2 ORDER BY name", READ},
     [STMT_LIST_AT] = {"SELECT name, ino FROM node WHERE parent = ?1 AND name > ?2 AND born <= ?3 UNION ALL "
                       "SELECT name, ino FROM name_h WHERE parent = ?1 AND name > ?2 AND from_rev <= ?3 AND to_rev > ?3 ORDER BY name", READ},
+    [STMT_LIST_WHOLE] = {"SELECT " ATTR_COLUMNS ", nlink, name, value, xattr FROM node LEFT JOIN (SELECT seq AS newest, value FROM ver) ON newest = seq "
+                         "WHERE parent = ?1 AND name > ?2 ORDER BY name", READ},
 
     [STMT_SESSION_ALL] = {"SELECT id, member, nonce FROM session ORDER BY id", READ},
     [STMT_SESSION_INSERT] = {"INSERT INTO session(id, member, nonce) VALUES(?1, ?2, ?3)", WRITE},

@@ -336,9 +336,10 @@ int store_entry_build(const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t 
 /* Checks magic, format, length, CRC, and the cluster id (NULL: any). 0, QE_CORRUPT or QE_FORMAT.
  * Any thread. */
 int store_entry_check(const void *data, size_t len, const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint32_t *crc);
-/* Which inodes an entry changes, or the directories of which; at most `max`. False: more, or perhaps
- * anything in the tree. Any thread. */
-bool store_entry_touches(const void *data, size_t len, uint64_t *inos, size_t max, size_t *n);
+/* What an entry changes, as at most `max` keys. Of each inode that it changes the number is among
+ * them, or store_name_hash of its name; so is the hash of each name that it binds or ends. False: more,
+ * or perhaps anything in the tree. Any thread. */
+bool store_entry_touches(const void *data, size_t len, uint64_t *keys, size_t max, size_t *n);
 
 /* ---- Cluster settings ---------------------------------------------------------------------------------------------------- */
 
@@ -405,7 +406,7 @@ int store_create(const char *dir, const struct store_initial *initial, struct bu
 
 struct store_options {
     const char *dir;
-    size_t cache_bytes;      /* page cache of the writer; 0: 64 MiB */
+    size_t cache_bytes;      /* page cache of the writer; 0: 16 MiB */
     size_t reader_cache_bytes; /* of each reader; 0: 8 MiB */
     size_t wal_limit_bytes;  /* hard limit; 0: 32 MiB */
 };
@@ -585,6 +586,9 @@ struct store_glance {
     int64_t closed;                      /* 1: members speak TLS, and come by invitation */
 };
 void store_glance(const struct store *s, struct store_glance *out);
+/* What readers have met since the store was opened. Any thread. */
+enum store_damage { STORE_SOUND, STORE_DAMAGED /* something is not what was written: reading that is CORRUPT */, STORE_UNREADABLE /* all is */ };
+enum store_damage store_damage(const struct store *s);
 
 /* ---- Reading (a reader's thread) ----------------------------------------------------------------------------------------- */
 
@@ -621,6 +625,19 @@ int store_content(struct store_reader *r, int64_t at, uint64_t ino, struct buf *
  * it may use the reader, but not list again. Page long lists. */
 typedef bool (*store_dirent_cb)(void *data, const void *name, size_t len, uint64_t ino);
 int store_list(struct store_reader *r, int64_t at, uint64_t dir, const void *after, size_t after_len, store_dirent_cb cb, void *data);
+struct store_whole { /* an entry of a directory, with all that it has; borrowed during the callback */
+    struct store_bytes name;
+    struct store_attr attr;
+    struct store_bytes content; /* of a file; the target of a symlink */
+    struct store_bytes xattrs;  /* for store_xattr_next */
+};
+/* As store_list, but the callback is not told of entries by number only. Several times quicker than asking for each. */
+typedef bool (*store_whole_cb)(void *data, const struct store_whole *e);
+int store_list_whole(struct store_reader *r, int64_t at, uint64_t dir, const void *after, size_t after_len, store_whole_cb cb, void *data);
+/* The same for one inode; it is told without a name. */
+int store_whole(struct store_reader *r, int64_t at, uint64_t ino, store_whole_cb cb, void *data);
+/* The next attribute, from *pos = 0 on. False: there is none. Any thread. */
+bool store_xattr_next(struct store_bytes xattrs, size_t *pos, struct store_xattr *out);
 int store_getxattr(struct store_reader *r, int64_t at, uint64_t ino, const void *name, size_t len, struct buf *out);
 int store_listxattr(struct store_reader *r, int64_t at, uint64_t ino, struct buf *out); /* names, each with a NUL */
 /* The newest revision at a time, to a tenth of a second. STALE: the time is before the oldest
@@ -631,6 +648,7 @@ int store_path(struct store_reader *r, uint64_t ino, struct buf *out);
 /* The directory and the name that an inode is bound to; `name` is appended to. NOENT: a deleted
  * one, or the root. */
 int store_name(struct store_reader *r, uint64_t ino, uint64_t *parent, struct buf *name);
+uint64_t store_name_hash(uint64_t parent, const void *name, size_t len); /* for tables in memory; it is never stored */
 
 struct store_writer { /* who made the last commit of an inode */
     uint32_t member, uid;

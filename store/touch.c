@@ -19,22 +19,27 @@ static enum reach reach_of(const struct store_op *op)
     }
 }
 
-/* What goes by name is in the directory of that name: who asks for an inode asks for its directory, too. */
-static bool add_op(const struct store_op *op, uint64_t *inos, size_t max, size_t *n)
+static uint64_t key_of(uint64_t parent, struct store_bytes name)
 {
-    const uint64_t its[] = {op->ino, op->parent, op->parent2};
+    return parent ? store_name_hash(parent, name.data, name.len) : 0;
+}
+
+/* What goes by name changes that name and the directory. Which inode has the name is not known here. */
+static bool add_op(const struct store_op *op, uint64_t *keys, size_t max, size_t *n)
+{
+    const uint64_t its[] = {op->ino, op->parent, op->parent2, key_of(op->parent, op->name), key_of(op->parent2, op->name2)};
     enum reach reach = reach_of(op);
 
     for (size_t i = 0; reach == ITS_INODES && i < sizeof its / sizeof *its; i++) {
         if (its[i] && *n == max)
             return false;
         if (its[i])
-            inos[(*n)++] = its[i];
+            keys[(*n)++] = its[i];
     }
     return reach != EVERYTHING;
 }
 
-bool store_entry_touches(const void *data, size_t len, uint64_t *inos, size_t max, size_t *n)
+bool store_entry_touches(const void *data, size_t len, uint64_t *keys, size_t max, size_t *n)
 {
     struct arena *a = len <= LARGE ? arena_new() : NULL;
     struct entry_view v;
@@ -46,7 +51,7 @@ bool store_entry_touches(const void *data, size_t len, uint64_t *inos, size_t ma
     for (uint32_t i = 0; known && i < v.count; i++) {
         known = entry_next(&v, &bytes) == 0 && command_decode(a, bytes, &cmd) == 0;
         for (size_t k = 0; known && k < cmd.n_ops; k++)
-            known = add_op(&cmd.ops[k], inos, max, n);
+            known = add_op(&cmd.ops[k], keys, max, n);
     }
     arena_free(a);
     return known;

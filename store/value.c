@@ -50,11 +50,12 @@ static int commit_existing(struct store *s, struct txn *t, const struct store_op
 
 static int commit_new(struct store *s, struct txn *t, const struct store_op *op, struct node *n)
 {
+    const bool touched = t->touched && t->touched == op->parent; /* a transaction fills the directory */
     struct node dir;
     int err;
 
     node_clear(&dir, 0);
-    err = dir_load(s, op->parent, &dir);
+    err = touched ? 0 : dir_load(s, op->parent, &dir);
     if (!err)
         err = node_create(s, t, op, op->new_ino, n);
     if (!err && op->n_edits)
@@ -67,7 +68,7 @@ static int commit_new(struct store *s, struct txn *t, const struct store_op *op,
         n->lease = op->lease;
     if (!err)
         err = save_content(s, t, n);
-    if (!err)
+    if (!err && !touched)
         err = node_touch(s, t, &dir, 0);
     node_fini(&dir);
     return err;

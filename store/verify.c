@@ -27,28 +27,19 @@ static int verify_pages(struct store *s)
     return err;
 }
 
+static int sum_node(void *data, const struct node *n)
+{
+    uint64_t *sum = data;
+
+    if (n->live)
+        *sum += hash_node(n);
+    return 0;
+}
+
 int verify_sum_tree(struct store *s, uint64_t *out)
 {
-    sqlite3_stmt *q = NULL;
-    uint64_t sum = 0;
-    int rc = sqlite3_prepare_v2(s->conn.db, "SELECT ino FROM node WHERE parent IS NOT NULL", -1, &q, NULL), err;
-    bool found;
-
-    if (rc)
-        return conn_error(&s->conn, rc);
-    while (!(err = conn_row(&s->conn, q, &found)) && found) {
-        struct node n;
-
-        err = node_load(s, col_u(q, 0), &n);
-        if (!err)
-            sum += n.was.hash;
-        node_fini(&n);
-        if (err)
-            break;
-    }
-    sqlite3_finalize(q);
-    *out = sum;
-    return err == QE_NOENT ? QE_CORRUPT : err;
+    *out = 0;
+    return nodes_each(s, sum_node, out);
 }
 
 static void sum_sessions(const struct store *s, uint64_t *sum)

@@ -25,6 +25,7 @@
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
 #include "fs/wait/look.h"
+#include "store/base/clock.h"
 
 /* A FLUSH that waits for the look at its caller. */
 struct close_call {
@@ -131,11 +132,24 @@ static void close_decided(fuse_req_t req, struct handle *h, uint64_t owner, bool
     }
 }
 
+/* Nothing is committed by this close. If it was the last one, RELEASE follows at once, and commits. */
+static void leave_to_release(struct handle *h)
+{
+    if (!h->dirty)
+        return;
+    h->left = true;
+    h->fs->left_ns = clock_boottime_ns();
+}
+
 static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
     bool due = c->h->dirty && is_last_close(c->h, seen.table);
 
+    if (seen.table == PROC_UNKNOWN)
+        leave_to_release(c->h);
+    if (seen.too_late && c->h->dirty && !c->h->failed)
+        c->h->failed = QE_SHUTDOWN; /* or who closes would believe that it is written */
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && seen.killed) {
@@ -159,6 +173,7 @@ void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
     if (tid <= 0 && h->dirty)
         tell_unseen(h->fs, CLOSE_FOREIGN);
     if ((!h->dirty && !flock_has_ranges(h, owner)) || !proc_is_in(tid, h->tgid)) {
+        leave_to_release(h);
         close_decided(req, h, owner, false, false);
         return;
     }
@@ -172,7 +187,8 @@ void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
     if (c)
         handle_unref(h);
     free(c);
-    close_decided(req, h, owner, false, false); /* out of memory: RELEASE commits */
+    leave_to_release(h); /* out of memory */
+    close_decided(req, h, owner, false, false);
 }
 
 /* ---- RELEASE ---- */
@@ -201,4 +217,22 @@ void close_release(struct handle *h)
     if (h->late)
         late_begin(h->fs, h->in);
     commit_start(h, &call);
+}
+
+/* One that nobody has open any more, and that was to be committed by its RELEASE. */
+static struct handle *find_left(const struct fs *fs)
+{
+    for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        for (struct handle *h = in->handles; h; h = h->next)
+            if (h->left && h->dirty && !h->released)
+                return h;
+    return NULL;
+}
+
+void close_gone(struct fs *fs)
+{
+    struct handle *h;
+
+    while ((h = find_left(fs)))
+        close_release(h);
 }

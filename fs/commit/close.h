@@ -14,4 +14,8 @@ void close_flush(fuse_req_t req, struct handle *h, uint64_t owner);
  * goes, and the open file's reference with it. */
 void close_release(struct handle *h);
 
+/* The connection with the kernel has ended, and with it all open files. RELEASEs that were not read
+ * yet are lost. */
+void close_gone(struct fs *fs);
+
 #endif

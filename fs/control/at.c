@@ -17,14 +17,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/control/at_name.h"
+#include "fs/control/at_rev.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
 #include "fs/control/tree.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/work.h"
-#include "store/base/clock.h"
 
 static const double FOR_EVER_S = 1e8;
 enum { PAGE_NAMES = 1000 }; /* read in one transaction */
@@ -77,23 +76,6 @@ static void reply_node(fuse_req_t req, struct at_key key, const struct store_att
     nodes_reply_entry(req, &fs_of(req)->control->at, FS_VIEW_AT, &key, sizeof key, &e);
 }
 
-/* The revision that head-N or a time means now. */
-static int link_target(struct fs *fs, enum at_kind kind, int64_t value, int64_t *rev)
-{
-    struct store_glance g;
-    int err = 0;
-
-    assert(kind == AT_HEAD || kind == AT_TIME);
-    if (kind == AT_TIME && value > clock_realtime_ns())
-        return QE_RANGE;
-    if (kind == AT_TIME)
-        err = store_rev_at(fs->reader, value, rev);
-    replica_glance(fs->replica, &g);
-    if (kind == AT_HEAD)
-        *rev = g.rev - value;
-    return err ? err : *rev < 1 ? QE_NOENT : *rev < g.compacted ? QE_STALE : 0;
-}
-
 /* ---- Waiting for the newest revision ---- */
 
 struct at_question { /* a request about a name in at/ that waits for a barrier */
@@ -117,20 +99,14 @@ static void at_answer(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint6
 /* Calls `answer`, which replies, when this member has all that was committed before. */
 static void at_ask(fuse_req_t req, void (*answer)(fuse_req_t req, enum at_kind kind, int64_t value), enum at_kind kind, int64_t value)
 {
-    struct fs *fs = fs_of(req);
-    struct at_question *q;
+    struct at_question *q = malloc(sizeof *q);
 
-    if (!replica_barrier_needed(fs->replica) || fs->opt->reads_local) {
-        answer(req, kind, value);
-        return;
-    }
-    q = malloc(sizeof *q);
     if (!q) {
         fuse_reply_err(req, ENOMEM);
         return;
     }
     *q = (struct at_question){answer, kind, value};
-    pending_barrier(fs, req, at_answer, q);
+    at_rev_wait(req, kind, value, at_answer, q);
 }
 
 static void lookup_link(fuse_req_t req, enum at_kind kind, int64_t value)
@@ -138,7 +114,7 @@ static void lookup_link(fuse_req_t req, enum at_kind kind, int64_t value)
     struct fs *fs = fs_of(req);
     struct fuse_entry_param e;
     int64_t rev;
-    int err = link_target(fs, kind, value, &rev);
+    int err = at_rev(fs, kind, value, &rev);
 
     if (err) {
         fuse_reply_err(req, fs_errno(err));
@@ -166,7 +142,6 @@ static void at_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct fuse_entry_param e;
     struct at_key dir;
     struct store_attr a;
-    struct store_glance g;
     int64_t value = 0;
     enum at_kind kind;
     int err;
@@ -188,14 +163,8 @@ static void at_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         fuse_reply_err(req, ENOENT);
     } else if ((kind = at_name_parse(name, &value)) == AT_NOTHING) {
         fuse_reply_err(req, ENOENT);
-    } else if (kind == AT_REVISION) {
-        replica_glance(fs_of(req)->replica, &g);
-        if (value <= g.rev) /* this member has the revision */
-            lookup_root(req, kind, value);
-        else
-            at_ask(req, lookup_root, kind, value);
     } else {
-        at_ask(req, lookup_link, kind, value);
+        at_ask(req, kind == AT_REVISION ? lookup_root : lookup_link, kind, value);
     }
 }
 
@@ -225,7 +194,7 @@ static void at_getattr(fuse_req_t req, fuse_ino_t node)
         if (!err)
             view_stat(&a, node, &st);
     } else {
-        err = link_target(fs, (enum at_kind)key.ino, key.value, &rev);
+        err = at_rev(fs, (enum at_kind)key.ino, key.value, &rev);
         control__entry_of(fs, node, S_IFLNK | 0777, &e);
         e.attr.st_size = err ? 0 : snprintf(NULL, 0, "%" PRId64, rev);
         st = e.attr;
@@ -240,7 +209,7 @@ static void readlink_link(fuse_req_t req, enum at_kind kind, int64_t value)
 {
     char target[24];
     int64_t rev;
-    int err = link_target(fs_of(req), kind, value, &rev);
+    int err = at_rev(fs_of(req), kind, value, &rev);
 
     if (err) {
         fuse_reply_err(req, fs_errno(err));

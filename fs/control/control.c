@@ -27,6 +27,7 @@ static const struct control_view *const views[] = {
     [FS_VIEW_SINCE] = &control__watch_view,
     [FS_VIEW_TXN] = &control__txn_view,
     [FS_VIEW_SNAPSHOT] = &control__snapshot_view,
+    [FS_VIEW_TAR] = &control__tar_view,
     [FS_VIEW_MEMBERS] = &control__members_view,
     [FS_VIEW_LOCKS] = &control__locks_view,
 };
@@ -157,14 +158,14 @@ void control__reply_bytes(fuse_req_t req, const struct buf *b, size_t size, off_
     fuse_reply_buf(req, size ? (const char *)b->data + at : NULL, size);
 }
 
-static void read_snapshot(fuse_req_t req, size_t size, off_t off, const struct fuse_file_info *fi)
+void control__read(fuse_req_t req, size_t size, off_t off, const struct fuse_file_info *fi)
 {
     const struct control_file *f = (const struct control_file *)(uintptr_t)fi->fh;
 
     control__reply_bytes(req, &f->content, size, off);
 }
 
-static void release_snapshot(fuse_req_t req, const struct fuse_file_info *fi)
+void control__release(fuse_req_t req, const struct fuse_file_info *fi)
 {
     control_file_free(fs_of(req), (struct control_file *)(uintptr_t)fi->fh);
     fuse_reply_err(req, 0);
@@ -184,7 +185,7 @@ void control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
 void control_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    PASS_ON(node, read, read_snapshot(req, size, off, fi), req, node, size, off, fi);
+    PASS_ON(node, read, control__read(req, size, off, fi), req, node, size, off, fi);
 }
 
 void control_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
@@ -219,7 +220,7 @@ void control_flock(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, i
 
 void control_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    PASS_ON(node, release, release_snapshot(req, fi), req, node, fi);
+    PASS_ON(node, release, control__release(req, fi), req, node, fi);
 }
 
 /* ---- Directories ---- */
@@ -305,17 +306,18 @@ void control_end(struct fs *fs)
 {
     struct control *c = fs->control;
     struct view_nodes *const nodes[] = {&c->at, &c->history, &c->bookmarks, &c->lease_keys,
-                                        &c->lock_names.nodes};
+                                        &c->lock_names.nodes, &c->tars.dirs};
 
     assert(!c->streams.all && !c->claims.all); /* watch_close, claim_close */
     assert(!c->txns.all && !c->alive.leases);  /* txn_close, leases_close */
     for (size_t i = 0; i < sizeof nodes / sizeof *nodes; i++)
         nodes_fini(nodes[i]);
     control__forget_refusals(c);
-    snapshots__close(&c->snapshots);
+    copies_fini(&c->snapshots);
+    copies_fini(&c->tars.archives);
     leases__forget_tree(c);
-    while (c->users)
-        usage_drop(&c->users, c->users->uid, c->users->n);
+    usage_fini(&c->users);
+    usage_fini(&c->unpackers);
     free(c);
     fs->control = NULL;
 }

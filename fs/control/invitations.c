@@ -82,7 +82,7 @@ static int who_has_none(struct fs *fs, struct buf *why)
         return err;
     for (size_t i = 0; !err && i < n; i++)
         if (!all[i].has_key) {
-            buf_printf(why, "member %" PRIu32 " has no key yet: it makes one when it runs, and the cluster is at level 2", all[i].id);
+            buf_printf(why, "member %" PRIu32 " has no key yet: it makes one in the first moments of running at level 2 or above", all[i].id);
             err = QE_BUSY;
         }
     free(all);

@@ -23,7 +23,7 @@
 #include "fs/control/state.h"
 #include "fs/control/sweep.h"
 #include "fs/control/tree.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
 #include "fs/inotify/replay.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/pending.h"
@@ -348,7 +348,7 @@ static void view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     if (is_root(node))
         fuse_reply_err(req, EISDIR);
     else if ((fi->flags & O_ACCMODE) == O_RDONLY)
-        barrier_control_open(req, node, fi, open_now);
+        gate_control_open(req, node, fi, open_now);
     else
         open_now(req, node, fi);
 }

@@ -66,6 +66,8 @@ static int metrics_member(const struct control_facts *f, struct buf *out)
     one(out, "raft_last_index", "gauge", "Index of the last entry of the log.", (int64_t)s->last_index);
     one(out, "raft_snapshot_index", "gauge", "Index of the last snapshot.", (int64_t)s->snapshot_index);
     one(out, "raft_log_bytes", "gauge", "Bytes of log entries kept in memory since the last snapshot.", (int64_t)s->log_bytes);
+    one(out, "read_lease", "gauge", "1 if this member answers reads at once, by a read lease.", s->read_lease);
+    one(out, "read_leases", "gauge", "How many others do, while this member leads.", s->read_leases);
     one(out, "leases_renewed_total", "counter", "Renewals of leases that this member has acknowledged as leader.", (int64_t)s->leases_renewed);
     one(out, "leases_expired_total", "counter", "Leases that this member has ended as leader, because their time was up.", (int64_t)s->leases_expired);
     one(out, "commands_waiting", "gauge", "Commands that were submitted and not answered.", (int64_t)s->n_waiting);
@@ -142,5 +144,6 @@ int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
     histogram(out, "apply_duration_seconds", "Applying a committed entry to the store.", &f.status.apply_time);
     histogram(out, "log_write_duration_seconds", "Writing an entry to the log, durably.", &f.status.fsync_time);
     histogram(out, "barrier_duration_seconds", "Read barriers: asking the quorum before a read.", &f.status.barrier_time);
+    histogram(out, "read_lease_wait_seconds", "Commits that waited until a holder of a read lease had heard of them.", &f.status.noted_time);
     return histogram(out, "checkpoint_duration_seconds", "Checkpoints of the database.", &f.status.checkpoint_time);
 }

@@ -7,7 +7,7 @@
 
 #include "fs/control/state.h"
 #include "fs/control/tree.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
 #include "fs/host/view.h"
 #include "store/base/clock.h"
 
@@ -142,7 +142,7 @@ static void rows_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     else if ((access_mode != O_RDONLY || fi->flags & O_TRUNC) && (!ref.row || !ref.row->command || !(ref.mode & 0222)))
         fuse_reply_err(req, EACCES); /* the kernel lets root open it in spite of its mode */
     else if (ref.row && ref.row->newest && access_mode != O_WRONLY)
-        barrier_control_open(req, node, fi, rows_open_now);
+        gate_control_open(req, node, fi, rows_open_now);
     else
         rows_open_now(req, node, fi);
 }

@@ -8,6 +8,7 @@
 #ifndef QFS_FS_CONTROL_STATE_H
 #define QFS_FS_CONTROL_STATE_H
 
+#include "fs/control/copy.h"
 #include "fs/control/nodes.h"
 #include "fs/host/proc.h"
 #include "fs/host/usage.h"
@@ -40,10 +41,9 @@ struct lock_names { /* locks.c: the names in locks/ that the kernel knows */
     bool sweeping;           /* a sweep is running (sweep.h) */
 };
 
-struct snapshots { /* snapshot.c */
-    struct snapshot_node *nodes;
-    uint64_t last_number;
-    int n_copies; /* copies of the database on the disk */
+struct tars { /* tar/tar.c */
+    struct view_nodes dirs;  /* keys are struct tar_key */
+    struct copies archives;  /* the same keys */
 };
 
 struct alive_files { /* leases_alive.c */
@@ -65,6 +65,7 @@ struct txns { /* txn.c */
 };
 
 struct control {
+    struct usage *unpackers;     /* txn/txn_tar.c: archives that each user writes */
     struct usage *users;         /* control.c: bytes of open files and listings of each user */
     size_t open_bytes;           /* control.c: the same of all users */
     int64_t born_ns;             /* rows.c: the time of all files: when .quorum was first shown */
@@ -80,14 +81,14 @@ struct control {
     struct watch_streams streams;
     struct lock_names lock_names;
     struct claims claims;
-    struct snapshots snapshots;
+    struct copies snapshots;     /* snapshot.c */
+    struct tars tars;
     struct txns txns;
     struct txn_commit *staging;  /* txn_commit.c: the commit being staged, then waiting ones */
 };
 
 /* For control_end. */
 void control__forget_refusals(struct control *c); /* why.c */
-void snapshots__close(struct snapshots *s);       /* snapshot.c */
 void leases__forget_tree(struct control *c);      /* leases_tree.c */
 
 #endif

@@ -34,6 +34,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->next_level = control__higher_level(fs);
+    out->reads = fs->opt->reads_local || !replica_barrier_needed(fs->replica) ? "local" : !fs->opt->reads_leased ? "asked" : out->status.read_lease ? "leased" : "idle";
 }
 
 /* The fields of `status`. Programs rely on their names and order, so new ones come last. */
@@ -65,6 +66,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"uptime", NULL, f->uptime_s},
         {"level", NULL, g->level},
         {"next_level", NULL, f->next_level},
+        {"reads", f->reads, 0},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

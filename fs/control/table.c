@@ -26,6 +26,7 @@ static const struct control_row rows[] = {
     {.name = "snapshot.db", .mode = S_IFREG | 0600, .view = FS_VIEW_SNAPSHOT},
     {.name = "status", .mode = S_IFREG | 0444, .read = control__read_status},
     {.name = "status.json", .mode = S_IFREG | 0444, .read = control__read_status_json},
+    {.name = "tar", .mode = S_IFDIR | 0555, .view = FS_VIEW_TAR},
     {.name = "txn", .mode = S_IFDIR | 01777, .view = FS_VIEW_TXN},
     {.name = "watch", .mode = S_IFDIR | 0555, .view = FS_VIEW_WATCH},
     {.name = "why", .mode = S_IFREG | 0444, .read_own = control__read_why},

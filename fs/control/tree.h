@@ -70,6 +70,7 @@ struct control_facts { /* what `status` and `metrics` tell of this member */
     int64_t uptime_s;
     uint64_t failed_commits;
     int next_level; /* to which the cluster could be raised now; 0: none */
+    const char *reads; /* how they are answered now */
 };
 void control__facts(struct fs *fs, struct control_facts *out);
 
@@ -141,6 +142,9 @@ void control__snapshot_drop(struct fs *fs, uid_t uid, size_t bytes);
 /* Replies to OPEN with a struct control_file, which takes over the bytes of `content`. The caller
  * sets fi->keep_cache if the file never changes: then the kernel may cache it. */
 void control__reply_open(fuse_req_t req, struct fuse_file_info *fi, struct buf *content, bool writable);
+/* For views of which some files are such. */
+void control__read(fuse_req_t req, size_t size, off_t off, const struct fuse_file_info *fi);
+void control__release(fuse_req_t req, const struct fuse_file_info *fi);
 /* Replies to READ with a part of `b`. */
 void control__reply_bytes(fuse_req_t req, const struct buf *b, size_t size, off_t off);
 

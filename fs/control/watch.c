@@ -24,7 +24,7 @@
 #include "fs/control/state.h"
 #include "fs/control/sweep.h"
 #include "fs/control/tree.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
 #include "fs/host/device.h"
 #include "fs/stream/feed.h"
 #include "fs/wait/work.h"
@@ -109,15 +109,6 @@ static size_t nodes_max(void)
     return FAILPOINT("fs.watch.few") ? NODES_FEW : NODES_MAX;
 }
 
-/* Whether one more node may be made for the user. A user other than root may not have more nodes
- * than are still free. So a single user gets half of them, at most. */
-static bool has_room(const struct watch_names *names, uid_t uid)
-{
-    size_t n = HASH_COUNT(names->by_number), max = nodes_max();
-
-    return n < max && (uid == 0 || usage_of(names->users, uid) < max - n);
-}
-
 /* Finds or makes the node of a name in the directory `up`, or in the root of the view if `up` is
  * NULL. 0, QE_NOMEM or QE_MFILE. */
 static int node_for(struct watch_names *names, enum fs_view view, struct watch_node *up, const char *name,
@@ -133,7 +124,7 @@ static int node_for(struct watch_names *names, enum fs_view view, struct watch_n
     *out = n;
     if (n)
         return 0;
-    if (!has_room(names, uid))
+    if (!usage_has_room(names->users, uid, HASH_COUNT(names->by_number), nodes_max()))
         return QE_MFILE;
     n = calloc(1, sizeof *n + KEY_HEAD + len);
     if (!n || !usage_add(&names->users, uid, 1)) {
@@ -523,7 +514,7 @@ static void watch_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
     const struct watch_node *n = node_find(fs_of(req), node);
 
     if (n && n->file && is_ahead(req, n))
-        barrier_control_open(req, node, fi, watch_open_now);
+        gate_control_open(req, node, fi, watch_open_now);
     else
         watch_open_now(req, node, fi);
 }

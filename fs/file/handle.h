@@ -27,6 +27,7 @@ struct handle {
     struct handle *prev, *next; /* of the inode */
     size_t refs;                /* one until what RELEASE commits is settled; and one for each commit or request that is on its way */
     bool released;              /* no process has it open any more */
+    bool left;                  /* a close of it was answered whose commit is left to RELEASE */
     bool late;                  /* released with edits, whose commit is on its way: late.c */
 
     /* The open call. */
@@ -128,5 +129,7 @@ void handle_overtake(struct inode *in, pid_t tid, const struct handle *self);
 
 /* An open file of the thread's session that has edits, or commits on their way; or NULL. */
 struct handle *handle_dirty_of(struct inode *in, pid_t tid);
+/* Whether the file is open only by this thread, which has emptied it and not committed that yet. */
+bool handle_only_replaces(const struct inode *in, pid_t tid);
 
 #endif

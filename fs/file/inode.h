@@ -33,7 +33,6 @@ struct inode {
     int gone_err;                 /* GONE: what commits are told; 0: not gone, or unlinked, which is no failure */
     bool mapped;                  /* a program has mapped it: the kernel may have pages */
     bool emptied;                 /* opened with O_TRUNC, and not looked up since: tree/file.c */
-    bool told;                    /* a directory whose attributes the kernel may keep for a moment: barrier.c */
     struct file_lock *locks;      /* held on the file */
     size_t n_late;                /* commits on their way for which no close waits: late.c */
     struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */

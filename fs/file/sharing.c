@@ -43,12 +43,30 @@ static void forget_sizes(struct fs *fs, const struct store_change *changes, size
             kernel_drop_attributes(fs, changes[i].ino);
 }
 
-void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n)
+/* The kernel keeps attributes of directories for a moment, and does not see what other members do to them.
+ * A new content of a file changes no directory. */
+static void forget_directories(struct fs *fs, const struct store_change *changes, size_t n)
 {
     uint64_t parent = 0;
+
+    for (const struct store_change *c = changes; c < changes + n; c++) {
+        if (c->op == STORE_EV_PUT && !c->made)
+            continue;
+        if (store_ino_kind(c->ino) == STORE_DIR)
+            kernel_drop_attributes(fs, c->ino);
+        if (c->old_parent)
+            kernel_drop_attributes(fs, c->old_parent);
+        if (c->parent != parent)
+            kernel_drop_attributes(fs, parent = c->parent);
+    }
+}
+
+void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n)
+{
     bool any = false;
 
     forget_sizes(fs, changes, n);
+    forget_directories(fs, changes, n);
     if (!atomic_load(&fs->inodes->recalls))
         return;
     for (size_t i = 0; i < n; i++) {
@@ -56,8 +74,6 @@ void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n
             continue;
         any = true;
         kernel_drop_attributes(fs, changes[i].ino);
-        if (changes[i].parent != parent)
-            kernel_drop_attributes(fs, parent = changes[i].parent);
     }
     if (any)
         sharing_forget_names(fs);

@@ -2,7 +2,7 @@
  *
  * On a member that is alone every change comes through this mount. The kernel knows of it, or is
  * told, so it may keep names and attributes for seconds. With other members it may keep nothing,
- * and reads wait for barriers (barrier.c). Members can join and leave while the tree is mounted.
+ * and reads pass the gate (fs/fresh). Members can join and leave while the tree is mounted.
  * FUSE loop only, but where a comment says otherwise. */
 #ifndef QFS_FS_SHARING_H
 #define QFS_FS_SHARING_H
@@ -16,7 +16,7 @@ void sharing_follow(struct fs *fs); /* before each request, and when woken: has 
  * thread; waits for nobody. */
 bool sharing_forget_names(struct fs *fs);
 /* Replica's hook `changed`, on the store thread: the kernel drops the attributes of files with a new
- * content, and what it has of those that were deleted with their lease, since no call has told it. */
+ * content, of changed directories, and what it has of files that were deleted with their lease, since no call has told it. */
 void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n);
 /* Replica's hook `membership`: wakes the loop. Any thread. */
 void sharing_hook(struct fs *fs);

@@ -1,96 +1,312 @@
+/* The rule of the gate is the same for each request, whichever system call it is of.
+ *
+ * A request passes at once if this member has a read lease, and has applied all that touches what
+ * the request shows (replica_fresh_for). Else it waits for a read barrier. The answer to a barrier
+ * brings a lease, so the requests behind it pass at once. README.md lists who never waits. */
 #include "fs/fresh/gate.h"
 
-#include <sys/stat.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
 
-#include "fs/file/inode.h"
-#include "fs/fresh/barrier.h"
+#include "fs/file/handle.h"
+#include "fs/fresh/lookup.h"
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
+#include "fs/host/kernel.h"
+#include "fs/host/proc.h"
 #include "fs/tree/tree.h"
+#include "fs/wait/pending.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
-static bool pass(struct fs *fs, bool fresh)
+/* A thread sleeps so soon after its request, also on a busy machine. */
+#define AWAKE_NS INT64_C(500000000)
+#define LEAVING_NS INT64_C(5000000000) /* a walk that leaves a directory has come to the root by then */
+
+enum read_kind {
+    READ_LOOKUP, READ_GETATTR, READ_OPEN, READ_CREATE, READ_READDIR, READ_READLINK, READ_GETXATTR,
+    READ_LISTXATTR,
+};
+
+/* A request that may have to wait. */
+struct read {
+    enum read_kind kind;
+    fuse_ino_t node;   /* LOOKUP, CREATE: the parent */
+    const char *name;  /* LOOKUP, CREATE, GETXATTR; else NULL */
+    size_t size;
+    off_t off;
+    mode_t mode;
+    struct fuse_file_info fi;
+    gate_open_cb open; /* OPEN: of a file, a directory or a control file */
+    int64_t since_ns;  /* when the request began to wait */
+    int owed;          /* an earlier barrier of the same call has failed so; or 0 */
+};
+
+/* How long the kernel may keep the attributes of a node. */
+static double keep_s(struct fs *fs, fuse_ino_t node)
 {
-    if (fresh)
-        atomic_fetch_add(&fs->n_fresh, 1);
-    return fresh;
+    return node == STORE_ROOT_INO && clock_boottime_ns() < fs->leaving_until_ns ? 0 : moves_keep_s(fs, node);
 }
 
-/* Whether the names by which the caller came are sure. If some were looked up while this member had no lease, the end of the call has to see
- * whether they still lead here (barrier.c). */
-static bool came_well(fuse_req_t req, fuse_ino_t node)
+static void answer(fuse_req_t req, struct read *r)
 {
-    const struct walk *w = walk_find(fs_of(req), fuse_req_ctx(req)->pid);
-
-    return !w || !walk_leads_to(w, node) || walk_is_sure(w);
+    switch (r->kind) {
+    case READ_LOOKUP: lookup_answer(req, r->node, r->name); break;
+    case READ_GETATTR: attr_get(req, r->node, keep_s(fs_of(req), r->node)); break;
+    case READ_OPEN: r->open(req, r->node, &r->fi); break;
+    case READ_CREATE: file_create(req, r->node, r->name, r->mode, &r->fi); break;
+    case READ_READDIR: dir_read(req, r->node, r->size, r->off, &r->fi); break;
+    case READ_READLINK: name_readlink(req, r->node); break;
+    case READ_GETXATTR: xattrs_get(req, r->node, r->name, r->size); break;
+    case READ_LISTXATTR: xattrs_list(req, r->node, r->size); break;
+    }
 }
 
-/* What entries change by a name is known by its directory, so that is asked for, too. */
-bool gate_is_open(fuse_req_t req, fuse_ino_t node)
+/* ---- By a lease ---- */
+
+/* An entry of the log goes by the number of an inode, or by its name. Finds both keys for what the
+ * request shows. False: they are not known. */
+static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
 {
-    struct fs *fs = fs_of(req);
-    uint64_t reached = replica_reached(fs->replica), inos[] = {node, 0};
+    uint64_t ino = inode_ino(fs, r->node), parent = 0;
     struct store_attr attr;
-
-    if (!fs->opt->reads_leased || !came_well(req, node))
-        return false;
-    if (replica_fresh_for(fs->replica, reached, NULL, 0))
-        return pass(fs, true);
-    if (!node || store_getattr(fs->reader, STORE_HEAD, node, &attr))
-        return false;
-    inos[1] = attr.parent;
-    return pass(fs, replica_fresh_for(fs->replica, reached, inos, 2));
-}
-
-static void answer(fuse_req_t req, fuse_ino_t parent, const char *name, const struct store_attr *attr)
-{
-    struct fs *fs = fs_of(req);
-    struct walk *w = walk_get(fs, fuse_req_ctx(req)->pid);
-    double keep_s = 0;
-
-    if (w)
-        walk_step(w, parent, name, attr->ino, 0);
-    if (S_ISDIR(attr->mode))
-        keep_s = barrier_dir_keep(fs, inode_add(fs, attr->ino), true);
-    name_reply_entry(req, attr, keep_s);
-}
-
-/* A rename asks for both its names. If others have moved the file in between, it finds it by both, and the kernel does nothing for a rename
- * between two names of one file, and reports success. barrier.c looks which call it is. */
-static bool may_be_double(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node)
-{
-    const struct walk *w = walk_find(fs_of(req), fuse_req_ctx(req)->pid);
-
-    return w && walk_was_elsewhere(w, parent, name, node);
-}
-
-bool gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
-{
-    struct fs *fs = fs_of(req);
-    uint64_t reached = replica_reached(fs->replica), inos[] = {parent, 0};
-    struct store_attr attr;
+    struct buf name = {0};
     int err;
 
-    if (!fs->opt->reads_leased)
-        return false;
-    err = name_look(fs, fs->reader, parent, name, &attr);
-    inos[1] = err ? parent : attr.ino;
-    if (!came_well(req, parent) || (!err && may_be_double(req, parent, name, attr.ino)) || !pass(fs, replica_fresh_for(fs->replica, reached, inos, 2)))
-        return false;
-    if (err == QE_NOENT && name_lookup_pending(req, parent, name))
+    if (r->kind == READ_LOOKUP) {
+        keys[0] = store_name_hash(ino, r->name, strlen(r->name));
+        keys[1] = name_look(fs, r->node, r->name, &attr) ? keys[0] : attr.ino;
         return true;
-    if (err)
+    }
+    err = ino == STORE_ROOT_INO ? 0 : store_name(fs->reader, ino, &parent, &name);
+    keys[0] = store_name_hash(parent, name.data, name.len);
+    keys[1] = ino;
+    buf_fini(&name);
+    return !err;
+}
+
+/* Whether the store has all that was committed about what the request shows. */
+static bool is_fresh(struct fs *fs, const struct read *r)
+{
+    const uint64_t reached = replica_reached(fs->replica); /* before the store is read */
+    uint64_t keys[2];
+
+    if (replica_fresh(fs->replica))
+        return true;
+    return !fs_is_control(r->node) && keys_of(fs, r, keys) && replica_fresh_for(fs->replica, reached, keys, 2);
+}
+
+/* ---- By a barrier ---- */
+
+/* The kernel checks the permissions of a working directory also for a path that leaves it at once,
+ * like ../.quorum/status. That must work without a quorum. So this GETATTR is answered, and the error
+ * goes to the next request about the same directory. The GETATTR of the root shows that none comes. */
+static bool let_leave(fuse_req_t req, fuse_ino_t dir, int err)
+{
+    struct fs *fs = fs_of(req);
+    uint64_t shape = 0;
+    const enum proc_call call = proc_call_of(fuse_req_ctx(req)->pid, &shape);
+
+    if (call == PROC_CALL_AWAKE)
+        return false;
+    if (call == PROC_CALL_DESCRIPTOR) {
         fuse_reply_err(req, fs_errno(err));
-    else if (!S_ISDIR(attr.mode) || moves_pass(req, parent, attr.ino))
-        answer(req, parent, name, &attr);
+        return true;
+    }
+    walk_owe_error(req, dir, err, shape); /* if not, that request waits for a barrier of its own */
+    fs->leaving_until_ns = clock_boottime_ns() + LEAVING_NS;
+    kernel_drop_attributes(fs, STORE_ROOT_INO);
+    attr_get(req, dir, 0);
     return true;
 }
 
-/* The call may go on from a directory. */
+/* Answers a request whose barrier has failed. False: that cannot be done before its caller sleeps. */
+static bool refuse(fuse_req_t req, const struct read *r, int err)
+{
+    const bool may_leave = r->kind == READ_GETATTR && err == QE_TIMEDOUT && !r->owed &&
+                           store_ino_kind(r->node) == STORE_DIR && fs_of(req)->opt->default_permissions;
+
+    if (may_leave || r->kind == READ_LOOKUP) {
+        if (may_leave ? let_leave(req, r->node, err) : lookup_refuse(req, r->node, r->name, err))
+            return true;
+        if (clock_boottime_ns() - r->since_ns < AWAKE_NS)
+            return false;
+    }
+    fuse_reply_err(req, fs_errno(err));
+    return true;
+}
+
+static bool refuse_late(fuse_req_t req, void *data)
+{
+    return refuse(req, data, QE_TIMEDOUT);
+}
+
+static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct read *r = data;
+
+    (void)rev, (void)ino;
+    if (r->owed)
+        err = r->owed;
+    if (req && err && !refuse(req, r, err)) {
+        sched_yield(); /* the caller may want this processor */
+        pending_barrier_late(fs, req, settle, refuse_late, r);
+        return;
+    }
+    if (req && !err)
+        answer(req, r);
+    free(r);
+}
+
+/* A call whose barrier has failed once does not wait for another. */
+static void wait_for_barrier(fuse_req_t req, const struct read *want)
+{
+    struct fs *fs = fs_of(req);
+    const size_t name_size = want->name ? strlen(want->name) + 1 : 0;
+    struct read *r = malloc(sizeof *r + name_size);
+
+    if (!r) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    *r = *want;
+    if (want->name)
+        r->name = memcpy(r + 1, want->name, name_size);
+    r->since_ns = clock_boottime_ns();
+    if (r->owed) {
+        settle(fs, req, r->owed, 0, 0, r);
+        return;
+    }
+    atomic_fetch_add(&fs->n_barriers, 1);
+    pending_barrier_late(fs, req, settle, refuse_late, r);
+}
+
+/* ---- The gate ---- */
+
+/* `newest`: the request has to show the newest state of the cluster. */
+static void pass(fuse_req_t req, struct read *r, bool newest)
+{
+    struct fs *fs = fs_of(req);
+
+    r->owed = walk_take_error(req, r->node);
+    if (r->kind != READ_LOOKUP)
+        walk_pause(req);
+    newest = newest && fs->shared && !FAILPOINT("fs.barrier.off") &&
+             (fs_is_control(r->node) || !creation_is_private(fs, inode_find(fs, r->node)));
+    if (!r->owed && !newest) {
+        answer(req, r);
+    } else if (!r->owed && fs->opt->reads_leased && is_fresh(fs, r)) {
+        atomic_fetch_add(&fs->n_fresh, 1);
+        answer(req, r);
+    } else {
+        wait_for_barrier(req, r);
+    }
+}
+
+static bool reads_newest(fuse_req_t req)
+{
+    return !fs_of(req)->opt->reads_local;
+}
+
+/* Whether the caller has the file open only to replace its content. What others have written there
+ * does not matter to it. */
+static bool is_replacing(fuse_req_t req, fuse_ino_t node)
+{
+    const struct inode *in = inode_find(fs_of(req), node);
+
+    return in && handle_only_replaces(in, fuse_req_ctx(req)->pid);
+}
+
+void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    pass(req, &(struct read){.kind = READ_LOOKUP, .node = parent, .name = name}, reads_newest(req));
+}
+
+static void getattr_pass(fuse_req_t req, fuse_ino_t node)
+{
+    pass(req, &(struct read){.kind = READ_GETATTR, .node = node},
+         reads_newest(req) && node != STORE_ROOT_INO && !is_replacing(req, node));
+}
+
 void gate_getattr(fuse_req_t req, fuse_ino_t node)
 {
-    bool dir = store_ino_kind(node) == STORE_DIR;
+    if (store_ino_kind(node) != STORE_DIR || !moves_wait(req, node, getattr_pass))
+        getattr_pass(req, node);
+}
 
-    if (!dir)
-        barrier_end_walk(req);
-    attr_get(req, node, dir ? barrier_dir_keep(fs_of(req), inode_find(fs_of(req), node), true) : 0);
+/* OPEN for writing with `reads = local`, behind its barrier. The names of its path were looked up
+ * before that. After ESTALE the kernel looks them up again. */
+static void open_by_old_names(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    if (walk_must_repeat(req, node))
+        fuse_reply_err(req, ESTALE);
+    else
+        file_open(req, node, fi);
+}
+
+/* A kernel that checks permissions asks for the attributes of a file before each OPEN, since it may
+ * not keep them. That GETATTR has passed the gate for the same call. */
+void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_OPEN, .node = node, .fi = *fi, .open = file_open};
+    const bool writes = (fi->flags & O_ACCMODE) != O_RDONLY || (fi->flags & O_TRUNC);
+
+    if (reads_newest(req)) {
+        pass(req, &r, !fs_of(req)->opt->default_permissions || is_replacing(req, node));
+        return;
+    }
+    if (writes && fs_of(req)->shared)
+        r.open = open_by_old_names;
+    pass(req, &r, writes);
+}
+
+/* The LOOKUP before it has passed the gate, unless reads are local. */
+void gate_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+                 struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_CREATE, .node = parent, .name = name, .mode = mode, .fi = *fi};
+
+    pass(req, &r, !reads_newest(req));
+}
+
+void gate_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_OPEN, .node = node, .fi = *fi, .open = dir_open};
+
+    pass(req, &r, reads_newest(req));
+}
+
+/* OPENDIR has passed the gate for the first listing. rewinddir begins another one. */
+void gate_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                  struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_READDIR, .node = node, .size = size, .off = off, .fi = *fi};
+
+    pass(req, &r, reads_newest(req) && off == 0 && !dir_is_fresh(fi));
+}
+
+void gate_readlink(fuse_req_t req, fuse_ino_t node)
+{
+    pass(req, &(struct read){.kind = READ_READLINK, .node = node}, reads_newest(req));
+}
+
+/* Only user.* is stored. The kernel asks for others by itself, for instance before a write. */
+void gate_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
+{
+    struct read r = {.kind = READ_GETXATTR, .node = node, .name = name, .size = size};
+
+    pass(req, &r, reads_newest(req) && !strncmp(name, "user.", 5));
+}
+
+void gate_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
+{
+    pass(req, &(struct read){.kind = READ_LISTXATTR, .node = node, .size = size}, reads_newest(req));
+}
+
+void gate_control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, gate_open_cb open)
+{
+    pass(req, &(struct read){.kind = READ_OPEN, .node = node, .fi = *fi, .open = open}, true);
 }

@@ -1,14 +1,28 @@
-/* gate: requests that need no read barrier, since this member has a read lease and its store has all that was committed (replica_fresh). Each is
- * answered from the store at once, a LOOKUP too. So nobody has to know of which system call it is. FUSE loop only. */
+/* gate: a read shows every commit that had returned before it, on any member.
+ *
+ * ops.c calls these functions for requests of the live tree. Each replies exactly once: at once if
+ * this member's store is known to be new enough, else after a read barrier. FUSE loop only. */
 #ifndef QFS_FS_GATE_H
 #define QFS_FS_GATE_H
 
 #include "fs/fs.h"
 
-/* Whether a request that shows something of this node passes; 0: it shows something of the whole cluster. It is asked for each one, just before
- * that is answered. */
-bool gate_is_open(fuse_req_t req, fuse_ino_t node);
-bool gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name); /* false: it does not pass, and was not answered */
+void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void gate_getattr(fuse_req_t req, fuse_ino_t node);
+void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void gate_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+                 struct fuse_file_info *fi);
+void gate_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void gate_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                  struct fuse_file_info *fi);
+void gate_readlink(fuse_req_t req, fuse_ino_t node);
+void gate_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size);
+void gate_listxattr(fuse_req_t req, fuse_ino_t node, size_t size);
+
+/* OPEN of a control file that shows the newest state of the cluster, also with `reads = local`.
+ * `open` replies. */
+typedef void (*gate_open_cb)(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void gate_control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi,
+                       gate_open_cb open);
 
 #endif

@@ -19,7 +19,7 @@
  *   there. Whatever other answer it gets, it looks the name up anew.
  * - mkdir, mknod and symlink do not walk again when their last name is there. They wait before that
  *   name is looked up.
- * - A thread that walks again because of a barrier (barrier.c) must not be told ESTALE once more.
+ * - A thread that walks again because of old names (gate.c) must not be told ESTALE once more.
  *   It waits in each directory from or to which others are to be moved. */
 #include "fs/fresh/moves.h"
 
@@ -36,7 +36,9 @@
 enum {
     TIMES_MAX = 2, /* ESTALE for one directory: for the old name, and for the one looked up anew */
     WAIT_MS = 100, /* the replayer waits for local operations, which take some ms each */
+    CALL_MS = 200, /* a call that was told ESTALE comes back within this time */
 };
+static const double KEEP_S = 0.01;
 
 struct move_wait { /* a GETATTR that waits */
     struct move_wait *next; /* in fs->moves */
@@ -47,32 +49,42 @@ struct move_wait { /* a GETATTR that waits */
     moves_go_cb go;
 };
 
-/* Whether the LOOKUP may be answered ESTALE. Counts how often it could have been. */
-static bool may_walk_again(struct walk *w, enum proc_call call, uint64_t shape, fuse_ino_t parent, fuse_ino_t dir)
+double moves_keep_s(struct fs *fs, fuse_ino_t node)
 {
-    unsigned times = walk_moving_times(w, parent, dir, shape);
+    return fs->shared && store_ino_kind(node) == STORE_DIR && !replay_moves_wait(fs) ? KEEP_S : 0;
+}
 
-    walk_set_moving(w, parent, dir, shape, times + 1);
-    return times < TIMES_MAX && !walk_is_due(w) && call != PROC_CALL_MAKE &&
-           call != PROC_CALL_AWAKE && call != PROC_CALL_UNKNOWN;
+/* How often this call has found a moving directory in `parent`. */
+static unsigned times_told(const struct walk_moving *m, fuse_ino_t parent, uint64_t shape)
+{
+    return m->parent == parent && m->shape == shape && clock_boottime_ns() < m->until_ns ? m->times : 0;
+}
+
+static void note_told(struct walk_moving *m, fuse_ino_t parent, fuse_ino_t dir, uint64_t shape, unsigned times)
+{
+    *m = (struct walk_moving){.dir = dir, .parent = parent, .shape = shape, .times = times,
+                              .until_ns = clock_boottime_ns() + CALL_MS * INT64_C(1000000)};
 }
 
 bool moves_pass(fuse_req_t req, fuse_ino_t parent, fuse_ino_t dir)
 {
     struct fs *fs = fs_of(req);
-    pid_t tid = fuse_req_ctx(req)->pid;
-    struct walk *w = walk_find(fs, tid);
+    struct walk_moving *m = walk_moving(req);
     enum proc_call call;
     uint64_t shape = 0;
+    unsigned times;
 
     replay_drain(fs); /* the move may have been applied, and not be known to inotify/ yet */
-    if (w && walk_moving(w, parent) == dir && !replay_is_moving(fs, dir))
-        walk_set_moving(w, 0, 0, 0, 0); /* it has arrived */
-    if (!w || !replay_is_moving(fs, dir))
+    if (m && m->dir == dir && !replay_is_moving(fs, dir))
+        *m = (struct walk_moving){0}; /* it has arrived */
+    if (!m || !replay_is_moving(fs, dir))
         return true;
-    call = proc_call_of(tid, &shape);
+    call = proc_call_of(fuse_req_ctx(req)->pid, &shape);
     kernel_drop_attributes(fs, parent);
-    if (!may_walk_again(w, call, shape, parent, dir))
+    times = m->dir == dir ? times_told(m, parent, shape) : 0;
+    note_told(m, parent, dir, shape, times + 1);
+    if (times >= TIMES_MAX || walk_repeats(req) || call == PROC_CALL_MAKE || call == PROC_CALL_AWAKE ||
+        call == PROC_CALL_UNKNOWN)
         return true;
     fuse_reply_err(req, ESTALE);
     return false;
@@ -95,35 +107,34 @@ static void moves_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
 /* Whether the thread, which comes to `node`, should wait until nothing is moved there. The second
  * walk should. A call that makes a name should if it has not looked that name up yet: after the
  * LOOKUP the kernel has locked the directory. */
-static bool is_in_time(const struct walk *w, enum proc_call call, uint64_t shape, fuse_ino_t node)
+static bool is_in_time(fuse_req_t req, enum proc_call call, fuse_ino_t node)
 {
-    return walk_is_on_way(w, shape) || (call == PROC_CALL_MAKE && !walk_has_looked(w, node, shape));
+    return walk_repeats(req) || (call == PROC_CALL_MAKE && !walk_has_looked(req, node));
 }
 
 /* Whether the thread has to wait. `dir` gets the directory that it was told of before, or 0 if it
  * waits for any directory from or to `node`. */
-static bool has_to_wait(struct fs *fs, pid_t tid, fuse_ino_t node, fuse_ino_t *dir)
+static bool has_to_wait(fuse_req_t req, fuse_ino_t node, fuse_ino_t *dir)
 {
-    struct walk *w = replay_moves_wait(fs) ? walk_get(fs, tid) : NULL;
+    struct fs *fs = fs_of(req);
+    struct walk_moving *m = replay_moves_wait(fs) ? walk_moving(req) : NULL;
     uint64_t shape = 0;
-    enum proc_call call = w ? proc_call_of(tid, &shape) : PROC_CALL_UNKNOWN;
+    enum proc_call call = m ? proc_call_of(fuse_req_ctx(req)->pid, &shape) : PROC_CALL_UNKNOWN;
 
-    if (!w || call == PROC_CALL_AWAKE || call == PROC_CALL_UNKNOWN)
+    if (call == PROC_CALL_AWAKE || call == PROC_CALL_UNKNOWN)
         return false;
-    *dir = walk_moving(w, node);
-    if (*dir && walk_moving_times(w, node, *dir, shape)) {
-        walk_set_moving(w, node, *dir, shape, TIMES_MAX);
-        return replay_is_moving(fs, *dir);
-    }
-    *dir = 0;
-    return replay_moves_in(fs, node) && is_in_time(w, call, shape, node);
+    *dir = times_told(m, node, shape) ? m->dir : 0;
+    if (!*dir)
+        return replay_moves_in(fs, node) && is_in_time(req, call, node);
+    note_told(m, node, *dir, shape, TIMES_MAX);
+    return replay_is_moving(fs, *dir);
 }
 
 bool moves_wait(fuse_req_t req, fuse_ino_t node, moves_go_cb go)
 {
     struct fs *fs = fs_of(req);
     fuse_ino_t dir;
-    struct move_wait *m = has_to_wait(fs, fuse_req_ctx(req)->pid, node, &dir) ? malloc(sizeof *m) : NULL;
+    struct move_wait *m = has_to_wait(req, node, &dir) ? malloc(sizeof *m) : NULL;
     struct pending *p;
 
     if (!m)

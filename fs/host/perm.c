@@ -2,6 +2,7 @@
 #include "fs/host/perm.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 enum { GROUPS_GUESS = 64 };
@@ -38,7 +39,7 @@ void perm_fini(struct perm *p)
     p->n_groups = 0;
 }
 
-static bool in_group(const struct perm *p, gid_t gid)
+bool perm_in_group(const struct perm *p, gid_t gid)
 {
     for (size_t i = 0; i < p->n_groups; i++)
         if (p->groups[i] == gid)
@@ -48,9 +49,28 @@ static bool in_group(const struct perm *p, gid_t gid)
 
 bool perm_allows(const struct perm *p, uint32_t mode, uint32_t uid, uint32_t gid, unsigned want)
 {
-    unsigned have = p->uid == uid ? mode >> 6 : in_group(p, gid) ? mode >> 3 : mode;
+    unsigned have = p->uid == uid ? mode >> 6 : perm_in_group(p, gid) ? mode >> 3 : mode;
 
     return p->uid == 0 || (have & want) == want;
+}
+
+int perm_find(const struct perm *p, struct store_reader *r, int64_t at, const char *path, size_t len, struct store_attr *out)
+{
+    const char *const end = path + len;
+    int err = store_getattr(r, at, STORE_ROOT_INO, out);
+
+    while (!err && path < end) {
+        const char *slash = memchr(path, '/', (size_t)(end - path)), *stop = slash ? slash : end;
+
+        if (stop > path && store_ino_kind(out->ino) != STORE_DIR)
+            return QE_NOENT;
+        if (stop > path && p && !perm_allows(p, out->mode, out->uid, out->gid, PERM_SEARCH))
+            return QE_ACCES;
+        if (stop > path)
+            err = store_lookup(r, at, out->ino, path, (size_t)(stop - path), out);
+        path = slash ? slash + 1 : end;
+    }
+    return err;
 }
 
 int perm_to_remove(const struct perm *p, const struct store_attr *dir, const struct store_attr *file)

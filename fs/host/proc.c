@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -30,15 +31,22 @@ bool proc_exists(pid_t tgid)
     return tgid > 0 && (!kill(tgid, 0) || errno != ESRCH);
 }
 
+/* The process that was found last for a thread is tried first, since that needs no look into /proc. */
 pid_t proc_tgid(pid_t tid)
 {
+    static _Atomic pid_t guesses[256];
+    _Atomic pid_t *place = &guesses[(unsigned)tid % 256];
+    const pid_t guess = atomic_load(place);
     char text[PROC_STATUS_MAX];
     uint64_t tgid;
 
     if (tid <= 0 || !tgkill(tid, tid, 0) || errno != ESRCH) /* most callers are their process's first thread */
         return tid;
+    if (guess != tid && proc_is_in(tid, guess))
+        return guess;
     if (proc_read_text(tid, "status", text, sizeof text) <= 0 || !proc_find_field(text, "\nTgid:", 10, &tgid))
         return tid;
+    atomic_store(place, (pid_t)tgid);
     return (pid_t)tgid;
 }
 

@@ -52,11 +52,10 @@ bool proc_is_in_exec(pid_t tid);
 enum proc_call {
     PROC_CALL_UNKNOWN,    /* the file may not be read, or does not tell */
     PROC_CALL_AWAKE,      /* the thread does not sleep yet: the file tells a moment later */
-    PROC_CALL_STAT,       /* asks for attributes, by path */
     PROC_CALL_DESCRIPTOR, /* works on an open descriptor and walks no path */
     PROC_CALL_MAKE,       /* makes a name, and fails if there is one */
-    PROC_CALL_SET,        /* sets attributes of what it finds at the end of its path */
-    PROC_CALL_CHANGE,     /* removes or moves a name of the directory that it finds */
+    PROC_CALL_CHANGE,     /* removes what it finds, or sets its attributes */
+    PROC_CALL_RENAME,
     PROC_CALL_OTHER,
 };
 enum proc_call proc_call_of(pid_t tid, uint64_t *shape);

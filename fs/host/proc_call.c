@@ -26,9 +26,6 @@ static enum proc_call old_call_kind(long nr, const unsigned long args[6])
 {
     switch (nr) {
 #ifdef SYS_stat
-    case SYS_stat:
-    case SYS_lstat:
-        return PROC_CALL_STAT;
     case SYS_open:
         return open_kind(args[1]);
     case SYS_mkdir:
@@ -42,11 +39,11 @@ static enum proc_call old_call_kind(long nr, const unsigned long args[6])
     case SYS_utime:
     case SYS_utimes:
     case SYS_futimesat:
-        return PROC_CALL_SET;
     case SYS_unlink:
     case SYS_rmdir:
-    case SYS_rename:
         return PROC_CALL_CHANGE;
+    case SYS_rename:
+        return PROC_CALL_RENAME;
     case SYS_fstat:
         return PROC_CALL_DESCRIPTOR;
 #endif
@@ -62,10 +59,10 @@ static enum proc_call call_kind(long nr, const unsigned long args[6])
     switch (nr) {
 #ifdef SYS_newfstatat
     case SYS_newfstatat:
-        return is_by_descriptor(args[1], args[3]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_STAT;
+        return is_by_descriptor(args[1], args[3]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_OTHER;
 #endif
     case SYS_statx:
-        return is_by_descriptor(args[1], args[2]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_STAT;
+        return is_by_descriptor(args[1], args[2]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_OTHER;
     case SYS_openat:
         return open_kind(args[2]);
     case SYS_mkdirat:
@@ -74,17 +71,17 @@ static enum proc_call call_kind(long nr, const unsigned long args[6])
     case SYS_linkat:
         return PROC_CALL_MAKE;
     case SYS_fchmodat:
-        return PROC_CALL_SET;
-    case SYS_fchownat:
-        return is_by_descriptor(args[1], args[4]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_SET;
-    case SYS_utimensat:
-        return is_by_descriptor(args[1], args[3]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_SET;
     case SYS_unlinkat:
+        return PROC_CALL_CHANGE;
+    case SYS_fchownat:
+        return is_by_descriptor(args[1], args[4]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_CHANGE;
+    case SYS_utimensat:
+        return is_by_descriptor(args[1], args[3]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_CHANGE;
 #ifdef SYS_renameat
     case SYS_renameat:
 #endif
     case SYS_renameat2:
-        return PROC_CALL_CHANGE;
+        return PROC_CALL_RENAME;
     case SYS_fgetxattr:
     case SYS_flistxattr:
     case SYS_fsetxattr:

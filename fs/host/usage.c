@@ -12,6 +12,20 @@ size_t usage_of(const struct usage *table, uid_t uid)
     return u ? u->n : 0;
 }
 
+size_t usage_all(const struct usage *table)
+{
+    size_t all = 0;
+
+    for (const struct usage *u = table; u; u = u->hh.next)
+        all += u->n;
+    return all;
+}
+
+bool usage_has_room(const struct usage *table, uid_t uid, size_t all, size_t max)
+{
+    return all < max && (uid == 0 || usage_of(table, uid) < max - all);
+}
+
 bool usage_add(struct usage **table, uid_t uid, size_t n)
 {
     struct usage *u;
@@ -43,4 +57,10 @@ void usage_drop(struct usage **table, uid_t uid, size_t n)
         return;
     HASH_DEL(*table, u);
     free(u);
+}
+
+void usage_fini(struct usage **table)
+{
+    while (*table)
+        usage_drop(table, (*table)->uid, (*table)->n);
 }

@@ -15,7 +15,12 @@ struct usage {
 };
 
 size_t usage_of(const struct usage *table, uid_t uid);
+size_t usage_all(const struct usage *table); /* of all users */
+/* Whether the user may have one more, when all together have `all` and may have `max`: who is not
+ * root may not have more than are still free. So a single user gets half of them, at most. */
+bool usage_has_room(const struct usage *table, uid_t uid, size_t all, size_t max);
 bool usage_add(struct usage **table, uid_t uid, size_t n);  /* false: out of memory, nothing is counted */
 void usage_drop(struct usage **table, uid_t uid, size_t n); /* of what was added */
+void usage_fini(struct usage **table);
 
 #endif

@@ -22,7 +22,6 @@
 #include "fs/file/sharing.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay_parts.h"
-#include "fs/inotify/replayer.h"
 #include "store/base/clock.h"
 
 enum {
@@ -685,7 +684,7 @@ int replay_tick(struct fs *fs, int wait_ms)
 
 /* ---- Life ---- */
 
-int replay_fork(struct fs *fs, struct buf *why)
+int replay_begin(struct fs *fs)
 {
     struct replay *r = calloc(1, sizeof *r);
     struct epoll_event ev = {.events = EPOLLIN};
@@ -694,13 +693,12 @@ int replay_fork(struct fs *fs, struct buf *why)
         return QE_NOMEM;
     fs->replay = r;
     r->fs = fs;
-    r->inject = r->crew.control = r->crew.epoll = r->poll = r->wake = -1;
+    r->crew.gone = fs->opt->read_only; /* then there are no helpers */
+    r->inject = r->crew.epoll = r->poll = r->wake = -1;
     for (size_t i = 0; i < CREW_MAX + CREW_LOST_MAX; i++)
         r->crew.workers[i].sock = -1;
     replay__mail_init(r);
     replay_queue_init(&r->queue);
-    if (!fs->opt->read_only && replayer_fork(fs->opt->mountpoint, &r->crew.supervisor, &r->crew.control, why))
-        return QE_IO;
     r->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     r->poll = epoll_create1(EPOLL_CLOEXEC);
     r->crew.epoll = epoll_create1(EPOLL_CLOEXEC);

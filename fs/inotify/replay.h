@@ -23,9 +23,8 @@ void replay_stats(struct fs *fs, struct replay_stats *out);
 
 /* ---- Life (mount.c) ---- */
 
-/* Forks the replayer: before any thread exists and before /dev/fuse is opened. 0 or QE_* with a
- * sentence. */
-int replay_fork(struct fs *fs, struct buf *why);
+/* Makes fs->replay, before requests can come. 0 or QE_*. */
+int replay_begin(struct fs *fs);
 /* Begins to take changes, when the tree is mounted. */
 int replay_open(struct fs *fs);
 int replay_fd(struct fs *fs);                    /* readable when replay_woken has work */

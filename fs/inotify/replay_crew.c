@@ -11,15 +11,12 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "fs/host/helper.h"
 #include "fs/inotify/replay_parts.h"
 #include "fs/inotify/replayer.h"
 #include "store/base/clock.h"
-
-enum { CLOSE_WAIT_MS = 2000, CLOSE_LOOK_MS = 5 };
 
 struct replay_frame *replay__frame_of(struct replay *r, pid_t pid)
 {
@@ -67,9 +64,9 @@ static void hire(struct replay *r)
 
     while (w < end && w->sock >= 0)
         w++;
-    if (w == end || c->control < 0)
+    if (w == end || c->gone)
         return;
-    err = replayer_hire(c->control, &w->sock);
+    err = helpers_hire(r->fs->helpers, HELPER_REPLAYER, &w->sock);
     if (err == QE_AGAIN) { /* replay__dispatch asks again while an item waits */
         if (!c->refused)
             log_warn("replay", "no worker can be had now: watchers have to wait");
@@ -78,8 +75,7 @@ static void hire(struct replay *r)
     }
     if (err) {
         log_error("replay", "cannot have a worker: changes of other members are not told to watchers until this is mounted again");
-        close(c->control);
-        c->control = -1;
+        c->gone = true;
         return;
     }
     c->refused = false;
@@ -117,7 +113,7 @@ struct replay_worker *replay__crew_idle(struct replay *r, uint64_t dir)
 
 bool replay__crew_is_gone(const struct replay *r)
 {
-    bool any = r->crew.control >= 0;
+    bool any = !r->crew.gone;
 
     for (size_t i = 0; i < CREW_MAX + CREW_LOST_MAX; i++)
         any = any || (r->crew.workers[i].sock >= 0 && !r->crew.workers[i].lost);
@@ -210,16 +206,12 @@ void replay__crew_stop(struct replay *r)
     for (size_t i = 0; i < CREW_MAX + CREW_LOST_MAX; i++)
         if (c->workers[i].sock >= 0)
             shutdown(c->workers[i].sock, SHUT_WR); /* the worker stays known until it has ended */
-    if (c->control >= 0)
-        close(c->control);
-    c->control = -1;
+    c->gone = true;
 }
 
-/* Workers end when the mount is gone, and the supervisor when `control` is closed. */
 void replay__crew_close(struct replay *r)
 {
     struct replay_crew *c = &r->crew;
-    const struct timespec pause = {.tv_nsec = CLOSE_LOOK_MS * 1000000L};
 
     for (size_t i = 0; i < CREW_MAX + CREW_LOST_MAX; i++)
         if (c->workers[i].sock >= 0)
@@ -227,12 +219,4 @@ void replay__crew_close(struct replay *r)
     if (c->epoll >= 0)
         close(c->epoll);
     c->epoll = -1;
-    for (int ms = 0; c->supervisor > 0; ms += CLOSE_LOOK_MS) {
-        if (ms >= CLOSE_WAIT_MS)
-            kill(c->supervisor, SIGKILL);
-        if (waitpid(c->supervisor, NULL, WNOHANG) != 0)
-            c->supervisor = 0;
-        else
-            nanosleep(&pause, NULL);
-    }
 }

@@ -22,6 +22,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "fs/host/perm.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
 
@@ -52,15 +53,12 @@ static void settled(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_
 /* The directory of a path, and its last name. */
 static int find_parent(struct fs *fs, const char *path, uint64_t *parent, const char **name)
 {
-    struct store_attr attr = {.ino = STORE_ROOT_INO};
-    const char *slash;
-    int err = 0;
+    const char *slash = strrchr(path, '/');
+    struct store_attr attr;
+    int err = perm_find(NULL, fs->reader, STORE_HEAD, path, slash ? (size_t)(slash - path) : 0, &attr);
 
-    while (!err && (slash = strchr(path, '/'))) {
-        err = store_lookup(fs->reader, STORE_HEAD, attr.ino, path, (size_t)(slash - path), &attr);
-        path = slash + 1;
-    }
-    *parent = attr.ino;
+    path = slash ? slash + 1 : path;
+    *parent = err ? 0 : attr.ino;
     *name = strcmp(path, ".") ? path : "";
     return err;
 }

@@ -72,8 +72,7 @@ struct replay_worker {
 };
 
 struct replay_crew {
-    int control;         /* to the supervisor; -1: there is none */
-    pid_t supervisor;
+    bool gone;           /* no worker can be had any more */
     int epoll;           /* of all sockets */
     size_t n_busy;       /* workers with an order */
     bool refused;        /* the last time that a worker was asked for, there was none: logged */
@@ -94,7 +93,7 @@ void replay__crew_look(struct replay *r);
 /* Replaces workers whose order was sent before that time. The orders are reported as ETIMEDOUT. */
 void replay__crew_replace(struct replay *r, int64_t before_ns);
 void replay__crew_stop(struct replay *r);  /* no more orders; workers end when their call returns */
-void replay__crew_close(struct replay *r); /* the mount is gone: waits for the supervisor */
+void replay__crew_close(struct replay *r);
 /* replay.c: the order of the frame has ended, with an errno or 0. */
 void replay__reported(struct replay *r, struct replay_frame *f, int error);
 

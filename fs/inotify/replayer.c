@@ -1,8 +1,8 @@
-/* The processes of replayer.h. Nothing here touches the store, the log or libfuse; every failure is
- * an errno in a report.
+/* The worker's side of replayer.h. Nothing here touches the store, the log or libfuse; every failure
+ * is an errno in a report.
  *
  * A worker carries out an order in these steps (perform). It opens the mount through the parent
- * directory of the mount point, which the supervisor has open since before the mount: so it needs
+ * directory of the mount point, which has been open since before the mount: so it needs
  * no right to search what is above. It compares the device number. It opens one or two directories
  * by one path walk each, with O_PATH, which makes no event. Then it makes the system calls, and
  * closes everything. */
@@ -11,17 +11,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -257,151 +254,30 @@ static int perform(int parent, const char *base, const char *message, size_t len
     return err;
 }
 
-static _Noreturn void worker_main(int sock, int parent, const char *base)
+void replayer_main(int sock, const void *data)
 {
+    const struct replayer_place *place = data;
     static char message[REPLAYER_ORDER_MAX];
     struct replayer_report report = {.pid = (int32_t)getpid(), .err = -1};
     ssize_t n = 0;
 
-    prctl(PR_SET_NAME, "qfs-replay-work");
     do {
         if (report.err != NOT_REPORTED && send(sock, &report, sizeof report, MSG_NOSIGNAL) != sizeof report)
             break;
         do
             n = recv(sock, message, sizeof message, 0);
         while (n < 0 && errno == EINTR);
-        report.err = n > 0 ? perform(parent, base, message, (size_t)n) : 0;
+        report.err = n > 0 ? perform(place->parent, place->base, message, (size_t)n) : 0;
     } while (n > 0);
-    _exit(0);
 }
 
-/* ---- The supervisor ---- */
-
-/* Has the process killed when its parent dies, which may have happened already. */
-static void die_with(pid_t parent)
+int replayer_find(const char *mountpoint, struct replayer_place *out)
 {
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
-        _exit(0);
-}
-
-/* Closes all that the daemon had open, but for two descriptors. */
-static void keep_only(int a, int b)
-{
-    int low = a < b ? a : b, high = a < b ? b : a, null;
-
-    if (low > 3)
-        close_range(3, (unsigned)low - 1, 0);
-    if (high > low + 1)
-        close_range((unsigned)low + 1, (unsigned)high - 1, 0);
-    close_range((unsigned)high + 1, ~0U, 0);
-    null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (int fd = 0; null >= 0 && fd < 3; fd++)
-        dup2(null, fd);
-    if (null > 2)
-        close(null);
-}
-
-/* The socket that a message on `control` brings. NO_SOCKET: no descriptor was free; the daemon sees
- * that its end is closed, and asks again. -1: the daemon is gone. */
-static int receive_socket(int control)
-{
-    char byte, space[CMSG_SPACE(sizeof(int))];
-    struct iovec iov = {&byte, 1};
-    struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof space};
-    struct cmsghdr *c;
-    ssize_t n;
-    int fd = NO_SOCKET;
-
-    do
-        n = recvmsg(control, &m, MSG_CMSG_CLOEXEC);
-    while (n < 0 && (errno == EINTR || errno == ENOMEM || errno == ENOBUFS));
-    if (n <= 0)
-        return -1;
-    c = CMSG_FIRSTHDR(&m);
-    if (c && c->cmsg_type == SCM_RIGHTS)
-        memcpy(&fd, CMSG_DATA(c), sizeof fd);
-    return fd;
-}
-
-/* Signals that may be sent to a whole group or unit: the daemon decides when to end. */
-static const int not_ours[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
-
-static _Noreturn void supervisor_main(int control, int parent, const char *base)
-{
-    int sock;
-
-    prctl(PR_SET_NAME, "qfs-replayer");
-    keep_only(control, parent);
-    if (chdir("/"))
-        _exit(1);
-    signal(SIGCHLD, SIG_IGN); /* workers that end leave nothing behind */
-    for (size_t i = 0; i < sizeof not_ours / sizeof *not_ours; i++)
-        signal(not_ours[i], SIG_IGN);
-    while ((sock = receive_socket(control)) != -1) {
-        pid_t me = getpid(), pid = sock < 0 ? -1 : fork();
-
-        if (pid == 0) {
-            close(control);
-            die_with(me);
-            worker_main(sock, parent, base);
-        }
-        if (sock >= 0)
-            close(sock); /* if fork has failed, the daemon sees that its end is closed */
-    }
-    _exit(0);
-}
-
-int replayer_fork(const char *mountpoint, pid_t *pid, int *control, struct buf *why)
-{
-    const char *slash = strrchr(mountpoint, '/'), *base = slash && slash[1] ? slash + 1 : ".";
+    const char *slash = strrchr(mountpoint, '/');
     char *above = strndup(mountpoint, slash && slash > mountpoint ? (size_t)(slash - mountpoint) : 1);
-    int ends[2] = {-1, -1}, parent = above ? open(above, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
-    pid_t me = getpid();
 
+    out->base = slash && slash[1] ? slash + 1 : ".";
+    out->parent = above ? open(above, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
     free(above);
-    if (parent < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends)) {
-        buf_printf(why, "cannot prepare the process that feeds inotify: %s", strerror(errno));
-        if (parent >= 0)
-            close(parent);
-        return QE_IO;
-    }
-    fflush(NULL);
-    *pid = fork();
-    if (*pid == 0) {
-        die_with(me);
-        supervisor_main(ends[1], parent, base);
-    }
-    close(parent);
-    close(ends[1]);
-    *control = ends[0];
-    if (*pid > 0)
-        return 0;
-    buf_printf(why, "cannot start the process that feeds inotify: %s", strerror(errno));
-    close(ends[0]);
-    return QE_IO;
-}
-
-int replayer_hire(int control, int *out)
-{
-    int ends[2], err;
-    char byte = 0, space[CMSG_SPACE(sizeof(int))] = {0};
-    struct iovec iov = {&byte, 1};
-    struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof space};
-    struct cmsghdr *c = CMSG_FIRSTHDR(&m);
-    ssize_t n;
-
-    if (FAILPOINT("replayer.hire") || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
-        return QE_AGAIN;
-    c->cmsg_level = SOL_SOCKET;
-    c->cmsg_type = SCM_RIGHTS;
-    c->cmsg_len = CMSG_LEN(sizeof(int));
-    memcpy(CMSG_DATA(c), &ends[1], sizeof(int));
-    n = sendmsg(control, &m, MSG_NOSIGNAL | MSG_DONTWAIT);
-    err = n == 1 ? 0 : errno == EPIPE || errno == ECONNRESET || errno == ENOTCONN ? QE_IO : QE_AGAIN;
-    close(ends[1]);
-    if (err)
-        close(ends[0]);
-    else
-        *out = ends[0];
-    return err;
+    return out->parent >= 0 ? 0 : QE_IO;
 }

@@ -2,23 +2,15 @@
  * have caused them.
  *
  * A process that waits for an answer of its own mount cannot be killed. If that were the daemon,
- * kill -9 would leave a mount on which everybody hangs. So the supervisor is forked before the
- * daemon has a thread or /dev/fuse open. It ends with the daemon (PDEATHSIG, and the end of its
- * socket). Between two orders a worker has nothing of the mount open, so that umount is not
- * refused. Only the directory of a series of orders stays open until the series ends.
+ * kill -9 would leave a mount on which everybody hangs. So the workers are helpers
+ * (fs/host/helper.h). Between two orders a worker has nothing of the mount open, so that umount is
+ * not refused. Only the directory of a series of orders stays open until the series ends.
  *
- *     daemon ── control ──> supervisor: forks a worker for each socket that arrives on `control`
- *        └───── socket ───> worker: one order at a time; a hello, then a report for each order
- *
- * Workers are processes of their own. The daemon tells their requests from others by the process
- * id, and can have another one at any time without forking itself. */
+ * The daemon tells their requests from others by the process id. */
 #ifndef QFS_FS_REPLAYER_H
 #define QFS_FS_REPLAYER_H
 
 #include <stdint.h>
-#include <sys/types.h>
-
-#include "store/base/buf.h"
 
 /* What a worker does with DIR/NAME, and the events that this makes. */
 enum replayer_call {
@@ -54,11 +46,13 @@ struct replayer_report {
     int32_t err; /* errno of the order; a hello has -1 */
 };
 
-/* Forks the supervisor, and opens the parent directory of `mountpoint`, an absolute path. There
- * must be no other thread yet. 0, or QE_IO with a sentence. */
-int replayer_fork(const char *mountpoint, pid_t *pid, int *control, struct buf *why);
-/* Asks for a worker. `socket` gets our end. QE_AGAIN: there is no descriptor or memory now; QE_IO:
- * the supervisor is gone. Any thread. */
-int replayer_hire(int control, int *socket);
+struct replayer_place { /* the mount point, as a name in a directory that is open */
+    int parent;
+    const char *base;
+};
+/* Opens the parent directory of an absolute path, which has to stay. 0 or QE_IO, with errno. */
+int replayer_find(const char *mountpoint, struct replayer_place *out);
+/* A worker: helper_kind.main. `data` is a struct replayer_place. */
+void replayer_main(int sock, const void *data);
 
 #endif

@@ -98,7 +98,9 @@ static int show_timeout(const struct fs_options *o, struct buf *out)
 
 static int set_reads(struct fs_options *o, const char *value)
 {
-    if (strcasecmp(value, "linearizable") != 0 && strcasecmp(value, "leased") != 0 && strcasecmp(value, "local") != 0)
+    const bool linearizable = !strcasecmp(value, "linearizable") || !strcasecmp(value, "asked"); /* its other name */
+
+    if (!linearizable && strcasecmp(value, "leased") != 0 && strcasecmp(value, "local") != 0)
         return QE_INVAL;
     o->reads_local = !strcasecmp(value, "local");
     o->reads_leased = !strcasecmp(value, "leased");
@@ -171,7 +173,7 @@ static const struct opts_row rows[] = {
     {"advertise", "", "HOST or HOST:PORT, or nothing for what it listens on", "where the others reach this member", set_advertise, show_advertise},
     {"timeout", "5s", "a time from 100ms to 10m, like 5s or 500ms; a plain number counts seconds",
      "how long a request waits for the cluster", set_timeout, show_timeout},
-    {"reads", "linearizable", "linearizable, leased or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
+    {"reads", "leased", "leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
     {"insecure", "no", "yes or no", "let members speak in the clear, also beyond this machine", set_insecure, show_insecure},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},

@@ -14,12 +14,10 @@
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
 
-/* The session that makes a file sees it in its directory at once. So for it the directory has
- * changed, too. */
-static void attr_of_making_dir(struct fs *fs, uint64_t ino, pid_t tid, struct store_attr *out)
+void attr_of_making_dir(struct fs *fs, pid_t tid, struct store_attr *out)
 {
     for (const struct creation *c = fs->inodes->creations; c; c = c->next)
-        if (c->parent == ino && c->made_ns > out->mtime_ns && c->session == proc_session(tid))
+        if (c->parent == out->ino && c->made_ns > out->mtime_ns && c->session == proc_session(tid))
             out->mtime_ns = out->ctime_ns = c->made_ns;
 }
 
@@ -57,7 +55,7 @@ int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out)
     if (in && in->kept)
         *in->kept = *out;
     if (fs->inodes->creations && S_ISDIR(out->mode))
-        attr_of_making_dir(fs, out->ino, tid, out);
+        attr_of_making_dir(fs, tid, out);
     return 0;
 }
 

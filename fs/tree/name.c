@@ -70,18 +70,18 @@ bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name)
     return true;
 }
 
-int name_look(struct fs *fs, struct store_reader *reader, fuse_ino_t parent, const char *name, struct store_attr *attr)
+int name_look(struct fs *fs, fuse_ino_t parent, const char *name, struct store_attr *attr)
 {
     if (strlen(name) > STORE_NAME_MAX)
         return QE_NAMETOOLONG;
-    return store_lookup(reader, STORE_HEAD, inode_ino(fs, parent), name, strlen(name), attr);
+    return store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, parent), name, strlen(name), attr);
 }
 
 void name_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct fs *fs = fs_of(req);
     struct store_attr attr;
-    int err = name_look(fs, fs->reader, parent, name, &attr);
+    int err = name_look(fs, parent, name, &attr);
 
     if (err == QE_NOENT && name_lookup_pending(req, parent, name))
         return;

@@ -20,9 +20,8 @@ void name_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);
 void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t parent2, const char *name2, unsigned flags);
 void name_readlink(fuse_req_t req, fuse_ino_t node);
 
-/* Parts of name_lookup. What the name is bound to in the store, as `reader` sees it: 0, QE_NOENT,
- * other QE_*. */
-int name_look(struct fs *fs, struct store_reader *reader, fuse_ino_t parent, const char *name, struct store_attr *attr);
+/* Parts of name_lookup. What the name is bound to in the store: 0, QE_NOENT, other QE_*. */
+int name_look(struct fs *fs, fuse_ino_t parent, const char *name, struct store_attr *attr);
 /* If the caller's session is making a file of that name, replies with it. False: it is not. */
 bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name);
 /* Replies. The kernel may keep the attributes for attr_s, or for inode_cache_s if that is
@@ -77,6 +76,9 @@ void attr_statfs(fuse_req_t req);
 
 /* The attributes as the thread's session sees them. 0 or QE_*. */
 int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out);
+/* The session that makes a file sees it in its directory at once. So for it the directory has
+ * changed, too: this moves the times in `out`. */
+void attr_of_making_dir(struct fs *fs, pid_t tid, struct store_attr *out);
 /* The same for a thread that asks for them, as by stat(2). It is told the size of what it will
  * read: a writer that asks by its descriptor, what it has written; everybody else, what is
  * committed. `asked`: the open file that it means; NULL: not known. */

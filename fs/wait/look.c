@@ -159,18 +159,18 @@ int look_start(struct fs *fs, const struct look_for *what, look_cb cb, void *dat
     pthread_mutex_lock(&ls->lock);
     *ls->last = j;
     ls->last = &j->next;
-    pthread_cond_signal(&ls->more);
     pthread_mutex_unlock(&ls->lock);
+    pthread_cond_signal(&ls->more); /* not under the lock, for which the thread would sleep again */
     return 0;
 }
 
-static void give_up(struct look_job *j, enum proc_table table)
+static void give_up(struct look_job *j, bool too_late)
 {
     look_cb cb = j->cb;
 
     j->cb = NULL;
     if (cb)
-        cb(j->fs, (struct look){.table = table}, j->data);
+        cb(j->fs, (struct look){.table = PROC_UNKNOWN, .too_late = too_late}, j->data);
 }
 
 int look_tick(struct fs *fs)
@@ -195,9 +195,18 @@ int look_tick(struct fs *fs)
 
         next = j->next_live;
         if (j->cb && age_ms >= TICK_MS && (age_ms >= fs->opt->timeout_ms || proc_is_in_exec(j->what.tid)))
-            give_up(j, PROC_UNKNOWN);
+            give_up(j, false);
     }
     return TICK_MS;
+}
+
+bool look_none(const struct fs *fs)
+{
+    if (fs->lookers)
+        for (const struct look_job *j = fs->lookers->live; j; j = j->next_live)
+            if (j->cb)
+                return false;
+    return true;
 }
 
 /* Ends the threads. False: one stands still, with a process that waits for another file system. */
@@ -225,7 +234,7 @@ void look_close(struct fs *fs)
     if (!ls)
         return;
     for (struct look_job *j = ls->live; j; j = j->next_live)
-        give_up(j, PROC_WRITER);
+        give_up(j, true);
     if (!lookers_end(ls)) {
         log_warn("look", "a process that closes a file cannot be looked at: its thread is left behind");
         return;

@@ -11,6 +11,7 @@ struct look {
     enum proc_table table; /* PROC_UNKNOWN: it cannot be read, or was not read in time */
     bool forbidden;        /* PROC_UNKNOWN: it cannot be read */
     bool killed;           /* PROC_GONE: the process was ended by a signal */
+    bool too_late;         /* PROC_UNKNOWN: nothing can be committed any more, since the member ends */
 };
 /* Called on the FUSE loop. */
 typedef void (*look_cb)(struct fs *fs, struct look seen, void *data);
@@ -23,8 +24,9 @@ struct look_for {
 int look_start(struct fs *fs, const struct look_for *what, look_cb cb, void *data);
 /* Gives up looks that take too long. Returns in how many ms it wants to be called again, or -1. */
 int look_tick(struct fs *fs);
-/* Ends the threads. Looks that have not ended are told PROC_WRITER, so that their closes commit
- * nothing. */
+/* Whether no look is under way. */
+bool look_none(const struct fs *fs);
+/* Ends the threads. Looks that have not ended are told that it is too late. */
 void look_close(struct fs *fs);
 
 #endif

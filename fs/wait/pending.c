@@ -40,6 +40,7 @@ struct pending {
     bool command;             /* it waits for a command */
     bool posted;              /* by pending_post: nothing waits, and it is not on `live` */
     int64_t deadline_ns;      /* of a barrier; 0: none */
+    pending_late_cb late; /* may reply at the deadline; or NULL */
 
     atomic_bool claimed; /* somebody answers call.req */
 
@@ -254,7 +255,6 @@ static void pending_settle(struct pending *p)
     uint64_t ino = p->ino;
 
     pending_free(p);
-    fs->pending->hooks->settled(fs);
     if (call.settle)
         call.settle(fs, req, err, rev, ino, call.data);
 }
@@ -273,7 +273,8 @@ static void pending_give_up(struct pending *p, int error)
     if (atomic_exchange(&p->claimed, true))
         return;
     fuse_req_interrupt_func(p->call.req, NULL, NULL);
-    fuse_reply_err(p->call.req, error);
+    if (error != ETIMEDOUT || !p->late || !p->late(p->call.req, p->call.data))
+        fuse_reply_err(p->call.req, error);
 }
 
 /* Answers callers that are being killed, and barriers whose time is up. As long as others have a
@@ -422,10 +423,16 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
 
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)
 {
+    pending_barrier_late(fs, req, settle, NULL, data);
+}
+
+void pending_barrier_late(struct fs *fs, fuse_req_t req, pending_settle_cb settle, pending_late_cb late, void *data)
+{
     struct pending *p = pending_wait_replica(fs, &(struct pending_call){.req = req, .settle = settle, .data = data});
 
     if (!p)
         return;
+    p->late = late;
     if (fs->opt->timeout_ms > 0) {
         p->deadline_ns = clock_boottime_ns() + (int64_t)fs->opt->timeout_ms * 1000000;
         pending_set_timer(fs->pending);

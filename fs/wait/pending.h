@@ -40,7 +40,6 @@ struct pending_hooks {
     void (*let_go)(struct fs *fs, struct pending_hold *hold);                                /* its caller holds no locks any more. FUSE loop */
     void (*applied)(struct fs *fs, int64_t rev, enum pending_news news);                     /* before its caller knows. Any thread */
     void (*timed_out)(struct fs *fs); /* its caller was told that the time is up: it may still be applied. Any thread */
-    void (*settled)(struct fs *fs);   /* before its `settle`. FUSE loop */
 };
 
 /* Who waits, and for what kind of command. Most commands need the first group only. */
@@ -75,6 +74,9 @@ void pending_done_write(fuse_req_t req, int err, uint64_t ino, uint64_t arg);
 /* Waits until this member has all that was committed before this call; QE_TIMEDOUT after the
  * setting `timeout`. FUSE loop, as the next two. */
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data);
+/* The same, but when the time is up `late` may reply, and says whether it has. `settle` follows without a request. */
+typedef bool (*pending_late_cb)(fuse_req_t req, void *data);
+void pending_barrier_late(struct fs *fs, fuse_req_t req, pending_settle_cb settle, pending_late_cb late, void *data);
 /* Renews a lease once. */
 void pending_renew(struct fs *fs, uint64_t lease, fuse_req_t req, pending_settle_cb settle, void *data);
 /* Asks the leader how long a lease has: `rev` of settle, in ns. */

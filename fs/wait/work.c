@@ -3,10 +3,11 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-enum { WORKERS = 4 }; /* two copies of the database, which take long, do not keep the short jobs waiting */
+enum { WORKERS = 4, LONG_MAX = 2 /* of them do long jobs, so that these do not keep the short ones waiting */ };
 
 struct work {
     struct work *next;
+    bool is_long;
     work_run_cb run;
     void *data;
     struct pending *pending;
@@ -17,26 +18,48 @@ struct workers {
     pthread_t threads[WORKERS];
     int n;                       /* threads that run */
     atomic_bool stop;
+    atomic_bool hurry;           /* long jobs shall end */
     pthread_mutex_t lock;
     pthread_cond_t more;
     struct work *first, **last;  /* under lock: what is to be done */
+    int n_long;                  /* under lock: long jobs at work */
 };
+
+/* Under lock: takes out the first job that may begin now. NULL: there is none. */
+static struct work *take_first(struct workers *ws)
+{
+    struct work **p = &ws->first, *w;
+
+    while (*p && (*p)->is_long && ws->n_long == LONG_MAX)
+        p = &(*p)->next;
+    w = *p;
+    if (!w)
+        return NULL;
+    *p = w->next;
+    if (ws->last == &w->next)
+        ws->last = p;
+    ws->n_long += w->is_long;
+    return w;
+}
 
 static struct work *work_take(struct workers *ws)
 {
     struct work *w = NULL;
 
     pthread_mutex_lock(&ws->lock);
-    while (!atomic_load(&ws->stop) && !ws->first)
+    while (!atomic_load(&ws->stop) && !(w = take_first(ws)))
         pthread_cond_wait(&ws->more, &ws->lock);
-    if (!atomic_load(&ws->stop)) {
-        w = ws->first;
-        ws->first = w->next;
-        if (!ws->first)
-            ws->last = &ws->first;
-    }
     pthread_mutex_unlock(&ws->lock);
     return w;
+}
+
+static void work_done(struct workers *ws, struct work *w)
+{
+    pthread_mutex_lock(&ws->lock);
+    ws->n_long -= w->is_long;
+    pthread_cond_signal(&ws->more); /* the next long one may begin */
+    pthread_mutex_unlock(&ws->lock);
+    free(w);
 }
 
 static void *work_main(void *arg)
@@ -51,7 +74,7 @@ static void *work_main(void *arg)
         if (!err)
             err = w->run(ws->fs, reader, w->data);
         pending_finish(w->pending, err, 0, 0);
-        free(w);
+        work_done(ws, w);
     }
     store_reader_close(reader);
     return NULL;
@@ -76,7 +99,7 @@ static int workers_open(struct fs *fs)
     return QE_NOMEM;
 }
 
-void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data)
+static void start(struct fs *fs, bool is_long, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data)
 {
     int err = fs->workers ? 0 : workers_open(fs);
     struct work *w = err ? NULL : malloc(sizeof *w);
@@ -91,7 +114,7 @@ void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_c
         pending_finish(p, QE_NOMEM, 0, 0);
         return;
     }
-    *w = (struct work){.run = run, .data = data, .pending = p};
+    *w = (struct work){.is_long = is_long, .run = run, .data = data, .pending = p};
     pthread_mutex_lock(&ws->lock);
     *ws->last = w;
     ws->last = &w->next;
@@ -99,9 +122,25 @@ void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_c
     pthread_mutex_unlock(&ws->lock);
 }
 
+void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    start(fs, false, run, req, settle, data);
+}
+
+void work_start_long(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    start(fs, true, run, req, settle, data);
+}
+
 bool work_stopping(struct fs *fs)
 {
-    return atomic_load(&fs->workers->stop);
+    return atomic_load(&fs->workers->stop) || atomic_load(&fs->workers->hurry);
+}
+
+void work_hurry(struct fs *fs)
+{
+    if (fs->workers)
+        atomic_store(&fs->workers->hurry, true);
 }
 
 void work_close(struct fs *fs)

@@ -17,8 +17,12 @@ typedef int (*work_run_cb)(struct fs *fs, struct store_reader *reader, void *dat
 /* `data` goes to `run`, then to `settle`, as pending.h tells. The job of a caller that was killed
  * goes on. FUSE loop. */
 void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data);
+/* The same for a job that may take seconds: it waits until few such jobs are at work. */
+void work_start_long(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data);
 /* The member is about to stop: end soon, with QE_SHUTDOWN. Any thread. */
 bool work_stopping(struct fs *fs);
+/* From now on jobs are told so. What they have not begun goes on. */
+void work_hurry(struct fs *fs);
 /* Ends the threads; what they have not begun is finished with QE_SHUTDOWN. */
 void work_close(struct fs *fs);
 

@@ -30,7 +30,7 @@ enum {
 
 /* ---- CRC ----------------------------------------------------------------------------------------------------------------- */
 
-static uint32_t crc_table[256];
+static uint32_t crc_table[8][256]; /* [k]: of a byte with k zeros behind it */
 static pthread_once_t crc_once = PTHREAD_ONCE_INIT;
 
 static void crc_init(void)
@@ -40,8 +40,11 @@ static void crc_init(void)
 
         for (int bit = 0; bit < 8; bit++)
             c = c & 0x80000000u ? c << 1 ^ 0x04c11db7u : c << 1;
-        crc_table[i] = c;
+        crc_table[0][i] = c;
     }
+    for (int k = 1; k < 8; k++)
+        for (int i = 0; i < 256; i++)
+            crc_table[k][i] = crc_table[k - 1][i] << 8 ^ crc_table[0][crc_table[k - 1][i] >> 24];
 }
 
 uint32_t segment_crc32(const void *data, size_t len, uint32_t start)
@@ -50,8 +53,11 @@ uint32_t segment_crc32(const void *data, size_t len, uint32_t start)
     uint32_t crc = start;
 
     pthread_once(&crc_once, crc_init);
+    for (; len >= 8; len -= 8, p += 8)
+        crc = crc_table[7][crc >> 24 ^ p[0]] ^ crc_table[6][(crc >> 16 & 255) ^ p[1]] ^ crc_table[5][(crc >> 8 & 255) ^ p[2]] ^
+              crc_table[4][(crc & 255) ^ p[3]] ^ crc_table[3][p[4]] ^ crc_table[2][p[5]] ^ crc_table[1][p[6]] ^ crc_table[0][p[7]];
     while (len--)
-        crc = crc << 8 ^ crc_table[(crc >> 24 ^ *p++) & 255];
+        crc = crc << 8 ^ crc_table[0][(crc >> 24 ^ *p++) & 255];
     return crc;
 }
 

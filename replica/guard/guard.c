@@ -1,6 +1,6 @@
 /* The files of the guard are the only ones that know libraft's version: 0.15, whose structs are public.
  *
- * Here are the rules between libraft and the disk; those between members are in guard_peer.c.
+ * Here are the rules between libraft and the disk; those between members are in guard_peer.c and guard_elect.c.
  *
  *   guard_load      one buffer for each entry read from disk
  *   guard_start     comparison of the log with the database; a sole voter begins a new term
@@ -29,7 +29,7 @@
 
 enum {
     TRAILING_MIN = 16,        /* entries kept below a marker; never 0, which means "install" to raft_uv */
-    HURRY_DIVISOR = 8,        /* when the disk is low markers come after so small a part of the log */
+    HURRY_DIVISOR = 2,        /* when the disk is low markers come after so small a part of the log */
     TRAILING_DIVISOR = 8,     /* of the marker's bytes are kept for followers that are a little behind */
     NEVER = UINT_MAX,         /* a threshold that is not reached */
 };
@@ -40,11 +40,6 @@ static struct guard *guard_of(struct raft_io *io)
     struct raft *raft = io->data;
 
     return raft->data;
-}
-
-static bool rule(const struct guard *g, enum guard_rule r)
-{
-    return !(g->off & (unsigned)r);
 }
 
 /* After a failed write nobody knows what the disk holds: libraft would go on with a log in
@@ -294,7 +289,7 @@ static int guard_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick,
 
     g->tick = tick;
     g->recv = recv;
-    guard_peer_promise(g, GUARD_PROMISE_LONG_MS);
+    guard_elect_promise(g, GUARD_PROMISE_LONG_MS);
     rv = compare_with_store(g);
     if (!rv)
         rv = check_term(g);
@@ -609,15 +604,15 @@ void guard_marker_consider(struct guard *g)
         raft_set_snapshot_threshold(g->raft, 1);
 }
 
-/* Leader: the lowest index that a member which is there, though behind, is known to have. */
-static uint64_t lowest_match(const struct guard *g)
+/* Leader: the lowest index that a member is known to have; with `there`, one that answers. */
+static uint64_t lowest_match(const struct guard *g, bool there)
 {
     struct guard_server servers[GUARD_MEMBERS_MAX];
     unsigned n = g->raft->state == RAFT_LEADER ? guard_configuration(g, servers) : 0;
     uint64_t lowest = UINT64_MAX;
 
     for (unsigned i = 0; i < n; i++)
-        if (servers[i].role != RAFT_SPARE && servers[i].silent_ms <= g->raft->election_timeout && servers[i].match < lowest)
+        if (servers[i].role != RAFT_SPARE && (!there || servers[i].silent_ms <= g->raft->election_timeout) && servers[i].match < lowest)
             lowest = servers[i].match;
     return lowest;
 }
@@ -627,13 +622,17 @@ static uint64_t lowest_match(const struct guard *g)
  * 5.1.3 leaves to the implementation how much of the log is kept for slow followers.) */
 void guard_marker_begun(struct guard *g)
 {
-    uint64_t bytes = 0, index = raft_last_index(g->raft), has = lowest_match(g), few = marker_bytes(g) / TRAILING_DIVISOR;
+    uint64_t bytes = 0, index = raft_last_index(g->raft), few = marker_bytes(g) / TRAILING_DIVISOR;
+    const uint64_t all_have = lowest_match(g, false), present_have = lowest_match(g, true);
     unsigned n = 0;
 
     raft_set_snapshot_threshold(g->raft, NEVER);
     for (const struct raft_entry *e; (e = guard_entry_at(g, index)) != NULL; index--, n++) {
+        /* Within away_bytes the last entry that a member has is kept, too: its term is sent with the next. */
+        const uint64_t keep = index > present_have ? g->keep_bytes : index >= all_have ? g->away_bytes : 0;
+
         bytes += e->buf.len;
-        if (bytes > few && (index <= has || bytes > g->keep_bytes))
+        if (bytes > few && bytes > keep)
             break;
     }
     raft_set_snapshot_trailing(g->raft, n < TRAILING_MIN ? TRAILING_MIN : n);

@@ -3,7 +3,8 @@
  *
  * Only the files guard*.c know which version of libraft this is and look into its structs; the
  * others call its public functions: guard.c has the rules between libraft and the disk,
- * guard_peer.c those between members, guard_glance.c only looks. Each rule is one function, with
+ * guard_peer.c those between members, guard_elect.c those of elections,
+ * guard_glance.c only looks. Each rule is one function, with
  * its reason. The guard is put between libraft and raft_uv after raft_uv_init and before
  * raft_init.
  *
@@ -134,8 +135,9 @@ struct guard {
     bool closed;                       /* it has been called */
     uint64_t log_bytes;                /* payload bytes of entries since the last snapshot */
     uint64_t marker_bytes;             /* a marker snapshot is due above it */
-    bool hurry;                        /* the disk is low: above an eighth of it */
+    bool hurry;                        /* the disk is low: above half of it */
     uint64_t keep_bytes;               /* leader: so much of the log may be kept for members that lack it */
+    uint64_t away_bytes;               /* and so much for those of them that do not answer */
     struct buf why;                    /* the sentence of a refused start */
 };
 
@@ -181,6 +183,7 @@ void guard_install_drop(struct guard *g);
  * sends it again, if it is still needed. */
 void guard_member_up(struct guard *g, raft_id id);
 
+void guard_started(struct guard *g); /* after raft_start */
 /* The process of that member has ended, as far as can be told from here. */
 void guard_member_gone(struct guard *g, raft_id id);
 

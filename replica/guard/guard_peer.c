@@ -8,10 +8,8 @@
  *   verify           remembers how far our log is the leader's
  *   count_own_term   a leader's count of answers
  *   hold             a snapshot waits for the database that it stands for
- *   vote             by whoever is asked; not twice; not kept back for a leader that is silent or gone
- *   timeout_now      dropped at a wrong moment
  * Sent: a bounded part (message_part), acknowledge, remember commit index, and where a follower that was away stands (probe).
- * Before a tick: wait (no candidacy). After each step: begin a term with a barrier; nudge. */
+ * After each step: begin a term with a barrier; nudge. */
 #include "replica/guard/guard_peer.h"
 
 #include <inttypes.h>
@@ -23,7 +21,6 @@
 
 #include "store/base/clock.h"
 
-enum { GONE_TICKS = 3 }; /* so many ticks, at most, until a candidate follows a leader that is gone */
 enum { PROGRESS_PROBE = 0, PROGRESS_PIPELINE = 1, PROGRESS_SNAPSHOT = 2 }; /* libraft's raft_progress.state */
 
 struct guard_send { /* an AppendEntries on its way out */
@@ -34,11 +31,6 @@ struct guard_send { /* an AppendEntries on its way out */
     struct guard_send *prev, *next; /* in guard.sends */
     raft_id to;                 /* whom */
 };
-
-static bool rule(const struct guard *g, enum guard_rule r)
-{
-    return !(g->off & (unsigned)r);
-}
 
 /* ---- Receiving entries --------------------------------------------------------------------------------------------------- */
 
@@ -205,122 +197,6 @@ static void count_own_term(struct guard *g, struct raft_append_entries_result *r
         return;
     if (r->last_stored > 0 && guard_term_of(g, r->last_stored) != r->current_term && result->last_log_index >= r->last_stored)
         result->last_log_index = r->last_stored - 1;
-}
-
-/* ---- Elections ----------------------------------------------------------------------------------------------------------- */
-
-static bool installing(const struct guard *g)
-{
-    return g->holding || guard_install_busy(g);
-}
-
-/* A follower in the middle of writing entries or installing a snapshot has a log in memory that
- * its disk does not have yet; libraft as a candidate then meets callbacks that it only
- * understands as a follower. (Raft 5.4.1: a vote speaks for a log in stable storage.) */
-static bool must_wait(const struct guard *g)
-{
-    return rule(g, GUARD_PATIENCE) && (g->appends > 0 || installing(g));
-}
-
-/* A transferring leader that has stepped down would vote for the chosen one although it has
- * voted in this term. (Raft 5.2: each server votes for at most one candidate in a given term.) */
-static bool votes_twice(const struct guard *g, const struct raft_request_vote *rv)
-{
-    const struct raft *r = g->raft;
-
-    return rule(g, GUARD_ONE_VOTE) && !rv->pre_vote && r->transfer != NULL && rv->term == r->current_term && r->voted_for != 0 &&
-           r->voted_for != rv->candidate_id;
-}
-
-/* libraft's follower refuses its vote until its own timer has made a candidate of it, so that an
- * election waits for the slower of two timers, each up to twice the timeout. (Dissertation
- * 4.2.3: within the minimum election timeout of hearing from a current leader.) */
-static void forget_silent_leader(struct guard *g)
-{
-    struct raft *r = g->raft;
-
-    if (rule(g, GUARD_LEADER) && r->state == RAFT_FOLLOWER && r->io->time(r->io) - r->election_timer_start >= r->election_timeout)
-        r->follower_state.current_leader.id = 0;
-}
-
-/* A leader whose process has ended leads no more, so the timeout need not pass: the next
- * candidate gets its votes at once, and will be found within a few ticks, by chance who. If it
- * is not true the others, who still hear of the leader, refuse the pre-vote. */
-void guard_member_gone(struct guard *g, raft_id id)
-{
-    struct raft *r = g->raft;
-    raft_time now = r->io->time(r->io), wait, timeout;
-
-    if (!rule(g, GUARD_LEADER) || g->failed || r->state != RAFT_FOLLOWER || r->follower_state.current_leader.id != id || id == 0)
-        return;
-    timeout = r->follower_state.randomized_election_timeout;
-    wait = (raft_time)r->io->random(r->io, 0, (int)r->heartbeat_timeout * GONE_TICKS);
-    r->follower_state.current_leader.id = 0;
-    if (wait < timeout && now - r->election_timer_start < timeout - wait)
-        r->election_timer_start = now - (timeout - wait); /* differences only: it may be before the beginning of time */
-}
-
-/* A leader that a majority has promised this knows without asking again that nobody was elected
- * after it (rounds.h). Only a follower promises: a candidate may have pre-votes already. What
- * was promised before a restart is not known any more; it counts no longer than from the start.
- * (Dissertation 6.4.1: a leader's lease; its servers' clocks may differ in rate, but only so
- * much.) */
-static bool has_promised(const struct guard *g)
-{
-    return rule(g, GUARD_PROMISE) && clock_boottime_ns() < g->promised_ns;
-}
-
-bool guard_promise(struct guard *g, raft_id leader, unsigned ms)
-{
-    const struct raft *r = g->raft;
-
-    if (g->failed || r->state != RAFT_FOLLOWER || leader == 0 || r->follower_state.current_leader.id != leader)
-        return false;
-    g->stand.type = 0; /* the leader has given that up: it is asked for promises again */
-    guard_peer_promise(g, ms < GUARD_PROMISE_LONG_MS ? ms : GUARD_PROMISE_LONG_MS);
-    return true;
-}
-
-void guard_bind(struct guard *g, int64_t until_ns)
-{
-    if (until_ns > g->promised_ns)
-        g->promised_ns = until_ns;
-}
-
-void guard_peer_promise(struct guard *g, unsigned ms)
-{
-    guard_bind(g, clock_boottime_ns() + ms * INT64_C(1000000));
-}
-
-/* A candidacy that has come due waits until the promise is over, and not for another timeout. */
-static void hold_candidacy(struct guard *g)
-{
-    struct raft *r = g->raft;
-    raft_time now = r->io->time(r->io), timeout = r->follower_state.randomized_election_timeout;
-
-    if (now - r->election_timer_start >= timeout)
-        r->election_timer_start = now - timeout + 1;
-}
-
-/* libraft gives no vote if it is not a voter by its own newest configuration, which may be old,
- * or never have been committed: then the cluster may find no leader ever again. For this call it
- * is told that it is one. (Dissertation 4.1: a server that is not part of its own latest
- * configuration still grants votes; RPCs are processed without consulting the configuration.) */
-static bool recv_request_vote(struct guard *g, struct raft_message *m)
-{
-    struct raft *r = g->raft;
-    struct raft_configuration own = r->configuration;
-    struct raft_server self = {.id = r->id, .address = r->address, .role = RAFT_VOTER};
-
-    if (votes_twice(g, &m->request_vote) || has_promised(g))
-        return false;
-    forget_silent_leader(g);
-    if (!rule(g, GUARD_VOTER) || guard_votes(g))
-        return true;
-    r->configuration = (struct raft_configuration){.servers = &self, .n = 1};
-    g->recv(r->io, m);
-    r->configuration = own;
-    return false;
 }
 
 /* ---- Snapshots from the leader ------------------------------------------------------------------------------------------- */
@@ -493,6 +369,19 @@ static void hold_back(struct guard *g, raft_id from, struct raft_append_entries_
         t->uncounted = result->last_log_index < stored ? stored : 0;
 }
 
+/* When a member has taken a snapshot, libraft sends what follows only with a later heartbeat. After
+ * the answer to a probe it does so at once. */
+static void end_snapshot(struct guard *g, raft_id from, const struct raft_append_entries_result *result)
+{
+    struct raft_progress *p = progress_of(g, from);
+
+    if (!p || p->state != PROGRESS_SNAPSHOT || result->term != g->raft->current_term || result->rejected != 0 ||
+        result->last_log_index < p->snapshot_index || result->last_log_index <= p->match_index)
+        return;
+    p->state = PROGRESS_PROBE;
+    p->snapshot_index = 0;
+}
+
 /* libraft hears the same answers once more. They are no sign of life. */
 void guard_recount(struct guard *g)
 {
@@ -527,17 +416,14 @@ bool guard_peer_recv(struct guard *g, struct raft_message *m)
         note_heard(g, m);
         count_own_term(g, &m->append_entries_result);
         hold_back(g, m->server_id, &m->append_entries_result);
+        end_snapshot(g, m->server_id, &m->append_entries_result);
         return true;
     case RAFT_IO_REQUEST_VOTE:
-        return recv_request_vote(g, m);
+        return guard_elect_vote(g, m);
     case RAFT_IO_INSTALL_SNAPSHOT:
         return recv_install(g, m);
     case RAFT_IO_TIMEOUT_NOW:
-        if (!has_promised(g))
-            return !must_wait(g);
-        g->stand = *m; /* a leader waits for the end of promises (rounds_free), but counts from when it asked for them */
-        g->stand.server_address = NULL;
-        return false;
+        return guard_elect_timeout_now(g, m);
     default:
         return true;
     }
@@ -709,10 +595,7 @@ static void drop_old_install(struct guard *g)
 void guard_peer_tick(struct guard *g)
 {
     drop_old_install(g);
-    if (g->raft->state == RAFT_FOLLOWER && must_wait(g))
-        g->raft->election_timer_start = g->raft->io->time(g->raft->io);
-    else if (g->raft->state == RAFT_FOLLOWER && has_promised(g))
-        hold_candidacy(g);
+    guard_elect_tick(g);
 }
 
 static void barrier_cb(struct raft_barrier *req, int status)
@@ -758,21 +641,9 @@ static void nudge(struct guard *g, unsigned i)
     send_entries(g, NULL, &m, NULL);
 }
 
-/* libraft looks whether it is still of this term, of the leader that we follow, and for this very log. */
-static void step_stand(struct guard *g)
-{
-    struct raft_message m = g->stand;
-
-    if (m.type == 0 || has_promised(g))
-        return;
-    g->stand.type = 0;
-    if (m.timeout_now.term == g->raft->current_term && !must_wait(g))
-        g->recv(g->raft->io, &m);
-}
-
 void guard_peer_step(struct guard *g)
 {
-    step_stand(g);
+    guard_elect_step(g);
     begin_term_with_barrier(g);
     begin_at_cut(g);
     for (unsigned i = 0; rule(g, GUARD_NUDGE) && !g->failed && g->raft->state == RAFT_LEADER && i < g->raft->configuration.n; i++)

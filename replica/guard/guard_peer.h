@@ -19,17 +19,29 @@ struct guard_write { /* one append under way */
     size_t bytes;                     /* of payload */
 };
 
+/* Whether a rule holds; only tests switch one off. */
+static inline bool rule(const struct guard *g, enum guard_rule r)
+{
+    return !(g->off & (unsigned)r);
+}
+
 /* guard.c */
 void guard_step(struct guard *g);
 
 /* guard_peer.c */
 bool guard_peer_recv(struct guard *g, struct raft_message *message); /* false: it is not for libraft; its memory is taken care of */
 int guard_peer_send(struct guard *g, struct raft_io_send *req, const struct raft_message *message, raft_io_send_cb cb);
-void guard_peer_promise(struct guard *g, unsigned ms);
 void guard_peer_stored(struct guard *g); /* after a write is complete */
 void guard_peer_tick(struct guard *g); /* before libraft's tick */
 void guard_peer_step(struct guard *g); /* after anything that libraft did */
 void guard_peer_fini(struct guard *g);
+
+/* guard_elect.c; messages as for guard_peer_recv */
+bool guard_elect_vote(struct guard *g, struct raft_message *m);
+bool guard_elect_timeout_now(struct guard *g, const struct raft_message *m);
+void guard_elect_promise(struct guard *g, unsigned ms);
+void guard_elect_tick(struct guard *g);
+void guard_elect_step(struct guard *g);
 
 /* guard_glance.c */
 const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index); /* NULL: not in the log */

@@ -49,15 +49,20 @@ twice() { QFS_ROUNDS=${QFS_ROUNDS:-2} rounds "$@"; }
     needs_failpoints
     with_slow_member 2 rounds
 }
-@test "of the requests of one call some are answered by a read lease, and others not" {
+anew() { # anew: all members, one after the other; as the environment says
     local id
-    needs_failpoints
-    for id in $(members); do
-        member_stop "$id"
-        QUORUMFS_READS=leased QUORUMFS_FAILPOINTS=replica.fresh.none=half members_start "$id"
-    done
+    for id in $(members); do member_stop "$id" && members_start "$id" || return 1; done
     wait_all_follow
+}
+@test "of the requests of one call some are answered by a read lease, and others not" {
+    needs_failpoints
+    QUORUMFS_FAILPOINTS=replica.fresh.none=half anew
     QFS_ROUNDS=3 rounds
-    for id in $(members); do member_stop "$id" && members_start "$id"; done
+    anew
+}
+@test "nobody takes a read lease" {
+    QUORUMFS_READS=linearizable anew
+    rounds kill pause unplug leader-kill leader-pause leader-unplug
+    anew
 }
 @test "all of it" { twice kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }

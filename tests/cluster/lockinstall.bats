@@ -41,6 +41,7 @@ is_unreachable() { [ "$(cat "$QFS_ROOT/m$1/.quorum/members/$2/state")" = unreach
     actor_begin B flockw 3 x
     waits "${ACTOR_PID[B]}"
     write_on "$f" queued x # after the request
+    wait_until 30 grep -qx ok "$QFS_ROOT/m$l/.quorum/members/$f/state" # one that was never heard of is unreachable at once
     unplug "$f"
     A close 3
     wait_until 60 is_unreachable "$l" "$f"

@@ -140,7 +140,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     rmdir "$QFS_ROOT/m1/.quorum/members/2"
     on 2 daemon_gone 3
     on 2 expect_log 'the member stops: member 1 says: member 2 was removed'
-    ! on 2 mounted || umount -l "$QFS_ROOT/m2"
+    fails_with 'Transport endpoint is not connected' x "echo lost > $QFS_ROOT/m2/f" # and not into the directory below
     on 2 daemon_launch
     on 2 daemon_gone 3 # by which the unit of systemd knows that trying again is in vain
     on 2 expect_log 'member 2 was removed'
@@ -166,11 +166,20 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 10 everywhere after 3
 }
 
+@test "members that start together do not wait for an election timeout" {
+    cluster_init --election-timeout 60s
+    members_start
+    wait_leader
+    for id in $(members); do member_kill "$id"; done # the last to stop would wait so long for a successor
+}
+
 @test "a member that was away for long gets the database, and its mount shows it" {
     local i
     cluster_init; members_start; wait_leader >/dev/null
     mkdir "$QFS_ROOT/m1/dir"
+    wait_until 20 is 1 3 'voter ok'
     member_kill 3
+    wait_until 20 is 1 3 'voter unreachable' # until then the log is kept for it
     head -c 200000 /dev/urandom | base64 >"$QFS_ROOT/m1/dir/large"
     for i in $(seq 1 60); do write_on 1 "dir/f$i" "$(head -c 2000 /dev/zero | tr '\0' x)$i"; done
     members_start 3
@@ -205,6 +214,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     cluster_init; members_start; l=$(wait_leader)
     f=$(others "$l" | head -1)
     g=$(others "$l" | tail -1)
+    wait_until 10 is "$l" "$g" 'voter ok' # one that was never heard of is unreachable at once
     member_kill "$g"
     wait_until 10 is "$l" "$g" 'voter unreachable'
     fails_with 'Device or resource busy' rmdir "$QFS_ROOT/m$l/.quorum/members/$f"

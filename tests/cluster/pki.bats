@@ -88,3 +88,15 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     wait_until 60 file_is 2 "$T" 'without 2'
     wait_until 30 healthy 1
 }
+
+@test "in an open cluster the certificates have no effect, and health says so" {
+    local d=$QFS_ROOT/open port
+    port=$(next_ports)
+    certificate host9 IP:127.0.0.1
+    mkdir -p "$d/m"
+    "$QUORUMFS" init "$d/d" --id 1 --cluster "1=127.0.0.1:$port" --insecure yes --tls-cert "$QFS_ROOT/host9.pem"
+    DIR=$d/d MNT=$d/m daemon_start
+    same closed "$(cat "$d/m/.quorum/config/closed")" no
+    wait_until 30 grep -q 'tls-ca and tls-cert have no effect, since the cluster is open' "$d/m/.quorum/health"
+    MNT=$d/m daemon_stop
+}

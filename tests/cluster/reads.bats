@@ -37,12 +37,50 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
     done
 }
 
-@test "also on a member that lags behind" {
+@test "also on a member that lags behind, with and without read leases" {
+    needs_failpoints
+    local f how
+    for how in leased linearizable; do
+        f=$(QUORUMFS_READS=$how slow_follower)
+        reads "$(wait_leader)" "$f" "$T.$how" 2
+        usual "$f"
+    done
+}
+
+@test "with reads=local what is written goes to the file that has the name now" {
     needs_failpoints
     local f
-    f=$(slow_follower)
-    reads "$(wait_leader)" "$f" "$T" 2
+    f=$(QUORUMFS_READS=local slow_follower)
+    within 60 python3 - "$QFS_ROOT/m$(wait_leader)" "$QFS_ROOT/m$f" "$T" <<'END'
+import os, sys
+from pathlib import Path
+here, there = (Path(m, sys.argv[3]) for m in sys.argv[1:3])
+for name in 'd/f', 'd/g', 'e/f':
+    (here / name).parent.mkdir(parents=True, exist_ok=True)
+    (here / name).write_text('first')
+for old, new in ('d/f', 'd/g'), ('d', 'e'):
+    Path(sys.argv[2], '.quorum/revision').read_text()  # it has caught up
+    os.rename(here / old, here / (old + '.old'))
+    os.rename(here / new, here / old)
+    (there / 'd/f').write_text(new)
+    assert (here / 'd/f').read_text() == new, new
+END
     usual "$f"
+}
+
+@test "a directory that was just looked at, and that another member has renamed, can be used by its new name" {
+    mkdir "$M1/$T.0"
+    within 60 python3 - "$M1/$T" "$M2/$T" <<'END'
+import os, sys
+here, there = sys.argv[1:]
+for i in range(50):
+    open(here + '.0/f', 'w').close()
+    os.stat(there + '.0')
+    os.rename(here + '.0', here + '.1')
+    if i % 2:
+        os.unlink(there + '.1/f')
+    os.rename(there + '.1', there + '.0')
+END
 }
 
 @test "the planted stale read: without the barrier a member that lags shows what was" {
@@ -185,8 +223,8 @@ at_once() {
     ln -s "$T" "$m/$T.l"
     for id in $(others "$f"); do member_kill "$id"; done
     wait_until 20 eval '[ "$(said_by '"$f"' leader)" = 0 ]'
+    wait_until 5 eval '! cat "$m/$T"' # until its read lease is over
     # When nobody has been heard of for an election timeout: no waiting.
-    fails_with 'timed out' cat "$m/$T"
     at_once fails_with 'timed out' cat "$m/$T"
     at_once fails_with 'timed out' stat "$m/$T"
     at_once fails_with 'timed out' stat "$m/$T.none"
@@ -244,7 +282,20 @@ at_once() {
     members_start "$l"
 }
 
-@test "of two members that rename one file one succeeds, also with read leases" {
+@test "status and metrics tell who answers reads by a lease, and what writers wait for it" {
+    local l f m
+    l=$(wait_leader)
+    f=$(others "$l" | head -1)
+    m=$QFS_ROOT/m$f
+    write_on "$l" "$T" x
+    wait_until 10 eval 'cat "$m/$T" && [ "$(said_by '"$f"' reads)" = leased ]'
+    wait_until 10 eval 'cat "$m/$T" && grep -qx "quorumfs_read_lease 1" "$m/.quorum/metrics"'
+    wait_until 10 eval 'cat "$m/$T" && grep -q "^quorumfs_read_leases [12]$" "$QFS_ROOT/m$l/.quorum/metrics"'
+    wait_until 10 eval '[ "$(said_by '"$f"' reads)" = idle ]' # nobody reads any more
+    grep -q '^quorumfs_read_lease_wait_seconds_count ' "$QFS_ROOT/m$l/.quorum/metrics"
+}
+
+@test "of two members that rename one file one succeeds, with and without read leases" {
     local reads id
     mkdir "$M1/$T"
     for reads in linearizable leased; do

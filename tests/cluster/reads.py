@@ -71,6 +71,31 @@ def names(i):
     os.unlink('l')
 
 
+def gone(i):
+    """Calls that end with the name, and ask for nothing of the file."""
+    for what, call in (('O_PATH', lambda p: os.close(os.open(p, os.O_PATH))), ('chdir', os.chdir), ('statfs', os.statvfs)):
+        os.mkdir('g')
+        os.stat(there + '/g')
+        os.rename('g', 'h')
+        see(what + ' of a name that went', error(lambda: call(there + '/g')), errno.ENOENT)
+        os.chdir(here)
+        os.rmdir('h')
+
+
+def replaced(i):
+    """What is written or set goes to the file that has the name now."""
+    for call, text, mode in ((lambda p: write(p, 'more'), 'more', 0o644), (lambda p: os.truncate(p, 1), 'n', 0o644),
+                             (lambda p: os.chmod(p, 0o600), 'new', 0o600)):
+        write('r', 'old')
+        write('s', 'new')
+        os.stat(there + '/r')
+        os.rename('r', 'q')
+        os.rename('s', 'r')
+        call(there + '/r')
+        see('the new and the old file', [(read(f), os.stat(f).st_mode & 0o777) for f in 'rq'], [(text, mode), ('old', 0o644)])
+        os.unlink('r')
+
+
 def attributes(i):
     os.chmod('f', 0o600 + i % 8)
     see('mode', os.stat(there + '/f').st_mode & 0o777, 0o600 + i % 8)
@@ -128,7 +153,7 @@ os.chdir(here)
 write('conf/x', 'first')
 write('f', 'first')
 for i in range(rounds):
-    for check in (contents, names, attributes, directories, trees, revision):
+    for check in (contents, names, gone, replaced, attributes, directories, trees, revision):
         try:
             check(i)
         except OSError as e:

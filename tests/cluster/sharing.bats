@@ -64,4 +64,5 @@ stat_asks() { # the kernel asks something to answer a stat
     cd "$QFS_ROOT"
     actors_end
     on 2 wait_until 20 eval '[ -s "$MNT.exit" ]' || { tail -3 "$M2.log"; fail "the removed member goes on"; }
+    umount -l "$M2" # it leaves a dead mount
 }

@@ -3,7 +3,7 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/between
 
-setup_file() { between_file 0 passed --key "$QFS_ROOT/key"; }
+setup_file() { between_file 0 passed --key "$BATS_FILE_TMPDIR/key"; }
 teardown_file() { between_file_end; }
 setup() { enter_cluster_test; }
 teardown() { leave_cluster_test; }

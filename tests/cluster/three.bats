@@ -114,3 +114,16 @@ teardown() { leave_cluster_test; }
     awk '{print $1, $4}' "$QFS_ROOT/status" | grep -qx "$f unreachable"
     members_start "$f"
 }
+
+@test "a member that was away for more than two markers needs no copy of the database" {
+    local l f i
+    l=$(wait_leader)
+    f=$(others "$l" | head -1)
+    member_stop "$f"
+    for i in {1..40}; do head -c 1000000 /dev/zero >"$QFS_ROOT/m$l/$T"; done
+    write_on "$l" "$T" last
+    ls "$QFS_ROOT/d$l"/raft/snapshot-*.meta
+    members_start "$f"
+    wait_until 30 file_is "$f" "$T" last
+    ! grep 'is installed' "$QFS_ROOT/m$f.log" || false
+}

@@ -94,7 +94,7 @@ write_and_die() {
     draw 200
     sleep 0.$(printf %03d $((DRAWN + 30)))
     draw 3
-    ((DRAWN)) || [ -s "$MNT.exit" ] || (timeout 5 bash -c "r=\$(cat $MNT/.quorum/revision) && echo \$((r - 50)) > $MNT/.quorum/compact") 2>/dev/null
+    ((DRAWN)) || [ -s "$MNT.exit" ] || (timeout 5 bash -c "r=\$(cat $MNT/.quorum/revision) && echo \$((r > 50 ? r - 50 : 1)) > $MNT/.quorum/compact") 2>/dev/null
     [[ $how == random* ]] || await_death 300 || how=random
     if [ -s "$MNT.exit" ]; then
         how=${how#random, or } # it met the other point
@@ -115,7 +115,7 @@ root_file || exit 1
 trap 'cd /; cleanup "$QFS_ROOT"' EXIT
 trap 'exit 130' INT TERM
 echo "seed $SEED, $ROUNDS rounds"
-STATE=$((SEED % 0x7fffffff)) points= how=random round=0
+STATE=$((10#$SEED % 0x7fffffff)) points= how=random round=0
 daemon_start -o retain=revisions:2000 || exit 1
 for ((round = 1; round <= ROUNDS; round++)); do
     write_and_die

@@ -89,12 +89,12 @@ E
     [ -e NEWDIR/CURRENT ]
 }
 
-@test "the runtime packages of the container hold every library of the program" {
+@test "the runtime packages of the container hold every library of the program" { # others come with them
     local lib package
-    for lib in $(env -u LD_PRELOAD ldd "$QUORUMFS" | awk '$3 ~ /^\// { print $3 }'); do
-        package=$(dpkg -S "*/$(basename "$lib")" "*/$(basename "$(readlink -f "$lib")")" 2>/dev/null | sed 's/:.*//' | grep -v -e '-dev$' | sort -u | head -1)
+    for lib in $(readelf -d "$QUORUMFS" | sed -n 's/.*(NEEDED).*\[\(.*\)\].*/\1/p'); do
+        package=$(dpkg -S "*/$lib" 2>/dev/null | sed 's/:.*//' | grep -v -e '-dev$' | sort -u | head -1)
         [ -n "$package" ] || fail "no package has $lib"
-        case $package in libc6 | libgcc-s1 | libasan* | libubsan* | libtsan* | zlib1g | liblz4-1) continue ;; esac
+        case $package in libc6 | libgcc-s1 | libasan* | libubsan* | libtsan*) continue ;; esac
         grep -qw -- "$package" "$QFS_EXAMPLES/container/Containerfile" || fail "$package, which has $lib, is not in the Containerfile"
     done
 }

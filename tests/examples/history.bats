@@ -29,6 +29,23 @@ teardown() {
     diff -r conf "$S/bad"
     same "revisions" $(($(rev) - before)) 2
 }
+@test "rollback brings back types, times and attributes, and takes away those that came" {
+    local r
+    mkdir -p 'c d'/{was-dir,kept,gone/deep}
+    cd 'c d'
+    echo 1 | tee was-dir/f was-file kept/f gone/deep/f ./-dash same >/dev/null
+    ln -s same link
+    setfattr -n user.note -v old kept/f
+    touch -h -d 2020-01-01 kept kept/f same link
+    r=$(rev)
+    rm -r was-dir was-file kept/f gone ./-dash link
+    mkdir was-file link
+    touch was-dir was-file/f same
+    setfattr -n user.note -v new same
+    "$QFS_EXAMPLES/rollback.sh" . "$r"
+    same differences "$(rsync -aXcni --delete "$MNT/.quorum/at/$r/${T##*/}/c d/" .)" ''
+}
+
 @test "rollback says what changed, and refuses what cannot be" {
     mkdir conf; echo 1 >conf/a; echo 2 >conf/a
     "$QFS_EXAMPLES/rollback.sh" conf >"$S/out"

@@ -154,6 +154,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static size_t runs;
     struct store_glance before, after;
+    struct store_command_head head;
     uint32_t crc;
     bool more = true;
     int err;
@@ -161,6 +162,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!store)
         open_store();
     store_entry_check(data, size, cluster_id, &crc);
+    if (!store_command_look(data, size, &head) && head.member != 1)
+        return 0; /* the leader refuses commands of others than the session's member (replica/inbox.c) */
     store_glance(store, &before);
     err = apply_command(data, size);
     store_glance(store, &after);

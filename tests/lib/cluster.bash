@@ -90,10 +90,10 @@ member_end() { on "$1" daemon_end; }               # SIGTERM, as a service manag
 member_pause() { kill -STOP "$(on "$1" daemon_pid)"; }
 member_resume() { kill -CONT "$(on "$1" daemon_pid)"; }
 
-# member_take_out N: by the cluster; its process ends.
+# member_take_out N: by the cluster; its process ends, and leaves a dead mount.
 member_take_out() {
     rmdir "$QFS_ROOT/m1/.quorum/members/$1" && on "$1" daemon_gone 3 || return 1
-    ! mountpoint -q "$QFS_ROOT/m$1" || umount -l "$QFS_ROOT/m$1"
+    umount -l "$QFS_ROOT/m$1"
 }
 
 # all_killed: kill -9 of all at the same moment.
@@ -191,12 +191,22 @@ enter_cluster_test() {
     wait_all_follow
 }
 
+# members_report: status and last log lines of each member, for a failure that may not come again.
+members_report() {
+    local id
+    for id in $(members); do
+        echo "member $id: $(timeout -s KILL 5 cat "$QFS_ROOT/m$id/.quorum/status" 2>&1 | paste -sd,)"
+        tail -15 "$QFS_ROOT/m$id.log" || true
+    done
+}
+
 leave_cluster_test() {
     local id rc=0
     cd / || return 1
     for id in $(members); do # what a test paused must not stay so
         [ ! -s "$QFS_ROOT/m$id.pid" ] || [ -s "$QFS_ROOT/m$id.exit" ] || member_resume "$id" 2>/dev/null || true
     done
+    [ -n "${BATS_TEST_COMPLETED:-}" ] || members_report
     log_check || rc=1
     return $rc
 }

@@ -35,7 +35,10 @@ async def carry(reader, writer, delay, tap):
 
     async def take():
         while True:
-            data = await reader.read(65536)
+            try:
+                data = await reader.read(65536)
+            except OSError:  # a reset ends the connection, too, and the other side must learn of it
+                data = b""
             await queue.put((time.monotonic() + delay, data))
             if not data:
                 return

@@ -13,6 +13,7 @@ fs/settings/opts.c: static const char *names[N_ROWS + 1];
 a thread serves one mount
 fs/host/kernel.c: static _Thread_local bool is_loop;
 what the kernel tells of processes is the same for all mounts
+fs/host/proc.c: static _Atomic pid_t guesses[256];
 fs/host/proc_kept.c: static struct kept {
 fs/host/proc_kept.c: static pthread_mutex_t kept_lock =
 fs/host/proc_table.c: static struct known_mount known[KNOWN_MOUNTS];

@@ -328,7 +328,7 @@ static int make_entry(struct run *run)
 /* What the entries said beforehand that they touch. */
 static void expect_touched(struct run *run, const struct store_entry *entries, int n)
 {
-    enum { MOST = 64 };
+    enum { MOST = 256 };
 
     run->n_touched = 0;
     run->touches_any = false;
@@ -351,14 +351,23 @@ static bool is_touched(const struct run *run, uint64_t ino)
     return run->touches_any;
 }
 
-/* Nothing changes but by itself or by its directory. */
+static bool is_named(const struct run *run, uint64_t parent, struct store_bytes name)
+{
+    return is_touched(run, parent) && is_touched(run, store_name_hash(parent, name.data, name.len));
+}
+
+/* Nothing changes but by its number or by its name, and no name but by itself. */
 static void on_changed(void *data, const struct store_change *c, size_t n)
 {
     struct run *run = data;
 
-    for (size_t i = 0; i < n; i++)
-        if (!is_touched(run, c[i].ino) && (!is_touched(run, c[i].parent) || (c[i].old_parent && !is_touched(run, c[i].old_parent))))
+    for (size_t i = 0; i < n; i++) {
+        bool keeps_name = (c[i].op == STORE_EV_PUT && !c[i].made) || c[i].op == STORE_EV_ATTRIB;
+        bool named = is_named(run, c[i].parent, c[i].name) && (!c[i].old_parent || is_named(run, c[i].old_parent, c[i].old_name));
+
+        if (!named && !(keeps_name && is_touched(run, c[i].ino)))
             FAIL("inode %" PRIu64 " in %" PRIu64 " has changed, and no entry said so", c[i].ino, c[i].parent);
+    }
 }
 
 static void feed(struct run *run, struct kit *k, int from, int n, const struct store_sink *sink)

@@ -1,6 +1,6 @@
 # The mounted tree as its users see it: its description as tests, one file a subject.
 file(MAKE_DIRECTORY ${QFS_TESTBIN})
-set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot differential barrier leases)
+set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot tar differential barrier leases)
 
 if(TARGET quorumfs)
     # Editors, git and rsync make the calls that the other files make one by one, for long: of threads they show nothing more.
@@ -12,6 +12,7 @@ if(TARGET quorumfs)
     endforeach()
     qfs_long_tests(80 mount/history mount/barrier mount/replay_load)
     qfs_long_tests(50 mount/txn mount/replay_local mount/restart mount/leases mount/concurrent)
+    qfs_long_tests(40 mount/start mount/stream mount/replay_mount mount/edit mount/snapshot mount/tar)
     # Once more as a careful user who is not root. It is the same code that runs: one build is enough.
     if(NOT QFS_SANITIZE)
         foreach(subject tree commit edit error rename)

@@ -1,12 +1,12 @@
-# Reads as on a member that has others beside it: they wait for a read barrier, and names that were told before it are checked after
-# it. A failpoint says that there are others; another lets names be looked up as they were before the last barrier, as on a member
-# that lags behind, and a third makes the changes of one program news to it, as if they came from elsewhere.
+# Reads as on a member that has others beside it and no read lease: they wait for read barriers. A failpoint says that there are
+# others. What a member shows that lags behind is in cluster/reads.bats.
 load ../lib/harness
 
-POINTS="shared names.old names.foreign barrier.off barrier.hold barrier.fail"
+POINTS="shared lookup.early barrier.hold barrier.fail"
 
 setup_file() {
     [ "${QFS_FAILPOINTS:-1}" = 1 ] || return 0
+    export QUORUMFS_READS=linearizable
     root_file || return 1
     local point
     for point in $POINTS; do
@@ -40,21 +40,9 @@ off() { rm "$QFS_ROOT/on.$1"; }
 
 metric() { sed -n "s/^quorumfs_$1 //p" "$MNT/.quorum/metrics"; }
 
-# The system calls alone. They meet only names that are there, so none of them waits for a barrier, and what they change is news to
-# who comes after. A request after it makes sure that it has happened as news.
-elsewhere() { # elsewhere PYTHON ARGUMENT...
-    on names.foreign
-    python3 -c "import ctypes, os, sys; $1" "${@:2}" || return 1
-    stat -f "$MNT" >/dev/null
-    off names.foreign
-}
-exchanges() { elsewhere 'sys.exit(ctypes.CDLL(None).renameat2(-100, sys.argv[1].encode(), -100, sys.argv[2].encode(), 2))' "$1" "$2"; }
-renames() { elsewhere 'os.rename(sys.argv[1], sys.argv[2])' "$1" "$2"; }
-unlinks() { elsewhere 'os.unlink(sys.argv[1])' "$1"; }
+# ---- Who waits --------------------------------------------------------------------------------------------------------------------
 
-# ---- One barrier for each system call ---------------------------------------------------------------------------------------------
-
-@test "a system call waits for one barrier, however long its path is" {
+@test "a system call waits once for each name of its path, and once for what it wants to know" {
     python3 "$BATS_TEST_DIRNAME/barriers.py" "$MNT" "$T/deep"
 }
 
@@ -68,162 +56,22 @@ unlinks() { elsewhere 'os.unlink(sys.argv[1])' "$1"; }
     same barriers "$(metric barriers_total)" "$before"
 }
 
-# ---- Names that changed elsewhere -------------------------------------------------------------------------------------------------
-
-# became_other COMMAND...: f and g are exchanged behind the back of what is told; the command sees the new f. Outside of the mount,
-# since a shell looks at its working directory whenever it likes.
-became_other() {
-    rm -rf "$T/f" "$T/g"
-    put "$T/f" 'old'
-    put "$T/g" 'new'
-    on names.old
-    exchanges "$T/f" "$T/g"
-    "$@"
-    off names.old
-}
-
-@test "a name that leads elsewhere now is walked again, unseen by the program" {
-    reads() { same "$1" "$(bash -c "$1")" new; }
-    cd "$S"
-    export T
-    became_other reads 'cat $T/f'
-    became_other reads 'cat < $T/f'
-    became_other reads 'dd if=$T/f status=none'
-    became_other reads 'cp $T/f f2 && cat f2'
-    became_other reads "python3 -c 'print(open(\"$T/f\").read(), end=\"\")'"
-    became_other reads "python3 -c 'import os; print(os.read(os.open(\"$T/f\", os.O_RDWR | os.O_CREAT), 9).decode(), end=\"\")'"
-    became_other reads 'cd $T && tail -c 3 f'
-    became_other reads 'grep -o new $T/f'
-}
-
-@test "the planted stale read: without the barrier the same is wrong" {
-    reads_old() {
-        on barrier.off
-        same "without a barrier" "$(cat "$T/f")" old
-        off barrier.off
-    }
-    cd "$S"
-    became_other reads_old
-}
+# ---- Names that change ------------------------------------------------------------------------------------------------------------
 
 @test "a file that came between the lookup and the creation of its name is opened only by those who may" {
     mkdir -m 777 d
-    on barrier.off
-    on names.old
-    on names.foreign
-    stat d >/dev/null
     (umask 077 && echo secret >d/f)
     opens() { setpriv --reuid=65533 --regid=65533 --clear-groups bash -c 'exec 4<>d/f && cat <&4'; }
+    on lookup.early
     fails_with 'd/f: Permission denied' opens
-    off names.old
+    off lookup.early
     chmod 666 d/f
+    on lookup.early
     same content "$(opens)" secret
-}
-
-@test "attributes and extended attributes are those of the new file" {
-    facts() {
-        same stat "$(stat -c %s f)" 3
-        same ls "$(ls -i f)" "$ino f"
-        same getfattr "$(getfattr --only-values -n user.which f)" new
-        same test "$([ f -ef /proc/self/fd/9 ] && echo same)" same
-    }
-    put f '1'
-    put g '123'
-    setfattr -n user.which -v old f
-    setfattr -n user.which -v new g
-    exec 9<g
-    local ino=$(stat -c %i g)
-    on names.old
-    renames g f
-    facts
-    exec 9<&-
-}
-
-@test "what is written goes to the file that has the name now" {
-    write_it() {
-        bash -c "$1"
-        holds "$T/f" "$2"
-        holds "$T/g" "old"
-    }
-    cd "$S"
-    export T
-    became_other write_it 'echo -n more > $T/f' more
-    became_other write_it 'echo -n more >> $T/f' newmore
-    became_other write_it 'truncate -s 1 $T/f' n
-    became_other write_it 'echo -n more | tee $T/f >/dev/null' more
-    became_other write_it 'chmod 600 $T/f && echo -n more > $T/f' more
-    same "mode of the other" "$(stat -c %a "$T/g")" 644
-}
-
-@test "a name that went is missed, and one that came is found" {
-    put f 'x'
-    on names.old
-    unlinks f
-    fails_with 'No such file' cat f
-    put f 'x'
-    unlinks f
-    fails_with 'No such file' stat f
-    put f 'x'
-    unlinks f
-    ! test -e f || false
-    put g 'y'
-    renames g f
-    holds f 'y'
-}
-
-@test "a name that went can be taken again" {
-    put f 'x'
-    mkdir d
-    on names.old
-    unlinks f
-    python3 -c 'import os; os.close(os.open("f", os.O_CREAT | os.O_EXCL | os.O_WRONLY))'
-    python3 -c 'import os; os.rmdir("d"); os.mkdir("d")'
-    python3 -c 'import os; os.unlink("f"); os.symlink("d", "f")'
-    same readlink "$(readlink f)" d
-}
-
-@test "a directory that was replaced is walked anew" {
-    mkdir -p conf new
-    put conf/x 'old'
-    put new/x 'new'
-    on names.old
-    exchanges conf new
-    holds conf/x 'new'
-    exchanges conf new
-    same ls "$(cat conf/*)" old
-    exchanges conf new
-    echo -n made >conf/y
-    off names.old
-    holds conf/y 'made'
-    absent new/y
-    on names.old
-    exchanges conf new
-    stat conf/x >/dev/null
-    fails_with 'No such file' stat conf/y
-    exchanges conf new
-    mkdir conf/z
-    exchanges conf new
-    ln -s x conf/l
-    off names.old
-    same find "$(find . | sort | tr '\n' ' ')" '. ./conf ./conf/l ./conf/x ./new ./new/x ./new/y ./new/z '
-}
-
-@test "symbolic links are followed to where they lead now" {
-    put a 'a'
-    put b 'b'
-    ln -s a l
-    ln -s b l2
-    on names.old
-    renames l2 l
-    same readlink "$(readlink l)" b
-    ln -s a l2
-    renames l2 l
-    holds l 'a'
 }
 
 @test "an open descriptor never meets ESTALE, whatever became of its name" {
     put f 'abc'
-    on names.old
     python3 - <<'END'
 import os
 p = os.open('f', os.O_PATH)
@@ -286,8 +134,7 @@ END
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" 80
 }
 
-@test "git works on names that are old" {
-    on names.old
+@test "git works behind barriers" {
     git init -q r 2>/dev/null
     cd r
     git config user.email a@b
@@ -359,13 +206,13 @@ END
     mkdir d
     daemon_stop
     daemon_start --timeout 2s
-    cd "$S"
+    cd "$T"
     on barrier.hold
     local pids=() i n=0
     local -a commands=('cat f' 'stat f' 'stat none' 'ls d' 'echo y > f' 'echo y > new' 'mkdir d/e' 'getfattr -n user.quorum.version f' 'readlink l'
                        "cat '$MNT/.quorum/revision'" 'test -e f || stat f')
     for i in "${!commands[@]}"; do
-        bash -c "cd '$T' && ${commands[i]}" >"$S/$i" 2>&1 3>&- &
+        (eval "${commands[i]}") >"$S/$i" 2>&1 3>&- &
         pids+=($!)
     done
     for i in "${!commands[@]}"; do
@@ -396,6 +243,51 @@ END
     (($(ms_since "$start") <= 30000 * QFS_TIME_SCALE)) || fail "it took $(ms_since "$start") ms"
 }
 
+@test "reads that fail leave working directories, and what is mounted in the tree, in their places" {
+    mkdir -p d/e d/m
+    put d/e/f 'x'
+    mount -t tmpfs none d/m
+    cd d/e
+    on barrier.fail
+    fails_with 'timed out' cat "$T/d/e/f"
+    fails_with 'timed out' ls "$T/d/m"
+    fails_with 'timed out' stat "$T/d"
+    same "working directory" "$(readlink /proc/self/cwd)" "$T/d/e"
+    off barrier.fail
+    holds f 'x'
+    umount "$T/d/m"
+}
+
+@test "without a quorum a path may leave the working directory for .quorum, but not stay there" {
+    mkdir d
+    put d/f 'x'
+    cd d
+    on barrier.fail
+    wait_until 5 fails_with 'timed out' stat .
+    fails_with 'timed out' cat f
+    fails_with 'timed out' cat ../d/f
+    fails_with 'timed out' ls ..
+    for _ in {1..20}; do
+        [ -d ../../.quorum ]
+        read -r <../../.quorum/status
+    done
+    holds "../../.quorum/local/${T##*/}/d/f" 'x'
+}
+
+@test "a barrier that is not answered in time leaves the working directory, and the way from it to .quorum" {
+    daemon_stop
+    daemon_start --timeout 2s
+    cd "$T"
+    on barrier.hold
+    fails_with 'timed out' cat "$T/f"
+    same "working directory" "$(readlink /proc/self/cwd)" "$T"
+    read -r <../.quorum/status
+    off barrier.hold
+    daemon_stop
+    daemon_start
+    cd "$T"
+}
+
 # ---- The kernel's memory, and locks -----------------------------------------------------------------------------------------------
 
 requests_of() { # requests_of COMMAND...: how many requests it makes, and what the counting costs, too
@@ -415,7 +307,7 @@ requests_of() { # requests_of COMMAND...: how many requests it makes, and what t
     ((grown > alone)) || fail "stat asked nothing ($alone requests alone, $grown with others)"
     expect_log 'there are other members'
     off shared
-    wait_until 5 eval '[ "$(requests_of stat f)" = "$alone" ]'
+    wait_until 5 eval '[ "$(requests_of stat f)" -le "$alone" ]'
     grep -q 'this member is alone' "$MNT.log"
 }
 

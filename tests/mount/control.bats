@@ -55,6 +55,7 @@ since 555 directory
 snapshot.db 600 file
 status 444 file
 status.json 444 file
+tar 555 directory
 txn 1777 directory
 watch 555 directory
 why 444 file
@@ -247,7 +248,7 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
     echo v >f
     local before=$(setting_of "$Q/status" files)
     same fields "$(grep -vE '^leases:' "$Q/status" | sed 's/:.*//' | paste -sd' ')" \
-        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level'
+        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads'
     ! grep -v '^[a-z_]*: [^ ]' "$Q/status" || false
     same "member, role, leader" "$(setting_of "$Q/status" member) $(setting_of "$Q/status" role) $(setting_of "$Q/status" leader)" '1 leader 1'
     same "members and voters" "$(setting_of "$Q/status" members) $(setting_of "$Q/status" voters)" '1 1'
@@ -450,7 +451,7 @@ as() { setpriv --reuid="$1" --regid="$1" --clear-groups "${@:2}"; } # as UID COM
 }
 
 @test "settings of the member are shown" {
-    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $((5 * QFS_TIME_SCALE))s linearizable no"
+    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $((5 * QFS_TIME_SCALE))s leased no"
 }
 
 # ---- compact -----------------------------------------------------------------------------------------------------------------------

@@ -128,7 +128,7 @@ END
     cd "$QFS_ROOT"
     daemon_stop
     touch "$S/none"
-    QUORUMFS_FAILPOINTS=replayer.hire=while:$S/none daemon_start
+    QUORUMFS_FAILPOINTS=helper.hire=while:$S/none daemon_start
     cd "$T"
     record "$S/events" "$T"
     remote 'put f v'

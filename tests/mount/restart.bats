@@ -389,6 +389,53 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     test -e new
 }
 
+closes() { # closes TEXT: a program that says in $S/closed whether its close did
+    python3 -c '
+import os, sys
+fd = os.open("f", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+os.write(fd, sys.argv[1].encode())
+open(sys.argv[2] + ".now", "w").close()
+try:
+    os.close(fd); said = "ok"
+except OSError as e: said = os.strerror(e.errno)
+open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
+    CLOSING=$!
+}
+@test "a close that is being looked at when the member stops is committed" {
+    needs_failpoints
+    echo old >f
+    daemon_stop
+    daemon_with "fs.look=hold:$S/hold" --timeout 1s
+    touch "$S/hold"
+    closes new
+    wait_until 10 test -e "$S/closed.now"
+    wait_until 10 waits $CLOSING
+    kill -TERM "$(daemon_pid)"
+    wait_until 10 eval '! mounted'
+    rm "$S/hold"
+    wait $CLOSING
+    cd /
+    daemon_gone 0
+    same close "$(cat "$S/closed")" ok
+    daemon_with "fs.look=hold:$S/hold" --timeout 1s
+    same content "$(cat f)" new
+    touch "$S/hold"
+    rm "$S/closed.now"
+    closes newer
+    wait_until 10 test -e "$S/closed.now"
+    wait_until 10 waits $CLOSING
+    allow_log 'cannot be looked at: its thread is left behind'
+    kill -TERM "$(daemon_pid)"
+    wait $CLOSING # when its time is up, and the end of the file is what commits
+    same close "$(cat "$S/closed")" ok
+    rm "$S/hold"
+    cd /
+    daemon_gone 0
+    daemon_start
+    cd "$T"
+    same content "$(cat f)" newer
+}
+
 @test "many mounts and kills in a row" {
     local i
     for i in 1 2 3 4 5 6; do

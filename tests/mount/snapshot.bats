@@ -140,6 +140,19 @@ E
     same "files in DIR" "$(ls "$DIR" | grep -c snapshot)" 0
 }
 
+@test "a data directory whose file system has no files without names" {
+    needs_failpoints
+    cd /
+    daemon_stop
+    QUORUMFS_FAILPOINTS=replica.passing.named daemon_start
+    cp "$Q/snapshot.db" "$S/copy.db"
+    same "copy" "$(sqlite3 "$S/copy.db" 'PRAGMA integrity_check')" ok
+    same "files in DIR" "$(ls "$DIR" | grep -c snapshot)" 0
+    daemon_stop
+    daemon_start
+    cd "$T"
+}
+
 @test "ENOSPC where it does not fit, and writing goes on" {
     local DISK=$S/disk DIR=$S/disk/data MNT=$QFS_ROOT/small
     mkdir "$DISK"

@@ -403,8 +403,10 @@ P
     actor_start A
     A open 3 "$Q/since/$R0/$t/a/.events" rn
     for i in $(seq 30); do echo "$i" >b; done
+    chmod 600 a
     r=$(rev)
-    wait_until 5 A read 3 1000 # of a; it is up to date then
+    has_read_all() { A read 3 1000 && [[ $(said) == *attrib* ]]; }
+    wait_until 5 has_read_all # only the last event shows that the stream has passed those of b
     echo "$r" >"$Q/compact"
     fails_with 'Stale file handle' cat "$Q/since/$((r - 1))/.events"
     echo 1 >a

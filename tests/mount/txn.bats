@@ -1,6 +1,7 @@
 # Transactions: .quorum/txn/NAME/{tree/,require,commit,status}.
 load ../lib/harness
-setup_file() { mount_file; }
+# Commits of many megabytes take long on a busy machine.
+setup_file() { mount_file --timeout "$((30 * QFS_TIME_SCALE))s"; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test

@@ -236,6 +236,7 @@ void member_start(struct member *m)
     }
     if (rv)
         world_fail(m, "does not start: %s", m->guard->why.len ? buf_cstr(&m->guard->why) : raft_errmsg(m->raft));
+    guard_started(m->guard);
     world_log(m, "started: term %" PRIu64 ", log to %llu, snapshot %" PRIu64 ", database at %" PRIu64, guard_term(m->guard),
               raft_last_index(m->raft), guard_snapshot_index(m->guard), m->fsm.applied);
     if (m->lives)

@@ -8,6 +8,7 @@
 
 struct link {
     bool cut;            /* nothing passes */
+    bool mute;           /* only libraft's messages pass */
     unsigned epoch;      /* number of the connection */
     uint64_t up_at;      /* it is made again then */
     uint64_t written;    /* when the newest message is written */
@@ -191,7 +192,7 @@ bool net_post(struct member *m, unsigned to, void (*fn)(struct member *m, void *
 
     if (!n)
         abort();
-    if (!members[to].alive || (l->cut && world_chance(300)))
+    if (!members[to].alive || l->mute || (l->cut && world_chance(300)))
         return false;
     *n = (struct note){m->i, l->epoch, fn, arg};
     world_after(arrival(l) - world.now, &members[to], note_arrives, n);
@@ -220,6 +221,17 @@ void net_cut(unsigned from, unsigned to, bool cut)
     links[from][to].cut = cut;
     if (!cut)
         net_break(from, to); /* what was written meanwhile is lost, and so is its connection */
+}
+
+void net_join(unsigned from, unsigned to)
+{
+    net_cut(from, to, false);
+    links[from][to].up_at = world.now;
+}
+
+void net_mute(unsigned from, unsigned to)
+{
+    links[from][to].mute = true;
 }
 
 void net_heal(void)

@@ -106,6 +106,8 @@ void disk_conf_from(const struct raft_configuration *from, struct disk_conf *to)
 int net_send(struct member *m, struct raft_io_send *req, const struct raft_message *message, raft_io_send_cb cb);
 void net_cut(unsigned from, unsigned to, bool cut); /* one direction */
 void net_break(unsigned from, unsigned to);         /* the connection is lost with what is under way, and made again */
+void net_join(unsigned from, unsigned to);          /* a connection that was cut is there again at once */
+void net_mute(unsigned from, unsigned to);          /* what net_post is given is lost from now on, as when a queue is full */
 void net_heal(void);
 /* What is not raft's: fn(arg) on the other member, later, in order, or never. False: there is no connection. */
 bool net_post(struct member *m, unsigned to, void (*fn)(struct member *m, void *arg), void *arg);

@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 
 #include "fs/control/listing.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
 #include "fs/host/proc.h"
 #include "fs/settings/value.h"
 #include "fs/wait/pending.h"
@@ -435,7 +435,7 @@ static void leases_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
     int err;
 
     if (is_root(node)) {
-        barrier_control_open(req, node, fi, open_root);
+        gate_control_open(req, node, fi, open_root);
         return;
     }
     l = listing_new(node, fs_node(FS_VIEW_LEASES, VIEW_ROOT));
@@ -507,7 +507,7 @@ static void leases_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *
     if (is_root(node) || part_of(node) == PART_DIR)
         fuse_reply_err(req, EISDIR);
     else if (part_of(node) == PART_TTL)
-        barrier_control_open(req, node, fi, open_ttl);
+        gate_control_open(req, node, fi, open_ttl);
     else if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
         fuse_reply_err(req, EACCES);
     else

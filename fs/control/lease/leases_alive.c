@@ -22,7 +22,7 @@
 
 #include "fs/control/lease/leases.h"
 #include "fs/control/state.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
 #include "fs/wait/pending.h"
 
 struct watched { /* a lease whose file `alive` is open */
@@ -225,7 +225,7 @@ static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
 static void alive_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    barrier_control_open(req, node, fi, open_now);
+    gate_control_open(req, node, fi, open_now);
 }
 
 static void alive_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)

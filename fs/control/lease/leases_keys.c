@@ -25,7 +25,7 @@
 #include "fs/control/lease/leases.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
-#include "fs/fresh/barrier.h"
+#include "fs/fresh/gate.h"
 #include "fs/host/perm.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
@@ -251,7 +251,7 @@ static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
 static void keys_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    barrier_control_open(req, node, fi, open_now);
+    gate_control_open(req, node, fi, open_now);
 }
 
 static void reply_create(fuse_req_t req, uint64_t lease, const struct store_attr *attr, struct handle *h, struct fuse_file_info *fi)
@@ -522,7 +522,7 @@ static void opendir_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *
 
 static void keys_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    barrier_control_open(req, node, fi, opendir_now);
+    gate_control_open(req, node, fi, opendir_now);
 }
 
 const struct control_view control__lease_keys_view = {

@@ -1,5 +1,5 @@
 /* The directory .quorum/txn: making and removing transactions, and their files `commit`, `require`
- * and `status`. The files below tree/ are served by txn_view.c.
+ * and `status`. The files below tree/ are served by txn_view.c, tree.tar by txn_tar.c.
  *
  * How a transaction lives:
  *   1. mkdir waits until this member has all that was committed before, and begins the transaction
@@ -29,12 +29,9 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
-enum { FILE_DIR, FILE_COMMIT, FILE_REQUIRE, FILE_STATUS, FILES = 4, FIRST_NODE = 16 };
+enum { FILE_DIR, FILE_COMMIT, FILE_REQUIRE, FILE_STATUS, FILE_TAR, FILES, FIRST_NODE = 16 };
 enum {
     IDLE_LOOK_MS = 10000,       /* how often txn_tick looks for unused transactions */
-    WRITE_BYTES_MAX = 64 << 10, /* of a write to `require` */
-    STDIO_BYTES = 4096,         /* stdio's buffer: programs write it when it is full, even if that
-                                 * is within a line */
     VIEWS_FEW = 40,             /* view numbers with the failpoint txn.views */
 };
 
@@ -46,7 +43,7 @@ struct txn_waiter { /* a write to `commit` that waits for the result */
 
 static const struct { const char *name; mode_t mode; } files[FILES] = {
     [FILE_DIR] = {NULL, S_IFDIR | 0700}, [FILE_COMMIT] = {"commit", S_IFREG | 0200}, [FILE_REQUIRE] = {"require", S_IFREG | 0600},
-    [FILE_STATUS] = {"status", S_IFREG | 0400}};
+    [FILE_STATUS] = {"status", S_IFREG | 0400}, [FILE_TAR] = {"tree.tar", S_IFREG | 0200}};
 
 int txn_errno(int err)
 {
@@ -146,7 +143,7 @@ void txn_finish(struct txn *t, enum txn_state state, int err, int64_t rev)
 {
     struct txns *txns = &t->fs->control->txns;
 
-    assert(t->state == TXN_COMMITTING);
+    assert(is_unfinished(t));
     t->state = state;
     t->err = err;
     t->result_rev = rev;
@@ -519,7 +516,10 @@ static void txn_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
         err = fs_number_of(node) == VIEW_ROOT ? QE_ISDIR : QE_STALE;
     else if (file == FILE_DIR)
         err = QE_ISDIR;
-    else if ((access_mode != O_RDONLY || fi->flags & O_TRUNC) && file == FILE_STATUS)
+    else if (file == FILE_TAR) {
+        txn_tar_open(req, t, fi);
+        return;
+    } else if ((access_mode != O_RDONLY || fi->flags & O_TRUNC) && file == FILE_STATUS)
         err = QE_ACCES;
     else if (access_mode != O_WRONLY)
         err = read_file(t, file, &content);
@@ -542,60 +542,6 @@ bool txn_has_room(const struct txn *t, size_t bytes)
         of_user += o->uid == t->uid ? kept : 0;
     }
     return (t->uid == 0 || of_user <= TXN_USER_BYTES_MAX) && of_all <= TXN_MEMBER_BYTES_MAX;
-}
-
-/* Takes the lines of one write to `require`: all of them, or none if one is wrong. */
-static int take_lines(struct txn *t, const struct perm *who, const char *data, size_t size, struct buf *why)
-{
-    const size_t before[] = {t->require.len, t->require_bytes.len, t->require_lines.len, t->conditions.len};
-    char *text = strndup(data, size), *rest = text, *line;
-    int err = text ? 0 : QE_NOMEM;
-
-    if (text && size && text[size - 1] == '\n')
-        text[size - 1] = 0;
-    while (!err && (line = strsep(&rest, "\n")))
-        err = txn_require(t, who, line, why);
-    if (err) {
-        t->require.len = before[0];
-        t->require_bytes.len = before[1];
-        t->require_lines.len = before[2];
-        t->conditions.len = before[3];
-    }
-    free(text);
-    return err;
-}
-
-static void require_refused(fuse_req_t req, const struct txn *t, const char *reason)
-{
-    char file[STORE_NAME_MAX + 16];
-
-    snprintf(file, sizeof file, "txn/%s/require", t->name);
-    control__refused(t->fs, fuse_req_ctx(req)->uid, file, reason);
-}
-
-static void write_require(fuse_req_t req, struct txn *t, const char *data, size_t size)
-{
-    struct perm who = {0};
-    struct buf why = {0};
-    int err = t->state == TXN_OPEN ? perm_of(req, &who) : QE_PERM;
-
-    if (!err && (size > WRITE_BYTES_MAX || memchr(data, 0, size)))
-        err = QE_INVAL;
-    /* Most likely stdio has cut the text within a line, and the rest comes with the next write. */
-    if (!err && size && size % STDIO_BYTES == 0 && data[size - 1] != '\n') {
-        buf_printf(&why, "a write of %zu bytes that ends within a line: write whole lines, at most %d bytes at once", size, STDIO_BYTES - 1);
-        err = QE_INVAL;
-    }
-    if (!err)
-        err = take_lines(t, &who, data, size, &why);
-    if (err)
-        require_refused(req, t, why.len ? buf_cstr(&why) : qfs_strerror(err));
-    if (err)
-        fuse_reply_err(req, txn_errno(err));
-    else
-        fuse_reply_write(req, size);
-    perm_fini(&who);
-    buf_fini(&why);
 }
 
 /* Answers a write to `commit`. Any thread. */
@@ -646,6 +592,8 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
         err = t->err;
     if (!err && t->state == TXN_OPEN)
         err = t->spoiled ? t->spoiled : replica_writable(t->fs->replica);
+    if (!err && t->state == TXN_OPEN && txn_tar_unfinished(t))
+        err = QE_BUSY; /* or, a moment later, the transaction has failed: the writer was killed */
     if (!err && t->state == TXN_OPEN)
         err = check_required(req, t);
     if (err || !is_unfinished(t)) {
@@ -677,17 +625,36 @@ static void txn_view_write(fuse_req_t req, fuse_ino_t node, const char *data, si
     int file = FILE_DIR;
     struct txn *t = txn_of_node(fs_of(req), node, &file);
 
-    (void)off; /* each write stands for itself */
+    (void)off; /* each write stands for itself, or follows the one before */
     if (t)
         txn_used(t);
-    if (!t)
+    if (file == FILE_TAR)
+        txn_tar_write(req, data, size, fi);
+    else if (!t)
         fuse_reply_err(req, ESTALE);
     else if (!f->writable)
         fuse_reply_err(req, EBADF);
     else if (file == FILE_REQUIRE)
-        write_require(req, t, data, size);
+        txn_require_write(req, t, data, size);
     else
         write_commit(req, t, data, size);
+}
+
+static void txn_view_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    (void)node; /* tree.tar is never open for reading */
+    control__read(req, size, off, fi);
+}
+
+static void txn_view_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    int file = FILE_DIR;
+
+    (void)txn_of_node(fs_of(req), node, &file);
+    if (file == FILE_TAR)
+        txn_tar_release(req, fi);
+    else
+        control__release(req, fi);
 }
 
 /* A shell's `>` sets the size: that succeeds, and does nothing. */
@@ -767,6 +734,8 @@ const struct control_view control__txn_view = {
     .setattr = txn_view_setattr,
     .open = txn_view_open,
     .write = txn_view_write,
+    .read = txn_view_read,
+    .release = txn_view_release,
     .opendir = txn_view_opendir,
     .readdir = listing_readdir,
     .releasedir = listing_releasedir,

@@ -1,5 +1,5 @@
-/* Transactions: the directories .quorum/txn/NAME, with the files commit, require and status and the
- * writable tree tree/. This header is private to fs/control.
+/* Transactions: the directories .quorum/txn/NAME, with the files commit, require, status and
+ * tree.tar, and the writable tree tree/. This header is private to fs/control.
  *
  * A transaction shows the whole tree as of the revision at which it began: its "picture". Changes
  * that processes make in tree/ are staged: this member keeps them in memory and shows them over the
@@ -138,6 +138,7 @@ struct txn {
     struct buf require_bytes;
     struct buf require_lines;  /* size_t: where in `require` the line of each condition begins */
 
+    struct txn_tar *tar;       /* the open file tree.tar; NULL: it is not open */
     struct txn_commit *commit; /* COMMITTING: private to txn_commit.c */
     struct txn_waiter *waiters; /* writes to `commit` that wait for the result */
     struct txn *next;
@@ -150,8 +151,8 @@ struct txn *txn_of_serial(const struct fs *fs, uint64_t serial); /* NULL: it was
 void txn_used(struct txn *t); /* puts off the end after TXN_IDLE_S */
 /* Whether the limits of all transactions allow `bytes` more. */
 bool txn_has_room(const struct txn *t, size_t bytes);
-/* The result of the commit is known: answers the writes to `commit`, and frees all that was read
- * and changed. Frees `t` if it is doomed. */
+/* The result of the commit is known, or that there can be none: answers the writes to `commit`, and
+ * frees all that was read and changed. Frees `t` if it is doomed. */
 void txn_finish(struct txn *t, enum txn_state state, int err, int64_t rev);
 /* The member stops, and the result of the commit will never be known. */
 void txn_unknown(struct txn *t);
@@ -181,7 +182,8 @@ int txn_node_get(struct txn *t, uint64_t ino, struct txn_node **out);
 /* Whether the transaction is open and has room for so much more. 0 or QE_*. */
 int txn_admit(const struct txn *t, size_t bytes, size_t ops);
 
-struct txn_make { enum store_op_kind kind; uint32_t mode, uid, gid; const char *target; };
+struct txn_make { enum store_op_kind kind; uint32_t mode, uid, gid /* of the caller */; const char *target; };
+/* If the directory has the setgid bit, the inode gets its group; and a directory the bit, too. */
 int txn_make(struct txn *t, uint64_t parent, const char *name, const struct txn_make *m, uint64_t *ino);
 int txn_remove(struct txn *t, uint64_t parent, const char *name, bool dir);
 int txn_rename(struct txn *t, uint64_t parent, const char *name, uint64_t parent2, const char *name2, uint32_t flags);
@@ -205,11 +207,21 @@ int txn_setxattr(struct txn *t, uint64_t ino, const char *name, const struct sto
 
 /* ---- txn_require.c ---- */
 
+/* Carries out a write(2) to `require`, and replies. */
+void txn_require_write(fuse_req_t req, struct txn *t, const char *data, size_t size);
 /* Takes one line of `require`. 0; QE_INVAL, QE_ACCES, QE_2BIG, with a sentence in `why`; other
  * QE_*. After a failure `t` is as before. */
 int txn_require(struct txn *t, const struct perm *who, const char *line, struct buf *why);
 /* Whether `who` may look at all paths of `require` as they are now. 0, QE_ACCES or other QE_*. */
 int txn_require_allowed(struct txn *t, const struct perm *who);
+
+/* ---- txn_tar.c: the file tree.tar ---- */
+
+void txn_tar_open(fuse_req_t req, struct txn *t, struct fuse_file_info *fi);
+void txn_tar_write(fuse_req_t req, const char *data, size_t size, struct fuse_file_info *fi);
+void txn_tar_release(fuse_req_t req, struct fuse_file_info *fi);
+/* Whether only a part of an archive has come so far. */
+bool txn_tar_unfinished(const struct txn *t);
 
 /* ---- txn_commit.c ---- */
 

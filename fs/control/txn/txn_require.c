@@ -13,10 +13,18 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/control/tree.h"
 #include "fs/control/txn/txn.h"
+
+enum {
+    WRITE_BYTES_MAX = 64 << 10, /* of a write */
+    STDIO_BYTES = 4096,         /* stdio's buffer: programs write it when it is full, even if that
+                                 * is within a line */
+};
 
 struct line { /* a line that is being parsed */
     const char *p;     /* the rest of it */
@@ -149,19 +157,8 @@ static int kind_of(const char *word, size_t len)
 static int check_access(struct txn *t, int64_t rev, const struct perm *who, const char *path, size_t len, bool content)
 {
     struct store_attr a;
-    int err = store_getattr(t->fs->reader, rev, STORE_ROOT_INO, &a);
+    int err = perm_find(who, t->fs->reader, rev, path, len, &a);
 
-    for (const char *p = path, *end = path + len; !err && p < end;) {
-        const char *slash = memchr(p, '/', (size_t)(end - p)), *stop = slash ? slash : end;
-
-        if (stop > p && store_ino_kind(a.ino) != STORE_DIR)
-            return 0; /* no directory, so the path does not exist */
-        if (stop > p && !perm_allows(who, a.mode, a.uid, a.gid, PERM_SEARCH))
-            return QE_ACCES;
-        if (stop > p)
-            err = store_lookup(t->fs->reader, rev, a.ino, p, (size_t)(stop - p), &a);
-        p = slash ? slash + 1 : end;
-    }
     if (err == QE_NOENT)
         return 0;
     return err || !content || perm_allows(who, a.mode, a.uid, a.gid, PERM_READ) ? err : QE_ACCES;
@@ -326,4 +323,60 @@ int txn_require(struct txn *t, const struct perm *who, const char *line, struct 
         t->require_lines.len = before.lines;
     }
     return err;
+}
+
+/* ---- Writing ---- */
+
+/* Takes the lines of one write to `require`: all of them, or none if one is wrong. */
+static int take_lines(struct txn *t, const struct perm *who, const char *data, size_t size, struct buf *why)
+{
+    const size_t before[] = {t->require.len, t->require_bytes.len, t->require_lines.len, t->conditions.len};
+    char *text = strndup(data, size), *rest = text, *line;
+    int err = text ? 0 : QE_NOMEM;
+
+    if (text && size && text[size - 1] == '\n')
+        text[size - 1] = 0;
+    while (!err && (line = strsep(&rest, "\n")))
+        err = txn_require(t, who, line, why);
+    if (err) {
+        t->require.len = before[0];
+        t->require_bytes.len = before[1];
+        t->require_lines.len = before[2];
+        t->conditions.len = before[3];
+    }
+    free(text);
+    return err;
+}
+
+static void require_refused(fuse_req_t req, const struct txn *t, const char *reason)
+{
+    char file[STORE_NAME_MAX + 16];
+
+    snprintf(file, sizeof file, "txn/%s/require", t->name);
+    control__refused(t->fs, fuse_req_ctx(req)->uid, file, reason);
+}
+
+void txn_require_write(fuse_req_t req, struct txn *t, const char *data, size_t size)
+{
+    struct perm who = {0};
+    struct buf why = {0};
+    int err = t->state == TXN_OPEN ? perm_of(req, &who) : QE_PERM;
+
+    if (!err && (size > WRITE_BYTES_MAX || memchr(data, 0, size)))
+        err = QE_INVAL;
+    /* Most likely stdio has cut the text within a line, and the rest comes with the next write. */
+    if (!err && size && size % STDIO_BYTES == 0 && data[size - 1] != '\n') {
+        buf_printf(&why, "a write of %zu bytes that ends within a line: write whole lines, at most %d bytes at once", size, STDIO_BYTES - 1);
+        err = QE_INVAL;
+    }
+    if (!err)
+        err = take_lines(t, &who, data, size, &why);
+    if (err)
+        require_refused(req, t, why.len ? buf_cstr(&why) : qfs_strerror(err));
+    if (err)
+        fuse_reply_err(req, txn_errno(err));
+    else
+        fuse_reply_write(req, size);
+    perm_fini(&who);
+    buf_fini(&why);
 }

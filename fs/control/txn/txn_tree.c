@@ -341,10 +341,12 @@ static int dir_get(struct txn *t, uint64_t ino, struct txn_node **out)
 }
 
 /* Makes a node with a new inode number. No directory has its name yet. */
-static int node_make(struct txn *t, uint64_t parent, const struct txn_make *m, struct txn_node **out)
+static int node_make(struct txn *t, const struct txn_node *dir, const struct txn_make *m, struct txn_node **out)
 {
     static const enum store_kind kinds[] = {[STORE_OP_CREATE] = STORE_FILE, [STORE_OP_MKDIR] = STORE_DIR, [STORE_OP_SYMLINK] = STORE_SYMLINK};
     static const uint32_t types[] = {[STORE_FILE] = S_IFREG, [STORE_DIR] = S_IFDIR, [STORE_SYMLINK] = S_IFLNK};
+    const bool setgid = dir->attr.mode & S_ISGID;
+    const uint32_t bits = setgid && m->kind == STORE_OP_MKDIR ? S_ISGID : 0;
     enum store_kind kind = kinds[m->kind];
     struct txn_node *n = calloc(1, sizeof *n);
 
@@ -359,8 +361,8 @@ static int node_make(struct txn *t, uint64_t parent, const struct txn_make *m, s
     }
     n->fresh = n->content_op = true;
     n->has_view = kind == STORE_SYMLINK;
-    n->attr = (struct store_attr){.ino = n->ino, .parent = parent, .mode = (m->mode & 07777) | types[kind], .uid = m->uid, .gid = m->gid,
-                                  .nlink = 1, .size = (int64_t)n->view.len, .version = 1};
+    n->attr = (struct store_attr){.ino = n->ino, .parent = dir->ino, .mode = (m->mode & 07777) | bits | types[kind], .uid = m->uid,
+                                  .gid = setgid ? dir->attr.gid : m->gid, .nlink = 1, .size = (int64_t)n->view.len, .version = 1};
     n->attr.mtime_ns = n->attr.ctime_ns = clock_realtime_ns();
     HASH_ADD(hh, t->nodes, ino, sizeof n->ino, n);
     if (!n->hh.tbl) {
@@ -387,7 +389,7 @@ int txn_make(struct txn *t, uint64_t parent, const char *name, const struct txn_
         err = err == QE_NOENT ? 0 : err ? err : QE_EXIST;
     }
     if (!err)
-        err = node_make(t, parent, m, &n);
+        err = node_make(t, dir, m, &n);
     if (err)
         return err;
     err = add_op(t, &(struct txn_op){.kind = m->kind, .ino = n->ino, .parent = parent}, name, NULL);
@@ -658,14 +660,15 @@ int txn_truncate(struct txn *t, uint64_t ino, int64_t size, bool kills_priv)
 static int attr_get_node(struct txn *t, uint64_t ino, struct txn_node **out)
 {
     const struct txn_node *n = txn_node_find(t, ino);
-    int err = txn_admit(t, TXN_OP_COST, n && n->attr_op ? 0 : 1);
+    const bool with_content = n && n->content_op && store_ino_kind(ino) == STORE_FILE; /* one operation does both */
+    int err = txn_admit(t, TXN_OP_COST, with_content || (n && n->attr_op) ? 0 : 1);
 
     if (!err) {
         err = txn_node_get(t, ino, out);
         if (err == QE_STALE && *out)
             err = 0; /* removed but still open: the commit leaves the attributes out */
     }
-    if (!err && !(*out)->attr_op) {
+    if (!err && !with_content && !(*out)->attr_op) {
         (*out)->attr_op = true;
         t->n_counted++;
         t->bytes += TXN_OP_COST;

@@ -135,23 +135,15 @@ static void tree_readlink(fuse_req_t req, fuse_ino_t node)
     buf_fini(&target);
 }
 
-/* Makes an inode and its name, owned by the caller. If the directory has the setgid bit, the inode
- * gets the directory's group. */
+/* Makes an inode and its name, owned by the caller. */
 static int make(fuse_req_t req, fuse_ino_t parent, const char *name, struct txn_make *m, struct txn **t, uint64_t *ino)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
-    struct store_attr dir;
-    int err;
 
     *t = of(req, parent);
-    err = *t ? txn_attr_unread(*t, fs_number_of(parent), &dir) : QE_STALE;
-    if (err)
-        return err;
     m->uid = ctx->uid;
-    m->gid = dir.mode & S_ISGID ? dir.gid : ctx->gid;
-    if (dir.mode & S_ISGID && m->kind == STORE_OP_MKDIR)
-        m->mode |= S_ISGID;
-    return txn_make(*t, fs_number_of(parent), name, m, ino);
+    m->gid = ctx->gid;
+    return !*t ? QE_STALE : txn_make(*t, fs_number_of(parent), name, m, ino);
 }
 
 static void make_and_reply(fuse_req_t req, const struct making *m)

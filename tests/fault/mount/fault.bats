@@ -193,6 +193,26 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 # ---- Read-only ------------------------------------------------------------------------------------------------------------------
 
+@test "archives that are held open take neither the room that writes need nor history" {
+    local i n=0 Q=$MNT/.quorum
+    small_disk 500M
+    daemon_start
+    mkdir "$MNT/d"
+    for i in {1..50}; do head -c 1M /dev/urandom >"$MNT/d/$i"; done
+    for i in {10..30}; do
+        eval "exec $i<'$Q/tar/head/d.tar'" 2>err || break
+        n=$((n + 1))
+    done
+    [ "$n" -ge 3 ] || fail "only $n were opened"
+    grep -q 'No space left' err || fail "they did not end at the full disk: $(cat err)"
+    for i in {1..30}; do echo $i >"$MNT/f"; done
+    sync "$MNT/f"
+    same "history before" "$(cat "$Q/compact")" 0
+    for ((i = 10; i < 10 + n; i++)); do eval "exec $i<&-"; done
+    within 30 cat "$Q/tar/head/d.tar" >/dev/null
+    daemon_stop
+}
+
 @test "a read-only data directory is refused" {
     small_disk 128M
     within 30 "$QUORUMFS" init "$DIR"
@@ -224,6 +244,23 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     same "lines on stderr" "$(wc -l <err)" 1
     grep -q "$DIR" err
     same "left alone" "$(ls -A "$DIR")" ''
+}
+
+@test "a content that the disk has changed is refused, and log and health say so" {
+    local i page
+    daemon_start
+    for i in {1..30}; do head -c 20000 /dev/urandom >"$MNT/f$i"; done
+    printf 'what is looked for on the disk%.0s' {1..500} >"$MNT/f"
+    daemon_stop
+    daemon_start
+    page=$(grep -abo 'looked for on the disk' "$DIR"/state-*.db | sed -n 250p | cut -d: -f1)
+    printf 'CHANGED' | dd of="$(ls "$DIR"/state-*.db)" bs=1 seek="$page" conv=notrunc status=none
+    fails_with 'Input/output error' cat "$MNT/f"
+    cat "$MNT"/f1 "$MNT"/f30 >/dev/null # the rest is there
+    wait_until 10 grep -q 'the database is damaged' "$MNT/.quorum/health"
+    expect_log 'the database in .* is damaged'
+    daemon_stop
+    ! within 60 "$QUORUMFS" check "$DIR" >out || fail "check finds nothing"
 }
 
 @test "a data directory of another version is not called damaged" {

@@ -124,7 +124,7 @@ static void test_defaults(void **state)
     assert_string_equal(shown(f, "id"), "1");
     assert_string_equal(shown(f, "listen"), "");
     assert_string_equal(shown(f, "timeout"), "5s");
-    assert_string_equal(shown(f, "reads"), "linearizable");
+    assert_string_equal(shown(f, "reads"), "leased");
     assert_string_equal(shown(f, "insecure"), "no");
     assert_false(f->o.id_given);
 }
@@ -151,6 +151,16 @@ static void test_precedence(void **state)
     assert_int_equal(f->o.timeout_ms, 120000);
     assert_string_equal(shown(f, "timeout"), "2m");
     unsetenv("QUORUMFS_TIMEOUT");
+}
+
+/* Words that scripts and fstab may have go on working. */
+static void test_other_names(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(run(f, "quorumfs mount d m -o reads=asked"), 0);
+    assert_string_equal(shown(f, "reads"), "linearizable");
+    assert_false(f->o.reads_leased || f->o.reads_local);
 }
 
 /* As people and their editors save it. */
@@ -336,7 +346,7 @@ static void test_unknown_names_and_bad_values(void **state)
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --timeout=50ms", "timeout", "\"50ms\"", "100ms");
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --timeout=-1", "timeout", "\"-1\"");
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --timeout=99999999999999999999", "timeout");
-    refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --reads=remote", "\"remote\"", "linearizable, leased or local");
+    refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --reads=remote", "\"remote\"", "leased, linearizable or local");
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --id=0", "\"0\"");
     refused(f, OPTS_EXIT_USAGE, "quorumfs init d --quota=x", "quota", "x");
     setenv("QUORUMFS_TIMEOUT", "soon", 1);
@@ -401,7 +411,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(defaults), TEST(precedence), TEST(files_of_all_kinds), TEST(mount8), TEST(cluster_settings),
+        TEST(defaults), TEST(precedence), TEST(other_names), TEST(files_of_all_kinds), TEST(mount8), TEST(cluster_settings),
         TEST(save_keeps_member_settings), TEST(save_begins_a_line), TEST(shown_values_are_values), TEST(help_names_every_setting), TEST(settle_id),
         TEST(large_quota),
         TEST(wrong_usage), TEST(unknown_names_and_bad_values), TEST(bad_files), TEST(not_built_yet),

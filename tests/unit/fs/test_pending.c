@@ -121,12 +121,7 @@ static void on_timed_out(struct fs *f)
     seen.n_timed_out++;
 }
 
-static void on_any_settled(struct fs *f)
-{
-    (void)f;
-}
-
-static const struct pending_hooks hooks = {on_hold, on_let_go, on_applied, on_timed_out, on_any_settled};
+static const struct pending_hooks hooks = {on_hold, on_let_go, on_applied, on_timed_out};
 
 static int setup(void **state)
 {

@@ -29,7 +29,6 @@ static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof *f);
     void *kit = NULL;
-    struct buf why = {0};
 
     if (!f || kit_setup(&kit))
         return -1;
@@ -37,7 +36,7 @@ static int setup(void **state)
     f->opt.read_only = true; /* no process is forked */
     f->fs.opt = &f->opt;
     f->fs.reader = f->kit->r;
-    if (inode_open_table(&f->fs) || replay_fork(&f->fs, &why))
+    if (inode_open_table(&f->fs) || replay_begin(&f->fs))
         return -1;
     f->r = f->fs.replay;
     f->r->member = KIT_MEMBER;

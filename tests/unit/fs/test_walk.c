@@ -1,255 +1,146 @@
-/* The walk of a thread: which names it was told, and which walk is the second one of a call. The
- * clock is the test's. */
+/* The walk of a thread: what is remembered of the names that it was told. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <stdlib.h>
 
 #include <cmocka.h>
 
-#include "fs/file/inode.h"
 #include "fs/fresh/walk.h"
 #include "store/base/clock.h"
 #include "tests/unit/store/kit.h"
 
-/* ---- Fixture ---- */
+enum { TID = 7, ROOT = STORE_ROOT_INO, D = 10, F = 11 };
 
-enum { TID = 7, ROOT = STORE_ROOT_INO, D = 10, F = 11, G = 12, CALL = 100, OTHER_CALL = 101 };
+static struct fs fs;
+static struct fuse_ctx caller; /* of each request; these are NULL */
 
-static int64_t now_ms;
+const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req);
+void *__wrap_fuse_req_userdata(fuse_req_t req);
+
+const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req)
+{
+    (void)req;
+    return &caller;
+}
+
+void *__wrap_fuse_req_userdata(fuse_req_t req)
+{
+    (void)req;
+    return &fs;
+}
+
+static int64_t now_s = 1000;
 
 static int64_t test_clock(void *data)
 {
     (void)data;
-    return now_ms * 1000000;
+    return now_s * 1000000000;
 }
-
-static const struct clock_source source = {test_clock, test_clock, NULL};
 
 static int setup(void **state)
 {
-    struct fs *fs = calloc(1, sizeof *fs);
+    static const struct clock_source source = {test_clock, test_clock, NULL};
+    int err = kit_setup(state);
 
-    if (!fs || inode_open_table(fs))
-        return -1;
-    now_ms = 1000000;
     clock_set(&source);
-    *state = fs;
-    return 0;
+    fs.reader = ((struct kit *)*state)->r;
+    caller.pid = TID;
+    return err;
 }
 
 static int teardown(void **state)
 {
-    struct fs *fs = *state;
-
-    walk_close(fs);
-    inode_close_table(fs);
-    free(fs);
+    walk_close(&fs);
     clock_set(NULL);
-    return 0;
+    return kit_teardown(state);
 }
 
-/* ---- Helpers ---- */
-
-/* The thread looks up d/f. */
-static struct walk *walk_to_f(struct fs *fs)
+static void a_second_name_of_a_file_counts_until_a_pause_and_twice_at_most(void **state)
 {
-    struct walk *w = walk_get(fs, TID);
-
-    assert_non_null(w);
-    walk_step(w, ROOT, "d", D, CALL);
-    walk_step(w, D, "f", F, CALL);
-    return w;
+    (void)state;
+    walk_step(NULL, D, "a", F);
+    assert_false(walk_had_other_name(NULL, D, "a", F));
+    assert_false(walk_had_other_name(NULL, D, "b", F + 4));
+    assert_true(walk_had_other_name(NULL, D, "b", F));
+    assert_true(walk_had_other_name(NULL, ROOT, "a", F));
+    assert_false(walk_had_other_name(NULL, D, "b", F));
+    walk_step(NULL, D, "a", F);
+    walk_pause(NULL);
+    assert_false(walk_had_other_name(NULL, D, "b", F));
 }
 
-/* The same, after the kernel was told to walk again at its end. */
-static struct walk *walk_to_f_again(struct fs *fs)
+static bool repeats_after(uint64_t d, uint64_t f)
 {
-    walk_again(walk_to_f(fs), CALL, 0, NULL);
-    return walk_to_f(fs);
+    walk_step(NULL, ROOT, "d", d);
+    walk_step(NULL, d, "f", f);
+    walk_step(NULL, d, "f", f); /* as when the kernel knew another file */
+    walk_pause(NULL);
+    return walk_must_repeat(NULL, f);
 }
 
-/* ---- Tests ---- */
-
-static void a_walk_belongs_to_its_thread(void **state)
-{
-    struct walk *w = walk_to_f(*state);
-
-    assert_ptr_equal(walk_find(*state, TID), w);
-    assert_null(walk_find(*state, TID + 1));
-    assert_false(walk_leads_to(walk_get(*state, TID + 1), F));
-    assert_null(walk_get(*state, 0)); /* of another pid namespace */
-}
-
-static void a_look_further_up_takes_steps_back(void **state)
-{
-    struct walk *w = walk_to_f(*state);
-
-    walk_again(w, CALL, 0, NULL); /* remembers d/f */
-    walk_to_f(*state);
-    walk_step(w, D, "g", G, CALL);
-    assert_true(walk_leads_to(w, G));
-    assert_false(walk_is_second(w, CALL, 0, NULL, false)); /* d/g */
-    walk_step(w, D, "f", F, CALL);
-    assert_true(walk_is_second(w, CALL, 0, NULL, false)); /* d/f, and not d/g/f */
-}
-
-static void a_second_walk_is_that_of_the_same_names_call_and_time(void **state)
-{
-    struct walk *w = walk_to_f_again(*state);
-
-    assert_true(walk_is_second(w, CALL, 0, NULL, false));
-    assert_false(walk_is_second(w, CALL, 0, NULL, false)); /* once */
-
-    w = walk_to_f_again(*state);
-    assert_false(walk_is_second(w, OTHER_CALL, 0, NULL, false));
-    assert_false(walk_is_due(w)); /* the thread has gone on to another call */
-
-    w = walk_to_f_again(*state);
-    now_ms += WALK_FRESH_MS;
-    assert_false(walk_is_second(w, CALL, 0, NULL, false));
-}
-
-static void a_call_is_told_once_to_walk_again(void **state)
-{
-    struct walk *w = walk_to_f(*state);
-
-    assert_false(walk_goes_on(w, CALL));
-    walk_again(w, CALL, 0, NULL);
-    walk_step(w, ROOT, "d", D, CALL);
-    assert_true(walk_is_on_way(w, CALL));
-    assert_true(walk_goes_on(w, CALL));
-    assert_false(walk_goes_on(w, OTHER_CALL));
-    now_ms += WALK_LATE_MS;
-    assert_false(walk_goes_on(w, CALL));
-
-    /* Behind the end of the second walk, if that was a directory. */
-    walk_again(walk_to_f(*state), CALL, 0, NULL);
-    now_ms += WALK_LATE_MS;
-    assert_true(walk_is_second(walk_to_f(*state), CALL, 0, NULL, true));
-    now_ms += WALK_LATE_MS - 1;
-    assert_true(walk_goes_on(w, CALL));
-    assert_false(walk_goes_on(w, CALL));
-}
-
-static void the_end_of_a_call_leaves_nothing_to_the_next(void **state)
-{
-    struct walk *w = walk_to_f_again(*state);
-
-    walk_set_passed(w, F);
-    walk_miss(w);
-    assert_true(walk_has_missed(w));
-    walk_forget_again(w);
-    walk_end(w);
-    assert_false(walk_has_missed(w));
-    assert_false(walk_is_due(w));
-    assert_false(walk_goes_on(w, CALL));
-    assert_false(walk_leads_to(w, F));
-    assert_false(walk_has_passed(w, F));
-    assert_false(walk_is_second(walk_to_f(*state), CALL, 0, NULL, false));
-}
-
-static void a_name_that_is_to_be_made_is_told_when_it_is_made(void **state)
-{
-    struct walk *w = walk_get(*state, TID);
-
-    walk_step(w, ROOT, "d", D, CALL);
-    assert_false(walk_take_make(w));
-    walk_set_make(w, CALL, D, "new");
-    assert_false(walk_is_due(w));
-    assert_true(walk_take_make(w));
-    assert_false(walk_take_make(w));
-    walk_step(w, ROOT, "d", D, CALL);
-    assert_true(walk_is_second(w, CALL, D, "new", false));
-
-    walk_set_make(w, CALL, D, "new");
-    walk_step(w, D, "f", F, CALL); /* it was not made, and another call has begun */
-    assert_false(walk_take_make(w));
-}
-
-static void a_step_ends_what_a_barrier_serves(void **state)
-{
-    struct walk *w = walk_to_f(*state);
-
-    walk_set_passed(w, F);
-    walk_call_at(w, D, CALL);
-    assert_true(walk_call_is_at(w, D, CALL));
-    assert_false(walk_call_is_at(w, D, OTHER_CALL));
-    walk_call_to(w, F, CALL);
-    assert_false(walk_call_is_at(w, D, CALL));
-    assert_true(walk_call_came_to(w, F, CALL));
-    assert_true(walk_has_passed(w, F));
-    walk_step(w, D, "g", G, CALL);
-    assert_false(walk_call_came_to(w, F, CALL));
-    assert_false(walk_has_passed(w, F));
-}
-
-static void a_directory_is_moving_for_a_while(void **state)
-{
-    struct walk *w = walk_get(*state, TID);
-
-    walk_set_moving(w, D, G, CALL, 2);
-    assert_int_equal(walk_moving(w, D), G);
-    assert_int_equal(walk_moving(w, ROOT), 0);
-    assert_int_equal(walk_moving_times(w, D, G, CALL), 2);
-    assert_int_equal(walk_moving_times(w, D, G, OTHER_CALL), 0);
-    now_ms += WALK_LATE_MS;
-    assert_int_equal(walk_moving(w, D), 0);
-}
-
-static void only_a_walk_that_rests_is_given_up(void **state)
-{
-    struct walk *held = walk_to_f(*state);
-
-    walk_hold(held);
-    for (pid_t tid = TID + 1; tid < TID + WALKS_MAX; tid++)
-        assert_non_null(walk_get(*state, tid));
-    assert_null(walk_get(*state, TID + WALKS_MAX));
-    now_ms += WALK_REST_MS;
-    assert_non_null(walk_get(*state, TID + WALKS_MAX));
-    assert_ptr_equal(walk_find(*state, TID), held);
-    assert_null(walk_find(*state, TID + 1));
-    walk_release(held);
-}
-
-static void names_are_bound_until_somebody_moves_one(void **state)
+static void a_walk_is_repeated_once_when_any_of_its_names_has_changed(void **state)
 {
     struct kit *k = *state;
-    struct fs fs = {.reader = k->r};
-    struct walk *w;
-    uint64_t d;
+    uint64_t d, f;
 
-    assert_int_equal(inode_open_table(&fs), 0);
     assert_int_equal(kit_mkdir(k, ROOT, "d"), 0);
     d = k->res.ino;
     assert_int_equal(kit_put(k, d, "f", "v"), 0);
-    w = walk_get(&fs, TID);
-    walk_step(w, ROOT, "d", d, CALL);
-    walk_step(w, d, "f", k->res.ino, CALL);
-    assert_true(walk_is_bound(&fs, w));
+    f = k->res.ino;
+    assert_false(repeats_after(d, f));
     assert_int_equal(kit_rename(k, ROOT, "d", ROOT, "e", 0), 0);
-    assert_false(walk_is_bound(&fs, w));
-    walk_end(w);
-    assert_true(walk_is_bound(&fs, w));
-    walk_close(&fs);
-    inode_close_table(&fs);
+    assert_true(repeats_after(d, f));
+    assert_false(repeats_after(d, f));
+    assert_false(walk_must_repeat(NULL, f)); /* by no path */
+    assert_int_equal(kit_rename(k, ROOT, "e", ROOT, "d", 0), 0);
+    assert_false(repeats_after(d, f));
+    assert_int_equal(kit_unlink(k, d, "f"), 0);
+    assert_true(repeats_after(d, f));
+    now_s += 2; /* that repetition never came */
+    assert_true(repeats_after(d, f));
 }
 
-#define WALK_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+static void an_error_is_owed_to_the_next_request_of_that_thread_only(void **state)
+{
+    (void)state;
+    assert_true(walk_owe_error(NULL, F, QE_TIMEDOUT, 1));
+    caller.pid = TID + 1;
+    assert_int_equal(walk_take_error(NULL, F), 0);
+    caller.pid = TID;
+    assert_int_equal(walk_take_error(NULL, F), QE_TIMEDOUT);
+    assert_int_equal(walk_take_error(NULL, F), 0);
+    assert_true(walk_owe_error(NULL, F, QE_TIMEDOUT, 1));
+    assert_int_equal(walk_take_error(NULL, D), 0);
+    assert_int_equal(walk_take_error(NULL, F), 0);
+    assert_true(walk_owe_error(NULL, F, QE_TIMEDOUT, 1));
+    now_s++; /* the call has ended with its LOOKUP */
+    assert_int_equal(walk_take_error(NULL, F), 0);
+    caller.pid = 0;
+    assert_false(walk_owe_error(NULL, F, QE_TIMEDOUT, 1));
+}
+
+static void the_thread_that_has_rested_longest_is_forgotten(void **state)
+{
+    (void)state;
+    for (caller.pid = 1; caller.pid <= WALKS_MAX; caller.pid++)
+        walk_miss(NULL, D);
+    caller.pid = 1;
+    walk_miss(NULL, D);
+    caller.pid = WALKS_MAX + 1;
+    walk_miss(NULL, D);
+    for (caller.pid = 1; caller.pid <= WALKS_MAX + 1; caller.pid++)
+        assert_int_equal(walk_has_looked(NULL, D), caller.pid != 2);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WALK_TEST(a_walk_belongs_to_its_thread),
-        WALK_TEST(a_look_further_up_takes_steps_back),
-        WALK_TEST(a_second_walk_is_that_of_the_same_names_call_and_time),
-        WALK_TEST(a_call_is_told_once_to_walk_again),
-        WALK_TEST(the_end_of_a_call_leaves_nothing_to_the_next),
-        WALK_TEST(a_name_that_is_to_be_made_is_told_when_it_is_made),
-        WALK_TEST(a_step_ends_what_a_barrier_serves),
-        WALK_TEST(a_directory_is_moving_for_a_while),
-        WALK_TEST(only_a_walk_that_rests_is_given_up),
-        KIT_TEST(names_are_bound_until_somebody_moves_one),
+        TEST(a_second_name_of_a_file_counts_until_a_pause_and_twice_at_most),
+        TEST(a_walk_is_repeated_once_when_any_of_its_names_has_changed),
+        TEST(an_error_is_owed_to_the_next_request_of_that_thread_only),
+        TEST(the_thread_that_has_rested_longest_is_forgotten),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

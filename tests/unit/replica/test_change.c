@@ -345,6 +345,7 @@ static void two_dead_of_five_are_removed_one_after_the_other(void **state)
     at = cluster_leader(&c);
     for (unsigned i = 0; i < 2; i++) {
         dead[i] = (at + i) % 5 + 1;
+        wait_until(cluster_is(&c, at, dead[i], NULL, "ok"));
         member_down(&c.m[dead[i]]);
     }
     wait_until(cluster_is(&c, at, dead[0], NULL, "unreachable") && cluster_is(&c, at, dead[1], NULL, "unreachable"));

@@ -59,6 +59,12 @@ static void lead(uint32_t id)
     wait_until(cluster_change(&c, id, REPLICA_CHANGE_LEADER, id, 0) == 0 && cluster_leader(&c) == id);
 }
 
+/* The leader keeps its log for a member that it takes to be there. */
+static void wait_until_missed(void)
+{
+    wait_until(cluster_is(&c, 1, 3, NULL, "unreachable"));
+}
+
 /* Member 3 is away while more is written than the log keeps. */
 static void leave_behind(const char *content)
 {
@@ -78,9 +84,10 @@ static void two_run_and_one_is_behind(void)
     cluster_up(&c);
     cluster_leader(&c);
     assert_int_equal(member_put(&c.m[1], "a", "1"), 0);
-    wait_until(has(3, "a", "1"));
+    wait_until(has(3, "a", "1") && cluster_is(&c, 1, 3, NULL, "ok"));
     member_down(&c.m[3]);
     wait_until(cluster_status(&c, 1).leader == 1 || cluster_status(&c, 1).leader == 2);
+    wait_until_missed();
     leave_behind("first");
 }
 
@@ -92,6 +99,7 @@ static void killed_at(const char *failpoint)
     int status;
 
     snprintf(content, sizeof content, "round%d", ++round);
+    wait_until_missed();
     leave_behind(content);
     serve(3, failpoint);
     status = ended();
@@ -224,6 +232,7 @@ static void begin(bool keeps)
     lead(1);
     wait_until(cluster_is(&c, 1, 2, NULL, "ok") && cluster_is(&c, 1, 3, NULL, "ok"));
     member_down(&c.m[3]);
+    wait_until_missed();
 }
 
 static bool seconds_have_passed(int n)

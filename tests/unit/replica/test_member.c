@@ -299,6 +299,7 @@ static void *copier_main(void *arg)
         last = x.rev;
         close(fd);
         unlink(path);
+        replica_passing(m.r, -x.bytes);
     }
     return NULL;
 }

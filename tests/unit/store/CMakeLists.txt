@@ -2,7 +2,7 @@
 add_library(store_kit STATIC kit.c)
 target_link_libraries(store_kit PUBLIC qfs_store PkgConfig::CMOCKA)
 
-foreach(name attr compact convert entry export history install invitation lease level life lock many members past readers restore session setting tree txn value)
+foreach(name attr compact convert entry export history install invitation lease level life lock many members past readers restore session setting tree txn value whole)
     add_executable(unit_store_${name} test_${name}.c)
     target_link_libraries(unit_store_${name} PRIVATE store_kit)
     add_test(NAME unit/store/${name} COMMAND unit_store_${name})
@@ -14,4 +14,4 @@ target_link_libraries(unit_store_restore PRIVATE PkgConfig::SQLITE3) # to change
 target_link_libraries(unit_store_convert PRIVATE PkgConfig::SQLITE3) # to make them
 target_link_libraries(unit_store_compact PRIVATE PkgConfig::SQLITE3) # to count rows
 set_tests_properties(unit/store/many PROPERTIES TIMEOUT 900) # a million rows
-qfs_busy_tests(40 unit/store/many unit/store/life)
+qfs_long_tests(40 unit/store/many unit/store/life) # as two jobs they would find room only in the end

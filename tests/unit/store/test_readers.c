@@ -139,10 +139,36 @@ static void a_list_may_look_at_what_it_lists(void **state)
     assert_true(kit_lookup(k, STORE_HEAD, ROOT, "c") != 0); /* the transaction of the list is over */
 }
 
+static void what_was_read_lately_is_never_shown_after_a_change(void **state)
+{
+    struct kit *k = *state;
+    struct store_attr attr;
+    uint64_t a, b;
+
+    assert_int_equal(kit_put(k, ROOT, "a", "1"), 0);
+    assert_int_equal(kit_put(k, ROOT, "b", "2"), 0);
+    a = kit_lookup(k, STORE_HEAD, ROOT, "a");
+    b = kit_lookup(k, STORE_HEAD, ROOT, "b");
+    assert_int_equal(kit_rename(k, ROOT, "b", ROOT, "a", 0), 0);
+    kit_attr(k, b, &attr); /* its attributes are remembered anew, its name is not */
+    assert_int_equal(kit_lookup(k, STORE_HEAD, ROOT, "b"), 0);
+    assert_int_equal(kit_lookup(k, STORE_HEAD, ROOT, "a"), b);
+    assert_int_equal(store_getattr(k->r, STORE_HEAD, a, &attr), QE_NOENT);
+
+    assert_int_equal(store_read_begin(k->r, NULL), 0);
+    assert_int_equal(kit_add(k, b, "34"), 0);
+    kit_attr(k, b, &attr); /* read after the commit, but of the revision before it */
+    assert_int_equal(attr.size, 1);
+    store_read_end(k->r);
+    kit_attr(k, b, &attr);
+    assert_int_equal(attr.size, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         KIT_TEST(readers_see_whole_revisions_beside_a_writer),
+        KIT_TEST(what_was_read_lately_is_never_shown_after_a_change),
         KIT_TEST(a_list_may_look_at_what_it_lists),
     };
 

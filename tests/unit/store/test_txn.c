@@ -312,9 +312,30 @@ static void the_end_of_a_session_forgets_its_parts(void **state)
     kit_check(k); /* no row without a session, the hash fits */
 }
 
+static void a_directory_that_changes_between_two_new_files_is_looked_at_again(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t d = kit_ino(k, STORE_DIR);
+    struct store_op ops[] = {
+        {.kind = STORE_OP_MKDIR, .parent = ROOT, .name = B("d"), .new_ino = d, .mode = 0755},
+        {.kind = STORE_OP_COMMIT, .parent = d, .name = B("a"), .new_ino = kit_ino(k, STORE_FILE), .mode = 0644},
+        {.kind = STORE_OP_UNLINK, .parent = d, .name = B("a")},
+        {.kind = STORE_OP_RMDIR, .parent = ROOT, .name = B("d")},
+        {.kind = STORE_OP_COMMIT, .parent = d, .name = B("b"), .new_ino = kit_ino(k, STORE_FILE), .mode = 0644},
+    };
+    struct store_attr attr;
+
+    assert_int_equal(kit_ops(k, ops, 5), QE_NOENT);
+    ops[3] = (struct store_op){.kind = STORE_OP_SETATTR, .ino = d, .valid = STORE_ATTR_MTIME, .mtime_ns = 5};
+    assert_int_equal(kit_ops(k, ops, 5), 0);
+    kit_attr(k, d, &attr);
+    assert_int_equal(attr.mtime_ns, attr.ctime_ns);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        KIT_TEST(a_directory_that_changes_between_two_new_files_is_looked_at_again),
         KIT_TEST(what_was_read_must_be_unchanged),
         KIT_TEST(demands_name_a_path),
         KIT_TEST(a_failure_tells_which),

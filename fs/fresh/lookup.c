@@ -1,0 +1,87 @@
+/* The kernel takes conclusions from the answer to a LOOKUP that only hold on one machine. This file
+ * keeps it from two of them. Both cases are rare, and only they look at the caller's system call. */
+#include "fs/fresh/lookup.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "fs/fresh/moves.h"
+#include "fs/fresh/walk.h"
+#include "fs/host/kernel.h"
+#include "fs/host/proc.h"
+#include "fs/tree/tree.h"
+#include "store/base/failpoint.h"
+
+/* A rename looks up both its names. If another member moves the file in between, both lead to it.
+ * The kernel does nothing for a rename between two names of one file, and reports success. After
+ * ESTALE it begins again instead, and misses the first name. */
+static bool is_double(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node)
+{
+    enum proc_call call;
+
+    if (!walk_had_other_name(req, parent, name, node))
+        return false;
+    call = proc_call_of(fuse_req_ctx(req)->pid, NULL);
+    if (call != PROC_CALL_RENAME && call != PROC_CALL_AWAKE && call != PROC_CALL_UNKNOWN)
+        return false;
+    /* The other name may be of the call before. The GETATTR that this causes makes the walk forget it. */
+    kernel_drop_attributes(fs_of(req), parent);
+    return true;
+}
+
+static void answer_found(fuse_req_t req, fuse_ino_t parent, const char *name,
+                         const struct store_attr *attr)
+{
+    if (S_ISDIR(attr->mode) && !moves_pass(req, parent, attr->ino))
+        return;
+    if (is_double(req, parent, name, attr->ino)) {
+        fuse_reply_err(req, ESTALE);
+        return;
+    }
+    walk_step(req, parent, name, attr->ino);
+    name_reply_entry(req, attr, moves_keep_s(fs_of(req), attr->ino));
+}
+
+void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct store_attr attr;
+    int err;
+
+    if (!fs_of(req)->shared) {
+        name_lookup(req, parent, name);
+        return;
+    }
+    err = name_look(fs_of(req), parent, name, &attr);
+    if (!err && S_ISREG(attr.mode) && FAILPOINT("fs.lookup.early")) /* the file comes a moment later */
+        err = QE_NOENT;
+    if (!err && S_ISDIR(attr.mode)) /* the kernel keeps these, so they are what GETATTR would say */
+        attr_of_making_dir(fs_of(req), fuse_req_ctx(req)->pid, &attr);
+    if (!err) {
+        answer_found(req, parent, name, &attr);
+        return;
+    }
+    walk_miss(req, parent);
+    if (err != QE_NOENT || !name_lookup_pending(req, parent, name))
+        fuse_reply_err(req, fs_errno(err));
+}
+
+/* When a LOOKUP fails, the kernel takes the name for gone. It unmounts what is mounted there, and
+ * getcwd fails for who works below. So a name that the store has is answered, and the error goes to
+ * the next request of the call. Calls that change something have no such request. A call that cannot
+ * be seen is taken to go on from a directory. */
+bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err)
+{
+    struct store_attr attr;
+    uint64_t shape = 0;
+    const bool found = err == QE_TIMEDOUT && !name_look(fs_of(req), parent, name, &attr);
+    const enum proc_call call = found ? proc_call_of(fuse_req_ctx(req)->pid, &shape) : PROC_CALL_UNKNOWN;
+    const bool goes_on = found && (call == PROC_CALL_OTHER || (call == PROC_CALL_UNKNOWN && S_ISDIR(attr.mode)));
+
+    if (call == PROC_CALL_AWAKE)
+        return false;
+    if (goes_on && walk_owe_error(req, attr.ino, err, shape))
+        name_reply_entry(req, &attr, 0);
+    else
+        fuse_reply_err(req, fs_errno(err));
+    return true;
+}
