@@ -6,6 +6,7 @@
  *   floor   append 256 bytes and fdatasync to a file (on the disk itself: what a commit cannot beat)
  *   create  each client creates files, all in one directory      unlink  ... and removes them
  *   txn     a transaction that overwrites -t FILES files of the directory k; DIR is the mount point
+ *   import  a transaction that takes the archive on standard input, a file that has the directory `import`; likewise
  *   lock    opens a lock of its own for writing, and closes it; DIR is the mount point, here and below
  *   lockc   all clients want one lock; the time is that from its close by one until its open by the next one has returned
  *   grant   makes leases      renew   ... renews one of its own
@@ -189,28 +190,70 @@ static int op_unlink(struct load *l)
     return unlink(l->path);
 }
 
-/* Begins a transaction, puts its files, commits it and forgets it: no client writes a file that another one writes, so none is refused. */
-static int op_txn(struct load *l)
+/* Begins a transaction, has `stage` fill it, commits it and forgets it. */
+static int transact(struct load *l, int (*stage)(struct load *l, const char *txn))
 {
     char txn[2048], commit[2100];
-    int fd, rc = 0;
+    int fd, rc;
 
     snprintf(txn, sizeof txn, "%s/.quorum/txn/treeload-%d-%d-%" PRIu64, l->dir, (int)getppid(), l->me, l->seq);
     snprintf(commit, sizeof commit, "%s/commit", txn);
     if (mkdir(txn, 0700))
         return -1;
-    for (uint64_t i = 0; i < (uint64_t)l->per_txn && !rc; i++) {
-        uint64_t file = ((l->seq * (uint64_t)l->per_txn + i) * (uint64_t)l->clients + (uint64_t)l->me) % l->files;
-
-        snprintf(l->path, sizeof l->path, "%s/tree/k/%032" PRIu64, txn, file);
-        rc = put(l, O_TRUNC);
-    }
+    rc = stage(l, txn);
     fd = open(commit, O_WRONLY);
     if (fd < 0 || write(fd, "\n", 1) != 1)
         rc = -1;
     if (fd >= 0 && close(fd))
         rc = -1;
     return rmdir(txn) ? -1 : rc;
+}
+
+/* No client writes a file that another one writes, so no transaction is refused. */
+static int stage_files(struct load *l, const char *txn)
+{
+    int rc = 0;
+
+    for (uint64_t i = 0; i < (uint64_t)l->per_txn && !rc; i++) {
+        uint64_t file = ((l->seq * (uint64_t)l->per_txn + i) * (uint64_t)l->clients + (uint64_t)l->me) % l->files;
+
+        snprintf(l->path, sizeof l->path, "%s/tree/k/%032" PRIu64, txn, file);
+        rc = put(l, O_TRUNC);
+    }
+    return rc;
+}
+
+static int op_txn(struct load *l)
+{
+    return transact(l, stage_files);
+}
+
+static int stage_archive(struct load *l, const char *txn)
+{
+    static char piece[128 << 10];
+    ssize_t n;
+    int fd;
+
+    snprintf(l->path, sizeof l->path, "%s/tree.tar", txn);
+    fd = open(l->path, O_WRONLY);
+    if (fd < 0)
+        return -1;
+    for (off_t at = 0; (n = pread(STDIN_FILENO, piece, sizeof piece, at)) > 0 && (n = write(fd, piece, (size_t)n)) > 0;)
+        at += n;
+    return close(fd) || n < 0 ? -1 : 0;
+}
+
+/* The directory is moved away afterwards, which is not timed, so that the next import makes new files, too. */
+static int op_import(struct load *l)
+{
+    const int64_t start = now_ns();
+    int rc = transact(l, stage_archive);
+    char away[2048];
+
+    l->took_ns = now_ns() - start;
+    snprintf(l->path, sizeof l->path, "%s/import", l->dir);
+    snprintf(away, sizeof away, "%s/import-%d-%" PRIu64, l->dir, (int)getppid(), l->seq);
+    return rename(l->path, away) ? -1 : rc;
 }
 
 static int op_lock(struct load *l)
@@ -260,7 +303,7 @@ static const struct {
     const char *name;
     int (*op)(struct load *l);
 } cases[] = {{"own", op_own},       {"kept", op_kept},     {"get", op_get}, {"floor", op_floor},
-             {"create", op_create}, {"unlink", op_unlink}, {"txn", op_txn},
+             {"create", op_create}, {"unlink", op_unlink}, {"txn", op_txn}, {"import", op_import},
              {"lock", op_lock},     {"lockc", op_lockc},   {"grant", op_grant}, {"renew", op_renew}};
 enum { N_CASES = sizeof cases / sizeof *cases };
 

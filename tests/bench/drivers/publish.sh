@@ -3,7 +3,6 @@
 set -e
 txn=$2/.quorum/txn/publish-$$
 mkdir "$txn"
-mkdir -p "$txn/tree/published"
-cp -r "$1" "$txn/tree/published/$$"
+tar -c -b 256 -C "$1" --transform "s,^\.,published/$$," . >"$txn/tree.tar"
 echo >"$txn/commit"
 rmdir "$txn"

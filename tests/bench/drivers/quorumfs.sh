@@ -14,7 +14,10 @@
 #   txn-100-c1          a transaction of 100 files in .quorum/txn; etcd: one of 100 puts
 #   grant-c1, keepalive-* mkdir and touch in .quorum/leases
 #   lock-c1, lockc-10   open and close of a file in .quorum/locks: by itself, whole; contended, from a close until the next open has returned
-#   cp-txn-1000         cp -r of 1,000 files into a transaction and its commit, with all processes (quorumfs alone)
+#   publish-1000        1,000 files into a transaction as an archive and its commit, with all processes (quorumfs alone)
+#   import-1000         the same with an archive that is there, by one process, as etcd's transactions are (quorumfs alone)
+#   get-lin-c1-follower-busy   while the leader's mount writes a file of that directory all the time (quorumfs alone)
+#   tar-10k             the 10,000 files of range-10k as an archive, with cat (quorumfs alone)
 #   create-c1, create-c8, unlink-c8   many names in one directory (quorumfs alone; reported, no goal)
 #
 # Of three members one follower is mounted with reads=local and serves all get-ser-* cases: such a read asks nobody, so it is one job
@@ -116,6 +119,7 @@ quorumfs_start() {
     for d in 1 2 4; do quorumfs_fill -n 16 -k 10000 -l $d "$k/k" || return 1; done
     quorumfs_fill -n 4 -k 100 "$k/r100" && quorumfs_fill -n 16 -k 10000 "$k/r10k" || return 1
     for ((i = 0; i < 1000; i++)); do head -c 256 /dev/zero >"$WORK/quorumfs/src/f$i"; done
+    tar -cf "$WORK/quorumfs/src.tar" -C "$WORK/quorumfs" --transform s,^src,import, src
     [ "$NODES" = 1 ] || { quorumfs_umount "$QFS_S" && quorumfs_mount "$QFS_S" -o reads=local; }
 }
 
@@ -133,27 +137,33 @@ quorumfs_cases() {
     [ "$NODES" = 1 ] || echo put-c1-follower put-c64-follower put-c64-own-follower
     echo get-lin-c1 get-lin-c64 get-lin-c64-own get-ser-c1 get-ser-c64
     [ "$NODES" = 1 ] || echo get-lin-c1-follower get-lin-c64-follower get-ser-c1-follower get-ser-c64-follower
-    echo get-ser-c1-depth2 get-ser-c1-depth4 range-100 range-10k watch-1 txn-10-c1 txn-100-c1 cp-txn-1000
+    echo get-ser-c1-depth2 get-ser-c1-depth4 range-100 range-10k watch-1 txn-10-c1 txn-100-c1 tar-10k publish-1000 import-1000
+    [ "$NODES" = 1 ] || echo get-lin-c1-follower-busy
     echo grant-c1 keepalive-c1 keepalive-c64 lock-c1 lockc-10
     echo create-c1 create-c8 unlink-c8 shell-put shell-get shell-echo-builtin
 }
 
 quorumfs_run() {
     local c=$1 n=1 depth=1 member=$QFS_L m l
-    case $c in get-ser-*) member=$QFS_S ;; *-follower) member=$QFS_F ;; esac
+    case $c in get-ser-*) member=$QFS_S ;; *-follower*) member=$QFS_F ;; esac
     case $c in *-c[0-9]*) n=${c##*-c}; n=${n%%-*} ;; esac
     case $c in *-depth*) depth=${c##*-depth} ;; esac
     m=$(quorumfs_mnt "$member") l="-d $SECS -N $c"
     case $c in
     put-c1 | put-c1-* | put-c8 | put-*-own*) "$TREELOAD" own -n "$n" $l "$m/k" ;;
     put-*) "$TREELOAD" kept -n "$n" $l "$m/k" ;;
+    *-busy)
+        "$TREELOAD" own -d $((SECS + 1)) "$(quorumfs_mnt "$QFS_L")/k" >/dev/null &
+        "$TREELOAD" get -k 10000 $l "$m/k" && wait $! ;;
+    import-1000) "$TREELOAD" import $l "$m" <"$WORK/quorumfs/src.tar" ;;
     get-*) "$TREELOAD" get -n "$n" -k 10000 -l "$depth" $l "$m/k" ;;
     grant-*) "$TREELOAD" grant -n "$n" $l "$m" ;;
     keepalive-*) "$TREELOAD" renew -n "$n" $l "$m" ;;
     lock-c1) "$TREELOAD" lock $l-cycle "$m" ;;
     lockc-10) "$TREELOAD" lockc -n 10 $l-handoff "$m" ;;
     txn-*) "$TREELOAD" txn -n "$n" -t "$(cut -d- -f2 <<<"$c")" $l "$m" ;;
-    cp-txn-1000) ./proctime "$c" 10 -- "$QFS_DRIVERS/publish.sh" "$WORK/quorumfs/src" "$m" ;;
+    tar-10k) ./proctime "$c" 20 -- sh -c "cat $m/.quorum/tar/head/r10k.tar >/dev/null" ;;
+    publish-1000) ./proctime "$c" 10 -- "$QFS_DRIVERS/publish.sh" "$WORK/quorumfs/src" "$m" ;;
     create-*) "$TREELOAD" create -n "$n" $l "$m/new" && rm -rf "$m/new" && mkdir "$m/new" ;;
     unlink-*)
         (unset BENCH_SYS && "$TREELOAD" create -n "$n" -d "$SECS" "$m/new" >/dev/null)
