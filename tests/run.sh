@@ -3,7 +3,7 @@
 #
 #   tests/run.sh                 what CI does
 #   BUILD_DIR=/x tests/run.sh    build there (default: build/ in the source tree), a directory for each preset
-#   JOBS=4 tests/run.sh          how many jobs at once (default: all processors; of tests half as many again with sanitizers, twice as many
+#   JOBS=4 tests/run.sh          how many jobs at once (default: all processors; of tests three times as many with sanitizers, five times
 #                                without: they wait a lot, and those that do not count twice)
 #
 # The preset that is tested first is built first; the others while tests wait, on what these leave of the processors. Builds stop at the
@@ -12,9 +12,10 @@ set -euo pipefail
 export LC_ALL=C.UTF-8 TZ=UTC
 umask 022
 unset CDPATH
+PATH=/usr/sbin:/usr/bin:$PATH # the programs that are installed below, not what a version manager puts before them
 
 packages=(cmake ninja-build gcc clang clang-tidy libclang-rt-14-dev pkg-config libc6-dev libfuse3-dev fuse3 libraft-dev libuv1-dev libsqlite3-dev libssl-dev
-    libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libcmocka-dev
+    libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libarchive-dev libcmocka-dev
     bats openssl inotify-tools attr git patch rsync vim strace python3 python3-yaml systemd sqlite3 e2fsprogs iproute2 util-linux mount procps
     man-db groff-base etcd-server etcd-client bash-completion dpkg-dev file lintian)
 
@@ -88,8 +89,8 @@ names_of() { # names_of "PRESET LABELS"
 
 # run_tests PRESET LABELS [OPTION of ctest...]
 run_tests() {
-    local at_once=$((jobs * 2))
-    case $1 in asan | tsan) at_once=$((jobs + (jobs + 1) / 2)) ;; esac
+    local at_once=$((jobs * 5))
+    case $1 in asan | tsan) at_once=$((jobs * 3)) ;; esac
     echo "== test $1 ($2)"
     ctest --test-dir "$build/$1" -L "$2" "${@:3}" --output-on-failure --no-tests=error -j "${JOBS:-$at_once}"
 }
@@ -111,11 +112,19 @@ build_others() {
     set +m
     trap 'kill -- "-$others" 2>/dev/null || true' EXIT
 }
-wait_built() { # wait_built PRESET
+renice_others() { # ninja gives each compiler a group of its own
+    local group
+    for group in "$others" $(pgrep -P "$(pgrep -d, -g "$others")" 2>/dev/null); do
+        renice -n "$1" -g "$group" >/dev/null 2>&1 || true
+    done
+}
+wait_built() { # wait_built PRESET: meanwhile the build goes first, as tests do
+    renice_others "$(nice)"
     until [ -e "$build/$1.built" ]; do
         kill -0 "$others" 2>/dev/null || [ -e "$build/$1.built" ] || { cat "$build/others.log"; exit 1; }
         sleep 0.5
     done
+    renice_others 19
 }
 all_built() {
     wait "$others" || { cat "$build/others.log"; exit 1; }
@@ -125,7 +134,7 @@ all_built() {
 # Some tests depend on real time: what else runs on this machine must not take the processors from them. (Not allowed: then it may.)
 # The kernel shares the processors between sessions first, by what `autogroup` says, and then within each by the nice values.
 go_first() {
-    renice -n -10 "$$" >/dev/null 2>&1 || true
+    renice -n -15 "$$" >/dev/null 2>&1 || true
     echo -10 2>/dev/null >"/proc/$$/autogroup" || true
 }
 

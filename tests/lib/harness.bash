@@ -19,6 +19,7 @@ export QFS_TEST_ON QFS_TIME_SCALE QFS_TEST_UMASK QFS_TEST_UID QFS_TESTBIN QUORUM
 
 . "$QFS_LIB/cleanup.bash"
 . "$QFS_LIB/actor.bash"
+. "$QFS_LIB/trace.bash"
 
 # ---- Conditions and verdicts --------------------------------------------------------------------------------------------------
 
