@@ -101,19 +101,11 @@ seen() { (($(grep -c CLOSE_WRITE "$1") >= $2)); }
 
 @test "inotify on every member tells of grants, values, and releases" {
     local i
-    for i in $(members); do
-        inotifywait -m -e modify,close_write "$(lock_on "$i")" >"$S/seen$i" 2>"$S/err$i" 3>&- &
-        started+=($!)
-        wait_until 10 grep -q 'Watches established' "$S/err$i"
-    done
+    for i in $(members); do watch "$S/seen$i" -m -e modify,close_write "$(lock_on "$i")"; done
     candidate A 2
     wait_until 10 leads A
     for i in $(members); do wait_until 10 seen "$S/seen$i" 1; done
-    for i in $(members); do
-        inotifywait -t 100 -e close_write --format "%e" "$(lock_on "$i")" >"$S/next$i" 2>"$S/err$i" 3>&- &
-        started+=($!)
-        wait_until 10 grep -q 'Watches established' "$S/err$i"
-    done
+    for i in $(members); do watch "$S/next$i" -t 100 -e close_write --format %e "$(lock_on "$i")"; done
     # whoever acts on an event reads what it was about
     touch "$S/A.end"
     for i in $(members); do wait_until 20 test -s "$S/next$i"; done

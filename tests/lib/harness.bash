@@ -130,6 +130,16 @@ while quiet < 2: # there is nothing to read twice, after the feed has had a mome
         quiet += 1' "$1"
 }
 
+# watch OUT ARGUMENT...: starts inotifywait, and returns when it has all its watches. Its pid is added to the array `started`.
+watch() {
+    local out=$1
+    shift
+    rm -f "$out.err" # what an earlier watcher has said there must not count
+    inotifywait "$@" >"$out" 2>"$out.err" 3>&- 9>&- &
+    started+=($!)
+    wait_until 10 grep -q 'Watches established' "$out.err"
+}
+
 # ---- Revisions ------------------------------------------------------------------------------------------------------------------
 
 rev() {

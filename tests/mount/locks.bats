@@ -466,16 +466,11 @@ store() {
 
 # watched N FILE: how many closes after writing were told.
 watched() { (($(grep -c CLOSE_WRITE "$2") >= $1)); }
-watch() { # watch OUT PATH
-    inotifywait -m -e modify,close_write "$2" >"$1" 2>"$1.err" 3>&- 9>&- &
-    started+=($!)
-    wait_until 10 grep -q 'Watches established' "$1.err"
-}
 
 @test "watchers of the file and of the directory hear of grants, values and releases" {
     needs_quorumfs
-    watch "$S/file" "$D"
-    watch "$S/dir" "$L"
+    watch "$S/file" -m -e modify,close_write "$D"
+    watch "$S/dir" -m -e modify,close_write "$L"
     actor_start A
     A open 3 "$D" w
     wait_until 10 watched 1 "$S/file"
@@ -506,7 +501,7 @@ watch() { # watch OUT PATH
 }
 
 @test "a watcher who only looks takes no lock" {
-    watch "$S/file" "$D"
+    watch "$S/file" -m -e modify,close_write "$D"
     exec 9>"$D"
     wait_until 10 watched 1 "$S/file"
     same token "$(fact "$D" token)" "$(rev)"
