@@ -149,6 +149,7 @@ static void hook_up(void *data, uint32_t id)
 {
     struct replica *r = data;
 
+    standing_up(r, id);
     guard_member_up(&r->guard, id);
     forward_up(r, id);
 }

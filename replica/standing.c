@@ -9,6 +9,7 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "store/base/failpoint.h"
 #include "store/base/log.h"
 
 #define MS INT64_C(1000000)
@@ -211,13 +212,11 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
 
 /* ---- Telling ------------------------------------------------------------------------------------------------------------- */
 
-static void tell(struct replica *r)
+static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
 {
     Qfs__StatePoint points[STANDING_POINTS], *list[STANDING_POINTS];
     Qfs__Standing standing = QFS__STANDING__INIT;
     struct standing *s = &r->standing;
-    uint32_t ids[GUARD_MEMBERS_MAX];
-    unsigned n_ids = 0;
 
     standing.applied = replica_reached(r);
     standing.installing = r->install.at != INSTALL_IDLE;
@@ -232,12 +231,23 @@ static void tell(struct replica *r)
         points[i].hash = p->hash;
         list[standing.n_points++] = &points[i];
     }
-    for (unsigned i = 0; i < s->n; i++)
-        if (s->members[i].id != r->id.member_id)
-            ids[n_ids++] = s->members[i].id;
     pthread_mutex_unlock(&s->lock);
     for (unsigned i = 0; i < n_ids; i++)
-        (void)member_send(r, ids[i], MESSAGE(STANDING, standing, &standing), NULL, 0); /* who is not connected hears the next one */
+        (void)member_send(r, ids[i], MESSAGE(STANDING, standing, &standing), NULL, 0); /* who is not connected is told by standing_up */
+}
+
+static void tell_all(struct replica *r)
+{
+    struct standing *s = &r->standing;
+    uint32_t ids[GUARD_MEMBERS_MAX];
+    unsigned n = 0;
+
+    pthread_mutex_lock(&s->lock);
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->members[i].id != r->id.member_id)
+            ids[n++] = s->members[i].id;
+    pthread_mutex_unlock(&s->lock);
+    tell(r, ids, n);
 }
 
 void standing_step(struct replica *r)
@@ -266,6 +276,14 @@ static void take_connections(struct replica *r)
     }
 }
 
+void standing_up(struct replica *r, uint32_t id)
+{
+    pthread_mutex_lock(&r->standing.lock);
+    take_connections(r);
+    pthread_mutex_unlock(&r->standing.lock);
+    tell(r, &id, 1);
+}
+
 void standing_tick(struct replica *r, int64_t now_ns)
 {
     struct standing *s = &r->standing;
@@ -281,6 +299,6 @@ void standing_tick(struct replica *r, int64_t now_ns)
     pthread_mutex_unlock(&s->lock);
     if (odd)
         stop_as_odd(r, odd);
-    else
-        tell(r);
+    else if (!FAILPOINT("replica.standing.period"))
+        tell_all(r);
 }

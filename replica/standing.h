@@ -1,11 +1,11 @@
 /* standing: what each member is doing, for whoever looks, and whether all members have the same
  * state.
  *
- * Members tell each other once a second how far they are, and the state hash at some indexes of
- * the log: every STANDING_STRIDE entries, and where they became idle. Who finds that a majority
- * of the voters has another hash than its own at the same index stops: its state is wrong,
- * whatever made it so. Where no hash has a majority, nobody knows whose is right, and all refuse
- * to write. */
+ * Members tell each other how far they are when they connect, and then once a second. They add the
+ * state hash at some indexes of the log: every STANDING_STRIDE entries, and where they became
+ * idle. Who finds that a majority of the voters has another hash than its own at the same index
+ * stops: its state is wrong, whatever made it so. Where no hash has a majority, nobody knows whose
+ * is right, and all refuse to write. */
 #ifndef QFS_REPLICA_STANDING_H
 #define QFS_REPLICA_STANDING_H
 
@@ -71,6 +71,7 @@ void standing_fini(struct replica *r);
 void standing_point(struct replica *r, uint64_t index, int64_t rev, uint64_t hash);
 void standing_step(struct replica *r);                  /* raft loop: a new configuration is shown at once */
 void standing_tick(struct replica *r, int64_t now_ns);  /* raft loop */
+void standing_up(struct replica *r, uint32_t id);       /* raft loop: there is a new connection to that member */
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* raft loop; false: it is of another kind */
 /* A copy of one member's. False: nothing is known of it. Any thread. */
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out);

@@ -1,4 +1,4 @@
-/* Members that get the database: killed at each step they come up again and are sent it anew; and members whose states differ. */
+/* Members that get the database: killed at each step they come up again and are sent it anew; and what members tell each other of their states. */
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -335,6 +335,21 @@ static void who_waits_for_the_database_of_an_earlier_leader_can_lead(void **stat
     in_child("replica.install.verify=stall:90000@1", waiting_body);
 }
 
+/* Member 3 makes none of the reports that are due each second. */
+static void who_connects_is_not_taken_for_unreachable(void **state)
+{
+    struct buf why = {0};
+
+    (void)state;
+    cluster_make(&c, 3);
+    c.m[1].timeout_ms = 1; /* it does not wait for the others */
+    member_up(&c.m[1]);
+    assert_true(cluster_is(&c, 1, 3, NULL, "unreachable"));
+    assert_int_equal(member_init(&c.m[3], &why), 0);
+    serve(3, "replica.standing.period=error");
+    wait_until(cluster_is(&c, 1, 3, NULL, "ok"));
+}
+
 /* ---- Failure ------------------------------------------------------------------------------------------------------------- */
 
 static void the_odd_one_out_of_three_stops(void **state)
@@ -389,6 +404,7 @@ int main(int argc, char **argv)
         TEST(killed_at_each_step_a_member_starts_over),
         TEST(who_fetches_while_others_write_catches_up),
         TEST(a_copy_that_is_no_good_is_fetched_again),
+        TEST(who_connects_is_not_taken_for_unreachable),
         TEST(the_odd_one_out_of_three_stops),
         TEST(without_a_majority_all_refuse_to_write),
     };
