@@ -515,10 +515,11 @@ static void moved_cb(struct replica_request *req, int err, int64_t rev, uint64_t
     (void)rev;
     (void)ino;
     atomic_store(&r->change.moving, false);
+    loop_wake(r); /* serve_step may wait for this */
 }
 
 /* A member that was given an address, or another one, writes it down by itself. */
-static void step_address(struct replica *r, int64_t now_ns)
+void change_step_address(struct replica *r, int64_t now_ns)
 {
     struct change *c = &r->change;
     struct store_op op = {.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_ADDRESS, .ino = r->id.member_id, .name = {c->address, strlen(c->address)}};
@@ -546,7 +547,7 @@ bool change_tell_address(struct replica *r, const char *address)
     if (!*c->address) {
         snprintf(c->address, sizeof c->address, "%s", address);
         c->moved_ns = 0;
-        step_address(r, clock_boottime_ns());
+        change_step_address(r, clock_boottime_ns());
     }
     return atomic_load(&c->moving);
 }
@@ -584,7 +585,7 @@ void change_step(struct replica *r, int64_t now_ns)
     if (raft_state(&r->raft) != RAFT_LEADER)
         drop_goals(r);
     step_asked(r, now_ns);
-    step_address(r, now_ns);
+    change_step_address(r, now_ns);
     if (raft_state(&r->raft) == RAFT_LEADER && !atomic_load(&r->stopping))
         step_leader(r, now_ns);
 }

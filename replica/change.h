@@ -82,6 +82,7 @@ struct change {
 void change_init(struct replica *r);
 void change_take(struct replica *r, struct request_list *fresh); /* from the mailbox */
 void change_step(struct replica *r, int64_t now_ns);       /* after anything has happened */
+void change_step_address(struct replica *r, int64_t now_ns); /* the part of it that tells our address, at once */
 uint32_t change_successor(const struct replica *r);         /* leader: the healthy voter that has most of its log; 0: none */
 void change_refuse(struct replica *r, int err);            /* answers all that was asked here */
 /* Tells the cluster that this member is at `address`. False: not now. True: the table has it

@@ -185,6 +185,7 @@ void loop_step(struct replica *r)
     transfer_step(r);
     standing_step(r);
     change_step(r, clock_boottime_ns());
+    serve_step(r, clock_boottime_ns());
     admit_step(r);
     submit_pump(r);
     step_lives(r);

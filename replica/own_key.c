@@ -117,6 +117,7 @@ static void told_cb(struct replica_request *req, int err, int64_t rev, uint64_t 
     (void)rev;
     (void)ino;
     atomic_store(&r->own_key.telling, false);
+    loop_wake(r); /* serve_step may wait for this */
 }
 
 static void tell(struct replica *r)

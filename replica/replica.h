@@ -139,7 +139,8 @@ struct replica_options {
  * raft's log with the store, starts the threads, and returns when this member can serve: for a
  * cluster of one, leader with everything applied; with others when it can write, too, or after
  * `timeout` without a quorum: then local reads work, and everything else is QE_TIMEDOUT until
- * there is one. On failure a sentence in `why`. Waits. Fork before this, never after. */
+ * there is one. A member that can write has told the cluster its address and key by then.
+ * On failure a sentence in `why`. Waits. Fork before this, never after. */
 int replica_start(const struct replica_options *options, int lock_wait_ms, struct replica **out, struct buf *why);
 /* Answers what was proposed, refuses what is new with QE_SHUTDOWN, checkpoints, ends the
  * threads, lets go of DIR. Waits; all readers must be closed before. */

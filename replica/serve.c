@@ -2,7 +2,6 @@
  * session; its answer asks for numbers; when those have come, the member is ready to write. */
 #include "replica/serve.h"
 
-
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -27,12 +26,16 @@ void serve_fini(struct replica *r)
 void serve_note(struct replica *r, int err)
 {
     struct serve *s = &r->serve;
+    bool first;
 
     pthread_mutex_lock(&s->lock);
+    first = !s->ready && !err;
     s->ready = s->ready || !err;
     s->err = err;
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
+    if (first)
+        loop_wake(r); /* for serve_step */
 }
 
 bool serve_is_ready(struct replica *r)
@@ -83,6 +86,25 @@ void serve_tick(struct replica *r, int64_t now_ns)
     serve_begin(r);
 }
 
+void serve_step(struct replica *r, int64_t now_ns)
+{
+    struct serve *s = &r->serve;
+
+    if (s->introduced || !serve_is_ready(r))
+        return;
+    if (!s->introducing) {
+        s->introducing = true;
+        change_step_address(r, now_ns);
+        own_key_step(r, now_ns);
+    }
+    if (atomic_load(&r->change.moving) || atomic_load(&r->own_key.telling))
+        return;
+    pthread_mutex_lock(&s->lock);
+    s->introduced = true;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+}
+
 void serve_begin(struct replica *r)
 {
     r->serve.request.data = r;
@@ -96,7 +118,7 @@ int serve_wait(struct replica *r, int64_t until_ns)
     int err;
 
     pthread_mutex_lock(&s->lock);
-    while (!s->ready && !s->err) {
+    while (!s->introduced && !s->err) {
         if (until_ns == 0)
             pthread_cond_wait(&s->changed, &s->lock);
         else if (!cond_wait_until(&s->changed, &s->lock, until_ns))

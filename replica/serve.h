@@ -1,6 +1,10 @@
 /* serve: gets what a member needs before it can write: a session and inode numbers. It asks for
  * them when the member starts, until it has them. Until then commands are refused with
- * QE_TIMEDOUT. */
+ * QE_TIMEDOUT.
+ *
+ * Then the member introduces itself: it tries once to write its address and its key into the table
+ * of members, if these are new. A start waits for that, so that others can be invited and join as
+ * soon as it has returned. */
 #ifndef QFS_REPLICA_SERVE_H
 #define QFS_REPLICA_SERVE_H
 
@@ -15,6 +19,8 @@ struct serve {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     bool ready;                     /* under `lock`: there is a session, and inode numbers */
+    bool introducing;               /* raft loop: address and key were submitted, if need be */
+    bool introduced;                /* they have been answered; the raft loop writes it under `lock` */
     int err;                        /* under `lock`: asking was given up */
     struct replica_request request; /* for the session; under way until `ready` or `err`, but while `refused` */
     _Atomic bool refused;           /* the leader has no room for it just now: it is asked again after a while */
@@ -25,9 +31,11 @@ void serve_init(struct replica *r);
 void serve_fini(struct replica *r);
 void serve_begin(struct replica *r);             /* asks; any thread */
 void serve_tick(struct replica *r, int64_t now_ns); /* raft loop: what was refused is asked again */
+void serve_step(struct replica *r, int64_t now_ns); /* raft loop: introduces the member */
 void serve_note(struct replica *r, int err);     /* ino.c: numbers have come, or will not */
 bool serve_is_ready(struct replica *r);          /* any thread */
-/* Waits until `ready`, until an error, or until clock_boottime_ns() is until_ns (0: never): QE_TIMEDOUT. */
+/* Waits until `introduced`, until an error, or until clock_boottime_ns() is until_ns (0: never).
+ * 0 if it is `ready` then; else the error, or QE_TIMEDOUT. */
 int serve_wait(struct replica *r, int64_t until_ns);
 
 #endif

@@ -232,7 +232,22 @@ static void a_member_far_behind_gets_the_database(void **state)
     wait_until(is(at, 3, "voter", "ok"));
 }
 
-/* Made without a network, and given an address later: then others can join. */
+/* An invitation needs the key, and so does closing the cluster. */
+static void a_member_that_has_started_has_its_key(void **state)
+{
+    struct replica_member *all;
+    size_t n;
+    bool has_key;
+
+    (void)state;
+    alone(1);
+    assert_int_equal(replica_members(c.m[1].r, &all, &n), 0);
+    has_key = all[0].has_key;
+    free(all);
+    assert_true(has_key);
+}
+
+/* Made without a network, and given an address later: others can join as soon as it has started. */
 static void a_lonely_member_gets_an_address_later(void **state)
 {
     char address[STORE_ADDRESS_MAX + 1] = "";
@@ -247,7 +262,8 @@ static void a_lonely_member_gets_an_address_later(void **state)
     member_down(&c.m[1]);
     c.m[1].listen = c.address[1];
     member_up(&c.m[1]);
-    wait_until(replica_member_address(c.m[1].r, 1, address, sizeof address) == 0 && !strcmp(address, c.address[1]));
+    assert_int_equal(replica_member_address(c.m[1].r, 1, address, sizeof address), 0);
+    assert_string_equal(address, c.address[1]);
     join(2, 1);
     member_up(&c.m[2]);
     wait_until(is(1, 2, "voter", "ok") && is(2, 1, "voter", "ok"));
@@ -323,6 +339,7 @@ int main(int argc, char **argv)
         TEST(one_grows_to_three_and_shrinks_while_somebody_writes),
         TEST(a_wiped_member_comes_back_under_a_new_id),
         TEST(a_member_far_behind_gets_the_database),
+        TEST(a_member_that_has_started_has_its_key),
         TEST(a_lonely_member_gets_an_address_later),
         TEST(a_copy_that_takes_its_time_is_waited_for),
         TEST(who_cannot_be_let_in_is_told_why),
