@@ -7,7 +7,7 @@
 #                                without: they wait a lot, and those that do not count twice)
 #
 # The preset that is tested first is built first; the others while tests wait, on what these leave of the processors. Builds stop at the
-# first warning. The presets are tested in the order of `suites`; the first that fails ends the run. The last line is ctest's summary.
+# first warning. The presets are tested in the order of `suites`; the first that fails ends the run. The last lines are ctest's summary, or what failed.
 set -euo pipefail
 export LC_ALL=C.UTF-8 TZ=UTC
 umask 022
@@ -87,12 +87,20 @@ names_of() { # names_of "PRESET LABELS"
     echo "^($names)\$"
 }
 
+# What failed, once more and in short: who gets only the end of a long output has it, too.
+say_failures() { # say_failures PRESET
+    echo "== failed in $1"
+    grep -aE -A7 '^not ok |^\[  ERROR   \]' "$build/$1/Testing/Temporary/LastTest.log" | grep -av '^ok ' | cut -c 1-300 | head -60 || true
+}
+
 # run_tests PRESET LABELS [OPTION of ctest...]
 run_tests() {
-    local at_once=$((jobs * 5))
+    local at_once=$((jobs * 5)) status=0
     case $1 in asan | tsan) at_once=$((jobs * 3)) ;; esac
     echo "== test $1 ($2)"
-    ctest --test-dir "$build/$1" -L "$2" "${@:3}" --output-on-failure --no-tests=error -j "${JOBS:-$at_once}"
+    ctest --test-dir "$build/$1" -L "$2" "${@:3}" --output-on-failure --no-tests=error -j "${JOBS:-$at_once}" || status=$?
+    [ $status = 0 ] || say_failures "$1"
+    return $status
 }
 
 # Builds what is tested later, and says what it did when something failed.
