@@ -84,9 +84,19 @@ start_all() {
     say_what_to_try
 }
 
+unmount() {
+    if [ "$(id -u)" = 0 ]; then umount "$1"; else fusermount3 -u "$1"; fi
+}
+
+# A mount is busy for the moment in which it tells inotify of another member's change.
 stop_member() {
+    local end=$((SECONDS + 3))
     is_mounted "$1" || return 0
-    if [ "$(id -u)" = 0 ]; then umount "$base/mnt$1"; else fusermount3 -u "$base/mnt$1"; fi
+    while ((SECONDS < end)); do
+        ! unmount "$base/mnt$1" 2>/dev/null || return 0
+        sleep 0.05
+    done
+    unmount "$base/mnt$1"
 }
 
 stop_all() {

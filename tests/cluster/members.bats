@@ -33,7 +33,7 @@ teardown() {
     touch "$STOP"
     cd /
     for id in $(members); do
-        ! member_runs "$id" || timeout 60 umount "$QFS_ROOT/m$id" || rc=1
+        ! member_runs "$id" || unmount "$QFS_ROOT/m$id" || rc=1
     done
     for id in $(members); do
         [ ! -s "$QFS_ROOT/m$id.pid" ] || on "$id" wait_until 30 test -s "$QFS_ROOT/m$id.exit" || rc=1

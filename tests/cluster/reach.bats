@@ -103,7 +103,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     wait_until 30 writes 1 f one
     machine_stop 3
     machine_stop 2
-    at 1 timeout 60 umount "$QFS_ROOT/m1"
+    unmount "$QFS_ROOT/m1" at 1
     quorumfs_at 1 init DIR.new --from "$QFS_ROOT/d1"
     mv "$QFS_ROOT/d1" "$QFS_ROOT/d1.old"
     mv "$QFS_ROOT/d1.new" "$QFS_ROOT/d1"

@@ -25,10 +25,10 @@ setup_file() {
 }
 teardown_file() { machines_file_end; }
 teardown() {
-    local id
+    local id tree
     for id in 1 2 3 4; do
-        at "$id" bash -c 'findmnt -rno TARGET -t fuse.quorumfs | while read -r m; do timeout 60 umount "$m"; done
-            for lock in /var/lib/quorumfs*/*/lock; do [ ! -e "$lock" ] || flock -w 60 "$lock" true; done'
+        for tree in $(at "$id" findmnt -rno TARGET -t fuse.quorumfs); do unmount "$tree" at "$id"; done
+        at "$id" bash -c 'for lock in /var/lib/quorumfs*/*/lock; do [ ! -e "$lock" ] || flock -w 60 "$lock" true; done'
         rm -rf "$QFS_ROOT/of$id"/{mnt,lib,backups}/*
     done
     rm -f "$QFS_ROOT/values"
@@ -100,7 +100,7 @@ type_at() {
 # mounted_at N yes|no: the tree is on /mnt/q there, or it is not.
 mounted_at() {
     if [ "$2" = no ]; then
-        ! at "$1" mountpoint -q /mnt/q || at "$1" timeout 60 umount /mnt/q
+        ! at "$1" mountpoint -q /mnt/q || unmount /mnt/q at "$1"
     else
         at "$1" mountpoint -q /mnt/q || at "$1" "$QFS_ROOT/path/quorumfs" mount /var/lib/quorumfs/q /mnt/q
     fi

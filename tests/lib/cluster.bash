@@ -168,7 +168,7 @@ cluster_file_end() {
     local id rc=0
     cd / || return 1
     for id in $(members); do
-        ! member_runs "$id" || timeout 60 umount "$QFS_ROOT/m$id" || rc=1
+        ! member_runs "$id" || unmount "$QFS_ROOT/m$id" || rc=1
     done
     for id in $(members); do
         [ ! -s "$QFS_ROOT/m$id.pid" ] || on "$id" wait_until 30 test -s "$QFS_ROOT/m$id.exit" || rc=1

@@ -247,10 +247,13 @@ daemon_gone() { # daemon_gone [STATUS]: waits for the end of the process and che
     same "exit status of the daemon" "$(cat "$MNT.exit")" "${1:-0}"
 }
 
+# unmount MOUNTPOINT [COMMAND that runs it elsewhere...]: umount is refused for the moment in which inotify is told of another member's change.
+unmount() { wait_until 10 "${@:2}" timeout 60 umount "$1"; }
+
 # daemon_stop: a clean end by umount.
 daemon_stop() {
     cd "$QFS_ROOT" || return 1
-    wait_until 10 umount "$MNT"
+    unmount "$MNT"
     [ "$QFS_TEST_ON" = tmpfs ] || daemon_gone 0
 }
 

@@ -44,5 +44,5 @@ machines_file_end() {
 
 # machine_stop N: unmounts there, and waits until nobody uses the directory.
 machine_stop() {
-    at "$1" timeout 60 umount "$QFS_ROOT/m$1" && wait_until 30 flock -n "$QFS_ROOT/d$1/lock" true
+    unmount "$QFS_ROOT/m$1" at "$1" && wait_until 30 flock -n "$QFS_ROOT/d$1/lock" true
 }
