@@ -96,6 +96,16 @@ static void take_configuration(struct replica *r, int64_t now_ns)
     s->n = kept;
 }
 
+/* The member is at `applied` now. */
+static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
+{
+    const uint64_t commit = atomic_load(&r->commit);
+
+    m->applied = applied;
+    m->lacked = commit > applied ? commit - applied : 0;
+    m->heard_ns = clock_boottime_ns();
+}
+
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
 {
     struct standing_member *m;
@@ -105,10 +115,8 @@ bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
     if (m)
         *out = *m;
     pthread_mutex_unlock(&r->standing.lock);
-    if (m && id == r->id.member_id) {
-        out->applied = replica_reached(r);
-        out->heard_ns = clock_boottime_ns();
-    }
+    if (m && id == r->id.member_id)
+        hear(r, out, replica_reached(r));
     return m != NULL;
 }
 
@@ -197,9 +205,8 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     pthread_mutex_lock(&s->lock);
     member = find_or_add(s, from);
     if (member) {
-        member->applied = m->applied;
+        hear(r, member, m->applied);
         member->installing = m->installing;
-        member->heard_ns = clock_boottime_ns();
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
         odd = compare(r);

@@ -41,6 +41,7 @@ struct standing_member {
     uint32_t id;
     int role;                /* RAFT_*, -1: not in the configuration */
     uint64_t applied;        /* index up to which its store is, as it said; of ourselves as it is */
+    uint64_t lacked;         /* committed entries above `applied` when that was heard */
     bool installing;         /* it is fetching the database */
     int64_t heard_ns;        /* when it said so; 0: never */
     uint64_t match;          /* leader: its log is known to be ours up to here */

@@ -59,13 +59,14 @@ void replica_status(struct replica *r, struct replica_status *out)
     hist_copy(&r->noted_time, &out->noted_time);
 }
 
-static const char *state_of(const struct member_row *row, const struct standing_member *m, bool self, uint64_t lag)
+/* What was committed since a member's last report does not count against it. */
+static const char *state_of(const struct member_row *row, const struct standing_member *m, bool self)
 {
     if (row->role == STORE_MEMBER_LEAVING)
         return "leaving";
     if (!self && (m->heard_ns == 0 || clock_boottime_ns() - m->heard_ns > STANDING_SILENT_MS * INT64_C(1000000)))
         return "unreachable";
-    return m->installing ? "installing" : lag > STANDING_STRIDE ? "behind" : "ok";
+    return m->installing ? "installing" : m->lacked > STANDING_STRIDE ? "behind" : "ok";
 }
 
 int replica_members(struct replica *r, struct replica_member **out, size_t *n)
@@ -93,7 +94,7 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         memcpy(all[i].key, rows[i].key, sizeof all[i].key);
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;
         snprintf(all[i].why, sizeof all[i].why, "%s", m.said);
-        all[i].state = state_of(&rows[i], &m, rows[i].id == r->id.member_id, all[i].lag);
+        all[i].state = state_of(&rows[i], &m, rows[i].id == r->id.member_id);
     }
     free(rows);
     *out = all;

@@ -350,6 +350,33 @@ static void who_connects_is_not_taken_for_unreachable(void **state)
     wait_until(cluster_is(&c, 1, 3, NULL, "ok"));
 }
 
+/* Members 1 and 3 commit more entries than one may lack that is not behind. */
+static void write_a_stride(const char *failpoints_of_3)
+{
+    struct buf why = {0};
+
+    cluster_make(&c, 3);
+    assert_int_equal(member_init(&c.m[3], &why), 0);
+    serve(3, failpoints_of_3);
+    member_up(&c.m[1]);
+    for (int i = 0; i < 1100; i++)
+        assert_int_equal(member_put(&c.m[1], "f", "x"), 0);
+}
+
+static void who_keeps_up_is_not_behind_between_two_reports(void **state)
+{
+    (void)state;
+    write_a_stride("replica.standing.period=error");
+    assert_false(cluster_is(&c, 1, 3, NULL, "behind"));
+}
+
+static void whose_store_stands_still_is_behind(void **state)
+{
+    (void)state;
+    write_a_stride("store.apply=stall:900000");
+    wait_until(cluster_is(&c, 1, 3, NULL, "behind"));
+}
+
 /* ---- Failure ------------------------------------------------------------------------------------------------------------- */
 
 static void the_odd_one_out_of_three_stops(void **state)
@@ -405,6 +432,8 @@ int main(int argc, char **argv)
         TEST(who_fetches_while_others_write_catches_up),
         TEST(a_copy_that_is_no_good_is_fetched_again),
         TEST(who_connects_is_not_taken_for_unreachable),
+        TEST(who_keeps_up_is_not_behind_between_two_reports),
+        TEST(whose_store_stands_still_is_behind),
         TEST(the_odd_one_out_of_three_stops),
         TEST(without_a_majority_all_refuse_to_write),
     };
