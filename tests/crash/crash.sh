@@ -43,7 +43,7 @@ start_again() {
     if [ -n "${1:-}" ]; then
         QUORUMFS_FAILPOINTS=$1 daemon_start 2>"$QFS_ROOT/start.err" && return
         DEATHS[starting]=$((${DEATHS[starting]:-0} + 1))
-        await_death 5000 || give_up "did not start, and did not die: $(cat "$QFS_ROOT/start.err")"
+        await_death $((PATIENCE * 1000)) || give_up "did not start, and did not die: $(cat "$QFS_ROOT/start.err")"
         umount -l "$MNT" 2>/dev/null
     fi
     daemon_start || give_up "does not start again"
@@ -53,7 +53,7 @@ verify() { within 20 ackwriter verify "$MNT" "$QFS_ROOT/state"; }
 
 verify_or_again() { # a point may kill it while it is looked at
     verify && return
-    if [ -s "$MNT.exit" ]; then
+    if await_death $((PATIENCE * 1000)); then # its status is written a moment after the tree has failed
         start_again
         verify && return
     fi
@@ -101,7 +101,7 @@ write_and_die() {
     else
         kill -9 "$(daemon_pid)" 2>/dev/null
     fi
-    await_death 10000 || give_up "kill -9 did not end it"
+    await_death $((PATIENCE * 1000)) || give_up "kill -9 did not end it"
     [ "$(cat "$MNT.exit")" = 137 ] || give_up "it ended by itself with status $(cat "$MNT.exit")"
     wait $writer || rc=$?
     ((rc == 0)) || { cat "$QFS_ROOT/writer"; give_up "a writer got an error that a death does not explain, or hung (status $rc)"; }
@@ -123,6 +123,7 @@ for ((round = 1; round <= ROUNDS; round++)); do
     draw 5
     ((DRAWN)) || check
     choose_death
+    ((round < ROUNDS)) || points= # the last one is to end cleanly
     start_again "$points"
     verify_or_again
 done

@@ -61,7 +61,7 @@ E
     wait_until 20 eval '! stat "$MNT" 2>/dev/null'
     unit_start
     holds "$MNT/f" 'kept\n'
-    umount "$MNT"
+    unmount "$MNT"
     wait_until 20 flock -n "$S/data/lock" true
 }
 

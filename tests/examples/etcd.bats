@@ -1,5 +1,6 @@
 # Keys of an etcd as files.
 load ../lib/harness
+load ../lib/cluster
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
@@ -42,16 +43,13 @@ E
 # ---- There and back -----------------------------------------------------------------------------------------------------------------
 
 etcd_start() { # an etcd of its own, on loopback
-    local port
-    port=$(python3 -c '
-import socket
-s = [socket.socket() for _ in range(2)]
-for x in s: x.bind(("127.0.0.1", 0))
-print(*[x.getsockname()[1] for x in s])')
-    export ETCDCTL_ENDPOINTS=http://127.0.0.1:${port% *} ETCDCTL_API=3
+    local port peer
+    port=$(next_ports)
+    until port_is_free "$port" && port_is_free $((port + 1)); do port=$((port + 1)); done
+    peer=http://127.0.0.1:$((port + 1))
+    export ETCDCTL_ENDPOINTS=http://127.0.0.1:$port ETCDCTL_API=3
     etcd --data-dir "$S/etcd" --listen-client-urls "$ETCDCTL_ENDPOINTS" --advertise-client-urls "$ETCDCTL_ENDPOINTS" \
-        --listen-peer-urls "http://127.0.0.1:${port#* }" --initial-advertise-peer-urls "http://127.0.0.1:${port#* }" \
-        --initial-cluster "default=http://127.0.0.1:${port#* }" >"$S/etcd.log" 2>&1 3>&- &
+        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer" >"$S/etcd.log" 2>&1 3>&- &
     ETCD=$!
     wait_until 20 etcdctl endpoint health >/dev/null 2>&1
 }

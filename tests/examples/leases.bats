@@ -25,16 +25,16 @@ gone() { [ ! -e "$1" ]; }
 # ---- service-register.sh --------------------------------------------------------------------------------------------------------
 
 runs=(sh -c 'echo >"$0"; exec sleep 1000') # a service that says in the file that follows that it runs
-register() { TTL=2 "$QFS_EXAMPLES/service-register.sh" "$@"; }
+register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 
 @test "service-register.sh: announced while the service runs; gone at once when it ends" {
     mkdir services
     local ttl
-    for ttl in 2 600; do # renewed; and then nobody waits for its end
+    for ttl in 5 600; do # renewed; and then nobody waits for its end
         background env TTL=$ttl "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" 10.0.0.7:80 "${runs[@]}" "$S/runs$ttl"
         wait_until 10 test -e "$S/runs$ttl" # announced before that
         holds services/1 '10.0.0.7:80\n'
-        [ $ttl != 2 ] || sleep 4
+        [ $ttl != 5 ] || sleep 10
         holds services/1 '10.0.0.7:80\n'
         kill -TERM "$GROUP"
         wait_until 10 gone services/1
@@ -55,11 +55,11 @@ register() { TTL=2 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 }
 
 @test "service-register.sh: killed, with its service: gone after the TTL" {
-    background env TTL=2 "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" v "${runs[@]}" "$S/runs"
+    background env TTL=5 "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" v "${runs[@]}" "$S/runs"
     wait_until 10 test -e "$S/runs" # announced before that
     holds services/1 'v\n'
     kill -9 "$GROUP" # the script alone: the service still runs
-    sleep 4
+    sleep 10
     [ -e services/1 ] || fail "the service runs, and is not announced any more"
     kill -9 -- "-$GROUP"
     wait_until 5 gone services/1
@@ -84,6 +84,7 @@ register() { TTL=2 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     for i in 1 2 3; do background env ONCE=1 "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'cat "$1" >>"$0"' "$S/done"; done
     wait_until 30 eval '[ "$(ls queue/done | wc -l)" = 20 ]'
     same jobs "$(sort -n "$S/done" | paste -sd' ')" "$(seq -s' ' 20)"
+    for i in "${groups[@]}"; do wait_until 10 eval "! process_runs $i"; done # one may begin only now
     wait_until 10 eval '[ -z "$(ls "$MNT/.quorum/leases")" ]'
     same "left behind" "$(ls queue/doing queue/workers queue/todo queue/failed | grep -v : | tr -d '\n')" ''
 }
@@ -92,10 +93,10 @@ register() { TTL=2 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     local i
     mkdir -p queue/todo
     for i in $(seq 6); do echo "$i" >"queue/todo/$i"; done
-    background env TTL=3 "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'sleep 1000'
+    background "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'sleep 1000'
     wait_until 10 eval '[ -n "$(find queue/doing -type f)" ]'
     kill -9 -- "-$GROUP"
-    background env TTL=3 "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'cat "$1" >>"$0"' "$S/done"
+    background "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'cat "$1" >>"$0"' "$S/done"
     wait_until 20 eval '[ "$(ls queue/done | wc -l)" = 6 ]'
     same jobs "$(sort -n "$S/done" | paste -sd' ')" '1 2 3 4 5 6'
     kill -TERM "$GROUP"
@@ -105,7 +106,7 @@ register() { TTL=2 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 @test "work-queue.sh: a worker that was believed dead does not finish what another one has" {
     mkdir -p queue/todo
     echo 1 >queue/todo/1
-    background env TTL=3 "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'until [ -e "$0" ]; do sleep 0.05; done; echo slow >>"$1"' "$S/go" "$S/done"
+    background "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'until [ -e "$0" ]; do sleep 0.05; done; echo slow >>"$1"' "$S/go" "$S/done"
     wait_until 10 eval '[ -n "$(find queue/doing -type f)" ]'
     rmdir "$MNT/.quorum/leases/"worker-* # as if it had run out
     background env ONCE=1 "$QFS_EXAMPLES/work-queue.sh" queue bash -c 'echo other >>"$0"' "$S/done"

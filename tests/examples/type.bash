@@ -25,6 +25,7 @@ changes() {
 # watches LINE: types it, and ends it when it has told of a change.
 watches() {
     local pid end=$((SECONDS + 30 * ${QFS_TIME_SCALE:-1}))
+    : >"$told" # what an earlier line has told must not count
     (eval "$1"; wait) >"$told" 2>&1 &
     pid=$!
     until grep -q 'changed\|locks/db.*MODIFY' "$told"; do
@@ -40,6 +41,14 @@ settle() {
     local tree end=$((SECONDS + 30 * ${QFS_TIME_SCALE:-1}))
     for tree in $(trees); do
         until [ "$(cat "$tree/.quorum/health")" = ok ] || ((SECONDS >= end)); do inotifywait -qq -t 1 "$told" || true; done
+    done
+}
+
+# A mount is busy for the moment in which inotify is told of a transaction or of the end of a lease: it is typed again then.
+umount() {
+    local said end=$((SECONDS + 30 * ${QFS_TIME_SCALE:-1}))
+    until said=$(command umount "$@" 2>&1); do
+        [[ $said == *busy* ]] && ((SECONDS < end)) || { echo "$said" >&2; return 1; }
     done
 }
 

@@ -10,6 +10,7 @@ teardown() {
 
 # start PROGRAM...: in the background, with its output in $S/out; ended after the test.
 start() {
+    : >"$S/out" # what an earlier program has said there must not count
     "$@" >"$S/out" 2>&1 3>&- </dev/null &
     STARTED=$!
 }
@@ -44,7 +45,8 @@ EOF
     chmod +x "$S/bin/nginx"
     PATH=$S/bin:$PATH start "$QFS_EXAMPLES/nginx-reload.sh" "$T" /etc/nginx/nginx.conf
     wait_until 10 grep -q 'reload$' "$S/calls"
-    put site.conf 'broken'
+    put "$T.new" 'broken'
+    mv "$T.new" site.conf # a file that is made here is told of while it is still empty, and sound
     wait_until 10 eval "[ \$(grep -c -- -t '$S/calls') -ge 2 ]"
     same reloads "$(grep -c 'reload$' "$S/calls")" 1
     put site.conf 'sound'

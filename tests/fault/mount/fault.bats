@@ -61,13 +61,14 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     ackwriter write "$MNT" "$S/state" 1 4 1 >writer 2>&1 3>&- &
     local writer=$! i
     wait_until 10 test -e "$MNT/shared.0"
+    wait_until 10 catches_sigterm $writer
     # Somebody else fills the disk while they write.
     fill_disk
     for i in {1..20}; do
         [ ! -s "$MNT.exit" ] || break
         sleep 0.1
     done
-    kill -TERM $writer
+    kill -TERM $writer 2>/dev/null || wait_until 20 test -s "$MNT.exit" # they end by themselves when the member stops
     wait $writer || fail "a writer got an error that a full disk does not explain: $(cat writer)"
     if [ -s "$MNT.exit" ]; then
         same "exit status of a member that stopped" "$(cat "$MNT.exit")" 1
@@ -102,6 +103,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
         fi
     done
     same "a writer was told" $told 1
+    ! grep -qE 'not connected|connection abort' err || wait_until 20 test -s "$MNT.exit"
     if [ ! -s "$MNT.exit" ]; then
         holds "$MNT/f" 'old\n'
         rm "$DISK/filler"
@@ -130,7 +132,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     wait_until 20 daemon_ready_or_dead
     # It may serve, refuse to start, or stop a moment later: but never show anything else than what was there.
     if holds "$MNT/f" 'v\n' && daemon_alive; then
-        kill -9 "$(daemon_pid)"
+        kill -9 "$(daemon_pid)" 2>/dev/null || true
     fi
     wait_until 10 test -s "$MNT.exit"
     [ "$(cat "$MNT.exit")" = 137 ] || grep -qiE 'space|room|full|low' "$MNT.log" || fail "it does not say why: $(tail -3 "$MNT.log")"
@@ -209,7 +211,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     sync "$MNT/f"
     same "history before" "$(cat "$Q/compact")" 0
     for ((i = 10; i < 10 + n; i++)); do eval "exec $i<&-"; done
-    within 30 cat "$Q/tar/head/d.tar" >/dev/null
+    wait_until 30 within 30 cat "$Q/tar/head/d.tar" # their room is free with the release, which follows the close
     daemon_stop
 }
 
@@ -323,7 +325,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
         QUORUMFS_FAILPOINTS=$point=crash within 30 "$QUORUMFS" init "$DIR" >/dev/null 2>&1 && fail "$point was not met"
         within 30 "$QUORUMFS" mount "$DIR" "$MNT" >out 3>&-
         echo v >"$MNT/f"
-        umount "$MNT"
+        unmount "$MNT"
         wait_until 10 eval '! pgrep -f "mount .*$S/"'
         within 30 "$QUORUMFS" check "$DIR" >/dev/null
     done
