@@ -140,6 +140,7 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     touch "$S/hold"
     (echo new >f) &
     stuck=$!
+    wait_until 5 eval 'grep -q nanosleep /proc/"$(daemon_pid)"/task/*/wchan' # the first look is the one that stands still
     waits $stuck
     ends bash -c 'for i in $(seq 50); do echo $i >old; [ "$(cat old)" = $i ] && mkdir d$i && truncate -s 1 old && mv old new && mv new old || exit 1; done'
     kill -0 $stuck || fail "the look did not stand still"

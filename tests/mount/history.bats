@@ -457,7 +457,7 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     same "where it begins" "$(cat "$Q/bookmarks/slow/revision")" "$r"
     x "echo revisions:300 > $Q/config/retain"
     many_puts 500
-    wait_until 10 compacted_beyond $((r - 2))
+    wait_until 10 compacted_beyond $((r - 1))
     same "held" "$(cat "$Q/compact")" "$r"
     allow_log 'passes 1 bookmarks'
     many_puts 300

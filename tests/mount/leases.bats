@@ -110,7 +110,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     same ttl "$(cat "$L/a/ttl")" 300.5
     has_left a 301
     local how
-    for how in '5m 300' '300s 300' '2.5\r 2.5' '1h 3600'; do
+    for how in '5m 300' '300s 300' '250.5\r 250.5' '1h 3600'; do
         x "env printf '${how% *}\n' > $L/a/ttl"
         same "ttl after ${how% *}" "$(cat "$L/a/ttl")" "${how#* }"
     done
@@ -147,7 +147,8 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     gone "$L/a"
     ((${end/./} - ${begin/./} >= 1000000)) || fail "it expired after $((${end/./} - ${begin/./})) us"
     becomes events "$(printf 'put f%d\n' 1 2 3; printf 'delete f%d expired a\n' 1 2 3)" told
-    same "in one revision" "$(events_of "$Q/since/$R0/$t/.events" | grep "expired a" | cut -f1 | uniq -c | awk '{ print $1 }')" 3
+    expired_together() { events_of "$Q/since/$R0/$t/.events" | grep "expired a" | cut -f1 | uniq -c | awk '{ print $1 }'; }
+    becomes "in one revision" 3 expired_together
     mkdir "$L/a" # the name is free
 }
 
@@ -236,8 +237,8 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
 @test "alive: opening it for reading keeps nothing" {
     mkdir "$L/a"
     echo 1 >"$L/a/keys/$t/f"
-    echo 1 >"$L/a/ttl"
     exec 9<"$L/a/alive"
+    echo 1 >"$L/a/ttl"
     wait_until 3 gone f
     exec 9<&-
 }
@@ -254,8 +255,8 @@ p.register(fd, select.POLLOUT)
 assert p.poll(0) == [(fd, select.POLLOUT)]
 os.write(fd, b"x")
 p.register(fd, 0)
-threading.Timer(0.5, lambda: subprocess.run(["rmdir", sys.argv[1]], check=True)).start()
 begin = time.monotonic()
+threading.Timer(0.5, lambda: subprocess.run(["rmdir", sys.argv[1]], check=True)).start()
 assert p.poll(25000) == [(fd, select.POLLERR)], "not woken"
 assert 0.4 < time.monotonic() - begin
 try:

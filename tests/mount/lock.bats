@@ -18,6 +18,12 @@ begins() {
     actor_begin "$@" && wait_until 5 grep -Eq "request_wait|lock|setlk" "/proc/${ACTOR_PID[$1]}/wchan"
 }
 
+# unpublished CHECK WRITTEN: by that check f has its old content. But edits of a locked file are committed after a second of rest:
+# so it may have the new one if the write, begun at WRITTEN, was that long ago.
+unpublished() {
+    "$1" f 'old\n' || { (($(ms_since "$2") >= 1000)) && "$1" f 'new\n'; }
+}
+
 @test "flock is shared or exclusive" {
     touch f
     actor_start A
@@ -83,14 +89,15 @@ begins() {
 
 @test "what the holder wrote is committed before the lock is released" {
     needs_quorumfs
-    local kind
+    local kind written
     for kind in flock lock; do
         echo old >f
         actor_start A
         A open 3 f +
         A $kind 3 $([ $kind = flock ] && echo x || echo w)
+        written=$(date +%s%N)
         A pwrite 3 0 new
-        holds f 'old\n'
+        unpublished holds "$written"
         A $kind 3 u
         holds f 'new\n'
         A exit
@@ -99,7 +106,7 @@ begins() {
 
 @test "a holder that is killed publishes nothing, through whichever open file it wrote" {
     needs_quorumfs
-    local fd
+    local fd written
     actor_start B
     for fd in 3 4; do
         echo old >f
@@ -107,12 +114,13 @@ begins() {
         A open 3 f +
         A open 4 f +
         A lock $fd w
+        written=$(date +%s%N)
         A pwrite 4 0 new
         actor_signal A KILL
         B open 3 f +
         wait_until 5 B lock 3 w
         B close 3
-        others_see f 'old\n'
+        unpublished others_see "$written"
     done
 }
 
@@ -294,8 +302,8 @@ signal.signal(signal.SIGALRM, on_alarm)
 fd = os.open("f", os.O_RDWR)
 for wait in (lambda: fcntl.flock(fd, fcntl.LOCK_EX), lambda: fcntl.lockf(fd, fcntl.LOCK_EX)):
     start = time.monotonic()
-    signal.setitimer(signal.ITIMER_REAL, 0.2)
     try:
+        signal.setitimer(signal.ITIMER_REAL, 0.2)
         wait()
         raise SystemExit("it got the lock")
     except Alarm:

@@ -14,7 +14,10 @@ setup() {
 teardown() {
     [ ${#started[@]} = 0 ] || kill -9 "${started[@]}" 2>/dev/null || true
     exec 8>&- 9>&-
-    leave_test
+    actors_end
+    local rc=0
+    wait_until 10 none_is_held || rc=1 # or the next test lists and counts the locks of this one
+    leave_test && return $rc
 }
 
 # ---- Helpers --------------------------------------------------------------------------------------------------------------------
@@ -26,6 +29,7 @@ has_waiters() { [ "$(waiters)" = "$1" ]; }
 calls_wait() { [ "$(sed -n 's/^quorumfs_locks_waiting //p' "$Q/metrics")" = "$1" ]; }
 is_held() { fact "$D" token; }
 is_free() { ! is_held; }
+none_is_held() { [ -z "$(ls -A "$L")" ]; }
 
 # campaign NAME: a process that waits for the lock, says so in $S/NAME when it has it, and holds it until $S/NAME.end is there.
 campaign() {
@@ -210,7 +214,7 @@ assert len(fds) == 4
 P
     local p=$!
     wait_until 10 calls_wait 4
-    has_waiters 1
+    wait_until 10 has_waiters 1
     exec 9>&-
     wait $p
 }
@@ -244,6 +248,7 @@ P
     nobody bash -c "exec 9>> $D; echo mine >&9; echo \$\$ > $S/pid; exec sleep 60" 3>&- &
     started+=($!)
     wait_until 10 test -s "$S/pid"
+    started+=("$(<"$S/pid")") # $! is the subshell of the function
     [[ $(fact "$D" holder) == 'member=1 uid=65534 pid='*' command=bash' ]]
     holds "$D" 'mine\n'
 }
