@@ -10,6 +10,7 @@ setup() {
     mkdir "$S/tmpfs/t"
 }
 teardown() {
+    rm -f "$S/hold"
     inject go >/dev/null
     umount -l "$S/tmpfs"
     leave_test

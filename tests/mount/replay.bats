@@ -112,6 +112,7 @@ load ../lib/replay
     wait $caller || true
     rm "$S/hold"
     wait_until 10 [ -d made ]
+    wait_until 5 eval '(($(metric replayed_total) > 0))' # the store shows it before it is queued
     told
     sees 'made CREATE,ISDIR'
     usual_daemon

@@ -40,13 +40,14 @@ load ../lib/replay
 
 @test "a file that changes fast: its last change is told, and who reads then finds it" {
     echo 0 >f
-    inotifywait -q -m -e close_write --format x f >"$S/woken" 3>&- &
+    # With two kinds of events by turns, the kernel merges none for a watcher that is late.
+    inotifywait -q -m -e modify -e close_write --format %e f >"$S/woken" 3>&- &
     local watcher=$! i
     wait_until 10 bash -c "grep -l inotify /proc/$watcher/fdinfo/* | grep -q ."
     for i in {1..2000}; do echo "put f $i"; done | prefixed | within 60 inject -w >/dev/null
     told
+    wait_until 10 eval '(($(grep -c CLOSE_WRITE "$S/woken") > 1))'
     kill $watcher
-    (($(wc -l <"$S/woken") > 1))
     record "$S/events" "$T"
     (for i in {1..2000}; do echo "put f $i"; done | prefixed | within 60 inject -w >/dev/null; inject put t$BATS_TEST_NUMBER/f last) 3>&- &
     # Who is woken reads; having read the last one, nobody waits for another.

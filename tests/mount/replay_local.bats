@@ -126,18 +126,22 @@ load ../lib/replay
 @test "a local file that is begun while a worker is about to take its name away" {
     cd "$QFS_ROOT"
     daemon_stop
-    QUORUMFS_FAILPOINTS=replayer.call=stall:2000 daemon_start
+    QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start
     cd "$T"
     touch a b
     actor_start A
     record "$S/events" "$T"
+    touch "$S/hold"
     remote 'unlink a'
     wait_until 5 bash -c "[ \"\$(inject queued)\" = 2 ]" # it waits, and a worker has it
     A open 3 a wct
+    rm "$S/hold"
     told
+    touch "$S/hold"
     remote 'rename b c'
     wait_until 5 bash -c "[ \"\$(inject queued)\" = 2 ]"
     A open 4 b wct
+    rm "$S/hold"
     told
     A close 3
     A close 4

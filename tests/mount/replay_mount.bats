@@ -31,16 +31,18 @@ load ../lib/replay
     python3 - "$S" <<'END' 3>&- &
 import fcntl, os, signal, sys
 fd = os.open("f", os.O_RDONLY)
-signal.signal(signal.SIGIO, lambda *_: fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_UNLCK))
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO])
 fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_RDLCK)
 open(sys.argv[1] + "/leased", "w").close()
-signal.pause()
+signal.sigwait([signal.SIGIO])
+fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_UNLCK)
 END
+    local holder=$!
     wait_until 10 test -e "$S/leased"
     record "$S/events" "$T"
     remote 'put f v'; told
     sees $'f MODIFY\nf CLOSE_WRITE'
-    wait $!
+    wait $holder
 }
 
 @test "what is mounted over a name is left alone" {
@@ -110,7 +112,7 @@ END
 @test "a worker that is stuck is replaced" {
     cd "$QFS_ROOT"
     daemon_stop
-    QUORUMFS_FAILPOINTS=replayer.call=stall:30000@2 daemon_start --timeout 500ms
+    QUORUMFS_FAILPOINTS=replayer.call=stall:30000@2 daemon_start --timeout 2s
     cd "$T"
     record "$S/events" "$T"
     remote $'put f1 v\nput f2 v\nput f3 v\nput f4 v'; told
@@ -154,7 +156,9 @@ END
 
 @test "without its process watchers are told no more, and all else goes on" {
     local supervisor=$(pgrep -P "$(daemon_pid)" -f "mount $DIR" | head -1)
+    local workers=$(pgrep -P "$supervisor") pid
     kill -9 "$supervisor"
+    for pid in $supervisor $workers; do wait_until 5 eval '! process_runs $pid'; done # a worker that is still there would tell
     remote 'put f v'
     expect_log 'cannot have a worker'
     holds f v
@@ -190,6 +194,6 @@ END
     wait_until 10 bash -c "[ \"\$(QUORUMFS_TEST_INJECT=$S/own/inject ${nobody[*]} inject queued)\" = 0 ]"
     recorded
     same events "$(cut -f 2- "$S/own/events" | tr '\t' ' ' | paste -sd,)" 'f CREATE,f MODIFY,f CLOSE_WRITE'
-    "${nobody[@]}" fusermount3 -u "$S/own/mnt"
+    wait_until 10 "${nobody[@]}" fusermount3 -u "$S/own/mnt"
     wait_until 10 bash -c "! pgrep -f -- '[m]ount $S/own/data'"
 }

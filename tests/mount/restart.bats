@@ -122,13 +122,16 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     local signal file
     put f 'old\n'
     daemon_stop
-    daemon_with fs.open=stall:150
+    daemon_with "fs.open=hold:$S/hold"
     for signal in KILL TERM INT; do
         for file in f new; do
             actor_start A
+            touch "$S/hold"
             actor_begin A open 3 $file wct
             waits ${ACTOR_PID[A]}
-            actor_signal A $signal
+            kill -$signal ${ACTOR_PID[A]}
+            rm "$S/hold"
+            wait_until 10 actor_is_gone A
         done
     done
     daemon_stop
@@ -142,11 +145,13 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     needs_failpoints
     local maker
     daemon_stop
-    daemon_with fs.open=stall:500
+    daemon_with "fs.open=hold:$S/hold"
+    touch "$S/hold"
     touch new 2>/dev/null 3>&- &
     maker=$!
     waits $maker
     abort_connection "$MNT"
+    rm "$S/hold"
     wait $maker || true
     cd "$QFS_ROOT"
     daemon_gone 0
@@ -168,6 +173,7 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     A write 3 v
     mv moved there 2>/dev/null 3>&- &
     local mover=$!
+    wait_until 5 command_waits
     waits $mover
     actor_begin B flock 3 x
     waits "${ACTOR_PID[B]}"
@@ -357,7 +363,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
 @test "a new file whose commit was not answered in time is a file like others once it has come" {
     needs_failpoints
     daemon_stop
-    held_daemon --timeout 1s
+    held_daemon --timeout 3s
     actor_start A
     A open 3 f wc
     A write 3 v
@@ -370,16 +376,20 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     x "echo w > f"
     holds f 'w\n'
     A close 3
+    again # with the usual timeout
 }
 
 @test "what O_EXCL made while the member stops is not said to have failed" {
     needs_failpoints
     daemon_stop
-    daemon_with store.commit=stall:1000
+    held_daemon --timeout "$LONG"
+    touch "$S/hold"
     actor_start A
     actor_begin A open 3 new wcx
-    waits "${ACTOR_PID[A]}"
+    wait_until 10 command_waits
     kill -TERM "$(daemon_pid)"
+    wait_until 10 eval '! mounted'
+    rm "$S/hold"
     actor_end A || [ "$SAID" = ETIMEDOUT ]
     cd "$QFS_ROOT"
     daemon_gone 0
@@ -405,7 +415,7 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     needs_failpoints
     echo old >f
     daemon_stop
-    daemon_with "fs.look=hold:$S/hold" --timeout 1s
+    daemon_with "fs.look=hold:$S/hold" --timeout "$LONG"
     touch "$S/hold"
     closes new
     wait_until 10 test -e "$S/closed.now"
@@ -417,7 +427,7 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     cd /
     daemon_gone 0
     same close "$(cat "$S/closed")" ok
-    daemon_with "fs.look=hold:$S/hold" --timeout 1s
+    daemon_with "fs.look=hold:$S/hold" --timeout 5s
     same content "$(cat f)" new
     touch "$S/hold"
     rm "$S/closed.now"

@@ -79,6 +79,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     local writer=$!
     wait_until 5 grep -q . b
     for i in 1 2 3 4 5 6; do
+        [ $i != 6 ] || wait_until 5 eval '(($(rev) > $(sqlite3 "$S/1.db" "SELECT rev FROM meta")))'
         cat "$Q/snapshot.db" >"$S/$i.db"
         same "check" "$(sqlite3 "$S/$i.db" 'PRAGMA integrity_check')" ok
         same "a is b, or one more" "$(sqlite3 "$S/$i.db" "SELECT max(v) - min(v) <= 1 FROM (SELECT CAST(CAST(content AS TEXT) AS INTEGER) AS v FROM files WHERE path LIKE '/${T##*/}/_')")" 1

@@ -203,11 +203,13 @@ P
     within 10 python3 - "$Q/watch/$t/.events" <<'P'
 import os, signal, sys
 class Rang(Exception): pass
-def ring(*_): raise Rang # Python would go on reading otherwise
+def ring(*_):
+    signal.signal(signal.SIGALRM, signal.SIG_IGN)
+    raise Rang # Python would go on reading otherwise
 signal.signal(signal.SIGALRM, ring)
 fd = os.open(sys.argv[1], os.O_RDONLY)
-signal.setitimer(signal.ITIMER_REAL, 0.2)
 try:
+    signal.setitimer(signal.ITIMER_REAL, 0.2, 0.2) # again, for one that comes just before the read
     os.read(fd, 100)
     sys.exit('read returned')
 except Rang:

@@ -208,7 +208,7 @@ class Follower:
 
 def reader(mnts, kind, since, final, out, keep):
     r, f = random.Random(since + len(kind)), Follower(mnts, since, '/dir1' if kind == 'dir1' else '')
-    reads, end = 0, None
+    reads = 0
     while True:
         if kind == 'slow' and not final.value and f.done + keep // 4 > revision(f.qs[0]):
             time.sleep(0.005) # it stays behind, in blocks of its own
@@ -217,10 +217,6 @@ def reader(mnts, kind, since, final, out, keep):
         if not f.read(size):
             if final.value and f.done >= final.value:
                 break
-            if final.value and kind == 'dir1':
-                end = end or time.monotonic() + 3
-                if time.monotonic() > end:
-                    break
             time.sleep(0.001)
         reads += 1
         if kind == 'again' and reads % 50 == 0:
@@ -231,6 +227,10 @@ def reader(mnts, kind, since, final, out, keep):
 
 
 # ---- The whole -----------------------------------------------------------------------------------------------------------------------
+
+def in_dir1(line):
+    return any(p == 'dir1' or p.startswith('dir1/') for p in line.split('\t')[2:4])
+
 
 def whole(name, r, first, last):
     """Every revision once, but for known gaps."""
@@ -248,7 +248,9 @@ def run(mnts, events, out):
     print('seed', seed, flush=True)
     first = revision(q)
     kinds = ['fast', 'slow', 'again', 'again', 'dir1']
-    readers = [mp.Process(target=reader, args=(mnts[i % members:] + mnts[:i % members], kind, first, final, '%s.%d' % (out, i), keep)) for i, kind in enumerate(kinds)]
+    final_dir1 = mp.Value('q', 0) # the last revision that the first reader has of dir1
+    readers = [mp.Process(target=reader, args=(mnts[i % members:] + mnts[:i % members], kind, first, final_dir1 if kind == 'dir1' else final,
+                                               '%s.%d' % (out, i), keep)) for i, kind in enumerate(kinds)]
     others = [mp.Process(target=writer, args=(mnts[i % members], i, stop, seed)) for i in range(3)]
     others.append(mp.Process(target=compactor, args=(mnts[0], stop, out, keep)))
     for p in readers + others:
@@ -266,6 +268,8 @@ def run(mnts, events, out):
     for p in readers:
         p.join(120 * float(os.environ.get('QFS_TIME_SCALE', '1')))
         assert p.exitcode == 0, p
+        if p is readers[0]:
+            final_dir1.value = max((int(rev) for rev, lines in json.load(open(out + '.0'))['lines'].items() if any(map(in_dir1, lines))), default=first)
     seen = [json.load(open('%s.%d' % (out, i))) for i in range(len(kinds))]
     base = seen[0]
     n = 0
@@ -277,11 +281,11 @@ def run(mnts, events, out):
             if want is None:
                 continue # it was in a gap of the other one
             if r['kind'] == 'dir1':
-                want = [l for l in want if any(p == 'dir1' or p.startswith('dir1/') for p in l.split('\t')[2:4])]
+                want = [l for l in want if in_dir1(l)]
             assert lines == want, ('torn', r['kind'], rev, lines, want)
             n += len(lines)
         if r['kind'] == 'dir1' and not base['gaps'] and not r['gaps']:
-            want = {rev for rev, lines in base['lines'].items() if any(p == 'dir1' or p.startswith('dir1/') for l in lines for p in l.split('\t')[2:4])}
+            want = {rev for rev, lines in base['lines'].items() if any(map(in_dir1, lines))}
             assert set(r['lines']) == want, ('lost', sorted(want ^ set(r['lines']))[:10])
     json.dump(base['lines'], open(out, 'w'))
     print('%d revisions, %d lines read by %d readers, %d gaps that were told, %.0f s' %

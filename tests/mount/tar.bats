@@ -143,7 +143,7 @@ refuses() { # refuses REASON COMMAND...: what it writes to tree.tar fails the tr
     done
     kill $writer
     wait $writer || true
-    wait_until 5 rmdir "$Q/txn/w" || true
+    [ ! -e "$Q/txn/w" ] || rmdir "$Q/txn/w"
 }
 
 # ---- In ------------------------------------------------------------------------------------------------------------------------------
@@ -179,8 +179,8 @@ refuses() { # refuses REASON COMMAND...: what it writes to tree.tar fails the tr
     same "inode" "$(stat -c %i d/one)" "$ino"
     same "mode" "$(stat -c %a d/sub/crlf)" 600
     same "link" "$(readlink d/sub/link)" elsewhere
-    same "changes" "$(events_of "$Q/since/$r/$t/.events" | cut -f2,3 | tr '\t' ' ' | sed "s, $t/, ," | sort | paste -sd,)" \
-        'attrib d/sub/crlf,attrib d/sub/link,delete d/sub/link,put d/one,symlink d/sub/link'
+    changes() { events_of "$Q/since/$r/$t/.events" | cut -f2,3 | tr '\t' ' ' | sed "s, $t/, ," | sort | paste -sd,; }
+    becomes "changes" 'attrib d/sub/crlf,attrib d/sub/link,delete d/sub/link,put d/one,symlink d/sub/link' changes
 }
 
 @test "archives of other programs and formats" {
@@ -247,9 +247,9 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     mkdir -p "$S/in/$t"; for i in {1..300}; do head -c 9000 /dev/urandom >"$S/in/$t/$i"; done
     for i in 1 2 3 5 8; do
         begin "k$i"
-        (cd "$S/in" && exec tar -c "$t") 3>&- >"$X/tree.tar" &
+        (cd "$S/in" && : >"$S/opened$i" && exec tar -c "$t") 3>&- >"$X/tree.tar" &
         pid=$!
-        nap "0.00$i"
+        wait_until 5 test -e "$S/opened$i" # until then the transaction is an empty one, which can be committed
         kill -9 $pid 2>/dev/null || true
         wait $pid 2>/dev/null || true
         if x "echo > $X/commit" 2>/dev/null; then # it was complete

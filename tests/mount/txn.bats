@@ -1,7 +1,7 @@
 # Transactions: .quorum/txn/NAME/{tree/,require,commit,status}.
 load ../lib/harness
 # Commits of many megabytes take long on a busy machine.
-setup_file() { mount_file --timeout "$((30 * QFS_TIME_SCALE))s"; }
+setup_file() { root_file && export QUORUMFS_TIMEOUT=$((30 * QFS_TIME_SCALE))s && daemon_start; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test

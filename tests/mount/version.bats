@@ -156,13 +156,15 @@ assert torn == 0, "%d torn" % torn'
 
 @test "a file has the times that its writer was told before it closed it" {
     python3 -c '
-import os
+import os, time
 for i in range(30):
     for name, flags in (("new%d" % i, os.O_CREAT), ("old", os.O_CREAT), ("old", os.O_TRUNC), ("only%d" % i, os.O_CREAT | os.O_EXCL)):
+        began = time.monotonic()
         f = os.open(name, os.O_WRONLY | flags)
         os.write(f, b"x")
         a = os.fstat(f)
         os.close(f)
+        if time.monotonic() - began >= 2: continue # after two seconds the commit counts
         b = os.stat(name)
         assert (a.st_mtime_ns, a.st_ctime_ns) == (b.st_mtime_ns, b.st_ctime_ns), (name, a, b)'
 }
