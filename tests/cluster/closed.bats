@@ -31,7 +31,7 @@ joins() {
     wait_until 30 all_have_keys
     ackwriter write "$QFS_ROOT/m2" "$QFS_ROOT/state" 7 3 >"$QFS_ROOT/writer" 2>&1 3>&- &
     writer=$!
-    wait_until 20 catches_sigterm "$writer"
+    wait_until 20 writer_began "$writer" "$QFS_ROOT/m2"
     within 20 sh -c "echo yes >'$QFS_ROOT/m3/.quorum/config/closed'"
     wait_until 30 closed_is yes
     write_on 1 after closed
@@ -112,7 +112,7 @@ joins() {
     [ $changes -ge 5 ] || fail "refused after $changes changes"
     allow_log 'has had many keys that not all members have heard of'
     members_start 3
-    echo 1 >"$QFS_ROOT/m2/.quorum/leader"
+    hand_over 1 2
     write_on 3 "$T" yes
     everywhere "$T" yes
     can_change() { echo new 2>/dev/null >"$QFS_ROOT/m1/.quorum/members/1/key"; }

@@ -156,7 +156,7 @@ put_as() {
 
 # holder: opens the lock of member 1, and tells, at each line that it gets, what a write, a read, a flock, an fsync, and poll say.
 holder() {
-    exec python3 -u - "$(lock_on 1)" <<'P'
+    exec python3 - "$(lock_on 1)" <<'P'
 import fcntl, errno, os, select, sys
 fd = os.open(sys.argv[1], os.O_RDWR)
 def said(f):

@@ -99,9 +99,8 @@ on_each() {
 }
 
 @test "inotifywait -m -r follows what others make" {
-    inotifywait -q -m -r --format '%w%f %e' "$M2/$T" >"$S/seen" 3>&- &
-    recorders+=($!)
-    wait_until 10 bash -c "grep -l inotify /proc/${recorders[0]}/fdinfo/* | grep -q ."
+    watch "$S/seen" -m -r --format '%w%f %e' "$M2/$T"
+    recorders+=("${started[-1]}")
     mkdir "$M1/$T/a"
     wait_until 10 bash -c "echo v > $M3/$T/a/probe; grep -q 'a/probe CLOSE_WRITE' $S/seen"
     mkdir "$M3/$T/a/b"

@@ -22,6 +22,7 @@ writers_start() {
         within 120 ackwriter write "$QFS_ROOT/m$id/w$id" "$QFS_ROOT/state$id" "$RANDOM$id" $((id == 3 ? 2 : 3)) >"$QFS_ROOT/writer$id" 2>&1 3>&- &
         WRITERS+=($!)
     done
+    for id in $(members); do wait_until 20 writer_began "${WRITERS[id - 1]}" "$QFS_ROOT/m$id/w$id"; done
 }
 
 # writers_end [SIGNAL]: they end by themselves where the member is gone; the others are killed by it.

@@ -42,8 +42,8 @@ gone_everywhere() { local id; for id in $(members); do ! member_runs "$id" || go
 has_open() { ls -l "/proc/$1/fd" | grep -q 'quorum/'; }
 now_ms() { local t=${EPOCHREALTIME/./}; echo "${t%???}"; }
 
-hand_over() { # hand_over TO: leadership
-    timeout 20 bash -c "echo $1 > $QFS_ROOT/m$1/.quorum/leader"
+make_leader() {
+    hand_over "$1"
     wait_until 10 eval '[ "$(leader)" = '"$1"' ]'
 }
 
@@ -152,8 +152,9 @@ barriers_of() { sed -n 's/^quorumfs_barriers_total //p' "$QFS_ROOT/m$1/.quorum/m
     local f l begin
     l=$(wait_leader)
     f=$(others "$l" | head -1)
-    grant "$f" web 3
+    grant "$f" web 60
     hold "$f" web
+    echo 3 >"$(leases "$f")/web/ttl"
     begin=$(now_ms)
     member_kill "$f"
     wait_until 15 gone "$l" web
@@ -163,8 +164,9 @@ barriers_of() { sed -n 's/^quorumfs_barriers_total //p' "$QFS_ROOT/m$1/.quorum/m
     # The leader itself: the next one counts from its election.
     l=$(wait_leader)
     f=$(others "$l" | head -1)
-    grant "$l" web2 3
+    grant "$l" web2 60
     hold "$l" web2
+    echo 3 >"$(leases "$l")/web2/ttl"
     begin=$(now_ms)
     member_kill "$l"
     new_leader "$l" >/dev/null
@@ -221,7 +223,7 @@ P
     grant "$l" long 600
     granted=$(now_ms)
     grant "$l" short 6
-    for i in 1 2 3; do hand_over "$(others "$(wait_leader)" | head -1)"; done
+    for i in 1 2 3; do make_leader "$(others "$(wait_leader)" | head -1)"; done
     l=$(wait_leader)
     while there "$l" short; do (($(now_ms) - granted < 60000)) || fail "it stays"; done
     (($(now_ms) - granted >= 6000)) || fail "expired $(($(now_ms) - granted)) ms after it was renewed"
@@ -234,8 +236,9 @@ P
     local l f
     l=$(wait_leader)
     f=$(others "$l" | head -1)
-    grant "$l" web 5
+    grant "$l" web 60
     hold "$l" web
+    echo 5 >"$(leases "$l")/web/ttl"
     for id in $(others "$l"); do member_pause "$id"; done
     fails_with 'timed out' timeout 20 mkdir "$(leases "$l")/new"
     fails_with 'timed out' timeout 20 touch "$(leases "$l")/web"

@@ -125,8 +125,8 @@ class Schedule:
                 self.lock.notify()
 
 
-def follow(index, mount, by_name, stop):
-    with open(f"{mount}/.quorum/watch/storm/.events", "rb", buffering=0) as stream:
+def follow(index, stream, by_name, stop):
+    with stream:
         os.set_blocking(stream.fileno(), False)
         rest = b""
         while not stop.is_set():
@@ -213,7 +213,8 @@ def main():
     by_name = {l.name: l for l in leases}
     stop = threading.Event()
     os.mkdir(f"{mounts[0]}/storm")
-    followers = [threading.Thread(target=follow, args=(i, m, by_name, stop), daemon=True) for i, m in enumerate(mounts)]
+    streams = [open(f"{m}/.quorum/watch/storm/.events", "rb", buffering=0) for m in mounts]  # before any lease can go
+    followers = [threading.Thread(target=follow, args=(i, s, by_name, stop), daemon=True) for i, s in enumerate(streams)]
     for f in followers:
         f.start()
     schedule = Schedule(leases)

@@ -12,9 +12,10 @@ setup_file() {
     netns_file 3 && cluster_file 3
     allow_log 'commit: commit of .* failed: (timed out without a quorum|input/output error)'
     allow_log 'commit: uncommitted changes to .* are lost: the member stops' # the client is told, too
+    allow_log 'replay: replaced a worker that was stuck' # a member that was paused thinks that it has waited for long
 }
 teardown_file() { netns_cluster_end; }
-setup() { enter_cluster_test; }
+setup() { enter_cluster_test && wait_all_serve; }
 teardown() { leave_cluster_test; }
 
 # rounds KIND...: histories under these faults. One with very many calls of unknown outcome may be too hard
@@ -52,7 +53,7 @@ twice() { QFS_ROUNDS=${QFS_ROUNDS:-2} rounds "$@"; }
 anew() { # anew: all members, one after the other; as the environment says
     local id
     for id in $(members); do member_stop "$id" && members_start "$id" || return 1; done
-    wait_all_follow
+    wait_all_serve
 }
 @test "of the requests of one call some are answered by a read lease, and others not" {
     needs_failpoints

@@ -169,7 +169,7 @@ hands_over() {
     holder C "$2"
     A flock 3 x
     begins B "$2" flockw 3 x
-    echo "$2" >"$M1/.quorum/leader" || echo "$2" >"$M2/.quorum/leader"
+    hand_over "$2" 1
     wait_leader >/dev/null
     actor_waits B
     C fails EAGAIN flock 3 x

@@ -16,7 +16,7 @@ setup_file() {
     allow_log 'replay: replaced a worker that was stuck'
 }
 teardown_file() { netns_cluster_end; }
-setup() { enter_cluster_test; }
+setup() { enter_cluster_test && wait_all_serve; }
 teardown() { leave_cluster_test; }
 
 storm() { # storm KIND FAULT...

@@ -167,6 +167,8 @@ class Storm:
 
     def lines(self):
         for line in open(self.path):
+            if not line.endswith('\n'):  # it is being written, across the end of a page
+                return
             f = line.rstrip('\n').split(' ')
             yield float(f[0]), int(f[1]), int(f[2]), f[3], f[4]
 

@@ -4,10 +4,8 @@ load ../lib/cluster
 setup_file() {
     export CLUSTER_SIZE=3
     root_file || return 1
-    allow_log 'peer: (member [0-9]+ at|the connection of member|a connection)'
-    allow_log 'replica: serving .* without a quorum'
+    allow_coming_and_going
     allow_log 'voters tolerate no more failures'
-    allow_log 'cannot reserve inode numbers'
     export QUORUMFS_TEST_MARKER_BYTES=60000 # the log is forgotten soon, so that a member that is away needs the database
 }
 teardown_file() {
@@ -186,7 +184,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 20 is 1 3 'voter ok'
     cmp "$QFS_ROOT/m1/dir/large" "$QFS_ROOT/m3/dir/large"
     same "names" "$(ls "$QFS_ROOT/m3/dir" | wc -l)" 61
-    grep -q 'is installed' "$QFS_ROOT/m3.log"
+    wait_until 10 grep -q 'is installed' "$QFS_ROOT/m3.log"
     wait_until 20 eval '[ "$(cat "$QFS_ROOT/m1/.quorum/hash")" = "$(cat "$QFS_ROOT/m3/.quorum/hash")" ]'
     member_stop 3
     "$QUORUMFS" check "$QFS_ROOT/d3"

@@ -73,7 +73,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     everywhere "$T" 'still here'
     certificate host3 IP:127.0.0.1
     wait_until 40 healthy 3
-    grep -q 'the certificates of tls-ca and tls-cert are new' "$QFS_ROOT/m3.log"
+    wait_until 10 grep -q 'the certificates of tls-ca and tls-cert are new' "$QFS_ROOT/m3.log"
     same 'the process' "$(on 3 daemon_pid)" "$pid"
 }
 

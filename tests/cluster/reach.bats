@@ -75,6 +75,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     becomes "what is written on host2, on host1" two reads 1 g
     machine_stop 1
     mounts 1
+    wait_until 30 writes 1 h three # the two have a leader again
     quorumfs_at 3 init DIR --join host1:7400 --insecure yes
     mounts 3
     becomes "what was there before, on host3" one reads 3 f

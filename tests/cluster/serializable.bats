@@ -16,7 +16,7 @@ setup_file() {
     allow_log 'replay: replaced a worker that was stuck' # a member that was paused thinks that it has waited for long
 }
 teardown_file() { netns_cluster_end; }
-setup() { enter_cluster_test; }
+setup() { enter_cluster_test && wait_all_serve; }
 teardown() { leave_cluster_test; }
 
 # rounds KIND...: histories under these faults.
@@ -64,6 +64,7 @@ times_out() { # its commit, and status says so
 is_decided() { [ "$(cat "$X/status")" != unknown ]; }
 is_committed() { # in the end: as told, once, everywhere
     wait_until 30 is_decided
+    wait_all_follow # the one that was away is asked, too
     same status "$(cat "$X/status")" "committed $(fact "$M1/$T.made" mod_revision)"
     echo >"$X/commit"
     same version "$(fact "$M2/$T.made" version)" 1

@@ -52,7 +52,7 @@ stat_asks() { # the kernel asks something to answer a stat
     ! flock -n "$M2/f" true || false
     A flock 3 u
     flock -n "$M2/f" true
-    flock -n "$M1/f" true
+    wait_until 5 flock -n "$M1/f" true # the other member gives it back after the close has returned
     # And back.
     rmdir "$M1/.quorum/members/2"
     wait_until 10 grep -q 'this member is alone' "$M1.log"

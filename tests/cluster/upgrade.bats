@@ -28,7 +28,7 @@ teardown() {
 writers_start() { # writers_start N: they write through member N until it goes
     ackwriter write "$QFS_ROOT/m$1/w$1" "$QFS_ROOT/state$1" "$RANDOM$1" 3 >>"$QFS_ROOT/writer$1" 2>&1 3>&- &
     WRITERS[$1]=$!
-    wait_until 20 catches_sigterm "$!"
+    wait_until 20 writer_began "$!" "$QFS_ROOT/m$1/w$1"
 }
 
 # writers_end N: what was acknowledged to them is there on the next member.

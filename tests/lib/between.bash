@@ -10,8 +10,7 @@ between_file() {
     shift 2
     export CLUSTER_SIZE=3
     root_file || return 1
-    allow_log 'peer: (member [0-9]+ at|the connection of member|a connection)'
-    allow_log 'replica: serving .* without a quorum'
+    allow_coming_and_going
     find_ports
     for id in 1 2 3; do own[id]=$(tr , '\n' <<<"$CLUSTER_LIST" | sed -n "s/^$id=.*://p"); done
     # What others connect to is a proxy before each member, at one of the 64 ports that are this file's.
@@ -29,7 +28,7 @@ between_file() {
         "$QUORUMFS" init "$QFS_ROOT/d$id" --id $id --cluster "$list" --listen "127.0.0.1:${own[id]}" "$@" >/dev/null || return 1
         export "M$id=$QFS_ROOT/m$id" "PORT$id=${own[id]}"
     done
-    members_start && wait_leader >/dev/null
+    members_start && wait_all_serve
 }
 
 between_file_end() {

@@ -129,6 +129,9 @@ is_led_by_another() { local l; l=$(leader $(others "$1")) && [ "$l" != "$1" ]; }
 # new_leader OLD: waits until the others have elected another one, and says who.
 new_leader() { wait_until 30 is_led_by_another "$1" && leader $(others "$1"); }
 
+# hand_over TO [THROUGH]: asks that member TO leads. That is refused with EBUSY while the leader has not heard from it lately, or not yet.
+hand_over() { wait_until 30 timeout 20 bash -c "echo $1 >'$QFS_ROOT/m${2:-$1}/.quorum/leader'"; }
+
 # ---- Contents -------------------------------------------------------------------------------------------------------------------
 
 # file_is N NAME TEXT: member N has exactly that.
@@ -145,24 +148,38 @@ everywhere() {
 # write_on N NAME TEXT: one write, acknowledged by fsync, since a shell hides the errors of close.
 write_on() { printf '%s\n' "$3" | timeout 60 dd of="$QFS_ROOT/m$1/$2" conv=fsync status=none; }
 
+# writer_began PID TREE: the ackwriter of that tree, which is PID or a descendant, can be ended in order, or is over. The shell that starts it catches SIGTERM, too.
+writer_began() {
+    local pid
+    ! process_runs "$1" || { pid=$(pgrep -of "^ackwriter write $2 ") && catches_sigterm "$pid"; }
+}
+
 # ---- Files and tests ------------------------------------------------------------------------------------------------------------
 
-cluster_file() { # cluster_file N [OPTION of init...]
-    local id
-    export CLUSTER_SIZE=$1
-    shift
-    root_file || return 1
-    # That members come and go is what these tests do.
+# That members come and go is what these tests do.
+allow_coming_and_going() {
     allow_log 'peer: (member [0-9]+ at|the connection of member|a connection)'
     allow_log 'replica: serving .* without a quorum'
     allow_log 'replica: cannot reserve inode numbers'
     allow_log 'replica: stopping with requests that were not answered in time' # of the last one, which has no quorum for the end of its session
-    cluster_init "$@" && members_start && wait_all_follow || return 1
-    for id in $(members); do wait_until 30 accepts_names "$id" || return 1; done
+}
+
+cluster_file() { # cluster_file N [OPTION of init...]
+    export CLUSTER_SIZE=$1
+    shift
+    root_file || return 1
+    allow_coming_and_going
+    cluster_init "$@" && members_start && wait_all_serve
 }
 
 # accepts_names N: it has a session and inode numbers, for which a busy machine may take longer than a test's own timeout.
 accepts_names() { mkdir -p "$QFS_ROOT/m$1/begun$1" && rmdir "$QFS_ROOT/m$1/begun$1"; }
+
+wait_all_serve() {
+    local id
+    wait_all_follow || return 1
+    for id in $(members); do wait_until 30 accepts_names "$id" || return 1; done
+}
 
 cluster_file_end() {
     local id rc=0

@@ -86,7 +86,7 @@ with_slow_member() {
     shift
     member_stop "$id"
     QUORUMFS_FAILPOINTS=replica.store=stall:40 members_start "$id"
-    wait_leader >/dev/null
+    wait_all_serve
     "$@"
     member_stop "$id"
     members_start "$id"
