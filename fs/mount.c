@@ -424,6 +424,7 @@ static void mount_begin_stop(struct mount *m)
         return;
     assert(fs->stage == FS_SERVING);
     fs->stage = FS_STOPPING;
+    replica_leaving(fs->replica);
     pending_stopping(fs);
     replay_stop(fs);
     helpers_stop(fs->helpers);

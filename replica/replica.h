@@ -142,6 +142,9 @@ struct replica_options {
  * there is one. A member that can write has told the cluster its address and key by then.
  * On failure a sentence in `why`. Waits. Fork before this, never after. */
 int replica_start(const struct replica_options *options, int lock_wait_ms, struct replica **out, struct buf *why);
+/* Says that replica_stop will follow. A stop without a quorum takes many seconds: another process
+ * that wants DIR waits for it then, and is not refused. Any thread. */
+void replica_leaving(struct replica *r);
 /* Answers what was proposed, refuses what is new with QE_SHUTDOWN, checkpoints, ends the
  * threads, lets go of DIR. Waits; all readers must be closed before. */
 void replica_stop(struct replica *r);

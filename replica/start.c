@@ -441,6 +441,11 @@ static void ended_cb(struct replica_request *req, int err, int64_t rev, uint64_t
     (void)ino;
 }
 
+void replica_leaving(struct replica *r)
+{
+    dir_leaving(&r->dir);
+}
+
 void replica_stop(struct replica *r)
 {
     const struct store_op end_op = {.kind = STORE_OP_SESSION_END, .ino = r->submit.session};

@@ -20,7 +20,7 @@
 #include "store/base/err.h"
 #include "store/base/hex.h"
 
-enum { LOCK_POLL_MS = 20, IDENTITY_MAX = 512, IDENTITY_FORMAT = 1 };
+enum { LOCK_POLL_MS = 20, LEAVING_MS = 60000, IDENTITY_MAX = 512, IDENTITY_FORMAT = 1 };
 
 /* ---- Names and files ----------------------------------------------------------------------------------------------------- */
 
@@ -232,6 +232,36 @@ static int try_lock(int fd)
     return errno == EWOULDBLOCK ? QE_LOCKED : QE_IO;
 }
 
+/* A holder that is leaving has a lock of fcntl(2) beside that of flock(2). */
+static bool is_leaving(int fd)
+{
+    struct flock sign = {.l_type = F_RDLCK};
+
+    return fcntl(fd, F_OFD_GETLK, &sign) == 0 && sign.l_type != F_UNLCK;
+}
+
+void dir_leaving(const struct dir *d)
+{
+    (void)fcntl(d->lock_fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}); /* if not, others give up sooner */
+}
+
+/* Tries until that time, and for LEAVING_MS more if the holder is leaving. */
+static int wait_for_lock(int fd, int64_t until)
+{
+    const struct timespec pause = {0, LOCK_POLL_MS * 1000000};
+    bool leaving = false;
+
+    for (;;) {
+        int err;
+
+        leaving = leaving || is_leaving(fd);
+        err = try_lock(fd);
+        if (err != QE_LOCKED || clock_boottime_ns() >= until + (leaving ? LEAVING_MS * INT64_C(1000000) : 0))
+            return err;
+        nanosleep(&pause, NULL);
+    }
+}
+
 static int open_lock(const char *path, bool *made)
 {
     int fd;
@@ -258,7 +288,6 @@ static bool is_at(const char *path, int fd)
 /* The file, locked, or -1. */
 static int take_lock(struct dir *d, const char *path, int64_t until, int *err, struct buf *why)
 {
-    const struct timespec pause = {0, LOCK_POLL_MS * 1000000};
     int fd;
 
     for (;;) {
@@ -268,8 +297,7 @@ static int take_lock(struct dir *d, const char *path, int64_t until, int *err, s
             *err = errno == ENOENT ? QE_NOENT : errno == EACCES || errno == EROFS ? QE_ACCES : errno == ENOSPC ? QE_DISKFULL : QE_IO;
             return -1;
         }
-        while ((*err = try_lock(fd)) == QE_LOCKED && clock_boottime_ns() < until)
-            nanosleep(&pause, NULL);
+        *err = wait_for_lock(fd, until);
         if (*err || is_at(path, fd))
             break;
         close(fd);
@@ -307,7 +335,7 @@ int dir_lock_readonly(struct dir *d, struct buf *why)
         buf_printf(why, "cannot open \"%s/lock\": %s", d->path, strerror(errno));
     if (fd < 0)
         return errno == ENOENT ? 0 : errno == EACCES ? QE_ACCES : QE_IO;
-    err = try_lock(fd);
+    err = wait_for_lock(fd, clock_boottime_ns());
     if (err == QE_LOCKED)
         name_holder(d, fd, why);
     if (err)

@@ -50,6 +50,9 @@ int dir_lock(struct dir *d, int wait_ms, struct buf *why);
 /* The same without making or changing anything, for looking at a directory that nobody serves; a
  * missing file is no obstacle. */
 int dir_lock_readonly(struct dir *d, struct buf *why);
+/* The lock will be given back soon: both functions above wait for that, a minute longer than they
+ * would. Any thread. */
+void dir_leaving(const struct dir *d);
 
 /* What is in DIR; `what` (may be NULL) names the first foreign thing. */
 enum replica_dir_state dir_state(const char *path, struct buf *what);

@@ -379,6 +379,33 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     again # with the usual timeout
 }
 
+# A member without a quorum needs seconds to stop. Here a commit that is held makes it last.
+@test "check and init --from wait for a member whose stop takes long" {
+    needs_failpoints
+    local check init
+    held_new v
+    actor_begin A fsync 3
+    wait_until 10 command_waits
+    cd "$QFS_ROOT"
+    kill -TERM "$(daemon_pid)"
+    wait_until 10 eval '! mounted'
+    "$QUORUMFS" check "$DIR" >/dev/null 3>&- &
+    check=$!
+    "$QUORUMFS" init "$S/new" --from "$DIR" >/dev/null 3>&- &
+    init=$!
+    ! timeout 7 tail --pid $check -s 0.1 -f /dev/null || fail "check did not wait" # for a member that serves it waits 5 s
+    process_runs $init || fail "init did not wait"
+    kill $check
+    wait $check || true
+    rm "$S/hold"
+    actor_end A
+    daemon_gone 0
+    wait $init
+    actors_end
+    daemon_start
+    cd "$T"
+}
+
 @test "what O_EXCL made while the member stops is not said to have failed" {
     needs_failpoints
     daemon_stop
