@@ -22,10 +22,12 @@ is_registered() { echo >&9; } 2>/dev/null # ESTALE: the lease has gone
 forget() { [ -z "$lease" ] || rmdir "$lease" 2>/dev/null || true; }
 
 register || { echo "service-register: $path cannot be announced" >&2; forget; exit 1; }
+trap forget EXIT
+service= ending=
+trap 'ending=yes; [ -z "$service" ] || kill "$service" 2>/dev/null || true' TERM INT
 "$@" &
 service=$!
-trap 'kill "$service" 2>/dev/null' TERM INT
-trap forget EXIT
+[ -z "$ending" ] || kill "$service" 2>/dev/null || true # the signal came before its number was known
 while kill -0 "$service" 2>/dev/null; do
     sleep 1 9>&- &
     wait -n "$service" $! || true
