@@ -137,12 +137,17 @@ start() {
     say_what_to_try
 }
 
+unmount() {
+    if [ "$(id -u)" = 0 ]; then umount "$mnt"; else fusermount3 -u "$mnt"; fi
+}
+
 stop() {
     if ! grep -qsF " $(printf '%s' "$mnt" | sed 's/\\/\\134/g; s/ /\\040/g') " /proc/self/mountinfo; then
         echo "quickstart: nothing is mounted on $mnt"
         return
     fi
-    if [ "$(id -u)" = 0 ]; then umount "$mnt"; else fusermount3 -u "$mnt"; fi
+    # A mount is busy for the moment in which it tells inotify of a transaction.
+    unmount 2>/dev/null || { sleep 1; unmount; }
     # The member ends after the mount is gone; it holds this lock until then.
     [ ! -e "$data/lock" ] || flock -w 30 "$data/lock" true || die "the member did not end within 30 s"
     echo "quickstart: stopped; the data stays in $data"
