@@ -204,7 +204,7 @@ check_machine() {
 # daemon_launch [OPTION...]: starts `quorumfs mount $DIR $MNT -f` in the background. $MNT.pid, .log and .exit are about it.
 daemon_launch() {
     mounted || mkdir -p "$MNT"
-    rm -f "$MNT.exit"
+    rm -f "$MNT.exit" "$MNT.pid"
     (
         set +e
         umask 022

@@ -11,6 +11,9 @@ teardown() { leave_test; }
 # then R [PATH]: where the test's directory is in revision R
 then_at() { echo "$Q/at/$1/${T##*/}${2:+/$2}"; }
 
+# Names, inodes and pages of this mount alone: tests beside this one count on what the kernel keeps of theirs.
+kernel_forgets() { mount -i -o remount "$MNT"; }
+
 # ---- at/REV ------------------------------------------------------------------------------------------------------------------------
 
 @test "each revision is the whole tree as it was" {
@@ -142,7 +145,7 @@ P
     holds f '1\n'
     [ "$(stat -c %i f)" != "$(stat -c %i "$(then_at $r f)")" ]
     [ "$(stat -c %i "$(then_at $r f)")" != "$(stat -c %i "$(then_at $((r - 1)) )")" ]
-    same "again" "$(stat -c %i "$(then_at $r f)")" "$(echo 2 >/proc/sys/vm/drop_caches; stat -c %i "$(then_at $r f)")"
+    same "again" "$(stat -c %i "$(then_at $r f)")" "$(kernel_forgets; stat -c %i "$(then_at $r f)")"
 }
 
 @test "nothing of it can be changed" {
@@ -162,7 +165,7 @@ P
     head -c 300000 /dev/urandom >f; sum=$(sha256sum <f); r=$(rev); echo new >f
     for i in 1 2 3; do
         same content "$(sha256sum <"$(then_at $r f)")" "$sum"
-        echo 3 >/proc/sys/vm/drop_caches
+        kernel_forgets
     done
     same map "$(python3 -c 'import mmap,sys,hashlib; f=open(sys.argv[1],"rb"); print(hashlib.sha256(mmap.mmap(f.fileno(),0,prot=mmap.PROT_READ)).hexdigest())' "$(then_at $r f)")" "${sum%% *}"
 }
