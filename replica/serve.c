@@ -31,7 +31,7 @@ void serve_note(struct replica *r, int err)
     pthread_mutex_lock(&s->lock);
     first = !s->ready && !err;
     s->ready = s->ready || !err;
-    s->err = err;
+    s->err = s->err ? s->err : err; /* numbers can come after the member has failed */
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
     if (first)

@@ -20,7 +20,11 @@
 #include "store/base/err.h"
 #include "store/base/hex.h"
 
-enum { LOCK_POLL_MS = 20, LEAVING_MS = 60000, IDENTITY_MAX = 512, IDENTITY_FORMAT = 1 };
+enum { LOCK_POLL_MS = 20, IDENTITY_MAX = 512, IDENTITY_FORMAT = 1 };
+enum {
+    LEAVING_MS = 60000,
+    SIGN_GONE_MS = 1000, /* a close takes the sign of leaving away a moment before the lock */
+};
 
 /* ---- Names and files ----------------------------------------------------------------------------------------------------- */
 
@@ -245,18 +249,21 @@ void dir_leaving(const struct dir *d)
     (void)fcntl(d->lock_fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}); /* if not, others give up sooner */
 }
 
-/* Tries until that time, and for LEAVING_MS more if the holder is leaving. */
+/* Tries until that time, and for up to LEAVING_MS more while the holder is leaving. */
 static int wait_for_lock(int fd, int64_t until)
 {
     const struct timespec pause = {0, LOCK_POLL_MS * 1000000};
-    bool leaving = false;
+    const int64_t last = until + LEAVING_MS * INT64_C(1000000);
 
     for (;;) {
+        const int64_t now = clock_boottime_ns();
+        const int64_t soon = now + SIGN_GONE_MS * INT64_C(1000000);
         int err;
 
-        leaving = leaving || is_leaving(fd);
+        if (is_leaving(fd) && until < soon)
+            until = soon;
         err = try_lock(fd);
-        if (err != QE_LOCKED || clock_boottime_ns() >= until + (leaving ? LEAVING_MS * INT64_C(1000000) : 0))
+        if (err != QE_LOCKED || now >= until || now >= last)
             return err;
         nanosleep(&pause, NULL);
     }
