@@ -39,6 +39,15 @@ static int change(uint32_t at, enum replica_change_kind kind, uint32_t id, enum 
     return cluster_change(&c, at, kind, id, role);
 }
 
+/* A change is refused while a member lacks the newest entries, as one may beside a writer or behind an election. */
+static void change_when_able(uint32_t at, enum replica_change_kind kind, uint32_t id, enum store_member_role role)
+{
+    int err;
+
+    wait_until((err = change(at, kind, id, role)) != QE_BUSY);
+    assert_int_equal(err, 0);
+}
+
 static const char *role_of(uint32_t at, uint32_t id)
 {
     struct replica_member *all;
@@ -206,10 +215,10 @@ static void a_voter_becomes_a_standby_and_votes_again(void **state)
     up(3);
     p = parts();
     write_at(p.at);
-    assert_int_equal(change(p.at, REPLICA_CHANGE_ROLE, p.id, STORE_MEMBER_STANDBY), 0);
+    change_when_able(p.at, REPLICA_CHANGE_ROLE, p.id, STORE_MEMBER_STANDBY);
     wait_until(!strcmp(role_of(p.at, p.id), "standby"));
     assert_int_equal(member_put(&c.m[p.id], "b", "x"), 0); /* it writes as before */
-    assert_int_equal(change(p.at, REPLICA_CHANGE_ROLE, p.id, STORE_MEMBER_VOTER), 0);
+    change_when_able(p.at, REPLICA_CHANGE_ROLE, p.id, STORE_MEMBER_VOTER);
     wait_until(!strcmp(role_of(p.at, p.id), "voter"));
     assert_int_equal(change(p.at, REPLICA_CHANGE_ROLE, p.id, STORE_MEMBER_VOTER), 0); /* it is one */
     writes_went_well();
@@ -224,7 +233,7 @@ static void leadership_is_handed_over(void **state)
     p = parts();
     assert_int_equal(change(p.at, REPLICA_CHANGE_LEADER, p.id, 0), 0);
     wait_until(cluster_status(&c, p.id).leader == p.id);
-    assert_int_equal(change(p.at, REPLICA_CHANGE_LEADER, p.at, 0), 0);
+    change_when_able(p.at, REPLICA_CHANGE_LEADER, p.at, 0);
     wait_until(cluster_status(&c, p.at).leader == p.at);
     assert_int_equal(change(p.at, REPLICA_CHANGE_LEADER, p.at, 0), 0);
 }
@@ -272,7 +281,7 @@ static void a_leader_that_is_removed_hands_over_first(void **state)
     up(3);
     p = parts();
     write_at(p.at);
-    assert_int_equal(change(p.at, REPLICA_CHANGE_REMOVE, p.leader, 0), 0);
+    change_when_able(p.at, REPLICA_CHANGE_REMOVE, p.leader, 0);
     wait_until(c.m[p.leader].fatals == 1);
     writes_went_well();
 }
@@ -287,7 +296,7 @@ static void three_become_one(void **state)
     write_at(last);
     for (uint32_t id = 1; id <= 3; id++)
         if (id != last) {
-            assert_int_equal(change(last, REPLICA_CHANGE_REMOVE, id, 0), 0);
+            change_when_able(last, REPLICA_CHANGE_REMOVE, id, 0);
             wait_until(c.m[id].fatals == 1);
         }
     writes_went_well();

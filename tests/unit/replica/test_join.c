@@ -170,7 +170,7 @@ static void one_grows_to_three_and_shrinks_while_somebody_writes(void **state)
     end_writing();
     assert_int_equal(cluster_status(&c, 1).n_voters, 3);
     begin_writing();
-    assert_int_equal(remove_member_at(1, 3), 0);
+    wait_until(remove_member_at(1, 3) == 0); /* refused while member 2 lacks the writer's newest entries */
     assert_int_equal(remove_member_at(1, 2), 0);
     end_writing();
     assert_int_equal(cluster_status(&c, 1).n_voters, 1);

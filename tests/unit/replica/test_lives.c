@@ -557,15 +557,15 @@ static void a_wall_clock_that_jumps_changes_nothing(void **state)
     (void)state;
     clock_set(&source);
     begin_with("5s");
-    id = grant(1, "l", 3 * SEC);
     start = now();
+    id = grant(1, "l", 3 * SEC);
     for (int hours = -48; hours <= 48; hours += 12) {
         atomic_store(&jump_ns, hours * 3600 * SEC);
         assert_int_equal(member_put(&c.m[2], "f", "x"), 0);
         assert_true(exists(1, id) || now() >= start + 3 * SEC);
     }
     wait_until(!exists(1, id));
-    assert_true(now() >= start + 3 * SEC - 100 * MS);
+    assert_true(now() >= start + 3 * SEC);
     assert_true(now() < start + 40 * SEC); /* less than any jump */
     for (uint32_t at = 1; at <= 3; at++)
         assert_int_equal(c.m[at].lapses, 0);

@@ -150,7 +150,9 @@ static void what_is_held_goes_together(void **state)
     (void)state;
     member_up(&m);
     assert_int_equal(member_put(&m, "a", "first"), 0); /* inode numbers are there */
-    assert_true(entries_of_three(false) > 1);
+    while (entries_of_three(false) == 1) /* a loop that is late finds all three */
+        assert_true(++tries < 20);
+    tries = 0;
     while (entries_of_three(true) != 1)
         assert_true(++tries < 20);
 }

@@ -624,7 +624,7 @@ static void a_follower_that_is_slow_takes_no_more_than_it_can_hold(void **state)
     struct replica_options slow = {.timeout_ms = 10000, .changed = slow_cb};
     static char content[64 << 10];
     uint32_t at, id;
-    struct buf why = {0}, got = {0};
+    struct buf why = {0};
 
     (void)state;
     memset(content, 'x', sizeof content - 1);
@@ -641,8 +641,7 @@ static void a_follower_that_is_slow_takes_no_more_than_it_can_hold(void **state)
         assert_int_equal(member_put(&c.m[at], "big", content), 0);
     assert_in_range(most_unapplied(id, cluster_status(&c, at).applied), 1, 40); /* 0.5 MiB, and a message of 1 MiB */
     assert_int_equal(member_put(&c.m[id], "small", "1"), 0);
-    assert_int_equal(member_get(&c.m[at], "small", &got), 0);
-    buf_fini(&got);
+    assert_reads(at, "small", "1");
     buf_fini(&why);
 }
 
