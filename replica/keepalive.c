@@ -218,6 +218,7 @@ void keepalive_session(struct replica *r, uint64_t session, int64_t asked_ns)
     store_glance(r->store, &glance);
     if (asked_ns + glance.session_ttl_ns > clock_boottime_ns()) {
         atomic_store(&k->until_ns, asked_ns + glance.session_ttl_ns);
+        atomic_store(&k->acked_ttl_ns, glance.session_ttl_ns);
         atomic_compare_exchange_strong(&k->hold, &none, HOLD_KEPT);
     }
     atomic_store(&k->session, session);
@@ -321,7 +322,7 @@ static void session_answered(struct replica *r, const Qfs__KeepAliveAnswer *a, i
         k->hurry_ns = now_ns + AGAIN_NS;
         return;
     }
-    k->acked_ttl_ns = sent->ttl_ns;
+    atomic_store(&k->acked_ttl_ns, sent->ttl_ns);
     switch (atomic_load(&k->hold)) {
     case HOLD_KEPT:
         if (until > atomic_load(&k->until_ns))
@@ -418,7 +419,7 @@ static void send_question(struct replica *r, Qfs__KeepAlive *m, int64_t now_ns)
  * and the first question of the longer may be lost. */
 static int64_t session_ttl(const struct replica *r)
 {
-    int64_t ttl = r->tenure.lessor.session_ttl_ns, acked = r->keepalive.acked_ttl_ns;
+    int64_t ttl = r->tenure.lessor.session_ttl_ns, acked = atomic_load(&r->keepalive.acked_ttl_ns);
 
     return acked != 0 && acked < ttl ? acked : ttl;
 }

@@ -66,6 +66,7 @@ struct keepalive {
     /* Any thread. */
     _Atomic int hold;        /* enum hold; changed by the loop, and once by the store thread when the session begins */
     _Atomic int64_t until_ns; /* KEPT: holds so long */
+    _Atomic int64_t acked_ttl_ns; /* what the last acknowledged keepalive promised, or else the new session; 0: neither */
     _Atomic bool late;       /* somebody saw that it had passed */
     _Atomic uint64_t session; /* 0: none yet */
     _Atomic int lapsed_err;  /* LOST: 1: under way; else the answer to LAPSE */
@@ -75,7 +76,6 @@ struct keepalive {
     uint64_t last_id, answered_id; /* questions; begin at submit.nonce */
     uint64_t first_id;       /* LAPSED: questions from this one on count */
     int64_t asked_ns;        /* when the last one was sent */
-    int64_t acked_ttl_ns;    /* what the last acknowledged one promised; 0: none yet */
     int64_t hurry_ns;        /* the session asks again at this time at the latest; 0: at its ordinary time */
     uint32_t asked;          /* whom */
     struct keepalive_sent sent[KEEPALIVE_SENT]; /* by id % KEEPALIVE_SENT */

@@ -444,32 +444,50 @@ static void an_idle_cluster_writes_nothing(void **state)
     }
 }
 
-/* Raised and lowered: nobody lapses. Without a change of leader the first time, until what was promised before is over; then with one each time. */
+static void assert_all_hold_at(int64_t when)
+{
+    wait_until(now() > when);
+    for (uint32_t at = 1; at <= 3; at++) {
+        assert_true(replica_session_holds(c.m[at].r));
+        assert_int_equal(c.m[at].lapses, 0);
+    }
+}
+
+/* From 15 s to a time of which a fifth is more than that. The first keepalives of it are lost without a word. */
+static void raise_session_ttl_unheard(void)
+{
+    const int64_t start = now();
+
+    switch_on("mute", 0);
+    set_session_ttl(1, "90s");
+    wait_until(now() > start + 5 * SEC);
+    switch_off("mute", 0);
+    assert_all_hold_at(start + 16 * SEC); /* what was promised before is over */
+}
+
+/* Raised and lowered: nobody lapses. Without a change of leader the first time; then with one each time. */
 static void session_ttl_changes_while_all_run(void **state)
 {
-    const char *values[] = {"90s", "15s", "20s", "15s"}; /* a fifth of the first is more than 15 s */
+    const char *values[] = {"15s", "20s", "15s"};
 
     (void)state;
     begin_with("15s");
-    for (int i = 0; i < 4; i++) {
-        int64_t start;
+    raise_session_ttl_unheard();
+    for (uint32_t i = 0; i < 3; i++) {
+        const int64_t start = now();
 
-        start = now();
-        if (i == 0)
-            switch_on("mute", 0);
-        set_session_ttl(1 + (uint32_t)i % 3, values[i]);
-        if (i == 0) {
-            wait_until(now() > start + 5 * SEC); /* the first keepalives of the longer one are lost without a word */
-            switch_off("mute", 0);
-        } else {
-            hand_over(a_follower());
-        }
-        wait_until(now() > start + (i == 0 ? 16 * SEC : SEC + SEC / 2));
-        for (uint32_t at = 1; at <= 3; at++) {
-            assert_true(replica_session_holds(c.m[at].r));
-            assert_int_equal(c.m[at].lapses, 0);
-        }
+        set_session_ttl(1 + (i + 1) % 3, values[i]);
+        hand_over(a_follower());
+        assert_all_hold_at(start + SEC + SEC / 2);
     }
+}
+
+static void session_ttl_is_raised_before_the_first_keepalive_is_heard(void **state)
+{
+    (void)state;
+    switch_on("mute", 0);
+    begin_with("15s");
+    raise_session_ttl_unheard();
 }
 
 /* One that joins again, by a start, has a session that holds and knows all leases when it leads. */
@@ -749,6 +767,7 @@ int main(int argc, char **argv)
         TEST(only_who_was_stopped_loses_what_it_held),
         TEST(an_idle_cluster_writes_nothing),
         TEST(session_ttl_changes_while_all_run),
+        TEST(session_ttl_is_raised_before_the_first_keepalive_is_heard),
         TEST(a_member_that_starts_again_counts_what_is_there),
         TEST(a_member_that_got_the_database_counts_what_is_there),
         TEST(a_wall_clock_that_jumps_changes_nothing),
