@@ -32,6 +32,8 @@ static bool is_double(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 static void answer_found(fuse_req_t req, fuse_ino_t parent, const char *name,
                          const struct store_attr *attr)
 {
+    if (S_ISREG(attr->mode))
+        (void)FAILPOINT("fs.lookup.found");
     if (S_ISDIR(attr->mode) && !moves_pass(req, parent, attr->ino))
         return;
     if (is_double(req, parent, name, attr->ino)) {

@@ -21,11 +21,17 @@ struct path {
     uint64_t sum;    /* of their hashes */
 };
 
+struct found {
+    uint64_t step; /* its hash; 0: none */
+    fuse_ino_t node;
+};
+
 struct walk {
     pid_t tid; /* key */
     struct path path;
     int64_t repeats_until_ns; /* a repetition may end without a word, as by EACCES */
     uint64_t step;     /* hash of the last step; 0: there was a pause since */
+    struct found before; /* the last step of another name than `step` */
     unsigned doubles;  /* how often another name has led to the same node since */
     fuse_ino_t looked; /* directory of the last LOOKUP; 0: there was a pause since */
     struct owed {
@@ -103,6 +109,7 @@ void walk_step(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t n
     if (!w)
         return;
     if (w->step != step) { /* else the kernel asks again, since it knew another file by that name */
+        w->before = (struct found){w->step, w->path.node};
         if (w->path.node != parent)
             w->path = (struct path){0};
         w->path.n++;
@@ -142,9 +149,15 @@ bool walk_has_looked(fuse_req_t req, fuse_ino_t parent)
 bool walk_had_other_name(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node)
 {
     struct walk *w = find(req);
+    struct found other;
 
-    return w && w->step && w->path.node == node && w->step != step_hash(parent, name, strlen(name)) &&
-           w->doubles++ < DOUBLES_MAX;
+    if (!w)
+        return false;
+    if (w->step == step_hash(parent, name, strlen(name)))
+        other = w->before;
+    else
+        other = (struct found){w->step, w->path.node};
+    return other.step && other.node == node && w->doubles++ < DOUBLES_MAX;
 }
 
 /* Whether the store has the same steps, from the end of the path upwards. */

@@ -30,8 +30,9 @@ void walk_pause(fuse_req_t req); /* a request of another kind comes */
 
 /* Whether the last request was a LOOKUP in `parent`. */
 bool walk_has_looked(fuse_req_t req, fuse_ino_t parent);
-/* Whether the last step led to `node` by another name, and there was no pause since. It is true
- * twice at most: the kernel may ask once for a name that it knows, and then once anew. */
+/* Whether the last step of another name led to `node`, and there was no pause since. The kernel may
+ * ask once for a name that it knows, and then once anew. So this name may have had a step meanwhile,
+ * and the answer is true twice at most. */
 bool walk_had_other_name(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node);
 /* Whether the names by which the thread came to `node` lead elsewhere by now. The kernel repeats a
  * walk only once, so this is never true of the repetition. */

@@ -29,6 +29,7 @@ setup() {
 teardown() {
     [ "${QFS_FAILPOINTS:-1}" = 1 ] || return 0
     local point
+    rm -f "$S/hold"
     for point in $POINTS; do
         [ "$point" = shared ] && touch "$QFS_ROOT/on.shared" || rm -f "$QFS_ROOT/on.$point"
     done
@@ -57,6 +58,29 @@ metric() { sed -n "s/^quorumfs_$1 //p" "$MNT/.quorum/metrics"; }
 }
 
 # ---- Names that change ------------------------------------------------------------------------------------------------------------
+
+# The kernel knows an earlier file as b, so it asks twice for that name. It would take the rename for one between two names of one file.
+@test "a rename fails when another member makes the same one between two questions for its target" {
+    local t=${T##*/}
+    export QUORUMFS_TEST_INJECT=$S/inject
+    daemon_stop
+    QUORUMFS_FAILPOINTS+=",fs.lookup.found=hold:$S/hold@3" daemon_start # this shell stays outside: it would wait for the mount
+    inject hold
+    inject put "$t/a" moved && inject put "$t/b" first && inject put "$t/c" second
+    stat "$T/b" >/dev/null # the first file that is found
+    inject rename "$t/c" "$t/b"
+    touch "$S/hold"
+    syscall rename "$T/a" "$T/b" >"$S/said" 3>&- &
+    local mover=$!
+    wait_until 10 eval 'grep -q nanosleep "/proc/$(daemon_pid)/wchan"' # it has found a, and now b
+    on barrier.hold
+    rm "$S/hold"
+    inject rename "$t/a" "$t/b"
+    off barrier.hold
+    wait $mover || true
+    inject go
+    same rename "$(cat "$S/said")" ENOENT
+}
 
 @test "a file that came between the lookup and the creation of its name is opened only by those who may" {
     mkdir -m 777 d

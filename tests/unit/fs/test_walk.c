@@ -69,6 +69,19 @@ static void a_second_name_of_a_file_counts_until_a_pause_and_twice_at_most(void 
     assert_false(walk_had_other_name(NULL, D, "b", F));
 }
 
+/* The kernel knew another file as "b". Between its two questions another member renames "a" to that. */
+static void a_second_name_counts_although_it_led_elsewhere_a_moment_ago(void **state)
+{
+    (void)state;
+    walk_step(NULL, D, "a", F);
+    walk_step(NULL, D, "b", F + 4);
+    assert_false(walk_had_other_name(NULL, D, "b", F + 4));
+    assert_true(walk_had_other_name(NULL, D, "b", F));
+    walk_pause(NULL);
+    walk_step(NULL, D, "b", F + 4);
+    assert_false(walk_had_other_name(NULL, D, "b", F));
+}
+
 static bool repeats_after(uint64_t d, uint64_t f)
 {
     walk_step(NULL, ROOT, "d", d);
@@ -138,6 +151,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_second_name_of_a_file_counts_until_a_pause_and_twice_at_most),
+        TEST(a_second_name_counts_although_it_led_elsewhere_a_moment_ago),
         TEST(a_walk_is_repeated_once_when_any_of_its_names_has_changed),
         TEST(an_error_is_owed_to_the_next_request_of_that_thread_only),
         TEST(the_thread_that_has_rested_longest_is_forgotten),
