@@ -48,6 +48,7 @@ enum {
     SPIN_MISSES = 3,
     HOLD_MAX = 16,        /* requests whose commands and barriers are passed on together */
     BURST_MAX = 64,       /* requests before signals and the rest are looked at */
+    REMEMBERED = 16384,   /* inodes, in 4 MB: in a cluster the kernel asks for each name at each call */
     LOCK_WAIT_MS = 10000, /* for an old process that is about to let go of DIR */
     STOP_LOOK_MS = 100,   /* while stopping, how often the deadline is looked at */
 };
@@ -317,6 +318,8 @@ static int member_open(struct fs *fs)
     err = opts_settle_id(fs->opt, status.member, m->why);
     if (!err)
         err = replica_reader(fs->replica, &fs->reader);
+    if (!err)
+        err = store_reader_remember(fs->reader, REMEMBERED);
     if (!err)
         sharing_start(fs);
     return err;

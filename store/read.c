@@ -4,6 +4,8 @@
 
 #include "store/reader.h"
 
+enum { REMEMBERED = 256 }; /* inodes, unless a reader asks for more */
+
 /* ---- Life and transactions ----------------------------------------------------------------------------------------------- */
 
 /* The database of the store as it is now. Without one `conn` is closed. */
@@ -30,13 +32,16 @@ static int open_database(struct store_reader *r)
 int store_reader_open(struct store *s, struct store_reader **out)
 {
     struct store_reader *r = calloc(1, sizeof *r);
-    int err = QE_NOMEM;
+    int err;
 
-    if (r) {
-        r->store = s;
+    if (!r)
+        return QE_NOMEM;
+    r->store = s;
+    err = recent_resize(&r->recent, REMEMBERED);
+    if (!err)
         err = open_database(r);
-    }
     if (err) {
+        recent_fini(&r->recent);
         free(r);
         return err;
     }
@@ -44,11 +49,17 @@ int store_reader_open(struct store *s, struct store_reader **out)
     return 0;
 }
 
+int store_reader_remember(struct store_reader *r, size_t inodes)
+{
+    return recent_resize(&r->recent, inodes);
+}
+
 void store_reader_close(struct store_reader *r)
 {
     if (!r)
         return;
     conn_close(&r->conn);
+    recent_fini(&r->recent);
     free(r);
 }
 
@@ -59,7 +70,7 @@ static int follow(struct store_reader *r)
         return 0;
     if (r->conn.db)
         conn_close(&r->conn);
-    memset(&r->recent, 0, sizeof r->recent);
+    recent_forget(&r->recent);
     return open_database(r);
 }
 
@@ -201,10 +212,10 @@ int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void
     if (err)
         return err;
     err = lookup_at(&r->conn, at, parent, bytes, &ino);
-    if (!err && asked == STORE_HEAD && len <= STORE_NAME_MAX)
-        recent_keep_name(&r->recent, r->note, parent, bytes, ino);
     if (!err)
         err = attr_as_of(r, asked, at, ino, out);
+    if (!err && asked == STORE_HEAD)
+        recent_keep_name(&r->recent, r->note, parent, bytes, out->ino);
     reader_close_at(r);
     return err;
 }

@@ -16,7 +16,10 @@
 
 #include "store/store.h"
 
-enum { RECENT_STAMPS = 4096, RECENT_ATTRS = 1024, RECENT_NAMES = 256 };
+enum {
+    RECENT_STAMPS = 4096,
+    RECENT_NAME_MAX = 79, /* longer names are read each time */
+};
 
 struct recent_stamps { /* the writer's; any thread reads them */
     _Atomic uint64_t committed;
@@ -26,17 +29,25 @@ struct recent_stamps { /* the writer's; any thread reads them */
 void recent_watch(struct recent_stamps *s, sqlite3 *writer); /* for each new connection */
 void recent_committed(struct recent_stamps *s);              /* after each COMMIT */
 
-struct recent { /* a reader's. All zeros: nothing is remembered */
-    struct recent_attr {
-        uint64_t note;
-        struct store_attr attr;
-    } attrs[RECENT_ATTRS];
-    struct recent_name {
-        uint64_t note, parent, ino;
-        size_t len;
-        uint8_t name[STORE_NAME_MAX];
-    } names[RECENT_NAMES];
+struct recent_inode {
+    uint64_t note; /* of `attr` */
+    struct store_attr attr;
+    uint64_t name_note, parent;
+    uint8_t len; /* of `name`; 0: it is not remembered */
+    uint8_t name[RECENT_NAME_MAX];
 };
+
+struct recent { /* a reader's */
+    size_t places;
+    struct recent_inode *inodes; /* so many, by their numbers */
+    uint32_t *names;             /* by the hash of a name, a place in `inodes` that may have it */
+};
+
+/* Makes room for so many inodes, and forgets all. `r` is all zeros the first time. After QE_NOMEM it
+ * is as before. */
+int recent_resize(struct recent *r, size_t places);
+void recent_forget(struct recent *r);
+void recent_fini(struct recent *r);
 
 /* False: it is not remembered, or may have changed. */
 bool recent_attr(const struct recent *r, const struct recent_stamps *s, uint64_t ino,
@@ -46,6 +57,7 @@ bool recent_lookup(const struct recent *r, const struct recent_stamps *s, uint64
 
 /* `note`: what `committed` was before the transaction began that has read this. */
 void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *attr);
+/* The name of the inode whose attributes were kept last. */
 void recent_keep_name(struct recent *r, uint64_t note, uint64_t parent, struct store_bytes name,
                       uint64_t ino);
 

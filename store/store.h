@@ -595,6 +595,9 @@ enum store_damage store_damage(const struct store *s);
 /* Any thread may open; close from the thread that uses it. The store must outlive its readers. */
 int store_reader_open(struct store *s, struct store_reader **out);
 void store_reader_close(struct store_reader *r);
+/* A reader remembers the names and attributes of a few inodes, at some 250 bytes each. From now on
+ * it has room for so many. */
+int store_reader_remember(struct store_reader *r, size_t inodes);
 
 /* All reads between begin and end see one revision (`rev`, may be NULL). Without begin each call
  * is its own transaction. Keep these below 50 ms: a reader in a transaction holds back the WAL. */

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -164,11 +165,67 @@ static void what_was_read_lately_is_never_shown_after_a_change(void **state)
     assert_int_equal(attr.size, 3);
 }
 
+/* Names of all lengths, short and long ones with the same beginning. */
+static const char *name_of(unsigned n, char name[STORE_NAME_MAX + 1])
+{
+    static const size_t lengths[] = {1, 2, 78, 79, 80, STORE_NAME_MAX};
+    const size_t len = lengths[n % 6];
+
+    memset(name, 'a' + (int)(n / 6 % 2), len);
+    name[len] = 0;
+    return name;
+}
+
+/* Within a transaction nothing is answered from memory. */
+static void assert_remembers_right(struct kit *k, struct store_reader *r, uint64_t dir, const char *name)
+{
+    struct store_attr is = {0}, told = {0};
+    int err;
+
+    assert_int_equal(store_read_begin(k->r, NULL), 0);
+    err = store_lookup(k->r, STORE_HEAD, dir, name, strlen(name), &is);
+    store_read_end(k->r);
+    assert_int_equal(store_lookup(r, STORE_HEAD, dir, name, strlen(name), &told), err);
+    assert_true(told.ino == is.ino && told.mod_rev == is.mod_rev && told.parent == is.parent);
+}
+
+static void inodes_and_names_that_share_a_place_are_told_apart(void **state)
+{
+    struct kit *k = *state;
+    struct store_reader *r;
+    struct store_attr attr;
+    char name[STORE_NAME_MAX + 1], other[STORE_NAME_MAX + 1];
+    uint64_t dirs[2] = {ROOT};
+    unsigned seed = 1;
+
+    assert_int_equal(kit_mkdir(k, ROOT, "dir"), 0);
+    dirs[1] = k->res.ino;
+    assert_int_equal(store_reader_open(k->s, &r), 0);
+    assert_int_equal(store_reader_remember(r, 3), 0);
+    for (int i = 0; i < 6000; i++) {
+        const uint64_t dir = dirs[rand_r(&seed) % 2];
+        const uint64_t ino = kit_lookup(k, STORE_HEAD, dir, name_of((unsigned)rand_r(&seed), name));
+        const int what = rand_r(&seed) % 20;
+
+        if (what < 2)
+            assert_int_equal(kit_put(k, dir, name, "text"), 0);
+        else if (ino && what == 2)
+            assert_int_equal(kit_rename(k, dir, name, dirs[i % 2], name_of((unsigned)rand_r(&seed), other), 0), 0);
+        else if (ino && what < 9)
+            assert_int_equal(store_getattr(r, STORE_HEAD, ino, &attr), 0);
+        else
+            assert_remembers_right(k, r, dir, name);
+        k->acked = k->seq;
+    }
+    store_reader_close(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         KIT_TEST(readers_see_whole_revisions_beside_a_writer),
         KIT_TEST(what_was_read_lately_is_never_shown_after_a_change),
+        KIT_TEST(inodes_and_names_that_share_a_place_are_told_apart),
         KIT_TEST(a_list_may_look_at_what_it_lists),
     };
 
