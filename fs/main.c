@@ -19,8 +19,6 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
-enum { RELEASE_WAIT_MS = 5000 }; /* for the process of a mount that was just taken away */
-
 static int fail(int status, struct buf *why)
 {
     fprintf(stderr, "quorumfs: %s\n", buf_cstr(why));
@@ -47,7 +45,6 @@ static int run_check(struct fs_options *o, struct buf *why)
 
     if (preflight_dir(&o->dir, why))
         return OPTS_EXIT_FAILED;
-    preflight_released(o->dir, RELEASE_WAIT_MS);
     err = replica_check(o->dir, print_line, &last);
     if (err == QE_NOCLUSTER)
         buf_printf(why, "%s", buf_cstr(&last));
@@ -77,8 +74,6 @@ static int run_init(struct fs_options *o, struct buf *why)
 {
     int made = preflight_make_parents(o->dir), status = OPTS_EXIT_FAILED;
 
-    if (*o->from)
-        preflight_released(o->from, RELEASE_WAIT_MS);
     if (!preflight_dir(&o->dir, why) && !preflight_not_nested(o->dir, why))
         status = init_run(o, why);
     if (status)

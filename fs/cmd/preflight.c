@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -23,14 +22,12 @@
 
 #include "fs/cmd/mounts.h"
 #include "replica/replica.h"
-#include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
 
 enum {
     LINKS_MAX = 40,       /* symbolic links on the way to a mount point: the kernel's limit */
     PROBE_WAIT_MS = 3000, /* a mount that has not answered by then is alive but stuck */
-    RELEASE_LOOK_MS = 20, /* how often preflight_released looks */
     CAP_SYS_PTRACE_BIT = 19,
     CAP_SYS_ADMIN_BIT = 21,
 };
@@ -366,19 +363,6 @@ int preflight_elsewhere(const char *dir, struct buf *why)
         return 0;
     buf_printf(why, "data directory \"%s\" lies on the quorumfs that is mounted on \"%s\": it would wait for itself", dir, on.point);
     return QE_INVAL;
-}
-
-void preflight_released(const char *dir, int wait_ms)
-{
-    const int64_t until = clock_boottime_ns() + (int64_t)wait_ms * 1000000;
-    char path[PATH_MAX];
-    int fd = snprintf(path, sizeof path, "%s/lock", dir) < (int)sizeof path ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
-
-    if (fd < 0)
-        return;
-    while (flock(fd, LOCK_SH | LOCK_NB) && errno == EWOULDBLOCK && clock_boottime_ns() < until)
-        poll(NULL, 0, RELEASE_LOOK_MS);
-    close(fd);
 }
 
 int preflight_writable(const char *dir, struct buf *why)

@@ -24,9 +24,6 @@ int preflight_not_nested(const char *dir, struct buf *why);
 int preflight_elsewhere(const char *dir, struct buf *why);
 /* Makes DIR unless it exists. */
 int preflight_make_dir(const char *dir, struct buf *why);
-/* Waits until no process uses DIR, `wait_ms` at most: a daemon goes on for a moment after its
- * umount. */
-void preflight_released(const char *dir, int wait_ms);
 /* DIR exists and can be written. */
 int preflight_writable(const char *dir, struct buf *why);
 /* /dev/fuse is there and we have the right to mount. */

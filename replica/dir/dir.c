@@ -22,6 +22,7 @@
 
 enum { LOCK_POLL_MS = 20, IDENTITY_MAX = 512, IDENTITY_FORMAT = 1 };
 enum {
+    UNMOUNTED_MS = 5000, /* a member goes on for a moment after its umount, before it is leaving */
     LEAVING_MS = 60000,
     SIGN_GONE_MS = 1000, /* a close takes the sign of leaving away a moment before the lock */
 };
@@ -342,7 +343,7 @@ int dir_lock_readonly(struct dir *d, struct buf *why)
         buf_printf(why, "cannot open \"%s/lock\": %s", d->path, strerror(errno));
     if (fd < 0)
         return errno == ENOENT ? 0 : errno == EACCES ? QE_ACCES : QE_IO;
-    err = wait_for_lock(fd, clock_boottime_ns());
+    err = wait_for_lock(fd, clock_boottime_ns() + UNMOUNTED_MS * INT64_C(1000000));
     if (err == QE_LOCKED)
         name_holder(d, fd, why);
     if (err)

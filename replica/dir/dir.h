@@ -48,7 +48,7 @@ char *dir_join(const char *dir, const char *name);    /* a new string, or NULL *
 /* Takes DIR/lock, waiting up to wait_ms. QE_LOCKED with the other process in `why`. */
 int dir_lock(struct dir *d, int wait_ms, struct buf *why);
 /* The same without making or changing anything, for looking at a directory that nobody serves; a
- * missing file is no obstacle. */
+ * missing file is no obstacle. Waits five seconds for a member that was just unmounted. */
 int dir_lock_readonly(struct dir *d, struct buf *why);
 /* The lock will be given back soon: both functions above wait for that, a minute longer than they
  * would. Any thread. */
