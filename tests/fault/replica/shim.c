@@ -147,18 +147,24 @@ int mkdir(const char *path, mode_t mode)
     return hit("mkdir") ? -1 : REAL(mkdir)(path, mode);
 }
 
-static int fallocate_any(const char *symbol, int fd, off_t off, off_t len)
+/* The file gets its length, but no blocks. The disk is full only when `hit` says so, and a member
+ * reserves some 50 MB at each of the test's thousands of starts. */
+static int fallocate_any(int fd, off_t off, off_t len)
 {
-    int (*f)(int, off_t, off_t) = (int (*)(int, off_t, off_t))real(symbol);
+    struct stat st;
 
-    return hit_fd("posix_fallocate", fd) ? failure : f(fd, off, len);
+    if (hit_fd("posix_fallocate", fd))
+        return failure;
+    if (fstat(fd, &st) || (st.st_size < off + len && REAL(ftruncate)(fd, off + len)))
+        return errno;
+    return 0;
 }
 
 #undef posix_fallocate
 int posix_fallocate(int fd, off_t off, off_t len);
-int posix_fallocate(int fd, off_t off, off_t len) { return fallocate_any("posix_fallocate", fd, off, len); }
+int posix_fallocate(int fd, off_t off, off_t len) { return fallocate_any(fd, off, len); }
 int posix_fallocate64(int fd, off_t off, off_t len);
-int posix_fallocate64(int fd, off_t off, off_t len) { return fallocate_any("posix_fallocate64", fd, off, len); }
+int posix_fallocate64(int fd, off_t off, off_t len) { return fallocate_any(fd, off, len); }
 
 /* libraft submits its writes with bare system calls; the failure comes with the event, as the kernel's would. */
 long syscall(long number, ...)

@@ -16,4 +16,4 @@ foreach(run ${runs} "alloc" "alloc retry" "io" "io retry" "io lasting" "full" "f
         set_tests_properties(fault/store/${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
     endif()
 endforeach()
-qfs_busy_tests(200 fault/store/alloc)
+qfs_busy_tests(80 fault/store/alloc fault/store/alloc_retry)

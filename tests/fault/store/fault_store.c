@@ -5,6 +5,7 @@
  *     fault_store alloc|io|full [retry] [lasting]
  *     fault_store crash                 (kill -9 at each hit of each failpoint, instead)
  *
+ * Of SQLite's allocations while it parses, all fail only with QFS_LONG=1.
  * With `retry` the call that failed is made again on the same store; without, the store is closed and opened. */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -36,6 +37,13 @@ enum { ENTRIES_MAX = 64, FILE_SIZE_MAX = 4 << 20 };
     } while (0)
 
 static long at_fault;
+
+/* To make or open a store SQLite parses all statements, with more than 10,000 allocations. The store
+ * only sees which statement has failed, and each takes dozens. So one in so many fails there. */
+static long thin_in_parsing(void)
+{
+    return getenv("QFS_LONG") ? 1 : 13;
+}
 
 /* ---- The day -------------------------------------------------------------------------------------------------------------- */
 
@@ -241,13 +249,16 @@ static void on_result(void *data, const struct store_result *r)
 static int day_open(struct day *d)
 {
     struct store_options o = {.dir = d->dir};
-    int err = store_open(&o, &d->s, NULL);
+    int err;
 
-    if (err) {
+    faults_thin(thin_in_parsing());
+    err = store_open(&o, &d->s, NULL);
+    if (err)
         d->s = NULL;
-        return err;
-    }
-    return store_reader_open(d->s, &d->r);
+    else
+        err = store_reader_open(d->s, &d->r);
+    faults_thin(1);
+    return err;
 }
 
 static void day_close(struct day *d)
@@ -489,7 +500,9 @@ static bool one_create(struct kit *k, enum fault_kind kind, long n)
 
     kit_make_dir(k);
     faults_arm(kind, n, false);
+    faults_thin(thin_in_parsing());
     err = kit_create_quietly(k);
+    faults_thin(1);
     fired = faults_disarm();
     if (err)
         check_listed(err);

@@ -10,6 +10,7 @@ static struct {
     enum fault_kind kind;
     long left; /* operations until the one that fails */
     long met;
+    long thin, passed; /* faults_thin, and SQLite's allocations since */
 } fault;
 
 void faults_arm(enum fault_kind kind, long n, bool lasting)
@@ -26,6 +27,12 @@ bool faults_disarm(void)
 {
     fault.armed = false;
     return fault.fired;
+}
+
+void faults_thin(long each)
+{
+    fault.thin = each;
+    fault.passed = 0;
 }
 
 long faults_met(void)
@@ -73,14 +80,19 @@ void *__wrap_realloc(void *p, size_t size)
 
 static sqlite3_mem_methods real_mem;
 
+static bool mem_fails(void)
+{
+    return (fault.thin <= 1 || fault.passed++ % fault.thin == 0) && fails(FAULT_ALLOC);
+}
+
 static void *mem_malloc(int size)
 {
-    return fails(FAULT_ALLOC) ? NULL : real_mem.xMalloc(size);
+    return mem_fails() ? NULL : real_mem.xMalloc(size);
 }
 
 static void *mem_realloc(void *p, int size)
 {
-    return fails(FAULT_ALLOC) ? NULL : real_mem.xRealloc(p, size);
+    return mem_fails() ? NULL : real_mem.xRealloc(p, size);
 }
 
 /* ---- Files: a VFS over the real one --------------------------------------------------------------------------------------- */

@@ -13,6 +13,8 @@ enum fault_kind {
 void faults_install(void); /* before anything else uses SQLite */
 /* From now on the n-th operation of that kind fails, and all after it when `lasting`. */
 void faults_arm(enum fault_kind kind, long n, bool lasting);
+/* From now on only one in `each` of SQLite's allocations counts as an operation; 1: all do. */
+void faults_thin(long each);
 /* No more failures. True when one has happened since faults_arm. */
 bool faults_disarm(void);
 /* How many operations of that kind there were since it was armed. */
