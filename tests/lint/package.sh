@@ -4,6 +4,7 @@ set -euo pipefail
 build=$1
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
+export TMPDIR=$tmp # lintian leaves files there
 for program in cpack dpkg-shlibdeps file lintian man; do
     command -v $program >/dev/null || { echo "there is no $program"; exit 1; }
 done
