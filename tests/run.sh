@@ -2,6 +2,7 @@
 # Builds everything and runs all tests. As root on Debian 12; installs the packages that are missing.
 #
 #   tests/run.sh                 what CI does
+#   QFS_LONG=1 tests/run.sh      more rounds of what is random, and the sanitizers leave nothing out: before a release
 #   BUILD_DIR=/x tests/run.sh    build there (default: build/ in the source tree), a directory for each preset
 #   JOBS=4 tests/run.sh          how many jobs at once (default: all processors; of tests three times as many with sanitizers, five times
 #                                without: they wait a lot, and those that do not count twice)
@@ -20,12 +21,10 @@ packages=(cmake ninja-build gcc clang clang-tidy libclang-rt-14-dev pkg-config l
     man-db groff-base etcd-server etcd-client bash-completion dpkg-dev file lintian)
 
 builds=(asan tsan clang dev) # the last one is that of the whole suite, beside which nothing is built
-# Preset and ctest labels, a regular expression. The last one has all tests but those of the first, so that each test runs at least once.
-suites=(
-    "asan unit|mount"
-    "tsan mount"
-    "dev .*"
-)
+# A preset, the ctest labels that it runs, and those that it leaves out; both are regular expressions. The last one has all tests but
+# those of the first, so that each test runs at least once.
+suites=("asan unit|mount bulk" "tsan mount bulk|serial" "dev .* none")
+[ -z "${QFS_LONG:-}" ] || suites=("asan unit|mount none" "tsan mount none" "dev .* none")
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=${BUILD_DIR:-$root/build}
@@ -79,10 +78,10 @@ build() {
 }
 
 # The names of a suite's tests, as a regular expression that matches them whole.
-names_of() { # names_of "PRESET LABELS"
-    local preset labels names
-    read -r preset labels <<<"$1"
-    names=$(ctest --test-dir "$build/$preset" -L "$labels" -N | sed -n 's/^ *Test *#[0-9]*: //p' | sed 's/[.+]/[&]/g' | paste -sd'|')
+names_of() { # names_of "PRESET LABELS LEFT_OUT"
+    local preset labels left_out names
+    read -r preset labels left_out <<<"$1"
+    names=$(ctest --test-dir "$build/$preset" -L "$labels" -LE "$left_out" -N | sed -n 's/^ *Test *#[0-9]*: //p' | sed 's/[.+]/[&]/g' | paste -sd'|')
     [ -n "$names" ] || die "no tests of $preset have the labels $labels"
     echo "^($names)\$"
 }
@@ -154,13 +153,13 @@ go_first
 build "${builds[0]}"
 build_others
 for suite in "${suites[@]}"; do
-    read -r preset labels <<<"$suite"
+    read -r preset labels left_out <<<"$suite"
     [ "$preset" = "${builds[0]}" ] || wait_built "$preset"
     without=()
     if [ "$suite" = "${suites[-1]}" ]; then
         names=$(names_of "${suites[0]}")
         without=(-E "$names")
     fi
-    run_tests "$preset" "$labels" "${without[@]}"
+    run_tests "$preset" "$labels" -LE "$left_out" "${without[@]}"
 done
 all_built

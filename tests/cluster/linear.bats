@@ -22,7 +22,7 @@ teardown() { leave_cluster_test; }
 # to decide; that must be rare.
 rounds() {
     local round seed h mounts=("$M1" "$M2" "$M3") undecided=0
-    for round in $(seq "${QFS_ROUNDS:-1}"); do
+    for round in $(seq "${QFS_ROUNDS:-$(rounds_of 1 3)}"); do
         seed=${QFS_SEED:-$RANDOM}
         h=$QFS_ROOT/$T.$round
         mkdir -p "$M1/$T.$round"
@@ -39,12 +39,10 @@ rounds() {
     done
 }
 
-twice() { QFS_ROUNDS=${QFS_ROUNDS:-2} rounds "$@"; }
-
 @test "without faults" { rounds; }
-@test "members are killed" { twice kill leader-kill; }
+@test "members are killed" { rounds kill leader-kill; }
 @test "members are paused" { rounds pause leader-pause; }
-@test "members lose their network" { twice unplug leader-unplug; }
+@test "members lose their network" { rounds unplug leader-unplug; }
 @test "members end and come back" { rounds stop leader-stop; }
 @test "a member is slow to apply" {
     needs_failpoints
@@ -58,7 +56,7 @@ anew() { # anew: all members, one after the other; as the environment says
 @test "of the requests of one call some are answered by a read lease, and others not" {
     needs_failpoints
     QUORUMFS_FAILPOINTS=replica.fresh.none=half anew
-    QFS_ROUNDS=3 rounds
+    QFS_ROUNDS=${QFS_ROUNDS:-$(rounds_of 2 6)} rounds
     anew
 }
 @test "nobody takes a read lease" {
@@ -66,4 +64,4 @@ anew() { # anew: all members, one after the other; as the environment says
     rounds kill pause unplug leader-kill leader-pause leader-unplug
     anew
 }
-@test "all of it" { twice kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }
+@test "all of it" { rounds kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }

@@ -33,7 +33,7 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
 @test "what returned on one member is seen by the next call on each other" {
     local a b
     for a in $(members); do
-        for b in $(others "$a"); do reads "$a" "$b" "$T.$a.$b" 10; done
+        for b in $(others "$a"); do reads "$a" "$b" "$T.$a.$b" "$(rounds_of 4 10)"; done
     done
 }
 
@@ -169,7 +169,7 @@ END
     for pair in "$l $f" "$f $l" "$f $f"; do
         set -- $pair
         wait_until 10 test -d "$QFS_ROOT/m$2/$T"
-        within 120 python3 "$BATS_TEST_DIRNAME/storm.py" "$QFS_ROOT/m$1/$T" "$QFS_ROOT/m$2/$T" 40
+        within 120 python3 "$BATS_TEST_DIRNAME/storm.py" "$QFS_ROOT/m$1/$T" "$QFS_ROOT/m$2/$T" "$(rounds_of 15 40)"
     done
 }
 
@@ -300,7 +300,7 @@ at_once() {
     mkdir "$M1/$T"
     for reads in linearizable leased; do
         for id in 2 3; do member_stop $id && QUORUMFS_READS=$reads members_start $id; done
-        within 120 python3 "$BATS_TEST_DIRNAME/renames.py" 1000 "$M2/$T" "$M3/$T"
+        within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 300 1000)" "$M2/$T" "$M3/$T"
     done
     for id in 2 3; do usual $id; done
 }

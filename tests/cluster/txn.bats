@@ -62,7 +62,7 @@ transactors() { # says how many a second: at least fifty, on a machine that does
     local out=$QFS_ROOT/out
     allow_log 'transport endpoint|is not connected|connection abort'
     trouble_during 'kill leader-kill' "${QFS_SEED:-$RANDOM}" within 3600 python3 "$BATS_TEST_DIRNAME/../mount/streams.py" "$(all_mounts)" - \
-        "${QFS_EVENTS:-3000}" "$out" >"$QFS_ROOT/said" 2>&1 3>&- || { fail "$(cat "$QFS_ROOT/said" "$QFS_ROOT/trouble.log")"; return 1; }
+        "${QFS_EVENTS:-$(rounds_of 1500 3000)}" "$out" >"$QFS_ROOT/said" 2>&1 3>&- || { fail "$(cat "$QFS_ROOT/said" "$QFS_ROOT/trouble.log")"; return 1; }
     sed 's/^/# /' "$QFS_ROOT/said" >&3
     member_stop 1
     python3 "$BATS_TEST_DIRNAME/../mount/streams.py" check "$out" "$out".db.* "$QFS_ROOT"/d1/state-*.db >&3

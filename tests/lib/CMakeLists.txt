@@ -20,6 +20,15 @@ foreach(program actor becomes events guard inject race syscall)
     set_target_properties(qfs_test_${program} PROPERTIES OUTPUT_NAME ${program})
 endforeach()
 
+# qfs_rounds(VAR EVERYDAY LONG): as rounds_of in harness.bash, by the environment in which cmake is run.
+function(qfs_rounds var everyday long)
+    if("$ENV{QFS_LONG}" STREQUAL "")
+        set(${var} ${everyday} PARENT_SCOPE)
+    else()
+        set(${var} ${long} PARENT_SCOPE)
+    endif()
+endfunction()
+
 # qfs_script_env(VAR): what every test script finds in its environment.
 function(qfs_script_env var)
     set(scale 1)
@@ -34,14 +43,27 @@ function(qfs_script_env var)
 endfunction()
 
 # qfs_bats_test(NAME FILE LABEL TIMEOUT [VARIABLE=VALUE...]): one file of bats tests is one test of ctest. It is run by
-# the command in QFS_TEST_WRAPPER, if there is one.
+# the command in QFS_TEST_WRAPPER, if there is one. Its tests with the tag `bulk` are another one, NAME-bulk.
 function(qfs_bats_test name file label timeout)
     qfs_script_env(env)
     if(QFS_SANITIZE)
         math(EXPR timeout "${timeout} * 4")
     endif()
-    add_test(NAME ${name} COMMAND ${QFS_TEST_WRAPPER} ${BATS} --print-output-on-failure ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    set(bats ${QFS_TEST_WRAPPER} ${BATS} --print-output-on-failure --timing)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+    file(STRINGS ${file} has_bulk REGEX "^# bats test_tags=bulk$")
+    if(has_bulk)
+        add_test(NAME ${name}-bulk COMMAND ${bats} --filter-tags bulk ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+        set_tests_properties(${name}-bulk PROPERTIES LABELS "${label};bulk" TIMEOUT ${timeout} ENVIRONMENT "${env};${ARGN}")
+        list(APPEND bats --filter-tags !bulk)
+    endif()
+    add_test(NAME ${name} COMMAND ${bats} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} ENVIRONMENT "${env};${ARGN}")
+endfunction()
+
+# qfs_bulk_tests(NAME...): they show that large numbers work. Smaller tests take the same paths under the sanitizers.
+function(qfs_bulk_tests)
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS bulk)
 endfunction()
 
 # qfs_long_tests(SECONDS NAME...): they take about so long, on two processors, and begin before others, so that none is left over in the end.

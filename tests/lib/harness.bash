@@ -67,6 +67,9 @@ within() { # within SECONDS COMMAND...: runs a program and kills it when it take
     timeout -k 2 $((seconds * QFS_TIME_SCALE)) "$@"
 }
 
+# rounds_of EVERYDAY LONG: how often a test repeats what is a matter of chance. QFS_LONG=1 asks for the second.
+rounds_of() { if [ -n "${QFS_LONG:-}" ]; then echo "$2"; else echo "$1"; fi; }
+
 ms_since() { echo $((($(date +%s%N) - $1) / 1000000)); } # ms_since "$(date +%s%N)"
 
 waits() { # waits PID: it waits for an answer of ours

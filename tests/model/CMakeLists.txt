@@ -1,7 +1,8 @@
 # Random commands against a plain model of the store.
 add_executable(check_model check_model.c generate.c model.c)
 target_link_libraries(check_model PRIVATE store_kit)
-add_test(NAME model/store COMMAND check_model 100000)
+qfs_rounds(commands 40000 100000)
+add_test(NAME model/store COMMAND check_model ${commands})
 set_tests_properties(model/store PROPERTIES TIMEOUT 900)
 
 # Locks by themselves.

@@ -3,12 +3,12 @@ file(MAKE_DIRECTORY ${QFS_TESTBIN})
 set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot tar differential barrier leases)
 
 if(TARGET quorumfs)
-    # Editors, git and rsync make the calls that the other files make one by one, for long: of threads they show nothing more.
-    if(QFS_SANITIZE STREQUAL "thread")
-        list(REMOVE_ITEM QFS_MOUNT_TESTS tools)
-    endif()
     foreach(subject IN LISTS QFS_MOUNT_TESTS)
         qfs_bats_test(mount/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600)
+    endforeach()
+    # These make one call after the other. What threads do for such calls, the other files show, too.
+    foreach(subject start tree edit error rename perm control tools differential replay_load)
+        set_property(TEST mount/${subject} APPEND PROPERTY LABELS serial)
     endforeach()
     qfs_long_tests(80 mount/history mount/barrier mount/replay_load)
     qfs_long_tests(50 mount/txn mount/replay_local mount/restart mount/leases mount/concurrent)

@@ -12,16 +12,16 @@ transactors() { within 60 python3 "$BATS_TEST_DIRNAME/transactors.py" "$MNT" "$1
 @test "lists that are read and written back lose nothing" { transactors append; }
 @test "a tree is published and removed as a whole" { transactors publish; }
 
-# Everyday 12,000 revisions and three kills; QFS_EVENTS=100000 QFS_KILLS=20 for long.
+# QFS_EVENTS=100000 QFS_KILLS=20 for more revisions and kills.
 @test "every reader of every kind has each revision once, in order and whole, over compaction and kill -9" {
-    local kills=0 reader out=$S/out
+    local kills=0 reader out=$S/out events=${QFS_EVENTS:-$(rounds_of 4000 12000)}
     # What was on its way when the daemon was killed.
     allow_log 'transport endpoint|is not connected|connection abort'
     cd "$QFS_ROOT"
-    python3 "$BATS_TEST_DIRNAME/streams.py" "$MNT" "$DIR" "${QFS_EVENTS:-12000}" "$out" >"$S/said" 2>&1 3>&- &
+    python3 "$BATS_TEST_DIRNAME/streams.py" "$MNT" "$DIR" "$events" "$out" >"$S/said" 2>&1 3>&- &
     reader=$!
     while [ -e "/proc/$reader/stat" ] && ((kills < ${QFS_KILLS:-3})); do
-        local at=$(($(rev) + 1500))
+        local at=$(($(rev) + $(rounds_of 600 1500)))
         wait_until 60 reached "$at" "$reader" || break
         kill -0 "$reader" 2>/dev/null || break
         daemon_kill

@@ -193,7 +193,7 @@ while not os.path.exists("enough"):
     n += 1' "$S/a" "$S/b" 3>&- &
     local writer=$! i torn=no
     wait_until 5 test -s f
-    for i in {1..200}; do
+    for i in $(seq "$(rounds_of 50 200)"); do
         cp f copy
         cmp -s copy "$S/a" || cmp -s copy "$S/b" || torn=$i
     done

@@ -170,6 +170,7 @@ P
     same map "$(python3 -c 'import mmap,sys,hashlib; f=open(sys.argv[1],"rb"); print(hashlib.sha256(mmap.mmap(f.fileno(),0,prot=mmap.PROT_READ)).hexdigest())' "$(then_at $r f)")" "${sum%% *}"
 }
 
+# bats test_tags=bulk
 @test "a large directory is listed whole as it was" {
     local r
     mkdir d

@@ -4,6 +4,7 @@ load ../lib/replay
 
 # ---- How much, how fast -------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=bulk
 @test "ten thousand files at once" {
     local i n=10000
     # A sanitizer makes the watcher so slow that the kernel's queue for it overflows.
@@ -27,6 +28,7 @@ load ../lib/replay
     same closed "$(grep -c CLOSE_WRITE "$S/events")" 50
 }
 
+# bats test_tags=bulk
 @test "a watcher that does not read keeps nobody waiting" {
     record "$S/events" "$T"
     kill -STOP "$recorder"

@@ -91,7 +91,7 @@ END
 @test "a daemon that is killed leaves no mount on which everybody hangs" {
     local i writer
     cd "$QFS_ROOT"
-    for i in {1..10}; do
+    for i in $(seq "$(rounds_of 3 10)"); do
         record "$S/events" "$T"
         (for n in {1..20000}; do echo "put t$BATS_TEST_NUMBER/f$((n % 50)) $n"; done | timeout 20 inject -w >/dev/null 2>&1) 3>&- &
         writer=$!

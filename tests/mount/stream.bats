@@ -617,6 +617,7 @@ P
     becomes "and resumes" 'put g' here "$(tail -1 "$S/out" | cut -f1)"
 }
 
+# bats test_tags=bulk
 @test "pages that were read for streams which nobody reads are bounded for each user" {
     needs_failpoints
     local from

@@ -1,4 +1,4 @@
-# Members of a cluster in virtual time: each test is a range of seeds. Those without -x take about two minutes together.
+# Members of a cluster in virtual time: each test is a range of seeds.
 add_executable(sim chaos.c check.c disk.c fsm.c lives.c main.c member.c net.c reads.c world.c)
 target_link_libraries(sim PRIVATE qfs_replica PkgConfig::RAFT m)
 
@@ -22,7 +22,7 @@ function(qfs_sim_test name)
     endif()
 endfunction()
 
-set(many 1500)
+qfs_rounds(many 600 1500)
 set(few 60)
 set(some 40)
 if(QFS_SANITIZE) # each costs about ten times as much

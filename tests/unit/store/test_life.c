@@ -357,6 +357,7 @@ static void a_flipped_byte_of_the_database_is_refused_or_harmless(void **state)
     struct said said = {{0}};
     char path[256];
     struct stat st;
+    const off_t step = getenv("QFS_LONG") ? 97 : 397;
     int fd, refused = 0;
 
     for (int i = 0; i < 40; i++)
@@ -365,7 +366,7 @@ static void a_flipped_byte_of_the_database_is_refused_or_harmless(void **state)
     in_dir(k, "state-1.db", path);
     fd = open(path, O_RDWR);
     assert_int_equal(fstat(fd, &st), 0);
-    for (off_t at = 13; at < st.st_size; at += 97) {
+    for (off_t at = 13; at < st.st_size; at += step) {
         uint8_t was, now;
         struct store *s = NULL;
         struct store_reader *r = NULL;
