@@ -211,7 +211,7 @@ P
 }
 
 @test "flock of a lock is the same on all members" {
-    timeout 20 flock "$(lock_on 1)" bash -c "echo > $S/A; until [ -e $S/A.end ]; do sleep 0.02; done" 3>&- &
+    timeout 120 flock "$(lock_on 1)" bash -c "echo > $S/A; until [ -e $S/A.end ]; do sleep 0.02; done" 3>&- &
     started+=($!)
     wait_until 10 leads A
     ! flock -n "$(lock_on 2)" true || false

@@ -20,8 +20,8 @@ quorumfs_at() { # quorumfs_at N WORD...: as typed there, for its directory d
     at "$id" timeout 60 "$QUORUMFS" "${@/#DIR/$QFS_ROOT/d$id}"
 }
 mounts() { quorumfs_at "$1" mount DIR "$QFS_ROOT/m$1"; }
-reads() { at "$1" timeout 10 cat "$QFS_ROOT/m$1/$2"; }
-writes() { at "$1" timeout 10 sh -c 'echo "$2" >"$1" && sync "$1"' sh "$QFS_ROOT/m$1/$2" "$3"; }
+reads() { at "$1" timeout 60 cat "$QFS_ROOT/m$1/$2"; }
+writes() { at "$1" timeout 60 sh -c 'echo "$2" >"$1" && sync "$1"' sh "$QFS_ROOT/m$1/$2" "$3"; }
 settings() { printf '%s\n' "$@" >>"$QFS_ROOT/d1/quorumfs.conf"; }
 begin_alone() { mounts 1 && writes 1 f one && machine_stop 1; }
 address_of() { at 1 cat "$QFS_ROOT/m1/.quorum/members/$1/address"; }

@@ -41,8 +41,8 @@ stat_asks() { # the kernel asks something to answer a stat
     on 2 wait_until 10 file_is 2 f old
     grep -q 'there are other members' "$M1.log" || fail "the first member does not know that it is not alone"
     stat_asks "$M1/f" || fail "the kernel still keeps what it was told before"
-    timeout 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M2" "$M1" "$T" 10
-    timeout 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M1" "$M2" "$T.2" 10
+    within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M2" "$M1" "$T" 10
+    within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M1" "$M2" "$T.2" 10
     # What was kept for open descriptors, too.
     chmod 700 "$M2/d"
     same "mode by an open directory" "$(stat -L -c %a /proc/self/fd/8)" 700

@@ -24,7 +24,7 @@ changes() {
 
 # watches LINE: types it, and ends it when it has told of a change.
 watches() {
-    local pid end=$((SECONDS + 30 * ${QFS_TIME_SCALE:-1}))
+    local pid end=$((SECONDS + 120))
     : >"$told" # what an earlier line has told must not count
     (eval "$1"; wait) >"$told" 2>&1 &
     pid=$!
@@ -38,7 +38,7 @@ watches() {
 
 # Members tell each other of themselves once a second: who has just started is not in everybody's health yet.
 settle() {
-    local tree end=$((SECONDS + 30 * ${QFS_TIME_SCALE:-1}))
+    local tree end=$((SECONDS + 120))
     for tree in $(trees); do
         until [ "$(cat "$tree/.quorum/health")" = ok ] || ((SECONDS >= end)); do inotifywait -qq -t 1 "$told" || true; done
     done
@@ -46,7 +46,7 @@ settle() {
 
 # A mount is busy for the moment in which inotify is told of a transaction or of the end of a lease: it is typed again then.
 umount() {
-    local said end=$((SECONDS + 30 * ${QFS_TIME_SCALE:-1}))
+    local said end=$((SECONDS + 120))
     until said=$(command umount "$@" 2>&1); do
         [[ $said == *busy* ]] && ((SECONDS < end)) || { echo "$said" >&2; return 1; }
     done

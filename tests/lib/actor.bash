@@ -50,7 +50,7 @@ actor_answer() {
     local line part= tries=0
     until IFS= read -r -t 1 -u "${ACTOR_OUT[$1]}" line; do
         part+=$line # the second may be over in the middle of it
-        if actor_is_gone "$1" || ((++tries >= PATIENCE * QFS_TIME_SCALE)); then
+        if actor_is_gone "$1" || ((++tries >= PATIENCE * STRETCH)); then
             SAID=silence
             fail "actor $1 does not answer"
             return 1

@@ -7,7 +7,7 @@
 #     setup() { enter_test; }             # a fresh directory $T on the mount, and into it; $S is one beside the mount
 #     teardown() { leave_test; }          # fails the test on unexpected log lines, sanitizer reports or a dead daemon
 #
-# From the environment: QUORUMFS the program; QFS_TESTBIN the programs of tests/lib; QFS_TIME_SCALE stretches all deadlines;
+# From the environment: QUORUMFS the program; QFS_TESTBIN the programs of tests/lib; QFS_TIME_SCALE says how slow the build is;
 # QFS_TEST_ON=tmpfs mounts a tmpfs instead (tests of plain POSIX behaviour must pass there: it tests the tests);
 # QFS_TEST_UMASK and QFS_TEST_UID: how the commands given to `x` are run.
 
@@ -23,18 +23,20 @@ export QFS_TEST_ON QFS_TIME_SCALE QFS_TEST_UMASK QFS_TEST_UID QFS_TESTBIN QUORUM
 
 # ---- Conditions and verdicts --------------------------------------------------------------------------------------------------
 
-PATIENCE=30 # seconds
+# A deadline only ends what hangs. It is PATIENCE seconds at least, and is multiplied by STRETCH: a sanitizer makes all slow, and in a build
+# without one, ten tests share two processors.
+PATIENCE=30
+STRETCH=$((QFS_TIME_SCALE > 4 ? QFS_TIME_SCALE : 4))
 
 fail() {
     printf '%s\n' "$*" >&2
     return 1
 }
 
-# wait_until SECONDS COMMAND...: until it succeeds, for so long, or for half a minute if that is more: on a busy machine what has to happen
-# takes its time. It shows that something happens, never that it happens soon.
+# wait_until SECONDS COMMAND...: until it succeeds. It shows that something happens, never that it happens soon.
 wait_until() {
     local seconds=$(($1 > PATIENCE ? $1 : PATIENCE))
-    local end=$((SECONDS + seconds * QFS_TIME_SCALE + 1))
+    local end=$((SECONDS + seconds * STRETCH + 1))
     shift
     until "$@" >/dev/null 2>&1; do
         ((SECONDS <= end)) || { fail "gave up waiting for: $*"; return 1; }
@@ -44,7 +46,7 @@ wait_until() {
 
 # becomes WHAT EXPECTED COMMAND...: what the command says is that in the end.
 becomes() {
-    local what=$1 expected=$2 end=$((SECONDS + PATIENCE * QFS_TIME_SCALE)) seen
+    local what=$1 expected=$2 end=$((SECONDS + PATIENCE * STRETCH)) seen
     shift 2
     while :; do
         seen=$("$@") || true
@@ -61,10 +63,10 @@ nap() {
     read -r -t 0.02 -u "$QFS_SILENCE" || true
 }
 
-within() { # within SECONDS COMMAND...: runs a program and kills it when it takes longer, and longer than half a minute: it hangs then
-    local seconds=$(($1 > PATIENCE ? $1 : PATIENCE))
+within() { # within SECONDS COMMAND...: runs a program, and kills it when it hangs
+    local seconds=$((($1 > PATIENCE ? $1 : PATIENCE) * STRETCH))
     shift
-    timeout -k 2 $((seconds * QFS_TIME_SCALE)) "$@"
+    timeout -k 2 $seconds "$@"
 }
 
 # rounds_of EVERYDAY LONG: how often a test repeats what is a matter of chance. QFS_LONG=1 asks for the second.
@@ -378,7 +380,7 @@ leave_test() {
     local rc=0
     actors_end
     cd / || return 1
-    within 60 rm -rf "$T" || rc=1
+    within 60 rm -rf "$T" || { fail "the test's directory was not removed: status $?"; rc=1; }
     [ "$QFS_TEST_ON" = tmpfs ] || daemon_alive || { fail "the daemon is gone: exit status $(cat "$MNT.exit"), its log ends: $(tail -3 "$MNT.log")"; rc=1; }
     log_check || rc=1
     return $rc

@@ -93,7 +93,7 @@ END
     cd "$QFS_ROOT"
     for i in $(seq "$(rounds_of 3 10)"); do
         record "$S/events" "$T"
-        (for n in {1..20000}; do echo "put t$BATS_TEST_NUMBER/f$((n % 50)) $n"; done | timeout 20 inject -w >/dev/null 2>&1) 3>&- &
+        (for n in {1..20000}; do echo "put t$BATS_TEST_NUMBER/f$((n % 50)) $n"; done | timeout 120 inject -w >/dev/null 2>&1) 3>&- &
         writer=$!
         wait_until 10 bash -c "[ \$(sed -n 's/^quorumfs_replayed_total //p' $MNT/.quorum/metrics) -gt $((i * 20)) ]"
         kill -9 "$(daemon_pid)"
