@@ -69,11 +69,13 @@ choose_tmpdir() {
 }
 
 build() {
-    local preset
+    local preset targets
     for preset; do
+        targets=(all)
+        [ "$preset" != tsan ] || targets=(quorumfs test_programs) # all that the mount tests need
         echo "== build $preset"
         cmake --preset "$preset" -B "$build/$preset" >/dev/null
-        cmake --build "$build/$preset" -j "$jobs"
+        cmake --build "$build/$preset" -j "$jobs" --target "${targets[@]}"
     done
 }
 

@@ -3,8 +3,10 @@ find_program(BATS bats REQUIRED)
 set(QFS_TESTBIN ${CMAKE_BINARY_DIR}/testbin)
 
 # A small program that test scripts call; all of them land in one directory.
+add_custom_target(test_programs)
 function(qfs_test_program name)
     add_executable(${name} ${ARGN})
+    add_dependencies(test_programs ${name})
     target_link_libraries(${name} PRIVATE qfs_flags Threads::Threads)
     # They are killed and abort on purpose, and run as other users: no sanitizer in them.
     if(QFS_SANITIZE)
@@ -43,7 +45,8 @@ function(qfs_script_env var)
 endfunction()
 
 # qfs_bats_test(NAME FILE LABEL TIMEOUT [VARIABLE=VALUE...]): one file of bats tests is one test of ctest. It is run by
-# the command in QFS_TEST_WRAPPER, if there is one. Its tests with the tag `bulk` are another one, NAME-bulk.
+# the command in QFS_TEST_WRAPPER, if there is one. Its tests with the tag `bulk` are another one, NAME-bulk. The thread
+# sanitizer leaves out those with the tag `serial`.
 function(qfs_bats_test name file label timeout)
     qfs_script_env(env)
     if(QFS_SANITIZE)
@@ -55,9 +58,12 @@ function(qfs_bats_test name file label timeout)
     if(has_bulk)
         add_test(NAME ${name}-bulk COMMAND ${bats} --filter-tags bulk ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
         set_tests_properties(${name}-bulk PROPERTIES LABELS "${label};bulk" TIMEOUT ${timeout} ENVIRONMENT "${env};QFS_TIME_SCALE=4;${ARGN}")
-        list(APPEND bats --filter-tags !bulk)
     endif()
-    add_test(NAME ${name} COMMAND ${bats} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    set(tags !bulk)
+    if(QFS_SANITIZE STREQUAL "thread")
+        qfs_rounds(tags !bulk,!serial !bulk)
+    endif()
+    add_test(NAME ${name} COMMAND ${bats} --filter-tags ${tags} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} ENVIRONMENT "${env};${ARGN}")
 endfunction()
 

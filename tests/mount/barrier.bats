@@ -158,6 +158,7 @@ END
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 20 80)"
 }
 
+# bats test_tags=serial
 @test "git works behind barriers" {
     git init -q r 2>/dev/null
     cd r

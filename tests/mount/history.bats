@@ -87,6 +87,7 @@ P
     daemon_start
 }
 
+# bats test_tags=serial
 @test "what one user lists leaves room for others" {
     needs_failpoints
     daemon_stop
@@ -396,6 +397,7 @@ versions() { ls -v "$(past "$1")" | paste -sd' '; }
     exec 8<&-
 }
 
+# bats test_tags=serial
 @test "a long history is listed whole" {
     local r
     python3 - "$T/f" <<'E'

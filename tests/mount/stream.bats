@@ -135,6 +135,7 @@ sys.exit(libc.renameat2(-100, b"b", -100, b"c", 2) and ctypes.get_errno())'
     becomes lines '' there a/b
 }
 
+# bats test_tags=serial
 @test "in a tree that is deeper than any path each change is told, and costs little" {
     local before after
     before=$(awk '/^VmHWM/ { print $2 }' "/proc/$(daemon_pid)/status")

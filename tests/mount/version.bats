@@ -169,6 +169,7 @@ for i in range(30):
         assert (a.st_mtime_ns, a.st_ctime_ns) == (b.st_mtime_ns, b.st_ctime_ns), (name, a, b)'
 }
 
+# bats test_tags=serial
 @test "git finds a fresh clone unchanged" {
     git init -q g
     (cd g && for i in $(seq 20); do echo "$i" >"f$i"; done && git add . && git -c user.name=a -c user.email=a@b commit -qm 1)
