@@ -215,7 +215,7 @@ int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void
     if (!err)
         err = attr_as_of(r, asked, at, ino, out);
     if (!err && asked == STORE_HEAD)
-        recent_keep_name(&r->recent, r->note, parent, bytes, out->ino);
+        recent_keep_name(&r->recent, r->note, bytes, out->ino);
     reader_close_at(r);
     return err;
 }

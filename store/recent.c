@@ -88,7 +88,7 @@ bool recent_lookup(const struct recent *r, const struct recent_stamps *s, uint64
 {
     const struct recent_inode *in = &r->inodes[r->names[place_of_name(r, parent, name)]];
 
-    return in->len && in->len == name.len && in->parent == parent &&
+    return in->len && in->len == name.len && in->attr.parent == parent &&
            !memcmp(in->name, name.data, name.len) && is_unchanged(s, in->attr.ino, in->name_note) &&
            recent_attr(r, s, in->attr.ino, out);
 }
@@ -103,8 +103,7 @@ void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *
     in->attr = *attr;
 }
 
-void recent_keep_name(struct recent *r, uint64_t note, uint64_t parent, struct store_bytes name,
-                      uint64_t ino)
+void recent_keep_name(struct recent *r, uint64_t note, struct store_bytes name, uint64_t ino)
 {
     const size_t place = place_of(ino, r->places);
     struct recent_inode *in = &r->inodes[place];
@@ -113,8 +112,7 @@ void recent_keep_name(struct recent *r, uint64_t note, uint64_t parent, struct s
     if (name.len > sizeof in->name)
         return;
     in->name_note = note;
-    in->parent = parent;
     in->len = (uint8_t)name.len;
     memcpy(in->name, name.data, name.len);
-    r->names[place_of_name(r, parent, name)] = (uint32_t)place;
+    r->names[place_of_name(r, in->attr.parent, name)] = (uint32_t)place;
 }

@@ -32,7 +32,7 @@ void recent_committed(struct recent_stamps *s);              /* after each COMMI
 struct recent_inode {
     uint64_t note; /* of `attr` */
     struct store_attr attr;
-    uint64_t name_note, parent;
+    uint64_t name_note;
     uint8_t len; /* of `name`; 0: it is not remembered */
     uint8_t name[RECENT_NAME_MAX];
 };
@@ -57,8 +57,7 @@ bool recent_lookup(const struct recent *r, const struct recent_stamps *s, uint64
 
 /* `note`: what `committed` was before the transaction began that has read this. */
 void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *attr);
-/* The name of the inode whose attributes were kept last. */
-void recent_keep_name(struct recent *r, uint64_t note, uint64_t parent, struct store_bytes name,
-                      uint64_t ino);
+/* The name of the inode whose attributes were kept last. They have its parent. */
+void recent_keep_name(struct recent *r, uint64_t note, struct store_bytes name, uint64_t ino);
 
 #endif
