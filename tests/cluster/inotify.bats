@@ -178,7 +178,7 @@ EOF
 @test "a member that is killed while it tells leaves no mount on which everybody hangs" {
     local f=$(others "$(wait_leader)" | head -1) writer
     record "$S/events" "$QFS_ROOT/m$f/$T"
-    (cd "$QFS_ROOT/m$(wait_leader)/$T" && i=0 && until [ -e "$S/enough" ]; do echo $((++i)) >f$((i % 50)); done) 3>&- &
+    (cd "$QFS_ROOT/m$(wait_leader)/$T" && for i in {1..3000}; do [ ! -e "$S/enough" ] || break; echo $i >f$((i % 50)); done) 3>&- &
     writer=$!
     wait_until 10 bash -c "[ \$(sed -n 's/^quorumfs_replayed_total //p' $QFS_ROOT/m$f/.quorum/metrics) -gt 50 ]"
     kill -9 "$(on "$f" daemon_pid)"
