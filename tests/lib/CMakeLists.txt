@@ -67,7 +67,7 @@ function(qfs_bats_test name file label timeout)
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} ENVIRONMENT "${env};${ARGN}")
 endfunction()
 
-# qfs_bulk_tests(NAME...): they show that large numbers work. Smaller tests take the same paths under the sanitizers.
+# qfs_bulk_tests(NAME...): they show that large numbers work. The sanitizers see them only with QFS_LONG=1.
 function(qfs_bulk_tests)
     set_property(TEST ${ARGN} APPEND PROPERTY LABELS bulk)
 endfunction()
