@@ -45,12 +45,14 @@ txn=$(mktemp -d "$root/.quorum/txn/rollback-XXXXXX")
 trap 'rmdir "$txn"' EXIT
 now=$(cat "$root/.quorum/revision")
 old=$root/.quorum/at/$rev
+# By default rsync takes two times within one second for the same. A directory whose time it does not set gets that of the commit.
+copy() { rsync -aX --modify-window=-1 "$@" "$old$path/" "$txn/tree$path/"; }
 # rsync takes away what has come since, and mends what differs. Files that are gone come back as one archive.
-rsync -aX --checksum --delete --existing "$old$path/" "$txn/tree$path/"
+copy --checksum --delete --existing
 names() { (cd "$1" && find ".$path" -print0 | LC_ALL=C sort -z); }
 LC_ALL=C comm -z -23 <(names "$old") <(names "$txn/tree") |
     tar -c -b 256 --format=posix --xattrs -C "$old" --no-recursion --null -T - >"$txn/tree.tar" ||
     fail "nothing was changed: $(cat "$txn/status")"
-rsync -aX --size-only "$old$path/" "$txn/tree$path/" # the times of directories and symbolic links
+copy --size-only # the times of directories and symbolic links
 /bin/echo >"$txn/commit" || fail "nothing was changed: $(cat "$txn/status")"
 echo "$dir is as of revision $rev; to undo this: $0 $1 $now"

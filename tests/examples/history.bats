@@ -43,7 +43,7 @@ teardown() {
     touch was-dir was-file/f same
     setfattr -n user.note -v new same
     "$QFS_EXAMPLES/rollback.sh" . "$r"
-    same differences "$(rsync -aXcni --delete "$MNT/.quorum/at/$r/${T##*/}/c d/" .)" ''
+    same differences "$(rsync -aXcni --modify-window=-1 --delete "$MNT/.quorum/at/$r/${T##*/}/c d/" .)" ''
 }
 
 @test "rollback says what changed, and refuses what cannot be" {
