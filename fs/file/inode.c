@@ -4,6 +4,7 @@
 
 #include "fs/file/handle.h"
 #include "fs/file/pages.h"
+#include "fs/host/kernel.h"
 
 int inode_open_table(struct fs *fs)
 {
@@ -115,9 +116,15 @@ double inode_cache_s(const struct fs *fs, const struct inode *in, const struct s
     if (in->making != CREATION_NONE || inode_has_alias(in))
         return 0;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->dirty || h->in_flight || handle_is_behind(h, attr))
+        if ((h->writable && !h->released) || h->dirty || h->in_flight || handle_is_behind(h, attr))
             return 0;
     return fs->names_wait ? 0 : fs->cache_s;
+}
+
+void inode_before_writer(struct fs *fs, const struct inode *in)
+{
+    if (fs->cache_s > 0)
+        kernel_drop_attributes(fs, in->node);
 }
 
 int64_t inode_told_size(const struct inode *in, int64_t size)

@@ -77,6 +77,8 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         h->makes = made;
         *out = h;
     }
+    if (!err && h->writable)
+        inode_before_writer(fs, in);
     return err == QE_NOENT ? QE_STALE : err; /* after ESTALE the kernel looks the name up again */
 }
 

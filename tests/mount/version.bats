@@ -105,6 +105,31 @@ w.join()
 assert torn == 0, "%d torn" % torn'
 }
 
+@test "who asks for the size all the time is never told one that a writer has not committed" {
+    needs_quorumfs
+    put f "$(printf 'a%.0s' {1..50})"
+    within 60 python3 -c '
+import os, sys, time
+def write():
+    for flags, more in [(os.O_TRUNC, 50), (os.O_APPEND, 7), (0, 57)] * int(sys.argv[1]):
+        f = os.open("f", os.O_WRONLY | flags)
+        os.write(f, b"a" * more)
+        os.ftruncate(f, 50)
+        os.close(f)
+        for _ in range(100):
+            os.stat("f") # from here on the kernel keeps the attributes
+writer = os.fork()
+if not writer:
+    write()
+    os._exit(0)
+sizes, ended = set(), (0, 0)
+while not ended[0]:
+    sizes.update(os.stat("f").st_size for _ in range(1000))
+    ended = os.waitpid(writer, os.WNOHANG)
+assert ended[1] == 0, ended
+assert sizes == {50}, sizes' "$(rounds_of 100 2000)"
+}
+
 # ---- Files that stay open ---------------------------------------------------------------------------------------------------------------
 
 @test "who keeps a file open and asks for its size reads what is there now" {
