@@ -70,7 +70,8 @@ struct fs {
     bool names_wait;  /* replay.c: watchers are still to be told of changes of names, so the kernel may keep none */
     bool uncached;    /* a test passes changes off as another member's: the kernel may keep nothing */
     bool unseen[2];   /* callers that we cannot see: close.h, enum close_unseen */
-    int64_t left_ns;  /* when a close was last answered whose commit is left to RELEASE, which follows at once if it was the last one */
+    int64_t left_ns;  /* when a call was last left unfinished, so that a request follows at once: RELEASE after a close whose commit is
+                       * left to it, GETATTR after an exclusive CREATE */
     bool mounted;     /* and to be unmounted by us */
     bool initialized; /* the kernel has said hello: the tree is usable */
     bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is still to be asked to */

@@ -43,7 +43,7 @@
 #define SPIN_STOLEN_NS INT64_C(500000) /* a look that took this long was interrupted by somebody else's work */
 #define SPIN_REST_NS INT64_C(1000000000)
 #define STOP_READS_NS INT64_C(1000000000)
-#define LEFT_NS INT64_C(100000000) /* far more than a RELEASE takes after the close */
+#define LEFT_NS INT64_C(100000000) /* far more than the kernel takes to send that request: fs.left_ns */
 enum {
     SPIN_MISSES = 3,
     HOLD_MAX = 16,        /* requests whose commands and barriers are passed on together */

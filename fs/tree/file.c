@@ -22,6 +22,7 @@
 #include "store/base/failpoint.h"
 
 #define SENT_BACK_NS INT64_C(60000000000) /* a thread that was told ESTALE comes back in much less */
+enum { STOPPING_KEEP_S = 10 };            /* attributes of a new file on a mount that stops: longer than its open(2) takes */
 
 static struct handle *file_handle(const struct fuse_file_info *fi)
 {
@@ -154,6 +155,10 @@ static void file_reply_create(fuse_req_t req, const struct store_attr *attr, str
 
     file_info(h, fi);
     err = name_entry(fs, attr, &e);
+    /* Without attributes to keep, the kernel asks for them before open(2) returns. A daemon that
+     * has ended by then would make the call fail, although O_EXCL has made the file. */
+    if (fs->stage >= FS_STOPPING)
+        e.attr_timeout = STOPPING_KEEP_S;
     (void)FAILPOINT("fs.open");
     if (err) {
         file_drop(h);
@@ -209,11 +214,12 @@ static void file_settle_exclusive(struct fs *fs, fuse_req_t req, int err, int64_
 {
     struct fuse_file_info *fi = data;
 
-    (void)fs, (void)rev;
+    (void)rev;
     if (req && err)
         fuse_reply_err(req, fs_errno(err));
     else if (req)
         file_create_existing(req, ino, fi, true);
+    fs->left_ns = clock_boottime_ns();
     free(fi);
 }
 
