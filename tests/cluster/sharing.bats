@@ -31,7 +31,7 @@ stat_asks() { # the kernel asks something to answer a stat
     stat "$M1/f" "$M1/d/g" >/dev/null
     ! stat_asks "$M1/f" || fail "the kernel keeps nothing on a member that is alone"
     actor_start A
-    A open 3 "$M1/f" w
+    A open 3 "$M1/f" r # of a file that is open for writing the kernel keeps nothing
     A flock 3 x
     exec 8<"$M1/d"
     # The second member.
