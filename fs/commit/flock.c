@@ -138,6 +138,7 @@ static void asking_granted(struct file_lock *l, struct inode *in)
     struct handle *h = l->h;
     struct lock *other;
 
+    inode_stop_keeping(l->fs, in);
     if (!l->whole)
         flock__cut(in, l->owner, l->start, l->end, &l->spare);
     other = l->whole ? take_whole(h) : NULL;

@@ -111,19 +111,27 @@ enum pending_news inode_news(const struct inode *in)
     return in && in->lease ? PENDING_INJECTED : PENDING_ANNOUNCED;
 }
 
+static bool has_writer_or_lock(const struct inode *in)
+{
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (h->writable && !h->released)
+            return true;
+    return in->locks != NULL;
+}
+
 double inode_cache_s(const struct fs *fs, const struct inode *in, const struct store_attr *attr)
 {
-    if (in->making != CREATION_NONE || inode_has_alias(in))
+    if (in->making != CREATION_NONE || inode_has_alias(in) || has_writer_or_lock(in))
         return 0;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if ((h->writable && !h->released) || h->dirty || h->in_flight || handle_is_behind(h, attr))
+        if (h->dirty || h->in_flight || handle_is_behind(h, attr))
             return 0;
     return fs->names_wait ? 0 : fs->cache_s;
 }
 
-void inode_before_writer(struct fs *fs, const struct inode *in)
+void inode_stop_keeping(struct fs *fs, const struct inode *in)
 {
-    if (fs->cache_s > 0)
+    if (fs->cache_s > 0 && !has_writer_or_lock(in))
         kernel_drop_attributes(fs, in->node);
 }
 

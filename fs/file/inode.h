@@ -89,13 +89,19 @@ static inline bool inode_has_alias(const struct inode *in) { return in->ino != i
 enum pending_news inode_news(const struct inode *in); /* NULL: a node of the tree */
 
 /* For how long, in seconds, the kernel may keep the name and the attributes `attr`. 0 when they
- * depend on who asks: while the file is in the making, while it is open for writing or has edits,
- * and while a reader still has an older content than `attr` tells of (handle_told). */
+ * depend on who asks: while the file is in the making, while it has edits, and while a reader still
+ * has an older content than `attr` tells of (handle_told). Also 0 while it is open for writing or
+ * locked (inode_stop_keeping). */
 double inode_cache_s(const struct fs *fs, const struct inode *in, const struct store_attr *attr);
-/* Has to be called before an open for writing is answered: the kernel drops the attributes. After a
- * truncation or a write the kernel first puts the writer's size into what it keeps, and only then
- * takes that for old. A stat in between would tell everybody a size that is not committed. */
-void inode_before_writer(struct fs *fs, const struct inode *in);
+/* Has to be called before a file gets a writer or a lock. At the first of them the kernel drops the
+ * attributes.
+ *
+ * Writers: after a truncation or a write the kernel first puts the writer's size into what it keeps,
+ * and only then takes that for old. A stat in between would tell a size that is not committed.
+ *
+ * Locks: a drop also voids the answers that are on their way. An lseek(2) to the end then goes by an
+ * older size, and an append there overwrites data. So no open may cause a drop while a lock is held. */
+void inode_stop_keeping(struct fs *fs, const struct inode *in);
 /* The size to tell everybody of a file whose size in the store is `size`. Of a mapped file it is
  * the largest size that some open file has not committed yet: behind the size it is told the kernel
  * drops pages, also those with changes, and programs that use the mapping there are killed by

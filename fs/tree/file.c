@@ -52,12 +52,17 @@ void file_make_writer(struct handle *h, const struct fuse_ctx *ctx)
 
 int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fuse_ctx *ctx, bool made, struct handle **out)
 {
-    struct handle *h = handle_new(fs, in, flags, ctx);
-    int err = h ? 0 : QE_NOMEM;
+    const bool writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC);
+    struct handle *h;
+    int err;
 
+    if (writes)
+        inode_stop_keeping(fs, in);
+    h = handle_new(fs, in, flags, ctx);
+    err = h ? 0 : QE_NOMEM;
     if (!err && creation_is_gone(in))
         err = QE_STALE;
-    if (!err && !made && (h->writable || (flags & O_TRUNC)))
+    if (!err && !made && writes)
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
     if (!err && !creation_is_hidden(fs, in))
         err = handle_load(h);
@@ -78,8 +83,6 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         h->makes = made;
         *out = h;
     }
-    if (!err && h->writable)
-        inode_before_writer(fs, in);
     return err == QE_NOENT ? QE_STALE : err; /* after ESTALE the kernel looks the name up again */
 }
 

@@ -28,10 +28,11 @@ stat_asks() { # the kernel asks something to answer a stat
     mkdir "$M1/d"
     write_on 1 f old
     write_on 1 d/g old
+    write_on 1 locked x # not f: of a locked file the kernel keeps nothing
     stat "$M1/f" "$M1/d/g" >/dev/null
     ! stat_asks "$M1/f" || fail "the kernel keeps nothing on a member that is alone"
     actor_start A
-    A open 3 "$M1/f" r # of a file that is open for writing the kernel keeps nothing
+    A open 3 "$M1/locked" w
     A flock 3 x
     exec 8<"$M1/d"
     # The second member.
@@ -48,18 +49,18 @@ stat_asks() { # the kernel asks something to answer a stat
     same "mode by an open directory" "$(stat -L -c %a /proc/self/fd/8)" 700
     exec 8<&-
     # A lock that was held is the cluster's.
-    ! flock -n "$M1/f" true || false
-    ! flock -n "$M2/f" true || false
+    ! flock -n "$M1/locked" true || false
+    ! flock -n "$M2/locked" true || false
     A flock 3 u
-    flock -n "$M2/f" true
-    wait_until 5 flock -n "$M1/f" true # the other member gives it back after the close has returned
+    flock -n "$M2/locked" true
+    wait_until 5 flock -n "$M1/locked" true # the other member gives it back after the close has returned
     # And back.
     rmdir "$M1/.quorum/members/2"
     wait_until 10 grep -q 'this member is alone' "$M1.log"
     stat "$M1/f" >/dev/null
     stat "$M1/f" >/dev/null
     wait_until 10 eval '! stat_asks "$M1/f"' || fail "the kernel keeps nothing, although the member is alone again"
-    flock -n "$M1/f" true
+    flock -n "$M1/locked" true
     allow_log 'removed'
     cd "$QFS_ROOT"
     actors_end

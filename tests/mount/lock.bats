@@ -520,6 +520,37 @@ for round in range(20):
 E
 }
 
+# An open for writing can make the kernel drop attributes, and with them the answer that lseek(2) waits for.
+@test "who holds a lock finds the end of the file, while others open it for writing" {
+    within 120 python3 - <<'E'
+import fcntl, os, signal
+def start(work, *args):
+    pid = os.fork()
+    if pid == 0:
+        work(*args)
+        os._exit(0)
+    return pid
+def append():
+    f = os.open("box", os.O_RDWR)
+    for _ in range(400):
+        fcntl.lockf(f, fcntl.LOCK_EX)
+        os.lseek(f, 0, os.SEEK_END)
+        os.write(f, b"x")
+        os.stat("box")  # the kernel has the committed size again
+        fcntl.lockf(f, fcntl.LOCK_UN)
+def only_open(parent):
+    while os.getppid() == parent:
+        os.close(os.open("box", os.O_RDWR))
+open("box", "w").close()
+openers = [start(only_open, os.getpid()) for _ in range(2)]
+results = [os.waitpid(pid, 0)[1] for pid in [start(append), start(append)]]
+for pid in openers:
+    os.kill(pid, signal.SIGKILL)
+    os.waitpid(pid, 0)
+assert results == [0, 0] and os.stat("box").st_size == 800, (results, os.stat("box").st_size)
+E
+}
+
 @test "poll says that a locked file is ready" {
     touch f
     actor_start A
