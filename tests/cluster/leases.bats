@@ -260,6 +260,8 @@ P
     timeout $((120 * QFS_TIME_SCALE + 10 * n[2])) python3 "$BATS_TEST_DIRNAME/leasestorm.py" "${n[@]}" "${args[@]}" 3>&- | tee "$S/storm" >&3
     grep -q 'bad=0' "$S/storm"
     allow_log 'commit of .* failed'
+    allow_log 'a write was refused file="leases/storm[0-9]+/.*: timed out without a quorum' # the storm counts such calls, and judges their leases
+    allow_log 'replay: replaced a worker that was stuck' # a member that was paused thinks that it has waited for long
     wait_until 10 eval '[ -z "$(ls "$(leases 1)")" ]'
     rm -rf "$M1/storm"
 }
