@@ -359,8 +359,12 @@ static void member_close(struct replica *r, bool loop_made)
     if (!keep || !copy_making(r)) /* its worker may be reading it, and nobody waits for that */
         store_close(r->store);
     dir_fini(&r->dir);
-    if (keep)
-        return; /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
+    if (keep) { /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
+        static struct replica *volatile kept __attribute__((unused)); /* a leak checker finds it here */
+
+        kept = r;
+        return;
+    }
     if (r->io_inited)
         raft_uv_close(&r->io);
     guard_fini(&r->guard);

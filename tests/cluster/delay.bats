@@ -1,4 +1,5 @@
 # Members that are far apart: 40 ms there and back, as between cities, with timeouts chosen for it.
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/between
@@ -116,7 +117,7 @@ EOF
     done
     kill $watcher
     pause=$(cat "$QFS_ROOT/pause")
-    ((pause < 1000)) || skip "the machine stood still for $pause ms: half an election timeout"
+    echo "the machine stood still for $pause ms at most; the election timeout is 2000"
     same term "$(said_by 1 term)" "$term"
     for i in 2 3; do same "term of member $i" "$(said_by $i term)" "$term"; done
 }

@@ -45,6 +45,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     done
 }
 
+# bats test_tags=long
 @test "a member that slept does not deny what was written meanwhile" {
     local i l f r
     l=$(wait_leader)
@@ -59,6 +60,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     done
 }
 
+# bats test_tags=long
 @test "the tree of a revision is the same on all members" {
     local id r
     mkdir "$QFS_ROOT/m1/$T"

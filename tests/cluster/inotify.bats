@@ -76,6 +76,7 @@ on_each() {
 
 # ---- What a change looks like ---------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "files: new, overwritten, appended, removed" {
     on_each : 'echo v > f'
     on_each 'echo old > f' 'echo v > f' f
@@ -84,6 +85,7 @@ on_each() {
     on_each : 'echo a > d/f; echo b > d/f; rm d/f'
 }
 
+# bats test_tags=long
 @test "directories, links, renames, attributes" {
     on_each : 'mkdir e; mkdir e/f; rmdir e/f; rmdir e'
     on_each : 'ln -s x l; rm l'
@@ -124,8 +126,9 @@ on_each() {
     done
 }
 
+# bats test_tags=long
 @test "random changes on all members: the last event of each name is right on each" {
-    local id n last seed=${QFS_SEED:-$RANDOM} pids=()
+    local id n last seed=$QFS_SEED pids=()
     echo "seed $seed"
     for id in $(members); do record "$S/$id.events" "$QFS_ROOT/m$id/$T"; done
     for id in $(members); do
@@ -158,6 +161,7 @@ on_each() {
     done
 }
 
+# bats test_tags=long
 @test "five thousand files of one member close once each on the others" {
     record "$S/2.events" "$M2/$T"
     record "$S/3.events" "$M3/$T"
@@ -175,6 +179,7 @@ EOF
     done
 }
 
+# bats test_tags=long
 @test "a member that is killed while it tells leaves no mount on which everybody hangs" {
     local f=$(others "$(wait_leader)" | head -1) writer
     record "$S/events" "$QFS_ROOT/m$f/$T"
@@ -194,6 +199,7 @@ EOF
 
 skipped_more() { (($(metric_on "$1" replay_skipped_total) >= $2)); }
 
+# bats test_tags=long
 @test "what nobody has looked up on a member is not told there, though its directory was" {
     local l=$(wait_leader) f skipped
     f=$(others "$l" | head -1)

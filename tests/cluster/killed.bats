@@ -2,6 +2,7 @@
 # afterwards, whole, on each member. tests/crash/ackwriter.c says what counts as acknowledged and how it is looked at.
 #
 # QFS_ROUNDS is how often. Those whose member lives go on writing.
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 setup_file() {
@@ -19,7 +20,7 @@ writers_start() {
     local id
     WRITERS=()
     for id in $(members); do
-        within 120 ackwriter write "$QFS_ROOT/m$id/w$id" "$QFS_ROOT/state$id" "$RANDOM$id" $((id == 3 ? 2 : 3)) >"$QFS_ROOT/writer$id" 2>&1 3>&- &
+        within 120 ackwriter write "$QFS_ROOT/m$id/w$id" "$QFS_ROOT/state$id" "$((QFS_SEED + BATS_TEST_NUMBER * 10 + id))" $((id == 3 ? 2 : 3)) >"$QFS_ROOT/writer$id" 2>&1 3>&- &
         WRITERS+=($!)
     done
     for id in $(members); do wait_until 20 writer_began "${WRITERS[id - 1]}" "$QFS_ROOT/m$id/w$id"; done

@@ -74,6 +74,7 @@ make_leader() {
 
 barriers_of() { sed -n 's/^quorumfs_barriers_total //p' "$QFS_ROOT/m$1/.quorum/metrics"; }
 
+# bats test_tags=long
 @test "mkdir makes what is free everywhere and finds what was made anywhere, also on a member that lags behind" {
     needs_failpoints
     local l=$(wait_leader) f before
@@ -129,6 +130,7 @@ barriers_of() { sed -n 's/^quorumfs_barriers_total //p' "$QFS_ROOT/m$1/.quorum/m
 
 # ---- Who holds ------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "alive on a follower goes on over kill -9 of the leader" {
     local old f begin
     old=$(wait_leader)
@@ -148,6 +150,7 @@ barriers_of() { sed -n 's/^quorumfs_barriers_total //p' "$QFS_ROOT/m$1/.quorum/m
     gone_everywhere web
 }
 
+# bats test_tags=long
 @test "a member that is killed while it keeps a lease: the lease is gone within TTL, election and a second" {
     local f l begin
     l=$(wait_leader)
@@ -176,6 +179,7 @@ barriers_of() { sed -n 's/^quorumfs_barriers_total //p' "$QFS_ROOT/m$1/.quorum/m
     members_start "$l"
 }
 
+# bats test_tags=long
 @test "the process that holds it is killed: its files go after the TTL, on every member" {
     local begin
     grant 2 web 60
@@ -217,6 +221,7 @@ P
 
 # ---- Changes of the leader ------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "changes of the leader neither shorten a lease nor prolong it without bound" {
     local l begin granted i
     l=$(wait_leader)
@@ -232,6 +237,7 @@ P
     there 1 long
 }
 
+# bats test_tags=long
 @test "without a quorum: nobody is told that a lease is granted, renewed or lost; what was held goes on afterwards" {
     local l f
     l=$(wait_leader)
@@ -252,6 +258,7 @@ P
     [ ! -e "$(leases "$f")/new" ] || (($(cat "$(leases "$f")/new/remaining") > 30))
 }
 
+# bats test_tags=long
 @test "many leases over many changes of the leader: none early, none twice, none very late" {
     local id args=() n=(200 4 10)
     # QFS_LEASE_STORM="5000 10 60": how many leases, changes, seconds

@@ -256,7 +256,7 @@ if __name__ == "__main__":
     pids = [int(a.rpartition("=")[2]) for a in sys.argv[4:]]
     ttl_max = min(8.0, seconds)
     pauses = []
-    seed = int(os.environ.get("QFS_STORM_SEED", time.time_ns() % 1000000))
+    seed = int(os.environ.get("QFS_SEED", 1))
     print(f"leasestorm: seed {seed}")
     random.seed(seed)
     sys.exit(main())

@@ -5,6 +5,7 @@ load ../lib/netns
 TTL=5 # a session outlives the pauses of a busy machine
 setup_file() {
     export QUORUMFS_TIMEOUT=10s QUORUMFS_INSECURE=yes QFS_TIMEOUTS=wanted
+    in_hunt || PATIENT+=(--session-ttl 10s)
     netns_file 3 && cluster_file 3 --session-ttl ${TTL}s
 }
 teardown_file() { netns_cluster_end; }
@@ -32,6 +33,52 @@ begins() {
 
 follower() { others "$(wait_leader)" | head -1; }
 two_others() { others "$1" | head -2 | paste -sd' '; }
+
+# away_and_near: f, a follower that is to be away, where A and C are; near, another member, where B is.
+away_and_near() {
+    f=$(follower)
+    near=$(others "$f" | head -1)
+    allow_log 'lock: a lock on .* is lost'
+    holder A "$f"
+    holder B "$near"
+    holder C "$f"
+}
+
+# lost_lock NAME: all that a descriptor says whose lock is lost.
+lost_lock() {
+    "$1" fails ESTALE pread 3 0 10
+    "$1" fails ESTALE pwrite 3 0 late
+    "$1" fails ESTALE fsync 3
+    "$1" fails ESTALE ftruncate 3 0
+    "$1" fails ESTALE flock 3 x
+    "$1" fails ESTALE lock 3 w
+    "$1" poll 3
+    same poll "$(said)" err
+}
+
+# The first test of the file: in the everyday run only this one has a session-ttl that can run out.
+@test "a member that slept longer than session-ttl has lost its locks, and knows it when it wakes up" {
+    local f near
+    away_and_near
+    A flock 3 x
+    A pwrite 3 0 unfinished
+    begins C "$f" flockw 3 x
+    begins B "$near" flockw 3 x
+    member_pause "$f"
+    actor_end B # not C, who came earlier, but whose member was away
+    B pwrite 3 0 fresh
+    B fsync 3
+    member_resume "$f"
+    lost_lock A
+    A fails ESTALE close 3
+    actor_waits C # was queued anew
+    same content "$(cat "$M2/$T")" fresh
+    B close 3
+    actor_end C
+    C pread 3 0 5
+    same content "$(said)" fresh
+    in_hunt || long_sessions
+}
 
 @test "a flock excludes on every member, shared and exclusive" {
     holder A 1
@@ -145,6 +192,7 @@ hands_over() {
     actor_end C
 }
 
+# bats test_tags=long
 @test "when the holder's member dies, the lock goes after session-ttl" {
     local f start o
     f=$(follower)
@@ -177,50 +225,7 @@ hands_over() {
     actor_end B
 }
 
-# away_and_near: f, a follower that is to be away, where A and C are; near, another member, where B is.
-away_and_near() {
-    f=$(follower)
-    near=$(others "$f" | head -1)
-    allow_log 'lock: a lock on .* is lost'
-    holder A "$f"
-    holder B "$near"
-    holder C "$f"
-}
-
-# lost_lock NAME: all that a descriptor says whose lock is lost.
-lost_lock() {
-    "$1" fails ESTALE pread 3 0 10
-    "$1" fails ESTALE pwrite 3 0 late
-    "$1" fails ESTALE fsync 3
-    "$1" fails ESTALE ftruncate 3 0
-    "$1" fails ESTALE flock 3 x
-    "$1" fails ESTALE lock 3 w
-    "$1" poll 3
-    same poll "$(said)" err
-}
-
-@test "a member that slept longer than session-ttl has lost its locks, and knows it when it wakes up" {
-    local f near
-    away_and_near
-    A flock 3 x
-    A pwrite 3 0 unfinished
-    begins C "$f" flockw 3 x
-    begins B "$near" flockw 3 x
-    member_pause "$f"
-    actor_end B # not C, who came earlier, but whose member was away
-    B pwrite 3 0 fresh
-    B fsync 3
-    member_resume "$f"
-    lost_lock A
-    A fails ESTALE close 3
-    actor_waits C # was queued anew
-    same content "$(cat "$M2/$T")" fresh
-    B close 3
-    actor_end C
-    C pread 3 0 5
-    same content "$(said)" fresh
-}
-
+# bats test_tags=long
 @test "a member that is cut off loses its locks; who waits there is queued anew, who asks there is told ETIMEDOUT" {
     local f near
     away_and_near
@@ -241,6 +246,7 @@ lost_lock() {
     actor_end C
 }
 
+# bats test_tags=long
 @test "without a quorum who waits goes on waiting" {
     local l
     l=$(wait_leader)
@@ -274,6 +280,7 @@ lost_lock() {
     everywhere "$T.d/c" 45
 }
 
+# bats test_tags=long
 @test "lockf from python: a counter in the locked file itself loses nothing" {
     write_on 1 "$T" 0
     everywhere "$T" 0
@@ -297,10 +304,12 @@ E
     everywhere "$T" 60
 }
 
+# bats test_tags=long
 @test "lockf: who waits to make a write lock of its read lock, and gets a signal, holds it as before or has got it" {
     within 120 python3 "$BATS_TEST_DIRNAME/../lib/upgrades.py" 10 6 "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
+# bats test_tags=long
 @test "git: two members commit to one repository" {
     local id pids=() pid
     git -c init.defaultBranch=main init -q "$M1/$T.g"
@@ -351,8 +360,9 @@ E
 
 # ---- With a session-ttl that nobody waits for: what was promised is not shortened later, so these come last ----------------------------
 
-long_sessions() { echo 90s >"$M1/.quorum/config/session-ttl"; } # longer than any deadline here
+long_sessions() { echo 1h >"$M1/.quorum/config/session-ttl"; } # longer than any deadline here
 
+# bats test_tags=long
 @test "a member that comes back at once makes way for others at once" {
     local f
     long_sessions

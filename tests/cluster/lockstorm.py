@@ -6,8 +6,9 @@ KIND: flock, lockf, or named (a file of .quorum/locks). A contender that has the
 file that only the holder writes, committed by fsync; of named the lock's token. Then it holds the lock for a moment, and gives it back.
 LOG gets a line for each step: TIME CONTENDER MEMBER WHAT [NUMBER].
 
-Goes on until ACQUISITIONS were acknowledged, at most SECONDS. Then it waits until each contender has had the lock once more. It fails if
+Goes on until ACQUISITIONS were acknowledged and a holder has lost its lock, at most SECONDS. Then it waits until each contender has had the lock once more. It fails if
 
+- no holder lost its lock: then the storm has not met its case;
 - a number was given twice, or a smaller one after a larger one;
 - a contender does not get the lock any more once all is quiet;
 - somebody who asked clearly later got it before one whose member and the leader were well.
@@ -36,11 +37,11 @@ LOOK_LOG_S = 0.5 # how often the logs of the members are looked at
 
 
 class Contender:
-    def __init__(self, number, kind, mounts, log):
+    def __init__(self, number, kind, mounts, log, seed):
         self.number, self.kind, self.log = number, kind, log
         self.member = number % len(mounts) + 1
         self.mount = mounts[number % len(mounts)]
-        self.random = random.Random(number * 1000003 + os.getpid())
+        self.random = random.Random(seed)
 
     def note(self, what, number=''):
         os.write(self.log, f'{time.time():.6f} {self.number} {self.member} {what} {number}\n'.encode())
@@ -148,10 +149,10 @@ class Storm:
             time.sleep(LOOK_LOG_S)
 
     def start(self, i):
-        pid = os.fork()
+        seed, pid = random.random(), os.fork()
         if pid == 0:
             signal.signal(signal.SIGINT, signal.SIG_DFL)
-            Contender(i, self.kind, self.mounts, self.log).run()
+            Contender(i, self.kind, self.mounts, self.log, seed).run()
         self.pids[i] = pid
 
     def kill(self, i):
@@ -172,12 +173,13 @@ class Storm:
             f = line.rstrip('\n').split(' ')
             yield float(f[0]), int(f[1]), int(f[2]), f[3], f[4]
 
-    def numbers(self):
-        return sum(1 for l in self.lines() if l[3] == 'number')
+    def has_met_its_case(self):
+        steps = collections.Counter(l[3] for l in self.lines())
+        return steps['number'] >= self.wanted and steps['lost'] > 0
 
     def go(self):
         end = time.time() + self.seconds
-        while self.numbers() < self.wanted and time.time() < end:
+        while not self.has_met_its_case() and time.time() < end:
             time.sleep(random.random() * 3)
             self.reap(os.WNOHANG)
             victim = random.randrange(len(self.pids))
@@ -309,6 +311,7 @@ def check_order(lines, faults):
 
 def main():
     kind, wanted, n, seconds, log, trouble = sys.argv[1], int(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4]), sys.argv[5], sys.argv[6]
+    random.seed(os.environ.get('QFS_SEED', 1))
     storm = Storm(kind, wanted, n, seconds, log, sys.argv[7:])
     try:
         storm.go()
@@ -322,6 +325,8 @@ def main():
     ends = collections.Counter(l[3] for l in lines)
     if numbers < wanted:
         raise SystemExit(f'only {numbers} of {wanted} acquisitions in time: {dict(ends)}')
+    if not ends['lost']:
+        raise SystemExit(f'no holder lost its lock: {dict(ends)}')
     met = collections.Counter(l.split()[2] for l in open(trouble + '.log') if ' begin ' in l)
     print(f'{kind}: {numbers} acquisitions, {late} numbers noted late; faults: {dict(met)}; '
           f'{storm.kills} contenders killed, {ends["lost"]} locks lost (ESTALE), {ends["failed"]} otherwise failed, '

@@ -46,7 +46,7 @@ teardown() {
 
 address() { tr , '\n' <<<"$CLUSTER_LIST" | sed -n "s/^$1=//p"; }
 begin_alone() { # a cluster of one, with an address
-    "$QUORUMFS" init "$QFS_ROOT/d1" --listen "$(address 1)" >/dev/null && members_start 1
+    "$QUORUMFS" init "$QFS_ROOT/d1" --listen "$(address 1)" "${PATIENT[@]}" >/dev/null && members_start 1
 }
 join() { # join N THROUGH: makes the directory of N and says its id
     local to
@@ -114,6 +114,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     all_is_there 1
 }
 
+# bats test_tags=long
 @test "a member of several that was mounted without its address says so" {
     begin_alone
     same "id" "$(join 2 1)" 2
@@ -130,6 +131,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 10 flock -n "$QFS_ROOT/d1/lock" true
 }
 
+# bats test_tags=long
 @test "a removed member does not start again" {
     begin_alone
     join 2 1
@@ -146,6 +148,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 
 # ---- Replacing ------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "a wiped member comes back under a new id, with everything, and the old one is removed" {
     local i
     cluster_init; members_start; wait_leader >/dev/null
@@ -164,6 +167,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 10 everywhere after 3
 }
 
+# bats test_tags=long
 @test "members that start together do not wait for an election timeout" {
     cluster_init --election-timeout 60s
     members_start
@@ -207,6 +211,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 5 eval '[ "$(leader)" = "$f" ]'
 }
 
+# bats test_tags=long
 @test "what would leave no healthy majority is refused with EBUSY" {
     local l f g
     cluster_init; members_start; l=$(wait_leader)

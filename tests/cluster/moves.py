@@ -10,7 +10,7 @@ import sys
 import time
 
 seconds, mounts = float(sys.argv[1]), sys.argv[2:]
-seed = int(os.environ.get('MOVES_SEED') or random.randrange(10**6))
+seed = int(os.environ.get('QFS_SEED', 1))
 DIRS, EACH = 4, 3
 EXPECTED = {'ok', 'ENOENT', 'EEXIST', 'ENOTEMPTY', 'ESTALE'}
 

@@ -33,10 +33,11 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
 @test "what returned on one member is seen by the next call on each other" {
     local a b
     for a in $(members); do
-        for b in $(others "$a"); do reads "$a" "$b" "$T.$a.$b" "$(rounds_of 4 10)"; done
+        for b in $(others "$a"); do reads "$a" "$b" "$T.$a.$b" "$(rounds_of 1 10)"; done
     done
 }
 
+# bats test_tags=long
 @test "also on a member that lags behind, with and without read leases" {
     needs_failpoints
     local f how
@@ -68,6 +69,7 @@ END
     usual "$f"
 }
 
+# bats test_tags=long
 @test "a directory that was just looked at, and that another member has renamed, can be used by its new name" {
     mkdir "$M1/$T.0"
     within 60 python3 - "$M1/$T" "$M2/$T" <<'END'
@@ -94,6 +96,7 @@ END
     usual "$f"
 }
 
+# bats test_tags=long
 @test "what is read beside writers in place is one version, and its size is the one that was told" {
     local a b
     for a in $(members); do
@@ -104,6 +107,7 @@ END
     done
 }
 
+# bats test_tags=long
 @test "a member reads its own writes" {
     local id
     for id in $(members); do reads "$id" "$id" "$T.$id" 5; done
@@ -129,6 +133,7 @@ for i in range(300):
 END
 }
 
+# bats test_tags=long
 @test "readers of a file that others replace all the time always read a whole version, never an older one" {
     local l f
     l=$(wait_leader)
@@ -161,6 +166,7 @@ END
     wait $writer
 }
 
+# bats test_tags=long
 @test "what is replaced all the time on one member can be used by name on each, without a failure" {
     local l f
     l=$(wait_leader)
@@ -173,6 +179,7 @@ END
     done
 }
 
+# bats test_tags=long
 @test "a directory that another member has just moved can be moved on at once" {
     mkdir -p "$M1/$T/x/d" "$M1/$T/y" "$M1/$T/z"
     within 60 python3 - "$M1/$T" "$M2/$T" <<'END'
@@ -199,6 +206,7 @@ assert stale <= 2, stale     # of 150: on a machine on which watchers are told t
 END
 }
 
+# bats test_tags=long
 @test "directories that all members move all the time can be used by name, with few failures" {
     mkdir "$M1/$T"
     allow_log 'replay: watchers were not told of a change'
@@ -213,6 +221,7 @@ at_once() {
     ((took <= 20000)) || fail "took $took ms: $*"
 }
 
+# bats test_tags=long
 @test "without a quorum everything of the tree fails at once, what needs none works, and nothing hangs" {
     local l f m
     l=$(wait_leader)
@@ -300,7 +309,7 @@ at_once() {
     mkdir "$M1/$T"
     for reads in linearizable leased; do
         for id in 2 3; do member_stop $id && QUORUMFS_READS=$reads members_start $id; done
-        within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 300 1000)" "$M2/$T" "$M3/$T"
+        within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 100 1000)" "$M2/$T" "$M3/$T"
     done
     for id in 2 3; do usual $id; done
 }

@@ -23,7 +23,7 @@ teardown() { leave_cluster_test; }
 rounds() {
     local round seed h mounts=("$M1" "$M2" "$M3")
     for round in $(seq "${QFS_ROUNDS:-1}"); do
-        seed=${QFS_SEED:-$RANDOM}
+        seed=$((QFS_SEED + BATS_TEST_NUMBER * 100 + round))
         h=$QFS_ROOT/$T.$round
         mkdir -p "$M1/$T.$round"
         txnload make 9 "$T.$round" "$M1"
@@ -36,14 +36,20 @@ rounds() {
 }
 
 @test "without faults" { rounds; }
+# bats test_tags=long
 @test "members are killed" { rounds kill leader-kill; }
+# bats test_tags=long
 @test "members are paused" { rounds pause leader-pause; }
+# bats test_tags=long
 @test "members lose their network" { rounds unplug leader-unplug; }
+# bats test_tags=long
 @test "members end and come back" { rounds stop leader-stop; }
+# bats test_tags=long
 @test "a member is slow to apply" {
     needs_failpoints
     with_slow_member 2 rounds
 }
+# bats test_tags=long
 @test "all of it" { rounds kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }
 
 # ---- What becomes of a commit that timed out ------------------------------------------------------------------------------------
@@ -79,6 +85,7 @@ is_refused() { # in the end: nothing of it is there
     rmdir "$X"
 }
 
+# bats test_tags=long
 @test "a follower that cannot reach the leader does not know, and learns that it was committed" {
     local f
     f=$(others "$(wait_leader)" | head -1)
@@ -89,6 +96,7 @@ is_refused() { # in the end: nothing of it is there
     is_committed
 }
 
+# bats test_tags=long
 @test "a follower that cannot reach the leader does not know, and learns that others were first" {
     local l f
     l=$(wait_leader)
@@ -101,6 +109,7 @@ is_refused() { # in the end: nothing of it is there
     is_refused
 }
 
+# bats test_tags=long
 @test "a leader that is cut off does not know, and learns that others were first" {
     local l n
     l=$(wait_leader)
@@ -113,6 +122,7 @@ is_refused() { # in the end: nothing of it is there
     is_refused
 }
 
+# bats test_tags=long
 @test "a leader that is cut off does not know, and its transaction is committed under the next one" {
     local l
     l=$(wait_leader)
@@ -124,6 +134,7 @@ is_refused() { # in the end: nothing of it is there
     is_committed
 }
 
+# bats test_tags=long
 @test "the leader is killed with the commit in hand" {
     local l f
     l=$(wait_leader)
@@ -138,6 +149,7 @@ is_refused() { # in the end: nothing of it is there
 }
 
 has_no_leader() { ! [[ $(said_by "$1" leader) =~ ^[1-9] ]]; }
+# bats test_tags=long
 @test "without a leader it is not begun: the transaction is open still" {
     local l f
     l=$(wait_leader)

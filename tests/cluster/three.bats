@@ -62,6 +62,7 @@ teardown() { leave_cluster_test; }
     everywhere "$T" after
 }
 
+# bats test_tags=long
 @test "a leader that was paused does not show what is out of date" {
     local old f
     old=$(wait_leader)
@@ -115,6 +116,7 @@ teardown() { leave_cluster_test; }
     members_start "$f"
 }
 
+# bats test_tags=long
 @test "a member that was away for more than two markers needs no copy of the database" {
     local l f i
     l=$(wait_leader)

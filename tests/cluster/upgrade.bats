@@ -1,17 +1,17 @@
 # A cluster of an earlier release becomes one of this release while programs write: its members are replaced one after the other, by a stop or a kill, and
 # each can go back. tests/crash/ackwriter.c says what counts as acknowledged and how it is looked at.
 #
-# QFS_ROUNDS is how often.
+# QFS_RELEASE is the commit of that release, QFS_ROUNDS how often.
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 FIRST_RELEASE=5760ea9
+RELEASE=${QFS_RELEASE:-$FIRST_RELEASE}
 setup_file() {
-    local status=0
-    OLD=$("$QFS_LIB/release.sh" $FIRST_RELEASE) || status=$?
-    [ $status != 3 ] || skip "the history of this source does not have the release $FIRST_RELEASE"
-    [ $status = 0 ] || return 1
+    OLD=$("$QFS_LIB/release.sh" "$RELEASE") || { fail "release $RELEASE cannot be built: is it in the history of this source?"; return 1; }
     export OLD NEW=$QUORUMFS
-    QUORUMFS=$OLD CLUSTER_KEY= cluster_file 3 || return 1
+    [ "$RELEASE" != $FIRST_RELEASE ] || local CLUSTER_KEY= # it has no TLS
+    QUORUMFS=$OLD cluster_file 3 || return 1
     allow_log 'commit: commit of .* failed: (timed out without a quorum|input/output error)'
     allow_log 'commit: uncommitted changes to .* are lost: the member stops' # the client is told, too
     for id in $(members); do mkdir "$QFS_ROOT/m$id/w$id" "$QFS_ROOT/m$id/c$id" || return 1; done
@@ -26,7 +26,8 @@ teardown() {
 # ---- Load -------------------------------------------------------------------------------------------------------------------------
 
 writers_start() { # writers_start N: they write through member N until it goes
-    ackwriter write "$QFS_ROOT/m$1/w$1" "$QFS_ROOT/state$1" "$RANDOM$1" 3 >>"$QFS_ROOT/writer$1" 2>&1 3>&- &
+    local seed=$RANDOM$1
+    ackwriter write "$QFS_ROOT/m$1/w$1" "$QFS_ROOT/state$1" "$seed" 3 >>"$QFS_ROOT/writer$1" 2>&1 3>&- &
     WRITERS[$1]=$!
     wait_until 20 writer_began "$!" "$QFS_ROOT/m$1/w$1"
 }
@@ -111,7 +112,7 @@ load_ends() {
     wait_until 30 hashes_agree
 }
 
-@test "members of the first release are replaced while programs write, go back, and forward again" {
+@test "members of an earlier release are replaced while programs write, go back, and forward again" {
     local round id
     load_begins
     for round in $(seq "${QFS_ROUNDS:-1}"); do
@@ -124,12 +125,15 @@ load_ends() {
     echo "$(grep -c . "$QFS_ROOT/steps") replacements, $(cat "$QFS_ROOT"/writer? | awk '{ n += $2 } END { print n + 0 }') commits acknowledged, none lost" >&3
 }
 
+only_from_first() { [ "$RELEASE" = $FIRST_RELEASE ] || skip "release $RELEASE knows every level"; }
+
 level_is() { # level_is N: on all members
     [ "$(cat "$QFS_ROOT"/m?/.quorum/config/level | sort -u)" = "$1" ]
 }
 
 @test "the level is raised while programs write, once all members know the next one" {
     local level q=$QFS_ROOT/m1/.quorum
+    only_from_first
     allow_log 'config/level.*the release of member 3 does not know level 2'
     load_begins
     replace 3 "$OLD"
@@ -147,6 +151,7 @@ level_is() { # level_is N: on all members
 }
 
 @test "the first release refuses what is above its level, and harms nothing" {
+    only_from_first
     member_stop 3
     run within 20 "$OLD" mount "$QFS_ROOT/d3" "$QFS_ROOT/m3" -f
     [[ $status = 1 && $output == *"its format is 5"* ]]

@@ -1,22 +1,25 @@
-# kill -9 of a mounted member under load; tests/crash/crash.sh ROUNDS SEED runs it longer.
+# kill -9 of a mounted member under load; tests/crash/crash.sh ROUNDS runs it longer.
 qfs_test_program(qfs_test_ackwriter ackwriter.c)
 set_target_properties(qfs_test_ackwriter PROPERTIES OUTPUT_NAME ackwriter)
 
 # kill -9 of members of a cluster, without a mount.
 add_executable(cluster_kill cluster_kill.c)
 target_link_libraries(cluster_kill PRIVATE qfs_replica)
-add_test(NAME crash/cluster COMMAND cluster_kill 12)
+add_test(NAME crash/cluster COMMAND ${QFS_ALONE} $<TARGET_FILE:cluster_kill> 12)
 set_tests_properties(crash/cluster PROPERTIES LABELS crash TIMEOUT 900)
+qfs_long_tests(crash/cluster)
 
 if(TARGET quorumfs)
     qfs_script_env(env)
-    set(QFS_CRASH_ROUNDS 200 CACHE STRING "Deaths in the crash test")
+    set(rounds 200)
     if(QFS_SANITIZE)
         set(rounds 20)
-    else()
-        set(rounds ${QFS_CRASH_ROUNDS})
     endif()
-    add_test(NAME crash/kill COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh ${rounds})
-    set_tests_properties(crash/kill PROPERTIES LABELS crash TIMEOUT 900 ENVIRONMENT "${env}")
-    qfs_long_tests(180 crash/kill)
+    add_test(NAME crash/kill COMMAND ${QFS_ALONE} ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh ${rounds})
+    set_tests_properties(crash/kill PROPERTIES LABELS "crash;long" TIMEOUT 1800 ENVIRONMENT "${env}")
+    if(QFS_FAILPOINTS)
+        add_test(NAME crash/points COMMAND ${QFS_ALONE} ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh 0)
+        set_tests_properties(crash/points PROPERTIES LABELS crash TIMEOUT 900 ENVIRONMENT "${env}")
+        qfs_slow_tests(40 crash/points)
+    endif()
 endif()

@@ -21,6 +21,7 @@
 
 #include "replica/replica.h"
 #include "store/base/clock.h"
+#include "tests/lib/tier.h"
 
 enum { MEMBERS = 3, WRITERS = 3, DEPTH = 64, LINES_MAX = 1 << 20, PATIENCE_MS = 60000, TIMEOUT_MS = 5000 };
 enum { UNKNOWN, ACKED };
@@ -408,7 +409,7 @@ static void clean_up(void)
 int main(int argc, char **argv)
 {
     int rounds = argc > 1 ? atoi(argv[1]) : 12, faults;
-    unsigned seed = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : (unsigned)clock_realtime_ns();
+    unsigned seed = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : tier_seed();
 
     printf("%d rounds, seed %u\n", rounds, seed);
     fflush(stdout);

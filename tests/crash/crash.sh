@@ -1,11 +1,12 @@
 #!/bin/bash
-# crash.sh [ROUNDS [SEED]]: kills a mounted member again and again while writers run, and after each death mounts the same directory
-# and looks whether every acknowledged commit is there, whole. A death is kill -9 at a random moment, or at a named point of the
-# program (QUORUMFS_FAILPOINTS): in the middle of an apply, a checkpoint, a compaction, a marker snapshot, or while starting.
-# The seed is printed; the same seed makes the same decisions (not the same timing).
+# crash.sh [ROUNDS]: kills a mounted member again and again while writers run, and after each death mounts the same directory
+# and looks whether every acknowledged commit is there, whole. First it dies once at each named point of the program (QUORUMFS_FAILPOINTS):
+# in the middle of an apply, a checkpoint, a compaction, a marker snapshot. A point that is not reached fails the test. In each of the ROUNDS
+# after that, a death is kill -9 at a random moment, or at a point, or while starting. The same QFS_SEED makes the same decisions (not the
+# same timing).
 set -u
-ROUNDS=${1:-200} SEED=${2:-$(date +%s%N | cut -c8-16)}
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/harness.bash"
+ROUNDS=${1:-200} SEED=$QFS_SEED
 
 POINTS=(store.apply store.commit store.committed store.checkpoint store.compact replica.propose replica.committed replica.store
     replica.applied)
@@ -85,16 +86,58 @@ choose_death() {
     esac
 }
 
-write_and_die() {
-    local big=0 writer rc=0
-    draw 2
-    ((DRAWN)) || big=1
-    within 60 ackwriter write "$MNT" "$QFS_ROOT/state" "$SEED$round" 8 $big >"$QFS_ROOT/writer" 2>&1 &
+writers_start() { # writers_start BIG
+    within 60 ackwriter write "$MNT" "$QFS_ROOT/state" "$SEED$round" 8 "$1" >"$QFS_ROOT/writer" 2>&1 &
     writer=$!
+}
+
+compact() { timeout 5 bash -c "r=\$(cat $MNT/.quorum/revision) && echo \$((r > 50 ? r - 50 : 1)) > $MNT/.quorum/compact"; } 2>/dev/null
+
+count_death() { # the daemon was killed, and its writers have seen nothing else than that
+    local rc=0
+    [ "$(cat "$MNT.exit")" = 137 ] || give_up "it ended by itself with status $(cat "$MNT.exit")"
+    wait $writer || rc=$?
+    ((rc == 0)) || { cat "$QFS_ROOT/writer"; give_up "a writer got an error that a death does not explain, or hung (status $rc)"; }
+    how=${how%%,*}
+    DEATHS[$how]=$((${DEATHS[$how]:-0} + 1))
+}
+
+is_dead_or_compacts() { [ -s "$MNT.exit" ] || { [ "$how" != store.compact ] || compact; false; }; }
+
+# die_at POINT HIT: under load, at that hit of the point. If the start gets there by itself, at a later one.
+die_at() {
+    local hit=$2
+    how=$1
+    daemon_stop || give_up "no clean end"
+    until QUORUMFS_TEST_MARKER_BYTES=2000000 QUORUMFS_FAILPOINTS=$how=crash@$hit daemon_start 2>"$QFS_ROOT/start.err"; do
+        ((++hit < $2 + 20)) || give_up "does not start: $(cat "$QFS_ROOT/start.err")"
+        umount -l "$MNT" 2>/dev/null
+    done
+    writers_start 1
+    wait_until 30 is_dead_or_compacts || give_up "the point was never reached"
+    count_death
+    start_again
+    verify || give_up "acknowledged commits are missing, or what is there is not whole"
+}
+
+die_at_each_point() {
+    local point
+    for point in "${POINTS[@]}" replica.marker replica.marked; do
+        round=$((round + 1))
+        case $point in
+            store.checkpoint | store.compact | replica.mark*) die_at "$point" 2 ;;
+            *) draw 20 && die_at "$point" $((DRAWN + 20)) ;;
+        esac
+    done
+}
+
+write_and_die() {
+    draw 2
+    writers_start $((DRAWN == 0))
     draw 200
     sleep 0.$(printf %03d $((DRAWN + 30)))
     draw 3
-    ((DRAWN)) || [ -s "$MNT.exit" ] || (timeout 5 bash -c "r=\$(cat $MNT/.quorum/revision) && echo \$((r > 50 ? r - 50 : 1)) > $MNT/.quorum/compact") 2>/dev/null
+    ((DRAWN)) || [ -s "$MNT.exit" ] || compact
     [[ $how == random* ]] || await_death 300 || how=random
     if [ -s "$MNT.exit" ]; then
         how=${how#random, or } # it met the other point
@@ -102,11 +145,7 @@ write_and_die() {
         kill -9 "$(daemon_pid)" 2>/dev/null
     fi
     await_death $((PATIENCE * 1000)) || give_up "kill -9 did not end it"
-    [ "$(cat "$MNT.exit")" = 137 ] || give_up "it ended by itself with status $(cat "$MNT.exit")"
-    wait $writer || rc=$?
-    ((rc == 0)) || { cat "$QFS_ROOT/writer"; give_up "a writer got an error that a death does not explain, or hung (status $rc)"; }
-    how=${how%%,*}
-    DEATHS[$how]=$((${DEATHS[$how]:-0} + 1))
+    count_death
 }
 
 # ---- The run ---------------------------------------------------------------------------------------------------------------------
@@ -117,13 +156,15 @@ trap 'exit 130' INT TERM
 echo "seed $SEED, $ROUNDS rounds"
 STATE=$((10#$SEED % 0x7fffffff)) points= how=random round=0
 daemon_start -o retain=revisions:2000 || exit 1
-for ((round = 1; round <= ROUNDS; round++)); do
+[ "${QFS_FAILPOINTS:-1}" != 1 ] || die_at_each_point
+how=random
+for ((round += 1, last = round + ROUNDS - 1; round <= last; round++)); do
     write_and_die
     umount -l "$MNT" 2>/dev/null
     draw 5
     ((DRAWN)) || check
     choose_death
-    ((round < ROUNDS)) || points= # the last one is to end cleanly
+    ((round < last)) || points= # the last one is to end cleanly
     start_again "$points"
     verify_or_again
 done
@@ -136,5 +177,5 @@ log_check || give_up "unexpected lines in the log"
 marker=$(cd "$DIR/raft" && ls snapshot-*.meta 2>/dev/null | tail -1)
 acknowledged=$(cut -d' ' -f2 "$QFS_ROOT/writer")
 nothing_left || exit 1
-echo "$ROUNDS deaths in $((SECONDS - STARTED)) s, $acknowledged commits acknowledged, none lost; last marker: ${marker:-none}"
+echo "$last deaths in $((SECONDS - STARTED)) s, $acknowledged commits acknowledged, none lost; last marker: ${marker:-none}"
 for how in "${!DEATHS[@]}"; do echo "  ${DEATHS[$how]} $how"; done | sort -rn

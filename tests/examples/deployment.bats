@@ -89,6 +89,7 @@ E
     [ -e NEWDIR/CURRENT ]
 }
 
+# bats test_tags=long
 @test "the runtime packages of the container hold every library of the program" { # others come with them
     local lib package
     for lib in $(readelf -d "$QUORUMFS" | sed -n 's/.*(NEEDED).*\[\(.*\)\].*/\1/p'); do

@@ -25,6 +25,7 @@ E
     same "left out" "$(sed 's/.*: //' "$S/left" | paste -sd' ')" '/dir/ /services/web/2'
 }
 
+# bats test_tags=long
 @test "a second time only what has changed is written" {
     local before
     etcd_says | "$QFS_EXAMPLES/from-etcd.py" . >/dev/null 2>&1 || true
@@ -35,6 +36,7 @@ E
     holds plain y
 }
 
+# bats test_tags=long
 @test "a key that cannot be written ends it with a sentence" {
     mkdir plain
     fails_with 'stopped at plain: Is a directory' "$QFS_EXAMPLES/from-etcd.py" . < <(etcd_says)
@@ -58,6 +60,7 @@ etcd_end() {
     wait "$ETCD" || true
 }
 
+# bats test_tags=long
 @test "what goes to an etcd and comes back is the same, whatever its names and bytes" {
     etcd_start
     python3 -c '

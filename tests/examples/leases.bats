@@ -30,7 +30,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 @test "service-register.sh: announced while the service runs; gone at once when it ends" {
     mkdir services
     local ttl
-    for ttl in 5 600; do # renewed; and then nobody waits for its end
+    for ttl in $(rounds_of 600 "5 600"); do # renewed; and then nobody waits for its end
         background env TTL=$ttl "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" 10.0.0.7:80 "${runs[@]}" "$S/runs$ttl"
         wait_until 10 test -e "$S/runs$ttl" # announced before that
         holds services/1 '10.0.0.7:80\n'
@@ -54,6 +54,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     same leases "$(ls "$MNT/.quorum/leases")" ''
 }
 
+# bats test_tags=long
 @test "service-register.sh: killed, with its service: gone after the TTL" {
     background env TTL=5 "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" v "${runs[@]}" "$S/runs"
     wait_until 10 test -e "$S/runs" # announced before that
@@ -89,6 +90,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     same "left behind" "$(ls queue/doing queue/workers queue/todo queue/failed | grep -v : | tr -d '\n')" ''
 }
 
+# bats test_tags=long
 @test "work-queue.sh: a job of a worker that is killed is done by another one, and finished once" {
     local i
     mkdir -p queue/todo

@@ -126,6 +126,7 @@ type_blocks() {
     type_blocks "$QFS_ROOT/readme"
 }
 
+# bats test_tags=long
 @test "what quorumfs(7) types on one machine works, and again" {
     blocks_of "$PAGES.7" "$QFS_ROOT/page7"
     same "lines" "$(($(cat "$QFS_ROOT/page7"/* | wc -l) >= 90))" 1
@@ -178,6 +179,7 @@ role_of() { at 1 cat "/mnt/q/.quorum/members/$1/role"; }
     same "members" "$(at 1 ls /mnt/q/.quorum/members | paste -sd' ')" '1 3 4'
 }
 
+# bats test_tags=long
 @test "a cluster of one gets an address by the lines of quorumfs(7), and another joins it" {
     local line
     blocks_of "$PAGES.7" "$QFS_ROOT/address"
@@ -191,6 +193,7 @@ role_of() { at 1 cat "/mnt/q/.quorum/members/$1/role"; }
     becomes "what the newcomer reads" hello at 4 cat /mnt/q/greeting
 }
 
+# bats test_tags=long
 @test "what the quickstart and the three members say can be typed, and again" {
     local program again
     for program in quickstart three-members; do
@@ -233,6 +236,7 @@ for line, after in zip(lines, lines[1:]):
 E
 }
 
+# bats test_tags=long
 @test "the examples of quorumfs(5) and quorumfs(8) work, and again" {
     local again
     examples_of "$PAGES.8" >"$QFS_ROOT/quorumfs.8"

@@ -1,24 +1,22 @@
-# Fuzzers of everything that reads bytes it did not write. With clang they are libFuzzer programs, guided by coverage; with gcc the
-# same functions get seeded random mutations of the same seeds (driver.c).
+# Fuzzers of everything that reads bytes it did not write. In the preset `fuzz` they are libFuzzer
+# programs, guided by coverage, for the hunt. Elsewhere the same functions get a fixed number of
+# random mutations of the same seeds (driver.c).
 #
-#   fuzz_x -max_total_time=3600 DIR      (clang)         FUZZ_SECONDS=3600 fuzz_x      (gcc)
-
-set(FUZZ_SECONDS 15 CACHE STRING "Seconds for each fuzzer in ctest")
+#   fuzz_x -max_total_time=3600 DIR      (libFuzzer)         fuzz_x 1000000      (driver.c)
 
 function(qfs_fuzz name)
     add_executable(fuzz_${name} fuzz_${name}.c)
     target_link_libraries(fuzz_${name} PRIVATE ${ARGN})
-    if(CMAKE_C_COMPILER_ID STREQUAL "Clang" AND QFS_SANITIZE MATCHES "address")
-        target_compile_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+    if(CMAKE_C_FLAGS MATCHES "fuzzer-no-link")
+        target_sources(fuzz_${name} PRIVATE corpus.c)
         target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-        add_test(NAME fuzz/${name} COMMAND fuzz_${name} -max_total_time=${FUZZ_SECONDS} -max_len=4096 -rss_limit_mb=2048 -print_final_stats=1)
+        add_test(NAME fuzz/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/guided.sh $<TARGET_FILE:fuzz_${name}>)
+        qfs_long_tests(fuzz/${name})
     else()
         target_sources(fuzz_${name} PRIVATE driver.c)
-        add_test(NAME fuzz/${name} COMMAND ${CMAKE_COMMAND} -E env FUZZ_SECONDS=${FUZZ_SECONDS} $<TARGET_FILE:fuzz_${name}>)
+        add_test(NAME fuzz/${name} COMMAND fuzz_${name})
     endif()
-    math(EXPR timeout "${FUZZ_SECONDS} + 60")
-    set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
-    qfs_busy_tests(${FUZZ_SECONDS} fuzz/${name})
+    set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 900)
 endfunction()
 
 qfs_fuzz(entry qfs_store)

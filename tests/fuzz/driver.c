@@ -1,13 +1,14 @@
-/* Runs a fuzzer without libFuzzer: random mutations of its seeds for FUZZ_SECONDS (15), from the seed FUZZ_SEED (the time). The input
- * under test is kept in a file until it has passed, so that a crash leaves it behind. */
+/* Runs a fuzzer without libFuzzer: `fuzz_x [INPUTS]` tries so many (2000) random mutations of its
+ * seeds, drawn by QFS_SEED. The input under test is kept in a file until it has passed, so that a
+ * crash leaves it behind. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/tier.h"
 
 enum { INPUT_MAX = 4096 };
 
@@ -61,11 +62,10 @@ static void keep(const char *path, const uint8_t *input, size_t len)
         close(fd);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const char *seconds = getenv("FUZZ_SECONDS"), *seed = getenv("FUZZ_SEED");
-    unsigned start = seed ? (unsigned)strtoul(seed, NULL, 10) : (unsigned)time(NULL);
-    time_t end = time(NULL) + (seconds ? atoi(seconds) : 15);
+    size_t wanted = argc > 1 ? strtoul(argv[1], NULL, 10) : 2000;
+    unsigned start = tier_seed();
     static uint8_t input[INPUT_MAX];
     char path[] = "/tmp/fuzz-input.XXXXXX";
     size_t seeds = 0, runs = 0, len;
@@ -75,19 +75,17 @@ int main(void)
         close(fd);
     while (fuzz_seed(seeds, input, sizeof input))
         seeds++;
-    printf("FUZZ_SEED=%u, %zu seeds, the input under test is in %s\n", start, seeds, path);
+    printf("QFS_SEED=%u, %zu seeds, the input under test is in %s\n", start, seeds, path);
     fflush(stdout);
     srand(start);
     for (size_t i = 0; i < seeds; i++) {
         len = fuzz_seed(i, input, sizeof input);
         LLVMFuzzerTestOneInput(input, len);
     }
-    while (time(NULL) < end) {
-        for (int i = 0; i < 100; i++, runs++) {
-            len = mutate(input, fuzz_seed((size_t)rand() % seeds, input, sizeof input));
-            keep(path, input, len);
-            LLVMFuzzerTestOneInput(input, len);
-        }
+    for (; runs < wanted; runs++) {
+        len = mutate(input, fuzz_seed((size_t)rand() % seeds, input, sizeof input));
+        keep(path, input, len);
+        LLVMFuzzerTestOneInput(input, len);
     }
     unlink(path);
     printf("%zu inputs passed\n", runs);

@@ -1,4 +1,4 @@
-/* What a fuzzer defines, and the seeds it begins with where libFuzzer is not at hand. */
+/* What a fuzzer defines, and the seeds it begins with. */
 #ifndef QFS_TESTS_FUZZ_H
 #define QFS_TESTS_FUZZ_H
 

@@ -22,15 +22,6 @@ foreach(program actor becomes events guard inject race syscall)
     set_target_properties(qfs_test_${program} PROPERTIES OUTPUT_NAME ${program})
 endforeach()
 
-# qfs_rounds(VAR EVERYDAY LONG): as rounds_of in harness.bash, by the environment in which cmake is run.
-function(qfs_rounds var everyday long)
-    if("$ENV{QFS_LONG}" STREQUAL "")
-        set(${var} ${everyday} PARENT_SCOPE)
-    else()
-        set(${var} ${long} PARENT_SCOPE)
-    endif()
-endfunction()
-
 # qfs_script_env(VAR): what every test script finds in its environment.
 function(qfs_script_env var)
     set(scale 1)
@@ -44,36 +35,30 @@ function(qfs_script_env var)
     set(${var} "${${var}}" PARENT_SCOPE)
 endfunction()
 
-# qfs_bats_test(NAME FILE LABEL TIMEOUT [VARIABLE=VALUE...]): one file of bats tests is one test of ctest. It is run by
-# the command in QFS_TEST_WRAPPER, if there is one. Its tests with the tag `bulk` are another one, NAME-bulk. The thread
-# sanitizer leaves out those with the tag `serial`.
+# qfs_bats_test(NAME FILE LABEL TIMEOUT [VARIABLE=VALUE...]): one file of bats tests is one test of
+# ctest. The command in QFS_TEST_WRAPPER runs it, if there is one.
 function(qfs_bats_test name file label timeout)
     qfs_script_env(env)
     if(QFS_SANITIZE)
         math(EXPR timeout "${timeout} * 4")
     endif()
-    set(bats ${QFS_TEST_WRAPPER} ${BATS} --print-output-on-failure --timing)
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
-    file(STRINGS ${file} has_bulk REGEX "^# bats test_tags=bulk$")
-    if(has_bulk)
-        add_test(NAME ${name}-bulk COMMAND ${bats} --filter-tags bulk ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-        set_tests_properties(${name}-bulk PROPERTIES LABELS "${label};bulk" TIMEOUT ${timeout} ENVIRONMENT "${env};QFS_TIME_SCALE=4;${ARGN}")
-    endif()
-    set(tags !bulk)
-    if(QFS_SANITIZE STREQUAL "thread")
-        qfs_rounds(tags !bulk,!serial !bulk)
-    endif()
-    add_test(NAME ${name} COMMAND ${bats} --filter-tags ${tags} ${file} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    add_test(NAME ${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+        COMMAND ${QFS_ALONE} ${QFS_TEST_WRAPPER} ${PROJECT_SOURCE_DIR}/tests/lib/tier.sh ${file})
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} ENVIRONMENT "${env};${ARGN}")
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+    file(STRINGS ${file} all_long REGEX "^# bats file_tags=long$")
+    if(all_long)
+        qfs_long_tests(${name})
+    endif()
 endfunction()
 
-# qfs_bulk_tests(NAME...): they show that large numbers work. The sanitizers see them only with QFS_LONG=1.
-function(qfs_bulk_tests)
-    set_property(TEST ${ARGN} APPEND PROPERTY LABELS bulk)
+# qfs_long_tests(NAME...): only the hunt runs them.
+function(qfs_long_tests)
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS long)
 endfunction()
 
-# qfs_long_tests(SECONDS NAME...): they take about so long, on two processors, and begin before others, so that none is left over in the end.
-function(qfs_long_tests seconds)
+# qfs_slow_tests(SECONDS NAME...): they take about so long, on two processors, and begin before others, so that none is left over in the end.
+function(qfs_slow_tests seconds)
     set_tests_properties(${ARGN} PROPERTIES COST ${seconds})
 endfunction()
 
@@ -83,4 +68,4 @@ function(qfs_busy_tests seconds)
 endfunction()
 
 set(QFS_TESTBIN ${QFS_TESTBIN} PARENT_SCOPE)
-set(BATS ${BATS} PARENT_SCOPE)
+set(QFS_ALONE ${CMAKE_CURRENT_SOURCE_DIR}/alone.sh PARENT_SCOPE) # before the command of a test that mounts or listens

@@ -25,7 +25,7 @@ between_file() {
     wait_until 10 grep -q ready delay.out
     cd / || return 1
     for id in 1 2 3; do
-        "$QUORUMFS" init "$QFS_ROOT/d$id" --id $id --cluster "$list" --listen "127.0.0.1:${own[id]}" "$@" >/dev/null || return 1
+        "$QUORUMFS" init "$QFS_ROOT/d$id" --id $id --cluster "$list" --listen "127.0.0.1:${own[id]}" "$@" "${PATIENT[@]}" >/dev/null || return 1
         export "M$id=$QFS_ROOT/m$id" "PORT$id=${own[id]}"
     done
     members_start && wait_all_serve

@@ -56,12 +56,17 @@ find_ports() {
 
 in_its_network() { ${QFS_IN:+nsenter --net="$QFS_IN"} "$@"; } # where its address is one of the machine's
 
+# Options of init. In the everyday run no session lapses and no leader is replaced because the machine is busy. The members
+# notice a killed leader by its connections. The hunt has the short times of the program, or of the test.
+PATIENT=(--session-ttl 1h --election-timeout 10s)
+! in_hunt || PATIENT=()
+
 # cluster_init [OPTION...]: makes the directories of all members. The cluster is closed, unless CLUSTER_KEY is empty.
 cluster_init() {
     local id key=${CLUSTER_KEY-$QFS_ROOT/key}
     if [ -n "${QFS_NETNS:-}" ]; then export CLUSTER_LIST=$(list_of_namespaces); else find_ports; fi
     for id in $(members); do
-        on "$id" in_its_network "$QUORUMFS" init "$QFS_ROOT/d$id" --id "$id" --cluster "$CLUSTER_LIST" ${key:+--key "$key"} "$@" >/dev/null || return 1
+        on "$id" in_its_network "$QUORUMFS" init "$QFS_ROOT/d$id" --id "$id" --cluster "$CLUSTER_LIST" ${key:+--key "$key"} "$@" "${PATIENT[@]}" >/dev/null || return 1
         export "M$id=$QFS_ROOT/m$id"
     done
 }

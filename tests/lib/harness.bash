@@ -9,12 +9,13 @@
 #
 # From the environment: QUORUMFS the program; QFS_TESTBIN the programs of tests/lib; QFS_TIME_SCALE says how slow the build is;
 # QFS_TEST_ON=tmpfs mounts a tmpfs instead (tests of plain POSIX behaviour must pass there: it tests the tests);
-# QFS_TEST_UMASK and QFS_TEST_UID: how the commands given to `x` are run.
+# QFS_TEST_UMASK and QFS_TEST_UID: how the commands given to `x` are run. QFS_LONG=1 is the hunt; QFS_SEED the seed of all that is random.
 
 QFS_LIB=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 : "${QFS_TEST_ON:=quorumfs}" "${QFS_TIME_SCALE:=1}" "${QFS_TEST_UMASK:=022}" "${QFS_TEST_UID:=0}" "${QFS_TESTBIN:?names the directory of the test programs}"
-: "${TMPDIR:=/tmp}"
-export QFS_TEST_ON QFS_TIME_SCALE QFS_TEST_UMASK QFS_TEST_UID QFS_TESTBIN QUORUMFS
+: "${TMPDIR:=/tmp}" "${QFS_SEED:=1}"
+RANDOM=$QFS_SEED
+export QFS_SEED QFS_TEST_ON QFS_TIME_SCALE QFS_TEST_UMASK QFS_TEST_UID QFS_TESTBIN QUORUMFS
 [ "$QFS_TEST_ON" = tmpfs ] || : "${QUORUMFS:?names the program}"
 
 . "$QFS_LIB/cleanup.bash"
@@ -69,8 +70,10 @@ within() { # within SECONDS COMMAND...: runs a program, and kills it when it han
     timeout -k 2 $seconds "$@"
 }
 
-# rounds_of EVERYDAY LONG: how often a test repeats what is a matter of chance. QFS_LONG=1 asks for the second.
-rounds_of() { if [ -n "${QFS_LONG:-}" ]; then echo "$2"; else echo "$1"; fi; }
+in_hunt() { [ -n "${QFS_LONG:-}" ]; }
+
+# rounds_of EVERYDAY LONG: how often a test repeats what is a matter of chance.
+rounds_of() { if in_hunt; then echo "$2"; else echo "$1"; fi; }
 
 ms_since() { echo $((($(date +%s%N) - $1) / 1000000)); } # ms_since "$(date +%s%N)"
 
@@ -285,6 +288,13 @@ daemon_kill() { # kill -9, and takes the dead mount away
 # allow_log REGEX: errors and warnings that match are expected, from now on, in this file's daemons.
 allow_log() { printf '%s\n' "$1" >>"$QFS_ROOT/allowed"; }
 
+# allow_busy_machine: these warnings can be true of a sound program that gets no processor for a while.
+allow_busy_machine() {
+    allow_log 'replay: replaced a worker that was stuck'
+    allow_log 'peer: (member [0-9]+ at|the connection of member)'
+    allow_log 'replica: stopping with requests that were not answered in time'
+}
+
 # expect_log REGEX: waits for such a line, which is then no surprise.
 expect_log() {
     wait_until 5 grep -Eq -- "$1" "$MNT.log" || { fail "no log line matches: $1"; tail -5 "$MNT.log" >&2; return 1; }
@@ -329,8 +339,13 @@ root_file() {
     UBSAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:print_stacktrace=1:${UBSAN_OPTIONS:-}"
     TSAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:exitcode=99:${TSAN_OPTIONS:-}"
     export QFS_ROOT DIR MNT PATH ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
-    # What a slow build needs longer for is no timeout. (QFS_TIMEOUTS=wanted: for tests that are about what comes of one.)
-    [ "$QFS_TIME_SCALE" = 1 ] || [ "${QFS_TIMEOUTS:-}" = wanted ] || export QUORUMFS_TIMEOUT=$((5 * QFS_TIME_SCALE))s
+    if in_hunt; then
+        # What a slow build needs longer for is no timeout. (QFS_TIMEOUTS=wanted: for tests that are about what comes of one.)
+        [ "$QFS_TIME_SCALE" = 1 ] || [ "${QFS_TIMEOUTS:-}" = wanted ] || export QUORUMFS_TIMEOUT=$((5 * QFS_TIME_SCALE))s
+    else
+        export QUORUMFS_TIMEOUT=60s
+        allow_busy_machine
+    fi
     guard $$ bash "$QFS_LIB/cleanup.bash" "$QFS_ROOT" </dev/null >/dev/null 2>&1 3>&-
 }
 

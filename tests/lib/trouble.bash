@@ -5,12 +5,13 @@
 #     trouble_during "KIND..." SEED COMMAND...   both around a command; no kind: only the command
 #
 # Kinds: kill (-9, and started again), pause (SIGSTOP), unplug (no packets), stop (SIGTERM, and mounted again), leader-KIND (on whoever
-# leads), all (kill -9 of all at once). What happened is in $QFS_ROOT/trouble.log:
+# leads), aimed-KIND (on the member that the test's function trouble_aim names, and as long as a fault may last), all (kill -9 of all at once). What happened is in $QFS_ROOT/trouble.log:
 # lines TIME begin|end KIND MEMBER SECONDS [LEADER], and at last TIME quiet. TROUBLE_TENTHS is how long a fault lasts at most, in tenths of a second (30).
 
 trouble_pick() { # trouble_pick KIND: the member that it meets
     local l=
     [[ $1 != leader-* ]] || l=$(leader 2>/dev/null) || true
+    [[ $1 != aimed-* ]] || l=$(trouble_aim) || true
     echo "${l:-$((RANDOM % CLUSTER_SIZE + 1))}"
 }
 
@@ -18,9 +19,10 @@ trouble_once() {
     local kind=$1 id pause
     id=$(trouble_pick "$kind")
     pause=$((RANDOM % (${TROUBLE_TENTHS:-30} - 5) + 5))
+    [[ $kind != aimed-* ]] || pause=${TROUBLE_TENTHS:-30}
     pause=$((pause / 10)).$((pause % 10))
     trouble_note begin "$kind" "$id" "$pause" "$(leader 2>/dev/null)"
-    case ${kind#leader-} in
+    case ${kind#*-} in
         kill)
             kill -9 "$(on "$id" daemon_pid)" && on "$id" daemon_gone 137
             sleep "$pause"

@@ -1,11 +1,11 @@
 # What can be seen without running the program: layers, sizes, documents, what is installed.
 function(qfs_lint name)
-    add_test(NAME lint/${name} COMMAND ${ARGN})
+    add_test(NAME lint/${name} COMMAND ${QFS_ALONE} ${ARGN})
     set_tests_properties(lint/${name} PROPERTIES LABELS lint TIMEOUT 600)
 endfunction()
 
 qfs_lint(selftest ${CMAKE_CURRENT_SOURCE_DIR}/selftest.sh)
-foreach(check layers state functions hygiene scripts registered configure)
+foreach(check layers state functions hygiene scripts registered configure format)
     qfs_lint(${check} ${CMAKE_CURRENT_SOURCE_DIR}/${check}.sh ${PROJECT_SOURCE_DIR})
 endforeach()
 set(flags -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${PROJECT_BINARY_DIR} -I${PROJECT_BINARY_DIR}/store ${FUSE3_CFLAGS} ${RAFT_CFLAGS})
@@ -15,3 +15,5 @@ qfs_lint(man ${CMAKE_CURRENT_SOURCE_DIR}/man.sh ${PROJECT_SOURCE_DIR} $<TARGET_F
 qfs_lint(install ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${PROJECT_BINARY_DIR})
 qfs_lint(completion ${CMAKE_CURRENT_SOURCE_DIR}/completion.sh ${PROJECT_SOURCE_DIR} $<TARGET_FILE:quorumfs>)
 qfs_lint(package ${CMAKE_CURRENT_SOURCE_DIR}/package.sh ${PROJECT_BINARY_DIR})
+qfs_long_tests(lint/package lint/configure lint/selftest)
+qfs_busy_tests(60 lint/tidy)

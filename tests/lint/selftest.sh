@@ -21,6 +21,7 @@ good_tree() {
     chmod +x "$tree/tests/run.sh" "$tree/examples/quickstart.sh" "$tree/.ci/run"
     mkdir -p "$tree/tests/lint/tidy"
     (cd "$tree" && find . -name '*.[ch]' -printf '%P\n' >tests/lint/tidy/old)
+    printf '%s\n' fs/list.c tests/one.bats tests/run.sh examples/quickstart.sh | cat - "$tree/tests/lint/tidy/old" >"$tree/tests/lint/unformatted"
     # Right, and in the eyes of an analyzer that can follow lists it has to stay so.
     cat >"$tree/fs/list.c" <<'END'
 #include <stdlib.h>
@@ -49,7 +50,7 @@ finds() {
 }
 
 good_tree
-for check in layers state functions hygiene scripts registered tidy 'headers cc'; do
+for check in layers state functions hygiene scripts registered tidy format 'headers cc'; do
     read -r name arg <<<"$check"
     "$here/$name.sh" "$tree" $arg >"$tmp/out" 2>&1 || { echo "$name.sh fails on a tree that is right:"; cat "$tmp/out"; exit 1; }
 done
@@ -107,3 +108,11 @@ printf '#include <stdlib.h>\nint g(int *p);\nint g(int *p)\n{\n    free(p);\n   
 cp "$tree/fs/g.c" "$tree/fs/old.c"
 echo fs/old.c >>"$tree/tests/lint/tidy/old"
 finds tidy.sh 'a use after free in a new file'
+echo 'int  f;' >"$tree/fs/f.c"
+finds format.sh 'a new file of C that is not formatted'
+printf '#!/bin/bash\nrm $1\n' >"$tree/examples/new.sh"
+finds format.sh 'a word that is not quoted in a new script'
+for text in 'a=1' 'import os' 'def f(a):\n    return a'; do
+    printf '%b\n' "$text" >"$tree/tests/new.py"
+    finds format.sh "in a new file of Python: $text"
+done

@@ -4,19 +4,9 @@
 # was only moved to another folder is not new. The FLAGs are those of the compiler.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
+. "$here/new_files.bash"
 cd "$1"
 shift
-
-new_files() {
-    local name
-    declare -A old=() moved=()
-    while read -r name; do
-        if [ -e "$name" ]; then old[$name]=1; else moved[${name##*/}]=1; fi
-    done <tests/lint/tidy/old
-    find . -path './build*' -prune -o -name '*.[ch]' -printf '%P\n' | sort | while read -r name; do
-        [ "${old[$name]:-}${moved[${name##*/}]:-}" ] || echo "$name"
-    done
-}
 
 # 20000 steps for each function: the analyzer's default takes ten times as long, and finds the same.
 options=(--quiet --config-file="$here/../../.clang-tidy")
@@ -32,7 +22,7 @@ check() {
 }
 export -f check
 
-if ! new_files | xargs -rd '\n' -P "$(nproc)" -I{} bash -c 'check "$@"' - \
+if ! new_files tests/lint/tidy/old '\.[ch]$' | xargs -rd '\n' -P "$(nproc)" -I{} bash -c 'check "$@"' - \
     {} "${options[@]}" -- -std=c11 -I"$here/tidy" -I. "$@"; then
     echo "If a file is not new, but has another name now, write that into tests/lint/tidy/old."
     exit 1

@@ -1,7 +1,7 @@
 /* Random commands to leases and to files that are attached to them, and a plain model of both: after each command every lease and every file is
  * compared.
  *
- *     check_leases [COMMANDS [SEED]]       environment: MODEL_SEED */
+ *     check_leases [COMMANDS [SEED]]       environment: QFS_SEED */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Random commands to the store's locks and to a plain model of them: every byte of a short range by itself, every two locks compared, every circle
  * looked for. After each command all that is held and waited for is compared, and who was told of it.
  *
- *     check_locks [COMMANDS [SEED]]       environment: MODEL_SEED */
+ *     check_locks [COMMANDS [SEED]]       environment: QFS_SEED */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

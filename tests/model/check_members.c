@@ -1,7 +1,7 @@
 /* Random commands to the table of members and to invitations, and a plain model of both: after each command every row is compared. The cluster
  * is open at level 1, then open at level 2, then closed, then at level 3.
  *
- *     check_members [COMMANDS [SEED]]       environment: MODEL_SEED */
+ *     check_members [COMMANDS [SEED]]       environment: QFS_SEED */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The model check: random commands to the store and to a plain model of it, compared result by result; every so often the whole
  * state, old revisions, events, counters, and the hash of a second store that got the same entries in other portions.
  *
- *     check_model [COMMANDS [SEED]]       environment: MODEL_SEED */
+ *     check_model [COMMANDS [SEED]]       environment: QFS_SEED */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 #include "tests/model/generate.h"
 #include "tests/model/model.h"
 #include "tests/unit/store/kit.h"
@@ -496,9 +497,8 @@ int main(int argc, char **argv)
 {
     static struct run run;
     int commands = argc > 1 ? atoi(argv[1]) : 100000, next_check = CHECK_EVERY, checks = 0;
-    const char *env = getenv("MODEL_SEED");
 
-    seed = argc > 2 ? strtoull(argv[2], NULL, 10) : env ? strtoull(env, NULL, 10) : (uint64_t)time(NULL);
+    seed = argc > 2 ? strtoull(argv[2], NULL, 10) : tier_seed();
     printf("model: %d commands, seed %" PRIu64 "\n", commands, seed);
     fflush(stdout);
     run.a.level = run.b.level = 1;

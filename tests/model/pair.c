@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 
 uint64_t pair_random(struct pair *p, uint64_t below)
 {
@@ -63,9 +64,7 @@ void pair_fini(struct pair *p)
 
 int pair_begin(struct pair *p, const char *what, int commands, int argc, char **argv)
 {
-    const char *env = getenv("MODEL_SEED");
-
-    pair_init(p, argc > 2 ? strtoull(argv[2], NULL, 10) : env ? strtoull(env, NULL, 10) : (uint64_t)time(NULL));
+    pair_init(p, argc > 2 ? strtoull(argv[2], NULL, 10) : tier_seed());
     commands = argc > 1 ? atoi(argv[1]) : commands;
     printf("%s: %d commands, seed %" PRIu64 "\n", what, commands, p->seed);
     fflush(stdout);

@@ -27,7 +27,7 @@ struct pair {
     } while (0)
 
 void pair_init(struct pair *p, uint64_t seed);
-/* For the main of a check of `what`, with arguments [COMMANDS [SEED]] and MODEL_SEED: pair_init; how many commands. */
+/* For the main of a check of `what`, with arguments [COMMANDS [SEED]] and QFS_SEED: pair_init; how many commands. */
 int pair_begin(struct pair *p, const char *what, int commands, int argc, char **argv);
 void pair_end(struct pair *p, const char *what); /* pair_fini, and says what the answers were */
 void pair_fini(struct pair *p); /* both are the same, and sound */

@@ -146,7 +146,8 @@ END
         seen=$(<f)
         ((seen >= last)) || fail "went back from $last to $seen"
         last=$seen
-        [ -s f ] && stat f >/dev/null
+        [ -s f ] || fail "f is missing or empty"
+        stat f >/dev/null
     done
     wait $writer
     holds f '399'
@@ -158,7 +159,6 @@ END
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 20 80)"
 }
 
-# bats test_tags=serial
 @test "git works behind barriers" {
     git init -q r 2>/dev/null
     cd r
@@ -299,6 +299,7 @@ END
     holds "../../.quorum/local/${T##*/}/d/f" 'x'
 }
 
+# bats test_tags=long
 @test "a barrier that is not answered in time leaves the working directory, and the way from it to .quorum" {
     daemon_stop
     daemon_start --timeout 2s

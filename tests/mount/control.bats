@@ -451,7 +451,7 @@ as() { setpriv --reuid="$1" --regid="$1" --clear-groups "${@:2}"; } # as UID COM
 }
 
 @test "settings of the member are shown" {
-    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $((5 * QFS_TIME_SCALE))s leased no"
+    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $(rounds_of 1m $((5 * QFS_TIME_SCALE))s) leased no"
 }
 
 # ---- compact -----------------------------------------------------------------------------------------------------------------------

@@ -13,9 +13,9 @@ as_tmpfs() { # as_tmpfs SEED
 }
 
 @test "three sessions that take turns see what they would see on tmpfs" {
-    as_tmpfs 1
+    as_tmpfs "$QFS_SEED"
 }
 
-@test "three sessions that take turns, with a seed that once failed, or QFS_SEED" {
-    as_tmpfs "${QFS_SEED:-1795361084}"
+@test "three sessions that take turns, with a seed that once failed" {
+    as_tmpfs 1795361084
 }

@@ -16,12 +16,10 @@ import random
 import stat
 import struct
 import sys
-import time
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 AT_FDCWD, NOREPLACE, EXCHANGE = -100, 1, 2
 NOBODY = 65534
-SECONDS = 15  # a slow machine does fewer steps
 HISTORY = int(os.environ.get("HISTORY", "25"))  # calls that are printed on a difference
 LONG_AGO = 1_000_000_000  # explicit times are below it, the clock is above
 NAMES = [b"a", b"b", b"c", b"d", b"e", b"sub", b"odd \xff\n\t", b"l" * 255, b"l" * 256]
@@ -414,9 +412,9 @@ def main():
         os.chmod(root, 0o777)
     print(f"seed {seed}", flush=True)
     driver = Driver(roots, seed)
-    done, end = 0, time.monotonic() + SECONDS
+    done = 0
     try:
-        while done < steps and time.monotonic() < end:
+        while done < steps:
             driver.step()
             done += 1
         driver.end()

@@ -65,6 +65,7 @@ teardown() { leave_test; }
     kill $tail
 }
 
+# bats test_tags=long
 @test "no reader ever sees an empty or a half-written file" {
     needs_quorumfs
     x 'echo "<start>" > f'
@@ -180,6 +181,7 @@ assert os.pread(fd, 1 << 20, 0) == old[:5]'
     cp f f.new && cmp f f.new
 }
 
+# bats test_tags=long
 @test "what cp copies within the tree is one content, however often it is overwritten" {
     head -c 300000 /dev/zero | tr '\0' a >"$S/a"
     head -c 300000 /dev/zero | tr '\0' b >"$S/b"

@@ -87,7 +87,7 @@ P
     daemon_start
 }
 
-# bats test_tags=serial
+# bats test_tags=long
 @test "what one user lists leaves room for others" {
     needs_failpoints
     daemon_stop
@@ -171,7 +171,7 @@ P
     same map "$(python3 -c 'import mmap,sys,hashlib; f=open(sys.argv[1],"rb"); print(hashlib.sha256(mmap.mmap(f.fileno(),0,prot=mmap.PROT_READ)).hexdigest())' "$(then_at $r f)")" "${sum%% *}"
 }
 
-# bats test_tags=bulk
+# bats test_tags=long
 @test "a large directory is listed whole as it was" {
     local r
     mkdir d
@@ -397,7 +397,7 @@ versions() { ls -v "$(past "$1")" | paste -sd' '; }
     exec 8<&-
 }
 
-# bats test_tags=serial
+# bats test_tags=long
 @test "a long history is listed whole" {
     local r
     python3 - "$T/f" <<'E'
@@ -412,8 +412,9 @@ E
     holds "$(past f/$((r - 1000)))" '1299\n'
 }
 
+# bats test_tags=long
 @test "random changes: every revision and every version is as it was, over compactions and new starts" {
-    local seed=${QFS_SEED:-$((RANDOM * 32768 + RANDOM))} steps=(300 200 100)
+    local seed=$QFS_SEED steps=(300 200 100)
     # All revisions are compared after each part. What a sanitizer can see is seen in fewer.
     [ -z "$QFS_SANITIZE" ] || steps=(100 70 40)
     within 60 python3 "$BATS_TEST_DIRNAME/past.py" "$Q" "$T" "$S/state" $seed ${steps[0]}
@@ -441,6 +442,7 @@ E
 
 compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
 
+# bats test_tags=long
 @test "retain compacts by itself, oldest first, and the space is used again" {
     local r size i
     x "echo revisions:300 > $Q/config/retain"
@@ -486,6 +488,7 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     rmdir "$Q/bookmarks/b"
 }
 
+# bats test_tags=long
 @test "bookmarks belong to who made them, and stay over a new start" {
     local r
     as_nobody "mkdir $Q/bookmarks/mine"

@@ -152,6 +152,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     mkdir "$L/a" # the name is free
 }
 
+# bats test_tags=long
 @test "touch renews; reading, listing and stat do not" {
     local begin looks
     mkdir "$L/a" "$L/b"
@@ -199,6 +200,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
 
 # ---- alive ----------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "alive: renewed while a process has it open for writing, and for its TTL after the last close" {
     mkdir "$L/a"
     echo 1 >"$L/a/keys/$t/f"
@@ -223,14 +225,16 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
 }
 
 @test "alive: held by children, ends with a process that is killed" {
-    local child
-    mkdir "$L/a"
+    local child ttl=$(rounds_of 10 2)
+    mkdir "$L/a" "$L/witness"
     echo 1 >"$L/a/keys/$t/f"
     bash -c "exec 9>$L/a/alive; sleep 1000 & echo \$! >$S/child" 3>&-
-    echo 2 >"$L/a/ttl"
-    sleep 4
+    echo "$ttl" >"$L/a/ttl"
+    echo $((ttl + 2)) >"$L/witness/ttl"
+    wait_until 30 gone "$L/witness"
     [ -e f ] || fail "the child holds it"
     kill -9 "$(cat "$S/child")"
+    in_hunt || echo 1 >"$L/a/ttl"
     wait_until 3 gone f
 }
 

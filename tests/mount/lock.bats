@@ -316,6 +316,7 @@ E
     python3 -c 'import fcntl; fcntl.lockf(open("f", "r+"), fcntl.LOCK_EX | fcntl.LOCK_NB)'
 }
 
+# bats test_tags=long
 @test "who waits to make a write lock of its read lock, and gets a signal, holds it as before or has got it" {
     within 60 python3 "$BATS_TEST_DIRNAME/../lib/upgrades.py" 6 6 "$T/f"
 }

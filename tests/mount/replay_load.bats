@@ -1,10 +1,11 @@
 # inotify for what other members change: many of them, fast ones, more than there is memory for.
+# bats file_tags=long
 load ../lib/harness
 load ../lib/replay
 
 # ---- How much, how fast -------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=bulk
+# bats test_tags=long
 @test "ten thousand files at once" {
     local i n=10000
     # A sanitizer makes the watcher so slow that the kernel's queue for it overflows.
@@ -28,7 +29,7 @@ load ../lib/replay
     same closed "$(grep -c CLOSE_WRITE "$S/events")" 50
 }
 
-# bats test_tags=bulk
+# bats test_tags=long
 @test "a watcher that does not read keeps nobody waiting" {
     record "$S/events" "$T"
     kill -STOP "$recorder"

@@ -170,8 +170,9 @@ load ../lib/replay
     holds g v
 }
 
+# bats test_tags=long
 @test "random local changes among others: the last event of a name is right" {
-    local seed=${QFS_SEED:-$RANDOM} i n
+    local seed=$QFS_SEED i n
     echo "seed $seed"
     RANDOM=$seed
     record "$S/events" "$T"

@@ -1,4 +1,5 @@
 # inotify for what other members change, and the mount itself: other mounts over it, its end, and the processes that tell.
+# bats file_tags=long
 load ../lib/harness
 load ../lib/replay
 

@@ -67,6 +67,7 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     A fails ENOTCONN close 3 || true
 }
 
+# bats test_tags=long
 @test "an acknowledged write survives the kill that follows it at once" {
     local i
     for i in 1 2 3 4 5; do
@@ -306,6 +307,7 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     daemon_start
 }
 
+# bats test_tags=long
 @test "fsync waits for what another process's close is committing, and says what becomes of it" {
     needs_failpoints
     daemon_stop
@@ -344,6 +346,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     daemon_start
 }
 
+# bats test_tags=long
 @test "a write that is not answered in time fails with ETIMEDOUT, and the mount works on" {
     needs_failpoints
     daemon_stop
@@ -360,6 +363,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     [ ! -e f ] || same size "$(stat -c %s f)" 10
 }
 
+# bats test_tags=long
 @test "a new file whose commit was not answered in time is a file like others once it has come" {
     needs_failpoints
     daemon_stop
@@ -380,6 +384,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
 }
 
 # A member without a quorum needs seconds to stop. Here a commit that is held makes it last.
+# bats test_tags=long
 @test "check and init --from wait for a member whose stop takes long" {
     needs_failpoints
     local check init
@@ -473,6 +478,7 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     same content "$(cat f)" newer
 }
 
+# bats test_tags=long
 @test "many mounts and kills in a row" {
     local i
     for i in 1 2 3 4 5 6; do

@@ -114,6 +114,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     wait_until 5 eval 'exec 7<"$Q/snapshot.db"'
 }
 
+# bats test_tags=long
 @test "a reader that stalls holds nobody up" {
     local before i
     exec 8<"$Q/snapshot.db"
@@ -217,6 +218,7 @@ flip() { # flip FILE OFFSET: one bit
 f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek(int(sys.argv[2])); f.write(bytes([b ^ 0x10]))' "$@"
 }
 
+# bats test_tags=long
 @test "a flipped bit anywhere is found, or is where nothing is" {
     local size i off
     echo v >f

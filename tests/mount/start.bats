@@ -5,7 +5,7 @@ teardown_file() { nothing_left; }
 # A directory and a mount point of its own for each test.
 setup() {
     needs_quorumfs
-    unset QUORUMFS_TIMEOUT
+    ! in_hunt || unset QUORUMFS_TIMEOUT
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
     DIR=$S/data MNT=$S/mnt
     mkdir -p "$MNT"
@@ -234,6 +234,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
 
 # ---- Refusals -------------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "a second daemon on the same DIR is refused" {
     local what
     daemon_start
@@ -456,6 +457,7 @@ timeout_of() { # the timeout that a mount started like this has
 }
 
 @test "settings: the command line wins over the environment, that over quorumfs.conf, that over the default" {
+    unset QUORUMFS_TIMEOUT
     same default "$(timeout_of)" 5s
     echo 'timeout = 6s' >"$DIR/quorumfs.conf"
     same conf "$(timeout_of)" 6s
@@ -467,6 +469,7 @@ timeout_of() { # the timeout that a mount started like this has
 }
 
 @test "quorumfs.conf is checked" {
+    unset QUORUMFS_TIMEOUT
     quorumfs init "$DIR" >/dev/null
     echo 'nosuch = 5' >"$DIR/quorumfs.conf"
     refuses 1 nosuch 5 timeout quorumfs.conf -- mount "$DIR" "$MNT"
@@ -734,6 +737,7 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     daemon_stop
 }
 
+# bats test_tags=long
 @test "status of a mount that does not answer, or whose process has died, says so soon" {
     local rc=0 begin=$(date +%s%N)
     daemon_start

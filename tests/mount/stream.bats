@@ -135,7 +135,7 @@ sys.exit(libc.renameat2(-100, b"b", -100, b"c", 2) and ctypes.get_errno())'
     becomes lines '' there a/b
 }
 
-# bats test_tags=serial
+# bats test_tags=long
 @test "in a tree that is deeper than any path each change is told, and costs little" {
     local before after
     before=$(awk '/^VmHWM/ { print $2 }' "/proc/$(daemon_pid)/status")
@@ -618,7 +618,7 @@ P
     becomes "and resumes" 'put g' here "$(tail -1 "$S/out" | cut -f1)"
 }
 
-# bats test_tags=bulk
+# bats test_tags=long
 @test "pages that were read for streams which nobody reads are bounded for each user" {
     needs_failpoints
     local from

@@ -244,7 +244,7 @@ def whole(name, r, first, last):
 
 def run(mnts, events, out):
     members, q, stop, final, keep = len(mnts), mnts[0] + '/.quorum', mp.Event(), mp.Value('q', 0), min(KEEP, events * 2 // 3)
-    seed = int(os.environ.get('SEED', time.time()))
+    seed = int(os.environ.get('QFS_SEED', 1))
     print('seed', seed, flush=True)
     first = revision(q)
     kinds = ['fast', 'slow', 'again', 'again', 'dir1']

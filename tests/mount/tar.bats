@@ -336,7 +336,7 @@ t.close()' "$t" >"$X/tree.tar" 2>/dev/null || true
     same status "$(cat "$X/status")" "failed tree.tar: \"$t/many/16383\": more than a transaction may have, which is 16384 changes and 64 MiB"
 }
 
-# bats test_tags=bulk
+# bats test_tags=long
 @test "more files than there are inode numbers in stock" {
     mkdir -p "$S/in/$t"
     python3 -c '

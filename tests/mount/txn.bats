@@ -635,7 +635,6 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     rm -f f*
 }
 
-# bats test_tags=serial
 @test "nothing gets past 64 MiB, however it is written" {
     echo old >f
     begin a
@@ -710,6 +709,7 @@ P
     echo 1M >"$Q/config/max-value"
 }
 
+# bats test_tags=long
 @test "the last operation that there is room for can be used" {
     needs_failpoints
     daemon_stop
@@ -737,7 +737,7 @@ P
     daemon_start
 }
 
-# bats test_tags=serial
+# bats test_tags=long
 @test "thousands of files are changed and then removed in one transaction" {
     begin a
     (cd "$X" && within 60 python3 -c 'for i in range(3000): open("%d" % i, "w").close()')
@@ -753,7 +753,7 @@ open("left", "w").close()')
     same "what is left" "$(ls)" left
 }
 
-# bats test_tags=serial
+# bats test_tags=long
 @test "what all transactions of a user keep in memory is bounded" {
     mkdir -m 777 d
     as_nobody timeout $((60 * QFS_TIME_SCALE)) python3 - "$Q/txn" "$t" <<'P'
@@ -829,6 +829,7 @@ P
     daemon_start
 }
 
+# bats test_tags=long
 @test "finished ones take no room from others, and when there is none that is said" {
     needs_failpoints
     local i uid

@@ -182,6 +182,7 @@ assert sizes == {50}, sizes' "$(rounds_of 100 2000)"
 @test "a file has the times that its writer was told before it closed it" {
     python3 -c '
 import os, time
+compared = 0
 for i in range(30):
     for name, flags in (("new%d" % i, os.O_CREAT), ("old", os.O_CREAT), ("old", os.O_TRUNC), ("only%d" % i, os.O_CREAT | os.O_EXCL)):
         began = time.monotonic()
@@ -191,10 +192,12 @@ for i in range(30):
         os.close(f)
         if time.monotonic() - began >= 2: continue # after two seconds the commit counts
         b = os.stat(name)
-        assert (a.st_mtime_ns, a.st_ctime_ns) == (b.st_mtime_ns, b.st_ctime_ns), (name, a, b)'
+        assert (a.st_mtime_ns, a.st_ctime_ns) == (b.st_mtime_ns, b.st_ctime_ns), (name, a, b)
+        compared += 1
+assert compared'
 }
 
-# bats test_tags=serial
+# bats test_tags=long
 @test "git finds a fresh clone unchanged" {
     git init -q g
     (cd g && for i in $(seq 20); do echo "$i" >"f$i"; done && git add . && git -c user.name=a -c user.email=a@b commit -qm 1)

@@ -17,27 +17,32 @@ function(qfs_sim_test name)
     add_test(NAME sim/${name} COMMAND sim ${ARGN})
     # The label, since that of the folder is lost with another working directory; no leaks, since crashed members leave their memory.
     set_tests_properties(sim/${name} PROPERTIES LABELS sim TIMEOUT 900 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+    if(name MATCHES "^without/")
+        qfs_long_tests(sim/${name})
+    endif()
     if(EXISTS /dev/shm) # where the stores are made
         set_tests_properties(sim/${name} PROPERTIES WORKING_DIRECTORY /dev/shm)
     endif()
 endfunction()
 
-qfs_rounds(many 600 1500)
-set(few 60)
-set(some 40)
-if(QFS_SANITIZE) # each costs about ten times as much
-    set(many 60)
-    set(few 4)
-    set(some 4)
-endif()
-qfs_sim_test(three -m 3 -s 1 -n ${many})
-qfs_sim_test(five -m 5 -s 10001 -n ${many})
-qfs_sim_test(seven -m 7 -s 20001 -n ${many})
-qfs_sim_test(one_grows -m 1 -s 30001 -n ${many})
-qfs_sim_test(store -f -s 40001 -n ${few})
-qfs_sim_test(lives -l -s 60001 -n ${some} -t 12000)
-qfs_sim_test(reads -l -d -s 70001 -n ${some} -t 12000)
-qfs_busy_tests(40 sim/three sim/five sim/seven sim/one_grows sim/store sim/lives sim/reads)
+# qfs_sim_range(NAME FIRST EVERYDAY LONG OPTION...): a few seeds from FIRST on every day, and many
+# from QFS_SEED on in the hunt.
+function(qfs_sim_range name first everyday long)
+    if(QFS_SANITIZE) # each costs about ten times as much
+        math(EXPR long "${long} / 10")
+    endif()
+    qfs_sim_test(${name} ${ARGN} -s ${first} -n ${everyday})
+    qfs_sim_test(${name}-long ${ARGN} -n ${long})
+    qfs_long_tests(sim/${name}-long)
+endfunction()
+
+qfs_sim_range(three 1 20 1500 -m 3)
+qfs_sim_range(five 10001 20 1500 -m 5)
+qfs_sim_range(seven 20001 20 1500 -m 7)
+qfs_sim_range(one_grows 30001 20 1500 -m 1)
+qfs_sim_range(store 40001 2 60 -f)
+qfs_sim_range(lives 60001 2 40 -l -t 12000)
+qfs_sim_range(reads 70001 2 40 -l -d -t 12000)
 
 # What each rule of the guard is for: without it (-g, enum guard_rule) something is found, at the first seed given here as long as
 # nothing has changed that draws a random number. Memory that libraft damages shows differently under a sanitizer.

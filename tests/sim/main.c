@@ -8,12 +8,13 @@
 #include <unistd.h>
 
 #include "sim.h"
+#include "tests/lib/tier.h"
 
 enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, STEPS_MAX = 6000000, SECONDS_MAX = 120 };
 
 static const char usage[] =
     "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-d] [-v] [-x]\n"
-    "  -s  the first seed (1)            -n  how many (1)\n"
+    "  -s  the first seed (QFS_SEED, 1)  -n  how many (1)\n"
     "  -m  members at the beginning (0: the seed decides between 3, 5 and 7)\n"
     "  -g  rules of the guard that are switched off (enum guard_rule; -1: all)\n"
     "  -w  rules of read leases that are switched off (enum fresh_rule), with -l\n"
@@ -220,7 +221,7 @@ static void report(const struct world *t, uint64_t n, uint64_t failed)
 
 int main(int argc, char **argv)
 {
-    struct options opt = {.seed = 1};
+    struct options opt = {.seed = tier_seed()};
     struct world *shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0), total = {0};
     uint64_t n = 1, failed = 0;
     bool expect = false;

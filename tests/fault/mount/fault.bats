@@ -54,6 +54,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 # ---- Disk full ------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "a full disk: ENOSPC or a clean stop, nothing acknowledged is lost, and with space it works again" {
     small_disk 128M
     daemon_start
@@ -158,6 +159,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     refused 'too little room' -- mount "$DIR" "$MNT"
 }
 
+# bats test_tags=long
 @test "a small disk is not filled by the log of files that are written again and again" {
     local i
     small_disk 200M
@@ -170,6 +172,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
+# bats test_tags=long
 @test "a disk that is full of files: df says so, deleting works, and then writing" {
     local i=0 n round free
     small_disk 200M
@@ -195,6 +198,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 # ---- Read-only ------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "archives that are held open take neither the room that writes need nor history" {
     local i n=0 Q=$MNT/.quorum
     small_disk 500M

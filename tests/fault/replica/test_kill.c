@@ -4,7 +4,7 @@
  * answered. The child is killed after a random time, or kills itself at a failpoint. Then another child checks the directory,
  * starts the member, and reads every file: it must hold the noted number, or a later one that had been sent.
  *
- * QUORUMFS_TEST_KILLS: rounds of random kills (30). QUORUMFS_TEST_SEED: to repeat a run. */
+ * QUORUMFS_TEST_KILLS: rounds of random kills (30). QFS_SEED: to repeat a run. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
@@ -19,6 +19,7 @@
 
 #include "store/base/err.h"
 #include "store/base/log.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/replica/member_fixture.h"
 
 enum { WRITERS = 6, ROUNDS = 30, TEXT_MAX = 3000, SECONDS = 60, KILL_AFTER_MAX_MS = 250 };
@@ -247,7 +248,7 @@ int main(int argc, char **argv)
         TEST(killed_again_and_again_while_starting),
     };
 
-    seed = getenv("QUORUMFS_TEST_SEED") ? (unsigned)strtoul(getenv("QUORUMFS_TEST_SEED"), NULL, 10) : (unsigned)time(NULL);
+    seed = tier_seed();
     print_message("seed %u\n", seed);
     log_set_level(LOG_LEVEL_ERROR);
     if (argc > 1)

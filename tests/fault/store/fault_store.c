@@ -23,6 +23,7 @@
 
 #include "store/base/err.h"
 #include "tests/fault/store/faults.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -42,7 +43,7 @@ static long at_fault;
  * only sees which statement has failed, and each takes dozens. So one in so many fails there. */
 static long thin_in_parsing(void)
 {
-    return getenv("QFS_LONG") ? 1 : 13;
+    return tier_is_long() ? 1 : 13;
 }
 
 /* ---- The day -------------------------------------------------------------------------------------------------------------- */

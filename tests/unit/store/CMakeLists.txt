@@ -14,5 +14,5 @@ target_link_libraries(unit_store_restore PRIVATE PkgConfig::SQLITE3) # to change
 target_link_libraries(unit_store_convert PRIVATE PkgConfig::SQLITE3) # to make them
 target_link_libraries(unit_store_compact PRIVATE PkgConfig::SQLITE3) # to count rows
 set_tests_properties(unit/store/many PROPERTIES TIMEOUT 900) # a million rows
-qfs_bulk_tests(unit/store/many)
-qfs_long_tests(40 unit/store/many unit/store/life) # as two jobs they would find room only in the end
+qfs_long_tests(unit/store/many)
+qfs_slow_tests(40 unit/store/life)

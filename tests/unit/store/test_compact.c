@@ -12,6 +12,7 @@
 
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -217,7 +218,7 @@ static void an_old_binding_is_found_at_once(void **state)
         took[i % 2] = ns < took[i % 2] ? ns : took[i % 2];
     }
     print_message("first %" PRId64 " us, last %" PRId64 " us\n", took[0] / 1000, took[1] / 1000);
-    assert_true(took[1] < 10 * took[0] + 20000000);
+    assert_true(!tier_is_long() || took[1] < 10 * took[0] + 20000000);
 }
 
 int main(void)

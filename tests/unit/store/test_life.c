@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -357,7 +358,7 @@ static void a_flipped_byte_of_the_database_is_refused_or_harmless(void **state)
     struct said said = {{0}};
     char path[256];
     struct stat st;
-    const off_t step = getenv("QFS_LONG") ? 97 : 397;
+    const off_t step = tier_is_long() ? 97 : 397;
     int fd, refused = 0;
 
     for (int i = 0; i < 40; i++)

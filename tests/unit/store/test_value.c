@@ -9,6 +9,7 @@
 
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -109,7 +110,7 @@ static void what_is_cut_off_again_is_not_made(void **state)
     start = clock_boottime_ns();
     assert_int_equal(kit_op(k, &(struct store_op){.kind = STORE_OP_COMMIT, .ino = k->res.ino, .edits = edits, .n_edits = N}), 0);
     print_message("%d ms\n", (int)((clock_boottime_ns() - start) / 1000000));
-    assert_true(clock_boottime_ns() - start < INT64_C(2000000000));
+    assert_true(!tier_is_long() || clock_boottime_ns() - start < INT64_C(2000000000));
     edits[N - 2].off++;
     assert_int_equal(kit_op(k, &(struct store_op){.kind = STORE_OP_COMMIT, .ino = k->res.ino, .edits = edits, .n_edits = N}), QE_FBIG);
     free(edits);
