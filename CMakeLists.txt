@@ -92,7 +92,8 @@ target_compile_options(qfs_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -
     -Wformat=2 -Wno-missing-field-initializers $<$<BOOL:${QFS_WERROR}>:-Werror> -fno-omit-frame-pointer)
 if(QFS_SANITIZE)
     # With the checks in between, gcc loses sight of which values are possible.
-    target_compile_options(qfs_flags INTERFACE -fsanitize=${QFS_SANITIZE} -fno-sanitize-recover=all -Wno-format-truncation -Wno-maybe-uninitialized)
+    target_compile_options(qfs_flags INTERFACE -fsanitize=${QFS_SANITIZE} -fno-sanitize-recover=all
+        "$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-maybe-uninitialized>")
     target_link_options(qfs_flags INTERFACE -fsanitize=${QFS_SANITIZE})
 endif()
 
