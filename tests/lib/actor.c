@@ -6,10 +6,14 @@
  *   open FD PATH FLAGS [MODE]  r w + | c create t trunc x excl a append s sync d dsync n nonblock N nofollow D directory T tmpfile
  *   write FD TEXT | pwrite FD OFF TEXT | fill FD CHAR COUNT | read FD COUNT | pread FD OFF COUNT | seek FD OFF
  *   ftruncate FD SIZE | fsync FD | fdatasync FD | close FD | dup FD NEWFD | size FD | nlink FD | fchmod FD MODE | futimens FD SEC
+ *   end FD                                     lseek to the end: the offset; append FD TEXT: that, and a write
+ *   ino FD | stat PATH                         the inode number; the size and the inode number
+ *   get PATH | unlink PATH | rename OLD NEW | symlink TARGET PATH   (get: open, read, close)
  *   lock FD r|w|u [START LEN] | flock FD s|x|u (both without waiting); lockw, flockw: with
  *   getlk FD r|w [START LEN]                   `u`, or what is in the way: r|w START LEN PID
  *   poll FD                                    `err` or `ready`
  *   mmap FD N p|s LEN | mread N OFF COUNT | mwrite N OFF TEXT | msync N | munmap N   (p private, s shared and writable)
+ *   repeat N COMMAND... | while PATH COMMAND...   so often, or once and then as long as PATH exists; a failure ends it
  *   thread COMMAND...          another thread does it
  *   child COMMAND...           a forked child does it and exits; answered when the child is gone
  *   fork IN OUT                a forked child goes on as an actor that reads the FIFO IN and writes the FIFO OUT
@@ -142,8 +146,40 @@ static int do_stat(const struct words *w)
 
     if (fstat(atoi(w->w[1]), &st))
         return -1;
-    snprintf(answer, sizeof answer, "%lld", !strcmp(w->w[0], "size") ? (long long)st.st_size : (long long)st.st_nlink);
+    if (!strcmp(w->w[0], "ino"))
+        snprintf(answer, sizeof answer, "%llu", (unsigned long long)st.st_ino);
+    else
+        snprintf(answer, sizeof answer, "%lld", !strcmp(w->w[0], "size") ? (long long)st.st_size : (long long)st.st_nlink);
     return 0;
+}
+
+static int do_stat_path(const struct words *w)
+{
+    struct stat st;
+
+    if (stat(w->w[1], &st))
+        return -1;
+    snprintf(answer, sizeof answer, "%lld %llu", (long long)st.st_size, (unsigned long long)st.st_ino);
+    return 0;
+}
+
+static int do_end(int fd)
+{
+    off_t end = lseek(fd, 0, SEEK_END);
+
+    snprintf(answer, sizeof answer, "%lld", (long long)end);
+    return end < 0 ? -1 : 0;
+}
+
+static int do_get(const struct words *w)
+{
+    char buf[READ_MAX];
+    int fd = open(w->w[1], O_RDONLY);
+    ssize_t n = fd < 0 ? -1 : read(fd, buf, sizeof buf);
+
+    if (n >= 0)
+        answer_bytes(buf, (size_t)n);
+    return fd < 0 || close(fd) || n < 0 ? -1 : 0;
 }
 
 static int do_lock(const struct words *w)
@@ -228,6 +264,19 @@ static const struct words *rest_of(const struct words *w, struct words *to)
 
 static int execute(const struct words *w);
 
+static int do_again(const struct words *w)
+{
+    struct words rest, command;
+    long left = strcmp(w->w[0], "repeat") ? -1 : atol(w->w[1]);
+    int rc;
+
+    rest_of(rest_of(w, &rest), &command);
+    do
+        rc = execute(&command);
+    while (rc >= 0 && (left < 0 ? !access(w->w[1], F_OK) : --left > 0));
+    return rc;
+}
+
 struct job {
     struct words words; /* the command */
     int err;            /* its errno, 0 when it succeeded */
@@ -307,7 +356,15 @@ static int execute(const struct words *w)
     if (!strcmp(c, "fdatasync")) return fdatasync(fd);
     if (!strcmp(c, "close")) return close(fd);
     if (!strcmp(c, "dup")) return dup2(fd, atoi(w->w[2])) < 0 ? -1 : 0;
-    if (!strcmp(c, "size") || !strcmp(c, "nlink")) return do_stat(w);
+    if (!strcmp(c, "size") || !strcmp(c, "nlink") || !strcmp(c, "ino")) return do_stat(w);
+    if (!strcmp(c, "stat")) return do_stat_path(w);
+    if (!strcmp(c, "end")) return do_end(fd);
+    if (!strcmp(c, "append")) return do_end(fd) ? -1 : write_whole(fd, w->w[2], w->len[2], -1);
+    if (!strcmp(c, "get")) return do_get(w);
+    if (!strcmp(c, "unlink")) return unlink(w->w[1]);
+    if (!strcmp(c, "rename")) return rename(w->w[1], w->w[2]);
+    if (!strcmp(c, "symlink")) return symlink(w->w[1], w->w[2]);
+    if (!strcmp(c, "repeat") || !strcmp(c, "while")) return do_again(w);
     if (!strcmp(c, "fchmod")) return fchmod(fd, (mode_t)strtoul(w->w[2], NULL, 8));
     if (!strcmp(c, "futimens")) return do_times(w);
     if (!strcmp(c, "lock") || !strcmp(c, "lockw") || !strcmp(c, "getlk")) return do_lock(w);
