@@ -16,6 +16,7 @@ add_library(qfs_fs STATIC
     commit/flock.c
     commit/flock_held.c
     commit/late.c
+    commit/locked.c
     commit/locks.c
     commit/locks_hooks.c
     control/at.c

@@ -99,7 +99,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
     else if (replay_is_worker(req))
         replay_view_getattr(req, node);
     else if (fi)
-        attr_get_open(req, node, fi);
+        gate_getattr_open(req, node, fi);
     else
         gate_getattr(req, node);
 }
@@ -221,13 +221,13 @@ static void op_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, str
     if (fs_is_control(node))
         control_read(req, node, size, off, fi);
     else
-        file_read(req, node, size, off, fi);
+        gate_read(req, node, size, off, fi);
 }
 
 static void op_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     if (fi->fh == REPLAY_FH)
-        fuse_reply_write(req, size);
+        fuse_reply_write(req, attr_is_locked_empty(fs_of(req), node) ? 0 : size); /* or the holder would find the end behind the worker's byte */
     else if (fs_is_control(node))
         control_write(req, node, data, size, off, fi);
     else

@@ -177,6 +177,7 @@ struct txn {
     int64_t token;     /* the revision that answers, when it is not the current one; else 0 */
     bool stands;       /* what it did stays although its answer is an error: a lock that is waited for */
     bool unasked;      /* it deletes what nobody's call asked to delete */
+    bool fenced;       /* it commits under a lock */
     uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */
 };
 

@@ -453,6 +453,7 @@ struct store_change {
     uint32_t member;
     enum store_made made;
     bool unasked;         /* a lease ended (STORE_OP_LEASE): no call that a kernel knows of */
+    bool fenced;          /* a commit that took effect only because its lock was held */
 };
 
 /* What became of locks, in order. */

@@ -80,7 +80,8 @@ static int commit_to(struct store *s, struct txn *t, const struct store_op *op, 
 
     if (!err)
         err = lease_check(s, t, op);
-    if (!err && op->ino && (op->flags & STORE_LOCK_CLASS))
+    t->fenced = op->ino && (op->flags & STORE_LOCK_CLASS);
+    if (!err && t->fenced)
         err = lock_is_held(s, t, op);
     if (err)
         return err;

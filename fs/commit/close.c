@@ -5,13 +5,15 @@
  * process that is killed. Of all these one commits: the last one by the process that opened the
  * file.
  *
- *   1. Another process closes: nothing is committed.
+ *   1. Another process closes: nothing is committed, unless others than the opener have written,
+ *      and neither the opener nor a relative of the process has the file open any more.
  *   2. The opener closes: a thread (look.c) looks into its descriptor table. If it still has the
  *      file open for writing, nothing is committed. If it was killed, the edits are dropped. Else
  *      they are committed, and close(2) returns the result.
  *   3. The opener cannot be seen, since it is in another pid namespace or must not be looked into:
  *      nothing is committed. RELEASE comes when no process has the file open any more, and commits.
  *      No close waits for that, so late.c keeps back requests for the file that come meanwhile.
+ *   4. The look does not end in time: as in 3, but close(2) fails with ETIMEDOUT.
  *
  * A process that has fcntl locks on the file loses them by any close of it, as POSIX has it. So before
  * that, whoever closes, all that this process has written to the file is committed. */
@@ -32,12 +34,12 @@ struct close_call {
     fuse_req_t req;
     struct handle *h; /* a reference */
     uint64_t owner;
+    bool by_opener;
 };
 
-/* Whether the process has no other descriptor with write access to the file. The one that is being
- * closed is not in its table any more. If the file was opened for writing several times, the
- * descriptor that is left may be of another open file, which cannot be seen. Then each close after
- * a write counts as the last one. */
+/* Whether the process has no other descriptor of this open file. The one that is being closed is not
+ * in its table any more. The table does not tell of which open file a descriptor is. So if the file
+ * was opened for writing several times, each close after a write counts as the last one. */
 static bool is_last_close(const struct handle *h, enum proc_table table)
 {
     const struct inode *in = h->in;
@@ -141,45 +143,75 @@ static void leave_to_release(struct handle *h)
     h->fs->left_ns = clock_boottime_ns();
 }
 
+/* Nobody knows whether this close is the last one. RELEASE may commit, so the error is the one that
+ * leaves this open. The locks of the process end as after any close, behind its edits. */
+static void close_undecided(fuse_req_t req, struct handle *h, uint64_t owner)
+{
+    leave_to_release(h);
+    if (h->dirty && !flock_has_ranges(h, owner))
+        fuse_reply_err(req, fs_errno(QE_TIMEDOUT));
+    else
+        close_decided(req, h, owner, false, false);
+}
+
 static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
-    bool due = c->h->dirty && is_last_close(c->h, seen.table);
+    struct handle *h = c->h;
+    bool due = h->dirty && (c->by_opener ? is_last_close(h, seen.table) : seen.table == PROC_NO_WRITER || seen.table == PROC_GONE);
+    const bool killed = seen.killed && c->by_opener; /* what a process wrote to a descriptor that it was given stays, as in a log */
 
-    if (seen.table == PROC_UNKNOWN)
-        leave_to_release(c->h);
-    if (seen.too_late && c->h->dirty && !c->h->failed)
-        c->h->failed = QE_SHUTDOWN; /* or who closes would believe that it is written */
+    if (seen.table == PROC_UNKNOWN || !c->by_opener)
+        leave_to_release(h);
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);
-    if (due && seen.killed) {
-        commit_abandon(c->h);
+    if (due && killed) {
+        commit_abandon(h);
         due = false;
     }
-    close_decided(c->req, c->h, c->owner, due, seen.killed);
-    handle_unref(c->h);
+    if (seen.err == QE_SHUTDOWN && h->dirty && !h->failed)
+        h->failed = QE_SHUTDOWN; /* nothing can be committed any more */
+    if (seen.err == QE_TIMEDOUT)
+        close_undecided(c->req, h, c->owner);
+    else
+        close_decided(c->req, h, c->owner, due, killed);
+    handle_unref(h);
     free(c);
+}
+
+/* Which descriptors count besides those of the process that closes. */
+static struct look_for what_to_look_for(const struct handle *h, pid_t tid, bool by_opener)
+{
+    struct look_for what = {.tid = tid, .ino = h->in->node, .ino2 = h->in->ino};
+
+    /* Python's Popen(..., stdout=open(f, "w")) closes the file that it has emptied while its child
+     * is about to write. So as long as nothing was written, descriptors of children count, too. */
+    what.children = !by_opener || !h->edits.bytes;
+    what.opener = by_opener ? 0 : h->tgid;
+    for (const struct handle *o = by_opener ? h->in->handles : NULL; o; o = o->next)
+        what.others += o != h && o->writable && !o->released && o->tgid == h->tgid;
+    return what;
 }
 
 void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 {
-    pid_t tid = fuse_req_ctx(req)->pid;
+    const pid_t tid = fuse_req_ctx(req)->pid;
+    const bool matters = h->dirty || flock_has_ranges(h, owner);
+    const bool by_opener = matters && proc_is_in(tid, h->tgid);
+    const struct look_for what = what_to_look_for(h, tid, by_opener);
     struct close_call *c;
-    /* Python's Popen(..., stdout=open(f, "w")) closes the file that it has emptied while its child
-     * is about to write. So as long as nothing was written, descriptors of children count, too. */
-    struct look_for what = {tid, h->in->node, h->in->ino, h->edits.bytes ? 0 : h->tgid};
 
     h->flushed = true;
     if (tid <= 0 && h->dirty)
         tell_unseen(h->fs, CLOSE_FOREIGN);
-    if ((!h->dirty && !flock_has_ranges(h, owner)) || !proc_is_in(tid, h->tgid)) {
+    if (!by_opener && !(h->lent && tid > 0 && !proc_is_in_exec(tid))) {
         leave_to_release(h);
         close_decided(req, h, owner, false, false);
         return;
     }
     c = malloc(sizeof *c);
     if (c) {
-        *c = (struct close_call){req, h, owner};
+        *c = (struct close_call){req, h, owner, by_opener};
         handle_ref(h);
     }
     if (c && !look_start(h->fs, &what, close_seen, c))
@@ -187,8 +219,7 @@ void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
     if (c)
         handle_unref(h);
     free(c);
-    leave_to_release(h); /* out of memory */
-    close_decided(req, h, owner, false, false);
+    close_undecided(req, h, owner); /* out of memory */
 }
 
 /* ---- RELEASE ---- */
@@ -197,17 +228,28 @@ static void released(struct fs *fs, void *data, int err)
 {
     struct handle *h = data;
 
-    (void)err;
-    if (h->late)
-        late_end(fs, h->in);
+    (void)fs, (void)err;
     flock_drop_file(h);
     commit_abandon(h);
     handle_unref(h);
 }
 
+/* Its own edits are committed. What others wrote under its locks comes before these end. */
+static void release_locks(struct fs *fs, void *data, int err)
+{
+    struct handle *h = data;
+
+    if (h->late)
+        late_end(fs, h->in);
+    if (h->n_locks && fs->stage != FS_STOPPED)
+        commit_locked(h, released, h);
+    else
+        released(fs, h, err);
+}
+
 void close_release(struct handle *h)
 {
-    const struct commit_call call = {.kind = COMMIT_RELEASE, .then = released, .data = h};
+    const struct commit_call call = {.kind = COMMIT_RELEASE, .then = release_locks, .data = h};
 
     h->released = true;
     if (!h->flushed && !h->wrote)

@@ -25,11 +25,13 @@
 #include <utlist.h>
 
 #include "fs/commit/flock.h"
+#include "fs/commit/locked.h"
 #include "fs/file/pages.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 /* A call that cannot be served yet. */
 struct commit_waiter {
@@ -317,20 +319,20 @@ static int commit_name_taken(struct fs *fs, struct commit *k)
     return 0;
 }
 
-/* A commit has failed. If it was the beginning of a new content, the rest must not be committed,
- * since it would be put into the old content: what was written meanwhile is dropped, and writes
- * fail until the file is emptied again. */
+/* A commit has failed. What is written next must not be committed in two cases. If the writer is not
+ * told now, it would publish the second half of its change. If the commit was the beginning of a new
+ * content, the rest would be put into the old content. Writes fail until the file is emptied again. */
 static void commit_broken(const struct commit *k, int err)
 {
     struct handle *h = k->h;
 
     h->has_view = false;
-    if (!k->whole || edits_are_whole(&h->edits))
+    if (edits_are_whole(&h->edits))
         return;
-    if (h->dirty)
-        h->failed = err;
-    handle_drop_edits(h);
-    h->broken = err;
+    if (k->call.kind == COMMIT_RELEASE || (k->whole && h->dirty))
+        handle_lose_edits(h, err);
+    if (k->whole)
+        h->broken = err;
 }
 
 static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -355,6 +357,8 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         commit_settle_creation(fs, in, err, ino);
     if (err)
         commit_broken(k, err);
+    for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread reads what it has committed */
+        o->began = o->began || (h->tid > 0 && o->tid == h->tid && !o->peeks);
     h->base_old = true;
     h->in_flight--;
     waiters_note(in, h, err);
@@ -464,7 +468,10 @@ static void commit_send(struct commit *k)
         cmd.n_conditions = 1;
         call.undecided = QE_CANCELED;
     }
-    pending_submit(fs, &cmd, &call);
+    if (FAILPOINT("fs.commit.fail"))
+        pending_refuse(fs, &call, QE_TIMEDOUT);
+    else
+        pending_submit(fs, &cmd, &call);
     edits_fini(&edits);
     free(list);
 }
@@ -527,7 +534,8 @@ void commit_start(struct handle *h, const struct commit_call *call)
         waiter_add(in, h, call);
         return;
     }
-    if (h->dirty && flock_lost(h)) { /* others may have the lock under which this was written */
+    if (h->dirty && flock_refuses(h)) { /* others may have the lock under which this was written */
+        handle_lose_edits(h, QE_STALE);
         commit_answer(h, call, QE_STALE);
         return;
     }
@@ -537,7 +545,7 @@ void commit_start(struct handle *h, const struct commit_call *call)
     }
     k = commit_new(h, call);
     if (!k) {
-        handle_drop_edits(h);
+        handle_lose_edits(h, QE_NOMEM);
         commit_answer(h, call, QE_NOMEM);
         return;
     }
@@ -581,23 +589,36 @@ static void commit_group_settled(struct fs *fs, void *data, int err)
     free(g);
 }
 
-void commit_process(struct handle *h, commit_then_cb then, void *data)
+/* Commits the open files that take part in a lock. With `process` also those of the opener of `h`,
+ * which is told the result. */
+static void commit_group(struct handle *h, bool process, commit_then_cb then, void *data)
 {
     struct commit_group *g = malloc(sizeof *g);
-    const struct commit_call call = {.kind = COMMIT_FSYNC, .then = commit_group_settled, .data = g};
 
     if (!g) {
         then(h->fs, data, QE_NOMEM);
         return;
     }
     *g = (struct commit_group){.left = 1, .then = then, .data = data};
-    for (struct handle *o = h->in->handles; o; o = o->next) {
-        if ((o->dirty || o->in_flight) && (o == h || (h->tgid && o->tgid == h->tgid))) {
+    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
+        const bool own = process && (o == h || (h->tgid && o->tgid == h->tgid));
+
+        if ((o->dirty || o->in_flight) && (own || locked_by(o))) {
             g->left++;
-            commit_start(o, &call);
+            commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_RELEASE, .then = commit_group_settled, .data = g});
         }
     }
     commit_group_settled(h->fs, g, 0);
+}
+
+void commit_process(struct handle *h, commit_then_cb then, void *data)
+{
+    commit_group(h, true, then, data);
+}
+
+void commit_locked(struct handle *h, commit_then_cb then, void *data)
+{
+    commit_group(h, false, then, data);
 }
 
 void commit_fsync(fuse_req_t req, struct handle *h)

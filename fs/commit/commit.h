@@ -8,7 +8,7 @@
 /* Called once, when all is committed or has failed; inside the call that asked for it, if there is
  * nothing to wait for. */
 typedef void (*commit_then_cb)(struct fs *fs, void *data, int err);
-enum commit_kind { COMMIT_CLOSE, COMMIT_FSYNC, COMMIT_WRITE, COMMIT_RELEASE /* nobody waits for the result */ };
+enum commit_kind { COMMIT_CLOSE, COMMIT_FSYNC, COMMIT_WRITE, COMMIT_RELEASE /* the writer does not wait for the result */ };
 
 /* Who asks for a commit, and is told its result. */
 struct commit_call {
@@ -27,11 +27,13 @@ void commit_abandon(struct handle *h);
 void commit_fsync(fuse_req_t req, struct handle *h);  /* FSYNC; replies */
 void commit_write(fuse_req_t req, struct handle *h, size_t size); /* after a write of `size` bytes under O_SYNC; replies */
 /* Commits all that the opener's process has written to the file, also through its other open files:
- * its fcntl locks stand for all of them. */
+ * its fcntl locks stand for all of them. So do other open files that take part in a lock. */
 void commit_process(struct handle *h, commit_then_cb then, void *data);
+/* Commits all that was written to the file under a lock. The writers do not wait for the result. */
+void commit_locked(struct handle *h, commit_then_cb then, void *data);
 /* Commits a new file, by whichever of its open files has edits. */
 void commit_create(struct handle *h, commit_then_cb then, void *data);
-void commit_idle(struct handle *h); /* nobody waits */
+void commit_idle(struct handle *h); /* nobody waits; after a failure the next call of the writer fails */
 /* Logs what is lost because the member stops. */
 void commit_log_lost(struct fs *fs);
 void commit_close(struct fs *fs); /* frees the records of failures */

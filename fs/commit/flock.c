@@ -9,7 +9,7 @@
  *      meantime (locks_leave), since POSIX wants a call that ends with EINTR to have changed
  *      nothing.
  *   3. When the lock is granted, this member has all that was committed before. The owner's open
- *      files without edits go on with the newest content.
+ *      files go on with the newest content.
  *
  * Releasing a lock: what the owner wrote is committed, the lock is given back, the caller is
  * answered.
@@ -27,6 +27,7 @@
 #include <utlist.h>
 
 #include "fs/commit/commit.h"
+#include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
@@ -132,13 +133,27 @@ static struct lock *take_whole(const struct handle *h)
     return lock;
 }
 
+/* An answer with an older size may still be on its way to the kernel. The kernel could take it in
+ * place of the answer that an lseek(2) of the new holder waits for. A drop voids such answers. It
+ * would void those for other holders, too: so it is left out where the size is the same. */
+static void void_old_sizes(struct fs *fs, struct inode *in)
+{
+    struct store_attr attr = {0};
+
+    (void)store_getattr(fs->reader, STORE_HEAD, in->ino, &attr); /* of a deleted file any size will do */
+    for (const struct inode *node = !in->locks || attr.size != in->granted_size ? in : NULL; node; node = node->next_alias)
+        kernel_drop_attributes(fs, node->node);
+    in->granted_size = attr.size;
+}
+
 /* The lock is held from here on. */
-static void asking_granted(struct file_lock *l, struct inode *in)
+static void asking_granted(struct file_lock *l)
 {
     struct handle *h = l->h;
+    struct inode *in = flock__inode(h);
     struct lock *other;
 
-    inode_stop_keeping(l->fs, in);
+    void_old_sizes(l->fs, in);
     if (!l->whole)
         flock__cut(in, l->owner, l->start, l->end, &l->spare);
     other = l->whole ? take_whole(h) : NULL;
@@ -164,24 +179,19 @@ static void asking_granted(struct file_lock *l, struct inode *in)
 static void asking_done(struct fs *fs, void *data, int err, int64_t token)
 {
     struct file_lock *l = data;
-    struct inode *in = err ? NULL : inode_add(fs, l->ino);
 
-    (void)token;
+    (void)fs, (void)token;
     if (!l->whole && err != QE_TIMEDOUT)
         l->lock = NULL; /* freed by locks.c */
-    if (in) {
-        asking_granted(l, in);
+    if (!err) {
+        asking_granted(l);
         return;
     }
-    if (!err && l->whole)
-        asking_withdraw(l);
-    else if (!err)
-        locks_unrange(fs, l->ino, l->owner, l->start, l->end, NULL, NULL);
-    else if (!l->whole && err == QE_TIMEDOUT)
+    if (!l->whole && err == QE_TIMEDOUT)
         asking_withdraw(l);
     if (err == QE_TIMEDOUT && l->wait && l->signal_ns)
         err = QE_INTR; /* a signal has ended the wait */
-    asking_answer(l, fs_errno(err ? err : QE_NOMEM));
+    asking_answer(l, fs_errno(err));
     asking_free(l);
 }
 
@@ -313,7 +323,7 @@ struct release {
 static void hold_again(struct fs *fs, const struct release *r)
 {
     struct inode *in = flock__inode(r->h);
-    struct file_lock *l = in ? calloc(1, sizeof *l) : NULL;
+    struct file_lock *l = calloc(1, sizeof *l);
 
     if (!l) {
         log_error("lock", "out of memory: a lock of inode %llu stays until this member is unmounted", (unsigned long long)r->h->in->ino);
@@ -341,7 +351,7 @@ static void release_now(struct fs *fs, void *data, int err)
     struct inode *in = flock__inode(r->h);
     struct file_lock *l = r->whole ? flock__whole(r->h) : flock__range(r->h, r->owner, r->start, r->end);
 
-    r->err = err;
+    r->err = err ? err : r->h->failed;
     if (!l) { /* another thread has released it meanwhile */
         released(fs, r, 0);
         return;
@@ -392,6 +402,11 @@ static void release(fuse_req_t req, const struct file_lock *what)
 bool flock_wants_flush(const struct fs *fs)
 {
     return fs->locks && fs->locks->ranges_used;
+}
+
+bool flock_any(const struct fs *fs)
+{
+    return fs->locks && fs->locks->n_held;
 }
 
 bool flock_has_ranges(const struct handle *h, uint64_t owner)
@@ -573,7 +588,7 @@ static void commit_rested(struct fs *fs, int64_t now)
     struct inode *in, *tmp;
 
     HASH_ITER(hh, fs->inodes->by_node, in, tmp)
-        for (struct handle *h = in->locks ? in->handles : NULL; h; h = h->next)
+        for (struct handle *h = in->locks ? handle_first(in) : NULL; h; h = handle_next(h))
             if (h->dirty && !h->released && now - h->written_ns >= IDLE_COMMIT_MS * INT64_C(1000000))
                 commit_idle(h);
 }

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/commit/locked.h"
+
 static bool overlaps(const struct file_lock *l, int64_t start, int64_t end)
 {
     return l->start <= end && start <= l->end;
@@ -14,7 +16,7 @@ static bool overlaps(const struct file_lock *l, int64_t start, int64_t end)
 
 struct inode *flock__inode(const struct handle *h)
 {
-    return !inode_has_alias(h->in) ? h->in : inode_find(h->fs, h->in->ino);
+    return h->in->real ? h->in->real : h->in;
 }
 
 /* ---- What is held ---- */
@@ -37,9 +39,7 @@ void flock__unhold(struct file_lock *l)
 
 struct file_lock *flock__whole(const struct handle *h)
 {
-    const struct inode *in = h->lock_owner ? flock__inode(h) : NULL;
-
-    for (struct file_lock *l = in ? in->locks : NULL; l; l = l->next)
+    for (struct file_lock *l = h->lock_owner ? flock__inode(h)->locks : NULL; l; l = l->next)
         if (l->whole && l->owner == h->lock_owner)
             return l;
     return NULL;
@@ -54,9 +54,7 @@ struct file_lock *flock__next_range(struct file_lock *l, uint64_t owner, int64_t
 
 struct file_lock *flock__range(const struct handle *h, uint64_t owner, int64_t start, int64_t end)
 {
-    const struct inode *in = flock__inode(h);
-
-    return in ? flock__next_range(in->locks, owner, start, end) : NULL;
+    return flock__next_range(flock__inode(h)->locks, owner, start, end);
 }
 
 void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, struct file_lock **spare)
@@ -92,9 +90,9 @@ void flock__unheld(struct fs *fs, struct inode *in)
 
 void flock__move_handles(const struct file_lock *l)
 {
-    for (struct handle *h = l->in->handles; h; h = h->next)
-        if (!h->dirty && (h == l->h || h->tid == l->h->tid || (h->tgid && h->tgid == l->h->tgid)))
-            h->base_old = h->readable;
+    for (struct handle *h = handle_first(l->in); h; h = handle_next(h))
+        if (!h->dirty && (h == l->h || h->tgid == l->h->tgid))
+            h->base_old = true;
 }
 
 /* ---- What is lost ---- */
@@ -111,11 +109,11 @@ void flock__lose(struct handle *h)
     log_warn("lock", "a lock on \"%s\" of uid %u pid %d is lost: its descriptor is ESTALE from here on%s", buf_cstr(&path), h->uid, (int)h->tid,
              h->dirty ? ", and what was written under it is dropped" : "");
     buf_fini(&path);
-    if (h->dirty) {
-        atomic_fetch_add(&h->fs->failed_commits, 1);
-        handle_drop_edits(h);
-        h->has_view = false;
-        h->failed = QE_STALE; /* close says so */
+    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
+        if (o->dirty && (o == h || (!o->n_locks && locked_by(o)))) {
+            atomic_fetch_add(&h->fs->failed_commits, 1);
+            handle_lose_edits(o, QE_STALE);
+        }
     }
     if (h->poll)
         fuse_lowlevel_notify_poll(h->poll);
@@ -128,17 +126,26 @@ bool flock_lost(struct handle *h)
     return h->lock_lost;
 }
 
+bool flock_refuses(struct handle *h)
+{
+    const struct file_lock *l = h->fs->locks ? locked_by(h) : NULL;
+
+    if (flock_lost(h) || (l && flock_lost(l->h)))
+        return true;
+    for (const struct handle *o = h->fs->locks && !l ? handle_first(h->in) : NULL; o; o = handle_next(o))
+        if (o->lock_lost && !o->released && o->session == h->session)
+            return true;
+    return false;
+}
+
 void flock_fence(const struct handle *h, struct store_op *op)
 {
-    const struct inode *in = h->n_locks ? flock__inode(h) : NULL;
+    const struct file_lock *l = locked_by(h);
 
-    for (const struct file_lock *l = in ? in->locks : NULL; l; l = l->next) {
-        if (l->h != h)
-            continue;
-        op->flags = l->whole ? STORE_LOCK_WHOLE : STORE_LOCK_RANGE;
-        op->owner = l->owner;
+    if (!l)
         return;
-    }
+    op->flags = l->whole ? STORE_LOCK_WHOLE : STORE_LOCK_RANGE;
+    op->owner = l->owner;
 }
 
 void flock_poll(fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)

@@ -41,8 +41,7 @@ struct lock_table {
 /* ---- flock_held.c ---- */
 
 /* The inode on whose list the locks of an open file are. If the file has an alias (inode.h), that
- * is the inode which has the store's number as its node id. NULL: the kernel does not know that
- * one, so nothing is held. */
+ * is the inode which has the store's number as its node id. */
 struct inode *flock__inode(const struct handle *h);
 void flock__hold(struct file_lock *l, struct inode *in); /* puts it on the inode's list */
 void flock__unhold(struct file_lock *l);                 /* takes it off, and frees it */

@@ -1,9 +1,12 @@
 #include "fs/commit/late.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/commit/flock.h"
+#include "fs/commit/locked.h"
 #include "fs/inotify/replay.h"
 
 struct late_request {
@@ -14,6 +17,7 @@ struct late_request {
 struct late {
     size_t n;            /* commits that nobody waits for and that are on their way */
     bool look;           /* one of them was settled since late_serve looked */
+    uint64_t n_commits;  /* fs->n_commits when late_serve looked */
     struct late_request *first, **last;
 };
 
@@ -65,21 +69,75 @@ static bool is_late(struct fs *fs, uint64_t node)
     return false;
 }
 
+/* The arguments of a request, as far as they are needed here. */
+union arguments {
+    struct fuse_read_in read;
+    struct fuse_write_in write;
+    struct fuse_getattr_in getattr;
+    struct fuse_setattr_in setattr;
+    struct fuse_open_in open;
+    struct fuse_copy_file_range_in copy;
+};
+
+static bool waits_to_use(uint64_t fh)
+{
+    return fh != REPLAY_FH && locked_before_use((struct handle *)(uintptr_t)fh);
+}
+
+/* Begins the commits that a request for a file of the live tree has to wait for under a lock. Pages
+ * of mappings never wait: the store thread may be waiting for them (pages.c). One switch. */
+static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, const union arguments *a)
+{
+    struct inode *in = inode_find(fs, h->nodeid);
+
+    if (!in || fs_is_control(h->nodeid))
+        return false;
+    switch (h->opcode) {
+    case FUSE_READ:
+        return (a->read.read_flags & FUSE_READ_LOCKOWNER) && waits_to_use(a->read.fh);
+    case FUSE_WRITE:
+        return !(a->write.write_flags & FUSE_WRITE_CACHE) && waits_to_use(a->write.fh);
+    case FUSE_COPY_FILE_RANGE:
+        return waits_to_use(a->copy.fh_in) || (!fs_is_control(a->copy.nodeid_out) && waits_to_use(a->copy.fh_out));
+    case FUSE_GETATTR:
+        if ((a->getattr.getattr_flags & FUSE_GETATTR_FH) && locked_by((struct handle *)(uintptr_t)a->getattr.fh))
+            return waits_to_use(a->getattr.fh);
+        return locked_before_size(in, (pid_t)h->pid);
+    case FUSE_SETATTR:
+        if (!(a->setattr.valid & FATTR_SIZE))
+            return false;
+        return a->setattr.valid & FATTR_FH ? waits_to_use(a->setattr.fh) : locked_before_cut(in, (pid_t)h->pid);
+    case FUSE_OPEN:
+        return (a->open.flags & O_TRUNC) && locked_before_cut(in, (pid_t)h->pid);
+    default:
+        return false;
+    }
+}
+
 static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
 {
+    const bool locks = flock_any(fs);
+    union arguments arguments = {0};
     struct fuse_in_header h;
+    size_t size;
 
-    if (request->size < sizeof h)
+    if ((!fs->late->n && !locks) || request->size < sizeof h)
         return false;
     memcpy(&h, request->mem, sizeof h);
-    return is_about_files(h.opcode) && !replay_is_worker_thread(fs, (pid_t)h.pid) && is_late(fs, h.nodeid);
+    if (replay_is_worker_thread(fs, (pid_t)h.pid))
+        return false;
+    if (fs->late->n && is_about_files(h.opcode) && is_late(fs, h.nodeid))
+        return true;
+    size = request->size - sizeof h;
+    memcpy(&arguments, (const char *)request->mem + sizeof h, size < sizeof arguments ? size : sizeof arguments);
+    return locks && waits_under_lock(fs, &h, &arguments);
 }
 
 bool late_keep(struct fs *fs, const struct fuse_buf *request)
 {
     struct late_request *r;
 
-    if (!fs->late->n || !has_to_wait(fs, request))
+    if (!has_to_wait(fs, request))
         return false;
     r = calloc(1, sizeof *r);
     if (r)
@@ -91,6 +149,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
     memcpy(r->buf.mem, request->mem, request->size);
     *fs->late->last = r;
     fs->late->last = &r->next;
+    pending_awaited(fs, 1);
     return true;
 }
 
@@ -98,19 +157,21 @@ void late_serve(struct fs *fs)
 {
     struct late_request *r = fs->late->first;
 
-    if (!fs->late->look)
+    if (!r || (!fs->late->look && fs->late->n_commits == atomic_load(&fs->n_commits)))
         return;
     fs->late->look = false;
+    fs->late->n_commits = atomic_load(&fs->n_commits);
     fs->late->first = NULL;
     fs->late->last = &fs->late->first;
     while (r) {
         struct late_request *next = r->next;
 
         r->next = NULL;
-        if (fs->late->n && has_to_wait(fs, &r->buf)) {
+        if (has_to_wait(fs, &r->buf)) {
             *fs->late->last = r;
             fs->late->last = &r->next;
         } else {
+            pending_awaited(fs, -1);
             fuse_session_process_buf(fs->se, &r->buf);
             free(r->buf.mem);
             free(r);

@@ -1,8 +1,10 @@
-/* Requests that come behind a close(2) which did not wait for its commit (close.c). Whoever asks
- * for the file then must see what was written. So such requests are kept until the commit is
- * settled: as the bytes that the kernel sent, of which libfuse knows nothing yet. They cannot be
- * answered earlier, not even when their callers are killed; so this is for short waits only
- * (compare numbers.h). FUSE loop only. */
+/* Requests that have to wait for a commit which is not their own:
+ *   - those that come behind a close(2) which did not wait for its commit (close.c). Whoever asks
+ *     for the file then must see what was written;
+ *   - those for a locked file, to which another open file has written (locked.h).
+ * They are kept until the commit is settled: as the bytes that the kernel sent, of which libfuse
+ * knows nothing yet. They cannot be answered earlier, not even when their callers are killed; so
+ * this is for short waits only (compare numbers.h). FUSE loop only. */
 #ifndef QFS_FS_LATE_H
 #define QFS_FS_LATE_H
 

@@ -58,7 +58,7 @@ void creation_send(struct inode *in)
 void creation_stored(struct fs *fs, struct inode *in, uint64_t ino)
 {
     assert(in->making == CREATION_SENT);
-    in->ino = ino;
+    inode_bind(fs, in, ino);
     creation_free(fs, in->creation);
     creation_become(in, CREATION_NONE);
 }

@@ -182,6 +182,17 @@ bool edits_are_whole(const struct edits *e)
     return e->n && e->list[0].kind == STORE_EDIT_TRUNCATE && e->list[0].off == 0;
 }
 
+int64_t edits_size(const struct edits *e, int64_t size)
+{
+    for (const struct edit *d = e->list; e->n && d < e->list + e->n; d++) {
+        const int64_t end = (d->kind == STORE_EDIT_APPEND ? size : (int64_t)d->off) + (int64_t)d->bytes.len;
+
+        if (d->kind == STORE_EDIT_TRUNCATE || end > size)
+            size = end;
+    }
+    return size;
+}
+
 void edits_fini(struct edits *e)
 {
     for (size_t i = 0; i < e->n; i++)

@@ -40,6 +40,8 @@ int edits_append(struct edits *e, const void *data, size_t len);
 int edits_fold(struct edits *e);
 /* Whether they make a new content, whatever was in the file before. */
 bool edits_are_whole(const struct edits *e);
+/* The size of a content of `size` bytes after them. */
+int64_t edits_size(const struct edits *e, int64_t size);
 void edits_fini(struct edits *e);
 /* Applies them to `content`, which is undefined after QE_NOMEM. */
 int edits_apply(const struct edits *e, struct buf *content);

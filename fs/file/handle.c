@@ -25,9 +25,44 @@ struct handle *handle_new(struct fs *fs, struct inode *in, int flags, const stru
     h->uid = ctx->uid;
     h->tid = ctx->pid;
     handle_opener(h, ctx->pid);
+    h->number = handle_number(in, ctx->pid);
     DL_PREPEND(in->handles, h);
     atomic_fetch_add(&fs->n_open, 1);
     return h;
+}
+
+static struct handle *first_from(const struct inode *in)
+{
+    while (in && !in->handles)
+        in = in->next_alias;
+    return in ? in->handles : NULL;
+}
+
+struct handle *handle_first(const struct inode *in)
+{
+    return first_from(in->real ? in->real : in);
+}
+
+struct handle *handle_next(const struct handle *h)
+{
+    return h->next ? h->next : first_from(h->in->next_alias);
+}
+
+uint64_t handle_number(const struct inode *in, pid_t tid)
+{
+    const struct handle *h = handle_first(in);
+    uint64_t number = in->node;
+
+    while (h && h->number == in->node)
+        h = handle_next(h);
+    for (h = h ? handle_first(in) : NULL; h; h = handle_next(h)) {
+        if (h->released || !proc_is_in(tid, h->tgid))
+            continue;
+        number = h->number;
+        if (h->in == in)
+            break;
+    }
+    return number;
 }
 
 void handle_opener(struct handle *h, pid_t tid)
@@ -142,7 +177,7 @@ void handle_give_edits(struct handle *h, struct edits *out)
     assert(!out->n);
     *out = h->edits;
     h->edits = (struct edits){0};
-    h->dirty = h->wrote = h->kills_priv = false;
+    h->dirty = h->wrote = h->lent = h->kills_priv = false;
     handle_count(h);
 }
 
@@ -154,15 +189,19 @@ void handle_drop_edits(struct handle *h)
     edits_fini(&edits);
 }
 
+void handle_lose_edits(struct handle *h, int err)
+{
+    handle_drop_edits(h);
+    h->has_view = false;
+    h->failed = err;
+}
+
 void handle_fail(struct handle *h, int err)
 {
     bool from_nothing = h->makes && h->store_size == 0 && !h->in_flight; /* made by O_EXCL, as cp does, and still empty */
 
-    if (!creation_is_local(h->in) && !edits_are_whole(&h->edits) && !from_nothing)
-        return; /* an old content remains, and is changed as far as the edits came */
-    handle_drop_edits(h);
-    h->has_view = false;
-    h->failed = err;
+    if (creation_is_local(h->in) || edits_are_whole(&h->edits) || from_nothing)
+        handle_lose_edits(h, err); /* else an old content remains, and is changed as far as the edits came */
 }
 
 int handle_load(struct handle *h)
@@ -185,18 +224,18 @@ int handle_load(struct handle *h)
     return 0;
 }
 
-/* Moves a clean open file to the version `attr`, with its content `c`: takes the reference. */
+/* Moves an open file to the version `attr`, with its content `c`: takes the reference. */
 static void handle_show(struct handle *h, struct content *c, const struct store_attr *attr)
 {
-    assert(!h->dirty);
     content_unref(h->base);
     h->base = c;
     h->base_old = h->began = h->in_middle = false;
     drop_view(h);
-    h->size = h->store_size = attr->size;
+    h->store_size = attr->size;
+    h->size = edits_size(&h->edits, attr->size);
 }
 
-/* Moves a clean open file to the newest version. */
+/* Moves an open file to the newest version. */
 static int handle_advance(struct handle *h)
 {
     struct content *c;
@@ -214,6 +253,18 @@ static int handle_advance(struct handle *h)
     if (err)
         return err;
     handle_show(h, c, &attr);
+    return 0;
+}
+
+int handle_catch_up(struct handle *h)
+{
+    struct store_attr attr;
+    int err = h->in_flight ? QE_NOENT : store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+
+    if (err) /* its own commit may be in the store or not; or the file was deleted */
+        return err == QE_NOENT ? 0 : err;
+    if (h->base_old || (h->readable ? !h->base || h->base->id != attr.content : h->store_size != attr.size))
+        return handle_advance(h);
     return 0;
 }
 
@@ -563,7 +614,13 @@ int handle_read(struct handle *h, size_t size, off_t off, const void **data, siz
     handle_slice(b, size, off, data, len);
     h->began = h->began || off == 0;
     h->in_middle = *len > 0 && (uint64_t)off + *len < b->len;
+    h->at_end = *len == 0;
     return 0;
+}
+
+bool handle_reads_anew(const struct handle *h, off_t off)
+{
+    return (off == 0 && h->began) || (h->at_end && (uint64_t)off >= handle_shown(h)->len);
 }
 
 static bool is_dirty(const struct handle *h)

@@ -9,6 +9,7 @@
  *   - after its own commit,
  *   - when its program is told that version's attributes (handle_told),
  *   - when it is read from the begin again, and at the end of the file.
+ * Under a lock every open file moves at each use, also with edits: commit/locked.h.
  *
  * FUSE loop only. */
 #ifndef QFS_FS_HANDLE_H
@@ -37,6 +38,7 @@ struct handle {
     pid_t tid, tgid; /* the opener: thread and process; 0: of another pid namespace */
     pid_t session;   /* of the opener */
     uid_t uid;
+    uint64_t number; /* st_ino, which stays the same while the file is open: handle_number */
     bool makes;      /* this open(2) has made the file: readers of the session see its edits */
     bool peeks;      /* a reader that is shown them */
 
@@ -45,6 +47,7 @@ struct handle {
     bool base_old;         /* the next read begins with the newest version */
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
+    bool at_end;           /* the last read found nothing */
     struct content *paged; /* a reference; what a mapping was given last, or NULL */
     struct buf view;       /* has_view: base with the edits applied */
     bool has_view;
@@ -59,8 +62,9 @@ struct handle {
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
     bool wrote;         /* a WRITE since the last commit */
+    bool lent;          /* since the last commit another process than the opener has written */
     bool flushed;       /* some process has closed a descriptor of it, so some process had one */
-    int failed;         /* a write failed in the middle of a new content, which was dropped: what close and later writes return */
+    int failed;         /* edits that were acknowledged are lost: what writes, unlocks and closes return */
     int broken;         /* the commit of a new content failed: what writes return until the file is emptied again */
     int64_t written_ns; /* last write, by clock_boottime_ns */
     int64_t mtime_ns;   /* last write, by the wall clock; or what utimens has set since */
@@ -78,8 +82,20 @@ struct handle {
 struct handle *handle_new(struct fs *fs, struct inode *in, int flags, const struct fuse_ctx *ctx);
 void handle_ref(struct handle *h);
 void handle_unref(struct handle *h); /* the last reference frees it */
+/* All open files of a file, by whichever node they were opened (inode.h). NULL: no more. */
+struct handle *handle_first(const struct inode *in);
+struct handle *handle_next(const struct handle *h);
+/* The inode number to tell the thread. A descriptor keeps the number of the node by which it was
+ * opened, also when that becomes an alias. Its process is told the same by the name of the file:
+ * programs compare the two, to learn whether the file was replaced. */
+uint64_t handle_number(const struct inode *in, pid_t tid);
 /* Loads the newest version: its size, and the content if the open file can read. 0 or QE_*. */
 int handle_load(struct handle *h);
+
+/* Moves to the newest version. Edits stay, on top of it. 0 or QE_*. */
+int handle_catch_up(struct handle *h);
+/* Whether a read at `off` asks for a newer version: it is of the begin, or of the end, once more. */
+bool handle_reads_anew(const struct handle *h, off_t off);
 
 /* A new reader, after handle_load: if the open file that has made the file is of the thread's
  * session, its edits are shown. 0 or QE_NOMEM. */
@@ -110,6 +126,8 @@ void handle_attr(const struct handle *h, struct store_attr *attr); /* puts its s
 /* A write has failed. A new content that is not complete is dropped, and writes fail until the file
  * is closed or emptied. Appends and changes within an old content stay. */
 void handle_fail(struct handle *h, int err);
+/* What was written is lost, and its writer does not know yet: further writes, unlocks and closes fail. */
+void handle_lose_edits(struct handle *h, int err);
 /* Moves the edits to `out`, which is empty. */
 void handle_give_edits(struct handle *h, struct edits *out);
 void handle_drop_edits(struct handle *h);

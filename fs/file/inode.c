@@ -1,6 +1,7 @@
 #include "fs/file/inode.h"
 
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "fs/file/handle.h"
 #include "fs/file/pages.h"
@@ -86,14 +87,30 @@ void inode_keep(struct inode *in, const struct store_attr *attr)
         *in->kept = *attr;
 }
 
+void inode_bind(struct fs *fs, struct inode *in, uint64_t ino)
+{
+    in->ino = ino;
+    if (inode_has_alias(in) && !in->lease) /* out of memory: it does not see the locks of the other node */
+        in->real = inode_add(fs, ino);
+    if (in->real)
+        LL_PREPEND2(in->real->next_alias, in, next_alias);
+}
+
 void inode_unused(struct fs *fs, struct inode *in)
 {
+    struct inode *real = in->real;
+
     if (!in->handles) {
         free(in->kept);
         in->kept = NULL;
     }
-    if (in->nlookup == 0 && !in->handles && !in->locks)
-        inode_free(fs, in);
+    if (in->nlookup || in->handles || in->locks || (!real && in->next_alias))
+        return;
+    if (real)
+        LL_DELETE2(real->next_alias, in, next_alias);
+    inode_free(fs, in);
+    if (real)
+        inode_unused(fs, real);
 }
 
 void inode_forget(struct fs *fs, uint64_t node, uint64_t nlookup)
@@ -123,8 +140,8 @@ double inode_cache_s(const struct fs *fs, const struct inode *in, const struct s
 {
     if (in->making != CREATION_NONE || inode_has_alias(in) || has_writer_or_lock(in))
         return 0;
-    for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->dirty || h->in_flight || handle_is_behind(h, attr))
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (h->dirty || h->in_flight || h->number != in->node || handle_is_behind(h, attr))
             return 0;
     return fs->names_wait ? 0 : fs->cache_s;
 }

@@ -6,8 +6,11 @@
  *     `ino` is that file's number from then on;
  *   - a file below .quorum/leases/NAME/keys, which has a node id of that view.
  *
- * A node lives here while the kernel has looked it up, a program has it open, or a lock is held on
- * it. FUSE loop only. */
+ * A node of the first kind is linked to the node that has the store's number (`real`). The locks of
+ * the file are there, and handle_first finds the open files of both.
+ *
+ * A node lives here while the kernel has looked it up, a program has it open, a lock is held on it,
+ * or an alias is linked to it. FUSE loop only. */
 #ifndef QFS_FS_INODE_H
 #define QFS_FS_INODE_H
 
@@ -28,12 +31,18 @@ struct inode {
     bool asked;          /* a program has looked it up, not only the replayer: it can be watched */
     uint64_t lease;      /* a file of leases/NAME/keys: commits attach it to this lease; 0: of the live tree */
     struct handle *handles;       /* open files */
+    struct inode *real;           /* of an alias in the live tree; else NULL */
+    struct inode *next_alias;     /* the list of a file's aliases; it begins at their `real` */
     enum creation_state making;   /* creation.h; only creation.c changes it */
     struct creation *creation;    /* owned; LOCAL, SENT: the file in the making, else NULL */
     int gone_err;                 /* GONE: what commits are told; 0: not gone, or unlinked, which is no failure */
     bool mapped;                  /* a program has mapped it: the kernel may have pages */
     bool emptied;                 /* opened with O_TRUNC, and not looked up since: tree/file.c */
     struct file_lock *locks;      /* held on the file */
+    uint64_t unseen_name;         /* hash of the name by which a caller without a number found it last: fresh/lookup.c */
+    unsigned unseen_doubles;      /* how often such callers have found it by another name since */
+    uint64_t doubled;             /* of a directory: the node that was found in it so */
+    int64_t granted_size;         /* of the file when the last lock was granted: flock.c */
     size_t n_late;                /* commits on their way for which no close waits: late.c */
     struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */
@@ -80,6 +89,8 @@ void inode_unused(struct fs *fs, struct inode *in); /* frees it if nothing needs
 void inode_keep(struct inode *in, const struct store_attr *attr);
 /* The inode number in the store for a node id. */
 uint64_t inode_ino(struct fs *fs, uint64_t node);
+/* The first commit of a new file has gone to inode `ino` of the store. */
+void inode_bind(struct fs *fs, struct inode *in, uint64_t ino);
 /* The store has the file by another number than the kernel. */
 static inline bool inode_has_alias(const struct inode *in) { return in->ino != in->node; }
 
@@ -93,14 +104,12 @@ enum pending_news inode_news(const struct inode *in); /* NULL: a node of the tre
  * has an older content than `attr` tells of (handle_told). Also 0 while it is open for writing or
  * locked (inode_stop_keeping). */
 double inode_cache_s(const struct fs *fs, const struct inode *in, const struct store_attr *attr);
-/* Has to be called before a file gets a writer or a lock. At the first of them the kernel drops the
+/* Has to be called before a file gets a writer. If it has none and no lock, the kernel drops the
  * attributes.
  *
- * Writers: after a truncation or a write the kernel first puts the writer's size into what it keeps,
- * and only then takes that for old. A stat in between would tell a size that is not committed.
- *
- * Locks: a drop also voids the answers that are on their way. An lseek(2) to the end then goes by an
- * older size, and an append there overwrites data. So no open may cause a drop while a lock is held. */
+ * After a truncation or a write the kernel first puts the writer's size into what it keeps, and only
+ * then takes that for old. A stat in between would tell a size that is not committed. While a lock
+ * is held no open may cause a drop: it would void the answer that an lseek(2) of the holder waits for. */
 void inode_stop_keeping(struct fs *fs, const struct inode *in);
 /* The size to tell everybody of a file whose size in the store is `size`. Of a mapped file it is
  * the largest size that some open file has not committed yet: behind the size it is told the kernel

@@ -34,12 +34,15 @@ bool sharing_forget_names(struct fs *fs)
 
 /* The kernel takes an answer about attributes for old if a later request was answered before it. So the
  * size of before a commit, told to one process a moment ago, could outlive the new size that another one
- * asks for when it has got its lock; and what that one appends would overwrite the end of the file. After
- * this notification the kernel takes no answer to an earlier request any more. */
+ * asks for next. After this notification the kernel takes no answer to an earlier request any more.
+ *
+ * But it also voids the answer to an lseek(2) that waits for this very commit, which then goes by the old
+ * size. Such an lseek can be behind a commit of another member (fresh/gate.c), or behind one under a lock
+ * (commit/locked.h). So these are left out. The grant of a lock voids old answers by itself. */
 static void forget_sizes(struct fs *fs, const struct store_change *changes, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (changes[i].op == STORE_EV_PUT)
+        if (changes[i].op == STORE_EV_PUT && changes[i].member == fs->member && !changes[i].fenced)
             kernel_drop_attributes(fs, changes[i].ino);
 }
 

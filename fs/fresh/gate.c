@@ -28,7 +28,7 @@
 
 enum read_kind {
     READ_LOOKUP, READ_GETATTR, READ_OPEN, READ_CREATE, READ_READDIR, READ_READLINK, READ_GETXATTR,
-    READ_LISTXATTR,
+    READ_LISTXATTR, READ_SIZE, READ_CONTENT,
 };
 
 /* A request that may have to wait. */
@@ -62,6 +62,8 @@ static void answer(fuse_req_t req, struct read *r)
     case READ_READLINK: name_readlink(req, r->node); break;
     case READ_GETXATTR: xattrs_get(req, r->node, r->name, r->size); break;
     case READ_LISTXATTR: xattrs_list(req, r->node, r->size); break;
+    case READ_SIZE: attr_get_open(req, r->node, &r->fi); break;
+    case READ_CONTENT: file_read(req, r->node, r->size, r->off, &r->fi); break;
     }
 }
 
@@ -233,8 +235,23 @@ static void getattr_pass(fuse_req_t req, fuse_ino_t node)
 
 void gate_getattr(fuse_req_t req, fuse_ino_t node)
 {
+    if (store_ino_kind(node) == STORE_DIR)
+        lookup_walks_again(req, node);
     if (store_ino_kind(node) != STORE_DIR || !moves_wait(req, node, getattr_pass))
         getattr_pass(req, node);
+}
+
+void gate_getattr_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    pass(req, &(struct read){.kind = READ_SIZE, .node = node, .fi = *fi}, reads_newest(req) && file_shows_newest(fi));
+}
+
+void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    if (fs_of(req)->shared && reads_newest(req) && file_reads_anew(fi, off))
+        pass(req, &(struct read){.kind = READ_CONTENT, .node = node, .size = size, .off = off, .fi = *fi}, true);
+    else
+        file_read(req, node, size, off, fi);
 }
 
 /* OPEN for writing with `reads = local`, behind its barrier. The names of its path were looked up

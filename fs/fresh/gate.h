@@ -9,6 +9,8 @@
 
 void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void gate_getattr(fuse_req_t req, fuse_ino_t node);
+void gate_getattr_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
 void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void gate_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                  struct fuse_file_info *fi);

@@ -29,6 +29,37 @@ static bool is_double(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     return true;
 }
 
+/* The same for callers of other pid namespaces. They have no number, so neither their walk nor their
+ * system call is known. Each of them is told ESTALE when it finds a file by a new name. The kernel may
+ * ask twice for that name. Then it walks the path again, and the GETATTR of the directory ends the matter. */
+static bool is_unseen_double(struct fs *fs, fuse_ino_t parent, const char *name, fuse_ino_t node)
+{
+    const uint64_t hash = store_name_hash(parent, name, strlen(name)) | 1;
+    struct inode *dir = inode_find(fs, parent), *in = inode_add(fs, node);
+
+    if (!dir || !in || !fs->opt->default_permissions) /* without that no GETATTR would come */
+        return false;
+    if (!in->unseen_name || in->unseen_name == hash || in->unseen_doubles++ >= WALK_DOUBLES_MAX) {
+        in->unseen_name = hash;
+        in->unseen_doubles = 0;
+        return false;
+    }
+    dir->doubled = node;
+    kernel_drop_attributes(fs, parent);
+    return true;
+}
+
+void lookup_walks_again(fuse_req_t req, fuse_ino_t node)
+{
+    struct inode *dir = fuse_req_ctx(req)->pid <= 0 ? inode_find(fs_of(req), node) : NULL;
+    struct inode *in = dir && dir->doubled ? inode_find(fs_of(req), dir->doubled) : NULL;
+
+    if (in)
+        in->unseen_name = 0;
+    if (dir)
+        dir->doubled = 0;
+}
+
 static void answer_found(fuse_req_t req, fuse_ino_t parent, const char *name,
                          const struct store_attr *attr)
 {
@@ -36,7 +67,8 @@ static void answer_found(fuse_req_t req, fuse_ino_t parent, const char *name,
         (void)FAILPOINT("fs.lookup.found");
     if (S_ISDIR(attr->mode) && !moves_pass(req, parent, attr->ino))
         return;
-    if (is_double(req, parent, name, attr->ino)) {
+    if (fuse_req_ctx(req)->pid > 0 ? is_double(req, parent, name, attr->ino)
+                                   : !S_ISDIR(attr->mode) && is_unseen_double(fs_of(req), parent, name, attr->ino)) {
         fuse_reply_err(req, ESTALE);
         return;
     }

@@ -10,7 +10,6 @@
 #include "store/base/buf.h"
 #include "store/base/clock.h"
 
-enum { DOUBLES_MAX = 2 };
 #define NEXT_NS INT64_C(200000000) /* the next request of a call comes sooner, unless its thread is held up */
 #define REPEAT_NS INT64_C(1000000000) /* a repetition has passed its barrier by then */
 
@@ -157,7 +156,7 @@ bool walk_had_other_name(fuse_req_t req, fuse_ino_t parent, const char *name, fu
         other = w->before;
     else
         other = (struct found){w->step, w->path.node};
-    return other.step && other.node == node && w->doubles++ < DOUBLES_MAX;
+    return other.step && other.node == node && w->doubles++ < WALK_DOUBLES_MAX;
 }
 
 /* Whether the store has the same steps, from the end of the path upwards. */

@@ -9,6 +9,7 @@
 #include "fs/fs.h"
 
 enum { WALKS_MAX = 8192 }; /* threads that are remembered; the one that has rested longest gives way */
+enum { WALK_DOUBLES_MAX = 2 }; /* so often the kernel may ask for one name in one call */
 
 /* A directory that the thread was told of, while the kernel has it elsewhere: moves.c. */
 struct walk_moving {

@@ -22,6 +22,8 @@ enum { PROC_NO_SESSION = -1, PROC_ANY_SESSION = -2 };
 pid_t proc_session(pid_t tid);
 /* The process (thread group) of a thread; the thread itself when it cannot be told. */
 pid_t proc_tgid(pid_t tid);
+/* The parent of a thread's process; 0: unknown. */
+pid_t proc_parent(pid_t tid);
 /* Whether the thread belongs to the process `tgid`. */
 bool proc_is_in(pid_t tid, pid_t tgid);
 /* Whether there is a process of that number. */

@@ -1,6 +1,6 @@
 /* Descriptor tables of other processes. proc_look_for_writer goes through /proc/TID/fd, whose links
- * tell by their mode how each file was opened. Where one was opened for writing, /proc/TID/fdinfo
- * has its mount and inode. */
+ * tell what kind of file each is, and by their mode how it was opened. Where a file with a path was
+ * opened for writing, /proc/TID/fdinfo has its mount and inode. */
 #include "fs/host/proc_table.h"
 
 #include <assert.h>
@@ -8,11 +8,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/host/proc.h"
@@ -21,6 +23,9 @@
 
 /* Bits of the kernel's task flags (include/linux/sched.h), field 9 of /proc/PID/stat. */
 enum { FLAG_EXITING = 0x4, FLAG_SIGNALED = 0x400, SIGNAL_MASK = 0x7f };
+
+/* A brief look is at so many descriptors at the begin of the table, and on each side of the closed one. */
+enum { BRIEF_FIRST = 64, BRIEF_AROUND = 16 };
 
 /* Mount ids that were looked up. Each bind mount, and each mount namespace, has an id of its own
  * for our mount. The kernel reuses ids, so an entry is believed for KNOWN_NS only. */
@@ -74,12 +79,14 @@ static bool is_mount_of(const char *dev, pid_t tid, int id)
 
 /* Whether one descriptor is such a writer. Its link is not followed: that would wait for an
  * execve. */
-static enum proc_table look_at(const char *dev, int fd_dir, pid_t tid, const char *fd, uint64_t ino, uint64_t ino2)
+static enum proc_table look_at(const struct proc_file *f, int fd_dir, pid_t tid, const char *fd)
 {
     char file[32], text[1024];
     uint64_t flags, mnt, number;
     struct stat st;
 
+    if (readlinkat(fd_dir, fd, text, 1) == 1 && text[0] != '/') /* a socket, a pipe */
+        return PROC_NO_WRITER;
     if (fstatat(fd_dir, fd, &st, AT_SYMLINK_NOFOLLOW) || !(st.st_mode & S_IWUSR)) /* the mode of the link tells how the file was opened */
         return PROC_NO_WRITER;
     snprintf(file, sizeof file, "fdinfo/%.10s", fd);
@@ -87,38 +94,75 @@ static enum proc_table look_at(const char *dev, int fd_dir, pid_t tid, const cha
         return errno == EACCES || errno == EPERM ? PROC_UNKNOWN : PROC_NO_WRITER;
     if (!proc_find_field(text, "flags:", 8, &flags) || !proc_find_field(text, "\nmnt_id:", 10, &mnt) || !proc_find_field(text, "\nino:", 10, &number))
         return PROC_NO_WRITER;
-    if ((number != ino && number != ino2) || (flags & O_ACCMODE) == O_RDONLY || (flags & O_PATH))
+    if ((number != f->ino && number != f->ino2) || (flags & O_ACCMODE) == O_RDONLY || (flags & O_PATH))
         return PROC_NO_WRITER;
-    return is_mount_of(dev, tid, (int)mnt) ? PROC_WRITER : PROC_NO_WRITER;
+    return is_mount_of(f->dev, tid, (int)mnt) ? PROC_WRITER : PROC_NO_WRITER;
 }
 
-enum proc_table proc_look_for_writer(const char *dev, pid_t tid, uint64_t ino, uint64_t ino2)
+/* Looks at the next descriptors of the directory, `most` of them or a few more. False: there are no
+ * more, or one is a writer. The buffer is small: the kernel pays for each entry that it lists. */
+static bool look_on(const struct proc_file *f, int fd_dir, pid_t tid, long most, unsigned *others, enum proc_table *seen)
+{
+    struct dirent64 entries[3];
+    ssize_t len;
+
+    while (most > 0 && (len = getdents64(fd_dir, entries, sizeof entries)) > 0) {
+        const char *at = (const char *)entries, *end = at + len;
+
+        for (const struct dirent64 *e; at < end; at += e->d_reclen, most--) {
+            enum proc_table one;
+
+            e = (const struct dirent64 *)(const void *)at;
+            if (!isdigit((unsigned char)e->d_name[0]))
+                continue;
+            one = look_at(f, fd_dir, tid, e->d_name);
+            if (one == PROC_WRITER && *others) {
+                --*others;
+                one = PROC_NO_WRITER;
+            }
+            if (*seen != PROC_UNKNOWN || one == PROC_WRITER)
+                *seen = one;
+            if (one == PROC_WRITER)
+                return false;
+        }
+    }
+    return most <= 0;
+}
+
+/* The descriptor for which the thread has called close(2). -1: it is in another call, or does not sleep yet. */
+static long closed_by(pid_t tid)
+{
+    char text[256];
+    unsigned long fd;
+    long call;
+
+    return proc_read_text(tid, "syscall", text, sizeof text) > 0 && sscanf(text, "%ld %lx", &call, &fd) == 2 && call == SYS_close ? (int)fd : -1;
+}
+
+enum proc_table proc_look_for_writer(const struct proc_file *f, pid_t tid, unsigned others, bool brief)
 {
     enum proc_table seen = PROC_GONE;
     char path[64];
-    struct dirent *e;
-    DIR *d;
+    int fd_dir;
 
-    assert(tid > 0 && *dev);
+    assert(tid > 0 && *f->dev);
     snprintf(path, sizeof path, "/proc/%d/fd", (int)tid);
-    d = opendir(path);
-    if (!d)
+    fd_dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd_dir < 0)
         return errno == ENOENT || errno == ESRCH ? PROC_GONE : PROC_UNKNOWN;
-    while (seen != PROC_WRITER && (e = readdir(d))) {
-        enum proc_table one;
+    if (look_on(f, fd_dir, tid, BRIEF_FIRST, &others, &seen)) {
+        const long closed = brief ? closed_by(tid) : -1;
 
-        if (!isdigit((unsigned char)e->d_name[0]))
-            continue;
-        one = look_at(dev, dirfd(d), tid, e->d_name, ino, ino2);
-        if (seen != PROC_UNKNOWN || one == PROC_WRITER)
-            seen = one;
+        if (closed > BRIEF_FIRST + BRIEF_AROUND) /* the position in this directory is the descriptor, behind . and .. */
+            lseek(fd_dir, 2 + closed - BRIEF_AROUND, SEEK_SET);
+        look_on(f, fd_dir, tid, closed < 0 ? LONG_MAX : 2 * BRIEF_AROUND, &others, &seen);
     }
-    closedir(d);
+    close(fd_dir);
     return seen;
 }
 
 /* The same for the children of one thread, if the kernel tells of them. */
-static bool task_child_writes(const char *dev, pid_t tgid, const char *tid, uint64_t ino, uint64_t ino2)
+static bool task_child_writes(const struct proc_file *f, pid_t tgid, const char *tid)
 {
     char file[64], text[4096], *at = text, *end;
     bool found = false;
@@ -127,13 +171,13 @@ static bool task_child_writes(const char *dev, pid_t tgid, const char *tid, uint
     if (proc_read_text(tgid, file, text, sizeof text) <= 0)
         return false;
     for (long pid = strtol(at, &end, 10); end != at && !found; pid = strtol(at, &end, 10)) {
-        found = proc_look_for_writer(dev, (pid_t)pid, ino, ino2) == PROC_WRITER;
+        found = proc_look_for_writer(f, (pid_t)pid, 0, false) == PROC_WRITER;
         at = end;
     }
     return found;
 }
 
-bool proc_child_writes(const char *dev, pid_t tgid, uint64_t ino, uint64_t ino2)
+bool proc_child_writes(const struct proc_file *f, pid_t tgid)
 {
     bool found = false;
     char path[64];
@@ -143,7 +187,7 @@ bool proc_child_writes(const char *dev, pid_t tgid, uint64_t ino, uint64_t ino2)
     snprintf(path, sizeof path, "/proc/%d/task", (int)tgid);
     d = opendir(path);
     while (d && !found && (e = readdir(d)))
-        found = isdigit((unsigned char)e->d_name[0]) && task_child_writes(dev, tgid, e->d_name, ino, ino2);
+        found = isdigit((unsigned char)e->d_name[0]) && task_child_writes(f, tgid, e->d_name);
     if (d)
         closedir(d);
     return found;

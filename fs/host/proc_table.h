@@ -14,11 +14,17 @@ enum proc_table {
     PROC_UNKNOWN, /* it may not be read, or could not be read in time */
 };
 
-/* Whether a thread has a descriptor that can write to inode `ino` or `ino2` of the file system whose
- * device number is `dev`, "MAJOR:MINOR". A descriptor that is being closed does not count. */
-enum proc_table proc_look_for_writer(const char *dev, pid_t tid, uint64_t ino, uint64_t ino2);
+struct proc_file {
+    const char *dev;    /* the device number of its file system, "MAJOR:MINOR" */
+    uint64_t ino, ino2; /* it may have either number */
+};
+
+/* Whether a thread has more than `others` descriptors that can write to the file. One that is being closed
+ * does not count. `brief`: of a large table only the first descriptors are looked at, and those around the
+ * one that close(2) was called for. dup(2) gives the lowest number that is free, so a copy is usually there. */
+enum proc_table proc_look_for_writer(const struct proc_file *file, pid_t tid, unsigned others, bool brief);
 /* Whether a child of the process has one. */
-bool proc_child_writes(const char *dev, pid_t tgid, uint64_t ino, uint64_t ino2);
+bool proc_child_writes(const struct proc_file *file, pid_t tgid);
 /* Whether the process of an exiting thread was ended by a signal. */
 bool proc_was_killed(pid_t tid);
 

@@ -93,14 +93,14 @@ static int open_to_write(const struct places *p, int flags)
 }
 
 /* Writes a byte, which the daemon does not store. An empty file is truncated instead, or the kernel
- * would count the byte. */
+ * would count the byte. For the same reason the daemon may take none. */
 static int do_content(const struct places *p, int flags, bool touch, bool empty)
 {
     int fd = open_to_write(p, flags), err = 0;
 
     if (fd < 0)
         return errno;
-    if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) != BYTE_ITSELF))
+    if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) < 0))
         err = errno;
     close(fd);
     return err;

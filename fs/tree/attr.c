@@ -6,7 +6,8 @@
 #include <sys/statvfs.h>
 
 #include "fs/commit/commit.h"
-#include "fs/commit/flock.h"
+#include "fs/commit/locked.h"
+#include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/host/view.h"
 #include "fs/inotify/replay.h"
@@ -22,12 +23,12 @@ void attr_of_making_dir(struct fs *fs, pid_t tid, struct store_attr *out)
 }
 
 /* The attributes of a file that was deleted and is still open. */
-static int attr_of_deleted(struct fs *fs, const struct inode *in, struct store_attr *out)
+static int attr_of_deleted(const struct inode *in, struct store_attr *out)
 {
     if (!in || !in->kept)
         return QE_NOENT;
     *out = *in->kept;
-    out->nlink = replay_will_delete(fs, in->ino) ? 1 : 0;
+    out->nlink = 0;
     for (const struct handle *h = in->handles; h; h = h->next)
         if (h->size > out->size || h->dirty)
             out->size = h->size;
@@ -46,10 +47,10 @@ int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out)
         return 0;
     }
     if (creation_is_gone(in))
-        return attr_of_deleted(fs, in, out);
+        return attr_of_deleted(in, out);
     err = store_getattr(fs->reader, STORE_HEAD, in ? in->ino : node, out);
     if (err == QE_NOENT)
-        return attr_of_deleted(fs, in, out);
+        return attr_of_deleted(in, out);
     if (err)
         return err;
     if (in && in->kept)
@@ -59,15 +60,27 @@ int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out)
     return 0;
 }
 
+/* The open file whose edits the thread is told; NULL: it is told what is committed. `asked`: the one
+ * that it means, or NULL. */
+static const struct handle *attr_writer(struct inode *in, pid_t tid, const struct handle *asked)
+{
+    const struct handle *writer = locked_writer(in);
+
+    if (asked && (asked->dirty || asked->in_flight))
+        return asked;
+    if (writer && locked_asks_as(writer, tid))
+        return writer;
+    return asked ? NULL : handle_asked(in, tid);
+}
+
 int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *asked, struct store_attr *out)
 {
     struct inode *in = inode_find(fs, node);
     int err = attr_of(fs, node, tid, out);
 
-    if (err || !in || !in->handles || creation_is_private(fs, in))
+    if (err || !in || !handle_first(in) || creation_is_private(fs, in))
         return err;
-    if (!asked || !(asked->dirty || asked->in_flight))
-        asked = asked ? NULL : handle_asked(in, tid);
+    asked = attr_writer(in, tid, asked);
     if (!asked) {
         handle_told(in, tid, out);
         asked = handle_made(in, tid);
@@ -78,43 +91,76 @@ int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *as
     return 0;
 }
 
-static int attr_deleted_lately(struct fs *fs, uint64_t ino, struct store_attr *out)
+int64_t attr_kernel_size(const struct inode *in, int64_t size)
 {
-    if (!content_deleted_at(fs, ino, out))
-        return QE_NOENT;
-    if (replay_will_delete(fs, ino))
-        out->nlink = 1;
-    return 0;
+    const struct handle *writer = locked_writer(in);
+
+    return inode_told_size(in, writer ? writer->size : size);
 }
 
-static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *asked, double keep_s)
+bool attr_is_locked_empty(struct fs *fs, fuse_ino_t node)
 {
-    const struct inode *in = inode_find(fs_of(req), node);
+    const struct inode *in = inode_find(fs, node);
     struct store_attr attr;
+
+    return in && in->locks && !store_getattr(fs->reader, STORE_HEAD, in->ino, &attr) && attr_kernel_size(in, attr.size) == 0;
+}
+
+/* The kernel has one size and one link count for a file, and takes them from each answer. Two of them
+ * must differ from what a caller is told. The size is that of a lock's holder, whose lseek(2) to the end
+ * goes by it. A deleted file has a link until inotify has been told, which tells when the last one goes.
+ * Puts these into `attr`, and says whether that has changed anything. */
+static bool attr_for_kernel(struct fs *fs, const struct inode *in, uint64_t ino, struct store_attr *attr)
+{
+    const struct store_attr told = *attr;
+
+    if (in && attr->nlink)
+        attr->size = attr_kernel_size(in, attr->size);
+    if (!attr->nlink && replay_will_delete(fs, ino))
+        attr->nlink = 1;
+    return attr->size != told.size || attr->nlink != told.nlink;
+}
+
+/* `shown`: the answer goes to a program, as for stat(2). Other answers are for the kernel alone. */
+static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *asked, bool shown, double keep_s)
+{
+    struct fs *fs = fs_of(req);
+    const struct inode *in = inode_find(fs, node);
+    const pid_t tid = fuse_req_ctx(req)->pid;
+    struct store_attr attr, kernel;
     struct stat st;
     double cache_s;
-    int err = attr_told(fs_of(req), node, fuse_req_ctx(req)->pid, asked, &attr);
+    int err = attr_told(fs, node, tid, asked, &attr);
 
-    if (err == QE_NOENT) /* the kernel found its name before it was deleted: there are attributes, as on any disk */
-        err = attr_deleted_lately(fs_of(req), inode_ino(fs_of(req), node), &attr);
+    if (err == QE_NOENT && content_deleted_at(fs, inode_ino(fs, node), &attr))
+        err = 0; /* the kernel found its name before it was deleted: there are attributes, as on any disk */
     if (err) {
         /* After ESTALE the kernel looks the name up again, which may have a new file. */
         fuse_reply_err(req, err == QE_NOENT && store_ino_kind(node) != STORE_DIR ? ESTALE : fs_errno(err));
         return;
     }
-    view_stat(&attr, attr.ino, &st);
-    cache_s = in ? inode_cache_s(fs_of(req), in, &attr) : 0;
+    kernel = attr;
+    if (attr_for_kernel(fs, in, inode_ino(fs, node), &kernel) && shown)
+        kernel_drop_attributes(fs, node); /* the kernel hands this answer to the program, and keeps nothing of it */
+    view_stat(shown ? &attr : &kernel, in && !in->lease ? handle_number(in, tid) : attr.ino, &st);
+    cache_s = in ? inode_cache_s(fs, in, &attr) : 0;
     fuse_reply_attr(req, &st, cache_s > keep_s ? cache_s : keep_s);
 }
 
 void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
 {
-    attr_reply(req, node, NULL, keep_s);
+    attr_reply(req, node, NULL, true, keep_s);
 }
 
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)
 {
-    attr_reply(req, node, (const struct handle *)(uintptr_t)fi->fh, 0);
+    struct handle *h = (struct handle *)(uintptr_t)fi->fh;
+    int err = locked_catch_up(h);
+
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        attr_reply(req, node, h, false, 0);
 }
 
 bool attr_is_gone(struct fs *fs, uint64_t ino)
@@ -135,7 +181,7 @@ static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     if (req && err)
         fuse_reply_err(req, fs_errno(err));
     else if (req)
-        attr_reply(req, *node, NULL, 0);
+        attr_reply(req, *node, NULL, false, 0);
     free(node);
 }
 
@@ -254,8 +300,10 @@ static void attr_set_later(struct fs *fs, void *data, int err)
     struct attr_later *l = data;
 
     (void)fs;
-    (void)err; /* that is told to close or fsync */
-    attr_set(l->req, l->node, &l->attr, l->valid, l->open ? &l->fi : NULL);
+    if (err) /* after ESTALE the kernel would try again, without the edits */
+        fuse_reply_err(l->req, fs_errno(err == QE_STALE ? QE_IO : err));
+    else
+        attr_set(l->req, l->node, &l->attr, l->valid, l->open ? &l->fi : NULL);
     free(l);
 }
 
@@ -301,12 +349,12 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     if (!h && in && in->handles)
         h = handle_dirty_of(in, fuse_req_ctx(req)->pid);
     if (valid & FUSE_SET_ATTR_SIZE) {
-        if (fi && flock_lost(h))
-            err = QE_STALE;
-        else if (fi || creation_is_private(fs, in))
-            err = h ? handle_truncate(h, attr->st_size) : QE_NOENT;
-        else
+        if (fi)
+            err = file_may_change(h, fuse_req_ctx(req)->pid, attr->st_size == 0);
+        if (!fi && !creation_is_private(fs, in))
             truncate_to = attr->st_size;
+        else if (!err)
+            err = h ? handle_truncate(h, attr->st_size) : QE_NOENT;
     }
     if (!err && h && h->dirty && (op.valid & STORE_ATTR_MTIME)) { /* or the coming commit would set the time of the last write */
         h->mtime_ns = op.mtime_ns;
@@ -327,7 +375,7 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         truncate_to = -1;
     }
     if (creation_is_gone(in) || (op.valid == 0 && truncate_to < 0))
-        attr_reply(req, node, h, 0);
+        attr_reply(req, node, h, false, 0);
     else
         attr_set_live(req, node, &op, truncate_to);
 }

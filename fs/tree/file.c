@@ -13,6 +13,7 @@
 #include "fs/commit/close.h"
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
+#include "fs/commit/locked.h"
 #include "fs/file/pages.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
@@ -71,7 +72,7 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         handle_overtake(in, ctx->pid, h);
         err = handle_truncate(h, 0);
     } else if (!err) {
-        h->truncates = flags & O_TRUNC;
+        h->truncates = (flags & O_TRUNC) && !locked_by(h);
     }
     if (!err && !h->writable)
         err = handle_peek(h, ctx->pid);
@@ -353,18 +354,51 @@ void file_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 
 /* ---- Reading and writing ---- */
 
+/* read(2) names the owner of the descriptor table, a page fault does not. */
+static bool is_page_fault(const struct fuse_file_info *fi)
+{
+    return fi->lock_owner == 0;
+}
+
+static int file_may_read(struct handle *h)
+{
+    return flock_lost(h) ? QE_STALE : locked_catch_up(h);
+}
+
+int file_may_change(struct handle *h, pid_t tid, bool empties)
+{
+    if (flock_refuses(h))
+        return QE_STALE;
+    if (!empties && (h->failed || h->broken))
+        return h->failed ? h->failed : h->broken;
+    h->lent = h->lent || (tid > 0 && tid != h->tid && !proc_is_in(tid, h->tgid));
+    return locked_catch_up(h);
+}
+
+bool file_shows_newest(const struct fuse_file_info *fi)
+{
+    const struct handle *h = file_handle(fi);
+
+    return !h->dirty && !h->lock_lost && !locked_by(h);
+}
+
+bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
+{
+    return !is_page_fault(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
+}
+
 void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const void *data;
     size_t len;
-    bool paged = fi->lock_owner == 0; /* read(2) names the owner of the descriptor table, a page fault does not */
-    int err;
-
-    if (paged && !file_handle(fi)->in->mapped)
-        pages_mapped(fs_of(req), file_handle(fi)->in);
-    err = flock_lost(file_handle(fi)) ? QE_STALE : (paged ? handle_read_page : handle_read)(file_handle(fi), size, off, &data, &len);
+    struct handle *h = file_handle(fi);
+    int err = file_may_read(h);
 
     (void)node;
+    if (is_page_fault(fi) && !h->in->mapped)
+        pages_mapped(fs_of(req), h->in);
+    if (!err)
+        err = (is_page_fault(fi) ? handle_read_page : handle_read)(h, size, off, &data, &len);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
@@ -374,8 +408,10 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
 /* Writes, and replies. `sync`: when it is committed. */
 static void file_put(fuse_req_t req, struct handle *h, const void *data, size_t size, off_t off, bool paged, bool sync)
 {
-    int err = flock_lost(h) ? QE_STALE : h->failed ? h->failed : h->broken ? h->broken : replica_writable(h->fs->replica);
+    int err = file_may_change(h, fuse_req_ctx(req)->pid, false);
 
+    if (!err)
+        err = replica_writable(h->fs->replica);
     if (!err)
         err = handle_write(h, data, size, off, paged);
     if (err)
@@ -418,8 +454,10 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     struct buf copy = {0}; /* both may be one open file */
     const void *data;
     size_t len = 0;
-    int err = flock_lost(h) ? QE_STALE : handle_read(h, SIZE_MAX, from_off, &data, &len);
+    int err = file_may_read(h);
 
+    if (!err)
+        err = handle_read(h, SIZE_MAX, from_off, &data, &len);
     if (!err && size < len)
         h->in_middle = true;
     if (!err && size < len && file_is_cut(h, from_off + (int64_t)size))

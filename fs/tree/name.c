@@ -34,7 +34,7 @@ int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_p
     in->emptied = false;
     e->ino = in->node;
     view_stat(attr, attr->ino, &e->attr);
-    e->attr.st_size = inode_told_size(in, attr->size);
+    e->attr.st_size = attr_kernel_size(in, attr->size);
     return 0;
 }
 
@@ -314,8 +314,8 @@ static struct handle *name_edited(fuse_req_t req, uint64_t parent, const char *n
     if (!atomic_load(&fs->n_dirty) || store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr))
         return NULL;
     in = inode_find(fs, attr.ino);
-    tgid = in && in->handles ? proc_tgid(fuse_req_ctx(req)->pid) : 0;
-    for (struct handle *h = tgid ? in->handles : NULL; h; h = h->next)
+    tgid = in && handle_first(in) ? proc_tgid(fuse_req_ctx(req)->pid) : 0;
+    for (struct handle *h = tgid ? handle_first(in) : NULL; h; h = handle_next(h))
         if (h->dirty && !h->released && h->tgid == tgid)
             return h;
     return NULL;
@@ -325,6 +325,16 @@ static struct handle *name_edited(fuse_req_t req, uint64_t parent, const char *n
 static void name_committed(struct fs *fs, void *data, int err)
 {
     name_submit_rename(fs, data, err == QE_STALE ? QE_IO : err);
+}
+
+/* This kernel knows of the new name that the file gets: finding it there is no surprise (fresh/lookup.c). */
+static void name_moves(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct store_attr attr;
+    struct inode *in = fuse_req_ctx(req)->pid <= 0 && !name_look(fs_of(req), parent, name, &attr) ? inode_find(fs_of(req), attr.ino) : NULL;
+
+    if (in)
+        in->unseen_name = 0;
 }
 
 static int name_rename_refused(fuse_req_t req, fuse_ino_t parent2, const char *name2, unsigned flags, const struct creation *target)
@@ -362,6 +372,7 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
         commit_create(target->in->handles, name_created, NULL); /* that command comes before the rename */
     else if (target)
         r->replaced = target->in->node;
+    name_moves(req, parent, name);
     edited = c ? NULL : name_edited(req, r->op.parent, name);
     if (edited)
         commit_process(edited, name_committed, r);
@@ -373,8 +384,13 @@ void name_readlink(fuse_req_t req, fuse_ino_t node)
 {
     struct fs *fs = fs_of(req);
     struct buf target = {0};
-    int err = store_content(fs->reader, STORE_HEAD, inode_ino(fs, node), &target, NULL);
+    const uint64_t ino = inode_ino(fs, node);
+    struct store_attr attr;
+    int64_t at;
+    int err = store_content(fs->reader, STORE_HEAD, ino, &target, NULL);
 
+    if (err == QE_NOENT && (at = content_deleted_at(fs, ino, &attr))) /* it was replaced after the kernel had found its name */
+        err = store_content(fs->reader, at, ino, &target, NULL);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else

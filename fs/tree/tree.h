@@ -45,6 +45,13 @@ void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, 
 void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, struct fuse_file_info *to, off_t to_off, size_t size);
 void file_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 
+/* Whether the size that is asked for through this open file has to be the newest of the cluster. */
+bool file_shows_newest(const struct fuse_file_info *fi);
+bool file_reads_anew(const struct fuse_file_info *fi, off_t off); /* the same for what is read at `off` */
+/* Has to be called before a thread writes or truncates through an open file. `empties`: it truncates
+ * to 0, which mends an earlier failure. 0 or QE_*. */
+int file_may_change(struct handle *h, pid_t tid, bool empties);
+
 /* Opens a file that the store has, or that is in the making. `made`: this request has made it, so
  * it is opened even if nothing can be written any more: an error would tell the caller that there
  * is no such file. 0 or QE_*. */
@@ -70,7 +77,7 @@ bool dir_is_fresh(const struct fuse_file_info *fi); /* nothing of the listing wa
 
 /* The kernel may keep the attributes for keep_s, or for inode_cache_s if that is longer. */
 void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s);
-void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi); /* through an open file, as by fstat */
+void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi); /* through an open file, as by lseek to the end */
 void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi);
 void attr_statfs(fuse_req_t req);
 
@@ -83,6 +90,9 @@ void attr_of_making_dir(struct fs *fs, pid_t tid, struct store_attr *out);
  * read: a writer that asks by its descriptor, what it has written; everybody else, what is
  * committed. `asked`: the open file that it means; NULL: not known. */
 int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *asked, struct store_attr *out);
+/* The size for the kernel to keep of a file whose committed size is `size`. */
+int64_t attr_kernel_size(const struct inode *in, int64_t size);
+bool attr_is_locked_empty(struct fs *fs, fuse_ino_t node); /* a lock is held on it, and that size is 0 */
 /* Whether the store had this inode and has deleted it. Who had found its name before is not told
  * that it is gone. */
 bool attr_is_gone(struct fs *fs, uint64_t ino);

@@ -70,16 +70,30 @@ static void look_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     job_free(j);
 }
 
+/* Whether another process that counts has the file open for writing. */
+static bool others_write(const struct look_for *w, const struct proc_file *file)
+{
+    const pid_t parent = w->opener ? proc_parent(w->tid) : 0;
+
+    if (w->opener && proc_look_for_writer(file, w->opener, 0, false) == PROC_WRITER)
+        return true;
+    /* The parent of an orphan has nothing to do with it. */
+    if (parent && proc_session(parent) == proc_session(w->tid) &&
+        (proc_look_for_writer(file, parent, 0, false) == PROC_WRITER || proc_child_writes(file, parent)))
+        return true;
+    return w->children && proc_child_writes(file, proc_tgid(w->tid));
+}
+
 static void look_at(struct look_job *j)
 {
     const struct look_for *w = &j->what;
-    const char *dev = j->fs->dev;
+    const struct proc_file file = {j->fs->dev, w->ino, w->ino2};
 
     (void)FAILPOINT("fs.look");
-    j->seen.table = proc_look_for_writer(dev, w->tid, w->ino, w->ino2);
+    j->seen.table = proc_look_for_writer(&file, w->tid, w->others, !w->children);
     j->seen.forbidden = j->seen.table == PROC_UNKNOWN;
     j->seen.killed = j->seen.table == PROC_GONE && proc_was_killed(w->tid);
-    if (w->parent && j->seen.table == PROC_NO_WRITER && proc_child_writes(dev, w->parent, w->ino, w->ino2))
+    if ((j->seen.table == PROC_NO_WRITER || (j->seen.table == PROC_GONE && w->opener)) && others_write(w, &file))
         j->seen.table = PROC_WRITER;
 }
 
@@ -164,13 +178,13 @@ int look_start(struct fs *fs, const struct look_for *what, look_cb cb, void *dat
     return 0;
 }
 
-static void give_up(struct look_job *j, bool too_late)
+static void give_up(struct look_job *j, int err)
 {
     look_cb cb = j->cb;
 
     j->cb = NULL;
     if (cb)
-        cb(j->fs, (struct look){.table = PROC_UNKNOWN, .too_late = too_late}, j->data);
+        cb(j->fs, (struct look){.table = PROC_UNKNOWN, .err = err}, j->data);
 }
 
 int look_tick(struct fs *fs)
@@ -194,8 +208,10 @@ int look_tick(struct fs *fs)
         int64_t age_ms = (now - j->since_ns) / 1000000;
 
         next = j->next_live;
-        if (j->cb && age_ms >= TICK_MS && (age_ms >= fs->opt->timeout_ms || proc_is_in_exec(j->what.tid)))
-            give_up(j, false);
+        if (j->cb && age_ms >= TICK_MS && proc_is_in_exec(j->what.tid))
+            give_up(j, 0);
+        else if (age_ms >= fs->opt->timeout_ms)
+            give_up(j, QE_TIMEDOUT);
     }
     return TICK_MS;
 }
@@ -234,7 +250,7 @@ void look_close(struct fs *fs)
     if (!ls)
         return;
     for (struct look_job *j = ls->live; j; j = j->next_live)
-        give_up(j, true);
+        give_up(j, QE_SHUTDOWN);
     if (!lookers_end(ls)) {
         log_warn("look", "a process that closes a file cannot be looked at: its thread is left behind");
         return;

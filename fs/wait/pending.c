@@ -354,8 +354,7 @@ void pending_end(struct fs *fs)
     pending_drain(fs);
 }
 
-/* It cannot wait. */
-static struct pending *pending_refuse(struct fs *fs, const struct pending_call *call, int err)
+struct pending *pending_refuse(struct fs *fs, const struct pending_call *call, int err)
 {
     if (call->req)
         fuse_reply_err(call->req, fs_errno(err));

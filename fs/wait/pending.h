@@ -86,6 +86,7 @@ void pending_remaining(struct fs *fs, uint64_t lease, fuse_req_t req, pending_se
  * thread, with the result. NULL: out of memory; it was replied and settled. FUSE loop. */
 struct pending;
 struct pending *pending_wait(struct fs *fs, const struct pending_call *call);
+struct pending *pending_refuse(struct fs *fs, const struct pending_call *call, int err); /* it cannot wait: replies, settles, returns NULL */
 void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino);
 
 /* Calls settle(fs, NULL, 0, 0, 0, data) on the FUSE loop soon. 0 or QE_NOMEM. Any thread. */

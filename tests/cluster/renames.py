@@ -20,6 +20,8 @@ def move(directory, start, done):
 for n in range(rounds):
     with open(dirs[0] + "/a", "w") as f:
         f.write(str(n))
+        f.flush()
+        os.fsync(f.fileno())  # the close of a caller that cannot be seen does not wait
     start, done = threading.Barrier(2), []
     threads = [threading.Thread(target=move, args=(d, start, done)) for d in dirs]
     for t in threads:

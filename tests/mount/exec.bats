@@ -152,7 +152,7 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     daemon_start
 }
 
-@test "a close whose process cannot be looked at in time is committed when nobody has the file any more" {
+@test "a close whose process cannot be looked at in time fails, and is committed when nobody has the file any more" {
     needs_quorumfs
     needs_failpoints
     daemon_stop
@@ -160,7 +160,11 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     mkdir -p "$T"
     cd "$T"
     touch "$S/hold"
-    x 'echo new >f'
+    actor_start A
+    A open 3 f wct
+    A write 3 $'new\n'
+    A fails ETIMEDOUT close 3
+    A exit
     others_see f 'new\n'
     ends becomes exec wc write x -- true
     others_see exec x

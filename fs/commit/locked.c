@@ -1,0 +1,120 @@
+#include "fs/commit/locked.h"
+
+#include "fs/commit/commit.h"
+#include "fs/commit/flock_parts.h"
+#include "fs/host/proc.h"
+
+/* ---- Who takes part ---- */
+
+static const struct file_lock *locks_of(const struct inode *in)
+{
+    return in->real ? in->real->locks : in->locks;
+}
+
+/* The owner is the process that took the lock, or that opened the file. Writers of its session take
+ * part in an exclusive lock, too: the command of flock(1) opens the file by itself. */
+static bool covers(const struct file_lock *l, pid_t tgid, pid_t session, bool writes)
+{
+    if (tgid > 0 && (tgid == l->h->tgid || tgid == l->pid))
+        return true;
+    return writes && l->exclusive && session == l->h->session;
+}
+
+const struct file_lock *locked_by(const struct handle *h)
+{
+    const struct file_lock *l = locks_of(h->in);
+
+    while (l && !(h->n_locks ? l->h == h : covers(l, h->tgid, h->session, h->writable)))
+        l = l->next;
+    return l;
+}
+
+static bool covers_thread(const struct inode *in, pid_t tid, bool writes)
+{
+    const pid_t tgid = proc_tgid(tid), session = proc_session(tid);
+
+    for (const struct file_lock *l = locks_of(in); l; l = l->next)
+        if (covers(l, tgid, session, writes))
+            return true;
+    return false;
+}
+
+static bool is_writer(const struct handle *h)
+{
+    return (h->dirty || h->in_flight) && locked_by(h);
+}
+
+const struct handle *locked_writer(const struct inode *in)
+{
+    for (const struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h))
+        if (is_writer(h))
+            return h;
+    return NULL;
+}
+
+bool locked_asks_as(const struct handle *writer, pid_t tid)
+{
+    int fd;
+
+    if (proc_is_in(tid, writer->tgid) || covers_thread(writer->in, tid, false))
+        return true;
+    if (proc_session(tid) != writer->session)
+        return false;
+    fd = proc_descriptor_of(tid); /* one that it has inherited, or opened for writing */
+    return fd == PROC_BY_UNKNOWN || (fd != PROC_BY_PATH && proc_can_write(tid, fd));
+}
+
+int locked_catch_up(struct handle *h)
+{
+    return locked_by(h) ? handle_catch_up(h) : 0;
+}
+
+/* ---- What comes before a request ---- */
+
+/* Commits what was written under the lock, but not through `but`. True: commits are on their way.
+ */
+static bool commit_others(const struct inode *in, const struct handle *but)
+{
+    bool waits = false;
+
+    for (struct handle *h = handle_first(in); h; h = handle_next(h)) {
+        if (h != but && h->dirty && !h->released && locked_by(h))
+            commit_idle(h);
+        waits = waits || (h->in_flight && locked_by(h));
+    }
+    return waits;
+}
+
+bool locked_before_use(struct handle *h)
+{
+    return locked_by(h) && commit_others(h->in, h);
+}
+
+bool locked_before_cut(struct inode *in, pid_t tid)
+{
+    return locked_writer(in) && covers_thread(in, tid, true) && commit_others(in, NULL);
+}
+
+/* Whether the thread can be told a size while the edits of the only writer stay private. A new
+ * content always does: nobody must see it empty, or a part of it, because somebody has looked. */
+static bool stays_private(struct handle *writer, pid_t tid)
+{
+    if (writer->in_flight)
+        return false;
+    return handle_catch_up(writer) || writer->size == writer->store_size ||
+           edits_are_whole(&writer->edits) || proc_is_in(tid, writer->tgid);
+}
+
+bool locked_before_size(struct inode *in, pid_t tid)
+{
+    struct handle *writer = NULL;
+
+    for (struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h)) {
+        if (!is_writer(h))
+            continue;
+        if (writer)
+            return commit_others(in, NULL);
+        writer = h;
+    }
+    return writer && !stays_private(writer, tid) && commit_others(in, NULL);
+}

@@ -1,0 +1,107 @@
+#!/usr/bin/env bats
+# Descriptors that stay open while other members change the file, and former holders of its lock.
+# shellcheck disable=SC2016 # texts for other shells
+load ../lib/harness
+load ../lib/cluster
+setup_file() {
+    PATIENT+=(--session-ttl 10s) # for the first test
+    cluster_file 3
+}
+teardown_file() { cluster_file_end; }
+setup() { enter_cluster_test; }
+teardown() {
+    actors_end
+    leave_cluster_test
+}
+
+@test "the command of flock(1) cannot overwrite the file after its lock is lost" {
+    local away near holder
+    near=$(wait_leader)
+    away=$(others "$near" | head -1)
+    allow_log 'lock: a lock on .* is lost'
+    write_on "$away" "$T" 0
+    mkfifo "$QFS_ROOT/go-on"
+    flock "$QFS_ROOT/m$away/$T" sh -c 'v=$(cat "$0"); touch "$1.waits"; read -r x <"$1"
+        echo $((v + 1)) >"$0"' "$QFS_ROOT/m$away/$T" "$QFS_ROOT/go-on" 3>&- &
+    holder=$!
+    wait_until 10 test -e "$QFS_ROOT/go-on.waits"
+    member_pause "$away"
+    within 60 flock "$QFS_ROOT/m$near/$T" sh -c 'echo 5 >"$0"' "$QFS_ROOT/m$near/$T"
+    member_resume "$away"
+    wait_until 30 accepts_names "$away"
+    echo >"$QFS_ROOT/go-on"
+    ! wait "$holder" || fail "the former holder was told that it has written"
+    everywhere "$T" 5
+    write_on "$away" "$T" 6 # the descriptor with the lost lock is closed
+    echo 1h >"$M1/.quorum/config/session-ttl"
+}
+
+# lags: member 3 applies each entry late from now on, so that what it has by itself is old.
+lags() {
+    needs_failpoints
+    member_stop 3
+    QUORUMFS_FAILPOINTS=store.apply=stall:30 members_start 3
+    wait_all_serve
+    hand_over 1
+}
+
+@test "a descriptor that is kept open shows what another member has committed" {
+    local i
+    lags
+    write_on 1 "$T" 10
+    actor_start A
+    A open 3 "$M3/$T" r
+    A pread 3 0 100
+    for i in {11..20}; do
+        write_on 1 "$T" "$i"
+        A pread 3 0 100
+        same "from the begin" "$(said)" "$i\\n"
+    done
+    A pread 3 3 100
+    for i in {1..10}; do
+        /bin/echo "$((i % 10))" >>"$M1/$T"
+        A pread 3 $((i * 2 + 1)) 100
+        same "at the end" "$(said)" "$((i % 10))\\n"
+        A pread 3 $((i * 2 + 3)) 100
+    done
+}
+
+@test "and its end, and that it was deleted" {
+    local i
+    lags
+    actor_start A
+    for i in {1..10}; do
+        write_on 1 "$T.$i" one
+        A open 3 "$M3/$T.$i" r
+        /bin/echo two >>"$M1/$T.$i"
+        A end 3
+        same end "$(said)" 8
+        rm "$M1/$T.$i"
+        A nlink 3
+        same links "$(said)" 0
+        A close 3
+    done
+    member_stop 3
+    members_start 3
+}
+
+@test "three members add to one mailbox, and no mail is lost" {
+    mkdir "$M1/$T"
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mailboxes.py" "$(rounds_of 3 30)" \
+        "$M1/$T" "$M2/$T" "$M3/$T"
+}
+
+@test "of two members that cannot see their callers, only one renames a file" {
+    local id program=$QFS_ROOT/unseeing
+    printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$program"
+    chmod +x "$program"
+    ASAN_OPTIONS+=:detect_leaks=0 # the leak check would look for its process under another number
+    allow_log 'a program that writes is in another pid namespace'
+    mkdir "$M1/$T"
+    for id in 2 3; do
+        member_stop "$id"
+        QUORUMFS=$program members_start "$id"
+    done
+    wait_all_serve
+    within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 150 1000)" "$M2/$T" "$M3/$T"
+}

@@ -1,0 +1,31 @@
+#!/usr/bin/env bats
+# Random programs whose processes are spread over three members: see tests/programs/run.py.
+load ../lib/harness
+load ../lib/cluster
+setup_file() { cluster_file 3; }
+teardown_file() { cluster_file_end; }
+setup() { enter_cluster_test; }
+teardown() {
+    umount "$QFS_ROOT/$T"
+    leave_cluster_test
+}
+
+programs() { # programs COUNT
+    local reference=$QFS_ROOT/$T
+    mkdir "$M1/$T" "$reference"
+    mount -t tmpfs none "$reference"
+    within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" \
+        $((QFS_SEED + BATS_TEST_NUMBER * 1000)) "$1" "$reference" "$M1/$T" "$M2/$T" "$M3/$T"
+}
+
+@test "random programs that keep to their locks get the results of a tmpfs" {
+    programs "$(rounds_of 8 150)"
+}
+
+# bats test_tags=long
+@test "also when a member is slow to apply" {
+    member_stop 2
+    QUORUMFS_FAILPOINTS=store.apply=stall:5 members_start 2
+    wait_all_serve
+    programs 30
+}

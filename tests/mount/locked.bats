@@ -1,0 +1,282 @@
+#!/usr/bin/env bats
+# A locked file behaves as on a local disk, and no call returns 0 for a write that is lost.
+# shellcheck disable=SC2016 # texts for other shells
+load ../lib/harness
+setup_file() {
+    root_file && QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail" daemon_start
+}
+teardown_file() { unmount_file; }
+setup() { enter_test; }
+teardown() {
+    rm -f "$QFS_ROOT/fail"
+    leave_test
+}
+
+# ---- Contents and sizes ----
+
+@test "the holder of one record that locks another one reads what others wrote there" {
+    put f '0 0'
+    actor_start A
+    actor_start B setsid
+    A open 3 f +
+    B open 3 f +
+    A lock 3 w 0 1
+    A pwrite 3 0 1
+    B lock 3 w 2 1
+    B pwrite 3 2 1
+    B close 3
+    A lock 3 w 2 1
+    A pread 3 2 1
+    same "the record of B" "$(said)" 1
+    A pwrite 3 2 2
+    A close 3
+    holds f '1 2'
+}
+
+@test "a writer that was opened before others appended finds the end under its lock" {
+    put f '1|'
+    actor_start A
+    A open 3 f w
+    x "printf 'theirs|' >>f"
+    A flock 3 x
+    A pwrite 3 0 2
+    A append 3 'mine|'
+    A size 3
+    same size "$(said)" 14
+    A close 3
+    holds f '2|theirs|mine|'
+}
+
+# beside_stat ACTOR COMMAND...: meanwhile a process of another session asks for the size of f.
+beside_stat() {
+    touch "$S/go-on"
+    actor_start Z setsid
+    actor_begin Z while "$S/go-on" stat f
+    "$@"
+    rm "$S/go-on"
+    actor_end Z
+}
+
+@test "the holder finds the end while a bystander asks for the size" {
+    put f x
+    actor_start A
+    A open 3 f +
+    A flock 3 x
+    beside_stat A repeat 300 append 3 x
+    A close 3
+    same size "$(stat -c %s f)" 301
+}
+
+@test "so it does in a new content, of which the bystander sees nothing" {
+    local before
+    put f old
+    actor_start A
+    A open 3 f +
+    A flock 3 x
+    before=$(rev)
+    A ftruncate 3 0
+    beside_stat A repeat 1000 append 3 x
+    A close 3
+    same size "$(stat -c %s f)" 1000
+    # A commit for each look would be hundreds. One comes after each second of rest.
+    (($(rev) - before <= 1 + SECONDS)) || fail "$(($(rev) - before)) revisions"
+}
+
+@test "the descriptors of the holder see each other's writes, in their order" {
+    put f ''
+    actor_start A
+    A open 3 f +
+    A open 4 f +
+    A open 5 f r
+    A flock 3 x
+    A pwrite 4 0 first
+    A pwrite 3 0 LA
+    A pread 5 0 10
+    same content "$(said)" LArst
+    A ftruncate 4 3
+    A end 3
+    same end "$(said)" 3
+    A flock 3 u
+    others_see f LAr
+}
+
+@test "of two sessions that create one file, each sees the other's writes and keeps its number" {
+    local number
+    actor_start A setsid
+    actor_start B setsid
+    A open 3 f +c
+    B open 3 f +c
+    B ino 3
+    number=$(said)
+    A flock 3 x
+    A write 3 'one|'
+    A flock 3 u
+    B flock 3 x
+    B append 3 'two|'
+    B flock 3 u
+    A flock 3 x
+    A append 3 'three|'
+    A flock 3 u
+    B flock 3 s
+    B pread 3 4 100
+    same content "$(said)" 'two|three|'
+    B ino 3
+    same "number by descriptor" "$(said)" "$number"
+    B stat f
+    same "size and number by name" "$(said)" "14 $number"
+}
+
+@test "sqlite3: two sessions that create one database both write to it" {
+    within 60 python3 - <<'E'
+import os, sqlite3
+opened, go_on = os.pipe(), os.pipe()
+if (child := os.fork()) == 0:
+    os.setsid()
+    db = sqlite3.connect("db", isolation_level=None)
+    os.write(opened[1], b".")
+    os.read(go_on[0], 1)
+    assert db.execute("select v from t").fetchall() == [(1,)]
+    db.execute("insert into t values(2)")
+    os._exit(0)
+os.read(opened[0], 1)
+db = sqlite3.connect("db", isolation_level=None)
+db.executescript("create table t(v); insert into t values(1)")
+os.write(go_on[1], b".")
+assert os.waitpid(child, 0)[1] == 0
+assert db.execute("select v from t").fetchall() == [(1,), (2,)]
+E
+}
+
+@test "three processes add to one mailbox, and no mail is lost" {
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mailboxes.py" 3 "$T"
+}
+
+@test "a symbolic link that is replaced is never missing" {
+    put target v
+    ln -s target link
+    touch "$S/go-on"
+    actor_start A
+    actor_start Z setsid
+    actor_begin Z while "$S/go-on" get link
+    for _ in {1..150}; do
+        A symlink target new
+        A rename new link
+    done
+    rm "$S/go-on"
+    actor_end Z
+}
+
+@test "a thread that keeps a file open reads what it has committed through another descriptor" {
+    put f first
+    actor_start A
+    A open 3 f r
+    A pread 3 0 100
+    put f one
+    A open 4 f wa
+    A write 4 ' two'
+    A close 4
+    A pread 3 0 100
+    same content "$(said)" 'one two'
+}
+
+# ---- Failures are told ----
+
+commits_fail() {
+    needs_quorumfs
+    needs_failpoints
+    touch "$QFS_ROOT/fail"
+}
+
+@test "after a commit has failed that the holder did not ask for, write, unlock and close fail" {
+    put f 'old old'
+    actor_start A
+    A open 3 f +
+    A flock 3 x
+    commits_fail
+    A pwrite 3 0 new
+    expect_log 'commit of ".*/f" .* failed: timed out' # after a second of rest
+    rm "$QFS_ROOT/fail"
+    A fails ETIMEDOUT pwrite 3 4 new
+    A fails ETIMEDOUT ftruncate 3 5
+    A fails ETIMEDOUT flock 3 u
+    A fails ETIMEDOUT close 3
+    holds f 'old old'
+    flock -n f true
+}
+
+@test "the last process that was given a descriptor is told that its commit has failed" {
+    put f ''
+    actor_start A
+    A open 3 f w
+    actor_fork A B
+    A close 3
+    B write 3 text
+    commits_fail
+    B fails ETIMEDOUT close 3
+    expect_log 'commit of ".*/f" .* failed: timed out'
+}
+
+@test "a truncation is committed by its close, also when the process has the file open twice" {
+    put f old
+    actor_start A
+    A open 3 f w
+    A open 4 f wt
+    commits_fail
+    A fails ETIMEDOUT close 4
+    expect_log 'commit of ".*/f" .* failed: timed out'
+}
+
+@test "the commands of a script that was given a descriptor still make one revision" {
+    expect_revisions 1 'python3 -c "
+import subprocess
+with open(\"f\", \"w\") as f:
+    child = subprocess.Popen([\"sh\", \"-c\", \"read x; /bin/echo a; /bin/echo b; :\"],
+                             stdin=subprocess.PIPE, stdout=f)
+child.communicate()"; cat f'
+    holds f 'a\nb\n'
+}
+
+# ---- Writers with many descriptors ----
+
+# with_sockets TEXT: runs Python that has the functions put() and sockets().
+with_sockets() {
+    within 120 python3 -c '
+import os, resource, socket, time
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+def put():
+    begun = time.monotonic()
+    fd = os.open("f", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+    os.write(fd, b"v")
+    os.close(fd)
+    return time.monotonic() - begun
+def sockets():
+    return [socket.socket(socket.AF_UNIX) for _ in range(3000)]
+'"$1"
+}
+
+@test "a process with thousands of sockets commits by its last close, not by that of a copy" {
+    needs_quorumfs
+    with_sockets '
+held = sockets()
+put()
+fd = os.open("f", os.O_WRONLY | os.O_TRUNC)
+os.write(fd, b"first ")
+copy = os.dup(fd)
+os.close(fd)
+assert open("f").read() == "v"
+os.write(copy, b"second")
+os.close(copy)
+assert open("f").read() == "first second"'
+}
+
+# bats test_tags=long
+@test "a put costs such a process little more than one without sockets" {
+    with_sockets '
+few, many = [], []
+for _ in range(9):
+    few += [put() for _ in range(20)]
+    held = sockets()
+    many += [put() for _ in range(20)]
+    del held
+assert min(many) < 4 * min(few), (min(few), min(many))'
+}

@@ -1,0 +1,16 @@
+#!/usr/bin/env bats
+# Random programs of several processes on one member, beside a tmpfs: see tests/programs/run.py.
+load ../lib/harness
+setup_file() { mount_file; }
+teardown_file() { unmount_file; }
+setup() { enter_test; }
+teardown() {
+    umount "$S"
+    leave_test
+}
+
+@test "random programs that keep to their locks get the results of a tmpfs" {
+    mount -t tmpfs none "$S"
+    within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" "$QFS_SEED" \
+        "$(rounds_of 20 300)" "$S" "$T"
+}
