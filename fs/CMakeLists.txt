@@ -106,6 +106,7 @@ add_library(qfs_fs STATIC
     tree/dir.c
     tree/file.c
     tree/name.c
+    tree/recall.c
     tree/xattr.c
     wait/look.c
     wait/numbers.c

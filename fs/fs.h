@@ -48,6 +48,7 @@ struct workers;
 struct replay;
 struct walk;
 struct pages;
+struct recall;
 
 /* What is shared. What one module alone remembers is in a struct of its own, which its files declare. */
 struct fs {
@@ -91,6 +92,7 @@ struct fs {
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
+    struct recall *recall;
     struct feed *_Atomic feed;       /* made with the first stream */
 
     /* Any thread: for metrics. */

@@ -34,6 +34,7 @@
 #include "fs/ops.h"
 #include "fs/settings/reach.h"
 #include "fs/stream/feed.h"
+#include "fs/tree/recall.h"
 #include "fs/wait/look.h"
 #include "fs/wait/pending.h"
 #include "fs/wait/work.h"
@@ -111,6 +112,7 @@ static void mount_on_changed(void *data, const struct store_change *changes, siz
     replay_changed(&m->fs, changes, n);
     pages_changed(&m->fs, changes, n);
     sharing_changed(&m->fs, changes, n);
+    recall_changed(&m->fs, changes, n);
 }
 
 /* The store's thread. */
@@ -352,6 +354,7 @@ static const struct part {
     {signals_open, signals_close},    /* threads inherit that signals are blocked */
     {control_start, control_end},     /* requests that end give back what they have counted there */
     {pages_open, pages_close},        /* inodes take themselves out of it */
+    {recall_open, recall_close},
     {NULL, walk_close},
     {late_open, late_close},
     {inode_open_table, inode_close_table},

@@ -74,7 +74,7 @@ int change_add(struct store *s, struct txn *t, int op, const struct node *n)
         return err;
     c = &list->list[list->n];
     *c = (struct store_change){.rev = t->rev, .op = op, .ino = n->ino, .parent = n->parent, .member = t->cmd->member,
-                               .unasked = t->unasked};
+                               .leased = n->lease != 0, .unasked = t->unasked};
     if (op == STORE_EV_PUT && n->create_rev == t->rev && n->version == 1)
         c->made = STORE_MADE_FILE;
     err = name_add(&list->names, n->name, n->name_len, &c->name);

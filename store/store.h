@@ -452,6 +452,7 @@ struct store_change {
     struct store_bytes name, old_name;
     uint32_t member;
     enum store_made made;
+    bool leased;          /* the file is attached to a lease */
     bool unasked;         /* a lease ended (STORE_OP_LEASE): no call that a kernel knows of */
 };
 

@@ -26,6 +26,7 @@ struct inode {
     uint64_t ino;        /* inode number in the store */
     uint64_t nlookup;    /* the kernel's lookup count */
     bool asked;          /* a program has looked it up, not only the replayer: it can be watched */
+    bool name_kept;      /* the kernel may use its name without asking: tree/recall.h */
     uint64_t lease;      /* a file of leases/NAME/keys: commits attach it to this lease; 0: of the live tree */
     struct handle *handles;       /* open files */
     enum creation_state making;   /* creation.h; only creation.c changes it */

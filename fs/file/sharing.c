@@ -25,11 +25,18 @@ struct notify_header {
     uint64_t unique;
 };
 
-bool sharing_forget_names(struct fs *fs)
+/* Makes all names invalid that the kernel has. False: it is too old for that. */
+static bool raise_epoch(struct fs *fs)
 {
     const struct notify_header h = {.len = sizeof h, .error = NOTIFY_INC_EPOCH};
 
     return write(fuse_session_fd(fs->se), &h, sizeof h) == (ssize_t)sizeof h;
+}
+
+void sharing_forget_names(struct fs *fs, const char *why)
+{
+    if (atomic_load(&fs->inodes->recalls) && raise_epoch(fs))
+        log_info("mount", "the kernel forgets all names, and unmounts what is mounted inside the tree: %s", why);
 }
 
 /* The kernel takes an answer about attributes for old if a later request was answered before it. So the
@@ -63,20 +70,11 @@ static void forget_directories(struct fs *fs, const struct store_change *changes
 
 void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n)
 {
-    bool any = false;
-
     forget_sizes(fs, changes, n);
     forget_directories(fs, changes, n);
-    if (!atomic_load(&fs->inodes->recalls))
-        return;
-    for (size_t i = 0; i < n; i++) {
-        if (!changes[i].unasked)
-            continue;
-        any = true;
-        kernel_drop_attributes(fs, changes[i].ino);
-    }
-    if (any)
-        sharing_forget_names(fs);
+    for (size_t i = 0; i < n && atomic_load(&fs->inodes->recalls); i++)
+        if (changes[i].unasked)
+            kernel_drop_attributes(fs, changes[i].ino);
 }
 
 static void forget_attributes(struct fs *fs)
@@ -100,10 +98,10 @@ static void set_cache(struct fs *fs)
 
 static void sharing_grown(struct fs *fs)
 {
+    if (fs->cache_s > 0)
+        sharing_forget_names(fs, "a second member joins");
     fs->shared = true;
     set_cache(fs);
-    if (atomic_load(&fs->inodes->recalls))
-        sharing_forget_names(fs);
     forget_attributes(fs);
     log_info("mount", "there are other members: reads ask for the newest state");
 }
@@ -143,7 +141,7 @@ void sharing_start(struct fs *fs)
 
 void sharing_begin(struct fs *fs)
 {
-    atomic_store(&fs->inodes->recalls, sharing_forget_names(fs));
+    atomic_store(&fs->inodes->recalls, raise_epoch(fs));
     set_cache(fs);
 }
 

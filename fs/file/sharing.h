@@ -12,11 +12,12 @@
 void sharing_start(struct fs *fs);  /* before the first request */
 void sharing_begin(struct fs *fs);  /* the kernel has been answered its first request: from now on it may keep things */
 void sharing_follow(struct fs *fs); /* before each request, and when woken: has the number of members changed? */
-/* The kernel looks all names up again before it uses them. False: it is too old to be told. Any
- * thread; waits for nobody. */
-bool sharing_forget_names(struct fs *fs);
+/* The last resort against stale names: the kernel takes all names for invalid. That disturbs what
+ * has not changed: it unmounts what is mounted inside the tree, and open files look deleted. So it
+ * is logged, with `why`. tree/recall.h takes back single names. Any thread; waits for nobody. */
+void sharing_forget_names(struct fs *fs, const char *why);
 /* Replica's hook `changed`, on the store thread: the kernel drops the attributes of files with a new
- * content, of changed directories, and what it has of files that were deleted with their lease, since no call has told it. */
+ * content, of changed directories, and of files that were deleted with their lease. */
 void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n);
 /* Replica's hook `membership`: wakes the loop. Any thread. */
 void sharing_hook(struct fs *fs);

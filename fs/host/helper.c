@@ -200,6 +200,20 @@ int helpers_hire(struct helpers *h, enum helper kind, int *out)
     return err;
 }
 
+int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *sock)
+{
+    const struct timeval wait = {.tv_sec = (time_t)(wait_ms / 1000), .tv_usec = (suseconds_t)(wait_ms % 1000 * 1000)};
+    int err = helpers_hire(h, kind, sock);
+
+    if (err)
+        return err;
+    if (!setsockopt(*sock, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) && !setsockopt(*sock, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait))
+        return 0;
+    close(*sock);
+    *sock = -1;
+    return QE_IO;
+}
+
 void helpers_stop(struct helpers *h)
 {
     if (h->supervisor > 0)

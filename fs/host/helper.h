@@ -35,6 +35,8 @@ int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], in
 /* Asks for a helper. `sock` gets our end of a SOCK_SEQPACKET. QE_AGAIN: there is no descriptor or
  * memory now; QE_IO: the supervisor is gone. Any thread. */
 int helpers_hire(struct helpers *h, enum helper kind, int *sock);
+/* The same for a thread that waits for the helper: each send and receive fails after `wait_ms`. */
+int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *sock);
 /* No more helpers are wanted. Any thread. */
 void helpers_stop(struct helpers *h);
 /* The same, and waits until the supervisor has ended. There must be no other thread. */

@@ -147,7 +147,6 @@ static void note_names(struct replay *r)
 
 static void add(struct replay *r, const struct replay_item *from, const char *name, size_t len, const char *old, size_t old_len)
 {
-    bool first = r->queue.n_names == 0;
     struct replay_item *item;
 
     if (from->kind == REPLAY_CONTENT)
@@ -155,8 +154,6 @@ static void add(struct replay *r, const struct replay_item *from, const char *na
     item = replay_item_new(from, name, len, old, old_len);
     if (item && replay_queue_add(&r->queue, item) == 0) {
         note_names(r);
-        if (first && r->queue.n_names && r->fs->cache_s > 0)
-            sharing_forget_names(r->fs);
         return;
     }
     replay_item_free(item);
@@ -337,6 +334,25 @@ static void finish(struct replay *r, struct replay_item *item)
     atomic_store(&r->queue_bytes, r->queue.bytes);
 }
 
+static bool is_name_kept(struct replay *r, uint64_t ino)
+{
+    const struct inode *in = ino && r->fs->cache_s > 0 ? inode_find(r->fs, ino) : NULL;
+
+    return in && in->name_kept;
+}
+
+/* Ends an item that cannot be told. If its caller was killed or told ETIMEDOUT, the kernel may still
+ * keep the name that has gone, and the worker's call would have taken it away. */
+static void give_up(struct replay *r, struct replay_item *item)
+{
+    const bool takes_name = item->kind == REPLAY_UNLINK || item->kind == REPLAY_RMDIR || item->kind == REPLAY_RENAME || item->kind == REPLAY_EXCHANGE;
+
+    r->stats.failed++;
+    if (takes_name && (is_name_kept(r, item->ino) || is_name_kept(r, item->other)))
+        sharing_forget_names(r->fs, "a change of a name could not be replayed");
+    finish(r, item);
+}
+
 /* How long an item may wait for local operations, each of which ends after `timeout`. */
 static int64_t patience_ns(const struct replay *r)
 {
@@ -394,11 +410,11 @@ static void run(struct replay *r, struct replay_worker *w, struct replay_item *i
     }
     if (err == QE_CANCELED || err == QE_NOENT) {
         r->stats.superseded++;
+        finish(r, item);
     } else {
-        r->stats.failed++;
         warn(r, item, fs_errno(err));
+        give_up(r, item);
     }
-    finish(r, item);
 }
 
 void replay__dispatch(struct replay *r)
@@ -406,10 +422,8 @@ void replay__dispatch(struct replay *r)
     struct replay_worker *w;
     struct replay_item *item;
 
-    while (r->queue.ready && replay__crew_is_gone(r) && (item = replay_queue_take(&r->queue))) {
-        r->stats.failed++;
-        finish(r, item);
-    }
+    while (r->queue.ready && replay__crew_is_gone(r) && (item = replay_queue_take(&r->queue)))
+        give_up(r, item);
     while (r->running && !r->held && r->queue.ready && replay__crew_idle(r, 0) && (item = replay_queue_take(&r->queue))) {
         w = replay__crew_idle(r, item->parent);
         run(r, w, item);
@@ -454,16 +468,13 @@ void replay__reported(struct replay *r, struct replay_frame *f, int error)
     if (r->running && may_try_again(f, error)) {
         item->tries++;
         replay_queue_return(&r->queue, item);
-    } else {
-        bool overtaken = error == ECANCELED || is_rebound(error) || error == EXDEV;
-
-        if (overtaken)
-            r->stats.superseded++;
-        else
-            r->stats.failed++;
-        if (r->running && !overtaken && error != ENODEV) /* ENODEV: the mount has just been taken away */
-            warn(r, item, error);
+    } else if (error == ECANCELED || is_rebound(error) || error == EXDEV) {
+        r->stats.superseded++;
         finish(r, item);
+    } else {
+        if (r->running && error != ENODEV) /* ENODEV: the mount has just been taken away */
+            warn(r, item, error);
+        give_up(r, item);
     }
     f->item = NULL;
 }
@@ -560,6 +571,11 @@ bool replay_will_delete(struct fs *fs, uint64_t ino)
             return true;
     }
     return false;
+}
+
+bool replay_is_behind(const struct fs *fs)
+{
+    return atomic_load(&fs->replay->behind);
 }
 
 bool replay_moves_wait(const struct fs *fs)

@@ -71,6 +71,9 @@ void replay_released(struct fs *fs, uint64_t file);
  * deleted, or watchers would hear of it too early. */
 bool replay_will_delete(struct fs *fs, uint64_t ino);
 
+/* Whether changes wait that are not in the queue yet, since there were too many. */
+bool replay_is_behind(const struct fs *fs);
+
 /* Directories that others have moved to other directories, and that are not moved in the kernel
  * yet. */
 bool replay_moves_wait(const struct fs *fs);          /* whether there are any */

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/mount.h>
 #include <linux/openat2.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -52,6 +53,18 @@ static int open_ours(int dir, const char *path, int flags, mode_t mode)
 static int open_dir(int root, const char *path)
 {
     return *path ? open_ours(root, path, O_PATH | O_DIRECTORY, 0) : root;
+}
+
+/* Opens a directory that another mount hides, through a private copy of our mount alone. Only root
+ * may make one. */
+static int open_hidden_dir(int root, const char *path)
+{
+    const int bare = (int)syscall(SYS_open_tree, root, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
+    const int fd = bare < 0 ? -1 : open_dir(bare, path);
+
+    if (bare >= 0)
+        close(bare);
+    return fd;
 }
 
 static void close_dir(const struct places *p, int fd)
@@ -163,6 +176,13 @@ static int failed(int rv)
     return rv ? errno : 0;
 }
 
+/* The kernel asks again for a name that a call is to make, even if it keeps that name. This call
+ * changes nothing, whatever the answer is: no directory can have a second name. */
+static int do_look_up(const struct places *p)
+{
+    return linkat(p->dir, ".", p->dir, p->name, 0) && errno != EEXIST ? errno : 0;
+}
+
 static int do_calls(const struct places *p, const struct replayer_order *o)
 {
     if (FAILPOINT("replayer.call"))
@@ -177,6 +197,7 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_RMDIR: return failed(unlinkat(p->dir, p->name, AT_REMOVEDIR));
     case REPLAYER_RENAME: return do_rename(p, 0, o->is_dir);
     case REPLAYER_EXCHANGE: return do_rename(p, RENAME_EXCHANGE, o->is_dir);
+    case REPLAYER_LOOK_UP: return do_look_up(p);
     case REPLAYER_REST: return 0;
     case REPLAYER_ATTRIB: return do_attrib(p);
     case REPLAYER_TOUCH: return do_touch(p);
@@ -215,6 +236,8 @@ static int open_places(int parent, const char *base, const struct replayer_order
     }
     p->root = open_root(parent, base, o);
     p->dir = p->root < 0 ? -1 : open_dir(p->root, dir);
+    if (p->root >= 0 && p->dir < 0 && errno == EXDEV && o->call == REPLAYER_LOOK_UP)
+        p->dir = open_hidden_dir(p->root, dir);
     if (p->dir >= 0)
         return 0;
     err = errno;

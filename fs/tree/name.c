@@ -9,6 +9,7 @@
 #include "fs/commit/commit.h"
 #include "fs/host/proc.h"
 #include "fs/host/view.h"
+#include "fs/tree/recall.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
 #include "fs/wait/pending.h"
@@ -30,7 +31,8 @@ int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_p
         return QE_NOMEM;
     inode_remember(in);
     memset(e, 0, sizeof *e);
-    e->entry_timeout = e->attr_timeout = inode_cache_s(fs, in, attr);
+    e->attr_timeout = inode_cache_s(fs, in, attr);
+    e->entry_timeout = recall_grant(fs, in, attr, e->attr_timeout);
     in->emptied = false;
     e->ino = in->node;
     view_stat(attr, attr->ino, &e->attr);

@@ -2,6 +2,8 @@
 file(MAKE_DIRECTORY ${QFS_TESTBIN})
 set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot tar differential barrier leases)
 
+list(APPEND QFS_MOUNT_TESTS undisturbed)
+
 if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_MOUNT_TESTS)
         qfs_bats_test(mount/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600)

@@ -28,7 +28,7 @@
 
 enum {
     TAKEN_MAX = 128 << 10, /* bytes of one write; the records of more would hold the FUSE loop too long */
-    ANSWER_S = 10,         /* an unpacker that says nothing for so long is given up */
+    ANSWER_MS = 10000,     /* an unpacker that says nothing for so long is given up */
     UNPACKERS_MAX = 16,    /* archives being written */
 };
 
@@ -170,24 +170,14 @@ static int receive(struct txn_tar *tar, struct buf *records, uint32_t *kind)
     return records->len > 2 * (size_t)TXN_BYTES_MAX ? QE_2BIG : 0;
 }
 
-static int hire(struct txn_tar *tar)
-{
-    const struct timeval wait = {.tv_sec = ANSWER_S};
-    int err = helpers_hire(tar->fs->helpers, HELPER_UNPACKER, &tar->sock);
-
-    if (!err && (setsockopt(tar->sock, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) || setsockopt(tar->sock, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait)))
-        err = QE_IO;
-    return err;
-}
-
 /* On a worker's thread: has the bytes unpacked. */
 static int write_run(struct fs *fs, struct store_reader *reader, void *data)
 {
     struct tar_write *w = data;
-    int err = w->tar->sock < 0 ? hire(w->tar) : 0;
+    int err = w->tar->sock < 0 ? helpers_hire_for(fs->helpers, HELPER_UNPACKER, ANSWER_MS, &w->tar->sock) : 0;
     uint32_t kind = UNPACK_MORE;
 
-    (void)fs, (void)reader;
+    (void)reader;
     for (size_t done = 0; !err && kind == UNPACK_MORE && done < w->bytes.len;) {
         const size_t left = w->bytes.len - done, n = left < UNPACK_SEND_MAX ? left : UNPACK_SEND_MAX;
 
