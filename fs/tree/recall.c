@@ -128,7 +128,7 @@ static int run(struct fs *fs, struct store_reader *reader, void *data)
     struct replayer_order order = {.call = REPLAYER_LOOK_UP};
     char *minor;
     int sock = -1;
-    int err = helpers_hire_for(fs->helpers, HELPER_REPLAYER, fs->opt->timeout_ms, &sock);
+    int err = helpers_hire_for(fs->helpers, HELPER_REPLAYER, fs->opt->timeout_ms / 2, &sock);
 
     order.major = (uint32_t)strtoul(fs->dev, &minor, 10);
     order.minor = (uint32_t)strtoul(minor + 1, NULL, 10);

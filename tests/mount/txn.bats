@@ -239,8 +239,13 @@ P
     local before
     metric() { sed -n "s/^quorumfs_$1 //p" "$Q/metrics"; }
     all_told() { [ "$(metric replayed_total)" -gt "$before" ] && [ "$(metric replay_waiting)" = 0 ]; }
-    local replayer=$(pgrep -P "$(daemon_pid)" && pgrep -P "$(pgrep -d, -P "$(daemon_pid)")")
-    mkdir a
+    local replayer
+    before=$(metric replayed_total)
+    begin first # so that the replayer has a worker
+    mkdir "$X/a"
+    committed first
+    wait_until 10 all_told
+    replayer=$(pgrep -P "$(pgrep -d, -P "$(daemon_pid)")")
     echo 1 >a/f
     echo 2 >b
     begin a
