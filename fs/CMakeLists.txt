@@ -49,6 +49,8 @@ add_library(qfs_fs STATIC
     control/tar/tar.c
     control/tar/tar_make.c
     control/tar/unpack.c
+    control/text.c
+    control/told.c
     control/txn/txn.c
     control/txn/txn_commit.c
     control/txn/txn_require.c

@@ -428,6 +428,21 @@ static int path_of(struct conn *c, uint64_t ino, struct buf *path)
     return err;
 }
 
+int store_export_bytes(struct store_reader *r, int64_t *bytes)
+{
+    int64_t pages = 0, page_bytes = 0;
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    err = conn_pragma(&r->conn, "PRAGMA page_count", &pages);
+    if (!err)
+        err = conn_pragma(&r->conn, "PRAGMA page_size", &page_bytes);
+    reader_close_at(r);
+    *bytes = pages * page_bytes;
+    return err;
+}
+
 int store_path(struct store_reader *r, uint64_t ino, struct buf *out)
 {
     struct buf path = {0};

@@ -647,6 +647,8 @@ int store_listxattr(struct store_reader *r, int64_t at, uint64_t ino, struct buf
 /* The newest revision at a time, to a tenth of a second. STALE: the time is before the oldest
  * revision that can be read; NOENT: and nothing is forgotten, so there was no tree yet. */
 int store_rev_at(struct store_reader *r, int64_t time_ns, int64_t *rev);
+/* The size that a copy of the database would have now (store_export_begin). */
+int store_export_bytes(struct store_reader *r, int64_t *bytes);
 /* "/a/b" of an inode as it is now, for messages. NOENT when it is deleted. */
 int store_path(struct store_reader *r, uint64_t ino, struct buf *out);
 /* The directory and the name that an inode is bound to; `name` is appended to. NOENT: a deleted

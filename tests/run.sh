@@ -18,6 +18,7 @@ PATH=/usr/sbin:/usr/bin:$PATH # the programs that are installed below, not what 
 packages=(cmake ninja-build gcc clang clang-tidy libclang-rt-14-dev pkg-config libc6-dev libfuse3-dev fuse3 libraft-dev libuv1-dev libsqlite3-dev libssl-dev
     libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libarchive-dev libcmocka-dev
     bats openssl inotify-tools attr git patch rsync vim strace python3 python3-yaml systemd sqlite3 e2fsprogs iproute2 util-linux mount procps
+    busybox libarchive-tools cpio
     man-db groff-base etcd-server etcd-client bash-completion dpkg-dev file lintian)
 
 builds=(asan tsan clang dev) # the last one is that of the whole suite, beside which nothing is built

@@ -281,7 +281,7 @@ static void at_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         return;
     }
     fi->keep_cache = 1;
-    control__reply_open(req, fi, &content, false);
+    control__reply_open(req, fi, &content);
 }
 
 /* ---- Directories ---- */

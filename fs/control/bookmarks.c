@@ -16,6 +16,7 @@
 
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
+#include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/wait/pending.h"
 
@@ -72,10 +73,8 @@ static int fill(struct fs *fs, const struct bookmark_key *key, struct fuse_entry
     e->entry_timeout = e->attr_timeout = 0;
     e->attr.st_uid = b.owner;
     e->attr.st_gid = 0;
-    if (key->kind == 'f') {
-        e->attr.st_size = snprintf(NULL, 0, "%" PRId64 "\n", b.rev);
-        e->attr.st_blocks = 1;
-    }
+    if (key->kind == 'f')
+        text_set_size(fs, e, (size_t)snprintf(NULL, 0, "%" PRId64 "\n", b.rev));
     return 0;
 }
 
@@ -234,7 +233,7 @@ static void bookmarks_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
     if (!err && access_mode != O_WRONLY)
         err = buf_printf(&content, "%" PRId64 "\n", b.rev);
     if (!err) {
-        control__reply_open(req, fi, &content, access_mode != O_RDONLY);
+        control__reply_text(req, node, fi, &content);
         return;
     }
     buf_fini(&content);

@@ -32,6 +32,7 @@ struct lock_file {
     uid_t uid;                     /* of the process that opened the file */
     struct proc_id opener;         /* that process */
     struct fuse_file_info fi;      /* kept for the reply to OPEN */
+    fuse_ino_t node;
     struct claim *claim;           /* the claim that the file has a part of; NULL: none */
     struct lock_file *prev_part, *next_part; /* other files with a part of it */
     struct buf content;            /* the lock's value, for reads */

@@ -4,10 +4,12 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
 
 #include "fs/control/state.h"
+#include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "store/base/failpoint.h"
 
@@ -129,24 +131,40 @@ static void control_file_free(struct fs *fs, struct control_file *f)
     free(f);
 }
 
-void control__reply_open(fuse_req_t req, struct fuse_file_info *fi, struct buf *content, bool writable)
+/* `text`: the node, if text.h is to know of the open file; else 0. */
+static void reply_open(fuse_req_t req, fuse_ino_t text, struct fuse_file_info *fi, struct buf *content)
 {
+    struct fs *fs = fs_of(req);
     uid_t uid = fuse_req_ctx(req)->uid;
     struct control_file *f = calloc(1, sizeof *f);
 
-    if (!f || control__snapshot_add(fs_of(req), uid, content->cap)) {
+    if (!f || control__snapshot_add(fs, uid, content->cap)) {
         free(f);
         buf_fini(content);
         fuse_reply_err(req, ENOMEM);
         return;
     }
     f->uid = uid;
-    f->writable = writable;
+    f->writable = (fi->flags & O_ACCMODE) != O_RDONLY;
     buf_move(&f->content, content);
     fi->fh = (uintptr_t)f;
     fi->direct_io = !fi->keep_cache;
-    if (fuse_reply_open(req, fi) == -ENOENT) /* the caller was killed: no RELEASE will come */
-        control_file_free(fs_of(req), f);
+    if (text && text_opened(fs, text, fi, f->content.data, f->content.len))
+        fuse_reply_err(req, ENOMEM);
+    else if (fuse_reply_open(req, fi) != -ENOENT) /* else the caller was killed: no RELEASE will come */
+        return;
+    text_closed(fs, text, fi);
+    control_file_free(fs, f);
+}
+
+void control__reply_open(fuse_req_t req, struct fuse_file_info *fi, struct buf *content)
+{
+    reply_open(req, 0, fi, content);
+}
+
+void control__reply_text(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, struct buf *content)
+{
+    reply_open(req, node, fi, content);
 }
 
 void control__reply_bytes(fuse_req_t req, const struct buf *b, size_t size, off_t off)
@@ -185,7 +203,10 @@ void control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
 void control_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    PASS_ON(node, read, control__read(req, size, off, fi), req, node, size, off, fi);
+    if (text_refuses(fs_of(req), node, fi))
+        fuse_reply_err(req, EINVAL);
+    else
+        PASS_ON(node, read, control__read(req, size, off, fi), req, node, size, off, fi);
 }
 
 void control_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
@@ -220,6 +241,7 @@ void control_flock(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, i
 
 void control_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
+    text_closed(fs_of(req), node, fi);
     PASS_ON(node, release, control__release(req, fi), req, node, fi);
 }
 
@@ -313,6 +335,7 @@ void control_end(struct fs *fs)
     for (size_t i = 0; i < sizeof nodes / sizeof *nodes; i++)
         nodes_fini(nodes[i]);
     control__forget_refusals(c);
+    text_end(fs);
     copies_fini(&c->snapshots);
     copies_fini(&c->tars.archives);
     leases__forget_tree(c);

@@ -5,15 +5,22 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "fs/control/tree.h"
+#include "fs/host/kernel.h"
+#include "fs/host/proc.h"
 #include "fs/wait/work.h"
+
+enum { AWAKE_TRIES = 20, AWAKE_PAUSE_NS = 200000 }; /* for a caller that does not sleep yet */
 
 struct copy { /* an open copy */
     struct copies *of;
     int fd;
     int64_t bytes;
     uid_t uid;
+    struct told_stops stops;
 };
 
 void copies_fini(struct copies *c)
@@ -61,6 +68,7 @@ void copy_reply_entry(fuse_req_t req, struct copies *c, enum fs_view view, const
     }
     n->number = COPY_NODE | ++c->last_number;
     n->nlookup = 1;
+    n->st_ino = e->attr.st_ino;
     n->key_len = len;
     if (len)
         memcpy(n->key, key, len);
@@ -73,6 +81,55 @@ void copy_reply_entry(fuse_req_t req, struct copies *c, enum fs_view view, const
     e->ino = fs_node(view, n->number);
     if (fuse_reply_entry(req, e) == -ENOENT) /* the caller was killed: no FORGET will come */
         copy_forget(c, e->ino, 1);
+}
+
+/* ---- The size before the open ---- */
+
+struct asked { /* a GETATTR */
+    fuse_ino_t node;
+    copy_asked_cb then;
+    int tries;
+};
+
+/* On a worker's thread. */
+static int pause_run(struct fs *fs, struct store_reader *reader, void *data)
+{
+    (void)fs, (void)reader, (void)data;
+    nanosleep(&(struct timespec){.tv_nsec = AWAKE_PAUSE_NS}, NULL);
+    return 0;
+}
+
+static void look_at_caller(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct asked *a = data;
+    const enum proc_call call = req ? proc_open_of(fuse_req_ctx(req)->pid) : PROC_CALL_UNKNOWN;
+
+    (void)rev, (void)ino;
+    if (call == PROC_CALL_AWAKE && !err && a->tries++ < AWAKE_TRIES) {
+        work_start(fs, pause_run, req, look_at_caller, a);
+        return;
+    }
+    if (req)
+        a->then(req, a->node, call != PROC_CALL_MAKE);
+    free(a);
+}
+
+void copy_asked(fuse_req_t req, fuse_ino_t node, copy_asked_cb then)
+{
+    struct asked *a = malloc(sizeof *a);
+
+    if (!a) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    *a = (struct asked){.node = node, .then = then};
+    look_at_caller(fs_of(req), req, 0, 0, 0, a);
+}
+
+void copy_reply_size(fuse_req_t req, struct copies *c, const struct stat *st)
+{
+    told_note(&c->told, proc_tgid(fuse_req_ctx(req)->pid), st->st_ino, st->st_size);
+    fuse_reply_attr(req, st, 0);
 }
 
 /* ---- Making one ---- */
@@ -121,12 +178,35 @@ void copy_done(struct fs *fs, fuse_req_t req, int err, struct copy_making *m)
         return;
     }
     *c = (struct copy){.of = m->of, .fd = m->fd, .bytes = m->bytes, .uid = m->uid};
-    if (n)
+    if (n && !n->bytes) /* else it is opened again, through /proc, and may be open still */
+        kernel_raise_size(fs, m->node, m->bytes);
+    if (n) {
         n->bytes = m->bytes;
+        told_take(&m->of->told, proc_tgid(fuse_req_ctx(req)->pid), n->st_ino, m->bytes, &c->stops);
+    }
     m->fi.fh = (uintptr_t)c;
     m->fi.direct_io = 1;
     if (fuse_reply_open(req, &m->fi) == -ENOENT)
         copy_free(fs, c);
+}
+
+/* Replies that the caller's copy is not whole. */
+static void reply_outgrown(fuse_req_t req)
+{
+    control__failed(fs_of(req), fuse_req_ctx(req)->uid, "copy",
+                    "the file has grown since the program asked for its size: try again, or copy it with cp first");
+    fuse_reply_err(req, ESTALE);
+}
+
+void copy_flush(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    const struct copy *c = (const struct copy *)(uintptr_t)fi->fh;
+
+    (void)node;
+    if (told_stopped(&c->stops))
+        reply_outgrown(req);
+    else
+        fuse_reply_err(req, 0);
 }
 
 void copy_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
@@ -179,13 +259,11 @@ static void read_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     free(r);
 }
 
-void copy_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+static void read_bytes(fuse_req_t req, const struct copy *c, size_t size, off_t off)
 {
-    const struct copy *c = (const struct copy *)(uintptr_t)fi->fh;
     struct reading *r = malloc(sizeof *r + size);
     ssize_t n;
 
-    (void)node;
     if (!r) {
         fuse_reply_err(req, ENOMEM);
         return;
@@ -202,4 +280,21 @@ void copy_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
         read_settle(fs_of(req), req, QE_NOMEM, 0, 0, r);
     else
         work_start(fs_of(req), read_run, req, read_settle, r);
+}
+
+void copy_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    struct copy *c = (struct copy *)(uintptr_t)fi->fh;
+    size_t len;
+
+    (void)node;
+    if (kernel_reads_page(fi) && told_too_little(&c->stops)) {
+        fuse_reply_err(req, EINVAL);
+        return;
+    }
+    len = told_read(&c->stops, off, size);
+    if (len || !size)
+        read_bytes(req, c, len, off);
+    else
+        reply_outgrown(req);
 }

@@ -6,11 +6,14 @@
  *   3. close(2) frees it.
  *
  * Each lookup of a name makes a node of its own, whose size is that of the copy that was opened
- * through it: so fstat(2) after open(2) shows the right size. FUSE loop only, unless a line says
- * otherwise. */
+ * through it: so fstat(2), sendfile(2) and splice(2) go by the right size. stat(2) is told the size
+ * that a copy would have now; told.h tells what happens if it has grown by the open.
+ *
+ * FUSE loop only, unless a line says otherwise. */
 #ifndef QFS_FS_CONTROL_COPY_H
 #define QFS_FS_CONTROL_COPY_H
 
+#include "fs/control/told.h"
 #include "fs/fs.h"
 #include "fs/hash.h"
 #include "fs/host/usage.h"
@@ -18,7 +21,8 @@
 struct copy_node {
     uint64_t number; /* hash key; has COPY_NODE, so that a view can have nodes of nodes.h beside these */
     uint64_t nlookup;
-    int64_t bytes;   /* size of the copy that was opened last through this node */
+    uint64_t st_ino;
+    int64_t bytes;   /* size of the copy that was opened last through this node; 0: none was */
     UT_hash_handle hh;
     size_t key_len;
     char key[];      /* what the view knows of it */
@@ -29,6 +33,7 @@ struct copies { /* all of one kind */
     struct copy_node *nodes;
     uint64_t last_number;
     struct usage *users; /* open copies of each user */
+    struct told_sizes told;
 };
 
 void copies_fini(struct copies *c);
@@ -39,6 +44,13 @@ struct copy_node *copy_node_find(const struct copies *c, fuse_ino_t node); /* NU
 /* Replies to LOOKUP with a new node of `view`. Fills in e->ino; the caller has filled in the rest. */
 void copy_reply_entry(fuse_req_t req, struct copies *c, enum fs_view view, const void *key, size_t len, struct fuse_entry_param *e);
 void copy_forget(struct copies *c, fuse_ino_t node, uint64_t nlookup);
+
+/* For a GETATTR of a node that was not opened. Calls `then`, which replies. `wanted` is false if the
+ * kernel only checks the permissions for an open(2): no program will see the size. */
+typedef void (*copy_asked_cb)(fuse_req_t req, fuse_ino_t node, bool wanted);
+void copy_asked(fuse_req_t req, fuse_ino_t node, copy_asked_cb then);
+/* Replies to a GETATTR that was `wanted`, and notes the size that the caller is told. */
+void copy_reply_size(fuse_req_t req, struct copies *c, const struct stat *st);
 
 /* ---- Making one ---- */
 
@@ -61,6 +73,7 @@ void copy_done(struct fs *fs, fuse_req_t req, int err, struct copy_making *m);
 /* ---- For struct control_view ---- */
 
 void copy_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
+void copy_flush(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void copy_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 
 #endif

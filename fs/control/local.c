@@ -95,7 +95,7 @@ static void local_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
     }
     err = store_content(fs_of(req)->reader, STORE_HEAD, fs_number_of(node), &content, NULL);
     if (!err) {
-        control__reply_open(req, fi, &content, false);
+        control__reply_open(req, fi, &content);
         return;
     }
     buf_fini(&content);

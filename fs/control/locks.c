@@ -22,6 +22,7 @@
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
 #include "fs/control/sweep.h"
+#include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
 #include "fs/inotify/replay.h"
@@ -88,8 +89,7 @@ static int fill(struct fs *fs, fuse_ino_t node, const char *name, struct fuse_en
 
     control__entry_of(fs, node, S_IFREG | 0666, e);
     e->entry_timeout = e->attr_timeout = 0;
-    e->attr.st_size = (off_t)value.len;
-    e->attr.st_blocks = (blkcnt_t)(value.len + 511) / 512;
+    text_set_size(fs, e, value.len);
     buf_fini(&value);
     return err;
 }
@@ -312,10 +312,14 @@ static void answer_open(struct lock_file *f, fuse_req_t req, int err)
 {
     struct fuse_file_info fi = f->fi;
 
+    if (!err)
+        err = text_opened(f->fs, f->node, &fi, f->content.data, f->content.len);
     if (err)
         fuse_reply_err(req, fs_errno(err));
-    if (err || fuse_reply_open(req, &fi) == -ENOENT) /* the caller was killed: no RELEASE comes */
-        lock_file_close(f);
+    else if (fuse_reply_open(req, &fi) != -ENOENT) /* else the caller was killed: no RELEASE comes */
+        return;
+    text_closed(f->fs, f->node, &fi);
+    lock_file_close(f);
 }
 
 static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
@@ -332,6 +336,7 @@ static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     fi->fh = (uintptr_t)f;
     fi->direct_io = 1;
     f->fi = *fi;
+    f->node = node;
     if (f->writable) {
         claim_ask(req, f, true, !(fi->flags & O_NONBLOCK), answer_open);
         return;

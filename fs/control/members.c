@@ -17,6 +17,7 @@
 
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
+#include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/wait/pending.h"
 #include "store/base/hex.h"
@@ -118,8 +119,7 @@ static int member_stat(struct fs *fs, fuse_ino_t node, struct fuse_entry_param *
     if (!err) {
         control__entry_of(fs, node, files[file_of(node)].mode, e);
         e->entry_timeout = e->attr_timeout = 0; /* all of it may change at any time */
-        e->attr.st_size = (off_t)content.len;
-        e->attr.st_blocks = (blkcnt_t)(content.len + 511) / 512;
+        text_set_size(fs, e, content.len);
     }
     buf_fini(&content);
     return err;
@@ -241,7 +241,7 @@ static void members_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info 
     if (access_mode != O_WRONLY)
         err = member_read(fs_of(req), node, &content);
     if (!err) {
-        control__reply_open(req, fi, &content, access_mode != O_RDONLY);
+        control__reply_text(req, node, fi, &content);
         return;
     }
     buf_fini(&content);

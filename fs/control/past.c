@@ -158,7 +158,7 @@ static void past_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     if (!err && !v.deleted)
         err = store_content(fs_of(req)->reader, v.at, v.attr.ino, &content, NULL);
     if (!err) {
-        control__reply_open(req, fi, &content, false);
+        control__reply_open(req, fi, &content);
         return;
     }
     buf_fini(&content);

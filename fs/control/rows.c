@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "fs/control/state.h"
+#include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
 #include "fs/host/view.h"
@@ -57,8 +58,7 @@ static int rows_stat(fuse_req_t req, fuse_ino_t node, struct fuse_entry_param *e
     if (S_ISDIR(ref.mode))
         return 0;
     err = read_ref(req, &ref, &content);
-    e->attr.st_size = (off_t)content.len;
-    e->attr.st_blocks = (blkcnt_t)(content.len + 511) / 512;
+    text_set_size(fs_of(req), e, content.len);
     buf_fini(&content);
     return err;
 }
@@ -127,7 +127,7 @@ static void rows_open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
         fuse_reply_err(req, fs_errno(err));
         return;
     }
-    control__reply_open(req, fi, &content, access_mode != O_RDONLY);
+    control__reply_text(req, node, fi, &content);
 }
 
 /* Replies: the open file. Errors: EACCES: the file is read-only; ETIMEDOUT: the row wants the

@@ -39,12 +39,32 @@ static void snapshot_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     copy_reply_entry(req, &fs_of(req)->control->snapshots, FS_VIEW_SNAPSHOT, NULL, 0, &e);
 }
 
+static void on_asked(fuse_req_t req, fuse_ino_t node, bool wanted)
+{
+    struct fs *fs = fs_of(req);
+    struct fuse_entry_param e;
+    int64_t bytes = 0;
+    int err = wanted ? store_export_bytes(fs->reader, &bytes) : 0;
+
+    fill_entry(fs, node, bytes, &e);
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else if (wanted)
+        copy_reply_size(req, &fs->control->snapshots, &e.attr);
+    else
+        fuse_reply_attr(req, &e.attr, 0);
+}
+
 static void snapshot_getattr(fuse_req_t req, fuse_ino_t node)
 {
     const struct copy_node *n = copy_node_find(&fs_of(req)->control->snapshots, node);
     struct fuse_entry_param e;
 
-    fill_entry(fs_of(req), node, n ? n->bytes : 0, &e);
+    if (!n || !n->bytes) {
+        copy_asked(req, node, on_asked);
+        return;
+    }
+    fill_entry(fs_of(req), node, n->bytes, &e);
     fuse_reply_attr(req, &e.attr, 0);
 }
 
@@ -110,6 +130,7 @@ const struct control_view control__snapshot_view = {
     .getattr = snapshot_getattr,
     .open = snapshot_open,
     .read = copy_read,
+    .flush = copy_flush,
     .release = copy_release,
     .opendir = not_a_directory,
     .readdir = no_names,

@@ -69,6 +69,7 @@ struct control {
     struct usage *users;         /* control.c: bytes of open files and listings of each user */
     size_t open_bytes;           /* control.c: the same of all users */
     int64_t born_ns;             /* rows.c: the time of all files: when .quorum was first shown */
+    struct text_node *texts;     /* text.c: small files that are open, by node */
     struct refusal *refusals;    /* why.c: the oldest first */
     struct proc_id clearing;     /* members.c: the last process that tried to unlink a file there */
     struct view_nodes at;        /* at.c: keys are struct at_key */

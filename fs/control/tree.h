@@ -141,7 +141,9 @@ int control__snapshot_add(struct fs *fs, uid_t uid, size_t bytes);
 void control__snapshot_drop(struct fs *fs, uid_t uid, size_t bytes);
 /* Replies to OPEN with a struct control_file, which takes over the bytes of `content`. The caller
  * sets fi->keep_cache if the file never changes: then the kernel may cache it. */
-void control__reply_open(fuse_req_t req, struct fuse_file_info *fi, struct buf *content, bool writable);
+void control__reply_open(fuse_req_t req, struct fuse_file_info *fi, struct buf *content);
+/* The same for a file whose text the member makes up, and that may differ at each open (text.h). */
+void control__reply_text(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, struct buf *content);
 /* For views of which some files are such. */
 void control__read(fuse_req_t req, size_t size, off_t off, const struct fuse_file_info *fi);
 void control__release(fuse_req_t req, const struct fuse_file_info *fi);

@@ -26,6 +26,7 @@
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
 #include "fs/host/device.h"
+#include "fs/host/kernel.h"
 #include "fs/stream/feed.h"
 #include "fs/wait/work.h"
 #include "store/base/failpoint.h"
@@ -204,6 +205,7 @@ static void fill(struct fs *fs, fuse_ino_t node, bool file, struct fuse_entry_pa
 {
     control__entry_of(fs, node, file ? S_IFREG | 0444 : S_IFDIR | 0555, e);
     e->entry_timeout = e->attr_timeout = 0;
+    e->attr.st_size = file; /* with a size of 0, splice(2) would report the end without asking */
 }
 
 static bool is_revision(const char *name)
@@ -520,13 +522,18 @@ static void watch_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
 }
 
 /* Replies: lines; no bytes when the member stops. Errors: EAGAIN: O_NONBLOCK, and there are no
- * events yet; EINTR; ESTALE: the next events have been compacted. */
+ * events yet; EINTR; ESTALE: the next events have been compacted; EINVAL: a stream has no pages, so
+ * sendfile(2) and splice(2) have to give way to read(2). */
 static void watch_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct watch_stream *s = (struct watch_stream *)(uintptr_t)fi->fh;
     struct stream_read *r, **end = &s->reads;
 
     (void)node, (void)off;
+    if (kernel_reads_page(fi)) {
+        fuse_reply_err(req, EINVAL);
+        return;
+    }
     if (fi->flags & O_NONBLOCK && (s->reads || !feed_ready(fs_of(req), s->feed))) {
         fuse_reply_err(req, EAGAIN);
         return;

@@ -63,6 +63,8 @@ enum proc_call proc_call_of(pid_t tid, uint64_t *shape);
  * call cannot be seen, for reading the memory of another process may wait for any mount, ours too.
  * Not for FLUSH. FUSE loop. */
 enum proc_call proc_mkdir_of(pid_t tid);
+/* The same where only opening matters: open, openat and openat2 are MAKE, all others OTHER. */
+enum proc_call proc_open_of(pid_t tid);
 
 /* The descriptor by which a caller asks for attributes (fstat(2)), or one of these. Not for FLUSH.
  * FUSE loop. */

@@ -151,6 +151,18 @@ enum proc_call proc_mkdir_of(pid_t tid)
     return kind == PROC_CALL_OTHER && c.nr == SYS_mkdirat ? PROC_CALL_MAKE : kind;
 }
 
+enum proc_call proc_open_of(pid_t tid)
+{
+    struct call c;
+    enum proc_call kind = read_call(tid, &c);
+
+#ifdef SYS_open
+    if (kind == PROC_CALL_OTHER && c.nr == SYS_open)
+        return PROC_CALL_MAKE;
+#endif
+    return kind == PROC_CALL_OTHER && (c.nr == SYS_openat || c.nr == SYS_openat2) ? PROC_CALL_MAKE : kind;
+}
+
 int proc_descriptor_of(pid_t tid)
 {
     struct call c;

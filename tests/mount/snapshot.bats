@@ -100,7 +100,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     cat "$Q/snapshot.db" >"$S/b.db"
     same "magic" "$(head -c 15 "$S/b.db")" 'SQLite format 3'
     same "blocks" "$(dd if="$Q/snapshot.db" bs=4096 skip=1 count=2 status=none | sha256sum)" "$(dd if="$S/b.db" bs=4096 skip=1 count=2 status=none | sha256sum)"
-    same "mode" "$(stat -c '%a %U %F' "$Q/snapshot.db")" '600 root regular empty file'
+    same "mode" "$(stat -c '%a %U %F' "$Q/snapshot.db")" '600 root regular file'
 }
 
 @test "only root may, nobody writes, and a third at once is busy" {

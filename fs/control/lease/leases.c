@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 
 #include "fs/control/listing.h"
+#include "fs/control/text.h"
 #include "fs/fresh/gate.h"
 #include "fs/host/proc.h"
 #include "fs/settings/value.h"
@@ -122,6 +123,12 @@ static int print_ttl(struct buf *out, int64_t ns)
     return buf_printf(out, "%" PRId64 ".%.*s\n", ns / NS, (int)n, decimals);
 }
 
+/* Appends whole seconds, rounded up, so that 0 means that no time is left. */
+static int print_remaining(struct buf *out, int64_t ns)
+{
+    return buf_printf(out, "%" PRId64 "\n", ns > 0 ? (ns + NS - 1) / NS : 0);
+}
+
 static void fill(struct fs *fs, const struct store_lease *l, enum lease_part part, struct fuse_entry_param *e)
 {
     static const mode_t modes[] = {[PART_DIR] = S_IFDIR | 0755, [PART_TTL] = S_IFREG | 0644, [PART_REMAINING] = S_IFREG | 0444};
@@ -132,10 +139,10 @@ static void fill(struct fs *fs, const struct store_lease *l, enum lease_part par
     e->attr_timeout = part == PART_DIR ? LEASES_DIR_ATTR_S : 0;
     e->attr.st_uid = l->owner;
     e->attr.st_gid = 0;
-    if (part == PART_TTL && !print_ttl(&ttl, l->ttl_ns)) {
-        e->attr.st_size = (off_t)ttl.len;
-        e->attr.st_blocks = 1;
-    }
+    if (part == PART_TTL && !print_ttl(&ttl, l->ttl_ns))
+        text_set_size(fs, e, ttl.len);
+    if (part == PART_REMAINING && !print_remaining(&ttl, l->ttl_ns)) /* only the leader knows it: it is no longer than this */
+        text_set_size(fs, e, ttl.len);
     buf_fini(&ttl);
 }
 
@@ -462,34 +469,38 @@ static void leases_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
 
 /* ---- Files ---- */
 
-/* Opens `remaining`: whole seconds, rounded up, so that 0 means that no time is left. */
+struct opening { /* an OPEN of `remaining` */
+    fuse_ino_t node;
+    struct fuse_file_info fi;
+};
+
 static void remaining_known(struct fs *fs, fuse_req_t req, int err, int64_t left_ns, uint64_t ino, void *data)
 {
-    struct fuse_file_info *fi = data;
+    struct opening *o = data;
     struct buf content = {0};
 
     (void)fs, (void)ino;
     if (req && !err)
-        err = buf_printf(&content, "%" PRId64 "\n", left_ns > 0 ? (left_ns + NS - 1) / NS : 0);
+        err = print_remaining(&content, left_ns);
     if (req && !err) {
-        control__reply_open(req, fi, &content, false);
+        control__reply_text(req, o->node, &o->fi, &content);
     } else {
         buf_fini(&content);
         if (req)
             fuse_reply_err(req, err == QE_NOENT ? ESTALE : fs_errno(err));
     }
-    free(fi);
+    free(o);
 }
 
 static void open_remaining(fuse_req_t req, uint64_t id, const struct fuse_file_info *fi)
 {
-    struct fuse_file_info *kept = malloc(sizeof *kept);
+    struct opening *kept = malloc(sizeof *kept);
 
     if (!kept) {
         fuse_reply_err(req, ENOMEM);
         return;
     }
-    *kept = *fi;
+    *kept = (struct opening){.node = part_node(id, PART_REMAINING), .fi = *fi};
     pending_remaining(fs_of(req), id, req, remaining_known, kept);
 }
 
@@ -505,7 +516,7 @@ static void open_ttl(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     if (!err && access_mode != O_WRONLY)
         err = print_ttl(&content, l.ttl_ns);
     if (!err) {
-        control__reply_open(req, fi, &content, access_mode != O_RDONLY);
+        control__reply_text(req, node, fi, &content);
         return;
     }
     buf_fini(&content);

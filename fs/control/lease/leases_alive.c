@@ -22,6 +22,7 @@
 
 #include "fs/control/lease/leases.h"
 #include "fs/control/state.h"
+#include "fs/control/text.h"
 #include "fs/fresh/gate.h"
 #include "fs/wait/pending.h"
 
@@ -53,12 +54,30 @@ fuse_ino_t leases__alive_node(uint64_t id)
 
 /* ---- Attributes ---- */
 
+/* Whether a process of this member keeps the lease alive. `w` may be NULL. */
+static bool is_kept(const struct watched *w)
+{
+    for (const struct alive *a = w ? w->files : NULL; a; a = a->next)
+        if (a->keeps && !a->gone)
+            return true;
+    return false;
+}
+
+static const char *text_of(const struct watched *w)
+{
+    return is_kept(w) ? "yes\n" : "no\n";
+}
+
 static void fill(struct fs *fs, const struct store_lease *l, struct fuse_entry_param *e)
 {
+    struct watched *w;
+
+    HASH_FIND(hh, fs->control->alive.leases, &l->id, sizeof l->id, w);
     control__entry_of(fs, leases__alive_node(l->id), S_IFREG | 0644, e);
     e->entry_timeout = e->attr_timeout = 0;
     e->attr.st_uid = l->owner;
     e->attr.st_gid = 0;
+    text_set_size(fs, e, strlen(text_of(w)));
 }
 
 void leases__reply_alive(fuse_req_t req, const struct store_lease *l)
@@ -158,20 +177,18 @@ static void alive_end(struct fs *fs, struct alive *a)
 
 static void alive_reply(fuse_req_t req, struct alive *a, struct fuse_file_info *fi)
 {
+    struct fs *fs = fs_of(req);
+    const fuse_ino_t node = leases__alive_node(a->lease->id);
+
     fi->fh = (uintptr_t)a;
     fi->direct_io = 1;
     fi->nonseekable = 1;
-    if (fuse_reply_open(req, fi) == -ENOENT) /* the caller was killed: no RELEASE will come */
-        alive_end(fs_of(req), a);
-}
-
-/* Whether a process of this member keeps the lease alive. */
-static bool is_kept(const struct watched *w)
-{
-    for (const struct alive *a = w->files; a; a = a->next)
-        if (a->keeps && !a->gone)
-            return true;
-    return false;
+    if (text_opened(fs, node, fi, a->says, strlen(a->says)))
+        fuse_reply_err(req, ENOMEM);
+    else if (fuse_reply_open(req, fi) != -ENOENT) /* else the caller was killed: no RELEASE will come */
+        return;
+    text_closed(fs, node, fi);
+    alive_end(fs, a);
 }
 
 /* The first renewal has ended: replies to OPEN. */
@@ -215,7 +232,7 @@ static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         fuse_reply_err(req, fs_errno(err));
         return;
     }
-    strcpy(a->says, is_kept(a->lease) ? "yes\n" : "no\n");
+    strcpy(a->says, text_of(a->lease));
     a->fi = *fi;
     if (writes)
         pending_renew(fs, l.id, req, renewed, a);

@@ -27,7 +27,7 @@
 enum {
     PATH_BYTES_MAX = 4096,
     OPEN_MAX = 64,       /* archives; each takes disk space */
-    SMALLEST = 1024,     /* bytes of an archive; the size of one that was not opened yet: programs take 0 for an empty file */
+    SMALLEST = 1024,     /* bytes of an archive; the size of one that cannot be made: programs take 0 for an empty file */
 };
 static const char SUFFIX[] = ".tar", HEAD[] = "head";
 
@@ -218,18 +218,90 @@ static void tar_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     fuse_reply_entry(req, &e);
 }
 
+/* ---- stat(2): the archive is measured ---- */
+
+struct measuring { /* a GETATTR */
+    struct tar_key key;
+    struct tar_order order;
+    int64_t bytes;
+};
+
+/* On a worker's thread. */
+static int measure_run(struct fs *fs, struct store_reader *reader, void *data)
+{
+    struct measuring *m = data;
+    struct buf why = {0};
+    int err = tar_make(fs, reader, &m->order, -1, &m->bytes, &why);
+
+    buf_fini(&why);
+    return err;
+}
+
+/* An archive that cannot be made has attributes all the same. Its open(2) will tell the error. */
+static void on_measured(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct measuring *m = data;
+    struct fuse_entry_param e;
+
+    (void)rev, (void)ino;
+    fill_archive(fs, &m->key, err ? 0 : m->bytes, &e);
+    if (req)
+        copy_reply_size(req, &fs->control->tars.archives, &e.attr);
+    perm_fini(&m->order.who);
+    free(m);
+}
+
+/* Replies with the size of the copy that was opened through the node, or with the smallest one. */
+static void reply_archive(fuse_req_t req, const struct copy_node *n)
+{
+    struct fuse_entry_param e;
+    struct tar_key key;
+
+    memcpy(&key, n->key, n->key_len);
+    fill_archive(fs_of(req), &key, n->bytes, &e);
+    fuse_reply_attr(req, &e.attr, 0);
+}
+
+static void measure(fuse_req_t req, fuse_ino_t node, bool wanted)
+{
+    struct fs *fs = fs_of(req);
+    const struct copy_node *n = copy_node_find(&fs->control->tars.archives, node);
+    struct measuring *m = wanted ? calloc(1, sizeof *m) : NULL;
+    int err;
+
+    assert(n); /* the kernel forgets no node that it is asking about */
+    if (!wanted) {
+        reply_archive(req, n);
+        return;
+    }
+    if (!m) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    memcpy(&m->key, n->key, n->key_len);
+    m->order.path = m->key.path;
+    m->order.pid = fuse_req_ctx(req)->pid;
+    err = perm_of(req, &m->order.who);
+    if (!err)
+        err = at_rev(fs, (enum at_kind)m->key.kind, m->key.value, &m->order.rev);
+    if (err)
+        on_measured(fs, req, err, 0, 0, m);
+    else
+        work_start_long(fs, measure_run, req, on_measured, m);
+}
+
 static void tar_getattr(fuse_req_t req, fuse_ino_t node)
 {
     const struct copy_node *n = is_archive(node) ? copy_node_find(&fs_of(req)->control->tars.archives, node) : NULL;
     struct fuse_entry_param e;
-    struct tar_key key;
 
     if (fs_number_of(node) == VIEW_ROOT) {
         control__entry_of(fs_of(req), node, S_IFDIR | 0555, &e);
         fuse_reply_attr(req, &e.attr, e.attr_timeout);
-    } else if (n && key_of(fs_of(req), node, &key)) {
-        fill_archive(fs_of(req), &key, n->bytes, &e);
-        fuse_reply_attr(req, &e.attr, 0);
+    } else if (n && n->bytes) {
+        reply_archive(req, n);
+    } else if (n) {
+        copy_asked(req, node, measure);
     } else {
         ask(req, node, "");
     }
@@ -317,6 +389,7 @@ const struct control_view control__tar_view = {
     .getattr = tar_getattr,
     .open = tar_open,
     .read = copy_read,
+    .flush = copy_flush,
     .release = copy_release,
     .opendir = tar_opendir,
     .readdir = listing_readdir,

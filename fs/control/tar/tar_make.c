@@ -71,17 +71,17 @@ static int no_room(int error)
 
 static int write_block(struct making *m)
 {
-    const size_t len = m->block.len;
+    const size_t len = m->fd < 0 ? 0 : m->block.len; /* for the disk */
     size_t done = 0;
 
     if (!m->err && work_stopping(m->fs))
         m->err = QE_SHUTDOWN;
     else if (!m->err && m->o->pid && proc_is_dying(m->o->pid))
         m->err = QE_CANCELED;
-    else if (!m->err)
+    else if (!m->err && len)
         m->err = replica_may_take(m->fs->replica, (int64_t)len);
     if (!m->err) {
-        m->bytes += (int64_t)len;
+        m->bytes += (int64_t)m->block.len;
         replica_passing(m->fs->replica, (int64_t)len);
     }
     while (!m->err && done < len) {
@@ -359,10 +359,8 @@ int tar_make(struct fs *fs, struct store_reader *reader, const struct tar_order 
         uselocale(before);
         freelocale(utf8);
     }
-    if (err) {
+    if (err && fd >= 0)
         replica_passing(fs->replica, -m.bytes);
-        m.bytes = 0;
-    }
-    *bytes = m.bytes;
+    *bytes = err ? 0 : m.bytes;
     return err;
 }

@@ -12,8 +12,8 @@ struct tar_order {
     pid_t pid;         /* who waits; 0: it cannot be seen */
 };
 
-/* Writes the archive to an empty file. 0 or QE_*; `why` gets a sentence for QE_ACCES. On a worker's
- * thread. */
+/* Writes the archive to an empty file; if `fd` is -1, only counts its bytes. 0 or QE_*; `why` gets a
+ * sentence for QE_ACCES. On a worker's thread. */
 int tar_make(struct fs *fs, struct store_reader *reader, const struct tar_order *o, int fd, int64_t *bytes, struct buf *why);
 
 #endif

@@ -23,6 +23,7 @@
 #include "fs/control/txn/txn.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
+#include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/host/view.h"
 #include "fs/wait/pending.h"
@@ -237,7 +238,7 @@ static int fill(struct txn *t, int file, struct fuse_entry_param *e)
     view_time(t->begun_ns, &e->attr.st_mtim);
     e->attr.st_atim = e->attr.st_ctim = e->attr.st_mtim;
     err = read_file(t, file, &content);
-    e->attr.st_size = (off_t)content.len;
+    text_set_size(t->fs, e, content.len);
     buf_fini(&content);
     return err;
 }
@@ -524,7 +525,7 @@ static void txn_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     else if (access_mode != O_WRONLY)
         err = read_file(t, file, &content);
     if (!err) {
-        control__reply_open(req, fi, &content, access_mode != O_RDONLY);
+        control__reply_text(req, node, fi, &content);
         return;
     }
     buf_fini(&content);
