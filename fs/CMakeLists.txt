@@ -68,6 +68,7 @@ add_library(qfs_fs STATIC
     file/handle.c
     file/inode.c
     file/pages.c
+    file/program.c
     file/sharing.c
     fresh/gate.c
     fresh/lookup.c

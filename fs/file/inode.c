@@ -4,6 +4,7 @@
 
 #include "fs/file/handle.h"
 #include "fs/file/pages.h"
+#include "fs/file/program.h"
 #include "fs/host/kernel.h"
 
 int inode_open_table(struct fs *fs)
@@ -89,6 +90,7 @@ void inode_keep(struct inode *in, const struct store_attr *attr)
 void inode_unused(struct fs *fs, struct inode *in)
 {
     if (!in->handles) {
+        program_unpin(in);
         free(in->kept);
         in->kept = NULL;
     }
@@ -140,7 +142,7 @@ int64_t inode_told_size(const struct inode *in, int64_t size)
     for (const struct handle *h = in->mapped ? in->handles : NULL; h; h = h->next)
         if ((h->dirty || h->in_flight) && h->size > size)
             size = h->size;
-    return size;
+    return program_size(in, size);
 }
 
 uint64_t inode_ino(struct fs *fs, uint64_t node)

@@ -15,6 +15,7 @@
 
 #include "fs/file/handle.h"
 #include "fs/file/inode.h"
+#include "fs/file/program.h"
 #include "fs/host/view.h"
 #include "fs/inotify/replay_parts.h"
 
@@ -83,6 +84,8 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
     for (const struct handle *h = in ? in->handles : NULL; h; h = h->next)
         if ((h->dirty || h->in_flight) && !h->released)
             out->size = h->size;
+    if (in)
+        out->size = program_size(in, out->size);
 }
 
 /* Makes an entry for a reply, and counts it as a lookup. 0 or an errno. */

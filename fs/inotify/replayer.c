@@ -105,12 +105,28 @@ static int open_to_write(const struct places *p, int flags)
     return fd;
 }
 
+/* Sets times of a file that it does not open. `times` as of utimensat(2). */
+static int do_times(const struct places *p, const struct timespec *times)
+{
+    int fd = *p->name ? open_ours(p->dir, p->name, O_PATH, 0) : p->dir, err;
+
+    if (fd < 0)
+        return errno;
+    err = utimensat(fd, "", times, AT_EMPTY_PATH) ? errno : 0;
+    if (fd != p->dir)
+        close(fd);
+    return err;
+}
+
 /* Writes a byte, which the daemon does not store. An empty file is truncated instead, or the kernel
- * would count the byte. */
+ * would count the byte. A program that runs cannot be opened for writing: a new time of modification
+ * makes IN_MODIFY, at least. */
 static int do_content(const struct places *p, int flags, bool touch, bool empty)
 {
     int fd = open_to_write(p, flags), err = 0;
 
+    if (fd < 0 && errno == ETXTBSY)
+        return do_times(p, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}});
     if (fd < 0)
         return errno;
     if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) != BYTE_ITSELF))
@@ -119,24 +135,12 @@ static int do_content(const struct places *p, int flags, bool touch, bool empty)
     return err;
 }
 
-static int do_attrib(const struct places *p)
-{
-    int fd = *p->name ? open_ours(p->dir, p->name, O_PATH, 0) : p->dir, err;
-
-    if (fd < 0)
-        return errno;
-    err = utimensat(fd, "", NULL, AT_EMPTY_PATH) ? errno : 0;
-    if (fd != p->dir)
-        close(fd);
-    return err;
-}
-
 static int do_touch(const struct places *p)
 {
     int fd = open_to_write(p, 0), err;
 
     if (fd < 0)
-        return errno;
+        return errno == ETXTBSY ? do_times(p, NULL) : errno;
     err = utimensat(fd, "", NULL, AT_EMPTY_PATH) ? errno : 0;
     close(fd);
     return err;
@@ -199,7 +203,7 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_EXCHANGE: return do_rename(p, RENAME_EXCHANGE, o->is_dir);
     case REPLAYER_LOOK_UP: return do_look_up(p);
     case REPLAYER_REST: return 0;
-    case REPLAYER_ATTRIB: return do_attrib(p);
+    case REPLAYER_ATTRIB: return do_times(p, NULL);
     case REPLAYER_TOUCH: return do_touch(p);
     }
     return EINVAL;

@@ -14,6 +14,7 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/file/pages.h"
+#include "fs/file/program.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
@@ -138,6 +139,11 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
     if (err) {
         fuse_reply_err(req, fs_errno(err));
+        return;
+    }
+    if (!program_admits(h, fi->flags)) {
+        file_drop(h);
+        fuse_reply_err(req, ETXTBSY);
         return;
     }
     file_info(h, fi);
@@ -362,7 +368,7 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
 
     if (paged && !file_handle(fi)->in->mapped)
         pages_mapped(fs_of(req), file_handle(fi)->in);
-    err = flock_lost(file_handle(fi)) ? QE_STALE : (paged ? handle_read_page : handle_read)(file_handle(fi), size, off, &data, &len);
+    err = flock_lost(file_handle(fi)) ? QE_STALE : (paged ? program_read_page : handle_read)(file_handle(fi), size, off, &data, &len);
 
     (void)node;
     if (err)

@@ -1,7 +1,8 @@
 /* Stages the entries of an archive in tree/ of a transaction, as if its writer had made them there.
  *
- * What is there already is kept where it fits: a file keeps its inode, and its version if the
- * content is the same; a directory keeps its entries and its time. Nothing else is removed.
+ * What is there already is kept where it fits: a file keeps its version if the content is the same,
+ * and else its inode unless programs may map it (may_be_mapped); a directory keeps its entries and
+ * its time. Nothing else is removed.
  *
  * The kernel does not see the names in an archive, so permissions are checked here. */
 #include "fs/control/txn/txn_take.h"
@@ -12,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/file/program.h"
 #include "fs/tree/tree.h"
 
 struct item { /* an entry of the archive */
@@ -231,17 +233,31 @@ static int take_symlink(struct txn_take *k, struct txn *t, const struct item *i,
     return err;
 }
 
-static int same_content(struct txn_take *k, struct txn *t, uint64_t ino, bool *same)
+/* Whether programs are likely to map a content, or to keep places in it: an executable, a library,
+ * a jar, binary data of more than a page. A new content in the same inode would crash them. Other
+ * files keep their inode, so that a bind mount of the file shows the new content. */
+static bool may_be_mapped(const struct buf *content)
+{
+    enum { PAGE_BYTES = 4096 };
+
+    if (program_is_elf(content) || (content->len >= 4 && !memcmp(content->data, "PK\3\4", 4)))
+        return true;
+    return content->len > PAGE_BYTES && memchr(content->data, 0, content->len);
+}
+
+/* Compares a file with the content that has come. `anew`: it had better be replaced. */
+static int compare(struct txn_take *k, struct txn *t, uint64_t ino, bool *same, bool *anew)
 {
     struct store_attr a;
     struct buf old = {0};
     int err = txn_attr(t, ino, &a);
 
-    *same = false;
-    if (err || a.size != (int64_t)k->content.len || !perm_allows(k->who, a.mode, a.uid, a.gid, PERM_READ))
+    *same = *anew = false;
+    if (err || !perm_allows(k->who, a.mode, a.uid, a.gid, PERM_READ))
         return err;
     err = txn_content(t, ino, &old);
-    *same = !err && (!old.len || !memcmp(old.data, k->content.data, old.len));
+    *same = !err && old.len == k->content.len && (!old.len || !memcmp(old.data, k->content.data, old.len));
+    *anew = !err && owns(k, &a) && !a.lease && may_be_mapped(&old); /* a new file would have neither that owner nor the lease */
     buf_fini(&old);
     return err;
 }
@@ -251,19 +267,20 @@ static int same_content(struct txn_take *k, struct txn *t, uint64_t ino, bool *s
 static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, const char *name, uint64_t ino, bool *changed)
 {
     const bool kills_priv = k->who->uid != 0;
-    bool same;
-    int err = store_ino_kind(ino) == STORE_FILE ? same_content(k, t, ino, &same) : QE_EXIST;
+    bool same = false, anew = false;
+    int err = store_ino_kind(ino) == STORE_FILE ? compare(k, t, ino, &same, &anew) : QE_EXIST;
+    int refused;
 
     *changed = !err && !same;
     if (err || same)
         return err;
-    err = may(k, t, ino, PERM_WRITE);
-    if (err == QE_ACCES) { /* rsync(1) replaces files, too */
+    refused = may(k, t, ino, PERM_WRITE);
+    if (anew || refused == QE_ACCES) { /* rsync(1) replaces files, too */
         err = make_way(k, t, parent, name, ino);
-        return err ? err : QE_NOENT;
+        if (refused || (err != QE_ACCES && err != QE_PERM))
+            return err ? err : QE_NOENT;
     }
-    if (!err)
-        err = txn_truncate(t, ino, 0, kills_priv);
+    err = refused ? refused : txn_truncate(t, ino, 0, kills_priv);
     if (!err && k->content.len)
         err = txn_write(t, ino, k->content.data, k->content.len, 0, false, kills_priv);
     return err;
