@@ -28,11 +28,12 @@ while :; do
     while IFS=$'\t' read -r -u "$events" rev event name rest; do
         where=$name
         [ "$event" != rename ] || where=${rest%%$'\t'*}
+        printf -v where %b "$where" # not by $(...), which cuts newlines off the end
         case $event in
             delete | rmdir) who='?' ;; # the tree of that revision has it no more
-            *) who=$(writer "$rev" "$(printf '%b' "$where")") ;;
+            *) who=$(writer "$rev" "$where") ;;
         esac
-        printf '%s\t%s\t%s\t%s\t%s\n' "$rev" "$event" "$name" "$rest" "$who" >>"$log"
+        printf '%s\t%s\t%s\t%s\t%s\n' "$rev" "$event" "$name" "$rest" "${who//[[:cntrl:]]/?}" >>"$log"
     done
     exec {events}<&-
     [ -e "$quorum/status" ] || exit 0 # the member has stopped

@@ -34,4 +34,4 @@ trap - EXIT
 echo "$name"
 
 # The names sort by date.
-printf '%s\n' "$to"/quorumfs-*.db | sort -r | tail -n "+$((keep + 1))" | while read -r old; do rm -f "$old"; done
+printf '%s\0' "$to"/quorumfs-*.db | sort -zr | tail -z -n "+$((keep + 1))" | xargs -0 -r rm -f --

@@ -17,8 +17,8 @@ names() { (cd "$1" && find . -mindepth 1 -printf '%y %P\0' | LC_ALL=C sort -z); 
 # What SOURCE does not have, or has as something else, goes.
 LC_ALL=C comm -z -13 <(names "$src") <(names "$txn/tree/$path") | cut -z -c3- | (cd "$txn/tree/$path" && xargs -0 -r rm -rf --)
 # A file with the same content stays as it is, also its time, so only what differs gets a new version.
-prefix=$(printf %s "$path" | sed 's/[\\&,]/\\&/g')
-if ! tar -c -b 256 --format=posix --pax-option=delete=atime,delete=ctime --xattrs --hard-dereference -C "$src" --transform "flags=r;s,^\.,$prefix," . >"$txn/tree.tar" || ! /bin/echo >"$txn/commit"; then
+prefix=$(printf %s/ "$path" | sed 's/[\\&,]/\\&/g') # the slash keeps newlines at the end
+if ! tar -c -b 256 --format=posix --pax-option=delete=atime,delete=ctime --xattrs --numeric-owner --hard-dereference -C "$src" --transform "flags=r;s,^\.,$prefix," . >"$txn/tree.tar" || ! /bin/echo >"$txn/commit"; then
     echo "publish: not done: $(cat "$txn/status")" >&2
     exit 1
 fi

@@ -21,11 +21,12 @@ fail() {
 
 [ $# -ge 1 ] && [ $# -le 2 ] || usage
 [ -d "$1" ] || fail "$1 is not a directory"
-dir=$(cd "$1" && pwd -P)
+IFS= read -r -d '' dir < <(realpath -z -- "$1") # not by $(...), which cuts newlines off the end
 root=$dir
 until [ -e "$root/.quorum/revision" ]; do
     [ "$root" != / ] || fail "$dir is not on a quorumfs"
-    root=$(dirname "$root")
+    root=${root%/*}
+    root=${root:-/}
 done
 path=${dir#"$root"}
 [ -n "$path" ] || fail "the root itself cannot be renamed: copy what you need from $root/.quorum/at"
@@ -51,7 +52,7 @@ copy() { rsync -aX --modify-window=-1 "$@" "$old$path/" "$txn/tree$path/"; }
 copy --checksum --delete --existing
 names() { (cd "$1" && find ".$path" -print0 | LC_ALL=C sort -z); }
 LC_ALL=C comm -z -23 <(names "$old") <(names "$txn/tree") |
-    tar -c -b 256 --format=posix --xattrs -C "$old" --no-recursion --null -T - >"$txn/tree.tar" ||
+    tar -c -b 256 --format=posix --xattrs --numeric-owner -C "$old" --no-recursion --null -T - >"$txn/tree.tar" ||
     fail "nothing was changed: $(cat "$txn/status")"
 copy --size-only # the times of directories and symbolic links
 /bin/echo >"$txn/commit" || fail "nothing was changed: $(cat "$txn/status")"

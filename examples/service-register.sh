@@ -14,7 +14,7 @@ mnt=$1 path=$2 value=$3 ttl=${TTL:-10} lease=
 shift 3
 
 register() { # the command inherits descriptor 9, so the lease lives while one of the two does
-    mkdir -p "$mnt/$(dirname "$path")" || return 1
+    [[ $path != */* ]] || mkdir -p "$mnt/${path%/*}" || return 1
     lease=$(mktemp -d "$mnt/.quorum/leases/service-XXXXXX") || return 1
     echo "$ttl" >"$lease/ttl" && { exec 9>"$lease/alive"; } && echo "$value" >"$lease/keys/$path" && sync "$lease/keys/$path"
 }

@@ -27,7 +27,8 @@ while IFS=$'\t' read -r -u "$events" rev event name _; do
     [ -z "$last" ] || [ "$last" = "$rev" ] || remember "$last" # all of that revision has been handled
     last=$rev
     [ "$event" = put ] || continue
-    REVISION=$rev "$@" <"$quorum/at/$rev/$(printf '%b' "$name")"
+    printf -v name %b "$name" # not by $(...), which cuts newlines off the end
+    REVISION=$rev "$@" <"$quorum/at/$rev/$name"
     [ "$rev" != "$(cat "$quorum/revision")" ] || remember "$rev" # nothing follows for now
 done
 [ -z "$last" ] || remember "$last"

@@ -10,21 +10,22 @@
 set -euo pipefail
 
 write_list() { # write_list SERVICES NAME OUT: status 0 when OUT has changed
-    local file address new
+    local file name address new
     new=$(
         echo "upstream $2 {"
         for file in "$1/$2"/*; do
             # It may go between the listing and the look; and what is no address is no instance.
             address=$(cat "$file" 2>/dev/null) || continue
             if [[ $address =~ ^[A-Za-z0-9.:_-]+:[0-9]+$|^\[[0-9a-fA-F:]+\]:[0-9]+$ ]]; then
-                echo "    server $address; # ${file##*/}"
+                name=${file##*/} # a newline in it would end the comment
+                echo "    server $address; # ${name//[[:cntrl:]]/?}"
             else
-                echo "upstreams: $file holds no HOST:PORT: $address" >&2
+                echo "upstreams: ${file//[[:cntrl:]]/?} holds no HOST:PORT: ${address//[[:cntrl:]]/?}" >&2
             fi
         done
         echo "}"
     )
-    [[ $new == *server* ]] || { echo "upstreams: no instance of $2 is known; $3 stays as it is" >&2; return 1; }
+    [[ $new == *$'\n    server '* ]] || { echo "upstreams: no instance of $2 is known; $3 stays as it is" >&2; return 1; }
     [ "$new" != "$(cat "$3" 2>/dev/null)" ] || return 1
     printf '%s\n' "$new" >"$3.new"
     mv "$3.new" "$3"

@@ -12,12 +12,13 @@
 set -euo pipefail
 
 [ $# -ge 2 ] || { echo "usage: $0 QUEUE COMMAND [ARGUMENT...]" >&2; exit 2; }
-queue=$(realpath "$1")
+IFS= read -r -d '' queue < <(realpath -z -- "$1") # not by $(...), which cuts newlines off the end
 shift
 mnt=$queue
 until [ -d "$mnt/.quorum" ]; do
     [ "$mnt" != / ] || { echo "work-queue: $queue is not in a tree of quorumfs" >&2; exit 1; }
-    mnt=$(dirname "$mnt")
+    mnt=${mnt%/*}
+    mnt=${mnt:-/}
 done
 
 join() {
@@ -56,7 +57,7 @@ claim() { # sets job
 
 finish() { # finish DIRECTORY: it cannot when the job was taken from us; when there was no answer in time, and it is still ours, it is done again
     mkdir -p "$queue/$1" && mv -T "$queue/doing/$name/$job" "$queue/$1/$job" 2>/dev/null && return
-    echo "work-queue: $job was taken back: this run does not count" >&2
+    echo "work-queue: ${job//[[:cntrl:]]/?} was taken back: this run does not count" >&2
     sleep 1 9>&-
 }
 
@@ -65,7 +66,7 @@ trap 'exit 0' TERM INT
 while echo >&9; do # fails when our lease has gone
     if claim || { take_back && claim; }; then
         if "$@" "$queue/doing/$name/$job" 9>&-; then finish done; else finish failed; fi
-    elif [ -n "${ONCE:-}" ] && left=$(ls "$queue/todo") && [ -z "$left" ]; then
+    elif [ -n "${ONCE:-}" ] && left=$(ls -b "$queue/todo") && [ -z "$left" ]; then
         rmdir "$queue/doing/$name"
         exit 0
     else
