@@ -46,6 +46,7 @@ add_library(qfs_fs STATIC
     control/status.c
     control/sweep.c
     control/table.c
+    control/tar/owner.c
     control/tar/tar.c
     control/tar/tar_make.c
     control/tar/unpack.c
@@ -53,6 +54,7 @@ add_library(qfs_fs STATIC
     control/told.c
     control/txn/txn.c
     control/txn/txn_commit.c
+    control/txn/txn_place.c
     control/txn/txn_require.c
     control/txn/txn_take.c
     control/txn/txn_tar.c

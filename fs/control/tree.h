@@ -108,6 +108,9 @@ void control__refused(struct fs *fs, uid_t uid, const char *file, const char *re
 /* The write was accepted, and the cluster refused the command: keeps the reason, and logs
  * nothing. */
 void control__failed(struct fs *fs, uid_t uid, const char *file, const char *reason);
+/* Appends `head`, `text` and a newline. Users choose parts of the text, so its control characters
+ * are written as \xHH: it stays one line, and does nothing to a terminal. */
+int control__append_line(struct buf *out, const char *head, const char *text);
 int control__read_why(struct fs *fs, uid_t uid, struct buf *out);
 
 /* ---- write.c ---- */

@@ -36,7 +36,7 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
     if (i > 2)
         return 0;
     n = put(out, n, max, (struct unpack_record){.kind = UNPACK_ENTRY, .mode = S_IFDIR | 0755}, "./d/", NULL, 0);
-    n = put(out, n, max, (struct unpack_record){.kind = UNPACK_ENTRY, .mode = S_IFREG | 0644, .size = 10, .n_xattrs = i == 1}, "d/f", xattr, i == 1 ? sizeof xattr : 0);
+    n = put(out, n, max, (struct unpack_record){.kind = UNPACK_ENTRY, .mode = S_IFREG | 0644, .size = 10}, "d/f", xattr, i == 1 ? sizeof xattr : 0);
     n = put(out, n, max, (struct unpack_record){.kind = UNPACK_DATA, .size = 2}, "12345", NULL, 0);
     n = put(out, n, max, (struct unpack_record){.kind = UNPACK_DONE}, "", NULL, 0);
     n = put(out, n, max, (struct unpack_record){.kind = UNPACK_ENTRY, .mode = S_IFLNK | 0777, .target_len = 1}, "d/l", "f", 1);
@@ -92,7 +92,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct fs fs = {.opt = &opt, .control = &control};
     struct txn t = {.fs = &fs, .rev = 1, .serial = 1};
     const struct perm who = {.uid = size % 2 ? 1000 : 0, .gid = 1000};
-    struct txn_take take = {.who = &who};
+    struct txn_take take = {.w.who = &who};
     struct buf why = {0};
     struct unpack_record r;
     int err = 0;
@@ -103,7 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (r.len > size - at - sizeof r)
             break;
         err = txn_take(&take, &t, &r, data + at + sizeof r, &why);
-        if (err == TAKE_WAIT || t.bytes > TXN_BYTES_MAX)
+        if (err == TAKE_WAIT || err == TAKE_PAUSE || t.bytes > TXN_BYTES_MAX)
             abort();
     }
     txn_take_fini(&take);

@@ -216,10 +216,9 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
 
 @test "what cannot be taken fails the transaction, and status names it" {
     local f="$S/in/$t"
-    mkdir -p "$f"; echo 1 >"$f/one"; ln "$f/one" "$f/two"; mkfifo "$f/fifo"; mkdir there; head -c 20000 /dev/urandom >"$f/big"
-    refuses "\"$t/two\": a hard link, which quorumfs does not have: tar c --hard-dereference makes files of them" tar -c -C "$S/in" "$t/one" "$t/two"
+    mkdir -p "$f"; echo 1 >"$f/one"; mkfifo "$f/fifo"; mkdir -p there/full; head -c 20000 /dev/urandom >"$f/big"
     refuses "\"$t/fifo\": neither a file, a directory nor a symbolic link" tar -c -C "$S/in" "$t/fifo"
-    refuses "\"$t/there\": there is something of another kind with that name" tar -c -C "$S/in" --transform "s,one,there," "$t/one"
+    refuses "\"$t/there\": a directory that is not empty has that name" tar -c -C "$S/in" --transform "s,one,there," "$t/one"
     refuses '"../x" leads out of the tree' tar -c -P -C "$S/in" --transform "s,.*one,../x," "$t/one"
     refuses '"/x" leads out of the tree' tar -c -P -C "$S/in" --transform "s,.*one,/x," "$t/one"
     refuses '".quorum/x": operation not permitted' tar -c -C "$S/in" --transform "s,.*one,.quorum/x," "$t/one"

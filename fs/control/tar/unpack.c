@@ -4,6 +4,7 @@
 #include <archive_entry.h>
 #include <ctype.h>
 #include <errno.h>
+#include <linux/limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -92,39 +93,78 @@ static size_t decode(const char *name, char *out) /* NULL: only counts */
     return n;
 }
 
-/* Both lengths of each xattr, then the bytes. */
-static size_t xattrs_size(struct archive_entry *e, uint32_t *n)
-{
-    const char *name;
+struct xattr {
+    const char *name; /* as libarchive gives it */
     const void *value;
-    size_t len, all = 0;
+    size_t len;
+};
 
-    *n = 0;
-    archive_entry_xattr_reset(e);
-    while (archive_entry_xattr_next(e, &name, &value, &len) == ARCHIVE_OK) {
-        all += 2 * sizeof(uint32_t) + decode(name, NULL) + len;
+static _Noreturn void refuse(struct unpacker *u, const char *path, const char *what)
+{
+    char text[TEXT_MAX];
+
+    snprintf(text, sizeof text, "\"%.200s\" has %s", path ? path : "", what);
+    out_last(u, UNPACK_FAILED, 0, text);
+    _exit(0);
+}
+
+/* The xattrs of an entry. The caller frees them. */
+static struct xattr *xattrs_of(struct archive_entry *e, size_t *n)
+{
+    struct xattr *all = calloc((size_t)archive_entry_xattr_reset(e) + 1, sizeof *all);
+
+    if (!all)
+        _exit(1);
+    for (*n = 0; archive_entry_xattr_next(e, &all[*n].name, &all[*n].value, &all[*n].len) == ARCHIVE_OK;)
         ++*n;
-    }
     return all;
 }
 
-static void out_xattrs(struct unpacker *u, struct archive_entry *e)
+/* bsdtar writes each xattr in two ways, and libarchive decodes the name of only one of them. Whether
+ * `x` is that one, and would become another name if it were decoded again. */
+static bool is_decoded(const struct xattr *all, size_t n, const struct xattr *x)
 {
-    const char *name;
-    const void *value;
-    size_t len;
+    const size_t len = strlen(x->name);
+    char name[XATTR_NAME_MAX];
 
-    archive_entry_xattr_reset(e);
-    while (archive_entry_xattr_next(e, &name, &value, &len) == ARCHIVE_OK) {
-        const uint32_t lens[2] = {(uint32_t)decode(name, NULL), (uint32_t)len};
-
-        out_add(u, lens, sizeof lens);
-        u->out_len += decode(name, u->out + u->out_len);
-        out_add(u, value, lens[1]);
-    }
+    for (const struct xattr *o = all; o < all + n && len <= sizeof name && decode(x->name, NULL) != len; o++)
+        if (o->len == x->len && decode(o->name, NULL) == len && decode(o->name, name) && !memcmp(name, x->name, len) &&
+            (!x->len || !memcmp(o->value, x->value, x->len)))
+            return true;
+    return false;
 }
 
-/* Names that are not UTF-8 come as they are. */
+/* Sends both lengths of each xattr, then the bytes. Returns their size. `u` NULL: only counts. */
+static size_t out_xattrs(struct unpacker *u, struct archive_entry *e)
+{
+    size_t n, size = 0;
+    struct xattr *all = xattrs_of(e, &n);
+
+    for (const struct xattr *x = all; x < all + n; x++) {
+        const uint32_t lens[2] = {(uint32_t)decode(x->name, NULL), (uint32_t)x->len};
+
+        if (is_decoded(all, n, x))
+            continue;
+        size += sizeof lens + lens[0] + x->len;
+        if (!u)
+            continue;
+        out_add(u, lens, sizeof lens);
+        u->out_len += decode(x->name, u->out + u->out_len);
+        out_add(u, x->value, x->len);
+    }
+    free(all);
+    return size;
+}
+
+/* A name that is too long is left out: then the number counts. */
+static void set_owner(char out[UNPACK_OWNER_SIZE], const char *name)
+{
+    if (name && strlen(name) < UNPACK_OWNER_SIZE)
+        strcpy(out, name);
+}
+
+/* The process has the locale "C", in which names come as they are. In one of UTF-8 libarchive would
+ * bring them to Unicode's form NFC, and two names could become one. */
 static const char *path_of(struct archive_entry *e)
 {
     const char *path = archive_entry_pathname(e);
@@ -145,24 +185,23 @@ static void out_entry(struct unpacker *u, struct archive_entry *e)
     const char *path = path_of(e), *link = archive_entry_hardlink(e), *target = link ? link : archive_entry_symlink(e);
     struct unpack_record r = {.kind = UNPACK_ENTRY, .mode = link ? 0 : (uint32_t)archive_entry_mode(e),
                               .uid = (uint32_t)archive_entry_uid(e), .gid = (uint32_t)archive_entry_gid(e), .size = archive_entry_size(e)};
-    size_t xattrs = xattrs_size(e, &r.n_xattrs), len;
+    size_t xattrs = out_xattrs(NULL, e), len;
 
+    set_owner(r.user, archive_entry_uname(e));
+    set_owner(r.group, archive_entry_gname(e));
     r.mtime_ns = ns_of(archive_entry_mtime(e), archive_entry_mtime_nsec(e));
     r.path_len = path ? (uint32_t)strlen(path) : 0;
     r.target_len = target ? (uint32_t)strlen(target) : 0;
     len = r.path_len + r.target_len + xattrs;
-    if (!r.path_len || len > UNPACK_ANSWER_MAX - sizeof r) {
-        char text[TEXT_MAX];
-
-        snprintf(text, sizeof text, "\"%.200s\" has a name or attributes that are too long", path ? path : "");
-        out_last(u, UNPACK_FAILED, 0, text);
-        _exit(0);
-    }
+    if (!r.path_len || len > UNPACK_ANSWER_MAX - sizeof r)
+        refuse(u, path, "a name or attributes that are too long");
+    if (r.uid != archive_entry_uid(e) || r.gid != archive_entry_gid(e))
+        refuse(u, path, "an owner or a group that does not fit into 32 bits");
     r.len = (uint32_t)len;
     out_record(u, &r);
     out_add(u, path, r.path_len);
     out_add(u, target, r.target_len);
-    out_xattrs(u, e);
+    (void)out_xattrs(u, e);
 }
 
 /* Sends the content of an entry. The result is libarchive's. */
@@ -194,8 +233,16 @@ static void fail(struct unpacker *u, struct archive *a, bool any)
     if (any)
         snprintf(text, sizeof text, "the archive is damaged: %.400s", why ? why : "no reason is known");
     else
-        snprintf(text, sizeof text, "this is not a tar archive; one that is compressed has to be unpacked on its way, as by: zcat conf.tgz > tree.tar");
+        snprintf(text, sizeof text, "%s", UNPACK_NO_TAR);
     out_last(u, UNPACK_FAILED, 0, text);
+}
+
+/* Reads the next header. The only warning that is no damage is about a name that is not ASCII. */
+static int next_header(struct archive *a, struct archive_entry **e)
+{
+    const int rc = archive_read_next_header(a, e);
+
+    return rc == ARCHIVE_WARN && archive_errno(a) == EILSEQ ? ARCHIVE_OK : rc;
 }
 
 void unpack_main(int sock, const void *data)
@@ -214,7 +261,7 @@ void unpack_main(int sock, const void *data)
     u->sock = sock;
     archive_read_support_format_tar(a); /* and no filters: some start programs */
     rc = archive_read_open(a, u, NULL, on_read, NULL);
-    while (rc >= ARCHIVE_WARN && ((rc = archive_read_next_header(a, &e)) == ARCHIVE_OK || rc == ARCHIVE_WARN)) {
+    while (rc == ARCHIVE_OK && (rc = next_header(a, &e)) == ARCHIVE_OK) {
         any = true;
         out_entry(u, e);
         rc = out_content(u, a);
@@ -224,7 +271,7 @@ void unpack_main(int sock, const void *data)
     if (rc == ARCHIVE_EOF)
         out_last(u, UNPACK_END, archive_filter_bytes(a, 0), NULL);
     else
-        fail(u, a, any);
+        fail(u, a, any || rc == ARCHIVE_WARN);
     archive_read_free(a);
     free(u);
 }

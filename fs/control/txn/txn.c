@@ -26,6 +26,7 @@
 #include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/host/view.h"
+#include "fs/tree/tree.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -123,6 +124,14 @@ static void waiters_end(struct txn *t, int err)
     }
 }
 
+/* A write to tree.tar that has paused goes on, or finds that its transaction is gone. */
+static void resume(struct txn *t)
+{
+    if (t->paused)
+        pending_finish(t->paused, 0, 0, 0);
+    t->paused = NULL;
+}
+
 static void txn_free(struct txn *t)
 {
     struct txn **p = &t->fs->control->txns.all;
@@ -130,6 +139,7 @@ static void txn_free(struct txn *t)
     while (*p != t)
         p = &(*p)->next;
     *p = t->next;
+    resume(t);
     waiters_end(t, QE_SHUTDOWN);
     txn_tree_free(t);
     buf_fini(&t->require);
@@ -220,8 +230,8 @@ static int read_file(struct txn *t, int file, struct buf *out)
     case TXN_OPEN: return buf_printf(out, "open\n");
     case TXN_COMMITTING: return buf_printf(out, t->overdue ? "unknown\n" : "open\n");
     case TXN_COMMITTED: return buf_printf(out, "committed %lld\n", (long long)t->result_rev);
-    case TXN_CONFLICT: return buf_printf(out, "conflict %s\n", buf_cstr(&t->reason));
-    case TXN_FAILED: return buf_printf(out, "failed %s\n", buf_cstr(&t->reason));
+    case TXN_CONFLICT: return control__append_line(out, "conflict ", buf_cstr(&t->reason));
+    case TXN_FAILED: return control__append_line(out, "failed ", buf_cstr(&t->reason));
     }
     return QE_CORRUPT;
 }
@@ -658,14 +668,26 @@ static void txn_view_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_i
         control__release(req, fi);
 }
 
-/* A shell's `>` sets the size: that succeeds, and does nothing. */
+/* A shell's `>` sets the size: that succeeds, and does nothing. So does all that is set of an open
+ * tree.tar, since programs that copy a file give the copy its mode and times. */
 static void txn_view_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi)
 {
+    int file = FILE_DIR;
+    const struct txn *t = txn_of_node(fs_of(req), node, &file);
+    const bool is_copy = t && file == FILE_TAR && t->tar;
+
     (void)attr, (void)fi;
-    if (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || !(valid & FUSE_SET_ATTR_SIZE))
+    if (!is_copy && (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || !(valid & FUSE_SET_ATTR_SIZE)))
         fuse_reply_err(req, EPERM);
     else
         txn_view_getattr(req, node);
+}
+
+/* cp(1) gives a mode as an ACL first. Only after EOPNOTSUPP it goes on with chmod. */
+static void txn_view_setxattr(fuse_req_t req, fuse_ino_t node, const char *name, const char *value, size_t size, int flags)
+{
+    (void)node, (void)value, (void)size, (void)flags;
+    fuse_reply_err(req, xattrs_check(name) == QE_NOTSUP ? EOPNOTSUPP : EPERM);
 }
 
 /* ---- Time ---- */
@@ -700,6 +722,7 @@ int txn_tick(struct fs *fs)
 
     for (struct txn *t = fs->control->txns.all; t; t = next) {
         next = t->next;
+        resume(t);
         wait_ms = tick_waiters(t, now, wait_ms);
         if (t->state != TXN_COMMITTING && now - t->used_ns > idle_ns) {
             log_info("txn", "ended after being idle name=\"%s\" uid=%u", t->name, (unsigned)t->uid);
@@ -733,6 +756,7 @@ const struct control_view control__txn_view = {
     .lookup = txn_view_lookup,
     .getattr = txn_view_getattr,
     .setattr = txn_view_setattr,
+    .setxattr = txn_view_setxattr,
     .open = txn_view_open,
     .write = txn_view_write,
     .read = txn_view_read,

@@ -59,6 +59,7 @@ struct txn_xattr {
     bool removed;
     bool there;           /* the picture has it */
     size_t old_len;       /* length of its value in the picture */
+    UT_hash_handle hh;    /* in xattrs_by_name */
     char name[];
 };
 
@@ -80,6 +81,8 @@ struct txn_node {
     bool has_view;
     uint32_t valid;            /* STORE_ATTR_*: attributes that the commit has to set */
     struct txn_xattr *xattrs;  /* the latest first; owned */
+    struct txn_xattr *xattrs_by_name; /* the same */
+    size_t xattr_bytes;        /* if there are `xattrs`: names and values of all that tree/ shows */
     UT_hash_handle hh;
 };
 
@@ -140,6 +143,7 @@ struct txn {
     struct buf require_lines;  /* size_t: where in `require` the line of each condition begins */
 
     struct txn_tar *tar;       /* the open file tree.tar; NULL: it is not open */
+    struct pending *paused;    /* a write to it that goes on at the next txn_tick; or NULL */
     struct txn_commit *commit; /* COMMITTING: private to txn_commit.c */
     struct txn_waiter *waiters; /* writes to `commit` that wait for the result */
     struct txn *next;

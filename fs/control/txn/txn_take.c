@@ -2,9 +2,10 @@
  *
  * What is there already is kept where it fits: a file keeps its version if the content is the same,
  * and else its inode unless programs may map it (may_be_mapped); a directory keeps its entries and
- * its time. Nothing else is removed.
+ * its time. What is of another kind makes way, as for tar(1); a directory only if it is empty. A hard
+ * link becomes a copy.
  *
- * The kernel does not see the names in an archive, so permissions are checked here. */
+ * An entry can pause (txn_place.h), and is then taken again from its beginning. */
 #include "fs/control/txn/txn_take.h"
 
 #include <assert.h>
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 
 #include "fs/file/program.h"
+#include "fs/stream/feed.h"
 #include "fs/tree/tree.h"
 
 struct item { /* an entry of the archive */
@@ -22,21 +24,13 @@ struct item { /* an entry of the archive */
     struct store_bytes target, xattrs;
 };
 
-struct made_dir { /* its mode and time are set at the end: what is in it changes the one, and may need another */
-    uint64_t ino;
+struct taken_dir { /* its mode and time are set at the end: what is in it changes the one, and may need another */
+    uint64_t ino;  /* hash key */
     struct unpack_record r;
+    UT_hash_handle hh;
 };
 
-/* ---- Directories on the way ---- */
-
-/* Whether the caller may do `want` to an inode, which is recorded as read. */
-static int may(struct txn_take *k, struct txn *t, uint64_t ino, unsigned want)
-{
-    struct store_attr a;
-    int err = txn_attr(t, ino, &a);
-
-    return err ? err : perm_allows(k->who, a.mode, a.uid, a.gid, want) ? 0 : QE_ACCES;
-}
+enum { NAME_TOLD_MAX = 200 }; /* bytes of a path in `status`; of a longer one the end is shown */
 
 static bool is_fresh(struct txn *t, uint64_t ino)
 {
@@ -45,81 +39,24 @@ static bool is_fresh(struct txn *t, uint64_t ino)
     return n && n->fresh;
 }
 
-/* Makes an inode as the writer would: set_attrs gives it the owner that the archive names. */
-static int make(struct txn_take *k, struct txn *t, uint64_t dir, const char *name, struct txn_make *m, uint64_t *ino)
-{
-    int err = replica_has_ino(t->fs->replica) ? may(k, t, dir, PERM_WRITE | PERM_SEARCH) : TAKE_WAIT;
-
-    m->uid = k->who->uid;
-    m->gid = k->who->gid;
-    return err ? err : txn_make(t, dir, name, m, ino);
-}
-
-/* Finds the directory `path`; makes what is missing on the way, as tar(1) does. */
-static int find_dir(struct txn_take *k, struct txn *t, char *path, uint64_t *out)
-{
-    char *rest = path, *name;
-    uint64_t at = STORE_ROOT_INO;
-    int err = 0;
-
-    while (!err && (name = strsep(&rest, "/"))) {
-        uint64_t ino = 0;
-
-        err = may(k, t, at, PERM_SEARCH);
-        if (!err)
-            err = txn_lookup(t, at, name, &ino);
-        if (err == QE_NOENT)
-            err = make(k, t, at, name, &(struct txn_make){.kind = STORE_OP_MKDIR, .mode = 0755}, &ino);
-        if (!err && store_ino_kind(ino) != STORE_DIR)
-            err = QE_NOTDIR;
-        at = ino;
-    }
-    *out = at;
-    return err;
-}
-
-/* Finds the directory of an entry and the last name of its path. */
-static int find_place(struct txn_take *k, struct txn *t, const struct item *i, uint64_t *dir, const char **name)
-{
-    const char *slash = strrchr(i->path, '/');
-    const size_t len = slash ? (size_t)(slash - i->path) : 0;
-    char *copy;
-    int err;
-
-    *name = slash ? slash + 1 : i->path;
-    *dir = k->dir;
-    if (k->dir && k->dir_path.len == len && (!len || !memcmp(k->dir_path.data, i->path, len)))
-        return 0;
-    copy = strndup(i->path, len);
-    err = !copy ? QE_NOMEM : len ? find_dir(k, t, copy, dir) : 0;
-    if (!err && !len)
-        *dir = STORE_ROOT_INO;
-    free(copy);
-    if (!err)
-        err = may(k, t, *dir, PERM_SEARCH);
-    buf_clear(&k->dir_path);
-    k->dir = !err && !buf_append(&k->dir_path, i->path, len) ? *dir : 0;
-    return err;
-}
-
 /* ---- Entries ---- */
 
 /* Whether the caller may set mode and times: of a file of another user these stay, as with cp(1). */
 static bool owns(const struct txn_take *k, const struct store_attr *a)
 {
-    return k->who->uid == 0 || k->who->uid == a->uid;
+    return k->w.who->uid == 0 || k->w.who->uid == a->uid;
 }
 
 /* What chmod(2) leaves of a mode. */
 static uint32_t allowed_mode(const struct txn_take *k, uint32_t mode, uint32_t gid)
 {
-    return k->who->uid == 0 || perm_in_group(k->who, gid) ? mode & 07777 : mode & 07777 & ~(uint32_t)S_ISGID;
+    return k->w.who->uid == 0 || perm_in_group(k->w.who, gid) ? mode & 07777 : mode & 07777 & ~(uint32_t)S_ISGID;
 }
 
 /* Sets what differs of mode and owner, and the time if `mtime`. */
 static int set_attrs(struct txn_take *k, struct txn *t, uint64_t ino, const struct unpack_record *r, bool mtime)
 {
-    const bool root = k->who->uid == 0, link = store_ino_kind(ino) == STORE_SYMLINK;
+    const bool root = k->w.who->uid == 0, link = store_ino_kind(ino) == STORE_SYMLINK;
     struct store_op set = {.kind = STORE_OP_SETATTR, .ino = ino, .uid = r->uid, .gid = r->gid, .mtime_ns = r->mtime_ns};
     struct store_attr a;
     int err = txn_attr_unread(t, ino, &a);
@@ -127,8 +64,8 @@ static int set_attrs(struct txn_take *k, struct txn *t, uint64_t ino, const stru
     if (err || !owns(k, &a))
         return err;
     set.mode = allowed_mode(k, r->mode, a.gid);
-    set.valid = (!link && (a.mode & 07777) != set.mode ? STORE_ATTR_MODE : 0) | (root && a.uid != r->uid ? STORE_ATTR_UID : 0) |
-                (root && a.gid != r->gid ? STORE_ATTR_GID : 0) | (mtime && a.mtime_ns != r->mtime_ns ? STORE_ATTR_MTIME : 0);
+    set.valid = (!link && (a.mode & 07777) != set.mode ? STORE_ATTR_MODE : 0) | (root && r->uid != UNPACK_NO_ID && a.uid != r->uid ? STORE_ATTR_UID : 0) |
+                (root && r->gid != UNPACK_NO_ID && a.gid != r->gid ? STORE_ATTR_GID : 0) | (mtime && a.mtime_ns != r->mtime_ns ? STORE_ATTR_MTIME : 0);
     return set.valid ? txn_setattr(t, &set) : 0;
 }
 
@@ -141,54 +78,56 @@ static int set_xattr(struct txn_take *k, struct txn *t, uint64_t ino, const char
     buf_fini(&old);
     if (same)
         return 0;
-    err = is_fresh(t, ino) ? 0 : may(k, t, ino, PERM_WRITE);
+    err = is_fresh(t, ino) ? 0 : txn_writer_may(&k->w, ino, PERM_WRITE);
     return err ? err : txn_setxattr(t, ino, name, value, 0);
 }
 
-/* Other attributes than user.* are left out: there are none here. */
-static int set_xattrs(struct txn_take *k, struct txn *t, uint64_t ino, const struct item *i)
+/* Takes the next xattr of an entry. Those of a hard link have their values in k->linked. Other
+ * attributes than user.* are left out: there are none here. */
+static int take_xattr(struct txn_take *k, struct txn *t, const struct item *i)
 {
-    const uint8_t *at = i->xattrs.data, *end = at + i->xattrs.len;
-    int err = 0;
+    const uint8_t *at = (const uint8_t *)i->xattrs.data + k->xattr_at;
+    size_t left = i->xattrs.len - k->xattr_at;
+    struct buf copied = {0};
+    uint32_t lens[2];
+    char name[STORE_NAME_MAX + 1];
+    int err;
 
-    for (uint32_t n = 0; !err && n < i->r.n_xattrs; n++) {
-        struct store_bytes value;
-        uint32_t lens[2];
-        char name[STORE_NAME_MAX + 1];
-
-        if ((size_t)(end - at) < sizeof lens)
-            return QE_IO;
-        memcpy(lens, at, sizeof lens);
-        at += sizeof lens;
-        if (lens[0] > (size_t)(end - at) || lens[1] > (size_t)(end - at) - lens[0])
-            return QE_IO;
-        if (lens[0] >= sizeof name)
-            return QE_RANGE;
-        memcpy(name, at, lens[0]);
-        name[lens[0]] = 0;
-        value = (struct store_bytes){at + lens[0], lens[1]};
-        at += lens[0] + lens[1];
-        if (xattrs_check(name) == 0)
-            err = set_xattr(k, t, ino, name, &value);
-    }
+    if (left < sizeof lens)
+        return QE_IO;
+    memcpy(lens, at, sizeof lens);
+    at += sizeof lens;
+    left -= sizeof lens;
+    if (lens[0] > left || lens[1] > left - lens[0])
+        return QE_IO;
+    if (lens[0] >= sizeof name)
+        return QE_RANGE;
+    memcpy(name, at, lens[0]);
+    name[lens[0]] = 0;
+    k->xattr_at += sizeof lens + lens[0] + lens[1];
+    if (xattrs_check(name))
+        return 0;
+    if (!k->linked)
+        return set_xattr(k, t, k->placed, name, &(struct store_bytes){at + lens[0], lens[1]});
+    err = txn_getxattr(t, k->linked, name, &copied);
+    if (!err)
+        err = set_xattr(k, t, k->placed, name, &(struct store_bytes){copied.data, copied.len});
+    buf_fini(&copied);
     return err;
 }
 
-static int take_dir(struct txn_take *k, struct txn *t, const struct item *i, uint64_t parent, const char *name)
+/* The last step of an entry, whose inode is k->placed. */
+static int take_xattrs(struct txn_take *k, struct txn *t, const struct item *i)
 {
-    struct txn_make m = {.kind = STORE_OP_MKDIR, .mode = i->r.mode & 07777};
-    struct made_dir d = {.r = i->r};
-    int err = txn_lookup(t, parent, name, &d.ino);
+    int err = 0;
 
-    if (err == QE_NOENT) {
-        m.mode |= 0700; /* until the end: what is in it is still to come */
-        err = make(k, t, parent, name, &m, &d.ino);
-    } else if (!err && store_ino_kind(d.ino) != STORE_DIR) {
-        err = QE_EXIST;
+    while (!err && k->xattr_at < i->xattrs.len) {
+        err = take_xattr(k, t, i);
+        if (!err && k->xattr_at < i->xattrs.len && txn_writer_is_due(&k->w))
+            return TAKE_PAUSE;
     }
-    if (!err)
-        err = set_xattrs(k, t, d.ino, i);
-    return err ? err : buf_append(&k->dirs, &d, sizeof d);
+    k->placed = k->xattr_at = 0;
+    return err;
 }
 
 /* Removes what cannot be changed and is to be replaced. */
@@ -200,23 +139,71 @@ static int make_way(struct txn_take *k, struct txn *t, uint64_t parent, const ch
     if (!err)
         err = txn_attr(t, ino, &a);
     if (!err)
-        err = replica_has_ino(t->fs->replica) ? perm_to_remove(k->who, &dir, &a) : TAKE_WAIT;
-    return err ? err : txn_remove(t, parent, name, false);
+        err = replica_has_ino(t->fs->replica) ? perm_to_remove(k->w.who, &dir, &a) : TAKE_WAIT;
+    if (store_ino_kind(ino) != STORE_FILE) {
+        txn_place_forget(&k->place);
+        txn_place_forget(&k->source);
+    }
+    return err ? err : txn_remove(t, parent, name, store_ino_kind(ino) == STORE_DIR);
+}
+
+/* Finds what has the name, if it is of that kind. QE_NOENT: the name is free, or is by now. */
+static int find_kind(struct txn_take *k, struct txn *t, uint64_t parent, const char *name, enum store_kind kind, uint64_t *ino)
+{
+    int err = txn_lookup(t, parent, name, ino);
+
+    if (err || store_ino_kind(*ino) == kind)
+        return err;
+    err = make_way(k, t, parent, name, *ino);
+    return err ? err : QE_NOENT;
+}
+
+/* Notes a directory for take_end. One that comes again gets the later mode and time. */
+static int note_dir(struct txn_take *k, uint64_t ino, const struct unpack_record *r)
+{
+    struct taken_dir *d;
+
+    HASH_FIND(hh, k->dirs, &ino, sizeof ino, d);
+    if (d) {
+        d->r = *r;
+        return ++k->n_repeated > TXN_OPS_MAX ? QE_2BIG : 0;
+    }
+    d = calloc(1, sizeof *d);
+    if (!d)
+        return QE_NOMEM;
+    d->ino = ino;
+    d->r = *r;
+    HASH_ADD(hh, k->dirs, ino, sizeof d->ino, d);
+    if (d->hh.tbl)
+        return 0;
+    free(d);
+    return QE_NOMEM;
+}
+
+static int place_dir(struct txn_take *k, struct txn *t, const struct item *i, uint64_t parent, const char *name)
+{
+    struct txn_make m = {.kind = STORE_OP_MKDIR, .mode = (i->r.mode & 07777) | 0700}; /* until the end: what is in it is still to come */
+    uint64_t ino = 0;
+    int err = find_kind(k, t, parent, name, STORE_DIR, &ino);
+
+    if (err == QE_NOENT)
+        err = txn_writer_make(&k->w, parent, name, &m, &ino);
+    if (!err)
+        k->placed = ino;
+    return err ? err : note_dir(k, ino, &i->r);
 }
 
 /* A symbolic link that is there with the same target stays, another one is replaced. */
-static int take_symlink(struct txn_take *k, struct txn *t, const struct item *i, uint64_t parent, const char *name)
+static int place_symlink(struct txn_take *k, struct txn *t, const struct item *i, uint64_t parent, const char *name)
 {
     struct txn_make m = {.kind = STORE_OP_SYMLINK, .mode = 0777};
     char *target = strndup(i->target.data, i->target.len);
     struct buf old = {0};
     uint64_t ino = 0;
-    int err = txn_lookup(t, parent, name, &ino);
+    int err = find_kind(k, t, parent, name, STORE_SYMLINK, &ino);
     bool same = false;
 
-    if (!err && store_ino_kind(ino) != STORE_SYMLINK)
-        err = QE_EXIST;
-    else if (!err)
+    if (!err)
         err = txn_content(t, ino, &old);
     if (!err)
         same = old.len == i->target.len && !memcmp(old.data, i->target.data, old.len);
@@ -224,7 +211,7 @@ static int take_symlink(struct txn_take *k, struct txn *t, const struct item *i,
         err = make_way(k, t, parent, name, ino);
     if ((!err && !same) || err == QE_NOENT) {
         m.target = target;
-        err = !target ? QE_NOMEM : i->target.len > STORE_TARGET_MAX ? QE_NAMETOOLONG : make(k, t, parent, name, &m, &ino);
+        err = !target ? QE_NOMEM : i->target.len > STORE_TARGET_MAX ? QE_NAMETOOLONG : txn_writer_make(&k->w, parent, name, &m, &ino);
     }
     if (!err)
         err = set_attrs(k, t, ino, &i->r, is_fresh(t, ino));
@@ -253,7 +240,7 @@ static int compare(struct txn_take *k, struct txn *t, uint64_t ino, bool *same, 
     int err = txn_attr(t, ino, &a);
 
     *same = *anew = false;
-    if (err || !perm_allows(k->who, a.mode, a.uid, a.gid, PERM_READ))
+    if (err || !perm_allows(k->w.who, a.mode, a.uid, a.gid, PERM_READ))
         return err;
     err = txn_content(t, ino, &old);
     *same = !err && old.len == k->content.len && (!old.len || !memcmp(old.data, k->content.data, old.len));
@@ -266,15 +253,15 @@ static int compare(struct txn_take *k, struct txn *t, uint64_t ino, bool *same, 
  * of a change. QE_NOENT: it was removed, and is to be made anew. */
 static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, const char *name, uint64_t ino, bool *changed)
 {
-    const bool kills_priv = k->who->uid != 0;
+    const bool kills_priv = k->w.who->uid != 0;
     bool same = false, anew = false;
-    int err = store_ino_kind(ino) == STORE_FILE ? compare(k, t, ino, &same, &anew) : QE_EXIST;
+    int err = compare(k, t, ino, &same, &anew);
     int refused;
 
     *changed = !err && !same;
     if (err || same)
         return err;
-    refused = may(k, t, ino, PERM_WRITE);
+    refused = txn_writer_may(&k->w, ino, PERM_WRITE);
     if (anew || refused == QE_ACCES) { /* rsync(1) replaces files, too */
         err = make_way(k, t, parent, name, ino);
         if (refused || (err != QE_ACCES && err != QE_PERM))
@@ -287,66 +274,59 @@ static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, c
 }
 
 /* The whole content has come. */
-static int take_file(struct txn_take *k, struct txn *t, const struct item *i)
+static int place_file(struct txn_take *k, struct txn *t, const struct item *i, uint64_t parent, const char *name)
 {
     struct txn_make m = {.kind = STORE_OP_CREATE, .mode = i->r.mode & 07777};
-    const char *name;
-    uint64_t parent, ino;
+    uint64_t ino = 0;
     bool changed = true;
-    int err = find_place(k, t, i, &parent, &name);
+    int err = buf_resize(&k->content, (size_t)i->r.size); /* it may end with a hole */
 
     if (!err)
-        err = buf_resize(&k->content, (size_t)i->r.size); /* it may end with a hole */
-    if (!err)
-        err = txn_lookup(t, parent, name, &ino);
+        err = find_kind(k, t, parent, name, STORE_FILE, &ino);
+    if (!err && ino == k->linked) /* tar(1) writes a file that is named twice as a link to itself */
+        return 0;
     if (!err)
         err = replace_content(k, t, parent, name, ino, &changed);
     if (err == QE_NOENT) {
-        err = make(k, t, parent, name, &m, &ino);
+        err = txn_writer_make(&k->w, parent, name, &m, &ino);
         if (!err && k->content.len)
             err = txn_write(t, ino, k->content.data, k->content.len, 0, false, false);
     }
     if (!err)
-        err = set_attrs(k, t, ino, &i->r, changed);
-    return err ? err : set_xattrs(k, t, ino, i);
+        k->placed = ino;
+    return err ? err : set_attrs(k, t, ino, &i->r, changed);
 }
 
 static int take_entry(struct txn_take *k, struct txn *t, const struct item *i)
 {
-    struct store_glance g;
     const char *name;
     uint64_t parent;
     int err;
 
-    switch (i->r.mode & S_IFMT) {
-    case S_IFREG:
-        replica_glance(t->fs->replica, &g);
-        return i->r.size > g.max_value ? QE_FBIG : 0; /* take_file does the rest */
-    case S_IFDIR:
-        err = find_place(k, t, i, &parent, &name);
-        return err ? err : take_dir(k, t, i, parent, name);
-    case S_IFLNK:
-        err = find_place(k, t, i, &parent, &name);
-        return err ? err : take_symlink(k, t, i, parent, name);
-    default:
+    if (k->placed)
+        return take_xattrs(k, t, i);
+    if (!S_ISREG(i->r.mode) && !S_ISDIR(i->r.mode) && !S_ISLNK(i->r.mode))
         return QE_PERM;
-    }
+    err = txn_place_find(&k->place, &k->w, i->path, true, &parent, &name);
+    if (!err)
+        err = (S_ISREG(i->r.mode) ? place_file : S_ISDIR(i->r.mode) ? place_dir : place_symlink)(k, t, i, parent, name);
+    return err || !k->placed ? err : take_xattrs(k, t, i);
 }
 
 /* ---- Records ---- */
 
-/* The path of an entry, from the root of the tree: without "./" and doubled slashes. QE_INVAL: it
+/* The path of an entry, from the root of the tree: without "./" and doubled slashes. QE_XDEV: it
  * leads out of the tree. */
 static int clean_path(const uint8_t *bytes, size_t len, char **out)
 {
     char *copy = strndup((const char *)bytes, len), *rest = copy, *name;
     char *path = malloc(len + 1);
     size_t n = 0;
-    int err = copy && path ? *copy == '/' ? QE_INVAL : 0 : QE_NOMEM;
+    int err = copy && path ? *copy == '/' ? QE_XDEV : 0 : QE_NOMEM;
 
     while (!err && (name = strsep(&rest, "/"))) {
         if (!strcmp(name, ".."))
-            err = QE_INVAL;
+            err = QE_XDEV;
         if (!*name || !strcmp(name, ".") || err)
             continue;
         if (n)
@@ -364,42 +344,141 @@ static int clean_path(const uint8_t *bytes, size_t len, char **out)
     return 0;
 }
 
+/* Appends a path in quotes, escaped as in streams of events. */
+static void append_path(struct buf *why, const char *path, size_t len)
+{
+    const size_t skip = len > NAME_TOLD_MAX ? len - NAME_TOLD_MAX : 0;
+
+    (void)buf_printf(why, skip ? "\"..." : "\"");
+    (void)feed_append_name(path + skip, len - skip, why);
+    (void)buf_printf(why, "\"");
+}
+
 _Static_assert(TXN_OPS_MAX == 16384 && TXN_BYTES_MAX == 64 << 20, "explain says so");
+_Static_assert(STORE_XATTR_VALUE_MAX == 4096 && STORE_XATTR_TOTAL_MAX == 16384, "explain says so");
 
 static int explain(const struct item *i, int err, struct buf *why)
 {
     const char *reason = qfs_strerror(err);
 
-    if (!err || err == TAKE_WAIT)
+    if (err >= 0)
         return err;
-    if (i->r.mode == 0)
-        reason = "a hard link, which quorumfs does not have: tar c --hard-dereference makes files of them";
+    if (err == QE_XDEV)
+        reason = "a link leads out of the tree";
+    else if (err == QE_NOENT && i->r.mode == 0)
+        reason = "a hard link to a file that is not there";
     else if (err == QE_PERM && !S_ISREG(i->r.mode) && !S_ISDIR(i->r.mode) && !S_ISLNK(i->r.mode))
         reason = "neither a file, a directory nor a symbolic link";
-    else if (err == QE_EXIST)
-        reason = "there is something of another kind with that name";
+    else if (err == QE_LOOP)
+        reason = "too many levels of symbolic links";
+    else if (err == QE_NOTEMPTY)
+        reason = "a directory that is not empty has that name";
+    else if (err == QE_NOSPC)
+        reason = "more extended attributes than a file may have, which is 4096 bytes in one and 16384 in all";
     else if (err == QE_2BIG)
         reason = "more than a transaction may have, which is 16384 changes and 64 MiB";
-    (void)buf_printf(why, "\"%s\": %s", i->path, reason);
+    append_path(why, i->path, strlen(i->path));
+    (void)buf_printf(why, ": %s", reason);
     return err;
 }
 
-/* Takes an entry, or, if `done`, a file whose content has come. `bytes` follow the record. */
-static int take_item(struct txn_take *k, struct txn *t, const struct unpack_record *r, const uint8_t *bytes, bool done, struct buf *why)
+/* Takes an entry apart. `bytes` follow the record. The caller frees i->path. */
+static int read_item(const struct unpack_record *r, const uint8_t *bytes, struct item *i, struct buf *why)
 {
-    struct item i = {.r = *r, .target = {bytes + r->path_len, r->target_len}};
     int err;
 
+    *i = (struct item){.r = *r};
     if ((uint64_t)r->path_len + r->target_len > r->len)
         return QE_IO;
-    i.xattrs = (struct store_bytes){bytes + r->path_len + r->target_len, r->len - r->path_len - r->target_len};
-    err = clean_path(bytes, r->path_len, &i.path);
-    if (err) {
-        (void)buf_printf(why, "\"%.*s\" leads out of the tree", (int)r->path_len, (const char *)bytes);
+    i->target = (struct store_bytes){bytes + r->path_len, r->target_len};
+    i->xattrs = (struct store_bytes){bytes + r->path_len + r->target_len, r->len - r->path_len - r->target_len};
+    err = clean_path(bytes, r->path_len, &i->path);
+    if (err != QE_XDEV)
         return err;
+    append_path(why, (const char *)bytes, r->path_len);
+    (void)buf_printf(why, " leads out of the tree");
+    return QE_INVAL;
+}
+
+/* Finds what a hard link leads to. The writer has to own that, or be allowed to read it. */
+static int find_linked(struct txn_take *k, struct txn *t, const struct item *i, struct store_attr *out)
+{
+    char *path = NULL;
+    const char *name;
+    uint64_t dir, ino;
+    int err = clean_path(i->target.data, i->target.len, &path);
+
+    if (!err)
+        err = *path ? txn_place_find(&k->source, &k->w, path, false, &dir, &name) : QE_ISDIR;
+    if (!err)
+        err = txn_lookup(t, dir, name, &ino);
+    if (!err)
+        err = store_ino_kind(ino) == STORE_DIR ? QE_ISDIR : txn_attr(t, ino, out);
+    if (!err && !owns(k, out))
+        err = txn_writer_may(&k->w, ino, PERM_READ);
+    free(path);
+    return err;
+}
+
+/* Fills in k->header and k->content as if the archive had, in the place of a hard link, the file or
+ * the symbolic link that it leads to. The xattrs get their names only. */
+static int note_link(struct txn_take *k, struct txn *t, const struct item *i)
+{
+    struct unpack_record r = {.kind = UNPACK_ENTRY, .path_len = (uint32_t)strlen(i->path)};
+    struct buf names = {0};
+    struct store_attr a;
+    int err = find_linked(k, t, i, &a);
+
+    if (err)
+        return err;
+    err = txn_content(t, a.ino, &k->content);
+    if (!err)
+        err = txn_listxattr(t, a.ino, &names);
+    r.target_len = S_ISLNK(a.mode) ? (uint32_t)k->content.len : 0;
+    if (!err && (buf_resize(&k->header, sizeof r) || buf_append(&k->header, i->path, r.path_len) || buf_append(&k->header, k->content.data, r.target_len)))
+        err = QE_NOMEM;
+    for (size_t at = 0; !err && at < names.len; at += strlen((const char *)names.data + at) + 1) {
+        const uint32_t lens[2] = {(uint32_t)strlen((const char *)names.data + at), 0};
+
+        if (buf_append(&k->header, lens, sizeof lens) || buf_append(&k->header, names.data + at, lens[0]))
+            err = QE_NOMEM;
     }
-    if (*i.path) /* else it is "./", the root: what is unpacked does not change that */
-        err = explain(&i, done ? take_file(k, t, &i) : take_entry(k, t, &i), why);
+    buf_fini(&names);
+    if (err)
+        return err;
+    r.mode = a.mode, r.uid = a.uid, r.gid = a.gid, r.mtime_ns = a.mtime_ns;
+    r.size = (int64_t)k->content.len;
+    r.len = (uint32_t)(k->header.len - sizeof r);
+    memcpy(k->header.data, &r, sizeof r);
+    k->linked = a.ino;
+    return 0;
+}
+
+/* Notes a file, whose content follows. */
+static int note_file(struct txn_take *k, struct txn *t, const struct unpack_record *r, const uint8_t *bytes)
+{
+    struct store_glance g;
+
+    replica_glance(t->fs->replica, &g);
+    if (r->size < 0 || r->size > g.max_value)
+        return QE_FBIG;
+    return buf_append(&k->header, r, sizeof *r) || buf_append(&k->header, bytes, r->len) ? QE_NOMEM : 0;
+}
+
+/* Takes an entry, or, if `done`, the one in k->header, whose content has come. */
+static int take_item(struct txn_take *k, struct txn *t, const struct unpack_record *r, const uint8_t *bytes, bool done, struct buf *why)
+{
+    struct item i;
+    int err = read_item(r, bytes, &i, why);
+
+    if (err || !*i.path) /* "./" is the root: what is unpacked does not change that */
+        ;
+    else if (!done && r->mode == 0)
+        err = explain(&i, note_link(k, t, &i), why);
+    else if (!done && S_ISREG(r->mode))
+        err = explain(&i, note_file(k, t, r, bytes), why);
+    else
+        err = explain(&i, take_entry(k, t, &i), why);
     free(i.path);
     return err;
 }
@@ -408,7 +487,7 @@ static int take_data(struct txn_take *k, const struct unpack_record *r, const ui
 {
     struct unpack_record file;
 
-    if (!k->header.len) /* of a directory: GNU tar's incremental archives list its names */
+    if (!k->header.len || k->linked) /* of a directory: GNU tar's incremental archives list its names */
         return 0;
     memcpy(&file, k->header.data, sizeof file);
     if (r->size < 0 || r->size > file.size || (int64_t)r->len > file.size - r->size)
@@ -421,14 +500,17 @@ static int take_end(struct txn_take *k, struct txn *t)
 {
     int err = 0;
 
-    for (size_t at = 0; !err && at < k->dirs.len; at += sizeof(struct made_dir)) {
-        struct made_dir d;
+    while (!err && k->dirs) {
+        struct taken_dir *d = k->dirs;
         struct store_attr a;
 
-        memcpy(&d, k->dirs.data + at, sizeof d);
-        err = txn_attr_unread(t, d.ino, &a);
+        err = txn_attr_unread(t, d->ino, &a);
         if (!err && a.nlink)
-            err = set_attrs(k, t, d.ino, &d.r, is_fresh(t, d.ino));
+            err = set_attrs(k, t, d->ino, &d->r, is_fresh(t, d->ino));
+        HASH_DEL(k->dirs, d);
+        free(d);
+        if (!err && k->dirs && txn_writer_is_due(&k->w))
+            err = TAKE_PAUSE;
     }
     return err;
 }
@@ -438,15 +520,13 @@ int txn_take(struct txn_take *k, struct txn *t, const struct unpack_record *r, c
     struct unpack_record file;
     int err;
 
+    k->w.t = t;
     switch ((enum unpack_kind)r->kind) {
     case UNPACK_ENTRY:
         buf_clear(&k->header);
         buf_clear(&k->content);
-        err = take_item(k, t, r, bytes, false, why);
-        if (err || !S_ISREG(r->mode))
-            return err;
-        err = buf_append(&k->header, r, sizeof *r);
-        return err ? err : buf_append(&k->header, bytes, r->len);
+        k->linked = 0;
+        return take_item(k, t, r, bytes, false, why);
     case UNPACK_DATA:
         return take_data(k, r, bytes);
     case UNPACK_DONE:
@@ -459,7 +539,7 @@ int txn_take(struct txn_take *k, struct txn *t, const struct unpack_record *r, c
         return err;
     case UNPACK_END:
         err = take_end(k, t);
-        if (err)
+        if (err < 0)
             (void)buf_printf(why, "the directories cannot get their modes and times: %s", qfs_strerror(err));
         return err;
     case UNPACK_MORE:
@@ -471,8 +551,14 @@ int txn_take(struct txn_take *k, struct txn *t, const struct unpack_record *r, c
 
 void txn_take_fini(struct txn_take *k)
 {
+    struct taken_dir *d, *tmp;
+
     buf_fini(&k->header);
     buf_fini(&k->content);
-    buf_fini(&k->dir_path);
-    buf_fini(&k->dirs);
+    txn_place_fini(&k->place);
+    txn_place_fini(&k->source);
+    HASH_ITER(hh, k->dirs, d, tmp) {
+        HASH_DEL(k->dirs, d);
+        free(d);
+    }
 }

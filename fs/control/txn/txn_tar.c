@@ -4,7 +4,8 @@
  *   1. A worker sends the bytes to the unpacker (fs/control/tar/unpack.h), a process without rights,
  *      and collects the records that it answers with.
  *   2. The FUSE loop takes the records: it stages what they say, as if a program had made it in
- *      tree/. When there is no inode number left it waits for more, and goes on.
+ *      tree/. When there is no inode number left it waits for more, and goes on. After SLICE_NS it
+ *      pauses, and serves other requests first.
  *   3. The write is answered. So an error is that of the write that brought it.
  *
  * After an error, or if the file is closed before the end of the archive, the transaction has
@@ -20,14 +21,17 @@
 #include <unistd.h>
 
 #include "fs/control/state.h"
+#include "fs/control/tar/owner.h"
 #include "fs/control/tree.h"
 #include "fs/control/txn/txn_take.h"
 #include "fs/host/helper.h"
 #include "fs/wait/numbers.h"
 #include "fs/wait/work.h"
+#include "store/base/clock.h"
 
 enum {
-    TAKEN_MAX = 128 << 10, /* bytes of one write; the records of more would hold the FUSE loop too long */
+    TAKEN_MAX = 128 << 10, /* bytes of one write */
+    SLICE_NS = 5000000,    /* of work on the FUSE loop without a pause */
     ANSWER_MS = 10000,     /* an unpacker that says nothing for so long is given up */
     UNPACKERS_MAX = 16,    /* archives being written */
 };
@@ -41,6 +45,8 @@ struct txn_tar { /* an open file */
     int64_t bytes;     /* that were written before the write that is under way */
     bool ended;        /* the archive is complete */
     bool known;        /* it has an entry */
+    bool compressed;   /* it begins as a compressed file does */
+    struct owners owners; /* a write that is under way uses them */
     struct txn_take take;
 };
 
@@ -78,7 +84,7 @@ static struct txn *open_txn(const struct txn_tar *tar)
 __attribute__((format(printf, 3, 4))) static int fail(struct txn_tar *tar, int err, const char *fmt, ...)
 {
     struct txn *t = open_txn(tar);
-    char text[1024];
+    char text[2048];
     va_list ap;
 
     if (!t)
@@ -117,7 +123,7 @@ void txn_tar_open(fuse_req_t req, struct txn *t, struct fuse_file_info *fi)
         return;
     }
     tar->fs = t->fs;
-    tar->take.who = &tar->who;
+    tar->take.w.who = &tar->who;
     tar->serial = t->serial;
     tar->sock = -1;
     tar->refs = 1;
@@ -136,8 +142,8 @@ void txn_tar_release(fuse_req_t req, struct fuse_file_info *fi)
     struct txn *t = txn_of_serial(tar->fs, tar->serial);
 
     if (!tar->ended)
-        (void)fail(tar, QE_INVAL, tar->known ? "it was closed before the end of the archive" :
-                   tar->bytes ? "this is not a tar archive, or only its beginning" : "nothing was written to it");
+        (void)fail(tar, QE_INVAL, "%s", tar->known ? "it was closed before the end of the archive" :
+                   tar->compressed ? UNPACK_NO_TAR : tar->bytes ? "this is not a tar archive, or only its beginning" : "nothing was written to it");
     if (t && t->tar == tar)
         t->tar = NULL;
     tar_unref(tar);
@@ -188,6 +194,8 @@ static int write_run(struct fs *fs, struct store_reader *reader, void *data)
         while (!err && !is_last(kind));
         done += n;
     }
+    if (!err && w->tar->who.uid == 0) /* only root's archives have their owners */
+        err = owners_by_name(&w->tar->owners, &w->records);
     return err;
 }
 
@@ -244,7 +252,7 @@ static int end_at(const struct tar_write *w, int64_t at)
     return another_follows(w->bytes.data + used, w->bytes.len - (size_t)used, at) ? fail_at_another(w->tar) : 0;
 }
 
-/* Takes the records that are left. TAKE_WAIT: as txn_take. */
+/* Takes the records that are left. TAKE_WAIT, TAKE_PAUSE: as txn_take. */
 static int take_records(struct tar_write *w, struct txn *t)
 {
     struct txn_tar *tar = w->tar;
@@ -253,13 +261,14 @@ static int take_records(struct tar_write *w, struct txn *t)
     struct buf why = {0};
     int err = 0;
 
+    tar->take.w.until_ns = clock_boottime_ns() + SLICE_NS;
     while (!err && !tar->ended && next_record(w, &r, &bytes)) {
         if (r.kind == UNPACK_FAILED) {
             err = fail(tar, QE_INVAL, "%.*s", (int)r.len, (const char *)bytes);
             break;
         }
         err = txn_take(&tar->take, t, &r, bytes, &why);
-        if (err && err != TAKE_WAIT)
+        if (err < 0)
             (void)fail(tar, err, "%s", why.len ? buf_cstr(&why) : qfs_strerror(err));
         if (err)
             break;
@@ -267,6 +276,8 @@ static int take_records(struct tar_write *w, struct txn *t)
         w->at += sizeof r + r.len;
         if (r.kind == UNPACK_END)
             err = end_at(w, r.size);
+        else if (w->at < w->records.len && txn_writer_is_due(&tar->take.w))
+            err = TAKE_PAUSE;
     }
     buf_fini(&why);
     return err;
@@ -281,11 +292,24 @@ static void write_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
     if (err)
         (void)fail(w->tar, err, "it could not be unpacked: %s", qfs_strerror(err));
     else
-        err = t ? take_records(w, t) : QE_STALE;
+        err = fs->stage == FS_STOPPED ? QE_SHUTDOWN : t ? take_records(w, t) : QE_STALE;
     if (err == TAKE_WAIT)
         numbers_await(fs, req, write_settle, w);
+    else if (err == TAKE_PAUSE)
+        t->paused = pending_wait(fs, &(struct pending_call){.req = req, .settle = write_settle, .data = w});
     else
         write_end(req, err, w);
+}
+
+/* Whether a file begins as those of gzip, bzip2, xz and zstd do. */
+static bool is_compressed(const char *data, size_t size)
+{
+    static const char *const magics[] = {"\x1f\x8b", "BZh", "\xfd" "7zXZ", "\x28\xb5\x2f\xfd"};
+
+    for (size_t i = 0; i < sizeof magics / sizeof *magics; i++)
+        if (size >= strlen(magics[i]) && !memcmp(data, magics[i], strlen(magics[i])))
+            return true;
+    return false;
 }
 
 void txn_tar_write(fuse_req_t req, const char *data, size_t size, struct fuse_file_info *fi)
@@ -313,6 +337,8 @@ void txn_tar_write(fuse_req_t req, const char *data, size_t size, struct fuse_fi
         fuse_reply_err(req, ENOMEM);
         return;
     }
+    if (tar->bytes == 0)
+        tar->compressed = is_compressed(data, size);
     w->tar = tar;
     tar->refs++;
     work_start(tar->fs, write_run, req, write_settle, w);

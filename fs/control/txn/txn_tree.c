@@ -111,6 +111,7 @@ static void node_free(struct txn_node *n)
         HASH_DEL(n->entries, e);
         free(e);
     }
+    HASH_CLEAR(hh, n->xattrs_by_name);
     while (n->xattrs) {
         struct txn_xattr *x = n->xattrs;
 

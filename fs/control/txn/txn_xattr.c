@@ -10,10 +10,10 @@
 /* NULL: the transaction has neither set nor removed it. */
 static struct txn_xattr *xattr_changed(const struct txn_node *n, const char *name)
 {
-    struct txn_xattr *x = n ? n->xattrs : NULL;
+    struct txn_xattr *x = NULL;
 
-    while (x && strcmp(x->name, name))
-        x = x->next;
+    if (n)
+        HASH_FIND_STR(n->xattrs_by_name, name, x);
     return x;
 }
 
@@ -58,26 +58,23 @@ int txn_listxattr(struct txn *t, uint64_t ino, struct buf *out)
     return err;
 }
 
-/* The size of all xattrs of an inode but `name`. */
-static int xattrs_besides(struct txn *t, uint64_t ino, const char *name, size_t *bytes)
+static bool count_xattrs(void *data, const struct store_whole *e)
 {
-    struct buf names = {0}, value = {0};
-    int err = txn_listxattr(t, ino, &names);
+    struct txn_node *n = data;
+    struct store_xattr x;
 
-    *bytes = 0;
-    for (size_t at = 0, len; !err && at < names.len; at += len + 1) {
-        const char *other = (const char *)names.data + at;
+    for (size_t pos = 0; store_xattr_next(e->xattrs, &pos, &x);)
+        n->xattr_bytes += x.name.len + x.value.len;
+    return false;
+}
 
-        len = strlen(other);
-        buf_clear(&value);
-        if (strcmp(other, name)) {
-            err = xattr_now(t, ino, other, &value);
-            *bytes += len + value.len;
-        }
-    }
-    buf_fini(&names);
-    buf_fini(&value);
-    return err;
+/* Sets n->xattr_bytes, unless an earlier change has. */
+static int know_size(struct txn *t, struct txn_node *n)
+{
+    if (n->xattrs || n->fresh)
+        return 0;
+    n->xattr_bytes = 0;
+    return store_whole(t->fs->reader, t->rev, n->ino, count_xattrs, n);
 }
 
 /* `value` NULL: removes the xattr. `old`: its value before; NULL: it was not set. */
@@ -90,6 +87,11 @@ static int xattr_put(struct txn *t, struct txn_node *n, const char *name, const 
         if (!x)
             return QE_NOMEM;
         strcpy(x->name, name);
+        HASH_ADD_STR(n->xattrs_by_name, name, x);
+        if (!x->hh.tbl) {
+            free(x);
+            return QE_NOMEM;
+        }
         x->there = old != NULL;
         x->old_len = old ? old->len : 0;
         x->next = n->xattrs;
@@ -111,7 +113,7 @@ int txn_setxattr(struct txn *t, uint64_t ino, const char *name, const struct sto
 {
     struct buf old = {0};
     struct txn_node *n;
-    size_t besides = 0;
+    size_t after = 0;
     int err = txn_admit(t, TXN_OP_COST + STORE_NAME_MAX + (value ? value->len : 0), 1), there;
 
     if (!err) {
@@ -132,11 +134,14 @@ int txn_setxattr(struct txn *t, uint64_t ino, const char *name, const struct sto
         err = QE_EXIST;
     else if (there && (!value || flags == STORE_XATTR_REPLACE))
         err = QE_NODATA;
-    else if (value)
-        err = xattrs_besides(t, ino, name, &besides);
-    if (!err && value && besides + strlen(name) + value->len > STORE_XATTR_TOTAL_MAX)
+    else
+        err = know_size(t, n);
+    if (!err)
+        after = n->xattr_bytes - (there ? 0 : strlen(name) + old.len) + (value ? strlen(name) + value->len : 0);
+    if (!err && value && after > STORE_XATTR_TOTAL_MAX)
         err = QE_NOSPC;
     if (!err) {
+        n->xattr_bytes = after;
         n->attr.ctime_ns = clock_realtime_ns();
         err = xattr_put(t, n, name, value, there ? NULL : &old);
     }
