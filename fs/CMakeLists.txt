@@ -54,6 +54,7 @@ add_library(qfs_fs STATIC
     control/told.c
     control/txn/txn.c
     control/txn/txn_commit.c
+    control/txn/txn_copy.c
     control/txn/txn_place.c
     control/txn/txn_require.c
     control/txn/txn_take.c
@@ -110,6 +111,7 @@ add_library(qfs_fs STATIC
     tree/attr.c
     tree/dir.c
     tree/file.c
+    tree/link.c
     tree/name.c
     tree/recall.c
     tree/xattr.c

@@ -14,6 +14,7 @@
 #include "fs/fresh/gate.h"
 #include "fs/fresh/walk.h"
 #include "fs/inotify/replay.h"
+#include "fs/tree/link.h"
 #include "fs/tree/tree.h"
 
 /* Who answers a request. */
@@ -151,10 +152,12 @@ static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 
 static void op_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char *name)
 {
-    (void)node;
-    (void)parent;
-    (void)name;
-    fuse_reply_err(req, EPERM); /* a key has one name */
+    if (!fs_of(req)->opt->links_copy || fs_view_of(node) != fs_view_of(parent))
+        fuse_reply_err(req, EPERM); /* a key has one name */
+    else if (begin(req, parent) == SIDE_LIVE)
+        link_copy(req, node, parent, name);
+    else
+        control_link(req, node, parent, name);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)

@@ -294,6 +294,11 @@ void control_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, cons
     CHANGE(parent, symlink, req, target, parent, name);
 }
 
+void control_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char *name)
+{
+    CHANGE(parent, link, req, node, parent, name);
+}
+
 void control_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     CHANGE(parent, unlink, req, parent, name);

@@ -38,6 +38,7 @@ void control_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t m
 void control_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);
 void control_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi);
 void control_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev);
+void control_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char *name);
 void control_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name);
 void control_unlink(fuse_req_t req, fuse_ino_t parent, const char *name);
 void control_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t parent2, const char *name2, unsigned flags);

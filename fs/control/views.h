@@ -59,6 +59,8 @@ struct control_view {
     void (*create)(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi);
     void (*mknod)(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev);
     void (*symlink)(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name);
+    /* Only with the setting hard-links = copy. Both nodes are of this view. */
+    void (*link)(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char *name);
     void (*unlink)(fuse_req_t req, fuse_ino_t parent, const char *name);
     /* Both parents are of this view. Renaming between views fails with EXDEV before. */
     void (*rename)(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t parent2, const char *name2, unsigned flags);

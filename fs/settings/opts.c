@@ -122,6 +122,17 @@ static int show_insecure(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->insecure ? "yes" : "no");
 }
 
+static int set_hard_links(struct fs_options *o, const char *value)
+{
+    o->links_copy = !strcmp(value, "copy");
+    return o->links_copy || !strcmp(value, "no") ? 0 : QE_INVAL;
+}
+
+static int show_hard_links(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", o->links_copy ? "copy" : "no");
+}
+
 /* A member starts in whatever directory. */
 static int set_path(char **out, const char *value)
 {
@@ -175,6 +186,7 @@ static const struct opts_row rows[] = {
      "how long a request waits for the cluster", set_timeout, show_timeout},
     {"reads", "leased", "leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
     {"insecure", "no", "yes or no", "let members speak in the clear, also beyond this machine", set_insecure, show_insecure},
+    {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},
     {"tls-key", "", "the absolute path of a file, or nothing if it stands in that of tls-cert", "key of that certificate", set_tls_key, show_tls_key},

@@ -48,6 +48,7 @@ struct fs_options {
     bool reads_local;   /* reads = local */
     bool reads_leased;  /* reads = leased */
     bool insecure;
+    bool links_copy;    /* hard-links = copy */
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */
 
     /* Settings as text, before opts_load and for init. */

@@ -95,7 +95,7 @@ void name_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 /* ---- New entries ---- */
 
-static void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
     struct store_attr attr;
 

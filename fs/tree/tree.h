@@ -28,6 +28,9 @@ bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name);
  * longer. */
 void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr_s);
 
+/* pending_settle_cb of a command that makes `ino`: replies with its entry. */
+void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data);
+
 /* 0, or why nothing can have this name. */
 int name_refused(fuse_ino_t parent, const char *name);
 /* Fills in the reply that tells the kernel of a node, and counts the lookup. 0 or QE_NOMEM. */

@@ -18,6 +18,7 @@ struct making { /* a request that makes a name, as the kernel sent it */
     fuse_ino_t parent;
     const char *name;
     const char *target;       /* of a symbolic link; else NULL */
+    fuse_ino_t source;        /* of a LINK */
     int kind;                 /* enum store_op_kind */
     mode_t mode;
     struct fuse_file_info fi; /* of a CREATE */

@@ -19,6 +19,7 @@ config 555 directory
 config/advertise 444 file
 config/closed 644 file
 config/election-timeout 644 file
+config/hard-links 444 file
 config/heartbeat 644 file
 config/id 444 file
 config/insecure 444 file

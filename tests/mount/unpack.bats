@@ -97,7 +97,7 @@ refuses() { # refuses REASON COMMAND...
     refuses "\"$t/out/f\": a link leads out of the tree" pack "$t/out/f"
     refuses "\"$t/far/f\": a link leads out of the tree" pack "$t/far/f"
     refuses "\"$t/loop/f\": too many levels of symbolic links" pack "$t/loop/f"
-    refuses "\"$t/dangling/f\": no such file or directory" pack "$t/dangling/f"
+    refuses "\"$t/dangling/f\": no such name" pack "$t/dangling/f"
     ln -s .. "$IN/own"
     refuses "\"$t/own/f\": not a directory" pack --transform 's,out/f,own/f,' "$t/own" "$t/out/f"
 }

@@ -210,6 +210,11 @@ int txn_listxattr(struct txn *t, uint64_t ino, struct buf *out);                
 /* `value` NULL: removes the attribute. */
 int txn_setxattr(struct txn *t, uint64_t ino, const char *name, const struct store_bytes *value, uint32_t flags);
 
+/* ---- txn_copy.c ---- */
+
+/* Makes a copy of a file or a symlink, with all its attributes. Records. */
+int txn_copy(struct txn *t, uint64_t source, uint64_t parent, const char *name, uint64_t *ino);
+
 /* ---- txn_require.c ---- */
 
 /* Carries out a write(2) to `require`, and replies. */

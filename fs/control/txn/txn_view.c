@@ -181,6 +181,24 @@ static void tree_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, 
         make_and_reply(req, &(struct making){.handle = make_and_reply, .kind = STORE_OP_SYMLINK, .parent = parent, .name = name, .target = target, .mode = 0777});
 }
 
+static void copy_and_reply(fuse_req_t req, const struct making *m)
+{
+    struct txn *t;
+    uint64_t ino = 0;
+    int err;
+
+    if (numbers_wait(req, m))
+        return;
+    t = of(req, m->parent);
+    err = t ? txn_copy(t, fs_number_of(m->source), fs_number_of(m->parent), m->name, &ino) : QE_STALE;
+    reply_entry(req, t, ino, err);
+}
+
+static void tree_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char *name)
+{
+    copy_and_reply(req, &(struct making){.handle = copy_and_reply, .parent = parent, .name = name, .source = node});
+}
+
 static void tree_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct txn *t = of(req, parent);
@@ -585,6 +603,7 @@ const struct control_view control__txn_tree_view = {
     .mkdir = tree_mkdir,
     .mknod = tree_mknod,
     .symlink = tree_symlink,
+    .link = tree_link,
     .unlink = tree_unlink,
     .rmdir = tree_rmdir,
     .rename = tree_rename,
