@@ -47,11 +47,16 @@ add_library(qfs_fs STATIC
     control/status.c
     control/sweep.c
     control/table.c
+    control/tar/owner.c
     control/tar/tar.c
     control/tar/tar_make.c
     control/tar/unpack.c
+    control/text.c
+    control/told.c
     control/txn/txn.c
     control/txn/txn_commit.c
+    control/txn/txn_copy.c
+    control/txn/txn_place.c
     control/txn/txn_require.c
     control/txn/txn_take.c
     control/txn/txn_tar.c
@@ -67,6 +72,7 @@ add_library(qfs_fs STATIC
     file/handle.c
     file/inode.c
     file/pages.c
+    file/program.c
     file/sharing.c
     fresh/gate.c
     fresh/lookup.c
@@ -106,7 +112,9 @@ add_library(qfs_fs STATIC
     tree/attr.c
     tree/dir.c
     tree/file.c
+    tree/link.c
     tree/name.c
+    tree/recall.c
     tree/xattr.c
     wait/look.c
     wait/numbers.c

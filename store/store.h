@@ -452,6 +452,7 @@ struct store_change {
     struct store_bytes name, old_name;
     uint32_t member;
     enum store_made made;
+    bool leased;          /* the file is attached to a lease */
     bool unasked;         /* a lease ended (STORE_OP_LEASE): no call that a kernel knows of */
     bool fenced;          /* a commit that took effect only because its lock was held */
 };
@@ -647,6 +648,8 @@ int store_listxattr(struct store_reader *r, int64_t at, uint64_t ino, struct buf
 /* The newest revision at a time, to a tenth of a second. STALE: the time is before the oldest
  * revision that can be read; NOENT: and nothing is forgotten, so there was no tree yet. */
 int store_rev_at(struct store_reader *r, int64_t time_ns, int64_t *rev);
+/* The size that a copy of the database would have now (store_export_begin). */
+int store_export_bytes(struct store_reader *r, int64_t *bytes);
 /* "/a/b" of an inode as it is now, for messages. NOENT when it is deleted. */
 int store_path(struct store_reader *r, uint64_t ino, struct buf *out);
 /* The directory and the name that an inode is bound to; `name` is appended to. NOENT: a deleted

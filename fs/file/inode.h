@@ -29,6 +29,7 @@ struct inode {
     uint64_t ino;        /* inode number in the store */
     uint64_t nlookup;    /* the kernel's lookup count */
     bool asked;          /* a program has looked it up, not only the replayer: it can be watched */
+    bool name_kept;      /* the kernel may use its name without asking: tree/recall.h */
     uint64_t lease;      /* a file of leases/NAME/keys: commits attach it to this lease; 0: of the live tree */
     struct handle *handles;       /* open files */
     struct inode *real;           /* of an alias in the live tree; else NULL */
@@ -46,6 +47,8 @@ struct inode {
     size_t n_late;                /* commits on their way for which no close waits: late.c */
     struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */
+    struct content *program;      /* a reference; the content that its pages show, or NULL: program.h */
+    bool runs;                    /* that content is executed or mapped */
     struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */
     UT_hash_handle hh;
 };

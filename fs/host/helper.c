@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
-#include <locale.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,7 +57,6 @@ static void be_harmless(int control, int kept)
 
     close(control);
     close(kept);
-    setlocale(LC_CTYPE, "C.UTF-8"); /* reads a file: later it may not */
     if (geteuid() == 0 && setgroups(0, NULL) == 0 && setresgid(NOBODY, NOBODY, NOBODY) == 0)
         (void)!setresuid(NOBODY, NOBODY, NOBODY); /* a container may forbid it: root without capabilities is left then */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || syscall(SYS_capset, &caps, none))
@@ -198,6 +196,20 @@ int helpers_hire(struct helpers *h, enum helper kind, int *out)
     else
         *out = ends[0];
     return err;
+}
+
+int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *sock)
+{
+    const struct timeval wait = {.tv_sec = (time_t)(wait_ms / 1000), .tv_usec = (suseconds_t)(wait_ms % 1000 * 1000)};
+    int err = helpers_hire(h, kind, sock);
+
+    if (err)
+        return err;
+    if (!setsockopt(*sock, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) && !setsockopt(*sock, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait))
+        return 0;
+    close(*sock);
+    *sock = -1;
+    return QE_IO;
 }
 
 void helpers_stop(struct helpers *h)

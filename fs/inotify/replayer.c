@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/mount.h>
 #include <linux/openat2.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -54,6 +55,18 @@ static int open_dir(int root, const char *path)
     return *path ? open_ours(root, path, O_PATH | O_DIRECTORY, 0) : root;
 }
 
+/* Opens a directory that another mount hides, through a private copy of our mount alone. Only root
+ * may make one. */
+static int open_hidden_dir(int root, const char *path)
+{
+    const int bare = (int)syscall(SYS_open_tree, root, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
+    const int fd = bare < 0 ? -1 : open_dir(bare, path);
+
+    if (bare >= 0)
+        close(bare);
+    return fd;
+}
+
 static void close_dir(const struct places *p, int fd)
 {
     if (fd >= 0 && fd != p->root)
@@ -92,12 +105,28 @@ static int open_to_write(const struct places *p, int flags)
     return fd;
 }
 
+/* Sets times of a file that it does not open. `times` as of utimensat(2). */
+static int do_times(const struct places *p, const struct timespec *times)
+{
+    int fd = *p->name ? open_ours(p->dir, p->name, O_PATH, 0) : p->dir, err;
+
+    if (fd < 0)
+        return errno;
+    err = utimensat(fd, "", times, AT_EMPTY_PATH) ? errno : 0;
+    if (fd != p->dir)
+        close(fd);
+    return err;
+}
+
 /* Writes a byte, which the daemon does not store. An empty file is truncated instead, or the kernel
- * would count the byte. For the same reason the daemon may take none. */
+ * would count the byte. For the same reason the daemon may take none. A program that runs cannot be
+ * opened for writing: a new time of modification makes IN_MODIFY, at least. */
 static int do_content(const struct places *p, int flags, bool touch, bool empty)
 {
     int fd = open_to_write(p, flags), err = 0;
 
+    if (fd < 0 && errno == ETXTBSY)
+        return do_times(p, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}});
     if (fd < 0)
         return errno;
     if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) < 0))
@@ -106,24 +135,12 @@ static int do_content(const struct places *p, int flags, bool touch, bool empty)
     return err;
 }
 
-static int do_attrib(const struct places *p)
-{
-    int fd = *p->name ? open_ours(p->dir, p->name, O_PATH, 0) : p->dir, err;
-
-    if (fd < 0)
-        return errno;
-    err = utimensat(fd, "", NULL, AT_EMPTY_PATH) ? errno : 0;
-    if (fd != p->dir)
-        close(fd);
-    return err;
-}
-
 static int do_touch(const struct places *p)
 {
     int fd = open_to_write(p, 0), err;
 
     if (fd < 0)
-        return errno;
+        return errno == ETXTBSY ? do_times(p, NULL) : errno;
     err = utimensat(fd, "", NULL, AT_EMPTY_PATH) ? errno : 0;
     close(fd);
     return err;
@@ -163,6 +180,13 @@ static int failed(int rv)
     return rv ? errno : 0;
 }
 
+/* The kernel asks again for a name that a call is to make, even if it keeps that name. This call
+ * changes nothing, whatever the answer is: no directory can have a second name. */
+static int do_look_up(const struct places *p)
+{
+    return linkat(p->dir, ".", p->dir, p->name, 0) && errno != EEXIST ? errno : 0;
+}
+
 static int do_calls(const struct places *p, const struct replayer_order *o)
 {
     if (FAILPOINT("replayer.call"))
@@ -177,8 +201,9 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_RMDIR: return failed(unlinkat(p->dir, p->name, AT_REMOVEDIR));
     case REPLAYER_RENAME: return do_rename(p, 0, o->is_dir);
     case REPLAYER_EXCHANGE: return do_rename(p, RENAME_EXCHANGE, o->is_dir);
+    case REPLAYER_LOOK_UP: return do_look_up(p);
     case REPLAYER_REST: return 0;
-    case REPLAYER_ATTRIB: return do_attrib(p);
+    case REPLAYER_ATTRIB: return do_times(p, NULL);
     case REPLAYER_TOUCH: return do_touch(p);
     }
     return EINVAL;
@@ -215,6 +240,8 @@ static int open_places(int parent, const char *base, const struct replayer_order
     }
     p->root = open_root(parent, base, o);
     p->dir = p->root < 0 ? -1 : open_dir(p->root, dir);
+    if (p->root >= 0 && p->dir < 0 && errno == EXDEV && o->call == REPLAYER_LOOK_UP)
+        p->dir = open_hidden_dir(p->root, dir);
     if (p->dir >= 0)
         return 0;
     err = errno;

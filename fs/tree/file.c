@@ -15,6 +15,8 @@
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
 #include "fs/file/pages.h"
+#include "fs/file/program.h"
+#include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
@@ -139,6 +141,11 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
     if (err) {
         fuse_reply_err(req, fs_errno(err));
+        return;
+    }
+    if (!program_admits(h, fi->flags)) {
+        file_drop(h);
+        fuse_reply_err(req, ETXTBSY);
         return;
     }
     file_info(h, fi);
@@ -354,12 +361,6 @@ void file_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 
 /* ---- Reading and writing ---- */
 
-/* read(2) names the owner of the descriptor table, a page fault does not. */
-static bool is_page_fault(const struct fuse_file_info *fi)
-{
-    return fi->lock_owner == 0;
-}
-
 static int file_may_read(struct handle *h)
 {
     return flock_lost(h) ? QE_STALE : locked_catch_up(h);
@@ -384,7 +385,7 @@ bool file_shows_newest(const struct fuse_file_info *fi)
 
 bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
 {
-    return !is_page_fault(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
+    return !kernel_reads_page(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
 }
 
 void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
@@ -395,10 +396,10 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
     int err = file_may_read(h);
 
     (void)node;
-    if (is_page_fault(fi) && !h->in->mapped)
+    if (kernel_reads_page(fi) && !h->in->mapped)
         pages_mapped(fs_of(req), h->in);
     if (!err)
-        err = (is_page_fault(fi) ? handle_read_page : handle_read)(h, size, off, &data, &len);
+        err = (kernel_reads_page(fi) ? program_read_page : handle_read)(h, size, off, &data, &len);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else

@@ -59,6 +59,7 @@ struct txn_xattr {
     bool removed;
     bool there;           /* the picture has it */
     size_t old_len;       /* length of its value in the picture */
+    UT_hash_handle hh;    /* in xattrs_by_name */
     char name[];
 };
 
@@ -68,6 +69,7 @@ struct txn_node {
     uint64_t ino;              /* key */
     bool fresh;                /* made in this transaction: the picture does not have it */
     bool dead;                 /* removed in this transaction */
+    bool moved;                /* renamed in this transaction */
     bool content_op;           /* txn->ops has an operation that will carry its content */
     bool attr_op;              /* txn->n_counted includes an operation for its attributes */
     struct store_attr attr;    /* as tree/ shows them */
@@ -79,6 +81,8 @@ struct txn_node {
     bool has_view;
     uint32_t valid;            /* STORE_ATTR_*: attributes that the commit has to set */
     struct txn_xattr *xattrs;  /* the latest first; owned */
+    struct txn_xattr *xattrs_by_name; /* the same */
+    size_t xattr_bytes;        /* if there are `xattrs`: names and values of all that tree/ shows */
     UT_hash_handle hh;
 };
 
@@ -139,6 +143,7 @@ struct txn {
     struct buf require_lines;  /* size_t: where in `require` the line of each condition begins */
 
     struct txn_tar *tar;       /* the open file tree.tar; NULL: it is not open */
+    struct pending *paused;    /* a write to it that goes on at the next txn_tick; or NULL */
     struct txn_commit *commit; /* COMMITTING: private to txn_commit.c */
     struct txn_waiter *waiters; /* writes to `commit` that wait for the result */
     struct txn *next;
@@ -204,6 +209,11 @@ int txn_getxattr(struct txn *t, uint64_t ino, const char *name, struct buf *out)
 int txn_listxattr(struct txn *t, uint64_t ino, struct buf *out);                  /* records */
 /* `value` NULL: removes the attribute. */
 int txn_setxattr(struct txn *t, uint64_t ino, const char *name, const struct store_bytes *value, uint32_t flags);
+
+/* ---- txn_copy.c ---- */
+
+/* Makes a copy of a file or a symlink, with all its attributes. Records. */
+int txn_copy(struct txn *t, uint64_t source, uint64_t parent, const char *name, uint64_t *ino);
 
 /* ---- txn_require.c ---- */
 

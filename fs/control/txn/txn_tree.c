@@ -111,6 +111,7 @@ static void node_free(struct txn_node *n)
         HASH_DEL(n->entries, e);
         free(e);
     }
+    HASH_CLEAR(hh, n->xattrs_by_name);
     while (n->xattrs) {
         struct txn_xattr *x = n->xattrs;
 
@@ -502,6 +503,7 @@ static int moved(struct txn *t, uint64_t ino, struct txn_node *to, const char *n
 
     if (err)
         return err;
+    n->moved = true;
     n->attr.parent = to->ino;
     n->attr.ctime_ns = clock_realtime_ns();
     return entry_set(to, name, ino);
