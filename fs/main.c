@@ -148,7 +148,7 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
     if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, made, why) || preflight_apart(o->dir, o->mountpoint, why) ||
         look_at_dir(o, why))
         return OPTS_EXIT_FAILED;
-    if (o->create && *o->listen && replica_may_listen(o->listen, true, why)) /* a closed cluster may, and an open one is told later */
+    if (o->create && *o->listen && replica_may_listen(o->listen, true, why)) /* a new cluster that needs TLS gets it */
         return OPTS_EXIT_FAILED;
     if (o->create && preflight_make_dir(o->dir, why))
         return OPTS_EXIT_FAILED;

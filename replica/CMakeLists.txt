@@ -12,6 +12,7 @@ add_library(qfs_replica STATIC
     authority.c
     barrier.c
     change.c
+    closing.c
     copy.c
     disk.c
     export.c

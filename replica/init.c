@@ -315,7 +315,7 @@ int replica_init(const struct replica_init *init, struct buf *why)
     struct store_initial initial = {.from = init->from, .root_uid = init->root_uid, .root_gid = init->root_gid, .settings = init->settings,
                                     .n_settings = init->n_settings, .members = members, .n_members = init->n_members ? init->n_members : 1,
                                     .time_ns = init->n_members ? BEGINNING_NS : clock_realtime_ns(),
-                                    .catch_up = salvage_apply, .catch_up_data = &salvage};
+                                    .open_as_from = init->stays_closed && !init->closed, .catch_up = salvage_apply, .catch_up_data = &salvage};
     struct dir_identity id;
     struct keys keys = {.key = NULL};
     uint8_t prints[REPLICA_VOTERS_MAX][STORE_KEY_SIZE];
@@ -346,9 +346,9 @@ int replica_init(const struct replica_init *init, struct buf *why)
         err = make_prints(init, members, init->n_members, prints);
     if (!err)
         err = make_identity(init, &initial, &id, why);
-    if (!err && (init->closed || init->secret_len))
+    if (!err && (init->closed || init->stays_closed || init->secret_len))
         err = make_keys(init, &id, &keys);
-    if (!err && init->closed) {
+    if (!err && (init->closed || init->stays_closed)) {
         err = keys_print(keys.key, prints[0]);
         members[0].key = prints[0];
     }

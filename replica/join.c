@@ -35,6 +35,7 @@ struct join {
     int64_t heard_ns;        /* when something came */
     int64_t again_ns;        /* when to ask for a copy again, so that it says that it lives; 0: not */
     unsigned tries;
+    uint32_t refusal;        /* enum peer_refusal: the last answer to our hello */
     uint64_t nonce;          /* of our request */
     char address[PEER_ADDRESS_SIZE]; /* where the others will reach this member */
     struct dir_identity id;
@@ -142,6 +143,7 @@ static void ask_for_piece(struct join *j)
 
 static void take_welcome(struct join *j, const Qfs__Welcome *w)
 {
+    j->refusal = w->refusal;
     if (w->refusal) {
         end(j, QE_INVAL, "the member refused", w->text);
     } else if (w->cluster_id.len != sizeof j->id.cluster_id) {
@@ -316,6 +318,8 @@ static int ask_member(struct join *j, const char *member)
     uv_loop_close(&j->uv);
     if (err) {
         buf_printf(&what, "cannot join through the member at %s: %s", member, j->why->len ? buf_cstr(j->why) : qfs_strerror(err));
+        if (j->refusal == PEER_REFUSED_KEY && j->invite.n)
+            buf_printf(&what, "; get a new line with \"quorumfs invite\" on a member");
         buf_move(j->why, &what);
     }
     return err;

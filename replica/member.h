@@ -18,6 +18,7 @@
 #include "replica/authority.h"
 #include "replica/barrier.h"
 #include "replica/change.h"
+#include "replica/closing.h"
 #include "replica/copy.h"
 #include "replica/dir/dir.h"
 #include "replica/dir/starts.h"
@@ -97,6 +98,7 @@ struct replica {
     struct raft_io io;            /* raft_uv's, decorated by `network` and then by `guard` */
     struct network network;       /* connections to the other members */
     struct own_key own_key;       /* by which the others know us */
+    struct closing closing;       /* of a cluster of one that got an address */
     struct authority authority;   /* certificates that the user has, besides */
     struct starts starts;         /* numbers of starts: ours, and what was seen of the others */
     struct raft raft;             /* libraft's state */

@@ -199,7 +199,7 @@ static bool hook_closed(void *data)
     struct store_glance g;
 
     store_glance(r->store, &g);
-    return g.closed;
+    return g.closed || r->closing.wanted;
 }
 
 static int hook_level(void *data)

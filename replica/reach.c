@@ -117,7 +117,8 @@ void reach_name(struct replica *r, char *wider, size_t size)
     struct store_glance g;
 
     store_glance(r->store, &g);
-    if (!r->opt.listen || !*r->opt.listen || !(r->opt.insecure || g.closed) || !r->opt.listen_wider || (r->opt.advertise && *r->opt.advertise) ||
+    if (!r->opt.listen || !*r->opt.listen || !(r->opt.insecure || g.closed || closing_is_possible(r)) || !r->opt.listen_wider ||
+        (r->opt.advertise && *r->opt.advertise) ||
         !member_table_get(&r->members, r->id.member_id, &row) || !strcmp(row.address, r->opt.listen) ||
         !replica_listen_wider(r->opt.listen, wider, size) || !r->opt.listen_wider(r->opt.data, r->opt.listen, wider))
         return;

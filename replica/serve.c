@@ -90,7 +90,11 @@ void serve_step(struct replica *r, int64_t now_ns)
 {
     struct serve *s = &r->serve;
 
-    if (s->introduced || !serve_is_ready(r))
+    if (s->introduced) {
+        closing_step(r, now_ns); /* if it has failed */
+        return;
+    }
+    if (!serve_is_ready(r))
         return;
     if (!s->introducing) {
         s->introducing = true;
@@ -98,6 +102,9 @@ void serve_step(struct replica *r, int64_t now_ns)
         own_key_step(r, now_ns);
     }
     if (atomic_load(&r->change.moving) || atomic_load(&r->own_key.telling))
+        return;
+    closing_step(r, now_ns);
+    if (atomic_load(&r->closing.busy))
         return;
     pthread_mutex_lock(&s->lock);
     s->introduced = true;

@@ -3,8 +3,8 @@
  * QE_TIMEDOUT.
  *
  * Then the member introduces itself: it tries once to write its address and its key into the table
- * of members, if these are new. A start waits for that, so that others can be invited and join as
- * soon as it has returned. */
+ * of members, if these are new, and to close the cluster if it has to (closing.h). A start waits
+ * for that, so that others can be invited and join as soon as it has returned. */
 #ifndef QFS_REPLICA_SERVE_H
 #define QFS_REPLICA_SERVE_H
 

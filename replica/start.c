@@ -284,7 +284,9 @@ static int start_raft(struct replica *r, struct buf *why)
     snprintf(r->change.address, sizeof r->change.address, "%s", member_address(r->opt.listen, r->opt.advertise));
     if (!*r->change.address)
         reach_find(r, r->change.address, sizeof r->change.address);
-    err = authority_open(r, why);
+    err = closing_decide(r, why);
+    if (!err)
+        err = authority_open(r, why);
     if (!err)
         err = own_key_open(r, why);
     if (!err)

@@ -281,6 +281,7 @@ static int new_identity(struct store *s, const struct store_initial *initial)
 
 static int forget_old_life(struct store *s, const struct store_initial *initial)
 {
+    const bool was_closed = s->st.closed;
     uint64_t others = 0;
     int err = delete_attached(s);
 
@@ -296,6 +297,8 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
     s->st.next_member = 1;
     if (!err)
         err = members_initial(s, initial);
+    if (initial->open_as_from && !was_closed)
+        s->st.closed = false;
     if (!err)
         err = sessions_load(s);
     if (!err) /* of what is left; the tree's sum was checked, and has been kept since */

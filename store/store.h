@@ -387,6 +387,7 @@ struct store_initial {
      * the directory of a store that nobody has open, which is not changed. NULL: revision 1, an
      * empty tree. */
     const char *from;
+    bool open_as_from;       /* the cluster is open if that of `from` was, although the members have keys */
     /* Called with the copy of such a directory's database, as it was there, before anything else
      * is made of it: brings it up to what is known to follow, with store_apply. NULL: nothing
      * does. */

@@ -48,6 +48,16 @@ static void tell_member(const struct fs_options *o, const struct member_list *l,
     printf("created member %" PRIu32 " of a new cluster of %zu in %s\ncluster %s: the same on all members\n", o->id, l->n, o->dir, id);
 }
 
+/* Whether nobody has asked for `insecure` now: it is left over in the directory of --from, where it
+ * had no effect if that cluster was closed. */
+static bool is_insecure_inherited(const struct fs_options *o)
+{
+    for (size_t i = 0; i < o->n_given; i++)
+        if (!strcmp(o->given[i].name, "insecure"))
+            return !strcmp(o->given[i].where, "--from");
+    return false;
+}
+
 static int make_cluster(const struct fs_options *o, const struct member_list *l, struct buf *why)
 {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
@@ -58,6 +68,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     int err = settings_of(o, &settings);
 
     init.closed = reach_is_closed(o);
+    init.stays_closed = !l->n && !*o->closed && is_insecure_inherited(o);
     init.secret = l->secret.data;
     init.secret_len = l->secret.len;
 
@@ -72,7 +83,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     else if (!err)
         printf("created a new cluster in %s\n", o->dir);
     if (!err && !l->n && *o->from && !*o->listen)
-        printf("other machines can join it when %s/quorumfs.conf has listen = HOST:PORT\n", o->dir);
+        printf("other machines can join it when %s/quorumfs.conf has listen = HOST:PORT; the next mount then turns TLS on\n", o->dir);
     fflush(stdout);
     free(settings);
     return err;
@@ -103,6 +114,27 @@ int init_cluster(const struct fs_options *o, struct buf *why)
 
 /* ---- quorumfs init ---- */
 
+#define GET_INVITED "get a line with \"quorumfs invite\" on a member, and give it to --join"
+
+static bool is_beyond_loopback(const char *address)
+{
+    struct buf ignored = {0};
+    bool beyond = replica_may_listen(address, false, &ignored) == QE_PERM;
+
+    buf_fini(&ignored);
+    return beyond;
+}
+
+/* Checks where the member will listen. A refusal for lack of TLS says how to get it. */
+static int look_at_listen(const struct fs_options *o, struct buf *why)
+{
+    int err = *o->listen ? replica_may_listen(o->listen, reach_goes_out(o), why) : 0;
+
+    if (err == QE_PERM)
+        buf_printf(why, *o->join ? "; " GET_INVITED : *o->cluster_list ? "; --key FILE turns TLS on" : "; without --closed no there is TLS");
+    return err;
+}
+
 /* Checks --join. What the cluster has decided already cannot be given. */
 static int look_at_join(const struct fs_options *o, struct buf *why)
 {
@@ -116,7 +148,12 @@ static int look_at_join(const struct fs_options *o, struct buf *why)
     else if (o->n_cluster)
         buf_printf(why, "%s = %s (%s) is a setting of the cluster: one that is joined has it already", o->cluster[0].name,
                    o->cluster[0].value, o->cluster[0].where);
-    return why->len ? OPTS_EXIT_USAGE : 0;
+    if (why->len)
+        return OPTS_EXIT_USAGE;
+    if (o->insecure || replica_is_invitation(o->join) || !is_beyond_loopback(o->join))
+        return 0;
+    buf_printf(why, "\"%s\" is no invitation: " GET_INVITED "; only a cluster whose members have insecure = yes is joined by an address", o->join);
+    return OPTS_EXIT_FAILED;
 }
 
 static bool is_given(const struct fs_options *o, const char *name)
@@ -128,8 +165,7 @@ static bool is_given(const struct fs_options *o, const char *name)
 }
 
 /* Takes over a setting of the data directory that the new cluster is made of. Not the id, which is
- * new, and nothing that was typed. If a new address was typed (`moves`), no address is taken
- * over. */
+ * new, and nothing that was typed. If the member `moves`, no address is taken over. */
 static int inherit_one(struct fs_options *o, const struct fs_options *old, const char *name, bool moves)
 {
     bool address = !strcmp(name, "listen") || !strcmp(name, "advertise");
@@ -145,6 +181,18 @@ static int inherit_one(struct fs_options *o, const struct fs_options *old, const
     return err;
 }
 
+/* Whether the address of the old member is of no use here: the directory is another machine's. */
+static bool is_elsewhere(const struct fs_options *old)
+{
+    struct buf why = {0};
+    bool elsewhere = *old->listen && replica_may_listen(old->listen, true, &why);
+
+    if (elsewhere)
+        log_info("init", "listen and advertise of \"%s\" are not taken over: %s", old->dir, buf_cstr(&why));
+    buf_fini(&why);
+    return elsewhere;
+}
+
 /* Takes over the settings of that data directory, unless DIR has a quorumfs.conf. */
 static int inherit(struct fs_options *o, struct buf *why)
 {
@@ -157,6 +205,8 @@ static int inherit(struct fs_options *o, struct buf *why)
     if (!status && access(buf_cstr(&path), F_OK)) {
         if (opts_load(&old, &bad))
             log_warn("init", "the settings of \"%s\" are not taken over: %s", o->from, buf_cstr(&bad));
+        else
+            moves = moves || is_elsewhere(&old);
         for (const char *const *name = fs_options_names(); !bad.len && !status && *name; name++)
             status = inherit_one(o, &old, *name, moves) ? OPTS_EXIT_FAILED : 0;
         if (!status && !bad.len)
@@ -241,7 +291,7 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
         return status;
     if (*o->key && list_read_key(l, o, why))
         return OPTS_EXIT_FAILED;
-    if (*o->listen && replica_may_listen(o->listen, reach_goes_out(o), why))
+    if (look_at_listen(o, why))
         return OPTS_EXIT_FAILED;
     if (replica_tls_ok(&(struct replica_tls){o->tls_ca, o->tls_cert, o->tls_key}, why))
         return OPTS_EXIT_FAILED;

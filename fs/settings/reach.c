@@ -1,8 +1,7 @@
 /* Where a member waits for the others, if its `listen` is the name of its machine. Debian's
  * installer writes "127.0.1.1 NAME" to /etc/hosts, so the machine itself takes its name for a
- * loopback address, where nobody else can reach it. With insecure = yes the network between the
- * members is trusted. Then such a member waits on all interfaces instead, and quorumfs.conf says
- * so:
+ * loopback address, where nobody else can reach it. If the cluster has TLS, or insecure = yes, such
+ * a member listens on all interfaces instead, and quorumfs.conf says so:
  *
  *     listen = 0.0.0.0:7400
  *     advertise = host1:7400

@@ -173,8 +173,8 @@ static int resolve(const struct address *a, bool insecure, const char *text, str
     }
     if (insecure || address_is_loopback((struct sockaddr *)out))
         return 0;
-    buf_printf(why, "cannot listen on \"%s\": without TLS, members speak in the clear and trust whoever reaches them, so only a loopback "
-               "address is allowed; insecure = yes allows others", text);
+    buf_printf(why, "cannot listen on \"%s\": without TLS everybody who reaches that address could read and change the tree, and "
+               "insecure = yes is not set", text);
     return QE_PERM;
 }
 
@@ -241,12 +241,12 @@ static void warn_of_loopback(const char *address, const struct sockaddr_storage 
                  a.host, a.port, a.host, a.port);
 }
 
-int listener_open(uv_loop_t *loop, const char *address, bool insecure, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
+int listener_open(uv_loop_t *loop, const char *address, bool beyond, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
                   struct listener **out, struct buf *why)
 {
     struct sockaddr_storage sa;
     struct listener *l;
-    int rv = where_to_listen(address, insecure || side, &sa, why);
+    int rv = where_to_listen(address, beyond, &sa, why);
 
     if (rv)
         return rv;

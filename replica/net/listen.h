@@ -9,8 +9,8 @@ struct listener;
 /* Waits for connections: in the clear, and with `side` (which lives longer) in TLS, too, as the
  * other side begins. `accepted` gets each one; it must call wire_begin or wire_close. Waits
  * for the resolver; on failure a sentence in `why`: QE_INVAL, QE_PERM (not loopback, and not
- * `insecure`), QE_BUSY, QE_IO, QE_NOMEM. */
-int listener_open(uv_loop_t *loop, const char *address, bool insecure, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
+ * `beyond`, which is for a closed or an insecure cluster; a key alone keeps nobody out), QE_BUSY, QE_IO, QE_NOMEM. */
+int listener_open(uv_loop_t *loop, const char *address, bool beyond, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
                   struct listener **out, struct buf *why);
 unsigned listener_port(const struct listener *l);
 void listener_has_key(struct listener *l, const struct tls_side *side); /* as `side` of listener_open */

@@ -187,7 +187,7 @@ int peer_open(uv_loop_t *loop, const struct peer_config *config, const struct pe
     p->random = config->run ^ (uint64_t)config->member_id << 32;
     if (config->listen && *config->listen) {
         snprintf(p->listen, sizeof p->listen, "%s", config->listen);
-        err = listener_open(loop, config->listen, config->insecure, config->side, peer__accepted, p, &p->listener, why);
+        err = listener_open(loop, config->listen, config->insecure || peer__closed(p), config->side, peer__accepted, p, &p->listener, why);
         if (err) {
             peer_close(p, NULL, NULL);
             return err;

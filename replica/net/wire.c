@@ -407,7 +407,7 @@ static void try_next(struct wire *c)
         int rv;
 
         if (!c->insecure && !c->tls && !address_is_loopback(sa)) {
-            snprintf(c->error, sizeof c->error, "it is not a loopback address, and there is no TLS (insecure = yes allows it)");
+            snprintf(c->error, sizeof c->error, "it is not a loopback address, there is no TLS, and insecure = yes is not set");
             continue;
         }
         if (open_tcp(c)) {
