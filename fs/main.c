@@ -102,6 +102,10 @@ static int look_at_dir(struct fs_options *o, struct buf *why)
         buf_printf(why, "\"%s\" is no data directory of quorumfs: it holds \"%s\"", o->dir, what.len ? buf_cstr(&what) : "something else");
         err = QE_NOTEMPTY;
         break;
+    case REPLICA_DIR_JOINING:
+        buf_printf(why, REPLICA_JOIN_UNFINISHED, o->dir);
+        err = QE_NOCLUSTER;
+        break;
     case REPLICA_DIR_MISSING:
     case REPLICA_DIR_EMPTY:
         if (!o->create) {

@@ -28,6 +28,7 @@ add_library(qfs_replica STATIC
     install.c
     invite.c
     join.c
+    join_mark.c
     keepalive.c
     lessor.c
     loop.c
@@ -53,6 +54,7 @@ add_library(qfs_replica STATIC
     dir/examine.c
     dir/keys.c
     dir/marker.c
+    dir/pin.c
     dir/salvage.c
     dir/segment.c
     dir/starts.c

@@ -304,7 +304,7 @@ static bool maintain(struct replica *r, int slice_ms, bool idle)
     if (took >= CHECKPOINT_NS)
         hist_add(&r->checkpoint_time, took);
     if (err == QE_DISKFULL && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "gave up the ballast of \"%s\" for a checkpoint", r->dir.path);
+        log_warn("replica", "gave up the ballast of \"%s\" for a checkpoint", r->dir.pin.name);
         atomic_store(&r->disk_full, true);
         return true;
     }
@@ -334,7 +334,7 @@ static int apply_entries(struct replica *r, const struct store_entry *entries, s
     shorten_wal(r);
     err = FAILPOINT("replica.store") ? QE_IO : store_apply(r->store, entries, n, &sink);
     if (err == QE_DISKFULL && dir_ballast_release(&r->dir)) { /* nothing has changed: the same again, with room */
-        log_warn("replica", "gave up the ballast of \"%s\" to apply entry %" PRIu64, r->dir.path, entries[0].index);
+        log_warn("replica", "gave up the ballast of \"%s\" to apply entry %" PRIu64, r->dir.pin.name, entries[0].index);
         atomic_store(&r->disk_full, true);
         err = store_apply(r->store, entries, n, &sink);
     }
@@ -496,7 +496,7 @@ static int64_t make_room(struct replica *r)
     if (rev && a->compact_asked_ns - a->short_logged_ns > SHORT_LOG_NS) {
         a->short_logged_ns = a->compact_asked_ns;
         log_warn("replica", "the disk of \"%s\" is filling up: history before revision %" PRId64 " makes room free=%" PRId64 " bookmarks_passed=%" PRId64,
-                 r->dir.path, rev, atomic_load(&r->free_bytes), passed);
+                 r->dir.pin.name, rev, atomic_load(&r->free_bytes), passed);
     }
     return rev;
 }

@@ -68,7 +68,7 @@ static void look(struct replica *r, int64_t now)
 static bool next_fits(struct replica *r)
 {
     if (atomic_load(&r->free_bytes) < NEXT_BYTES && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "gave up the ballast of \"%s\"", r->dir.path);
+        log_warn("replica", "gave up the ballast of \"%s\"", r->dir.pin.name);
         look(r, clock_boottime_ns());
     }
     return atomic_load(&r->free_bytes) >= NEXT_BYTES;
@@ -79,10 +79,10 @@ void disk_prepare(struct replica *r)
 {
     look(r, clock_boottime_ns());
     if (atomic_load(&r->free_bytes) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.path);
+        log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.pin.name);
         look(r, clock_boottime_ns());
     } else if (dir_ballast_make(&r->dir)) {
-        log_warn("replica", "no room for the ballast in \"%s\"", r->dir.path);
+        log_warn("replica", "no room for the ballast in \"%s\"", r->dir.pin.name);
     }
 }
 
@@ -100,7 +100,7 @@ bool disk_admits(struct replica *r, bool internal)
         return false;
     fits = (internal || room(r) >= 0) && next_fits(r);
     if (!fits && !internal && !atomic_exchange(&r->disk_full, true))
-        log_error("replica", "the disk of \"%s\" is nearly full: writes are refused free=%" PRId64, r->dir.path, free_bytes);
+        log_error("replica", "the disk of \"%s\" is nearly full: writes are refused free=%" PRId64, r->dir.pin.name, free_bytes);
     return fits || (internal && !serve_is_ready(r) && atomic_load(&r->free_bytes) >= START_BYTES);
 }
 
@@ -145,7 +145,7 @@ void disk_look(struct replica *r)
         return;
     }
     atomic_store(&r->disk_full, false);
-    log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.path);
+    log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
 }
 
 bool disk_short(struct replica *r, int64_t reusable)

@@ -307,6 +307,18 @@ static int lock_source(const struct replica_init *init, struct dir *source, stru
     return err ? err : dir_lock_readonly(source, why);
 }
 
+/* With the lock held: whether a new cluster may be made in the directory. */
+static int check_empty(const char *dir, struct buf *why)
+{
+    enum replica_dir_state state = dir_state(dir, NULL);
+
+    if (state == REPLICA_DIR_READY)
+        buf_printf(why, "\"%s\" holds a cluster already", dir);
+    else if (state == REPLICA_DIR_JOINING)
+        buf_printf(why, REPLICA_JOIN_UNFINISHED, dir);
+    return state == REPLICA_DIR_READY ? QE_EXIST : state == REPLICA_DIR_JOINING ? QE_INVAL : 0;
+}
+
 int replica_init(const struct replica_init *init, struct buf *why)
 {
     struct store_member members[REPLICA_VOTERS_MAX];
@@ -335,10 +347,8 @@ int replica_init(const struct replica_init *init, struct buf *why)
         err = dir_init(&d, init->dir);
     if (!err)
         err = dir_lock(&d, 0, why);
-    if (!err && dir_state(init->dir, &what) == REPLICA_DIR_READY) {
-        buf_printf(why, "\"%s\" holds a cluster already", init->dir);
-        err = QE_EXIST;
-    }
+    if (!err)
+        err = check_empty(init->dir, why);
     empty = !err;
     if (!err)
         err = lock_source(init, &source, why);

@@ -11,6 +11,7 @@
 #include "replica/fetch.h"
 #include "replica/init.h"
 #include "replica/invite.h"
+#include "replica/join_mark.h"
 #include "replica/member.h"
 #include "replica/net/link.h"
 #include "replica/net/peer.h"
@@ -286,7 +287,7 @@ static int come_invited(struct join *j)
 
     if (!err)
         err = keys_certify(&invitation, &nobody, NULL);
-    if (!err)
+    if (!err && !j->keys.key)
         err = keys_make(&j->keys);
     if (!err)
         err = keys_certify(&j->keys, &nobody, &invitation);
@@ -328,13 +329,10 @@ static int ask_member(struct join *j, const char *member)
 /* Of an invitation, the first that answers. */
 static int ask_cluster(struct join *j)
 {
-    int err;
+    int err = 0;
 
     if (!j->invite.n)
         return ask_member(j, j->opt->member);
-    err = come_invited(j);
-    if (err)
-        return err;
     for (unsigned i = 0; i < j->invite.n; i++) {
         buf_clear(j->why);
         j->over = false;
@@ -346,10 +344,27 @@ static int ask_cluster(struct join *j)
     return err;
 }
 
+/* Nonce and key: those of an earlier try, or new ones. They are on the disk before the cluster hears of them. */
+static int take_identity(struct join *j, const struct dir *d)
+{
+    struct keys *keys = j->invite.n ? &j->keys : NULL;
+    int err = 0;
+
+    if (!join_mark_read(d, j->address, &j->nonce, keys)) {
+        err = init_random(&j->nonce, sizeof j->nonce);
+        j->nonce = (j->nonce & INT64_MAX) | 1; /* SQLite's integers are signed; 0 is no nonce */
+    }
+    if (!err && keys)
+        err = come_invited(j);
+    return err ? err : join_mark_write(d, j->address, j->nonce, keys, j->why);
+}
+
 static int make_all(struct join *j, struct dir *d)
 {
-    int err = dir_mark_init(d, true, j->why);
+    int err = take_identity(j, d);
 
+    if (!err)
+        err = dir_mark_init(d, true, j->why);
     if (!err)
         err = dir_wipe(d, j->why);
     if (!err)
@@ -372,7 +387,11 @@ static int make_all(struct join *j, struct dir *d)
         err = store_stage_commit(d->path, j->fetch.name, j->fetch.what.applied, j->id.epoch, j->why);
     if (!err && FAILPOINT("replica.join.committed"))
         err = QE_IO;
-    return err ? err : dir_mark_init(d, false, j->why);
+    if (!err)
+        err = dir_mark_init(d, false, j->why);
+    if (!err)
+        join_mark_remove(d);
+    return err;
 }
 
 static int join_into(struct join *j, struct dir *d)
@@ -407,11 +426,8 @@ static int join_into(struct join *j, struct dir *d)
     }
     j->empty = !err;
     if (!err)
-        err = init_random(&j->nonce, sizeof j->nonce);
-    if (!err)
         err = init_random(&j->id.epoch, sizeof j->id.epoch);
-    j->nonce = (j->nonce & INT64_MAX) | 1; /* SQLite's integers are signed; 0 is no nonce */
-    j->id.epoch &= INT64_MAX;
+    j->id.epoch &= INT64_MAX; /* SQLite's integers are signed */
     return err ? err : make_all(j, d);
 }
 
@@ -424,7 +440,7 @@ int replica_join(const struct replica_join *opt, uint32_t *id, struct buf *why)
     if (err && why->len == 0)
         buf_printf(why, "cannot make \"%s\": %s", opt->dir, qfs_strerror(err));
     if (err && j.id.member_id)
-        buf_printf(why, "; it was to be member %" PRIu32 ", which is one now and never comes: remove it, and try again", j.id.member_id);
+        buf_printf(why, "; the cluster counts it as member %" PRIu32 ": repeat the same command, or remove that member", j.id.member_id);
     if (j.fetching)
         fetch_fini(&j.fetch, err == 0);
     if (err && j.empty)

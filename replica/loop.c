@@ -214,10 +214,24 @@ static void damage_look(struct replica *r)
     enum store_damage damage = store_damage(r->store);
 
     if (damage == STORE_UNREADABLE)
-        member_fail(r, "the database in \"%s\" is damaged, and cannot be read", r->dir.path);
+        member_fail(r, "the database in \"%s\" is damaged, and cannot be read", r->dir.pin.name);
     else if (damage == STORE_DAMAGED && !r->damaged)
         log_error("replica", "the database in \"%s\" is damaged: what that concerns cannot be read; quorumfs check says what", r->dir.path);
     r->damaged = damage != STORE_SOUND;
+}
+
+/* What a member without a log acknowledges is lost when it ends. One of several stops. One that is
+ * alone has the only copy of the tree: it serves reads, so that the files can be saved. */
+static void dir_look(struct replica *r)
+{
+    if (!pin_is_removed(&r->dir))
+        return;
+    if (pin_is_taken(&r->dir))
+        member_fail(r, "another process has taken the data directory \"%s\"", r->dir.pin.name);
+    else if (!replica_alone(r))
+        member_fail(r, "the data directory \"%s\" is deleted: remove this member, and let the machine join anew", r->dir.pin.name);
+    else if (!atomic_exchange(&r->dir_removed, true))
+        log_error("replica", "the data directory \"%s\" is deleted: writes are refused; copy the files out of the mount now", r->dir.pin.name);
 }
 
 void loop_tick(struct replica *r)
@@ -238,7 +252,9 @@ void loop_tick(struct replica *r)
     ino_expire(r, now);
     if (leaderless && atomic_load(&r->stopping))
         submit_refuse(r, QE_SHUTDOWN, true); /* also the member's own: nobody is there to take them */
-    disk_look(r);
+    dir_look(r);
+    if (!atomic_load(&r->dir_removed))
+        disk_look(r);
     damage_look(r);
     steady_look(&r->steady);
     r->guard.hurry = disk_low(r);

@@ -21,6 +21,7 @@
 #include "replica/closing.h"
 #include "replica/copy.h"
 #include "replica/dir/dir.h"
+#include "replica/dir/pin.h"
 #include "replica/dir/starts.h"
 #include "replica/fresh.h"
 #include "replica/guard/guard.h"
@@ -152,6 +153,7 @@ struct replica {
     _Atomic int64_t passed_bytes;  /* and of those that went since free_bytes was looked at */
     _Atomic int64_t reusable_bytes; /* of the database file: known while the disk is short; set by the store thread */
     _Atomic bool disk_full;       /* writes are refused until there is room */
+    _Atomic bool dir_removed;     /* the log is in no directory any more: writes are refused for good */
     bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
     _Atomic bool stopping;        /* replica_stop was called */

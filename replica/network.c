@@ -174,7 +174,7 @@ static void hook_refused(void *data, uint32_t id, enum peer_refusal why, const c
     struct replica *r = data;
 
     if (why == PEER_REFUSED_INCARNATION && starts_unfit(&r->starts, &r->dir, text))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.raft);
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
     if (why == PEER_REFUSED_REMOVED || why == PEER_REFUSED_INCARNATION)
         member_fail(data, "member %u says: %s", id, text);
 }

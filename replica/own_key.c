@@ -93,6 +93,7 @@ static void make(struct replica *r)
     if (!err)
         err = use(r);
     if (err) {
+        pin_translate(&r->dir, &why);
         log_warn("replica", "this member has no new key: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
         keys_fini(&o->keys);
         o->keys = old;

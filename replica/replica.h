@@ -51,12 +51,15 @@ struct replica_init {
  * from these arguments alone if there is a list of members. Crash-safe: killed at any moment, a
  * second call completes it; one that fails leaves the directory, and nothing in it. QE_EXIST:
  * DIR has a cluster; QE_NOTEMPTY: DIR holds something else, which `why` names; QE_LOCKED;
- * QE_INVAL: a list that cannot be, with a sentence. */
+ * QE_INVAL: a list that cannot be, or a join was begun in DIR, with a sentence. */
 int replica_init(const struct replica_init *init, struct buf *why);
 
 /* Whether a member could listen at this address of this machine, whoever has the port now: 0, or
  * QE_INVAL, QE_PERM (not loopback, and not `insecure`), with a sentence. Waits for the resolver. */
 int replica_may_listen(const char *listen, bool insecure, struct buf *why);
+
+/* Whether another process listens at this address of this machine now. Waits for the resolver. */
+bool replica_port_is_taken(const char *listen);
 
 /* Whether `listen` is a name, not localhost, that stands for a loopback address on this machine,
  * as Debian's installer writes it to /etc/hosts for the machine's own name: the others know it
@@ -76,9 +79,9 @@ struct replica_join {
     struct replica_tls tls;  /* as in replica_options */
 };
 /* Asks the cluster to take a new member in, fetches the database, and makes its directory; it
- * catches up, and is made a voter, when it is started. `id` gets its id. Crash-safe as
- * replica_init; but each call that was not completed may leave a member that never comes, to be
- * removed. Errors as replica_init's, and QE_TIMEDOUT, QE_PERM (not loopback), QE_INVAL
+ * catches up, and is made a voter, when it is started. `id` gets its id. A call that fails or is
+ * killed leaves the directory REPLICA_DIR_JOINING; the next one with the same address goes on as
+ * the same member, also if the invitation is used up by then. Errors as replica_init's, and QE_TIMEDOUT, QE_PERM (not loopback), QE_INVAL
  * (refused), with a sentence. Waits. */
 int replica_join(const struct replica_join *join, uint32_t *id, struct buf *why);
 
@@ -93,7 +96,14 @@ bool replica_is_invitation(const char *text); /* and no address */
 /* Where a member is: the first that an invitation names, or the address itself. */
 int replica_join_address(const char *member, char *out, size_t size, struct buf *why);
 
-enum replica_dir_state { REPLICA_DIR_MISSING, REPLICA_DIR_EMPTY /* or a half-made one */, REPLICA_DIR_READY, REPLICA_DIR_FOREIGN };
+enum replica_dir_state {
+    REPLICA_DIR_MISSING,
+    REPLICA_DIR_EMPTY,   /* or a half-made one */
+    REPLICA_DIR_READY,
+    REPLICA_DIR_FOREIGN,
+    REPLICA_DIR_JOINING, /* a join was begun: only another join makes something of it */
+};
+#define REPLICA_JOIN_UNFINISHED "the join in \"%s\" did not finish: repeat quorumfs init --join; to make a new cluster there, remove the directory first"
 enum replica_dir_state replica_dir_state(const char *dir, struct buf *what);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */

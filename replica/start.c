@@ -36,18 +36,23 @@ bool member_failed(struct replica *r)
 
 void member_fail(struct replica *r, const char *fmt, ...)
 {
+    char text[sizeof r->failure];
+    struct buf shown = {0};
     bool first;
     va_list ap;
 
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    if (!buf_printf(&shown, "%s", text))
+        pin_translate(&r->dir, &shown);
     pthread_mutex_lock(&r->lock);
     first = !r->failed;
     r->failed = true;
-    if (first) {
-        va_start(ap, fmt);
-        vsnprintf(r->failure, sizeof r->failure, fmt, ap);
-        va_end(ap);
-    }
+    if (first)
+        snprintf(r->failure, sizeof r->failure, "%s", shown.len ? buf_cstr(&shown) : text);
     pthread_mutex_unlock(&r->lock);
+    buf_fini(&shown);
     if (!first)
         return;
     log_error("replica", "the member stops: %s", r->failure);
@@ -97,7 +102,7 @@ static bool hook_truncated(void *data, uint64_t index)
     free(files);
     buf_fini(&why);
     if (!sound && starts_unfit(&r->starts, &r->dir, "its log could not be truncated"))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.raft);
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
     return sound;
 }
 
@@ -150,8 +155,8 @@ static int open_dir(struct replica *r, int lock_wait_ms, struct buf *why)
         return QE_NOCLUSTER;
     err = dir_lock(&r->dir, lock_wait_ms, why);
     if (!err)
-        err = dir_identity_read(&r->dir, &r->id, why);
-    return err;
+        err = dir_identity_read(&r->dir, &r->id, why); /* it says best what a directory without a log lacks */
+    return err ? err : pin_dir(&r->dir, why);
 }
 
 static int open_store(struct replica *r, struct buf *why)
@@ -310,7 +315,7 @@ static int begin_serving(struct replica *r, struct buf *why)
         err = serve_wait(r, alone ? 0 : clock_boottime_ns() + (int64_t)timeout_ms * 1000000);
     }
     if (err && !alone && err != QE_STALE && !member_failed(r)) {
-        log_warn("replica", "serving \"%s\" without a quorum: what needs one has to wait", r->dir.path);
+        log_warn("replica", "serving \"%s\" without a quorum: what needs one has to wait", r->dir.pin.name);
         return 0;
     }
     if (err && member_failed(r))
@@ -360,6 +365,8 @@ static void member_close(struct replica *r, bool loop_made)
     applier_stop(r);
     if (!keep || !copy_making(r)) /* its worker may be reading it, and nobody waits for that */
         store_close(r->store);
+    if (keep)
+        r->dir.pin.fd = r->dir.pin.raft_fd = -1; /* libraft's paths must not come to mean something else */
     dir_fini(&r->dir);
     if (keep)
         return; /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
@@ -422,11 +429,12 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
     if (err) {
         if (why->len == 0)
             buf_printf(why, "cannot start: %s", qfs_strerror(err));
+        pin_translate(&r->dir, why);
         applier_kill(r);
         member_close(r, loop_made);
         return err;
     }
-    log_info("replica", "serving \"%s\" member=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.path, r->id.member_id,
+    log_info("replica", "serving \"%s\" member=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.pin.name, r->id.member_id,
              atomic_load(&r->term), atomic_load(&r->applier.applied));
     *out = r;
     return 0;

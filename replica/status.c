@@ -47,10 +47,14 @@ void replica_status(struct replica *r, struct replica_status *out)
     if (!out->alarm[0])
         snprintf(out->alarm, sizeof out->alarm, "%s", r->standing.diverged);
     pthread_mutex_unlock(&r->standing.lock);
+    if (!out->alarm[0] && atomic_load(&r->dir_removed))
+        snprintf(out->alarm, sizeof out->alarm, "the data directory is deleted: writes are refused; copy the files out of the mount now");
     if (!out->alarm[0] && atomic_load(&r->disk_full))
         snprintf(out->alarm, sizeof out->alarm, "the disk of the data directory is nearly full: writes are refused");
     if (!out->alarm[0] && store_damage(r->store) != STORE_SOUND)
         snprintf(out->alarm, sizeof out->alarm, "the database is damaged: what that concerns fails with EIO here; quorumfs check says what");
+    if (!out->alarm[0] && pin_is_moved(&r->dir))
+        snprintf(out->alarm, sizeof out->alarm, "the data directory was moved: this member still writes to it, but the next mount will not find it");
     hist_copy(&r->commit_time, &out->commit_time);
     hist_copy(&r->apply_time, &out->apply_time);
     hist_copy(&r->fsync_time, &out->fsync_time);

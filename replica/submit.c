@@ -71,6 +71,8 @@ static int refusal(struct replica *r, unsigned flags)
         return s->refuse;
     if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->standing.refuse))
         return QE_IO; /* nobody knows whose state is right */
+    if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->dir_removed))
+        return QE_IO;
     if (s->session == 0 && !(flags & SUBMIT_SESSION))
         return QE_TIMEDOUT; /* it cannot be numbered: there was no quorum yet */
     if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && atomic_load(&s->leaderless))
@@ -154,7 +156,7 @@ int replica_writable(struct replica *r)
 {
     bool leads = atomic_load(&r->role) == RAFT_LEADER;
 
-    if (member_failed(r) || atomic_load(&r->standing.refuse))
+    if (member_failed(r) || atomic_load(&r->standing.refuse) || atomic_load(&r->dir_removed))
         return QE_IO;
     if (atomic_load(&r->stopping))
         return QE_SHUTDOWN;

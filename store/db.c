@@ -160,11 +160,46 @@ static int open_unwritable(struct conn *c, const char *path)
     return rc;
 }
 
-/* SQLite counts the memory that it takes, under one lock for all threads. Nobody asks for that count.
- * Where a test has used SQLite before, this is refused, and it goes on counting. */
-static void stop_counting(void)
+/* unix-excl: the file is this process's alone, as the lock of its directory says anyway; a
+ * transaction needs no locks on the file, then. SQLite follows the links of a path once, and uses
+ * the names that it found from then on. `by_fd` is the same, but leaves STORE_FD_PATH as it is. */
+static const char EXCLUSIVE[] = "unix-excl";
+static sqlite3_vfs by_fd;
+
+static int by_fd_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int *out_flags)
 {
+    sqlite3_vfs *real = vfs->pAppData;
+
+    return real->xOpen(real, path, file, flags, out_flags);
+}
+
+static int by_fd_full_path(sqlite3_vfs *vfs, const char *path, int size, char *out)
+{
+    (void)vfs;
+    return snprintf(out, (size_t)size, "%s", path) < size ? SQLITE_OK : SQLITE_CANTOPEN;
+}
+
+static void set_up_sqlite(void)
+{
+    sqlite3_vfs *real;
+
+    /* SQLite counts the memory that it takes, under one lock for all threads. Nobody asks for that
+     * count. Where a test has used SQLite before, this is refused, and it goes on counting. */
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+    real = sqlite3_vfs_find(EXCLUSIVE);
+    if (!real)
+        return; /* each open fails, and says so */
+    by_fd = *real;
+    by_fd.zName = "quorumfs-by-fd";
+    by_fd.pAppData = real;
+    by_fd.xOpen = by_fd_open;
+    by_fd.xFullPathname = by_fd_full_path;
+    (void)sqlite3_vfs_register(&by_fd, 0);
+}
+
+static const char *vfs_for(const char *path)
+{
+    return by_fd.zName && !strncmp(path, STORE_FD_PATH, strlen(STORE_FD_PATH)) ? by_fd.zName : EXCLUSIVE;
 }
 
 int conn_open(struct conn *c, const char *path, enum conn_kind kind, bool create, size_t cache_bytes)
@@ -174,11 +209,9 @@ int conn_open(struct conn *c, const char *path, enum conn_kind kind, bool create
     int64_t format = FORMAT_OF_LEVEL_1; /* what schema.sql makes */
     int rc, err;
 
-    pthread_once(&once, stop_counting);
+    pthread_once(&once, set_up_sqlite);
     *c = (struct conn){0};
-    /* unix-excl: the file is this process's alone, as the lock of its directory says anyway; a
-     * transaction needs no locks on the file, then. */
-    rc = kind == CONN_OFFLINE && access(path, W_OK) ? open_unwritable(c, path) : sqlite3_open_v2(path, &c->db, flags, "unix-excl");
+    rc = kind == CONN_OFFLINE && access(path, W_OK) ? open_unwritable(c, path) : sqlite3_open_v2(path, &c->db, flags, vfs_for(path));
     err = rc ? conn_error(c, rc) : 0;
     if (!err && !create) /* before anything that would write to a stranger's file */
         err = check_ours(c, &format);

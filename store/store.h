@@ -372,6 +372,9 @@ bool store_address_ok(const char *address);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
+/* A directory may be given as this and the number of a descriptor. The store then never uses its name. */
+#define STORE_FD_PATH "/proc/self/fd/"
+
 struct store_initial {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     uint64_t epoch;          /* the same number as in the raft directory: neither may be swapped alone */

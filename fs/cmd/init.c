@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fs/cmd/list.h"
@@ -16,9 +17,12 @@
 #include "fs/settings/reach.h"
 #include "fs/settings/value.h"
 #include "replica/replica.h"
+#include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
 #include "store/base/log.h"
+
+enum { PORT_WAIT_MS = 1000 /* beyond `timeout`, for which a member waits when it stops */, PORT_LOOK_NS = 50000000 };
 
 /* ---- Making a cluster ---- */
 
@@ -125,6 +129,27 @@ static bool is_beyond_loopback(const char *address)
     return beyond;
 }
 
+/* A newcomer that cannot listen would use up its invitation, and be a member that never comes. A
+ * member that was just unmounted may still have the port, so it is given time. A new cluster harms
+ * nobody, and may be meant to take the place of the one that has the port. */
+static int look_at_port(const struct fs_options *o, struct buf *why)
+{
+    const int64_t until_ns = clock_boottime_ns() + (o->timeout_ms + PORT_WAIT_MS) * INT64_C(1000000);
+
+    while (replica_port_is_taken(o->listen)) {
+        if (!*o->join) {
+            log_warn("init", "another process listens on \"%s\": this member cannot be mounted until that has ended", o->listen);
+            return 0;
+        }
+        if (clock_boottime_ns() > until_ns) {
+            buf_printf(why, "another process listens on \"%s\": end it, or choose another port with --listen HOST:PORT", o->listen);
+            return QE_BUSY;
+        }
+        nanosleep(&(struct timespec){0, PORT_LOOK_NS}, NULL);
+    }
+    return 0;
+}
+
 /* Checks where the member will listen. A refusal for lack of TLS says how to get it. */
 static int look_at_listen(const struct fs_options *o, struct buf *why)
 {
@@ -132,7 +157,7 @@ static int look_at_listen(const struct fs_options *o, struct buf *why)
 
     if (err == QE_PERM)
         buf_printf(why, *o->join ? "; " GET_INVITED : *o->cluster_list ? "; --key FILE turns TLS on" : "; without --closed no there is TLS");
-    return err;
+    return err || !*o->listen ? err : look_at_port(o, why);
 }
 
 /* Checks --join. What the cluster has decided already cannot be given. */

@@ -213,11 +213,15 @@ int device_mount(struct fs *fs, struct buf *why)
 void device_unmount(struct fs *fs)
 {
     const char *const argv[] = {"fusermount3", "-u", "-z", "-q", "--", fs->opt->mountpoint, NULL};
+    char dev[32], type[64];
     pid_t pid;
 
     if (!fs->mounted)
         return;
     fs->mounted = false;
+    /* After umount -l another mount may have the place of ours. */
+    if (*fs->dev && proc_find_mount(fs->opt->mountpoint, dev, type) && strcmp(dev, fs->dev) != 0)
+        return;
     if (geteuid() == 0) {
         if (umount2(fs->opt->mountpoint, MNT_DETACH) && errno != EINVAL)
             log_warn("mount", "cannot unmount \"%s\": %s", fs->opt->mountpoint, strerror(errno));

@@ -266,6 +266,10 @@ int replica_check(const char *dir, store_say_cb cb, void *data)
         say(&r, "\"%s\" holds no cluster", dir);
         err = QE_NOCLUSTER;
         break;
+    case REPLICA_DIR_JOINING:
+        say(&r, REPLICA_JOIN_UNFINISHED, dir);
+        err = QE_NOCLUSTER;
+        break;
     case REPLICA_DIR_FOREIGN:
         say(&r, "\"%s\" is not a data directory: it holds \"%s\"", dir, buf_cstr(&what));
         err = QE_NOCLUSTER;

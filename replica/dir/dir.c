@@ -40,8 +40,7 @@ char *dir_join(const char *dir, const char *name)
 
 int dir_init(struct dir *d, const char *path)
 {
-    d->lock_fd = -1;
-    d->path = strdup(path);
+    *d = (struct dir){.lock_fd = -1, .path = strdup(path)};
     d->raft = d->path ? dir_join(path, "raft") : NULL;
     return d->raft ? 0 : QE_NOMEM;
 }
@@ -50,10 +49,15 @@ void dir_fini(struct dir *d)
 {
     if (d->lock_fd >= 0)
         close(d->lock_fd);
-    d->lock_fd = -1;
+    if (d->pin.name && d->pin.fd >= 0)
+        close(d->pin.fd);
+    if (d->pin.name && d->pin.raft_fd >= 0)
+        close(d->pin.raft_fd);
+    free(d->pin.name);
+    free(d->pin.real_name);
     free(d->path);
     free(d->raft);
-    d->path = d->raft = NULL;
+    *d = (struct dir){.lock_fd = -1};
 }
 
 int dir_sync(const char *path)
@@ -225,7 +229,7 @@ static void name_holder(const struct dir *d, int fd, struct buf *why)
     long pid = n > 0 ? strtol(text, NULL, 10) : 0;
 
     if (pid > 0)
-        buf_printf(why, "\"%s\" is served by process %ld", d->path, pid);
+        buf_printf(why, "\"%s\" is served by process %ld, whose mount may live on in a container or after umount -l", d->path, pid);
     else
         buf_printf(why, "\"%s\" is in use by another process", d->path);
 }
@@ -382,7 +386,7 @@ static bool is_ours(const char *name)
 enum replica_dir_state dir_state(const char *path, struct buf *what)
 {
     DIR *d = opendir(path);
-    bool init = false, ours = false, foreign = false;
+    bool init = false, join = false, ours = false, foreign = false;
     struct dirent *e;
 
     if (!d) {
@@ -395,6 +399,8 @@ enum replica_dir_state dir_state(const char *path, struct buf *what)
     while ((e = readdir(d)) != NULL) {
         if (!strcmp(e->d_name, "init") || !strcmp(e->d_name, "init.tmp"))
             init = true;
+        else if (!strcmp(e->d_name, DIR_JOIN) || !strcmp(e->d_name, DIR_JOIN ".tmp"))
+            join = true;
         else if (is_ours(e->d_name))
             ours = true;
         else if (!is_neutral(e->d_name) && !foreign) {
@@ -409,7 +415,7 @@ enum replica_dir_state dir_state(const char *path, struct buf *what)
             buf_clear(what);
         return REPLICA_DIR_READY; /* or what is left of one: a start says what is missing */
     }
-    return foreign ? REPLICA_DIR_FOREIGN : REPLICA_DIR_EMPTY;
+    return foreign ? REPLICA_DIR_FOREIGN : join ? REPLICA_DIR_JOINING : REPLICA_DIR_EMPTY;
 }
 
 /* Removes the files of one directory that `mine` accepts (NULL: all). */

@@ -9,6 +9,7 @@
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
+ *   join            from the first try to join a cluster until one has succeeded (join_mark.h)
  *   quorumfs.conf   member settings, log: the log (both fs's)
  *
  * Functions run on the caller's thread and share nothing. */
@@ -30,6 +31,7 @@
 
 #define DIR_OLD_LOG "raft.old"
 #define DIR_KEYS "member.pem"
+#define DIR_JOIN "join"
 enum { DIR_KEYS_MAX = 64 << 10 };
 enum { DIR_BALLAST_BYTES = 32 << 20 }; /* not below the WAL's hard limit: a checkpoint must fit into it */
 
@@ -38,6 +40,11 @@ struct dir {
     char *raft;  /* DIR/raft; owned */
     int lock_fd; /* DIR/lock, or -1 */
     bool lock_made; /* it was not there before */
+    struct {             /* of a running member, whose `path` and `raft` lead through these descriptors: pin.h */
+        char *name;      /* DIR, for messages; owned. NULL: the rest is unused */
+        char *real_name; /* as the kernel had it then; owned */
+        int fd, raft_fd; /* or -1 */
+    } pin;
 };
 
 int dir_make(const char *path, struct buf *why);      /* 0700, unless it exists; durable */

@@ -225,6 +225,20 @@ int replica_may_listen(const char *address, bool insecure, struct buf *why)
     return err;
 }
 
+bool replica_port_is_taken(const char *address)
+{
+    struct sockaddr_storage sa;
+    struct buf ignored = {0};
+    int fd = where_to_listen(address, true, &sa, &ignored) ? -1 : socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    bool taken = fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) /* as libuv does */ &&
+                 bind(fd, (struct sockaddr *)&sa, sizeof sa) && errno == EADDRINUSE;
+
+    if (fd >= 0)
+        close(fd);
+    buf_fini(&ignored);
+    return taken;
+}
+
 void listener_has_key(struct listener *l, const struct tls_side *side)
 {
     l->side = side;

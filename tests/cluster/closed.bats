@@ -52,7 +52,7 @@ joins() {
     [[ $status != 0 && $output == *'its invitation is not known here'* ]]
     joins 4 "${line%?????}aaaaa"
     [[ $status != 0 && $output == *'this is not a whole invitation'* ]]
-    same "nothing is left" "$(ls "$QFS_ROOT/d4" 2>/dev/null)" ''
+    same "all that is left" "$(ls "$QFS_ROOT/d4")" join
 }
 
 @test "a machine joins by one line, once" {

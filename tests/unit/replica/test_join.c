@@ -299,16 +299,16 @@ static void an_interrupted_join_is_completed_by_another(void **state)
     alone(2);
     assert_int_equal(member_put(&c.m[1], "a", "1"), 0);
     crash_join("replica.join.piece=error@1");
-    assert_int_equal(replica_dir_state(c.m[2].dir, NULL), REPLICA_DIR_EMPTY);
+    assert_int_equal(replica_dir_state(c.m[2].dir, NULL), REPLICA_DIR_JOINING);
     crash_join("replica.join.fetched=crash@1");
     crash_join("replica.join.raft=crash@1");
     crash_join("replica.join.committed=crash@1");
-    assert_int_equal(replica_dir_state(c.m[2].dir, NULL), REPLICA_DIR_EMPTY);
+    assert_int_equal(replica_dir_state(c.m[2].dir, NULL), REPLICA_DIR_JOINING);
     wait_until(join_at(2, 1, &why) == 0);
-    assert_int_equal(c.m[2].id, 6); /* each try added one; they never come */
+    assert_int_equal(c.m[2].id, 2); /* all tries were the same member */
     buf_fini(&why);
     member_up(&c.m[2]);
-    wait_until(is(1, 6, "voter", "ok"));
+    wait_until(is(1, 2, "voter", "ok"));
     assert_true(has(2, "a", "1"));
     for (uint32_t id = 2; id < 6; id++)
         assert_int_equal(remove_member_at(1, id), 0);
