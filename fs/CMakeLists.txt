@@ -2,6 +2,7 @@ add_library(qfs_fs STATIC
     hash.c
     mount.c
     ops.c
+    cmd/below.c
     cmd/cmdline.c
     cmd/daemon.c
     cmd/help.c

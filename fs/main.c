@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/cmd/below.h"
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
 #include "fs/cmd/preflight.h"
@@ -149,8 +150,11 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
     if (o->fake)
         return 0;
     *made = o->create;
-    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, made, why) || preflight_apart(o->dir, o->mountpoint, why) ||
-        look_at_dir(o, why))
+    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, made, &o->dead_mount, why) || preflight_apart(o->dir, o->mountpoint, why))
+        return OPTS_EXIT_FAILED;
+    if (!*made && !o->dead_mount)
+        below_guard(o); /* also if the start fails */
+    if (look_at_dir(o, why))
         return OPTS_EXIT_FAILED;
     if (o->create && *o->listen && replica_may_listen(o->listen, true, why)) /* a new cluster that needs TLS gets it */
         return OPTS_EXIT_FAILED;
@@ -158,6 +162,8 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
         return OPTS_EXIT_FAILED;
     if (preflight_writable(o->dir, why))
         return OPTS_EXIT_FAILED;
+    if (*made)
+        below_guard(o); /* not sooner: a refused mount removes it again */
     preflight_warn();
     return 0;
 }

@@ -14,6 +14,8 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/cmd/below.h"
+#include "fs/cmd/preflight.h"
 #include "fs/commit/close.h"
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
@@ -339,7 +341,15 @@ static void member_close(struct fs *fs)
 
 static int device_open(struct fs *fs)
 {
-    return device_mount(fs, mount_of(fs)->why);
+    struct buf *why = mount_of(fs)->why;
+    int err = fs->opt->dead_mount ? preflight_unmount_dead(fs->opt->mountpoint, why) : 0;
+
+    if (!err && fs->opt->dead_mount) {
+        if (!fs->opt->foreground)
+            fprintf(stderr, "quorumfs: took away the mount of a daemon that died\n");
+        below_guard(fs->opt);
+    }
+    return err ? err : device_mount(fs, why);
 }
 
 /* The parts of a mount in the order in which they are opened. They are closed in the opposite order,

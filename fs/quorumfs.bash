@@ -1,7 +1,7 @@
 # Completion for bash, with the package bash-completion. Commands, options, settings and values come from what `quorumfs help` prints;
 # only the mount options stand here. tests/lint/completion.sh compares.
 
-_quorumfs_mount_options='create nocreate show-control ro rw allow_other default_permissions noexec noatime nodiratime sync dirsync nosymfollow'
+_quorumfs_mount_options='create nocreate protect noprotect show-control ro rw allow_other default_permissions noexec noatime nodiratime sync dirsync nosymfollow'
 
 # _quorumfs_settings HELP: their names
 _quorumfs_settings() {

@@ -38,6 +38,7 @@ spec:
           env:
             - {name: MEMBERS, value: "node1 node2 node3"}
             - {name: MOUNT, value: /mnt/quorumfs/tree}
+            - {name: OPTIONS, value: protect} # while the member is down, pods cannot write into the directory below
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           command:

@@ -16,7 +16,7 @@ enum generic {
     GENERIC_KERNEL, /* the kernel gets it */
     GENERIC_ROOTS,  /* the same, but only root may ask for it */
     GENERIC_RO, GENERIC_RW, GENERIC_ALLOW_OTHER, GENERIC_DEFAULT_PERMISSIONS,
-    GENERIC_CREATE, GENERIC_NOCREATE, GENERIC_SHOW_CONTROL,
+    GENERIC_CREATE, GENERIC_NOCREATE, GENERIC_SHOW_CONTROL, GENERIC_PROTECT, GENERIC_NOPROTECT,
 };
 
 static const struct { const char *name; enum generic what; } generics[] = {
@@ -33,6 +33,7 @@ static const struct { const char *name; enum generic what; } generics[] = {
     {"loud", GENERIC_IGNORE},
     {"allow_other", GENERIC_ALLOW_OTHER}, {"default_permissions", GENERIC_DEFAULT_PERMISSIONS},
     {"create", GENERIC_CREATE}, {"nocreate", GENERIC_NOCREATE}, {"show-control", GENERIC_SHOW_CONTROL},
+    {"protect", GENERIC_PROTECT}, {"noprotect", GENERIC_NOPROTECT},
 };
 /* Words that other programs keep in fstab for themselves. */
 static const char *const foreign_prefixes[] = {"x-", "X-", "comment=", "user=", "uhelper="};
@@ -111,6 +112,8 @@ static int take_generic(struct cmdline *c, const char *name, enum generic what)
     case GENERIC_CREATE: o->create = true; break;
     case GENERIC_NOCREATE: o->create = false; break;
     case GENERIC_SHOW_CONTROL: o->show_control = true; break;
+    case GENERIC_PROTECT: o->protect = OPTS_PROTECT_YES; break;
+    case GENERIC_NOPROTECT: o->protect = OPTS_PROTECT_NO; break;
     }
     return 0;
 }
@@ -134,7 +137,7 @@ static int take_option(struct cmdline *c, char *opt)
         snprintf(where, sizeof where, "-o %s", opt);
         return take_setting(c, opt, eq + 1, where);
     }
-    buf_printf(c->why, "unknown mount option \"%s\": allowed are create, nocreate, show-control, ro, allow_other, default_permissions, "
+    buf_printf(c->why, "unknown mount option \"%s\": allowed are create, nocreate, protect, noprotect, show-control, ro, allow_other, default_permissions, "
                        "the generic ones of mount(8), and with =VALUE ", opt);
     opts_list_names(c->why);
     return OPTS_EXIT_USAGE;

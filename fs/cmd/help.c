@@ -13,6 +13,7 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "Makes a cluster of one if DIR is empty or missing, and MOUNTPOINT if it is missing.\n"
      "  -f           stays in the foreground and logs to stderr\n"
      "  -o nocreate  makes neither; create: makes both, also for mount(8)\n"
+     "  -o protect   makes MOUNTPOINT immutable, so that nothing is written into it while the member is down\n"
      "  -o           also show-control, ro, allow_other, default_permissions, noexec, noatime, the generic ones of\n"
      "               mount(8), and every NAME=VALUE of the settings below\n"},
     {OPTS_INIT, "init",

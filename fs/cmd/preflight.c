@@ -111,24 +111,18 @@ int preflight_dir(char **path, struct buf *why)
 
 /* ---- Mount points ---- */
 
-struct at { const char *path; char *type; };
+struct at {
+    const char *path;
+    int n_ours; /* how many of the topmost mounts there are ours */
+};
 
-static bool note_type(void *data, const struct mount_line *m)
+static bool note_mount(void *data, const struct mount_line *m)
 {
     struct at *at = data;
 
     if (!strcmp(m->point, at->path))
-        snprintf(at->type, 64, "%s", m->type);
+        at->n_ours = strcmp(m->type, MOUNTS_OUR_TYPE) ? 0 : at->n_ours + 1;
     return false; /* a later mount there lies above this one */
-}
-
-/* The type of the topmost mount on this path, "" for none. */
-static int mount_type_at(const char *path, char type[64])
-{
-    struct at at = {path, type};
-
-    type[0] = 0;
-    return mounts_each(note_type, &at);
 }
 
 /* Asks a mount for the attributes of its root. A child does that, since a daemon that is stopped
@@ -183,24 +177,30 @@ static int unmount_dead(const char *path, struct buf *why)
     return QE_BUSY;
 }
 
-/* Unmounts all dead mounts on this path, which may lie above each other. */
-static int clear_mount(const char *path, struct buf *why)
+/* Unmounts the dead mounts on this path, which may lie above each other. With `kept` the last one
+ * stays, and *kept tells whether there is one. */
+static int clear_mount(const char *path, bool *kept, struct buf *why)
 {
-    char type[64];
     int err;
 
     for (int i = 0; i < LINKS_MAX; i++) {
-        if (mount_type_at(path, type)) {
+        struct at at = {.path = path};
+
+        if (mounts_each(note_mount, &at)) {
             buf_printf(why, "cannot read /proc/self/mountinfo: %s", strerror(errno));
             return QE_IO;
         }
-        if (strcmp(type, MOUNTS_OUR_TYPE))
+        if (!at.n_ours)
             return 0;
         err = probe_mount(path);
         if (err != ENOTCONN) {
             buf_printf(why, err == ETIMEDOUT ? "\"%s\" is busy: a quorumfs that does not answer is mounted there"
                                              : "\"%s\" is busy: a quorumfs is mounted there already", path);
             return QE_BUSY;
+        }
+        if (kept && at.n_ours == 1) {
+            *kept = true;
+            return 0;
         }
         err = unmount_dead(path, why);
         if (err)
@@ -209,6 +209,11 @@ static int clear_mount(const char *path, struct buf *why)
     }
     buf_printf(why, "too many dead mounts on \"%s\"", path);
     return QE_BUSY;
+}
+
+int preflight_unmount_dead(const char *path, struct buf *why)
+{
+    return clear_mount(path, NULL, why);
 }
 
 /* The links end at the directory `real`. Refuses one that has a member's data. */
@@ -220,21 +225,21 @@ static int mountpoint_found(char **path, const char *real, struct buf *why)
     return QE_INVAL;
 }
 
-int preflight_mountpoint(char **path, bool *make, struct buf *why)
+int preflight_mountpoint(char **path, bool *make, bool *dead, struct buf *why)
 {
     bool may_make = *make;
-    char real[PATH_MAX], target[PATH_MAX], type[64];
+    char real[PATH_MAX], target[PATH_MAX];
     struct stat st;
     ssize_t n;
     int err;
 
-    *make = false;
+    *make = *dead = false;
     for (int i = 0; i < LINKS_MAX; i++) {
         err = resolve_parent(*path, real, why);
-        if (!err && (mount_type_at(real, type) || !strcmp(type, MOUNTS_OUR_TYPE)))
-            err = clear_mount(real, why);
-        if (err)
-            return err;
+        if (!err)
+            err = clear_mount(real, dead, why);
+        if (err || *dead)
+            return err ? err : replace_path(path, real, why);
         if (may_make && lstat(real, &st) && errno == ENOENT)
             *make = mkdir(real, 0777) == 0;
         if (lstat(real, &st)) {

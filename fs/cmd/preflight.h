@@ -9,9 +9,12 @@
 /* Replaces *path by an absolute one without symbolic links. The last component may be missing. */
 int preflight_dir(char **path, struct buf *why);
 /* The same for a mount point, which has to be a directory without a member's data. With *make a
- * missing one is made, and *make tells whether it was. A dead mount of ours on it is unmounted, a
- * live one is refused. */
-int preflight_mountpoint(char **path, bool *make, struct buf *why);
+ * missing one is made, and *make tells whether it was. A live mount of ours on it is refused. A
+ * dead one stays, and *dead tells of it: it keeps programs out of the directory below. */
+int preflight_mountpoint(char **path, bool *make, bool *dead, struct buf *why);
+/* Takes that mount away, when the new one is ready. The only function here that may be called
+ * beside other threads. */
+int preflight_unmount_dead(const char *path, struct buf *why);
 /* Makes the directories in which a new DIR will be, and returns how many. preflight_unmake_parents
  * removes them again. */
 int preflight_make_parents(const char *dir);

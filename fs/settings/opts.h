@@ -13,6 +13,8 @@
 
 enum opts_command { OPTS_HELP, OPTS_VERSION, OPTS_MOUNT, OPTS_INIT, OPTS_STATUS, OPTS_INVITE, OPTS_CHECK };
 
+enum opts_protect { OPTS_PROTECT_FSTAB /* if it is mounted by a line of /etc/fstab */, OPTS_PROTECT_YES, OPTS_PROTECT_NO };
+
 struct fs_options {
     /* The command line. All strings are owned by the options. */
     char *dir;         /* absolute */
@@ -20,6 +22,7 @@ struct fs_options {
     bool foreground;
     char *namespace;   /* -N of mount(8): the file of the mount namespace to mount in; "" */
     bool create;       /* may make a new cluster in an empty or missing DIR */
+    bool dead_mount;   /* the mount of a daemon that has died is on the mount point, until the new one is ready */
     bool from_mount8;  /* called by mount(8), not by a person */
     enum opts_command about; /* of help: the command that is asked about; OPTS_HELP: all */
     bool fake;         /* mount -f: check the command line, mount nothing */
@@ -37,6 +40,7 @@ struct fs_options {
     bool default_permissions; /* default: yes when started by root, or with allow_other */
     bool read_only;           /* -o ro */
     bool show_control;        /* -o show-control: .quorum is listed */
+    enum opts_protect protect; /* -o protect, noprotect: the mount point is made immutable */
     char *kernel_opts;        /* generic options that the kernel gets: "noatime,noexec"; "" */
 
     /* Member settings. */

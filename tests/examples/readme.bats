@@ -29,6 +29,7 @@ teardown() {
     for id in 1 2 3 4; do
         for tree in $(at "$id" findmnt -rno TARGET -t fuse.quorumfs); do unmount "$tree" at "$id"; done
         at "$id" bash -c 'for lock in /var/lib/quorumfs*/*/lock; do [ ! -e "$lock" ] || flock -w 60 "$lock" true; done'
+        [ ! -e "$QFS_ROOT/of$id/mnt/q" ] || chattr -i "$QFS_ROOT/of$id/mnt/q" # the unit protects it
         rm -rf "$QFS_ROOT/of$id"/{mnt,lib,backups}/*
     done
     rm -f "$QFS_ROOT/values"

@@ -47,6 +47,8 @@ cleanup() {
     done
     # Never through a mount that could not be taken away.
     ! grep -q " $1/" /proc/self/mountinfo || return 1
+    rm -rf --one-file-system "$1" 2>/dev/null && return
+    find "$1" -xdev -type d -exec chattr -i {} + # a mount point that was protected
     rm -rf --one-file-system "$1"
 }
 

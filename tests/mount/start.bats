@@ -261,6 +261,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     refuses 1 "$DIR" -- mount "$DIR" "$DIR"
     mkdir -p "$MNT/below"
     refuses 1 below -- mount "$MNT/below" "$MNT"
+    rmdir "$MNT/below"
     mkdir -p "$DIR"
     refuses 1 "$DIR" -- mount "$DIR" "$DIR/mnt"
     rm -rf "$DIR"

@@ -1,0 +1,67 @@
+#!/usr/bin/env bats
+# While a member is down or starting, a put or a lock on its mount point fails.
+load ../lib/harness
+load ../lib/alone
+
+teardown() { end_members && chattr -i "$MNT"; }
+
+refuses_programs() {
+    fails_with "$1" mkdir "$MNT/log"
+    fails_with "$1" flock -n "$MNT/lock" true
+}
+
+# by_mount8 FSTAB OPTIONS: mounts and unmounts as mount(8) does, with that text in /etc/fstab.
+by_mount8() {
+    mkdir -p etc
+    echo "$1" >etc/fstab
+    # shellcheck disable=SC2016
+    within 30 unshare --mount --propagation private sh -ec '
+        mount --bind etc /etc
+        "$1" "$2" "$3" -o "$4"
+        umount "$3"' sh "$QUORUMFS" "$DIR" "$MNT" "$2" 3>&-
+    wait_until 10 flock -n "$DIR/lock" true
+}
+
+@test "with protect the mount point refuses programs after a stop, and is mounted on again" {
+    daemon_start -o protect
+    save "$MNT/f" kept
+    daemon_end
+    refuses_programs 'not permitted'
+    daemon_start -o protect
+    holds "$MNT/f" 'kept\n'
+}
+
+@test "so it does after a start that failed" {
+    fails_with 'does not exist' quorumfs mount "$DIR" "$MNT" -o nocreate,protect
+    refuses_programs 'not permitted'
+}
+
+@test "a mount point of /etc/fstab is protected by itself, and others are left as they are" {
+    quorumfs init "$DIR"
+    by_mount8 "$DIR /elsewhere fuse.quorumfs defaults 0 0" rw
+    by_mount8 "$DIR $MNT fuse.quorumfs noprotect 0 0" noprotect
+    rmdir "$MNT" && mkdir "$MNT"
+    by_mount8 "$DIR $MNT/ fuse.quorumfs defaults 0 0" rw
+    refuses_programs 'not permitted'
+}
+
+@test "a dead mount stays for as long as the next start fails" {
+    daemon_start
+    kill -9 "$(daemon_pid)"
+    daemon_gone 137
+    mv "$DIR/CURRENT" .
+    fails_with CURRENT quorumfs mount "$DIR" "$MNT"
+    refuses_programs 'not connected'
+    mv CURRENT "$DIR"
+    daemon_start -o protect
+    daemon_stop
+    refuses_programs 'not permitted'
+}
+
+@test "mount warns of what lies in the mount point" {
+    echo acknowledged >"$MNT/stray"
+    run quorumfs mount "$DIR" "$MNT"
+    [[ $status == 0 && $output == *'is not empty: it holds "stray"'* ]]
+    unmount "$MNT"
+    wait_until 10 flock -n "$DIR/lock" true
+}
