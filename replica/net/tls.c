@@ -8,6 +8,7 @@
 
 enum {
     CHAIN_BYTES_MAX = 16384,  /* that a stranger may send */
+    KEPT_BYTES_MAX = 65536,   /* of the buffer for what is sent */
     UPDATE_RECORDS = 1 << 22, /* after so many the keys are changed: AES-GCM is good for some more */
 };
 
@@ -60,6 +61,9 @@ int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **ou
     SSL_CTX_set_max_cert_list(s->ctx, CHAIN_BYTES_MAX);
     SSL_CTX_set_session_cache_mode(s->ctx, SSL_SESS_CACHE_OFF); /* who resumes shows no certificate */
     SSL_CTX_set_options(s->ctx, SSL_OP_NO_TICKET);
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION /* else a stranger's could take more than CHAIN_BYTES_MAX */
+    SSL_CTX_set_options(s->ctx, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION);
+#endif
     SSL_CTX_set_num_tickets(s->ctx, 0);
     *out = s;
     return 0;
@@ -177,14 +181,28 @@ int tls_write(struct tls *t, const void *data, size_t len)
     return QE_NOMEM;
 }
 
+/* A memory BIO never shrinks, and a reset clears all that it ever held. So one that has grown is
+ * replaced: else each heartbeat would pay for the largest message. */
+static void empty_out(struct tls *t, long len)
+{
+    BIO *fresh = len > KEPT_BYTES_MAX ? BIO_new(BIO_s_mem()) : NULL;
+
+    if (fresh) {
+        SSL_set0_wbio(t->ssl, fresh);
+        t->out = fresh;
+    } else {
+        (void)BIO_reset(t->out);
+    }
+}
+
 int tls_take(struct tls *t, struct buf *out)
 {
     char *data = NULL;
     long len = BIO_get_mem_data(t->out, &data);
     int err = len > 0 ? buf_append(out, data, (size_t)len) : 0;
 
-    if (!err)
-        (void)BIO_reset(t->out);
+    if (!err && len > 0)
+        empty_out(t, len);
     return err;
 }
 
