@@ -4,6 +4,7 @@
     examples/to-etcd.py /mnt/q [PREFIX]          PREFIX stands before each key, by default /
 
 The etcd is that of etcdctl: ETCDCTL_ENDPOINTS (one address, by default http://127.0.0.1:2379), and with TLS ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.
+A user logs in by ETCDCTL_USER (NAME:PASSWORD), or by that and ETCDCTL_PASSWORD.
 Only what differs is put; keys without a file stay. a/.value becomes the key /a, as from-etcd.py has it. Left out, and named: symbolic links. The exit status is
 then 1.
 """
@@ -12,6 +13,7 @@ import json
 import os
 import ssl
 import sys
+import urllib.error
 import urllib.request
 
 VALUE = ".value"  # of a key that is also a directory
@@ -34,12 +36,19 @@ class Etcd:
                 context.load_cert_chain(os.environ["ETCDCTL_CERT"], os.environ.get("ETCDCTL_KEY"))
         handlers = [urllib.request.ProxyHandler({})] + ([urllib.request.HTTPSHandler(context=context)] if context else [])
         self.opener = urllib.request.build_opener(*handlers)
+        self.headers = {"Content-Type": "application/json"}
+        name, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
+        if name:
+            login = {"name": name, "password": password or os.environ.get("ETCDCTL_PASSWORD", "")}
+            self.headers["Authorization"] = self.ask("auth/authenticate", login)["token"]
 
     def ask(self, what, body):
-        request = urllib.request.Request(f"{self.url}/v3/kv/{what}", json.dumps(body).encode(), {"Content-Type": "application/json"})
+        request = urllib.request.Request(f"{self.url}/v3/{what}", json.dumps(body).encode(), self.headers)
         try:
             with self.opener.open(request, timeout=60) as answer:
                 return json.load(answer)
+        except urllib.error.HTTPError as e:
+            sys.exit(f"to-etcd: the etcd at {self.url} refuses: {e.read().decode(errors='replace').strip() or e}")
         except OSError as e:
             sys.exit(f"to-etcd: no answer of the etcd at {self.url}: {e}")
 
@@ -49,16 +58,20 @@ class Etcd:
             end.pop()
         if end:
             end[-1] += 1
-        answer = self.ask("range", {"key": text(prefix or b"\0"), "range_end": text(bytes(end) or b"\0")})
+        answer = self.ask("kv/range", {"key": text(prefix or b"\0"), "range_end": text(bytes(end) or b"\0")})
         return {base64.b64decode(kv["key"]): base64.b64decode(kv.get("value", "")) for kv in answer.get("kvs", [])}
 
     def put(self, puts):
-        self.ask("txn", {"success": [{"requestPut": {"key": text(k), "value": text(v)}} for k, v in puts]})
+        self.ask("kv/txn", {"success": [{"requestPut": {"key": text(k), "value": text(v)}} for k, v in puts]})
+
+
+def fail(e: OSError) -> None:
+    raise e
 
 
 def files(directory, prefix):
     """Each file: its key and its path. A symbolic link: its path and None."""
-    for where, names, leaves in os.walk(directory):
+    for where, names, leaves in os.walk(directory, onerror=fail):
         if where == directory and ".quorum" in names:
             names.remove(".quorum")
         names.sort()
@@ -99,4 +112,7 @@ def main():
     sys.exit(left > 0)
 
 
-main()
+try:
+    main()
+except OSError as error:
+    sys.exit(f"to-etcd: stopped at {error.filename}: {error.strerror}")

@@ -15,7 +15,7 @@ set(CPACK_DEBIAN_PACKAGE_DEPENDS "fuse3")
 if(NOT QFS_STATIC_RAFT)
     string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libraft2 (<< 0.16)")
 endif()
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "attr, inotify-tools, rsync") # for the examples
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "attr, inotify-tools, python3, rsync, sqlite3") # for the examples
 
 # The unit names the program by its path. So the prefix must be the real one while files are installed, and the staging directory DESTDIR.
 set(CPACK_SET_DESTDIR ON)

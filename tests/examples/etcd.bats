@@ -36,8 +36,11 @@ E
 }
 
 @test "a key that cannot be written ends it with a sentence" {
-    mkdir plain
-    fails_with 'stopped at plain: Is a directory' "$QFS_EXAMPLES/from-etcd.py" . < <(etcd_says)
+    mkdir "$S/readonly"
+    mount --bind -o ro . "$S/readonly"
+    run "$QFS_EXAMPLES/from-etcd.py" "$S/readonly" < <(etcd_says)
+    umount "$S/readonly"
+    same "what it says" "$status $output" "1 from-etcd: stopped at /app: Read-only file system"
 }
 
 # ---- There and back -----------------------------------------------------------------------------------------------------------------
@@ -79,6 +82,9 @@ for name, text in ("tree/key/.value", "of the directory"), ("tree/key/sub", "bel
     ln -s sub tree/key/link
     fails_with 'left out, it is a symbolic link: tree/key/link' "$QFS_EXAMPLES/to-etcd.py" tree
     same "what has changed" "$(etcdctl get /key/sub --print-value-only)" changed
+    etcdctl user add root:secret && etcdctl user grant-role root root && etcdctl auth enable
+    fails_with 'user name is empty' "$QFS_EXAMPLES/to-etcd.py" tree/key
+    ETCDCTL_USER=root:secret "$QFS_EXAMPLES/to-etcd.py" tree/d1
     etcd_end
     fails_with 'no answer of the etcd at http://127' "$QFS_EXAMPLES/to-etcd.py" tree
 }
