@@ -5,11 +5,21 @@
 
 A scrape that finds the mount dead or slow gets status 503. Where node_exporter runs, its textfile collector needs no server: see metrics-textfile.sh.
 """
+import re
 import subprocess
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 TIMEOUT_S = 5
+
+
+def with_member(text: bytes) -> bytes:
+    """Gives each value the id of its member as a label, as metrics-textfile.sh does. The rules of monitoring/ join on it."""
+    info = re.search(rb'^quorumfs_info\{.*(member="[0-9]+")', text, re.M)
+    if not info:
+        return text
+    text = re.sub(rb"^([a-z_]+)\{(?!.*member=)", rb"\1{" + info[1] + b",", text, flags=re.M)
+    return re.sub(rb"^([a-z_]+) ", rb"\1{" + info[1] + b"} ", text, flags=re.M)
 
 
 class Metrics(BaseHTTPRequestHandler):
@@ -24,6 +34,7 @@ class Metrics(BaseHTTPRequestHandler):
         except (subprocess.SubprocessError, OSError) as e:
             self.send_error(503, explain=str(e))
             return
+        text = with_member(text)
         self.send_response(200)
         self.send_header("Content-Type", "text/plain; version=0.0.4")
         self.send_header("Content-Length", str(len(text)))

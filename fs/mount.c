@@ -547,6 +547,7 @@ static int mount_tick(struct fs *fs)
     const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs)};
     int wait_ms = -1;
 
+    control_warn(fs);
     for (size_t i = 0; i < sizeof ticks / sizeof *ticks; i++)
         if (ticks[i] >= 0 && (wait_ms < 0 || ticks[i] < wait_ms))
             wait_ms = ticks[i];

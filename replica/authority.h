@@ -3,6 +3,7 @@
 #ifndef QFS_REPLICA_AUTHORITY_H
 #define QFS_REPLICA_AUTHORITY_H
 
+#include <stdatomic.h>
 #include <uv.h>
 
 #include "replica/net/pki.h"
@@ -21,7 +22,8 @@ struct authority {
     int64_t judged_ns;        /* when the connections were last looked at */
     unsigned doubts;          /* looks in a row at which the files did not fit, */
     char doubt[160];          /* and why */
-    char said[160];           /* what health says; under replica.lock */
+    char said[256];           /* what health says; under replica.lock */
+    _Atomic int64_t end_s;    /* the first end in the own chain; 0: there is none. Any thread */
 };
 
 int authority_open(struct replica *r, struct buf *why); /* at the start. QE_INVAL with a sentence */

@@ -156,6 +156,7 @@ struct replica {
     _Atomic bool dir_removed;     /* the log is in no directory any more: writes are refused for good */
     bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
+    const char *_Atomic owner_warnings[REPLICA_OWNER_WARNINGS]; /* replica_warn; NULL: none */
     _Atomic bool stopping;        /* replica_stop was called */
     struct hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time;
 };

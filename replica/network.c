@@ -156,8 +156,8 @@ static void hook_up(void *data, uint32_t id)
 
 static void hook_down(void *data, uint32_t id)
 {
-    (void)data; /* what waits for an answer is sent again when it is up */
-    (void)id;
+    (void)id; /* what waits for an answer is sent again when it is up */
+    standing_down(data);
 }
 
 static void hook_gone(void *data, uint32_t id)

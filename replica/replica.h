@@ -285,11 +285,18 @@ struct replica_status {
     uint32_t read_leases;    /* how many others do, while it leads */
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
     char alarm[160];         /* "" or one sentence: what is wrong */
-    char certificate[160];   /* the same about the files of tls-ca, tls-cert and tls-key */
+    int64_t certificate_end_s; /* the first end in the chain of tls-cert, in seconds since 1970; 0: there is none */
     struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time; /* submit..answer, entry..applied, log
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
 void replica_status(struct replica *r, struct replica_status *out);        /* any thread */
+/* Appends what is wrong with this member itself, a sentence on each line: the alarm, its
+ * certificates, its disk, and what its owner has said. The other members are told the same. 0 or
+ * QE_NOMEM. Any thread. */
+int replica_warnings(struct replica *r, struct buf *out);
+enum { REPLICA_OWNER_WARNINGS = 2, REPLICA_WARNINGS_SIZE = 1024 };
+/* Sets the owner's warning number `i`. The sentence has to last. Any thread, cheap. */
+void replica_warn(struct replica *r, unsigned i, const char *sentence);
 /* Where a member listens, as this one knows it; "" without a network. QE_NOENT: no such member;
  * QE_RANGE. Any thread. */
 int replica_member_address(struct replica *r, uint32_t id, char *out, size_t size);
@@ -300,14 +307,15 @@ struct replica_member {
     uint32_t id;
     char address[STORE_ADDRESS_MAX + 1]; /* "": it has no network */
     const char *role;   /* "voter" "standby" "joining": as raft has it, which may be behind what is wished for */
-    const char *state;  /* "ok" "behind" "installing" "unreachable" "leaving" */
+    const char *state;  /* "ok" "behind" "installing" "leaving", or "unreachable": in one direction at least */
     uint64_t applied;   /* index of the log up to which its store is, as it last said; 0: it has not */
     uint64_t lag;       /* committed entries that it lacks */
     uint8_t key[STORE_KEY_SIZE]; /* SHA-256 of its public key */
     bool has_key;       /* not before it has told it, at level 2 of the store */
     int can;            /* the highest level of the store that its release knows; 0: it has not said */
     bool refused;       /* it answers, and one of the two does not want the other; `why` says why */
-    char why[160];      /* why this member has no connection to it; "" */
+    char why[256];      /* why it is unreachable; "" */
+    char warnings[REPLICA_WARNINGS_SIZE]; /* of another member that is reached: its replica_warnings, and whom else it does not reach */
 };
 /* All members, ascending by id; free with free(). 0 or QE_NOMEM. Any thread. */
 int replica_members(struct replica *r, struct replica_member **out, size_t *n);

@@ -96,6 +96,36 @@ static void take_configuration(struct replica *r, int64_t now_ns)
     s->n = kept;
 }
 
+static void take_connections(struct replica *r)
+{
+    struct standing *s = &r->standing;
+    struct peer_state p;
+
+    for (unsigned i = 0; r->network.peers && i < s->n; i++) {
+        peer_state(r->network.peers, s->members[i].id, &p);
+        s->members[i].refused = p.refusal != PEER_WELCOME;
+        s->members[i].reached = p.up;
+        s->members[i].calls = p.heard;
+        s->members[i].can = p.can;
+        snprintf(s->members[i].said, sizeof s->members[i].said, "%s", p.said);
+    }
+}
+
+/* The text goes to terminals. What does not fit is cut, and still ends its line. */
+static void take_warnings(struct standing_member *m, const Qfs__Standing *said)
+{
+    size_t len = said->warnings.len < sizeof m->warnings ? said->warnings.len : sizeof m->warnings - 1;
+
+    for (size_t i = 0; i < len; i++) {
+        uint8_t c = said->warnings.data[i];
+
+        m->warnings[i] = (char)(c == '\n' || i == len - 1 ? '\n' : c < ' ' || c == 127 ? '?' : c);
+    }
+    m->warnings[len] = 0;
+    for (m->n_unreached = 0; m->n_unreached < said->n_unreached && m->n_unreached < GUARD_MEMBERS_MAX; m->n_unreached++)
+        m->unreached[m->n_unreached] = said->unreached[m->n_unreached];
+}
+
 /* The member is at `applied` now. */
 static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
 {
@@ -207,6 +237,8 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     if (member) {
         hear(r, member, m->applied);
         member->installing = m->installing;
+        take_warnings(member, m);
+        take_connections(r);
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
         odd = compare(r);
@@ -224,7 +256,12 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     Qfs__StatePoint points[STANDING_POINTS], *list[STANDING_POINTS];
     Qfs__Standing standing = QFS__STANDING__INIT;
     struct standing *s = &r->standing;
+    uint32_t unreached[GUARD_MEMBERS_MAX];
+    struct buf warnings = {0};
 
+    (void)replica_warnings(r, &warnings);
+    standing.warnings = (ProtobufCBinaryData){warnings.len, warnings.data};
+    standing.unreached = unreached;
     standing.applied = replica_reached(r);
     standing.installing = r->install.at != INSTALL_IDLE;
     standing.points = list;
@@ -238,20 +275,25 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
         points[i].hash = p->hash;
         list[standing.n_points++] = &points[i];
     }
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->members[i].id != r->id.member_id && !s->members[i].reached)
+            unreached[standing.n_unreached++] = s->members[i].id;
     pthread_mutex_unlock(&s->lock);
     for (unsigned i = 0; i < n_ids; i++)
         (void)member_send(r, ids[i], MESSAGE(STANDING, standing, &standing), NULL, 0); /* who is not connected is told by standing_up */
+    buf_fini(&warnings);
 }
 
-static void tell_all(struct replica *r)
+/* `also`: one that may not be known here yet, or 0. */
+static void tell_all(struct replica *r, uint32_t also)
 {
     struct standing *s = &r->standing;
-    uint32_t ids[GUARD_MEMBERS_MAX];
-    unsigned n = 0;
+    uint32_t ids[GUARD_MEMBERS_MAX + 1] = {also};
+    unsigned n = also != 0;
 
     pthread_mutex_lock(&s->lock);
     for (unsigned i = 0; i < s->n; i++)
-        if (s->members[i].id != r->id.member_id)
+        if (s->members[i].id != r->id.member_id && s->members[i].id != also)
             ids[n++] = s->members[i].id;
     pthread_mutex_unlock(&s->lock);
     tell(r, ids, n);
@@ -269,26 +311,17 @@ void standing_step(struct replica *r)
     pthread_mutex_unlock(&s->lock);
 }
 
-/* Under the lock. */
-static void take_connections(struct replica *r)
-{
-    struct standing *s = &r->standing;
-    struct peer_state p;
-
-    for (unsigned i = 0; r->network.peers && i < s->n; i++) {
-        peer_state(r->network.peers, s->members[i].id, &p);
-        s->members[i].refused = p.refusal != PEER_WELCOME;
-        s->members[i].can = p.can;
-        snprintf(s->members[i].said, sizeof s->members[i].said, "%s", p.said);
-    }
-}
-
 void standing_up(struct replica *r, uint32_t id)
 {
     pthread_mutex_lock(&r->standing.lock);
     take_connections(r);
     pthread_mutex_unlock(&r->standing.lock);
-    tell(r, &id, 1);
+    tell_all(r, id);
+}
+
+void standing_down(struct replica *r)
+{
+    r->standing.told_ns = 0; /* the next tick looks, and tells */
 }
 
 void standing_tick(struct replica *r, int64_t now_ns)
@@ -307,5 +340,5 @@ void standing_tick(struct replica *r, int64_t now_ns)
     if (odd)
         stop_as_odd(r, odd);
     else if (!FAILPOINT("replica.standing.period"))
-        tell_all(r);
+        tell_all(r, 0);
 }

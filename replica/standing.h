@@ -1,7 +1,9 @@
 /* standing: what each member is doing, for whoever looks, and whether all members have the same
  * state.
  *
- * Members tell each other how far they are when they connect, and then once a second. They add the
+ * Members tell each other how far they are when a connection comes or goes, and once a second. They
+ * add their warnings and whom they do not reach, so that each member knows what is wrong
+ * anywhere. And they add the
  * state hash at some indexes of the log: every STANDING_STRIDE entries, and where they became
  * idle. Who finds that a majority of the voters has another hash than its own at the same index
  * stops: its state is wrong, whatever made it so. Where no hash has a majority, nobody knows whose
@@ -16,6 +18,7 @@
 
 #include "replica/guard/guard.h"
 #include "replica/net/peer.pb-c.h"
+#include "replica/replica.h"
 
 struct replica;
 
@@ -46,6 +49,10 @@ struct standing_member {
     int64_t heard_ns;        /* when it said so; 0: never */
     uint64_t match;          /* leader: its log is known to be ours up to here */
     uint32_t can;            /* the highest level that its release knows; 0: it has not said */
+    bool reached, calls;     /* we have a connection to it; it has one to us */
+    uint32_t unreached[GUARD_MEMBERS_MAX]; /* members to which it has none, as it said */
+    unsigned n_unreached;
+    char warnings[REPLICA_WARNINGS_SIZE];  /* as it said: whole lines without control characters */
     bool refused;            /* it does not let us in, or we do not want it */
     char said[160];          /* why there is no connection to it; "" */
     struct standing_points points; /* raft loop only */
@@ -73,6 +80,7 @@ void standing_point(struct replica *r, uint64_t index, int64_t rev, uint64_t has
 void standing_step(struct replica *r);                  /* raft loop: a new configuration is shown at once */
 void standing_tick(struct replica *r, int64_t now_ns);  /* raft loop */
 void standing_up(struct replica *r, uint32_t id);       /* raft loop: there is a new connection to that member */
+void standing_down(struct replica *r);                  /* raft loop: a connection has broken */
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* raft loop; false: it is of another kind */
 /* A copy of one member's. False: nothing is known of it. Any thread. */
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out);

@@ -1,10 +1,13 @@
 /* status: what other threads may know, from copies that the loop made. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+
+enum { DISK_WARN_BYTES = 256 << 20 }; /* writes are refused much later */
 
 static const char *role_name(const struct replica *r)
 {
@@ -14,6 +17,61 @@ static const char *role_name(const struct replica *r)
     case RAFT_FOLLOWER: return atomic_load(&r->votes) ? "follower" : "standby";
     default: return "stopped";
     }
+}
+
+/* The worst that is wrong with this member, or "". */
+static void find_alarm(struct replica *r, char *out, size_t size)
+{
+    *out = 0;
+    pthread_mutex_lock(&r->lock);
+    if (r->failed)
+        snprintf(out, size, "the member has stopped: %.130s", r->failure);
+    pthread_mutex_unlock(&r->lock);
+    pthread_mutex_lock(&r->standing.lock);
+    if (!*out)
+        snprintf(out, size, "%s", r->standing.diverged);
+    pthread_mutex_unlock(&r->standing.lock);
+    if (*out)
+        return;
+    if (atomic_load(&r->dir_removed))
+        snprintf(out, size, "the data directory is deleted: writes are refused; copy the files out of the mount now");
+    else if (atomic_load(&r->disk_full))
+        snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
+    else if (store_damage(r->store) != STORE_SOUND)
+        snprintf(out, size, "the database is damaged: what that concerns fails with EIO here; quorumfs check says what");
+    else if (pin_is_moved(&r->dir))
+        snprintf(out, size, "the data directory was moved: this member still writes to it, but the next mount will not find it");
+}
+
+static int put_line(struct buf *out, const char *sentence)
+{
+    return sentence && *sentence ? buf_printf(out, "%s\n", sentence) : 0;
+}
+
+int replica_warnings(struct replica *r, struct buf *out)
+{
+    const int64_t free_bytes = atomic_load(&r->free_bytes);
+    char text[sizeof r->authority.said];
+    int err;
+
+    find_alarm(r, text, sizeof text);
+    err = put_line(out, text);
+    pthread_mutex_lock(&r->lock);
+    memcpy(text, r->authority.said, sizeof text);
+    pthread_mutex_unlock(&r->lock);
+    if (!err)
+        err = put_line(out, text);
+    for (unsigned i = 0; !err && i < REPLICA_OWNER_WARNINGS; i++)
+        err = put_line(out, atomic_load(&r->owner_warnings[i]));
+    if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)
+        err = buf_printf(out, "the disk of the data directory is low: %" PRId64 "%c are free\n", free_bytes >> (free_bytes < 1 << 20 ? 10 : 20),
+                         free_bytes < 1 << 20 ? 'K' : 'M');
+    return err;
+}
+
+void replica_warn(struct replica *r, unsigned i, const char *sentence)
+{
+    atomic_store_explicit(&r->owner_warnings[i], sentence, memory_order_relaxed);
 }
 
 void replica_status(struct replica *r, struct replica_status *out)
@@ -38,23 +96,8 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->leases_renewed = atomic_load(&r->tenure.n_renewed);
     out->leases_expired = atomic_load(&r->tenure.n_expired);
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
-    pthread_mutex_lock(&r->lock);
-    if (r->failed)
-        snprintf(out->alarm, sizeof out->alarm, "the member has stopped: %.130s", r->failure);
-    memcpy(out->certificate, r->authority.said, sizeof out->certificate);
-    pthread_mutex_unlock(&r->lock);
-    pthread_mutex_lock(&r->standing.lock);
-    if (!out->alarm[0])
-        snprintf(out->alarm, sizeof out->alarm, "%s", r->standing.diverged);
-    pthread_mutex_unlock(&r->standing.lock);
-    if (!out->alarm[0] && atomic_load(&r->dir_removed))
-        snprintf(out->alarm, sizeof out->alarm, "the data directory is deleted: writes are refused; copy the files out of the mount now");
-    if (!out->alarm[0] && atomic_load(&r->disk_full))
-        snprintf(out->alarm, sizeof out->alarm, "the disk of the data directory is nearly full: writes are refused");
-    if (!out->alarm[0] && store_damage(r->store) != STORE_SOUND)
-        snprintf(out->alarm, sizeof out->alarm, "the database is damaged: what that concerns fails with EIO here; quorumfs check says what");
-    if (!out->alarm[0] && pin_is_moved(&r->dir))
-        snprintf(out->alarm, sizeof out->alarm, "the data directory was moved: this member still writes to it, but the next mount will not find it");
+    find_alarm(r, out->alarm, sizeof out->alarm);
+    out->certificate_end_s = atomic_load(&r->authority.end_s);
     hist_copy(&r->commit_time, &out->commit_time);
     hist_copy(&r->apply_time, &out->apply_time);
     hist_copy(&r->fsync_time, &out->fsync_time);
@@ -63,14 +106,60 @@ void replica_status(struct replica *r, struct replica_status *out)
     hist_copy(&r->noted_time, &out->noted_time);
 }
 
+static bool is_heard(const struct standing_member *m)
+{
+    return m->heard_ns != 0 && clock_boottime_ns() - m->heard_ns <= STANDING_SILENT_MS * INT64_C(1000000);
+}
+
+static bool is_connected(struct replica *r, uint32_t id)
+{
+    struct standing_member m;
+
+    return id == r->id.member_id || (standing_get(r, id, &m) && m.reached && is_heard(&m));
+}
+
 /* What was committed since a member's last report does not count against it. */
-static const char *state_of(const struct member_row *row, const struct standing_member *m, bool self)
+static const char *state_of(struct replica *r, const struct member_row *row, const struct standing_member *m)
 {
     if (row->role == STORE_MEMBER_LEAVING)
         return "leaving";
-    if (!self && (m->heard_ns == 0 || clock_boottime_ns() - m->heard_ns > STANDING_SILENT_MS * INT64_C(1000000)))
+    if (!is_connected(r, row->id))
         return "unreachable";
     return m->installing ? "installing" : m->lacked > STANDING_STRIDE ? "behind" : "ok";
+}
+
+/* A newcomer has no configuration of raft until the leader reaches it: it goes by the table. */
+static const char *role_of(struct replica *r, const struct member_row *row, const struct standing_member *m)
+{
+    if (atomic_load(&r->n_members) == 0 && row->id != r->id.member_id)
+        return row->role == STORE_MEMBER_VOTER ? "voter" : "standby";
+    return m->role == RAFT_VOTER ? "voter" : m->role == RAFT_STANDBY ? "standby" : "joining";
+}
+
+/* A connection in one direction only is what a firewall makes. */
+static void say_why(const struct standing_member *m, char *out, size_t size)
+{
+    if (m->calls && !m->reached && !m->refused && *m->said)
+        snprintf(out, size, "%s, although it reaches this member: is its port open?", m->said);
+    else if (m->reached && !m->calls && !is_heard(m))
+        snprintf(out, size, "it answers, but does not reach this member: is the port open here?");
+    else
+        snprintf(out, size, "%s", m->said);
+}
+
+/* Members that we do not reach either are left out: we say that ourselves. */
+static void say_warnings(struct replica *r, const struct standing_member *m, char *out, size_t size)
+{
+    size_t len = (size_t)snprintf(out, size, "%s", m->warnings);
+    char line[STORE_ADDRESS_MAX + 64];
+    struct member_row row;
+
+    for (unsigned i = 0; i < m->n_unreached; i++) {
+        if (m->unreached[i] == r->id.member_id || !member_table_get(&r->members, m->unreached[i], &row) || !is_connected(r, row.id))
+            continue;
+        if (len + (size_t)snprintf(line, sizeof line, "it does not reach member %" PRIu32 " at \"%s\"\n", row.id, row.address) < size)
+            len = (size_t)(stpcpy(out + len, line) - out);
+    }
 }
 
 int replica_members(struct replica *r, struct replica_member **out, size_t *n)
@@ -90,15 +179,17 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         standing_get(r, rows[i].id, &m);
         all[i].id = rows[i].id;
         snprintf(all[i].address, sizeof all[i].address, "%s", rows[i].address);
-        all[i].role = m.role == RAFT_VOTER ? "voter" : m.role == RAFT_STANDBY ? "standby" : "joining";
+        all[i].role = role_of(r, &rows[i], &m);
         all[i].applied = m.applied;
         all[i].lag = commit > m.applied ? commit - m.applied : 0;
         all[i].refused = m.refused;
         all[i].has_key = rows[i].has_key;
         memcpy(all[i].key, rows[i].key, sizeof all[i].key);
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;
-        snprintf(all[i].why, sizeof all[i].why, "%s", m.said);
-        all[i].state = state_of(&rows[i], &m, rows[i].id == r->id.member_id);
+        say_why(&m, all[i].why, sizeof all[i].why);
+        all[i].state = state_of(r, &rows[i], &m);
+        if (is_connected(r, rows[i].id))
+            say_warnings(r, &m, all[i].warnings, sizeof all[i].warnings);
     }
     free(rows);
     *out = all;

@@ -23,6 +23,7 @@ metadata: {name: quorumfs, namespace: quorumfs}
 spec:
   selector: {matchLabels: {app: quorumfs}}
   updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}} # one node after the other
+  minReadySeconds: 10
   template:
     metadata: {labels: {app: quorumfs}}
     spec:
@@ -57,8 +58,10 @@ spec:
                   export INIT="--join $(cat /run/quorumfs/invitation) --listen $NODE:7400"
               fi
               exec /entrypoint.sh
+          # Ready: this member is part of a majority. Not `health`, which also tells of the others: an update
+          # replaces all pods that are not ready at once, so one bad pod would take the rest with it.
           readinessProbe:
-            exec: {command: [timeout, "5", grep, -qx, ok, /mnt/quorumfs/tree/.quorum/health]}
+            exec: {command: [timeout, "5", cat, /mnt/quorumfs/tree/.quorum/revision]}
             timeoutSeconds: 10
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorumfs}

@@ -1,4 +1,4 @@
-# Rules of Prometheus for a cluster of quorumfs, of what metrics-textfile.sh gives to node_exporter. Put the file beside prometheus.yml, and name it there
+# Rules of Prometheus for a cluster of quorumfs, of what metrics-textfile.sh or metrics-http.py gives. Put the file beside prometheus.yml, and name it there
 # under rule_files.
 groups:
   - name: quorumfs
@@ -10,6 +10,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader"
           description: "Most members do not answer, or this one is cut off. Nothing can be read or written there; .quorum/health names who is missing."
+      - alert: QuorumfsGone
+        expr: absent(quorumfs_info)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "no member of quorumfs gives metrics"
+          description: "The tree is mounted nowhere, or all of its machines are down."
+      - alert: QuorumfsNoReserve
+        expr: quorumfs_may_fail == 0 and quorumfs_voters > 2
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "one more failure stops the cluster of {{ $labels.instance }}"
+          description: "Voters do not answer. `quorumfs status` names them."
+      - alert: QuorumfsCertificate
+        expr: (quorumfs_certificate_end_timestamp_seconds > 0) - time() < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: "a certificate in the chain of {{ $labels.instance }} ends within the hour"
+          description: "The other members refuse it from then on. .quorum/health names the certificate."
       - alert: QuorumfsMissing
         expr: count by (cluster) (quorumfs_info) < max by (cluster) (quorumfs_members * on(instance, member) group_left(cluster) quorumfs_info)
         for: 2m
@@ -18,7 +38,7 @@ groups:
           summary: "members of quorumfs give no metrics"
           description: "The tree is not mounted there, or the machine is down. Look at `quorumfs status` on another one."
       - alert: QuorumfsUnhealthy
-        expr: quorumfs_alarm == 1
+        expr: quorumfs_healthy == 0 or quorumfs_alarm == 1
         for: 5m
         labels: {severity: warning}
         annotations:

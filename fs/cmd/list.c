@@ -12,11 +12,17 @@
 #include <unistd.h>
 
 #include "fs/settings/value.h"
+#include "store/base/crc32c.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
 #include "store/base/log.h"
 
 enum { SECRET_MIN = 32, KEY_FILE_MAX = 4096 };
+
+/* A key file that init makes has this prefix, the secret in hexadecimal, and the CRC32C of both. Any
+ * other file is a secret of the user's own. */
+#define KEY_PREFIX "qfskey1-"
+enum { KEY_BODY_LEN = sizeof KEY_PREFIX - 1 + 2 * SECRET_MIN, KEY_LEN = KEY_BODY_LEN + 8 };
 
 static int refuse(struct buf *why, const char *item, const char *what)
 {
@@ -128,16 +134,23 @@ int list_take(struct member_list *l, struct fs_options *o, struct buf *why)
 
 /* ---- The secret ---- */
 
+/* Writes the checksum behind the body. */
+static void put_checksum(char text[KEY_LEN + 1])
+{
+    snprintf(text + KEY_BODY_LEN, KEY_LEN + 1 - KEY_BODY_LEN, "%08" PRIx32, crc32c(0, text, KEY_BODY_LEN));
+}
+
 static int make_key_file(const char *path)
 {
     uint8_t bytes[SECRET_MIN];
-    char text[HEX_SIZE(SECRET_MIN)];
+    char text[KEY_LEN + 1] = KEY_PREFIX;
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), err;
 
     if (fd < 0)
         return errno;
     err = getrandom(bytes, sizeof bytes, 0) == (ssize_t)sizeof bytes ? 0 : EIO;
-    hex_put(bytes, sizeof bytes, text);
+    hex_put(bytes, sizeof bytes, text + strlen(KEY_PREFIX));
+    put_checksum(text);
     text[sizeof text - 1] = '\n';
     if (!err && (write(fd, text, sizeof text) != (ssize_t)sizeof text || fsync(fd)))
         err = errno ? errno : EIO;
@@ -145,6 +158,71 @@ static int make_key_file(const char *path)
     explicit_bzero(bytes, sizeof bytes);
     explicit_bzero(text, sizeof text);
     return err;
+}
+
+static bool is_utf16(const struct buf *s)
+{
+    size_t zeros = 0;
+
+    for (size_t i = 0; i < s->len; i++)
+        zeros += s->data[i] == 0;
+    return s->len >= SECRET_MIN && zeros >= s->len / 2 - 1 && zeros <= s->len / 2;
+}
+
+/* A secret that is text gets to the other machines through editors and mail. So its byte order
+ * mark, blanks and line ends do not count, nor do the capitals of hexadecimal digits. Returns how
+ * many bytes it has for a person. */
+static size_t clean_secret(struct buf *s)
+{
+    size_t from = s->len >= 3 && !memcmp(s->data, "\xEF\xBB\xBF", 3) ? 3 : 0, len = 0, typed;
+    bool hex = true;
+
+    while (s->len && isspace(s->data[s->len - 1]))
+        s->len--;
+    typed = s->len;
+    for (size_t i = from; i < s->len; i++) {
+        if (!isgraph(s->data[i]) && !isspace(s->data[i]))
+            return typed;
+        hex = hex && (isxdigit(s->data[i]) || isspace(s->data[i]));
+    }
+    for (size_t i = from; i < s->len; i++)
+        if (!isspace(s->data[i]))
+            s->data[len++] = s->data[i];
+    explicit_bzero(s->data + len, s->len - len);
+    s->len = len;
+    hex = hex || !strncasecmp(buf_cstr(s), KEY_PREFIX, strlen(KEY_PREFIX));
+    for (size_t i = 0; hex && i < len; i++)
+        s->data[i] = (uint8_t)tolower(s->data[i]);
+    return len ? typed - from : 0;
+}
+
+/* Whether it is a key that init has made, and has been changed since. */
+static bool is_damaged(struct buf *s)
+{
+    char text[KEY_LEN + 1];
+    bool damaged;
+
+    if (!strcasestr(buf_cstr(s), "qfskey"))
+        return false;
+    if (s->len != KEY_LEN)
+        return true;
+    memcpy(text, s->data, KEY_LEN);
+    put_checksum(text);
+    damaged = memcmp(text, s->data, KEY_LEN) != 0;
+    explicit_bzero(text, sizeof text);
+    return damaged;
+}
+
+static void check_secret(struct buf *s, const char *path, struct buf *why)
+{
+    size_t typed = clean_secret(s);
+
+    if (is_utf16(s))
+        buf_printf(why, "\"%s\" is written in UTF-16: save it as UTF-8", path);
+    else if (is_damaged(s))
+        buf_printf(why, "the key in \"%s\" is cut or changed: copy the file again from the first member of the list", path);
+    else if (typed < SECRET_MIN)
+        buf_printf(why, "\"%s\" is too short for a secret: it has %zu bytes, and needs %d", path, typed, SECRET_MIN);
 }
 
 int list_read_key(struct member_list *l, const struct fs_options *o, struct buf *why)
@@ -162,17 +240,15 @@ int list_read_key(struct member_list *l, const struct fs_options *o, struct buf 
         return QE_IO;
     }
     fd = open(o->key, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0 && !buf_reserve(&l->secret, KEY_FILE_MAX))
+    if (fd >= 0 && !buf_reserve(&l->secret, KEY_FILE_MAX + 1))
         n = read(fd, l->secret.data, KEY_FILE_MAX);
     if (n < 0)
         buf_printf(why, "cannot read \"%s\": %s", o->key, strerror(errno));
     if (fd >= 0)
         close(fd);
     l->secret.len = n > 0 ? (size_t)n : 0;
-    while (l->secret.len && isspace(l->secret.data[l->secret.len - 1]))
-        l->secret.len--;
-    if (n >= 0 && l->secret.len < SECRET_MIN)
-        buf_printf(why, "\"%s\" is too short for a secret: it has %zu bytes, and needs %d", o->key, l->secret.len, SECRET_MIN);
+    if (n >= 0)
+        check_secret(&l->secret, o->key, why);
     if (why->len)
         return QE_INVAL;
     if (missing)

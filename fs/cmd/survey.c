@@ -41,15 +41,23 @@ static int read_control(int control, const char *name, struct buf *out)
     return err;
 }
 
-/* The number in a `name: NUMBER` line, 0 if there is none. */
-static unsigned long field_of(const char *lines, const char *name)
+/* What follows the colon in a `name: VALUE` line. NULL: there is none, as on an older mount. */
+static const char *value_of(const char *lines, const char *name)
 {
     size_t len = strlen(name);
 
     for (const char *line = lines; *line; line += strcspn(line, "\n"), line += *line == '\n')
         if (!strncmp(line, name, len) && line[len] == ':')
-            return strtoul(line + len + 1, NULL, 10);
-    return 0;
+            return line + len + 1;
+    return NULL;
+}
+
+/* The number in such a line, 0 if there is none. */
+static unsigned long field_of(const char *lines, const char *name)
+{
+    const char *value = value_of(lines, name);
+
+    return value ? strtoul(value, NULL, 10) : 0;
 }
 
 struct member { unsigned long id; char address[300], role[16], state[24], lag[32]; };
@@ -92,11 +100,34 @@ static size_t members_read(int control, struct member all[MEMBERS_MAX])
 
 /* ---- In the child: the report ---- */
 
-static void put_members(int control, unsigned long leader, unsigned long self, struct buf *out)
+/* A leader lacks nothing: its lag is only what it is applying just now. */
+static const char *lag_of(const struct member *m, unsigned long leader)
+{
+    return !strcmp(m->state, "unreachable") ? "?" : m->id == leader || !strcmp(m->lag, "0") ? "nothing" : m->lag;
+}
+
+/* Ends the first line: how safe the cluster is. */
+static void put_safety(const char *status, struct buf *out)
+{
+    const char *may_fail = value_of(status, "may_fail"), *closed = value_of(status, "closed");
+    long n = may_fail ? strtol(may_fail, NULL, 10) : -1;
+
+    if (n > 0)
+        buf_printf(out, ", %ld more voter%s may fail", n, n > 1 ? "s" : "");
+    else if (n == 0 && field_of(status, "members") > 1)
+        buf_printf(out, ", no voter may fail");
+    if (closed)
+        buf_printf(out, strncmp(closed, " yes", 4) ? ", no TLS" : ", TLS");
+    buf_printf(out, "\n");
+}
+
+/* False: one of them is unreachable. */
+static bool put_members(int control, unsigned long leader, unsigned long self, struct buf *out)
 {
     static struct member all[MEMBERS_MAX];
     size_t n = members_read(control, all);
     int width = (int)strlen("ADDRESS");
+    bool reached = true;
 
     for (size_t i = 0; i < n; i++) {
         if (!*all[i].address)
@@ -110,14 +141,16 @@ static void put_members(int control, unsigned long leader, unsigned long self, s
 
         snprintf(id, sizeof id, "%lu%s", all[i].id, all[i].id == self ? " (this one)" : "");
         buf_printf(out, "  %-16s %-*s  %-8s %-12s %s\n", id, width, all[i].address, all[i].id == leader ? "leader" : all[i].role, all[i].state,
-                   strcmp(all[i].lag, "0") ? all[i].lag : "nothing");
+                   lag_of(&all[i], leader));
+        reached = reached && strcmp(all[i].state, "unreachable") != 0;
     }
+    return reached;
 }
 
 /* Appends the report. True: the cluster is healthy. */
 static bool report(const char *mountpoint, struct buf *out)
 {
-    struct buf status = {0}, health = {0};
+    struct buf status = {0}, health = {0}, table = {0};
     char path[PATH_MAX];
     unsigned long voters, level;
     int control, err;
@@ -130,21 +163,27 @@ static bool report(const char *mountpoint, struct buf *out)
         err = read_control(control, "health", &health);
     if (err) {
         buf_printf(out, "%s: %s\n", mountpoint, err == ENOENT || err == ENOTDIR ? "no quorumfs is mounted there" :
-                   err == ENOTCONN ? "the process of this mount has died: mount it again" : strerror(err));
+                   err == ENOTCONN ? "the process of this mount has died, or has stopped because its member was removed or has failed: its log says which" : strerror(err));
         return false;
     }
-    healthy = !strcmp(buf_cstr(&health), "ok\n");
-    buf_printf(out, "%s: %s, revision %lu\n", mountpoint, healthy ? "healthy" : "NOT HEALTHY", field_of(buf_cstr(&status), "revision"));
-    for (const char *line = buf_cstr(&health); !healthy && *line; line += strcspn(line, "\n"), line += *line == '\n')
+    healthy = put_members(control, field_of(buf_cstr(&status), "leader"), field_of(buf_cstr(&status), "member"), &table);
+    if (!strcmp(buf_cstr(&health), "ok\n")) { /* a moment ago, or by the rules of an older mount */
+        buf_clear(&health);
+        buf_printf(&health, "%s", healthy ? "" : "a member is unreachable\n");
+    }
+    healthy = healthy && !health.len;
+    buf_printf(out, "%s: %s, revision %lu", mountpoint, healthy ? "healthy" : "NOT HEALTHY", field_of(buf_cstr(&status), "revision"));
+    put_safety(buf_cstr(&status), out);
+    for (const char *line = buf_cstr(&health); *line; line += strcspn(line, "\n"), line += *line == '\n')
         buf_printf(out, "  ! %.*s\n", (int)strcspn(line, "\n"), line);
     voters = field_of(buf_cstr(&status), "voters");
     if (voters && voters % 2 == 0) /* a note only: it is so while a member is being replaced */
-        buf_printf(out, "  note: %lu voters tolerate no more failures than %lu: an odd number is better\n", voters, voters - 1);
+        buf_printf(out, "  note: of %lu voters %lu may fail, as of %lu: add one more\n", voters, voters / 2 - 1, voters - 1);
     level = field_of(buf_cstr(&status), "next_level");
     if (level)
         buf_printf(out, "  note: all members know level %lu, and the cluster is at %lu: echo %lu > %s/config/level (quorumfs(8), UPGRADING)\n", level,
                    field_of(buf_cstr(&status), "level"), level, path);
-    put_members(control, field_of(buf_cstr(&status), "leader"), field_of(buf_cstr(&status), "member"), out);
+    buf_append(out, table.data, table.len);
     return healthy;
 }
 

@@ -12,6 +12,7 @@
 
 #include "fs/fs.h"
 
+void control_warn(struct fs *fs); /* hands the warnings of this mount to the member, which tells the others */
 int control_start(struct fs *fs); /* before the member starts: makes fs->control. 0 or QE_NOMEM */
 void control_end(struct fs *fs);  /* when nothing is pending any more */
 

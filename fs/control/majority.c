@@ -7,15 +7,31 @@ static bool is_there(const struct replica_member *m, uint32_t self)
     return m->id == self || strcmp(m->state, "unreachable") != 0;
 }
 
-bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out)
+/* Returns how many voters answer. */
+static size_t count_voters(const struct replica_member *all, size_t n, uint32_t self, size_t *voters)
 {
-    size_t voters = 0, there = 0, named = 0;
+    size_t there = 0;
 
+    *voters = 0;
     for (size_t i = 0; i < n; i++) {
-        voters += !strcmp(all[i].role, "voter");
+        *voters += !strcmp(all[i].role, "voter");
         there += !strcmp(all[i].role, "voter") && is_there(&all[i], self);
     }
-    if (there > voters / 2)
+    return there;
+}
+
+int majority_spare(const struct replica_member *all, size_t n, uint32_t self)
+{
+    size_t voters, there = count_voters(all, n, self, &voters);
+
+    return there > voters / 2 ? (int)(there - voters / 2 - 1) : -1;
+}
+
+bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out)
+{
+    size_t voters, there = count_voters(all, n, self, &voters), named = 0;
+
+    if (there > voters / 2 || voters == 0)
         return false;
     buf_printf(out, "waits for a majority: ");
     for (size_t i = 0; i < n; i++) {

@@ -1,4 +1,4 @@
-/* Tells why a cluster has no majority: which voters do not answer. */
+/* Tells how near a cluster is to losing its majority, and which voters do not answer. */
 #ifndef QFS_FS_MAJORITY_H
 #define QFS_FS_MAJORITY_H
 
@@ -9,5 +9,7 @@
 /* Whether too few voters answer. If so, appends a sentence that names the others. `self`: the id of
  * this member. */
 bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out);
+/* How many more voters may fail before there is no majority; -1: there is none. */
+int majority_spare(const struct replica_member *all, size_t n, uint32_t self);
 
 #endif

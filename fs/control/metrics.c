@@ -55,7 +55,7 @@ static int metrics_member(const struct control_facts *f, struct buf *out)
     buf_printf(out, "# HELP quorumfs_info Who this is.\n# TYPE quorumfs_info gauge\n"
                     "quorumfs_info{version=\"%s\",cluster=\"%s\",member=\"%u\"} 1\n", QFS_VERSION, f->cluster, s->member);
     one(out, "uptime_seconds", "gauge", "Time since this mount was made.", f->uptime_s);
-    one(out, "alarm", "gauge", "1 if this member says that something is wrong; see health.", s->alarm[0] != 0);
+    one(out, "alarm", "gauge", "1 if this member has an alarm; see status.", s->alarm[0] != 0);
     one(out, "has_leader", "gauge", "1 if this member knows a leader.", s->leader != 0);
     one(out, "is_leader", "gauge", "1 if this member is the leader.", s->leader == s->member);
     one(out, "members", "gauge", "Members of the cluster.", s->n_members);
@@ -72,6 +72,17 @@ static int metrics_member(const struct control_facts *f, struct buf *out)
     one(out, "leases_expired_total", "counter", "Leases that this member has ended as leader, because their time was up.", (int64_t)s->leases_expired);
     one(out, "commands_waiting", "gauge", "Commands that were submitted and not answered.", (int64_t)s->n_waiting);
     return one(out, "disk_free_bytes", "gauge", "Free bytes on the disk of the data directory.", s->free_bytes);
+}
+
+static int metrics_health(struct fs *fs, const struct control_facts *f, struct buf *out)
+{
+    struct buf health = {0};
+    bool ok = !control__read_health(fs, NULL, &health) && !strcmp(buf_cstr(&health), "ok\n");
+
+    buf_fini(&health);
+    one(out, "healthy", "gauge", "1 if health says ok: nothing is wrong with any member.", ok);
+    one(out, "may_fail", "gauge", "How many more voters may fail; -1 if there is no majority.", f->may_fail);
+    return one(out, "certificate_end_timestamp_seconds", "gauge", "The first end in the chain of tls-cert; 0 without one.", f->status.certificate_end_s);
 }
 
 static int metrics_store(const struct store_glance *g, struct buf *out)
@@ -137,6 +148,7 @@ int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
     (void)child;
     control__facts(fs, &f);
     metrics_member(&f, out);
+    metrics_health(fs, &f, out);
     metrics_store(&f.glance, out);
     metrics_mount(fs, &f, out);
     metrics_replay(fs, out);

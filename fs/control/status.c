@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "fs/commit/close.h"
+#include "fs/control/control.h"
 #include "fs/control/majority.h"
 #include "fs/control/tree.h"
 #include "store/base/clock.h"
@@ -14,10 +15,7 @@
 
 enum {
     QUOTA_NEARLY_PERCENT = 90,          /* `health` warns from here on */
-    DISK_LOW_BYTES = 256 * 1024 * 1024, /* `health` warns below it; writes are refused much later */
-    FIELDS_MAX = 24,
-    HEARD_BY_S = 5,                     /* `health` names unreachable members only so long after the
-                                         * start: each member sends its state once a second */
+    FIELDS_MAX = 26,
 };
 
 struct status_field {
@@ -26,6 +24,19 @@ struct status_field {
     int64_t number;
 };
 
+static int may_fail(struct fs *fs)
+{
+    struct replica_member *all;
+    size_t n;
+    int spare;
+
+    if (replica_members(fs->replica, &all, &n))
+        return -1;
+    spare = majority_spare(all, n, fs->member);
+    free(all);
+    return spare;
+}
+
 void control__facts(struct fs *fs, struct control_facts *out)
 {
     replica_status(fs->replica, &out->status);
@@ -33,6 +44,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     hex_put(out->status.cluster_id, STORE_CLUSTER_ID_SIZE, out->cluster);
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
+    out->may_fail = may_fail(fs);
     out->next_level = control__higher_level(fs);
     out->reads = fs->opt->reads_local || !replica_barrier_needed(fs->replica) ? "local" : !fs->opt->reads_leased ? "asked" : out->status.read_lease ? "leased" : "idle";
 }
@@ -67,6 +79,8 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"level", NULL, g->level},
         {"next_level", NULL, f->next_level},
         {"reads", f->reads, 0},
+        {"may_fail", NULL, f->may_fail},
+        {"closed", g->closed ? "yes" : "no", 0},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 
@@ -137,8 +151,18 @@ int control__read_hash(struct fs *fs, const char *child, struct buf *out)
     return err ? err : buf_printf(out, "%" PRId64 " %016" PRIx64 "\n", rev, hash);
 }
 
+void control_warn(struct fs *fs)
+{
+    if (fs->unseen[CLOSE_FOREIGN])
+        replica_warn(fs->replica, CLOSE_FOREIGN, "programs outside of this daemon's pid namespace write here, and their closes do not wait for the commit: "
+                     "start the container with pid: host (--pid=host)");
+    if (fs->unseen[CLOSE_FORBIDDEN])
+        replica_warn(fs->replica, CLOSE_FORBIDDEN, "this daemon may not look into programs that write here, and their closes do not wait for the commit: "
+                     "it lacks the capability SYS_PTRACE");
+}
+
 /* Appends a line for each trouble with the members. */
-static void members_health(struct fs *fs, const struct control_facts *f, struct buf *out)
+static int members_health(struct fs *fs, const struct control_facts *f, struct buf *out)
 {
     struct replica_member *all;
     size_t n;
@@ -146,16 +170,19 @@ static void members_health(struct fs *fs, const struct control_facts *f, struct 
     if (f->status.n_members > 1 && !*fs->opt->listen)
         buf_printf(out, "this member has no network: its setting listen is empty\n");
     if (replica_members(fs->replica, &all, &n))
-        return;
+        return QE_NOMEM;
     for (size_t i = 0; i < n; i++) {
         if (all[i].id == f->status.member && strcmp(all[i].state, "ok") != 0)
             buf_printf(out, "this member is %s: it lacks %" PRIu64 " log entries\n", all[i].state, all[i].lag);
-        else if (!strcmp(all[i].state, "unreachable") && f->uptime_s >= HEARD_BY_S)
+        else if (!strcmp(all[i].state, "unreachable"))
             buf_printf(out, "member %" PRIu32 " is unreachable at \"%s\"%s%s\n", all[i].id, all[i].address, *all[i].why ? ": " : "", all[i].why);
+        for (const char *line = all[i].warnings, *end; (end = strchr(line, '\n')); line = end + 1)
+            buf_printf(out, "member %" PRIu32 ": %.*s\n", all[i].id, (int)(end - line), line);
     }
     if (!f->status.leader && majority_lacks(all, n, f->status.member, out))
         buf_printf(out, "\n");
     free(all);
+    return 0;
 }
 
 /* A size as it is written in settings, like 196M. */
@@ -176,24 +203,17 @@ int control__read_health(struct fs *fs, const char *child, struct buf *out)
 
     (void)child;
     control__facts(fs, &f);
-    if (f.status.alarm[0])
-        buf_printf(out, "%s\n", f.status.alarm);
-    if (f.status.certificate[0])
-        buf_printf(out, "%s\n", f.status.certificate);
-    if (!f.status.leader)
-        buf_printf(out, "no leader is known\n");
-    members_health(fs, &f, out);
+    control_warn(fs);
+    err = replica_warnings(fs->replica, out);
+    if (!err && !f.status.leader)
+        err = buf_printf(out, "no leader is known\n");
+    if (!err)
+        err = members_health(fs, &f, out);
+    if (err)
+        return err;
     err = replica_writable(fs->replica);
     if (err && !f.status.alarm[0])
         buf_printf(out, "writes are refused: %s\n", qfs_strerror(err));
-    if (fs->unseen[CLOSE_FOREIGN])
-        buf_printf(out, "programs outside of this daemon's pid namespace write here, and their closes do not wait for the commit: start the container with "
-                   "pid: host (--pid=host)\n");
-    if (fs->unseen[CLOSE_FORBIDDEN])
-        buf_printf(out, "this daemon may not look into programs that write here, and their closes do not wait for the commit: it lacks the capability "
-                   "SYS_PTRACE\n");
-    if (f.status.free_bytes >= 0 && f.status.free_bytes < DISK_LOW_BYTES)
-        buf_printf(out, "the disk of the data directory is low: %s are free\n", size_text(f.status.free_bytes, size));
     if (f.glance.live_bytes / QUOTA_NEARLY_PERCENT >= f.glance.quota / 100)
         buf_printf(out, "the quota is nearly used up: %s of %s\n", size_text(f.glance.live_bytes, size), size_text(f.glance.quota, quota));
     return out->len ? 0 : buf_printf(out, "ok\n");

@@ -70,6 +70,7 @@ struct control_facts { /* what `status` and `metrics` tell of this member */
     int64_t uptime_s;
     uint64_t failed_commits;
     int next_level; /* to which the cluster could be raised now; 0: none */
+    int may_fail;   /* how many more voters; -1: there is no majority */
     const char *reads; /* how they are answered now */
 };
 void control__facts(struct fs *fs, struct control_facts *out);

@@ -25,9 +25,6 @@ struct waiting { /* a message of libraft without a payload, for a connection tha
 
 enum peer_phase { PEER_PAUSE, PEER_CONNECTING, PEER_GREETING, PEER_UP };
 
-/* What to do about it, which the refusal of the other side does not say. */
-#define PEER_OTHER_CLUSTER "it belongs to another cluster: the list of --cluster, the token and the settings must be alike on all members"
-
 struct peer { /* our connection to one member */
     struct peers *peers;
     struct peer *next;

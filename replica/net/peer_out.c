@@ -105,7 +105,7 @@ static void be_refused(struct peer *peer, enum peer_refusal refusal, const char 
     struct peers *p = peer->peers;
 
     peer->refusal = refusal;
-    say(peer, refusal == PEER_REFUSED_CLUSTER ? PEER_OTHER_CLUSTER : text);
+    say(peer, refusal == PEER_REFUSED_CLUSTER ? TRUST_OTHER_CLUSTER : text);
     pause_ms(peer, PEER_REFUSED_MS);
     drop(peer);
     peer__arm(p);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,35 +37,88 @@ static int read_text(const char *path, EVP_MD_CTX *print, struct buf *out, struc
     err = dir_read_file("", path, FILE_MAX, out); /* "" and an absolute path */
     if (!err && !EVP_DigestUpdate(print, out->data, out->len))
         err = QE_NOMEM;
+    if (!err && out->len >= 2 && (!memcmp(out->data, "\xFF\xFE", 2) || !memcmp(out->data, "\xFE\xFF", 2))) {
+        buf_printf(why, "\"%s\" is written in UTF-16: save it as UTF-8", path);
+        return QE_INVAL;
+    }
     if (err)
         buf_printf(why, "cannot read \"%s\": %s", path, err == QE_RANGE ? "it has more than 4 MB" : err == QE_NOMEM || !errno ? qfs_strerror(err) : strerror(errno));
     return err ? QE_INVAL : 0;
 }
 
-/* PEM may stand behind a byte order mark or words; what has none of it is taken as DER. */
-static BIO *find_pem(const struct buf *text)
-{
-    static const char begin[] = "-----BEGIN";
-    const uint8_t *at = text->len ? memmem(text->data, text->len, begin, sizeof begin - 1) : NULL;
+static const char BEGIN[] = "-----BEGIN";
 
-    return at ? BIO_new_mem_buf(at, (int)(text->data + text->len - at)) : NULL;
+static bool begins_with(const struct buf *text, size_t at, const char *word)
+{
+    return text->len - at >= strlen(word) && !memcmp(text->data + at, word, strlen(word));
 }
 
-/* All certificates of a file, at most `max`; owned by the caller. */
-static size_t take_certificates(const struct buf *text, X509 **out, size_t max)
+static size_t count(const struct buf *text, const char *word)
 {
-    BIO *pem = find_pem(text);
-    const uint8_t *der = text->data;
     size_t n = 0;
 
-    if (pem)
-        while (n < max && (out[n] = PEM_read_bio_X509(pem, NULL, NULL, NULL)) != NULL)
-            n++;
-    else if (text->len && (out[0] = d2i_X509(NULL, &der, (long)text->len)) != NULL)
-        n = 1;
+    for (size_t at = 0; at < text->len; at++)
+        n += begins_with(text, at, word);
+    return n;
+}
+
+/* PEM as OpenSSL wants it. It passes over a block that does not begin at the begin of a line, as
+ * one that is indented, stands behind a byte order mark, or was appended to a file without a last
+ * newline. Lines may end in any way; empty ones are dropped. NULL: no memory. */
+static BIO *clean_pem(const struct buf *text)
+{
+    BIO *pem = BIO_new(BIO_s_secmem());
+    bool fresh = true, ok = pem != NULL; /* fresh: at the begin of a line */
+
+    for (size_t at = 0; ok && at < text->len; at++) {
+        const uint8_t c = text->data[at];
+        const bool ends = c == '\r' || c == '\n';
+
+        if (!fresh && (ends || begins_with(text, at, BEGIN)))
+            ok = BIO_write(pem, "\n", 1) == 1;
+        fresh = ends || (fresh && (c == ' ' || c == '\t'));
+        if (!fresh)
+            ok = ok && BIO_write(pem, &c, 1) == 1;
+    }
+    if (ok && BIO_write(pem, "\n", 1) == 1 && BIO_set_mem_eof_return(pem, 0) == 1)
+        return pem;
+    BIO_free(pem);
+    return NULL;
+}
+
+/* All certificates of a file, or none and an error; owned by the caller. What has no PEM is taken as DER. */
+static int take_certificates(const char *path, const struct buf *text, X509 **out, size_t max, size_t *n, struct buf *why)
+{
+    const size_t expected = (count(text, "CERTIFICATE--") + 1) / 2; /* a block has two such lines, unless it is damaged */
+    BIO *pem = expected ? clean_pem(text) : NULL;
+    const uint8_t *der = text->data;
+    int err = expected && !pem ? QE_NOMEM : 0;
+
+    *n = 0;
+    while (pem && *n < max && (out[*n] = PEM_read_bio_X509_AUX(pem, NULL, NULL, NULL)) != NULL)
+        ++*n;
+    if (!expected && text->len && (out[0] = d2i_X509(NULL, &der, (long)text->len)) != NULL)
+        *n = 1;
+    if (!err && *n < expected) {
+        if (*n == max)
+            buf_printf(why, "\"%s\" has %zu certificates, and at most %zu are allowed", path, expected, max);
+        else
+            buf_printf(why, "a certificate in \"%s\" is damaged: only %zu of %zu can be read", path, *n, expected);
+        err = QE_INVAL;
+    }
+    while (err && *n)
+        X509_free(out[--*n]);
     BIO_free(pem);
     ERR_clear_error(); /* the end of the text is one */
-    return n;
+    return err;
+}
+
+static const char *openssl_reason(void)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+
+    ERR_clear_error();
+    return reason ? reason : "out of memory";
 }
 
 static int no_password(char *out, int size, int writing, void *asked)
@@ -82,8 +136,10 @@ static int read_authorities(struct pki *p, const char *path, EVP_MD_CTX *print, 
     X509 **certs = calloc(ALL, sizeof *certs);
     struct buf text = {0};
     int err = certs ? read_text(path, print, &text, why) : QE_NOMEM;
-    size_t n = err ? 0 : take_certificates(&text, certs, ALL);
+    size_t n = 0;
 
+    if (!err)
+        err = take_certificates(path, &text, certs, ALL, &n, why);
     p->authorities = err ? NULL : X509_STORE_new();
     if (!err && !p->authorities)
         err = QE_NOMEM;
@@ -106,7 +162,7 @@ static int read_key(struct pki *p, const char *path, EVP_MD_CTX *print, struct b
     struct buf text = {0};
     bool locked = false;
     int err = read_text(path, print, &text, why);
-    BIO *pem = err ? NULL : find_pem(&text);
+    BIO *pem = err || !count(&text, BEGIN) ? NULL : clean_pem(&text);
     const uint8_t *der = text.data;
 
     if (pem)
@@ -114,7 +170,7 @@ static int read_key(struct pki *p, const char *path, EVP_MD_CTX *print, struct b
     else if (!err && text.len)
         p->key = d2i_AutoPrivateKey(NULL, &der, (long)text.len);
     if (!err && !p->key) {
-        buf_printf(why, locked ? "the key in \"%s\" has a password: a member starts alone, so it needs one without" : "\"%s\" has no private key (PEM or DER)", path);
+        buf_printf(why, locked || count(&text, "ENCRYPTED") ? "the key in \"%s\" has a password: a member starts alone, so it needs one without" : "\"%s\" has no private key (PEM or DER)", path);
         err = QE_INVAL;
     }
     BIO_free(pem);
@@ -130,7 +186,8 @@ static int read_chain(struct pki *p, const char *path, EVP_MD_CTX *print, struct
     struct buf text = {0};
     int err = read_text(path, print, &text, why), bytes = 0;
 
-    p->n = err ? 0 : take_certificates(&text, p->chain, PKI_CHAIN_MAX);
+    if (!err)
+        err = take_certificates(path, &text, p->chain, PKI_CHAIN_MAX, &p->n, why);
     buf_fini(&text);
     for (size_t i = 0; i < p->n; i++)
         bytes += i2d_X509(p->chain[i], NULL);
@@ -139,6 +196,20 @@ static int read_chain(struct pki *p, const char *path, EVP_MD_CTX *print, struct
     else if (bytes > CHAIN_BYTES_MAX)
         buf_printf(why, "the certificates in \"%s\" take %d bytes, and others accept %d: leave out those of the authority itself", path, bytes, CHAIN_BYTES_MAX);
     return err ? err : why->len ? QE_INVAL : 0;
+}
+
+/* OpenSSL shows no certificate that is below the security level of this machine. */
+static int check_level(const struct pki *p, const char *path, struct buf *why)
+{
+    SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+    size_t i = 0;
+
+    while (ctx && i < p->n && SSL_CTX_add1_chain_cert(ctx, p->chain[i]))
+        i++;
+    if (i < p->n)
+        buf_printf(why, "OpenSSL refuses certificate %zu of \"%s\": %s", i + 1, path, openssl_reason());
+    SSL_CTX_free(ctx);
+    return i < p->n ? QE_INVAL : 0;
 }
 
 static int read_all(struct pki *p, const struct replica_tls *f, EVP_MD_CTX *print, struct buf *why)
@@ -153,6 +224,8 @@ static int read_all(struct pki *p, const struct replica_tls *f, EVP_MD_CTX *prin
         return QE_INVAL;
     }
     err = read_chain(p, f->cert, print, why);
+    if (!err)
+        err = check_level(p, f->cert, why);
     if (!err)
         err = read_key(p, key, print, why);
     if (!err && X509_check_private_key(p->chain[0], p->key) != 1) {
@@ -173,7 +246,7 @@ int pki_read(const struct replica_tls *files, struct pki **out, struct buf *why)
         err = QE_NOMEM;
     EVP_MD_CTX_free(print);
     if (err == QE_NOMEM && !why->len)
-        buf_printf(why, "out of memory");
+        buf_printf(why, "OpenSSL does not work here: %s", openssl_reason());
     if (err || (!p->authorities && !p->n)) {
         pki_free(p);
         p = NULL;
@@ -221,29 +294,73 @@ int pki_shown(const struct pki *p, const struct keys *k, X509 *out[1 + PKI_CHAIN
     return 0;
 }
 
-static time_t seconds(const ASN1_TIME *t)
+/* Also where time_t has 32 bits. */
+static int64_t seconds(const ASN1_TIME *t)
 {
-    struct tm tm = {0};
+    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
+    int days = 0, rest = 0;
 
-    return ASN1_TIME_to_tm(t, &tm) ? timegm(&tm) : 0;
+    if (epoch)
+        (void)ASN1_TIME_diff(&days, &rest, epoch, t);
+    ASN1_TIME_free(epoch);
+    return days * INT64_C(86400) + rest;
 }
 
-bool pki_dates(const struct pki *p, time_t *from, time_t *until)
+static void subject_text(X509 *cert, char *out, size_t size)
 {
-    if (!p || !p->n)
-        return false;
-    *from = seconds(X509_get0_notBefore(p->chain[0]));
-    *until = seconds(X509_get0_notAfter(p->chain[0]));
-    return true;
+    X509_NAME_oneline(X509_get_subject_name(cert), out, (int)size); /* which escapes all but ASCII */
+}
+
+/* The way from the own certificate to an authority of tls-ca; owned by the caller. NULL: there is none, and *fault says why. */
+static STACK_OF(X509) *way_to_authority(const struct pki *p, unsigned long flags, const char **fault)
+{
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    STACK_OF(X509) *more = sk_X509_new_null(), *way = NULL;
+
+    *fault = "out of memory";
+    for (size_t i = 1; more && i < p->n; i++)
+        sk_X509_push(more, p->chain[i]);
+    if (ctx && more && X509_STORE_CTX_init(ctx, p->authorities, p->chain[0], more)) {
+        X509_STORE_CTX_set_flags(ctx, X509_V_FLAG_PARTIAL_CHAIN | flags);
+        way = X509_verify_cert(ctx) == 1 ? X509_STORE_CTX_get1_chain(ctx) : NULL;
+        *fault = way ? NULL : X509_verify_cert_error_string(X509_STORE_CTX_get_error(ctx));
+    }
+    X509_STORE_CTX_free(ctx);
+    sk_X509_free(more);
+    ERR_clear_error();
+    return way;
+}
+
+void pki_dates(const struct pki *p, struct pki_dates *out)
+{
+    STACK_OF(X509) *way = NULL;
+    size_t n = p ? p->n : 0;
+
+    *out = (struct pki_dates){.n = 0};
+    if (n && p->authorities) /* first as others do it: of two certificates of one authority they take the one that is good now */
+        way = way_to_authority(p, 0, &out->fault);
+    if (out->fault)
+        way = way_to_authority(p, X509_V_FLAG_NO_CHECK_TIME, &out->fault);
+    if (way)
+        n = (size_t)sk_X509_num(way);
+    for (; out->n < n && out->n < sizeof out->chain / sizeof *out->chain; out->n++) {
+        X509 *cert = way ? sk_X509_value(way, (int)out->n) : p->chain[out->n];
+
+        out->chain[out->n].from = seconds(X509_get0_notBefore(cert));
+        out->chain[out->n].until = seconds(X509_get0_notAfter(cert));
+        subject_text(cert, out->chain[out->n].subject, sizeof out->chain[0].subject);
+    }
+    sk_X509_pop_free(way, X509_free);
 }
 
 /* ---- Those of others ------------------------------------------------------------------------------------------------------ */
 
-static void time_text(time_t t, char out[TIME_TEXT])
+static void time_text(int64_t s, char out[TIME_TEXT])
 {
+    const time_t t = (time_t)s;
     struct tm tm;
 
-    if (!gmtime_r(&t, &tm) || !strftime(out, TIME_TEXT, "%Y-%m-%d %H:%M", &tm))
+    if (t != s || !gmtime_r(&t, &tm) || !strftime(out, TIME_TEXT, "%Y-%m-%d %H:%M", &tm))
         snprintf(out, TIME_TEXT, "?");
 }
 
@@ -257,7 +374,8 @@ static void say_fault(X509_STORE_CTX *ctx, const char *host, char *text, size_t 
         time_text(seconds(X509_get0_notBefore(at)), from);
         time_text(seconds(X509_get0_notAfter(at)), until);
         time_text(time(NULL), now);
-        snprintf(text, size, "its certificate is good from %s to %s, and the clock here says %s (UTC)", from, until, now);
+        snprintf(text, size, "%s is good from %s to %s, and the clock here says %s (UTC)",
+                 X509_STORE_CTX_get_error_depth(ctx) ? "an authority above its certificate" : "its certificate", from, until, now);
     } else if (err == X509_V_ERR_HOSTNAME_MISMATCH || err == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         snprintf(text, size, "its certificate is not for \"%.80s\", where the members reach it", host);
     } else {

@@ -36,7 +36,13 @@ int pki_shown(const struct pki *p, const struct keys *k, X509 *out[1 + PKI_CHAIN
 /* Whether what the other side shows is good, for `host` unless that is NULL. `text` gets a sentence about the other side if not. */
 bool pki_judge(const struct pki *p, X509 *const *shown, size_t n, const char *host, char *text, size_t size);
 
-/* Of the own certificate, in seconds since 1970; false: there is none. */
-bool pki_dates(const struct pki *p, time_t *from, time_t *until);
+/* The own certificate and those above it: up to the authority if tls-ca has that, else those of
+ * tls-cert. Times are in seconds since 1970. */
+struct pki_dates {
+    size_t n; /* 0: there is no own certificate */
+    struct { int64_t from, until; char subject[64]; } chain[PKI_CHAIN_MAX + 3]; /* tls-ca may have some more */
+    const char *fault; /* why tls-ca does not accept them, dates aside; NULL: it does, or there is none */
+};
+void pki_dates(const struct pki *p, struct pki_dates *out);
 
 #endif

@@ -56,7 +56,7 @@ static enum trust judge_member(const struct trust_table *t, const struct trust_c
     const struct trust_row *row = row_of(t, c->name.member);
 
     if (memcmp(c->name.cluster, t->cluster, sizeof t->cluster) != 0) {
-        snprintf(text, size, "it belongs to another cluster");
+        snprintf(text, size, "%s", TRUST_OTHER_CLUSTER);
         return TRUST_NONE;
     }
     if (row && same(row->key, c->key))

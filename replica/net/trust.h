@@ -43,6 +43,9 @@ struct trust_table { /* borrowed */
     size_t n_invitations;
 };
 
+#define TRUST_OTHER_CLUSTER \
+    "it belongs to another cluster: the list of --cluster, the token and the settings must be alike on all members, as must the key file and the user"
+
 enum trust { TRUST_NONE, TRUST_REMOVED /* it was a member once */, TRUST_GUEST, TRUST_MEMBER };
 /* `text` gets a sentence about the other side for those that are not let in. */
 enum trust trust_judge(const struct trust_table *t, const struct trust_cert *chain, size_t n, char *text, size_t size);

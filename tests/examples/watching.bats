@@ -93,6 +93,7 @@ E
     url=$(sed -n 's/^serving //p' "$S/out")
     python3 -c 'import sys, urllib.request; sys.stdout.buffer.write(urllib.request.urlopen(sys.argv[1]).read())' "$url" >"$S/scrape"
     grep -q '^quorumfs_' "$S/scrape"
+    same "values without their member" "$(grep -v '^#\|member="1"' "$S/scrape")" ''
     fails_with 'HTTP Error 404' python3 -c 'import sys, urllib.request; urllib.request.urlopen(sys.argv[1])' "${url%metrics}other"
     kill "$STARTED"
     start "$QFS_EXAMPLES/metrics-http.py" "$S/nothing" 127.0.0.1:0

@@ -9,7 +9,11 @@
  *
  * A PATH begins at the root of the tree and ends at a blank. A PATH or NAME that has blanks, or
  * begins with a quote, is written in quotes, as each TEXT is. In quotes \\ stands for a backslash,
- * \" for a quote, \n for a newline, \t for a tab, and \xHH for any byte. */
+ * \" for a quote, \n for a newline, \t for a tab, and \xHH for any byte.
+ *
+ * A condition on a name that was misread would guard nothing. So what editors add to a text is
+ * taken away: carriage returns, a byte order mark, empty lines, comments. And what may or may not be
+ * meant as a part of a name is refused, unless it stands in quotes. */
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
@@ -33,7 +37,10 @@ struct line { /* a line that is being parsed */
 
 static int bad(struct line *l, const char *what)
 {
-    buf_printf(l->why, "%s at \"%.40s\"", what, l->p);
+    buf_printf(l->why, "%s at \"", what);
+    for (const char *p = l->p; *p && p < l->p + 40; p++)
+        buf_printf(l->why, iscntrl((unsigned char)*p) ? "\\x%02x" : "%c", (unsigned char)*p);
+    buf_printf(l->why, "\"");
     return QE_INVAL;
 }
 
@@ -81,6 +88,32 @@ static int take_quoted(struct line *l, struct buf *out)
     return 0;
 }
 
+/* Whether a word begins with one of these signs, or ends with one. */
+static bool has_sign(const char *word, size_t len, const char *const *signs, bool at_end)
+{
+    for (; *signs; signs++)
+        if (len >= strlen(*signs) && !memcmp(word + (at_end ? len - strlen(*signs) : 0), *signs, strlen(*signs)))
+            return true;
+    return false;
+}
+
+/* Checks a word of `len` bytes that is not in quotes. */
+static int check_bare(struct line *l, size_t len)
+{
+    static const char *const quotes[] = {"'", "`", "\"", "\u2018", "\u2019", "\u201a", "\u201c", "\u201d", "\u201e", "\u00ab", "\u00bb", NULL};
+    static const char *const unseen[] = {"\u00a0", "\u00ad", "\u2002", "\u2003", "\u2007", "\u2009", "\u200b", "\u200e", "\u200f",
+                                         "\u2028", "\u202f", "\u2060", "\u3000", "\ufeff", NULL};
+
+    for (size_t i = 0; i < len; i++)
+        if (iscntrl((unsigned char)l->p[i]))
+            return bad(l, "a control character outside of double quotes");
+    if (has_sign(l->p, len, unseen, false) || has_sign(l->p, len, unseen, true))
+        return bad(l, "a no-break or invisible space outside of double quotes");
+    if (len > 1 && has_sign(l->p, len, quotes, false) && has_sign(l->p, len, quotes, true))
+        return bad(l, "other quotes than plain double ones");
+    return 0;
+}
+
 /* Appends a word, quoted or not, to `out`, where it begins at *at. */
 static int take_word(struct line *l, struct buf *out, size_t *at, size_t *len)
 {
@@ -95,7 +128,9 @@ static int take_word(struct line *l, struct buf *out, size_t *at, size_t *len)
 
         if (n == 0)
             return bad(l, "a word is missing");
-        err = buf_append(out, l->p, n);
+        err = check_bare(l, n);
+        if (!err)
+            err = buf_append(out, l->p, n);
         l->p += n;
     }
     *len = out->len - *at;
@@ -327,6 +362,22 @@ int txn_require(struct txn *t, const struct perm *who, const char *line, struct 
 
 /* ---- Writing ---- */
 
+/* A line without what an editor has added. NULL: it is empty, or a comment. */
+static const char *clean_line(char *line)
+{
+    size_t len = strlen(line);
+    const char *first;
+
+    while (len && line[len - 1] == '\r')
+        line[--len] = 0;
+    if (!strncmp(line, "\ufeff", 3))
+        line += 3;
+    first = line + strspn(line, " \t");
+    if (*first == '#' && !strchr(first, '\r')) /* else more lines may hide in it */
+        return NULL;
+    return *first ? line : NULL;
+}
+
 /* Takes the lines of one write to `require`: all of them, or none if one is wrong. */
 static int take_lines(struct txn *t, const struct perm *who, const char *data, size_t size, struct buf *why)
 {
@@ -334,10 +385,11 @@ static int take_lines(struct txn *t, const struct perm *who, const char *data, s
     char *text = strndup(data, size), *rest = text, *line;
     int err = text ? 0 : QE_NOMEM;
 
-    if (text && size && text[size - 1] == '\n')
-        text[size - 1] = 0;
-    while (!err && (line = strsep(&rest, "\n")))
-        err = txn_require(t, who, line, why);
+    while (!err && (line = strsep(&rest, "\n"))) {
+        const char *clean = clean_line(line);
+
+        err = clean ? txn_require(t, who, clean, why) : 0;
+    }
     if (err) {
         t->require.len = before[0];
         t->require_bytes.len = before[1];
@@ -362,8 +414,10 @@ void txn_require_write(fuse_req_t req, struct txn *t, const char *data, size_t s
     struct buf why = {0};
     int err = t->state == TXN_OPEN ? perm_of(req, &who) : QE_PERM;
 
-    if (!err && (size > WRITE_BYTES_MAX || memchr(data, 0, size)))
+    if (!err && (size > WRITE_BYTES_MAX || memchr(data, 0, size))) {
+        buf_printf(&why, size > WRITE_BYTES_MAX ? "a write of more than 64 KiB" : "a text with NUL bytes, as UTF-16 has: save it as UTF-8");
         err = QE_INVAL;
+    }
     /* Most likely stdio has cut the text within a line, and the rest comes with the next write. */
     if (!err && size && size % STDIO_BYTES == 0 && data[size - 1] != '\n') {
         buf_printf(&why, "a write of %zu bytes that ends within a line: write whole lines, at most %d bytes at once", size, STDIO_BYTES - 1);

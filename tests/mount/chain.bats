@@ -1,0 +1,61 @@
+#!/usr/bin/env bats
+# Health looks at the dates of every certificate between the machine and its authority.
+load ../lib/harness
+load ../lib/alone
+
+stamp() { date -u -d "$1" +%Y%m%d%H%M%SZ; }
+
+# sign NAME BY FROM UNTIL: NAME.pem and .key. The times are as date(1) takes them.
+sign() {
+    local by=(-cert "$2.pem")
+    [ "$1" != "$2" ] || by=(-selfsign)
+    : >index
+    cat >ca.conf <<END
+[ca]
+default_ca = own
+[own]
+database = index
+new_certs_dir = .
+rand_serial = yes
+policy = any
+x509_extensions = extensions
+[any]
+commonName = supplied
+[extensions]
+basicConstraints = critical,CA:TRUE
+END
+    openssl req -new -newkey ed25519 -nodes -subj "/CN=$1" -keyout "$1.key" -out "$1.csr"
+    openssl ca -batch -notext -config ca.conf -md default "${by[@]}" -keyfile "$2.key" \
+        -in "$1.csr" -out "$1.pem" -startdate "$(stamp "$3")" -enddate "$(stamp "$4")"
+}
+
+# start_with ROOT-UNTIL MIDDLE-UNTIL MACHINE-FROM
+start_with() {
+    sign root root '-9 years' "$1"
+    sign middle root '-1 year' "$2"
+    sign machine middle "$3" '+1 year'
+    cat machine.key machine.pem middle.pem >chain.pem
+    quorumfs init "$DIR" --closed yes --tls-ca "$S/root.pem" --tls-cert "$S/chain.pem"
+    daemon_start
+}
+
+health() { cat "$MNT/.quorum/health"; }
+
+@test "an intermediate certificate that ends soon is named, and its end is a metric" {
+    start_with '+9 years' '+2 days' '-1 day'
+    [[ $(health) == 'the certificate "/CN=middle", above that in '*' ends in 4'[78]' hours' ]]
+    same "the end" "$(sed -n 's/^quorumfs_certificate_end_timestamp_seconds //p' \
+        "$MNT/.quorum/metrics")" \
+        "$(date -d "$(openssl x509 -in middle.pem -noout -enddate | cut -d= -f2)" +%s)"
+}
+
+@test "so is that of the authority itself" {
+    start_with '+2 days' '+1 year' '-1 day'
+    [[ $(health) == 'the certificate "/CN=root", above that in '*' ends in '* ]]
+}
+
+@test "an authority in its last year is no reason to warn, but a certificate that has not begun is" {
+    start_with '+200 days' '+1 year' '+1 day'
+    same health "$(health)" \
+        'the certificate "/CN=machine" has not begun by the clock of this machine'
+}
