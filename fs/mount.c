@@ -331,6 +331,7 @@ static int member_open(struct fs *fs)
 static void member_close(struct fs *fs)
 {
     fs->stage = FS_STOPPED;
+    fuse_session_exit(fs->se); /* else libfuse logs each change that the kernel takes no more */
     if (fs->reader)
         store_reader_close(fs->reader);
     if (fs->replica)

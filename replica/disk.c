@@ -17,7 +17,11 @@
  * The log itself goes by markers (fsm.c), which come more often on a low disk. libraft begins
  * one when an entry is applied; while writes are refused none is, so the leader then appends one
  * of its own. And deletions are let through like the member's own commands, or a full disk would
- * stay full. */
+ * stay full.
+ *
+ * A follower cannot refuse what the leader has accepted. When its next segments do not fit it takes
+ * no more entries, and falls behind until there is room. That is later than a leader with the same
+ * disk refuses writes, so deletions still find a majority. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -104,6 +108,23 @@ bool disk_admits(struct replica *r, bool internal)
     return fits || (internal && !serve_is_ready(r) && atomic_load(&r->free_bytes) >= START_BYTES);
 }
 
+bool disk_follows(struct replica *r)
+{
+    int64_t now = clock_boottime_ns();
+    bool fits;
+
+    if (now - r->disk_checked_ns > (disk_low(r) ? LOOK_EVERY_NS / 100 : LOOK_EVERY_NS))
+        look(r, now);
+    fits = atomic_load(&r->free_bytes) < 0 || next_fits(r);
+    if (atomic_exchange(&r->disk_paused, !fits) == !fits)
+        return fits;
+    if (fits)
+        log_info("replica", "there is room on the disk of \"%s\" again: this member catches up", r->dir.pin.name);
+    else
+        log_error("replica", "the disk of \"%s\" is full: this member takes no changes until there is room", r->dir.pin.name);
+    return fits;
+}
+
 /* Any thread. */
 static void shortened_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
 {
@@ -138,6 +159,8 @@ void disk_look(struct replica *r)
         if (atomic_load(&r->free_bytes) >= 0 && next_fits(r))
             dir_ballast_make(&r->dir);
     }
+    if (atomic_load(&r->disk_paused))
+        (void)disk_follows(r);
     if (!atomic_load(&r->disk_full))
         return;
     if (room(r) < 0 || !next_fits(r)) {

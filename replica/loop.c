@@ -38,6 +38,8 @@ static void note_leader(struct replica *r)
     raft_leader(&r->raft, &leader, &address);
     if (leader == 0 || (leader == r->loop.led_by && term == r->loop.led_term))
         return;
+    if (leader != r->id.member_id && term != r->loop.heard_term) /* in a new term libraft names the old leader until it hears the new one */
+        return;
     r->loop.led_by = leader;
     r->loop.led_term = term;
     log_info("replica", "member %" PRIu64 " leads term=%" PRIu64, (uint64_t)leader, term);

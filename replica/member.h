@@ -82,6 +82,7 @@ struct loop {
     /* The loop's thread only. */
     bool closing;                 /* raft_close was called, or was given up */
     uint64_t led_by, led_term;    /* the leader that the log was last told of */
+    uint64_t heard_term;          /* of the newest AppendEntries */
     bool abandoned;               /* raft was busy or broken when it had to stop: its memory is left alone */
     int64_t stop_deadline_ns;     /* until when a busy raft is waited for */
 };
@@ -153,6 +154,7 @@ struct replica {
     _Atomic int64_t passed_bytes;  /* and of those that went since free_bytes was looked at */
     _Atomic int64_t reusable_bytes; /* of the database file: known while the disk is short; set by the store thread */
     _Atomic bool disk_full;       /* writes are refused until there is room */
+    _Atomic bool disk_paused;     /* entries of the leader are not taken until there is room */
     _Atomic bool dir_removed;     /* the log is in no directory any more: writes are refused for good */
     bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
@@ -190,6 +192,7 @@ bool member_failed(struct replica *r);
 /* disk.c: free space and the ballast. */
 void disk_prepare(struct replica *r);                   /* at start, before anything is written */
 bool disk_admits(struct replica *r, bool internal);     /* the loop's: is there room to propose another entry? */
+bool disk_follows(struct replica *r);                   /* the loop's: is there room for more entries of the leader? */
 void disk_look(struct replica *r);                      /* the loop's: notices room that came back */
 bool disk_low(struct replica *r);                       /* any thread: the log has to be short */
 int disk_suffices(const char *dir, struct buf *why);    /* for a new member: 0, or QE_DISKFULL with a sentence */

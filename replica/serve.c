@@ -48,6 +48,18 @@ bool serve_is_ready(struct replica *r)
     return ready;
 }
 
+/* Returns whether that is news. */
+static bool note_room(struct serve *s, bool none)
+{
+    bool news;
+
+    pthread_mutex_lock(&s->lock);
+    news = atomic_exchange(&s->no_room, none) != none;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    return news;
+}
+
 /* A refusal of the leader (its disk is full) is no reason to give up, also if it is QE_TIMEDOUT
  * because the command had been sent before; nor is a nonce below the last one, which tells of
  * numbers of starts that were lost. */
@@ -56,6 +68,7 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
     struct replica *r = req->data;
     bool raise = err == QE_STALE && ino != 0; /* 0: the member was removed */
     bool later = err == QE_DISKFULL || err == QE_NOMEM || err == QE_TIMEDOUT;
+    bool news = note_room(&r->serve, err == QE_DISKFULL);
 
     (void)rev;
     if (err == 0) {
@@ -63,7 +76,7 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
         ino_want(r);
         return;
     }
-    if (raise || (later && err != QE_TIMEDOUT)) /* that is also what a member hears that stops without a quorum */
+    if (raise || err == QE_NOMEM || (err == QE_DISKFULL && news)) /* QE_TIMEDOUT is also what a member hears that stops without a quorum */
         log_warn("replica", "there is no session yet: %s", qfs_strerror(err));
     if (raise) {
         submit_raise_nonce(r, ino);
@@ -125,13 +138,13 @@ int serve_wait(struct replica *r, int64_t until_ns)
     int err;
 
     pthread_mutex_lock(&s->lock);
-    while (!s->introduced && !s->err) {
+    while (!s->introduced && !s->err && !atomic_load(&s->no_room)) {
         if (until_ns == 0)
             pthread_cond_wait(&s->changed, &s->lock);
         else if (!cond_wait_until(&s->changed, &s->lock, until_ns))
             break;
     }
-    err = s->ready ? 0 : s->err ? s->err : QE_TIMEDOUT;
+    err = s->ready ? 0 : s->err ? s->err : atomic_load(&s->no_room) ? QE_DISKFULL : QE_TIMEDOUT;
     pthread_mutex_unlock(&s->lock);
     return err;
 }

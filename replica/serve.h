@@ -24,6 +24,7 @@ struct serve {
     int err;                        /* under `lock`: asking was given up */
     struct replica_request request; /* for the session; under way until `ready` or `err`, but while `refused` */
     _Atomic bool refused;           /* the leader has no room for it just now: it is asked again after a while */
+    _Atomic bool no_room;           /* that was the last answer; set under `lock` */
     int64_t asked_ns;               /* raft loop: when it last was */
 };
 
@@ -34,8 +35,8 @@ void serve_tick(struct replica *r, int64_t now_ns); /* raft loop: what was refus
 void serve_step(struct replica *r, int64_t now_ns); /* raft loop: introduces the member */
 void serve_note(struct replica *r, int err);     /* ino.c: numbers have come, or will not */
 bool serve_is_ready(struct replica *r);          /* any thread */
-/* Waits until `introduced`, until an error, or until clock_boottime_ns() is until_ns (0: never).
- * 0 if it is `ready` then; else the error, or QE_TIMEDOUT. */
+/* Waits until `introduced`, until an error or `no_room`, or until clock_boottime_ns() is until_ns
+ * (0: never). 0 if it is `ready` then; else the error, QE_DISKFULL, or QE_TIMEDOUT. */
 int serve_wait(struct replica *r, int64_t until_ns);
 
 #endif

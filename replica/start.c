@@ -83,7 +83,7 @@ static void hook_install(void *data, raft_id leader, const struct raft_install_s
 
 static bool hook_full(void *data)
 {
-    return applier_behind(data);
+    return !disk_follows(data) || applier_behind(data);
 }
 
 /* A file that ends behind the index of the truncation is one that should have gone: what was
@@ -113,7 +113,10 @@ static void hook_step(void *data)
 
 static void hook_heard(void *data, raft_id leader, const struct raft_append_entries *ae)
 {
-    fresh_heard(data, leader, ae);
+    struct replica *r = data;
+
+    r->loop.heard_term = ae->term;
+    fresh_heard(r, leader, ae);
 }
 
 static void hook_appended(void *data, uint64_t first, const struct raft_entry *entries, unsigned n)
@@ -300,9 +303,9 @@ static int start_raft(struct replica *r, struct buf *why)
     return err;
 }
 
-/* A member that is alone waits until everything is there: nobody else can keep it waiting. One
- * of several serves without a quorum as well, what needs none; so it waits for as long as a
- * request would. */
+/* A member that is alone waits until everything is there: nobody else can keep it waiting,
+ * and a full disk does not. One of several serves without a quorum as well, what needs none; so it
+ * waits for as long as a request would. */
 static int begin_serving(struct replica *r, struct buf *why)
 {
     bool alone = atomic_load(&r->n_voters) == 1 && atomic_load(&r->role) == RAFT_LEADER;
@@ -313,6 +316,10 @@ static int begin_serving(struct replica *r, struct buf *why)
     if (!err) {
         serve_begin(r);
         err = serve_wait(r, alone ? 0 : clock_boottime_ns() + (int64_t)timeout_ms * 1000000);
+    }
+    if (err == QE_DISKFULL && !member_failed(r)) {
+        log_warn("replica", "serving \"%s\" for reading: a disk is full, and writes are refused until there is room", r->dir.pin.name);
+        return 0;
     }
     if (err && !alone && err != QE_STALE && !member_failed(r)) {
         log_warn("replica", "serving \"%s\" without a quorum: what needs one has to wait", r->dir.pin.name);

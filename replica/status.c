@@ -35,6 +35,8 @@ static void find_alarm(struct replica *r, char *out, size_t size)
         return;
     if (atomic_load(&r->dir_removed))
         snprintf(out, size, "the data directory is deleted: writes are refused; copy the files out of the mount now");
+    else if (atomic_load(&r->disk_paused))
+        snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is room");
     else if (atomic_load(&r->disk_full))
         snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
     else if (store_damage(r->store) != STORE_SOUND)

@@ -73,6 +73,8 @@ static int refusal(struct replica *r, unsigned flags)
         return QE_IO; /* nobody knows whose state is right */
     if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->dir_removed))
         return QE_IO;
+    if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && (atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room)))
+        return QE_DISKFULL;
     if (s->session == 0 && !(flags & SUBMIT_SESSION))
         return QE_TIMEDOUT; /* it cannot be numbered: there was no quorum yet */
     if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && atomic_load(&s->leaderless))
@@ -160,7 +162,7 @@ int replica_writable(struct replica *r)
         return QE_IO;
     if (atomic_load(&r->stopping))
         return QE_SHUTDOWN;
-    if (leads && atomic_load(&r->disk_full))
+    if ((leads && atomic_load(&r->disk_full)) || atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
         return QE_DISKFULL;
     return atomic_load(&r->submit.leaderless) || !submit_in_session(r) ? QE_TIMEDOUT : 0;
 }

@@ -3,7 +3,7 @@
  *   vote          by whoever is asked; not twice; not kept back for a leader that is silent or gone
  *   promise       no vote and no candidacy while a leader relies on that
  *   candidacy     not while the log is being written; early if no leader is to be expected
- *   timeout_now   dropped at a wrong moment */
+ *   timeout_now   held back while this member must not stand */
 #include "replica/guard/guard_peer.h"
 
 #include "store/base/clock.h"
@@ -144,11 +144,14 @@ bool guard_elect_vote(struct guard *g, struct raft_message *m)
     return false;
 }
 
+/* A leader says this as soon as it has sent its last entry, so under load that is still being
+ * written. And it waits for the end of promises (rounds_free), but counts from when it asked for
+ * them. It would take no writes for an election timeout if the message were dropped. */
 bool guard_elect_timeout_now(struct guard *g, const struct raft_message *m)
 {
-    if (!has_promised(g))
-        return !must_wait(g);
-    g->stand = *m; /* a leader waits for the end of promises (rounds_free), but counts from when it asked for them */
+    if (!has_promised(g) && !must_wait(g))
+        return true;
+    g->stand = *m;
     g->stand.server_address = NULL;
     return false;
 }
@@ -158,10 +161,10 @@ void guard_elect_step(struct guard *g)
 {
     struct raft_message m = g->stand;
 
-    if (m.type == 0 || has_promised(g))
+    if (m.type == 0 || has_promised(g) || must_wait(g))
         return;
     g->stand.type = 0;
-    if (m.timeout_now.term == g->raft->current_term && !must_wait(g))
+    if (m.timeout_now.term == g->raft->current_term)
         g->recv(g->raft->io, &m);
 }
 

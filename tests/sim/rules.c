@@ -378,6 +378,18 @@ static bool writers_are_no_candidates(void)
     return raft_state(m->raft) == RAFT_FOLLOWER;
 }
 
+/* A leader that hands over under load asks right behind its last entry. */
+static bool writers_that_are_asked_to_stand_do_so_afterwards(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    receive_entries(2, 2, 1, 1, 2, 1);
+    receive((struct raft_message){.type = RAFT_IO_TIMEOUT_NOW, .timeout_now = {2, 2, 2}}, 2);
+    if (raft_state(m->raft) != RAFT_FOLLOWER)
+        world_fail(m, "stands while it writes");
+    run(25 * MS);
+    return raft_state(m->raft) == RAFT_CANDIDATE;
+}
+
 /* With the answer of member 2 an entry is committed; it hears so at once, though there is nothing else to send. */
 static bool commits_are_told_at_once(void)
 {
@@ -518,6 +530,7 @@ static const struct {
     {"starts_count_as_promises", GUARD_PROMISE, starts_count_as_promises},
     {"candidates_promise_nothing", 0, candidates_promise_nothing},
     {"writers_are_no_candidates", GUARD_PATIENCE, writers_are_no_candidates},
+    {"writers_that_are_asked_to_stand_do_so_afterwards", 0, writers_that_are_asked_to_stand_do_so_afterwards},
     {"absent_members_are_asked_first", GUARD_PROBE, absent_members_are_asked_first},
     {"loaded_entries_share_no_buffer", GUARD_UNBATCH, loaded_entries_share_no_buffer},
     {"commits_are_told_at_once", GUARD_NUDGE, commits_are_told_at_once},

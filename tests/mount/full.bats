@@ -1,0 +1,56 @@
+#!/usr/bin/env bats
+# A full disk hangs no start, and a follower waits for room.
+load ../lib/harness
+load ../lib/cluster
+load ../lib/alone
+
+teardown() { end_members && umount -l "$S/disk"; }
+
+small_disk() { mkdir disk && mount -t tmpfs -o size=200m none disk; }
+
+fill_disk() { # fill_disk BYTES-LEFT
+    fallocate -l $(($(stat -f -c '%a * %S' "$S/disk") - $1)) "$(mktemp "$S"/disk/filler.XXXXXX)"
+}
+
+health_has() { grep -q "$1" "$MNT/.quorum/health"; }
+
+@test "a start that has no room for a session serves reads, and writes when there is room" {
+    small_disk
+    DIR=$S/disk/data
+    daemon_start
+    save "$MNT/f" kept
+    daemon_stop
+    allow_log 'ballast|no session yet|for reading: a disk is full|no space left'
+    rm "$DIR/ballast"
+    fill_disk $((200 << 10))
+    daemon_start
+    holds "$MNT/f" 'kept\n'
+    fails_with 'No space left' mkdir "$MNT/d"
+    rm "$S"/disk/filler.*
+    wait_until 30 mkdir "$MNT/d"
+}
+
+# bats test_tags=long
+@test "a follower with a full disk stays mounted, says so on all members, and catches up" {
+    local port i
+    port=$(next_ports)
+    allow_coming_and_going
+    allow_log 'ballast|takes no changes until there is room|replica: .*2 voters|no space left'
+    small_disk
+    quorumfs init "$DIR" --listen "127.0.0.1:$port"
+    daemon_start
+    ln -s disk/data "$DIR.2"
+    quorumfs init disk/data --join "127.0.0.1:$port" --listen "127.0.0.1:$((port + 1))"
+    second daemon_start
+    becomes role voter cat "$MNT/.quorum/members/2/role"
+    echo standby >"$MNT/.quorum/members/2/role"
+    save "$MNT.2/f" kept
+    fill_disk 0
+    head -c 1000000 /dev/zero >large
+    for i in {1..40}; do cp large "$MNT/large$i"; done
+    wait_until 30 health_has '^member 2: the disk of the data directory is full'
+    holds "$MNT.2/.quorum/local/f" 'kept\n'
+    rm "$S"/disk/filler.*
+    wait_until 30 cmp large "$MNT.2/large40"
+    save "$MNT.2/f" again
+}
