@@ -5,6 +5,7 @@ add_library(qfs_base STATIC
     base/crc32c.c
     base/err.c
     base/failpoint.c
+    base/fds.c
     base/hex.c
     base/log.c)
 target_link_libraries(qfs_base PUBLIC qfs_flags Threads::Threads)
@@ -63,6 +64,7 @@ add_library(qfs_store STATIC
     retain.c
     session.c
     setting.c
+    skip.c
     stage.c
     touch.c
     stmt.c

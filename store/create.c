@@ -171,6 +171,8 @@ static int describe(const struct store_initial *initial, const char *token, stru
         err = settings_describe(initial, out);
     if (!err && initial->from)
         err = restore_describe(initial->from, out);
+    if (!err && initial->bump)
+        err = buf_printf(out, "bump %" PRId64 "\n", initial->bump);
     return err ? err : buf_printf(out, "token %s\n", token);
 }
 

@@ -4,7 +4,7 @@
  * then every invariant (check.c), all on our own copy of it. What belonged to the old life is
  * forgotten in one transaction: its place in the log, its sessions, members and staged
  * transactions, leases and locks. Files that were attached to a lease are deleted in one
- * revision, the first of the new life. Revisions go on above the old ones, and history stays.
+ * revision, the first of the new life. Revisions go on above the old ones (skip.h), and history stays.
  * Nothing depends on this machine or on the time, so members that are made from the same file
  * begin with the same state. */
 #include <errno.h>
@@ -20,6 +20,7 @@
 #include "store/check.h"
 #include "store/level.h"
 #include "store/restore.h"
+#include "store/skip.h"
 
 extern const char store__schema[]; /* schema.sql */
 
@@ -243,15 +244,20 @@ static int next_attached(struct store *s, uint64_t *parent, uint8_t name[STORE_N
     return err;
 }
 
-/* One revision, or more if there are more than fit. */
-static int delete_attached(struct store *s)
+/* Jumps ahead, and deletes the attached files: in one revision, or more if there are more than fit. */
+static int begin_new_life(struct store *s, int64_t bump)
 {
     struct store_command cmd = {.time_ns = s->st.time, .comm = "init", .cause = "restored"};
-    struct txn t = {.cmd = &cmd, .rev = s->st.rev + 1};
+    struct txn t = {.cmd = &cmd, .rev = s->st.rev + (bump ? bump : 1)};
     uint8_t name[STORE_NAME_MAX];
     uint64_t ino;
-    int err = 0;
+    int err;
 
+    if (t.rev > (INT64_MAX >> STORE_SUB_BITS) - STORE_BUMP_MAX) {
+        snprintf(s->conn.msg, sizeof s->conn.msg, "behind revision %" PRId64 " too few would be left: give a smaller --bump-revision", t.rev);
+        return QE_RANGE;
+    }
+    err = bump ? skip_mark(s, &t) : 0;
     for (int n = 1; !err; n++) {
         struct store_op op = {.kind = STORE_OP_UNLINK, .name = {name, 0}};
 
@@ -283,7 +289,7 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
 {
     const bool was_closed = s->st.closed;
     uint64_t others = 0;
-    int err = delete_attached(s);
+    int err = begin_new_life(s, initial->bump);
 
     if (!err)
         err = conn_exec(&s->conn, "DELETE FROM session; DELETE FROM result; DELETE FROM stage; DELETE FROM member; DELETE FROM lease; "

@@ -1,6 +1,7 @@
 /* Forgetting, the replicated part: which revision reads may no longer go below. Deleting the
  * rows is compact.c's, at its own pace. */
 #include "store/compact.h"
+#include "store/skip.h"
 
 /* Superseded bytes up to and including revision `rev`, which is above compacted. */
 static int hist_at(struct store *s, int64_t rev, int64_t *out)
@@ -89,9 +90,12 @@ static int wanted(struct store *s, const struct retain *r, int64_t time_ns, int6
     int err = 0;
 
     *out = 0;
-    if (r->revisions && st->rev - st->compacted > with_slack(r->revisions))
-        *out = st->rev - r->revisions;
-    if (r->bytes && st->hist_total - st->hist_base > with_slack(r->bytes)) {
+    if (r->revisions && st->rev - st->compacted > with_slack(r->revisions)) {
+        err = skip_back(&s->conn, st->rev, with_slack(r->revisions), &late);
+        if (!err && late > st->compacted)
+            err = skip_back(&s->conn, st->rev, r->revisions, out);
+    }
+    if (!err && r->bytes && st->hist_total - st->hist_base > with_slack(r->bytes)) {
         err = rev_for_bytes(s, r->bytes, &rev);
         if (!err && rev > *out)
             *out = rev;

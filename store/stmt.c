@@ -65,6 +65,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_VER_XATTR] = {"SELECT xattr FROM ver WHERE seq = ?1", READ},
     [STMT_VER_WRITER] = {"SELECT w_member, w_uid, w_pid, w_comm FROM ver WHERE seq = ?1", READ},
     [STMT_VER_HIST] = {"SELECT seq, hist FROM ver WHERE seq < ?1 ORDER BY seq DESC LIMIT 1", READ},
+    [STMT_VER_NEXT] = {"SELECT seq, cause FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ},
     [STMT_VER_SCAN] = {"SELECT seq, ino, op, prev, vseq, size, parent, name, old_parent, old_name FROM ver WHERE seq >= ?1 AND seq < ?2 "
                        "ORDER BY seq LIMIT ?3", WRITE},
     [STMT_VER_DELETE] = {"DELETE FROM ver WHERE seq = ?1 RETURNING vseq, size", WRITE},

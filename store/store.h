@@ -375,6 +375,8 @@ bool store_address_ok(const char *address);
 /* A directory may be given as this and the number of a descriptor. The store then never uses its name. */
 #define STORE_FD_PATH "/proc/self/fd/"
 
+#define STORE_BUMP_MAX INT64_C(1000000000000) /* a ninth of all revisions that there can be */
+
 struct store_initial {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     uint64_t epoch;          /* the same number as in the raft directory: neither may be swapped alone */
@@ -390,6 +392,7 @@ struct store_initial {
      * the directory of a store that nobody has open, which is not changed. NULL: revision 1, an
      * empty tree. */
     const char *from;
+    int64_t bump;            /* is added to the revision of `from`, at most STORE_BUMP_MAX; those between never exist */
     bool open_as_from;       /* the cluster is open if that of `from` was, although the members have keys */
     /* Called with the copy of such a directory's database, as it was there, before anything else
      * is made of it: brings it up to what is known to follow, with store_apply. NULL: nothing
@@ -650,6 +653,10 @@ int store_listxattr(struct store_reader *r, int64_t at, uint64_t ino, struct buf
 /* The newest revision at a time, to a tenth of a second. STALE: the time is before the oldest
  * revision that can be read; NOENT: and nothing is forgotten, so there was no tree yet. */
 int store_rev_at(struct store_reader *r, int64_t time_ns, int64_t *rev);
+/* A restore may skip revisions (store_initial.bump). STALE: this is one of them. Says nothing of
+ * revisions that are compacted or still to come. */
+int store_rev_exists(struct store_reader *r, int64_t rev);
+int store_rev_back(struct store_reader *r, int64_t rev, int64_t n, int64_t *out); /* `n` before `rev`, without skipped ones; may be below 1 */
 /* "/a/b" of an inode as it is now, for messages. NOENT when it is deleted. */
 int store_path(struct store_reader *r, uint64_t ino, struct buf *out);
 /* The directory and the name that an inode is bound to; `name` is appended to. NOENT: a deleted

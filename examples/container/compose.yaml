@@ -6,7 +6,7 @@ x-member: &member
   devices: [/dev/fuse]
   cap_add: [SYS_ADMIN, SYS_PTRACE]
   pid: host # who writes and closes is looked up in /proc, also for programs outside of this container
-  security_opt: ["apparmor:unconfined"]
+  security_opt: ["apparmor:unconfined", "label=disable"] # AppArmor and SELinux forbid containers to mount
   restart: on-failure
   secrets: [quorumfs.key]
 services:

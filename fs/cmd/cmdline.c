@@ -172,7 +172,7 @@ static int take_own_option(struct cmdline *c, const char *name, const char *valu
     const struct { enum opts_command command; const char *name; char **to; } options[] = {
         {OPTS_INIT, "cluster", &c->o->cluster_list}, {OPTS_INIT, "token", &c->o->token}, {OPTS_INIT, "from", &c->o->from},
         {OPTS_INIT, "join", &c->o->join}, {OPTS_INIT, "closed", &c->o->closed}, {OPTS_INIT, "key", &c->o->key}, {OPTS_INVITE, "for", &c->o->invite_for},
-        {OPTS_INVITE, "uses", &c->o->invite_uses}};
+        {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}};
 
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         if (options[i].command != c->command || strcmp(name, options[i].name) != 0)
@@ -343,7 +343,7 @@ int opts_parse(int argc, char *const argv[], struct fs_options *o, enum opts_com
     if (set_string(&c, &o->kernel_opts, "") || set_string(&c, &o->namespace, "") || set_string(&c, &o->listen, "") || set_string(&c, &o->advertise, "") ||
         set_string(&c, &o->tls_ca, "") || set_string(&c, &o->tls_cert, "") || set_string(&c, &o->tls_key, "") ||
         set_string(&c, &o->cluster_list, "") || set_string(&c, &o->token, "") || set_string(&c, &o->from, "") || set_string(&c, &o->join, "") || set_string(&c, &o->closed, "") || set_string(&c, &o->key, "") ||
-        set_string(&c, &o->invite_for, "") || set_string(&c, &o->invite_uses, ""))
+        set_string(&c, &o->invite_for, "") || set_string(&c, &o->invite_uses, "") || set_string(&c, &o->bump, ""))
         return OPTS_EXIT_FAILED;
     if (argc > 2 && !strcmp(argv[1], "help") && *argv[2] != '-' && !find_command(argv[2], &c.command))
         return usage(&c, "unknown command \"%s\": allowed are " COMMANDS, argv[2]);

@@ -20,6 +20,7 @@
 
 #include "fs/settings/opts.h"
 #include "store/base/err.h"
+#include "store/base/fds.h"
 #include "store/base/log.h"
 
 static volatile pid_t waited_for; /* the child, while its report is waited for */
@@ -88,7 +89,6 @@ int daemon_start(struct daemon *d, struct buf *why)
     }
     close(ends[0]);
     d->pipe = ends[1];
-    setsid();
     if (chdir("/")) {
         buf_printf(why, "cannot go to /: %s", strerror(errno));
         daemon_fail(d, OPTS_EXIT_FAILED, why);
@@ -149,6 +149,7 @@ void daemon_ready(struct daemon *d)
         tell_service_manager();
         return;
     }
+    setsid(); /* not sooner: at a mount point of autofs only the process group of its daemon may mount */
     fflush(NULL);
     null = open("/dev/null", O_RDWR | O_CLOEXEC);
     if (null >= 0) {
@@ -176,7 +177,7 @@ void daemon_clean_fds(void)
     do {
         fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     } while (fd >= 0 && fd < 3);
-    close_range(3, ~0U, 0);
+    fds_close(3, ~0U);
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max; /* the soft limit is for programs that use select(2) */
         setrlimit(RLIMIT_NOFILE, &files);

@@ -21,7 +21,7 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "quorumfs init DIR --cluster HOST,HOST,... --key FILE [--id N] [--NAME VALUE]...\n"
      "quorumfs init DIR --id N --cluster 1=HOST:PORT,2=HOST:PORT,... [--token TEXT] [--NAME VALUE]...\n"
      "quorumfs init DIR --join INVITATION|HOST:PORT [--listen HOST:PORT] [--NAME VALUE]...\n"
-     "quorumfs init DIR --from SNAPSHOT.db|OLDDIR [--NAME VALUE]...\n",
+     "quorumfs init DIR --from SNAPSHOT.db|OLDDIR [--bump-revision N] [--NAME VALUE]...\n",
      "Makes the data directory DIR of a new cluster of one, or\n"
      "  --cluster    of one member of a new cluster; the list, and the token if there is one, are the same on every member\n"
      "  --key        closes such a cluster; FILE is the same on every member. The first one of the list makes it\n"
@@ -29,7 +29,9 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "               or, if the cluster is open, by where any member of it listens\n"
      "  --closed     yes: members speak TLS, and only who is invited can join. The default where other machines\n"
      "               can reach it, unless insecure = yes\n"
-     "  --from       with the tree and the history of a snapshot, or of the data directory of a member that is not running\n"},
+     "  --from       with the tree and the history of a snapshot, or of the data directory of a member that is not running\n"
+     "  --bump-revision N\n"
+     "               with --from: the revision jumps ahead by N, so that no fencing token comes twice; default 1000000000\n"},
     {OPTS_STATUS, "status",
      "quorumfs status [MOUNTPOINT]\n",
      "Shows the members of the cluster, who leads, who lags, and what is wrong.\n"

@@ -26,6 +26,19 @@ enum { PORT_WAIT_MS = 1000 /* beyond `timeout`, for which a member waits when it
 
 /* ---- Making a cluster ---- */
 
+/* More revisions than a cluster makes between a backup and its end. */
+static const int64_t BUMP_DEFAULT = 1000000000;
+
+/* -1: --bump-revision is no such number. */
+static int64_t bump_of(const struct fs_options *o)
+{
+    int64_t n = strtoll(o->bump, NULL, 10);
+
+    if (!*o->bump)
+        return *o->from ? BUMP_DEFAULT : 0;
+    return o->bump[strspn(o->bump, "0123456789")] || n > STORE_BUMP_MAX ? -1 : n;
+}
+
 static int settings_of(const struct fs_options *o, const char *(**out)[2])
 {
     const char *(*settings)[2] = calloc(o->n_cluster + 1, sizeof *settings);
@@ -67,7 +80,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     struct replica_init init = {.dir = o->dir, .member_id = o->id, .root_uid = geteuid(), .root_gid = getegid(), .members = l->members,
                                 .n_members = l->n, .token = o->token, .listen = o->listen, .advertise = o->advertise, .from = *o->from ? o->from : NULL,
-                                .cluster_id = cluster_id};
+                                .bump = bump_of(o), .cluster_id = cluster_id};
     const char *(*settings)[2] = NULL;
     int err = settings_of(o, &settings);
 
@@ -257,6 +270,14 @@ static int look_at_options(struct fs_options *o, struct member_list *l, struct b
     }
     if (*o->closed && !value_yes(o->closed, &closed)) {
         buf_printf(why, "bad value \"%s\" for --closed: allowed is yes or no", o->closed);
+        return OPTS_EXIT_USAGE;
+    }
+    if (*o->bump && !*o->from) {
+        buf_printf(why, "--bump-revision needs --from: it is added to the revision of a backup");
+        return OPTS_EXIT_USAGE;
+    }
+    if (bump_of(o) < 0) {
+        buf_printf(why, "bad value \"%s\" for --bump-revision: allowed is a number from 0 to %" PRId64, o->bump, STORE_BUMP_MAX);
         return OPTS_EXIT_USAGE;
     }
     if (*o->key && !*o->cluster_list) {

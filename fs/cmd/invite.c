@@ -124,7 +124,7 @@ static int invite(int control, const struct fs_options *o, struct buf *why)
     if (err)
         buf_printf(why, "cannot make an invitation: %s", qfs_strerror(err));
     else if ((err = announce(control, id, uses, time)) != 0)
-        buf_printf(why, "cannot invite for \"%s\" and \"%s\" uses: %s", time, uses, strerror(err));
+        buf_printf(why, "cannot invite: %s", err == EACCES ? "only root, or the user who has mounted, may" : strerror(err));
     else
         printf("%s\n", buf_cstr(&line));
     buf_fini(&line);

@@ -93,6 +93,10 @@ int preflight_dir(char **path, struct buf *why)
             buf_printf(why, "\"%s\" is not a directory", *path);
             return QE_NOTDIR;
         }
+        if (faccessat(AT_FDCWD, real, R_OK | X_OK, AT_EACCESS) && errno == EACCES) {
+            buf_printf(why, "data directory \"%s\" cannot be read: %s", *path, strerror(errno));
+            return QE_ACCES;
+        }
         return replace_path(path, real, why);
     }
     if (errno != ENOENT) {

@@ -128,9 +128,11 @@ static void lookup_link(fuse_req_t req, enum at_kind kind, int64_t value)
 static void lookup_root(fuse_req_t req, enum at_kind kind, int64_t rev)
 {
     struct store_attr a;
-    int err = rev < 1 ? QE_NOENT : store_getattr(fs_of(req)->reader, rev, STORE_ROOT_INO, &a);
+    int err = rev < 1 ? QE_NOENT : store_rev_exists(fs_of(req)->reader, rev);
 
     (void)kind;
+    if (!err)
+        err = store_getattr(fs_of(req)->reader, rev, STORE_ROOT_INO, &a);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else

@@ -53,10 +53,27 @@ static bool take_fraction(const char **p, int64_t *ns)
     return true;
 }
 
+/* Takes Z, or how far the time is ahead of UTC, as +01:00 or -0500. A time without either could be anybody's. */
+static bool take_zone(const char **p, int *ahead_s)
+{
+    int sign = **p == '-' ? -1 : 1, hours, minutes;
+
+    if (take_char(p, 'Z'))
+        return true;
+    if ((!take_char(p, '+') && !take_char(p, '-')) || !take(p, 2, 0, 23, &hours))
+        return false;
+    (void)take_char(p, ':');
+    if (!take(p, 2, 0, 59, &minutes))
+        return false;
+    *ahead_s = sign * (hours * 3600 + minutes * 60);
+    return true;
+}
+
 static bool parse_time(const char *p, int64_t *out)
 {
     struct tm tm = {0}, back;
     int64_t ns = 0;
+    int ahead_s = 0;
     time_t t;
 
     if (!take(&p, 4, 1970, 2200, &tm.tm_year) || !take_char(&p, '-') || !take(&p, 2, 1, 12, &tm.tm_mon) || !take_char(&p, '-') ||
@@ -67,14 +84,14 @@ static bool parse_time(const char *p, int64_t *out)
             return false;
         if (*p == ':' && (++p, !take(&p, 2, 0, 59, &tm.tm_sec) || !take_fraction(&p, &ns)))
             return false;
-        if (!take_char(&p, 'Z') || *p)
+        if (!take_zone(&p, &ahead_s) || *p)
             return false;
     }
     tm.tm_year -= 1900;
     tm.tm_mon -= 1;
     back = tm;
     t = timegm(&back); /* turns February 30 into March 2, which the last line notices */
-    *out = (int64_t)t * 1000000000 + ns;
+    *out = ((int64_t)t - ahead_s) * 1000000000 + ns;
     return back.tm_mon == tm.tm_mon && back.tm_mday == tm.tm_mday;
 }
 
@@ -82,6 +99,10 @@ enum at_kind at_name_parse(const char *name, int64_t *value)
 {
     if (parse_number(name, value))
         return AT_REVISION;
+    if (!strcmp(name, "head")) {
+        *value = 0;
+        return AT_HEAD;
+    }
     if (!strncmp(name, "head-", 5))
         return parse_number(name + 5, value) ? AT_HEAD : AT_NOTHING;
     return parse_time(name, value) ? AT_TIME : AT_NOTHING;

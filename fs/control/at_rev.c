@@ -28,8 +28,10 @@ int at_rev(struct fs *fs, enum at_kind kind, int64_t value, int64_t *rev)
         err = store_rev_at(fs->reader, value, rev);
     replica_glance(fs->replica, &g);
     if (kind == AT_HEAD)
-        *rev = g.rev - value;
-    if (kind == AT_REVISION)
+        err = store_rev_back(fs->reader, g.rev, value, rev);
+    if (kind == AT_REVISION) {
         *rev = value;
+        err = store_rev_exists(fs->reader, value);
+    }
     return err ? err : *rev < 1 ? QE_NOENT : *rev < g.compacted ? QE_STALE : *rev > g.rev ? QE_RANGE : 0;
 }

@@ -305,6 +305,17 @@ static void members_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     fuse_reply_err(req, EPERM);
 }
 
+/* Replies to a rmdir, and keeps the reason of a failure for `why`. `data` is the uid. */
+static void removed_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    (void)rev, (void)ino;
+    if (err)
+        control__failed(fs, (uid_t)(uintptr_t)data, "members",
+                        err == QE_BUSY ? "the other members would have no healthy majority, or there are none" : qfs_strerror(err));
+    if (req)
+        fuse_reply_err(req, err ? fs_errno(err) : 0);
+}
+
 /* Removes a member. Replies: 0 when it has left the cluster. Errors: ENOTEMPTY: the process is
  * clearing a tree; EBUSY: the other members would have no healthy majority; ETIMEDOUT. */
 static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -312,7 +323,7 @@ static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
     struct fs *fs = fs_of(req);
     uint32_t id = is_root(parent) ? parse_id(name) : 0;
-    struct pending_call call = {.req = req, .done = pending_done_err};
+    struct pending_call call = {.req = req, .settle = removed_settle, .data = (void *)(uintptr_t)ctx->uid};
     struct replica_member m;
     int err = id ? member_find(fs, id, &m) : QE_NOENT;
 

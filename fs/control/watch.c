@@ -439,6 +439,8 @@ static int stream_open(fuse_req_t req, const struct watch_node *file, struct wat
     int64_t after;
     int err = s && link ? stream_path(file, &link->s.filter, &after) : QE_NOMEM;
 
+    if (!err && after > 0)
+        err = store_rev_exists(fs->reader, after);
     if (!err)
         err = perm_of(req, &link->s.filter.who);
     if (!err) {

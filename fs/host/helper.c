@@ -19,6 +19,7 @@
 
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
+#include "store/base/fds.h"
 
 enum { NO_SOCKET = -2, CLOSE_WAIT_MS = 2000, CLOSE_LOOK_MS = 5, NOBODY = 65534, HARMLESS_BYTES = 128 << 20, HARMLESS_CPU_S = 20 };
 
@@ -31,7 +32,7 @@ static void die_with(pid_t parent)
         _exit(0);
 }
 
-static void limit(__rlimit_resource_t what, rlim_t n)
+static void limit(int what, rlim_t n)
 {
     struct rlimit now;
 
@@ -79,10 +80,10 @@ static void keep_only(int a, int b)
     int low = a < b ? a : b, high = a < b ? b : a, null;
 
     if (low > 3)
-        close_range(3, (unsigned)low - 1, 0);
+        fds_close(3, (unsigned)low - 1);
     if (high > low + 1)
-        close_range((unsigned)low + 1, (unsigned)high - 1, 0);
-    close_range((unsigned)high + 1, ~0U, 0);
+        fds_close((unsigned)low + 1, (unsigned)high - 1);
+    fds_close((unsigned)high + 1, ~0U);
     null = open("/dev/null", O_RDWR | O_CLOEXEC);
     for (int fd = 0; null >= 0 && fd < 3; fd++)
         dup2(null, fd);
@@ -122,6 +123,7 @@ static _Noreturn void supervisor_main(const struct helper_kind *kinds, int contr
     int sock;
 
     prctl(PR_SET_NAME, "qfs-helpers");
+    setsid(); /* the daemon may still be in the process group of its caller */
     keep_only(control, kept);
     if (chdir("/"))
         _exit(1);

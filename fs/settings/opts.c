@@ -169,7 +169,7 @@ static int show_tls_key(const struct fs_options *o, struct buf *out)
 
 static const struct opts_row rows[] = {
     {"id", "1", "a number from 1 to 2147483647", "the number of this member; fixed when DIR is made", set_id, show_id},
-    {"listen", "", "HOST or HOST:PORT, or nothing for no network", "where this member waits for the others", set_listen, show_listen},
+    {"listen", "", "HOST or HOST:PORT, or nothing for no network", "where this member listens for the others", set_listen, show_listen},
     {"advertise", "", "HOST or HOST:PORT, or nothing for what it listens on", "where the others reach this member", set_advertise, show_advertise},
     {"timeout", "5s", "a time from 100ms to 10m, like 5s or 500ms; a plain number counts seconds",
      "how long a request waits for the cluster", set_timeout, show_timeout},
@@ -376,6 +376,7 @@ void opts_free(struct fs_options *o)
     free(o->cluster_list);
     free(o->token);
     free(o->from);
+    free(o->bump);
     free(o->join);
     free(o->closed);
     free(o->key);

@@ -34,6 +34,7 @@ struct fs_options {
     char *invite_for;  /* invite --for: a time; "" */
     char *invite_uses; /* invite --uses: a number; "" */
     char *from;        /* init --from: a snapshot; "" */
+    char *bump;        /* init --bump-revision: a number; "" */
 
     /* Mount options. */
     bool allow_other;         /* default: yes when started by root */

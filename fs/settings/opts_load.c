@@ -22,9 +22,19 @@ enum {
 };
 #define ENV_PREFIX "QUORUMFS_"
 
+/* What is most likely wrong with a value, for the end of a sentence; or "". */
+static const char *hint_for(const char *name, const char *value)
+{
+    bool address = !strcmp(name, "listen") || !strcmp(name, "advertise");
+
+    if (*value == '"' || *value == '\'')
+        return "; leave out the quotes";
+    return address && *value != '[' && strchr(value, ':') != strrchr(value, ':') ? "; an IPv6 address stands in brackets, as [::1]" : "";
+}
+
 static int refuse(struct buf *why, const char *where, const char *name, const char *value, const char *allowed)
 {
-    buf_printf(why, "bad value \"%s\" for %s (%s): allowed is %s", value, name, where, allowed);
+    buf_printf(why, "bad value \"%s\" for %s (%s): allowed is %s%s", value, name, where, allowed, hint_for(name, value));
     return QE_INVAL;
 }
 

@@ -19,12 +19,13 @@ enum {
 
 int64_t feed_rest_ns(int64_t work_ns, int64_t covered, int64_t written, int64_t since_ns)
 {
-    int64_t rest_ns = REST * work_ns, gain_ns;
+    int64_t rest_ns = REST * work_ns;
+    double gain_ns; /* a page may cover the billion revisions that a restore has skipped */
 
     if (written == 0)
         return 0;
-    gain_ns = covered * since_ns / (GAIN * written);
-    rest_ns = gain_ns < rest_ns ? gain_ns : rest_ns;
+    gain_ns = (double)covered * (double)since_ns / (GAIN * (double)written);
+    rest_ns = gain_ns < (double)rest_ns ? (int64_t)gain_ns : rest_ns;
     return rest_ns < REST_MS_MAX * INT64_C(1000000) ? rest_ns : REST_MS_MAX * INT64_C(1000000);
 }
 

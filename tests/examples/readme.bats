@@ -58,6 +58,7 @@ stand_ins() {
     cat >"$QFS_ROOT/path/systemctl" <<E
 #!/bin/bash
 unit=\${!#} name=\${unit#quorumfs@}
+[ "\$1" != stop ] || exec umount "/mnt/\$name"
 mkdir -p "/mnt/\$name"
 exec \$(sed -n 's|^ExecStart=/usr/bin/||p' '$QFS_EXAMPLES/systemd/quorumfs@.service' | sed "s| -f | |; s|%i|\$name|g")
 E

@@ -1,7 +1,7 @@
 # The mounted tree as its users see it: its description as tests, one file a subject.
 file(MAKE_DIRECTORY ${QFS_TESTBIN})
 set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot tar differential barrier leases)
-list(APPEND QFS_MOUNT_TESTS directory below saved chain full)
+list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 
 if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_MOUNT_TESTS)

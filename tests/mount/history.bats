@@ -190,7 +190,7 @@ for i in range(2500): os.mknod("d/%04d" % i)'
     local r
     echo 1 >f; echo 2 >f; r=$(rev)
     local name
-    for name in 0 -1 x 01 1x head head- head-x head-1000000 2026-13-01 2026-02-30 2026-01-01T25:00Z 2026-01-01T00:00:00; do
+    for name in 0 -1 x 01 1x head- head-x head-1000000 2026-13-01 2026-02-30 2026-01-01T25:00Z 2026-01-01T00:00:00; do
         same "at/$name" "$(syscall access "$Q/at/$name" 0)" ENOENT
     done
     same future "$(syscall access "$Q/at/$((r + 1))" 0)" ERANGE

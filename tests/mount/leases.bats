@@ -93,7 +93,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     fails_with 'not permitted' rmdir "$L/a/keys"
     fails_with 'not permitted' rm "$L/a/ttl"
     fails_with 'not permitted' mv -T "$L/a" "$L/b"
-    same touch "$(syscall open "$L/new" 101)" EPERM
+    same touch "$(syscall open "$L/new" 101)" ENOENT
     same create "$(syscall open "$L/a/new" 101)" EPERM
     fails_with 'not permitted' chmod 700 "$L/a"
     fails_with 'not permitted' chown 1 "$L/a"
@@ -182,7 +182,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     exec 8<"$L/a"
     rmdir "$L/a"
     fails_with 'No such file' cat "$L/a/ttl"
-    fails_with 'not permitted' touch "$L/a"
+    fails_with 'No such file' touch "$L/a"
     fails_with 'Stale' python3 -c 'import os; os.utime(8)'
     exec 8<&-
 }

@@ -186,7 +186,7 @@ E
     holds "$N/.quorum/at/$r/${T##*/}/d/f" '1\n'
     same quota "$(cat "$N/.quorum/config/quota")" 3G
     same max-value "$(cat "$N/.quorum/config/max-value")" 2M
-    same revision "$(cat "$N/.quorum/revision")" "$(rev)"
+    same revision "$(cat "$N/.quorum/revision")" $(($(rev) + 1000000000))
     [ "$(setting_of "$N/.quorum/status" cluster)" != "$(setting_of "$Q/status" cluster)" ]
     echo new >"$N/g"
     same "revisions go on" "$(cat "$N/.quorum/revision")" $(($(rev) + 1))

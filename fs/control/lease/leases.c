@@ -553,6 +553,13 @@ static void leases_write(fuse_req_t req, fuse_ino_t node, const char *data, size
     control__write_lines(req, &to, data, size);
 }
 
+/* No file is made here. touch(1) tries that for a lease that has gone, and reports this error. */
+static void leases_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
+{
+    (void)name, (void)mode, (void)fi;
+    fuse_reply_err(req, is_root(parent) ? ENOENT : EPERM);
+}
+
 const struct control_view control__leases_view = {
     .refusal = EPERM,
     .lookup = leases_lookup,
@@ -563,6 +570,7 @@ const struct control_view control__leases_view = {
     .opendir = leases_opendir,
     .readdir = listing_readdir,
     .releasedir = listing_releasedir,
+    .create = leases_create,
     .mkdir = leases_mkdir,
     .rmdir = leases_rmdir,
 };

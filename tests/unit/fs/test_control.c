@@ -205,7 +205,8 @@ static void test_names_of_at(void **state)
     static const struct { const char *name; enum at_kind kind; int64_t value; } names[] = {
         {"1", AT_REVISION, 1}, {"1042", AT_REVISION, 1042}, {"0", AT_REVISION, 0}, {"01", AT_NOTHING, 0}, {"-1", AT_NOTHING, 0},
         {"1x", AT_NOTHING, 0}, {"", AT_NOTHING, 0}, {"9999999999999999999", AT_NOTHING, 0},
-        {"head-0", AT_HEAD, 0}, {"head-12", AT_HEAD, 12}, {"head-", AT_NOTHING, 0}, {"head-01", AT_NOTHING, 0}, {"head", AT_NOTHING, 0},
+        {"head-0", AT_HEAD, 0}, {"head-12", AT_HEAD, 12}, {"head-", AT_NOTHING, 0}, {"head-01", AT_NOTHING, 0}, {"head", AT_HEAD, 0},
+        {"1970-01-01T01:00:01+01:00", AT_TIME, 1000000000}, {"1970-01-01T00:00-0001", AT_TIME, INT64_C(60000000000)}, {"1970-01-01T01:00+1", AT_NOTHING, 0},
         {"1970-01-01T00:00:00Z", AT_TIME, 0}, {"2001-09-09T01:46:40Z", AT_TIME, INT64_C(1000000000000000000)},
         {"2001-09-09T01:46:40.25Z", AT_TIME, INT64_C(1000000000250000000)}, {"2001-09-09T01:46Z", AT_TIME, INT64_C(999999960000000000)},
         {"2001-09-09", AT_TIME, INT64_C(999993600000000000)}, {"2024-02-29", AT_TIME, INT64_C(1709164800000000000)},

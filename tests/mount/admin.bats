@@ -1,0 +1,41 @@
+#!/usr/bin/env bats
+# Mounting on machines that are a little different, and refusals that say what is the matter.
+load ../lib/harness
+load ../lib/alone
+
+as_nobody() { within 30 setpriv --reuid=65534 --regid=65534 --clear-groups ./program "$@"; }
+
+stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
+
+@test "mount returns where close_range is missing" {
+    # strace stays until the daemon ends; the file tells that the command has returned.
+    # shellcheck disable=SC2016
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 strace -f -o /dev/null --seccomp-bpf \
+        -e trace=close_range -e inject=close_range:error=ENOSYS \
+        sh -c '"$@" && touch returned' sh "$QUORUMFS" mount "$DIR" "$MNT" >/dev/null 2>&1 3>&- &
+    wait_until 30 test -e returned
+    stop_background
+    wait $!
+}
+
+@test "a user who is not root is told so by check and by invite" {
+    cp "$QUORUMFS" program
+    quorumfs init "$DIR" --closed yes --advertise 127.0.0.1:1
+    fails_with 'cannot be read: Permission denied' as_nobody check "$DIR"
+    daemon_start
+    fails_with 'only root' as_nobody invite "$MNT"
+}
+
+@test "quotes around a setting and an IPv6 address without brackets are named" {
+    mkdir "$DIR"
+    echo 'listen = "host1"' >"$DIR/quorumfs.conf"
+    fails_with 'leave out the quotes' quorumfs init "$DIR"
+    fails_with 'stands in brackets' quorumfs init "$DIR.2" --listen ::1
+}
+
+@test "why has the reason of a refused rmdir of a member, and touch finds no lease that has gone" {
+    daemon_start
+    fails_with busy rmdir "$MNT/.quorum/members/1"
+    grep -q '^members: the other members would have no healthy majority' "$MNT/.quorum/why"
+    fails_with 'No such file' touch "$MNT/.quorum/leases/gone"
+}

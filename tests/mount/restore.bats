@@ -1,0 +1,57 @@
+#!/usr/bin/env bats
+# Nothing goes back by a restore: the new cluster jumps over the revisions that the old one may have
+# given out, and keeps the history of the backup.
+load ../lib/harness
+load ../lib/alone
+
+token() { flock "$MNT/.quorum/locks/db" getfattr --absolute-names --only-values \
+    -n user.quorum "$MNT/.quorum/locks/db" | sed -n 's/^token: *//p'; }
+
+# restore OPTION...: $first and $backup are revisions of the backup; $lost and $last_token came later.
+restore() {
+    daemon_start --retain revisions:100
+    save "$MNT/f" first
+    first=$(rev)
+    save "$MNT/f" second
+    backup=$(rev)
+    cp "$MNT/.quorum/snapshot.db" backup.db
+    save "$MNT/f" lost
+    lost=$(rev)
+    last_token=$(token)
+    daemon_stop
+    DIR=$S/new
+    quorumfs init "$DIR" --from "$S/backup.db" "$@"
+    daemon_start
+    cd "$MNT/.quorum" || return 1
+}
+
+@test "tokens grow, a watcher of the lost revisions is told, and the backup's history stays" {
+    restore
+    same revision "$(rev)" $((backup + 1000000000))
+    (($(token) > last_token))
+    for _ in 1 2 3; do save "$MNT/g" new; done
+    fails_with 'Stale file handle' head -n 1 "since/$lost/.events"
+    fails_with 'Stale file handle' cat "at/$lost/f"
+    same "what follows the backup" "$(within 10 head -n 1 "since/$backup/.events")" \
+        "$((backup + 1000000000))"$'\tattrib\t.\t'"restored $backup"
+    holds "at/$first/f" 'first\n'
+    same "counting back" "$(readlink "at/head-$(($(rev) - 1000000000 - backup + 1))")" "$backup"
+    daemon_stop
+    quorumfs check "$DIR"
+}
+
+@test "retain counts the revisions that there are, and not those that were skipped" {
+    restore
+    mkdir "$MNT"/d{1..50}
+    echo revisions:40 >config/retain
+    compacted() { (($(cat compact) > 0)); }
+    wait_until 30 compacted
+    same "the first compaction" "$(cat compact)" $(($(rev) - 40))
+}
+
+@test "the jump can be chosen, or left out" {
+    restore --bump-revision 0
+    same revision "$(rev)" "$backup"
+    fails_with '"1e9" for --bump-revision' quorumfs init "$S/x" --from "$DIR" --bump-revision 1e9
+    fails_with 'needs --from' quorumfs init "$S/x" --bump-revision 5
+}
