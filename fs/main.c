@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/cmd/below.h"
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
 #include "fs/cmd/preflight.h"
@@ -102,6 +103,10 @@ static int look_at_dir(struct fs_options *o, struct buf *why)
         buf_printf(why, "\"%s\" is no data directory of quorumfs: it holds \"%s\"", o->dir, what.len ? buf_cstr(&what) : "something else");
         err = QE_NOTEMPTY;
         break;
+    case REPLICA_DIR_JOINING:
+        buf_printf(why, REPLICA_JOIN_UNFINISHED, o->dir);
+        err = QE_NOCLUSTER;
+        break;
     case REPLICA_DIR_MISSING:
     case REPLICA_DIR_EMPTY:
         if (!o->create) {
@@ -145,15 +150,20 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
     if (o->fake)
         return 0;
     *made = o->create;
-    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, made, why) || preflight_apart(o->dir, o->mountpoint, why) ||
-        look_at_dir(o, why))
+    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, made, &o->dead_mount, why) || preflight_apart(o->dir, o->mountpoint, why))
         return OPTS_EXIT_FAILED;
-    if (o->create && *o->listen && replica_may_listen(o->listen, true, why)) /* a closed cluster may, and an open one is told later */
+    if (!*made && !o->dead_mount)
+        below_guard(o); /* also if the start fails */
+    if (look_at_dir(o, why))
+        return OPTS_EXIT_FAILED;
+    if (o->create && *o->listen && replica_may_listen(o->listen, true, why)) /* a new cluster that needs TLS gets it */
         return OPTS_EXIT_FAILED;
     if (o->create && preflight_make_dir(o->dir, why))
         return OPTS_EXIT_FAILED;
     if (preflight_writable(o->dir, why))
         return OPTS_EXIT_FAILED;
+    if (*made)
+        below_guard(o); /* not sooner: a refused mount removes it again */
     preflight_warn();
     return 0;
 }

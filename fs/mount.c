@@ -14,6 +14,8 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/cmd/below.h"
+#include "fs/cmd/preflight.h"
 #include "fs/commit/close.h"
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
@@ -331,6 +333,7 @@ static int member_open(struct fs *fs)
 static void member_close(struct fs *fs)
 {
     fs->stage = FS_STOPPED;
+    fuse_session_exit(fs->se); /* else libfuse logs each change that the kernel takes no more */
     if (fs->reader)
         store_reader_close(fs->reader);
     if (fs->replica)
@@ -341,7 +344,15 @@ static void member_close(struct fs *fs)
 
 static int device_open(struct fs *fs)
 {
-    return device_mount(fs, mount_of(fs)->why);
+    struct buf *why = mount_of(fs)->why;
+    int err = fs->opt->dead_mount ? preflight_unmount_dead(fs->opt->mountpoint, why) : 0;
+
+    if (!err && fs->opt->dead_mount) {
+        if (!fs->opt->foreground)
+            fprintf(stderr, "quorumfs: took away the mount of a daemon that died\n");
+        below_guard(fs->opt);
+    }
+    return err ? err : device_mount(fs, why);
 }
 
 /* The parts of a mount in the order in which they are opened. They are closed in the opposite order,
@@ -540,6 +551,7 @@ static int mount_tick(struct fs *fs)
     const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs)};
     int wait_ms = -1;
 
+    control_warn(fs);
     for (size_t i = 0; i < sizeof ticks / sizeof *ticks; i++)
         if (ticks[i] >= 0 && (wait_ms < 0 || ticks[i] < wait_ms))
             wait_ms = ticks[i];

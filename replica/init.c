@@ -307,15 +307,27 @@ static int lock_source(const struct replica_init *init, struct dir *source, stru
     return err ? err : dir_lock_readonly(source, why);
 }
 
+/* With the lock held: whether a new cluster may be made in the directory. */
+static int check_empty(const char *dir, struct buf *why)
+{
+    enum replica_dir_state state = dir_state(dir, NULL);
+
+    if (state == REPLICA_DIR_READY)
+        buf_printf(why, "\"%s\" holds a cluster already", dir);
+    else if (state == REPLICA_DIR_JOINING)
+        buf_printf(why, REPLICA_JOIN_UNFINISHED, dir);
+    return state == REPLICA_DIR_READY ? QE_EXIST : state == REPLICA_DIR_JOINING ? QE_INVAL : 0;
+}
+
 int replica_init(const struct replica_init *init, struct buf *why)
 {
     struct store_member members[REPLICA_VOTERS_MAX];
     struct dir d = {.lock_fd = -1}, source = {.lock_fd = -1};
     struct salvage salvage = {.source = &source, .into = &d};
-    struct store_initial initial = {.from = init->from, .root_uid = init->root_uid, .root_gid = init->root_gid, .settings = init->settings,
+    struct store_initial initial = {.from = init->from, .bump = init->bump, .root_uid = init->root_uid, .root_gid = init->root_gid, .settings = init->settings,
                                     .n_settings = init->n_settings, .members = members, .n_members = init->n_members ? init->n_members : 1,
                                     .time_ns = init->n_members ? BEGINNING_NS : clock_realtime_ns(),
-                                    .catch_up = salvage_apply, .catch_up_data = &salvage};
+                                    .open_as_from = init->stays_closed && !init->closed, .catch_up = salvage_apply, .catch_up_data = &salvage};
     struct dir_identity id;
     struct keys keys = {.key = NULL};
     uint8_t prints[REPLICA_VOTERS_MAX][STORE_KEY_SIZE];
@@ -335,10 +347,8 @@ int replica_init(const struct replica_init *init, struct buf *why)
         err = dir_init(&d, init->dir);
     if (!err)
         err = dir_lock(&d, 0, why);
-    if (!err && dir_state(init->dir, &what) == REPLICA_DIR_READY) {
-        buf_printf(why, "\"%s\" holds a cluster already", init->dir);
-        err = QE_EXIST;
-    }
+    if (!err)
+        err = check_empty(init->dir, why);
     empty = !err;
     if (!err)
         err = lock_source(init, &source, why);
@@ -346,9 +356,9 @@ int replica_init(const struct replica_init *init, struct buf *why)
         err = make_prints(init, members, init->n_members, prints);
     if (!err)
         err = make_identity(init, &initial, &id, why);
-    if (!err && (init->closed || init->secret_len))
+    if (!err && (init->closed || init->stays_closed || init->secret_len))
         err = make_keys(init, &id, &keys);
-    if (!err && init->closed) {
+    if (!err && (init->closed || init->stays_closed)) {
         err = keys_print(keys.key, prints[0]);
         members[0].key = prints[0];
     }

@@ -16,7 +16,7 @@ enum generic {
     GENERIC_KERNEL, /* the kernel gets it */
     GENERIC_ROOTS,  /* the same, but only root may ask for it */
     GENERIC_RO, GENERIC_RW, GENERIC_ALLOW_OTHER, GENERIC_DEFAULT_PERMISSIONS,
-    GENERIC_CREATE, GENERIC_NOCREATE, GENERIC_SHOW_CONTROL,
+    GENERIC_CREATE, GENERIC_NOCREATE, GENERIC_SHOW_CONTROL, GENERIC_PROTECT, GENERIC_NOPROTECT,
 };
 
 static const struct { const char *name; enum generic what; } generics[] = {
@@ -33,6 +33,7 @@ static const struct { const char *name; enum generic what; } generics[] = {
     {"loud", GENERIC_IGNORE},
     {"allow_other", GENERIC_ALLOW_OTHER}, {"default_permissions", GENERIC_DEFAULT_PERMISSIONS},
     {"create", GENERIC_CREATE}, {"nocreate", GENERIC_NOCREATE}, {"show-control", GENERIC_SHOW_CONTROL},
+    {"protect", GENERIC_PROTECT}, {"noprotect", GENERIC_NOPROTECT},
 };
 /* Words that other programs keep in fstab for themselves. */
 static const char *const foreign_prefixes[] = {"x-", "X-", "comment=", "user=", "uhelper="};
@@ -111,6 +112,8 @@ static int take_generic(struct cmdline *c, const char *name, enum generic what)
     case GENERIC_CREATE: o->create = true; break;
     case GENERIC_NOCREATE: o->create = false; break;
     case GENERIC_SHOW_CONTROL: o->show_control = true; break;
+    case GENERIC_PROTECT: o->protect = OPTS_PROTECT_YES; break;
+    case GENERIC_NOPROTECT: o->protect = OPTS_PROTECT_NO; break;
     }
     return 0;
 }
@@ -134,7 +137,7 @@ static int take_option(struct cmdline *c, char *opt)
         snprintf(where, sizeof where, "-o %s", opt);
         return take_setting(c, opt, eq + 1, where);
     }
-    buf_printf(c->why, "unknown mount option \"%s\": allowed are create, nocreate, show-control, ro, allow_other, default_permissions, "
+    buf_printf(c->why, "unknown mount option \"%s\": allowed are create, nocreate, protect, noprotect, show-control, ro, allow_other, default_permissions, "
                        "the generic ones of mount(8), and with =VALUE ", opt);
     opts_list_names(c->why);
     return OPTS_EXIT_USAGE;
@@ -169,7 +172,7 @@ static int take_own_option(struct cmdline *c, const char *name, const char *valu
     const struct { enum opts_command command; const char *name; char **to; } options[] = {
         {OPTS_INIT, "cluster", &c->o->cluster_list}, {OPTS_INIT, "token", &c->o->token}, {OPTS_INIT, "from", &c->o->from},
         {OPTS_INIT, "join", &c->o->join}, {OPTS_INIT, "closed", &c->o->closed}, {OPTS_INIT, "key", &c->o->key}, {OPTS_INVITE, "for", &c->o->invite_for},
-        {OPTS_INVITE, "uses", &c->o->invite_uses}};
+        {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}};
 
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         if (options[i].command != c->command || strcmp(name, options[i].name) != 0)
@@ -340,7 +343,7 @@ int opts_parse(int argc, char *const argv[], struct fs_options *o, enum opts_com
     if (set_string(&c, &o->kernel_opts, "") || set_string(&c, &o->namespace, "") || set_string(&c, &o->listen, "") || set_string(&c, &o->advertise, "") ||
         set_string(&c, &o->tls_ca, "") || set_string(&c, &o->tls_cert, "") || set_string(&c, &o->tls_key, "") ||
         set_string(&c, &o->cluster_list, "") || set_string(&c, &o->token, "") || set_string(&c, &o->from, "") || set_string(&c, &o->join, "") || set_string(&c, &o->closed, "") || set_string(&c, &o->key, "") ||
-        set_string(&c, &o->invite_for, "") || set_string(&c, &o->invite_uses, ""))
+        set_string(&c, &o->invite_for, "") || set_string(&c, &o->invite_uses, "") || set_string(&c, &o->bump, ""))
         return OPTS_EXIT_FAILED;
     if (argc > 2 && !strcmp(argv[1], "help") && *argv[2] != '-' && !find_command(argv[2], &c.command))
         return usage(&c, "unknown command \"%s\": allowed are " COMMANDS, argv[2]);

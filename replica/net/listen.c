@@ -173,8 +173,8 @@ static int resolve(const struct address *a, bool insecure, const char *text, str
     }
     if (insecure || address_is_loopback((struct sockaddr *)out))
         return 0;
-    buf_printf(why, "cannot listen on \"%s\": without TLS, members speak in the clear and trust whoever reaches them, so only a loopback "
-               "address is allowed; insecure = yes allows others", text);
+    buf_printf(why, "cannot listen on \"%s\": without TLS everybody who reaches that address could read and change the tree, and "
+               "insecure = yes is not set", text);
     return QE_PERM;
 }
 
@@ -225,6 +225,20 @@ int replica_may_listen(const char *address, bool insecure, struct buf *why)
     return err;
 }
 
+bool replica_port_is_taken(const char *address)
+{
+    struct sockaddr_storage sa;
+    struct buf ignored = {0};
+    int fd = where_to_listen(address, true, &sa, &ignored) ? -1 : socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    bool taken = fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) /* as libuv does */ &&
+                 bind(fd, (struct sockaddr *)&sa, sizeof sa) && errno == EADDRINUSE;
+
+    if (fd >= 0)
+        close(fd);
+    buf_fini(&ignored);
+    return taken;
+}
+
 void listener_has_key(struct listener *l, const struct tls_side *side)
 {
     l->side = side;
@@ -241,12 +255,12 @@ static void warn_of_loopback(const char *address, const struct sockaddr_storage 
                  a.host, a.port, a.host, a.port);
 }
 
-int listener_open(uv_loop_t *loop, const char *address, bool insecure, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
+int listener_open(uv_loop_t *loop, const char *address, bool beyond, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
                   struct listener **out, struct buf *why)
 {
     struct sockaddr_storage sa;
     struct listener *l;
-    int rv = where_to_listen(address, insecure || side, &sa, why);
+    int rv = where_to_listen(address, beyond, &sa, why);
 
     if (rv)
         return rv;
