@@ -72,6 +72,7 @@ add_library(qfs_fs STATIC
     file/edits.c
     file/handle.c
     file/inode.c
+    file/mirror.c
     file/pages.c
     file/program.c
     file/sharing.c

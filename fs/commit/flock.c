@@ -27,6 +27,7 @@
 #include <utlist.h>
 
 #include "fs/commit/commit.h"
+#include "fs/commit/locked.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/wait/pending.h"
@@ -267,7 +268,7 @@ static void ask(fuse_req_t req, struct file_lock *l, bool wait)
     if (l->h->in->creation)
         commit_create(l->h, asking_ready, l);
     else if (gives_up_exclusive(l))
-        commit_process(l->h, asking_ready, l);
+        locked_commit(l->h, asking_ready, l);
     else
         asking_ready(l->fs, l, 0);
 }
@@ -396,7 +397,7 @@ static void release(fuse_req_t req, const struct file_lock *what)
     r->start = what->start;
     r->end = what->end;
     handle_ref(r->h);
-    commit_process(r->h, release_now, r);
+    locked_commit(r->h, release_now, r);
 }
 
 bool flock_wants_flush(const struct fs *fs)

@@ -103,10 +103,10 @@ static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, cons
         if ((a->getattr.getattr_flags & FUSE_GETATTR_FH) && locked_by((struct handle *)(uintptr_t)a->getattr.fh))
             return waits_to_use(a->getattr.fh);
         return locked_before_size(in, (pid_t)h->pid);
-    case FUSE_SETATTR:
-        if (!(a->setattr.valid & FATTR_SIZE))
-            return false;
-        return a->setattr.valid & FATTR_FH ? waits_to_use(a->setattr.fh) : locked_before_cut(in, (pid_t)h->pid);
+    case FUSE_SETATTR: /* it only has to come behind them; and the kernel writes no pages back until it is answered */
+        if (a->setattr.valid & FATTR_SIZE)
+            (void)(a->setattr.valid & FATTR_FH ? waits_to_use(a->setattr.fh) : locked_before_cut(in, (pid_t)h->pid));
+        return false;
     case FUSE_OPEN:
         return (a->open.flags & O_TRUNC) && locked_before_cut(in, (pid_t)h->pid);
     default:

@@ -1,14 +1,22 @@
 #include "fs/commit/locked.h"
 
-#include "fs/commit/commit.h"
+#include <stdlib.h>
+
 #include "fs/commit/flock_parts.h"
+#include "fs/host/kernel.h"
 #include "fs/host/proc.h"
+#include "fs/wait/work.h"
 
 /* ---- Who takes part ---- */
 
 static const struct file_lock *locks_of(const struct inode *in)
 {
     return in->real ? in->real->locks : in->locks;
+}
+
+bool locked_at_all(const struct inode *in)
+{
+    return locks_of(in);
 }
 
 /* The owner is the process that took the lock, or that opened the file. Writers of its session take
@@ -26,6 +34,8 @@ const struct file_lock *locked_by(const struct handle *h)
 
     while (l && !(h->n_locks ? l->h == h : covers(l, h->tgid, h->session, h->writable)))
         l = l->next;
+    if (!l && h->has_pages && (h->dirty || h->in_flight)) /* the pages may be any holder's */
+        return locks_of(h->in);
     return l;
 }
 
@@ -44,12 +54,23 @@ static bool is_writer(const struct handle *h)
     return (h->dirty || h->in_flight) && locked_by(h);
 }
 
-const struct handle *locked_writer(const struct inode *in)
+struct handle *locked_writer(const struct inode *in)
 {
-    for (const struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h))
-        if (is_writer(h))
-            return h;
-    return NULL;
+    struct handle *writer = NULL;
+
+    for (struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h))
+        if (is_writer(h) && (!writer || (h->dirty && !writer->dirty)))
+            writer = h;
+    return writer;
+}
+
+struct handle *locked_pager(struct handle *h, bool writes)
+{
+    struct handle *writer = locked_writer(h->in);
+
+    if (!writer || !writer->readable || writer->released)
+        return h;
+    return writes || writer->has_pages || locked_by(h) ? writer : h;
 }
 
 bool locked_asks_as(const struct handle *writer, pid_t tid)
@@ -117,4 +138,52 @@ bool locked_before_size(struct inode *in, pid_t tid)
         writer = h;
     }
     return writer && !stays_private(writer, tid) && commit_others(in, NULL);
+}
+
+/* ---- The end of a lock ---- */
+
+struct flushing {
+    struct handle *h; /* the caller has a reference */
+    fuse_ino_t node;
+    commit_then_cb then;
+    void *data;
+};
+
+/* On a worker's thread. The kernel writes changed pages back before it drops them. */
+static int flush_run(struct fs *fs, struct store_reader *reader, void *data)
+{
+    const struct flushing *f = data;
+
+    (void)reader;
+    kernel_drop_file(fs, f->node);
+    return 0;
+}
+
+static void flushed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct flushing *f = data;
+
+    (void)req, (void)rev, (void)ino;
+    if (err || fs->stage == FS_STOPPED)
+        f->then(fs, f->data, err ? err : QE_SHUTDOWN);
+    else
+        commit_process(f->h, f->then, f->data);
+    free(f);
+}
+
+void locked_commit(struct handle *h, commit_then_cb then, void *data)
+{
+    struct flushing *f;
+
+    if (!h->in->mapped) {
+        commit_process(h, then, data);
+        return;
+    }
+    f = malloc(sizeof *f);
+    if (!f) {
+        then(h->fs, data, QE_NOMEM);
+        return;
+    }
+    *f = (struct flushing){h, h->in->node, then, data};
+    work_start(h->fs, flush_run, NULL, flushed, f);
 }

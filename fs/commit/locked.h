@@ -8,20 +8,27 @@
 #ifndef QFS_FS_LOCKED_H
 #define QFS_FS_LOCKED_H
 
-#include "fs/file/handle.h"
+#include "fs/commit/commit.h"
 
 struct file_lock;
 
+bool locked_at_all(const struct inode *in); /* a process of this member holds a lock on the file */
 /* The lock in which an open file takes part; its own lock, if it has one. NULL: there is none. */
 const struct file_lock *locked_by(const struct handle *h);
 /* An open file that takes part in a lock and has written what is not committed; or NULL. */
-const struct handle *locked_writer(const struct inode *in);
+struct handle *locked_writer(const struct inode *in);
+/* The open file that serves a page which the kernel reads or writes through `h`. All mappings of a
+ * file share its pages, and the kernel takes any open file for them. They cannot wait for a commit.
+ * So they go to the open file that has written last, and stay in order with its edits. */
+struct handle *locked_pager(struct handle *h, bool writes);
+/* Commits all that the owner has written, also to the pages of mappings: its lock is to end. */
+void locked_commit(struct handle *h, commit_then_cb then, void *data);
 /* Whether a thread that asks for attributes is to be told what `writer` has written. */
 bool locked_asks_as(const struct handle *writer, pid_t tid);
 /* Moves an open file that takes part in a lock to the newest version. 0 or QE_*. */
 int locked_catch_up(struct handle *h);
 
-/* These begin the commits that have to come before a request. True: it has to wait for them. */
+/* These begin the commits that have to come before a request. True: they are on their way. */
 bool locked_before_use(struct handle *h);             /* it reads or writes through `h` */
 bool locked_before_cut(struct inode *in, pid_t tid);  /* it truncates the file by name */
 bool locked_before_size(struct inode *in, pid_t tid); /* it asks for the size */

@@ -256,6 +256,8 @@ static int handle_advance(struct handle *h)
     return 0;
 }
 
+static int handle_make_view(struct handle *h);
+
 int handle_catch_up(struct handle *h)
 {
     struct store_attr attr;
@@ -264,8 +266,8 @@ int handle_catch_up(struct handle *h)
     if (err) /* its own commit may be in the store or not; or the file was deleted */
         return err == QE_NOENT ? 0 : err;
     if (h->base_old || (h->readable ? !h->base || h->base->id != attr.content : h->store_size != attr.size))
-        return handle_advance(h);
-    return 0;
+        err = handle_advance(h);
+    return !err && h->dirty && h->readable ? handle_make_view(h) : err; /* it is shown while the edits are on their way */
 }
 
 static bool is_clean_reader(const struct handle *h)
@@ -420,6 +422,7 @@ int handle_write(struct handle *h, const void *data, size_t size, off_t off, boo
     h->kills_priv = h->uid != 0;
     if (!paged || !h->dirty) /* a page was written to earlier than the kernel tells: a time that utimens has set since stays */
         handle_touched(h);
+    h->has_pages = paged || (h->has_pages && (h->dirty || h->in_flight));
     h->dirty = h->wrote = true;
     handle_count(h);
     return 0;
@@ -581,6 +584,10 @@ int handle_read_page(struct handle *h, size_t size, off_t off, const void **data
     struct store_attr attr;
     int err = QE_NOENT;
 
+    if (!h->dirty && h->in_flight && h->has_view) {
+        handle_slice(&h->view, size, off, data, len);
+        return 0;
+    }
     if (!h->dirty && !(h->peeks && h->has_view) && !creation_is_hidden(h->fs, h->in))
         err = content_load(h->fs, h->in, h->uid, &c, &attr);
     if (err) /* it is shown edits, or the file was deleted: as read(2) */

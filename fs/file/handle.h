@@ -62,6 +62,7 @@ struct handle {
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
     bool wrote;         /* a WRITE since the last commit */
+    bool has_pages;     /* its edits, or commits on their way, have pages of a shared mapping */
     bool lent;          /* since the last commit another process than the opener has written */
     bool flushed;       /* some process has closed a descriptor of it, so some process had one */
     int failed;         /* edits that were acknowledged are lost: what writes, unlocks and closes return */

@@ -4,6 +4,7 @@
 #include <utlist.h>
 
 #include "fs/file/handle.h"
+#include "fs/file/mirror.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
 #include "fs/host/kernel.h"
@@ -27,6 +28,7 @@ static void inode_free(struct fs *fs, struct inode *in)
         pages_unmapped(fs, in);
     if (in->creation)
         creation_free(fs, in->creation);
+    buf_fini(&in->mirror);
     free(in->kept);
     free(in);
 }
@@ -103,6 +105,7 @@ void inode_unused(struct fs *fs, struct inode *in)
 
     if (!in->handles) {
         program_unpin(in);
+        mirror_free(fs, in);
         free(in->kept);
         in->kept = NULL;
     }

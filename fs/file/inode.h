@@ -47,6 +47,8 @@ struct inode {
     size_t n_late;                /* commits on their way for which no close waits: late.c */
     struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */
+    struct buf mirror;            /* of the kernel's pages: mirror.h */
+    size_t mirror_counted;        /* what content_count knows of it */
     struct content *program;      /* a reference; the content that its pages show, or NULL: program.h */
     bool runs;                    /* that content is executed or mapped */
     struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */

@@ -9,7 +9,8 @@
 /* A file of which the kernel may have pages. */
 struct mapped {
     uint64_t ino;    /* key: number in the store */
-    fuse_ino_t node; /* the kernel's number; another one if the file has an alias */
+    fuse_ino_t *nodes; /* owned; the kernel's numbers: several if the file has aliases */
+    size_t n, cap;
     UT_hash_handle hh;
 };
 
@@ -36,6 +37,7 @@ void pages_close(struct fs *fs)
         return;
     HASH_ITER(hh, fs->pages->mapped, m, tmp) {
         HASH_DEL(fs->pages->mapped, m);
+        free(m->nodes);
         free(m);
     }
     pthread_mutex_destroy(&fs->pages->lock);
@@ -43,63 +45,86 @@ void pages_close(struct fs *fs)
     fs->pages = NULL;
 }
 
+/* Finds or makes the entry of a file. NULL: out of memory. Under the lock. */
+static struct mapped *mapped_for(struct pages *c, uint64_t ino)
+{
+    struct mapped *m;
+
+    HASH_FIND(hh, c->mapped, &ino, sizeof ino, m);
+    if (m || !(m = calloc(1, sizeof *m)))
+        return m;
+    m->ino = ino;
+    HASH_ADD(hh, c->mapped, ino, sizeof m->ino, m);
+    if (!m->hh.tbl) {
+        free(m);
+        return NULL;
+    }
+    atomic_fetch_add(&c->n_mapped, 1);
+    return m;
+}
+
+/* Takes a node out of the entry of `ino`. The last one takes its place. Under the lock. */
+static void mapped_remove(struct pages *c, uint64_t ino, fuse_ino_t node)
+{
+    struct mapped *m;
+
+    HASH_FIND(hh, c->mapped, &ino, sizeof ino, m);
+    for (size_t i = 0; m && i < m->n; i++)
+        if (m->nodes[i] == node)
+            m->nodes[i] = m->nodes[--m->n];
+    if (!m || m->n)
+        return;
+    HASH_DEL(c->mapped, m);
+    atomic_fetch_sub(&c->n_mapped, 1);
+    free(m->nodes);
+    free(m);
+}
+
 void pages_mapped(struct fs *fs, struct inode *in)
 {
     struct pages *c = fs->pages;
     struct mapped *m;
+    int err;
 
-    in->mapped = true;
     pthread_mutex_lock(&c->lock);
-    HASH_FIND(hh, c->mapped, &in->ino, sizeof in->ino, m);
-    if (!m && (m = calloc(1, sizeof *m))) {
-        m->ino = m->node = in->ino;
-        HASH_ADD(hh, c->mapped, ino, sizeof m->ino, m);
-        if (m->hh.tbl) {
-            atomic_fetch_add(&c->n_mapped, 1);
-        } else {
-            free(m);
-            m = NULL;
-        }
-    }
-    if (m && in->node != in->ino)
-        m->node = in->node;
+    if (in->mapped) /* it was a file in the making, whose number was that of its node */
+        mapped_remove(c, in->node, in->node);
+    in->mapped = true;
+    m = mapped_for(c, in->ino);
+    err = m ? ARRAY_RESERVE(m->nodes, m->cap, m->n + 1) : QE_NOMEM;
+    if (!err)
+        m->nodes[m->n++] = in->node;
     pthread_mutex_unlock(&c->lock);
-    if (!m)
+    if (err)
         log_warn("mount", "out of memory: a mapping of inode %llu will not show what other members write", (unsigned long long)in->ino);
 }
 
 void pages_unmapped(struct fs *fs, const struct inode *in)
 {
-    struct pages *c = fs->pages;
-    struct mapped *m;
-
-    pthread_mutex_lock(&c->lock);
-    HASH_FIND(hh, c->mapped, &in->ino, sizeof in->ino, m);
-    if (m) {
-        HASH_DEL(c->mapped, m);
-        atomic_fetch_sub(&c->n_mapped, 1);
-        free(m);
-    }
-    pthread_mutex_unlock(&c->lock);
+    pthread_mutex_lock(&fs->pages->lock);
+    mapped_remove(fs->pages, in->ino, in->node);
+    pthread_mutex_unlock(&fs->pages->lock);
 }
 
-/* The store thread, for which the FUSE loop never waits. */
+/* The store thread, for which the FUSE loop never waits. It goes backwards, so that it misses no node
+ * when one is removed meanwhile. */
 static void pages_drop(struct fs *fs, uint64_t ino)
 {
     struct pages *c = fs->pages;
-    fuse_ino_t node = 0;
-    struct mapped *m;
 
-    pthread_mutex_lock(&c->lock);
-    HASH_FIND(hh, c->mapped, &ino, sizeof ino, m);
-    if (m)
-        node = m->node;
-    pthread_mutex_unlock(&c->lock);
-    if (!node)
-        return;
-    kernel_drop_file(fs, ino);
-    if (node != ino)
-        kernel_drop_file(fs, node);
+    for (size_t left = SIZE_MAX; left;) {
+        fuse_ino_t node = 0;
+        struct mapped *m;
+
+        pthread_mutex_lock(&c->lock);
+        HASH_FIND(hh, c->mapped, &ino, sizeof ino, m);
+        left = !m ? 0 : m->n < left ? m->n : left;
+        if (left)
+            node = m->nodes[--left];
+        pthread_mutex_unlock(&c->lock);
+        if (node)
+            kernel_drop_file(fs, node);
+    }
 }
 
 void pages_changed(struct fs *fs, const struct store_change *changes, size_t n)

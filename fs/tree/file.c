@@ -14,6 +14,7 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
+#include "fs/file/mirror.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
 #include "fs/host/kernel.h"
@@ -392,14 +393,16 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
 {
     const void *data;
     size_t len;
-    struct handle *h = file_handle(fi);
+    struct handle *h = kernel_reads_page(fi) ? locked_pager(file_handle(fi), false) : file_handle(fi);
     int err = file_may_read(h);
 
     (void)node;
-    if (kernel_reads_page(fi) && !h->in->mapped)
-        pages_mapped(fs_of(req), h->in);
+    if (kernel_reads_page(fi) && !file_handle(fi)->in->mapped)
+        pages_mapped(fs_of(req), file_handle(fi)->in);
     if (!err)
         err = (kernel_reads_page(fi) ? program_read_page : handle_read)(h, size, off, &data, &len);
+    if (!err && kernel_reads_page(fi))
+        err = mirror_note(file_handle(fi), off, size, data, len);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
@@ -425,16 +428,40 @@ static void file_put(fuse_req_t req, struct handle *h, const void *data, size_t 
         fuse_reply_write(req, size);
 }
 
+/* A page of a shared mapping. Under a lock it changes only the bytes that were changed in it. */
+static void file_put_page(fuse_req_t req, struct handle *mapper, const void *data, size_t size, off_t off)
+{
+    struct handle *h = locked_pager(mapper, true);
+    const bool locked = locked_at_all(h->in);
+    struct buf merged = {0};
+    int err = locked ? handle_catch_up(h) : 0; /* it takes part from now on */
+
+    if (!mapper->in->mapped)
+        pages_mapped(h->fs, mapper->in);
+    if (!err && locked)
+        err = mirror_merge(mapper->in, h, off, data, size, &merged);
+    if (!err)
+        err = mirror_note(mapper, off, size, data, size);
+    if (err) {
+        handle_lose_edits(h, err); /* no call of the program waits for this answer */
+        fuse_reply_err(req, fs_errno(err));
+    } else {
+        file_put(req, h, merged.len ? merged.data : data, size, off, true, false);
+    }
+    buf_fini(&merged);
+}
+
 void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct handle *h = file_handle(fi);
 
     (void)node;
-    if (fi->writepage && !h->in->mapped)
-        pages_mapped(h->fs, h->in);
-    if (!fi->writepage)
-        h->append = fi->flags & O_APPEND; /* as it is now: fcntl(2) can change it */
-    file_put(req, h, data, size, off, fi->writepage, (h->sync || fi->flags & O_DSYNC) && !fi->writepage); /* pwritev2(2) has RWF_DSYNC */
+    if (fi->writepage) {
+        file_put_page(req, h, data, size, off);
+        return;
+    }
+    h->append = fi->flags & O_APPEND; /* as it is now: fcntl(2) can change it */
+    file_put(req, h, data, size, off, false, h->sync || fi->flags & O_DSYNC); /* pwritev2(2) has RWF_DSYNC */
 }
 
 /* copy_file_range(2) copies no further than the size that the kernel knows, which is that of the

@@ -222,7 +222,7 @@ static int decode_entries(const uint8_t *cluster_id, const Qfs__RaftMessage *h, 
             return QE_CORRUPT;
         at += h->entry_len[i];
     }
-    if (at != f->payload_len)
+    if (at != f->payload_len || (n > 0 && at == 0)) /* then there is no payload to point into */
         return QE_CORRUPT;
     at = 0;
     for (size_t i = 0; i < n; at += h->entry_len[i++]) {

@@ -97,7 +97,7 @@ static void take(int kind, struct buf *b)
         if (invite_read(buf_cstr(b), &i, &why) && !why.len)
             abort(); /* refused without a word */
     } else {
-        take_chain(b->data, b->len);
+        take_chain((const uint8_t *)buf_cstr(b), b->len);
     }
     buf_fini(&why);
 }

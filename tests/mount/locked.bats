@@ -151,6 +151,10 @@ E
     within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mailboxes.py" 3 "$T"
 }
 
+@test "counters in a shared mapping, each under its own lock, lose nothing" {
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 20 300)" "$T"
+}
+
 @test "a symbolic link that is replaced is never missing" {
     put target v
     ln -s target link
