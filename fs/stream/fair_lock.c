@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "store/base/clock.h"
+
 void fair_lock_init(struct fair_lock *l)
 {
     pthread_mutex_init(&l->mutex, NULL);
@@ -44,21 +46,20 @@ void fair_lock_drop(struct fair_lock *l)
     pthread_mutex_unlock(&l->mutex);
 }
 
-int fair_lock_wait_unlocking(struct fair_lock *l, pthread_cond_t *cond,
-                             const struct timespec *until)
+bool fair_lock_wait_unlocking(struct fair_lock *l, pthread_cond_t *cond, int64_t until_ns)
 {
-    int err;
+    bool in_time;
 
     assert(fair_lock_is_held(l));
     atomic_store(&l->holder, 0);
-    err = until ? pthread_cond_timedwait(cond, &l->mutex, until)
-                : pthread_cond_wait(cond, &l->mutex);
+    in_time = until_ns == INT64_MAX ? !pthread_cond_wait(cond, &l->mutex)
+                                    : cond_wait_until(cond, &l->mutex, until_ns);
     atomic_store(&l->holder, pthread_self());
-    return err;
+    return in_time;
 }
 
 void fair_lock_yield_unlocking(struct fair_lock *l)
 {
     if (atomic_load(&l->claims) > 0)
-        (void)fair_lock_wait_unlocking(l, &l->claimed, NULL);
+        (void)fair_lock_wait_unlocking(l, &l->claimed, INT64_MAX);
 }

@@ -9,7 +9,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
-#include <time.h>
+#include <stdint.h>
 
 struct fair_lock {
     pthread_mutex_t mutex;
@@ -27,10 +27,8 @@ void fair_lock_claim(struct fair_lock *l); /* everybody else */
 void fair_lock_drop(struct fair_lock *l);
 
 /* Called with the lock, which is not held meanwhile. The first lets a thread have it that claims
- * it. The second waits for `cond`, at most until `until` (NULL: for ever), when it returns
- * ETIMEDOUT. */
+ * it. The second waits for `cond` as cond_wait_until does; with INT64_MAX, for ever. */
 void fair_lock_yield_unlocking(struct fair_lock *l);
-int fair_lock_wait_unlocking(struct fair_lock *l, pthread_cond_t *cond,
-                             const struct timespec *until);
+bool fair_lock_wait_unlocking(struct fair_lock *l, pthread_cond_t *cond, int64_t until_ns);
 
 #endif

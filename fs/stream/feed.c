@@ -81,15 +81,14 @@ static void thread_wake(struct feed *f)
 }
 
 /* Sleeps until thread_wake, or until then. */
-static void thread_sleep_unlocking(struct feed *f, const struct timespec *until)
+static void thread_sleep_unlocking(struct feed *f, int64_t until_ns)
 {
-    int err = 0;
+    bool waits = true;
 
     fair_lock_drop(&f->lock);
     pthread_mutex_lock(&f->sleep_lock);
-    while (!atomic_load(&f->awake) && !err)
-        err = until ? pthread_cond_timedwait(&f->woken, &f->sleep_lock, until)
-                    : pthread_cond_wait(&f->woken, &f->sleep_lock);
+    while (!atomic_load(&f->awake) && waits)
+        waits = until_ns == INT64_MAX ? !pthread_cond_wait(&f->woken, &f->sleep_lock) : cond_wait_until(&f->woken, &f->sleep_lock, until_ns);
     atomic_store(&f->awake, false); /* before the thread looks for work */
     pthread_mutex_unlock(&f->sleep_lock);
     fair_lock_take(&f->lock);
@@ -446,16 +445,6 @@ static void compact_tail(struct feed *f)
         fail_streams(f, QE_STALE, g.compacted, false, g.compacted);
 }
 
-/* The wall clock in `ns` from now, for timed waits. */
-static struct timespec realtime_in(int64_t ns)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_REALTIME, &t);
-    ns = (ns > 0 ? ns : 0) + t.tv_nsec;
-    return (struct timespec){t.tv_sec + ns / 1000000000, ns % 1000000000};
-}
-
 static bool page_due(const struct feed *f)
 {
     return f->behind && clock_boottime_ns() >= f->page_at_ns;
@@ -464,10 +453,10 @@ static bool page_due(const struct feed *f)
 /* Nobody has asked for the last block: waits a moment, so that the next one has more events. */
 static void rest_unlocking(struct feed *f)
 {
-    int64_t ns = IDLE_MS * 1000000, page_ns = f->page_at_ns - clock_boottime_ns();
-    struct timespec t = realtime_in(f->behind && page_ns < ns ? page_ns : ns);
+    const int64_t idle_ns = clock_boottime_ns() + IDLE_MS * 1000000;
+    const int64_t until_ns = f->behind && f->page_at_ns < idle_ns ? f->page_at_ns : idle_ns;
 
-    while (!f->end && !page_due(f) && fair_lock_wait_unlocking(&f->lock, &f->rested, &t) == 0)
+    while (!f->end && !page_due(f) && fair_lock_wait_unlocking(&f->lock, &f->rested, until_ns))
         ;
 }
 
@@ -575,13 +564,6 @@ static void read_behind_unlocking(struct feed *f, struct store_reader *reader)
 
 /* ---- The thread ---- */
 
-static void wait_for_page_unlocking(struct feed *f)
-{
-    struct timespec t = realtime_in(f->page_at_ns - clock_boottime_ns());
-
-    thread_sleep_unlocking(f, &t);
-}
-
 static void *feed_main(void *arg)
 {
     struct feed *f = arg;
@@ -599,9 +581,9 @@ static void *feed_main(void *arg)
         else if (any && !err && page_due(f))
             read_behind_unlocking(f, reader);
         else if (any && !err && f->behind)
-            wait_for_page_unlocking(f);
+            thread_sleep_unlocking(f, f->page_at_ns);
         else
-            thread_sleep_unlocking(f, NULL);
+            thread_sleep_unlocking(f, INT64_MAX);
     }
     fair_lock_drop(&f->lock);
     store_reader_close(reader);
@@ -639,9 +621,9 @@ static struct feed *feed_of(struct fs *fs)
         return NULL;
     f->fs = fs;
     pthread_mutex_init(&f->sleep_lock, NULL);
-    pthread_cond_init(&f->woken, NULL);
+    cond_init(&f->woken);
     fair_lock_init(&f->lock);
-    pthread_cond_init(&f->rested, NULL);
+    cond_init(&f->rested);
     if (pthread_create(&f->thread, NULL, feed_main, f)) {
         feed_destroy(f);
         return NULL;

@@ -138,7 +138,7 @@ static struct lookers *lookers_new(void)
         return NULL;
     pthread_mutex_init(&ls->lock, NULL);
     pthread_cond_init(&ls->more, NULL);
-    pthread_cond_init(&ls->ended, NULL);
+    cond_init(&ls->ended);
     ls->last = &ls->first;
     return ls;
 }
@@ -212,15 +212,13 @@ bool look_none(const struct fs *fs)
 /* Ends the threads. False: one stands still, with a process that waits for another file system. */
 static bool lookers_end(struct lookers *ls)
 {
-    struct timespec until;
+    const int64_t until_ns = clock_boottime_ns() + CLOSE_WAIT_S * INT64_C(1000000000);
     bool ended;
 
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += CLOSE_WAIT_S;
     pthread_mutex_lock(&ls->lock);
     ls->stop = true;
     pthread_cond_broadcast(&ls->more);
-    while (ls->n_running && !pthread_cond_timedwait(&ls->ended, &ls->lock, &until))
+    while (ls->n_running && cond_wait_until(&ls->ended, &ls->lock, until_ns))
         ;
     ended = ls->n_running == 0;
     pthread_mutex_unlock(&ls->lock);

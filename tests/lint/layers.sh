@@ -77,6 +77,7 @@ forbid_text() {
 forbid_text '"/proc/["%]' 'fs/host/proc[a-z_]*\.c' 'other processes are read by proc*.c only'
 forbid_text 'include "fs/host/proc_table\.h"' 'fs/wait/look\.[ch]|fs/host/proc_table\.c' 'what may wait for a process is for look.c only'
 forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(' '-' 'this waits for a process in execve'
+forbid_text '\bpthread_cond_timedwait\(' '-' 'by default this waits for the wall clock, which can be set back: use cond_wait_until'
 # Two of these wait for the FUSE loop: kernel.h says which.
 forbid_text 'fuse_lowlevel_notify_(inval|delete)' 'fs/host/kernel\.c' 'the kernel is told to drop something by fs/host/kernel.h'
 exit $bad
