@@ -428,6 +428,24 @@ static int path_of(struct conn *c, uint64_t ino, struct buf *path)
     return err;
 }
 
+int store_list_rev(struct store_reader *r, uint64_t dir, int64_t *rev)
+{
+    sqlite3_stmt *q;
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    q = conn_stmt(&r->conn, STMT_NODE_ENTRIES);
+    bind_u(q, 1, dir);
+    err = conn_get(&r->conn, q, QE_NOENT);
+    if (!err) {
+        *rev = col_i(q, 0);
+        conn_reset(q);
+    }
+    reader_close_at(r);
+    return err;
+}
+
 int store_export_bytes(struct store_reader *r, int64_t *bytes)
 {
     int64_t pages = 0, page_bytes = 0;

@@ -40,7 +40,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_NODE_XATTR] = {"SELECT xattr FROM node WHERE ino = ?1 AND parent IS NOT NULL", READ},
     [STMT_NODE_BY_NAME] = {"SELECT ino FROM node WHERE parent = ?1 AND name = ?2", READ},
     [STMT_NODE_BORN_BY] = {"SELECT ino FROM node WHERE parent = ?1 AND name = ?2 AND born <= ?3", READ},
-    [STMT_NODE_ENTRIES] = {"SELECT entries FROM node WHERE ino = ?1 AND parent IS NOT NULL", WRITE},
+    [STMT_NODE_ENTRIES] = {"SELECT entries FROM node WHERE ino = ?1 AND parent IS NOT NULL", READ},
     [STMT_NODE_SEQ] = {"SELECT seq FROM node WHERE ino = ?1", READ},
     [STMT_NODE_NAME] = {"SELECT parent, name FROM node WHERE ino = ?1", READ},
     [STMT_NODE_HAS_CHILD] = {"SELECT 1 FROM node WHERE parent = ?1 LIMIT 1", WRITE},

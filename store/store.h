@@ -619,6 +619,8 @@ struct store_attr {
  * future; QE_IO, QE_NOMEM. */
 int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void *name, size_t len, struct store_attr *out);
 int store_getattr(struct store_reader *r, int64_t at, uint64_t ino, struct store_attr *out); /* NOENT for a deleted one */
+/* The revision at which a name in a directory has last come, gone or changed; 0: never. */
+int store_list_rev(struct store_reader *r, uint64_t dir, int64_t *rev);
 /* The last revision at which a deleted inode was there. NOENT: it is there now, or nothing is
  * known of it; STALE: that is compacted. */
 int store_last_seen(struct store_reader *r, uint64_t ino, int64_t *rev);

@@ -2,9 +2,9 @@
  * or history was compacted too early. Only what the kernel knows can be watched. So each of these
  * nodes is compared with the revision that was told last (`from`).
  *
- * New names in known directories are told, and new contents and attributes. Names that have gone
- * are not: nothing says what they were, and the kernel notices when it looks them up. replay__stock
- * does a part of the work between two requests. */
+ * New names in known directories are told, and new contents and attributes. Nothing says which
+ * names have gone. So a directory whose list has changed is told as changed itself (IN_ATTRIB), and
+ * its watchers can list it again. replay__stock does a part of the work between two requests. */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -95,9 +95,12 @@ static bool look_at_names(struct replay *r, struct replay_stock *s, uint64_t dir
 static bool look_at_node(struct replay *r, struct replay_stock *s, uint64_t node)
 {
     struct store_attr a;
+    int64_t list_rev;
 
     if (!replay__is_known(r, node) || store_getattr(r->fs->reader, STORE_HEAD, node, &a))
         return true;
+    if (S_ISDIR(a.mode) && !store_list_rev(r->fs->reader, node, &list_rev) && list_rev > a.mod_rev)
+        a.mod_rev = list_rev;
     if (s->after_len == 0 && a.mod_rev > s->from && (a.create_rev <= s->from || !replay__is_known(r, a.parent)))
         tell(r, S_ISREG(a.mode) ? REPLAY_CONTENT : REPLAY_ATTRIB, &a, "", 0);
     return !S_ISDIR(a.mode) || look_at_names(r, s, node);

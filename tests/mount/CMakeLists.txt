@@ -2,7 +2,7 @@
 file(MAKE_DIRECTORY ${QFS_TESTBIN})
 set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot tar differential barrier leases)
 
-list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links)
+list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 
 if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_MOUNT_TESTS)
