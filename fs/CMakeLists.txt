@@ -2,6 +2,7 @@ add_library(qfs_fs STATIC
     hash.c
     mount.c
     ops.c
+    cmd/below.c
     cmd/cmdline.c
     cmd/daemon.c
     cmd/help.c
@@ -16,6 +17,7 @@ add_library(qfs_fs STATIC
     commit/flock.c
     commit/flock_held.c
     commit/late.c
+    commit/locked.c
     commit/locks.c
     commit/locks_hooks.c
     control/at.c

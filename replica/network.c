@@ -156,8 +156,8 @@ static void hook_up(void *data, uint32_t id)
 
 static void hook_down(void *data, uint32_t id)
 {
-    (void)data; /* what waits for an answer is sent again when it is up */
-    (void)id;
+    (void)id; /* what waits for an answer is sent again when it is up */
+    standing_down(data);
 }
 
 static void hook_gone(void *data, uint32_t id)
@@ -174,7 +174,7 @@ static void hook_refused(void *data, uint32_t id, enum peer_refusal why, const c
     struct replica *r = data;
 
     if (why == PEER_REFUSED_INCARNATION && starts_unfit(&r->starts, &r->dir, text))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.raft);
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
     if (why == PEER_REFUSED_REMOVED || why == PEER_REFUSED_INCARNATION)
         member_fail(data, "member %u says: %s", id, text);
 }
@@ -199,7 +199,7 @@ static bool hook_closed(void *data)
     struct store_glance g;
 
     store_glance(r->store, &g);
-    return g.closed;
+    return g.closed || r->closing.wanted;
 }
 
 static int hook_level(void *data)

@@ -40,9 +40,11 @@ struct replica_init {
     const char *token;       /* tells clusters with the same members apart; NULL: "" */
     uint8_t *cluster_id;     /* gets the id, STORE_CLUSTER_ID_SIZE bytes; NULL: nobody asks */
     bool closed;             /* a cluster of one: only those join it that have an invitation, and all speak TLS */
+    bool stays_closed;       /* the same, if the cluster of `from` was closed */
     const void *secret;      /* closed, with a list of members: the same on each of them, and nowhere else */
     size_t secret_len;       /* 0: an open cluster */
     const char *from;        /* a copy of a database (replica_export), or a data directory that is not in use, to begin with; NULL: an empty tree */
+    int64_t bump;            /* with `from`: as store_initial's */
     const char *listen;      /* cluster of one: its address, for members that join later; NULL or "": it has none yet */
     const char *advertise;   /* cluster of one: as in replica_options */
 };
@@ -50,12 +52,15 @@ struct replica_init {
  * from these arguments alone if there is a list of members. Crash-safe: killed at any moment, a
  * second call completes it; one that fails leaves the directory, and nothing in it. QE_EXIST:
  * DIR has a cluster; QE_NOTEMPTY: DIR holds something else, which `why` names; QE_LOCKED;
- * QE_INVAL: a list that cannot be, with a sentence. */
+ * QE_INVAL: a list that cannot be, or a join was begun in DIR, with a sentence. */
 int replica_init(const struct replica_init *init, struct buf *why);
 
 /* Whether a member could listen at this address of this machine, whoever has the port now: 0, or
  * QE_INVAL, QE_PERM (not loopback, and not `insecure`), with a sentence. Waits for the resolver. */
 int replica_may_listen(const char *listen, bool insecure, struct buf *why);
+
+/* Whether another process listens at this address of this machine now. Waits for the resolver. */
+bool replica_port_is_taken(const char *listen);
 
 /* Whether `listen` is a name, not localhost, that stands for a loopback address on this machine,
  * as Debian's installer writes it to /etc/hosts for the machine's own name: the others know it
@@ -75,9 +80,9 @@ struct replica_join {
     struct replica_tls tls;  /* as in replica_options */
 };
 /* Asks the cluster to take a new member in, fetches the database, and makes its directory; it
- * catches up, and is made a voter, when it is started. `id` gets its id. Crash-safe as
- * replica_init; but each call that was not completed may leave a member that never comes, to be
- * removed. Errors as replica_init's, and QE_TIMEDOUT, QE_PERM (not loopback), QE_INVAL
+ * catches up, and is made a voter, when it is started. `id` gets its id. A call that fails or is
+ * killed leaves the directory REPLICA_DIR_JOINING; the next one with the same address goes on as
+ * the same member, also if the invitation is used up by then. Errors as replica_init's, and QE_TIMEDOUT, QE_PERM (not loopback), QE_INVAL
  * (refused), with a sentence. Waits. */
 int replica_join(const struct replica_join *join, uint32_t *id, struct buf *why);
 
@@ -92,7 +97,14 @@ bool replica_is_invitation(const char *text); /* and no address */
 /* Where a member is: the first that an invitation names, or the address itself. */
 int replica_join_address(const char *member, char *out, size_t size, struct buf *why);
 
-enum replica_dir_state { REPLICA_DIR_MISSING, REPLICA_DIR_EMPTY /* or a half-made one */, REPLICA_DIR_READY, REPLICA_DIR_FOREIGN };
+enum replica_dir_state {
+    REPLICA_DIR_MISSING,
+    REPLICA_DIR_EMPTY,   /* or a half-made one */
+    REPLICA_DIR_READY,
+    REPLICA_DIR_FOREIGN,
+    REPLICA_DIR_JOINING, /* a join was begun: only another join makes something of it */
+};
+#define REPLICA_JOIN_UNFINISHED "the join in \"%s\" did not finish: repeat quorumfs init --join; to make a new cluster there, remove the directory first"
 enum replica_dir_state replica_dir_state(const char *dir, struct buf *what);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
@@ -274,11 +286,18 @@ struct replica_status {
     uint32_t read_leases;    /* how many others do, while it leads */
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
     char alarm[160];         /* "" or one sentence: what is wrong */
-    char certificate[160];   /* the same about the files of tls-ca, tls-cert and tls-key */
+    int64_t certificate_end_s; /* the first end in the chain of tls-cert, in seconds since 1970; 0: there is none */
     struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time; /* submit..answer, entry..applied, log
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
 void replica_status(struct replica *r, struct replica_status *out);        /* any thread */
+/* Appends what is wrong with this member itself, a sentence on each line: the alarm, its
+ * certificates, its disk, and what its owner has said. The other members are told the same. 0 or
+ * QE_NOMEM. Any thread. */
+int replica_warnings(struct replica *r, struct buf *out);
+enum { REPLICA_OWNER_WARNINGS = 2, REPLICA_WARNINGS_SIZE = 1024 };
+/* Sets the owner's warning number `i`. The sentence has to last. Any thread, cheap. */
+void replica_warn(struct replica *r, unsigned i, const char *sentence);
 /* Where a member listens, as this one knows it; "" without a network. QE_NOENT: no such member;
  * QE_RANGE. Any thread. */
 int replica_member_address(struct replica *r, uint32_t id, char *out, size_t size);
@@ -289,14 +308,15 @@ struct replica_member {
     uint32_t id;
     char address[STORE_ADDRESS_MAX + 1]; /* "": it has no network */
     const char *role;   /* "voter" "standby" "joining": as raft has it, which may be behind what is wished for */
-    const char *state;  /* "ok" "behind" "installing" "unreachable" "leaving" */
+    const char *state;  /* "ok" "behind" "installing" "leaving", or "unreachable": in one direction at least */
     uint64_t applied;   /* index of the log up to which its store is, as it last said; 0: it has not */
     uint64_t lag;       /* committed entries that it lacks */
     uint8_t key[STORE_KEY_SIZE]; /* SHA-256 of its public key */
     bool has_key;       /* not before it has told it, at level 2 of the store */
     int can;            /* the highest level of the store that its release knows; 0: it has not said */
     bool refused;       /* it answers, and one of the two does not want the other; `why` says why */
-    char why[160];      /* why this member has no connection to it; "" */
+    char why[256];      /* why it is unreachable; "" */
+    char warnings[REPLICA_WARNINGS_SIZE]; /* of another member that is reached: its replica_warnings, and whom else it does not reach */
 };
 /* All members, ascending by id; free with free(). 0 or QE_NOMEM. Any thread. */
 int replica_members(struct replica *r, struct replica_member **out, size_t *n);

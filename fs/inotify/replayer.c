@@ -119,8 +119,8 @@ static int do_times(const struct places *p, const struct timespec *times)
 }
 
 /* Writes a byte, which the daemon does not store. An empty file is truncated instead, or the kernel
- * would count the byte. A program that runs cannot be opened for writing: a new time of modification
- * makes IN_MODIFY, at least. */
+ * would count the byte. For the same reason the daemon may take none. A program that runs cannot be
+ * opened for writing: a new time of modification makes IN_MODIFY, at least. */
 static int do_content(const struct places *p, int flags, bool touch, bool empty)
 {
     int fd = open_to_write(p, flags), err = 0;
@@ -129,7 +129,7 @@ static int do_content(const struct places *p, int flags, bool touch, bool empty)
         return do_times(p, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}});
     if (fd < 0)
         return errno;
-    if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) != BYTE_ITSELF))
+    if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) < 0))
         err = errno;
     close(fd);
     return err;

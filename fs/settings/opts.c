@@ -180,12 +180,12 @@ static int show_tls_key(const struct fs_options *o, struct buf *out)
 
 static const struct opts_row rows[] = {
     {"id", "1", "a number from 1 to 2147483647", "the number of this member; fixed when DIR is made", set_id, show_id},
-    {"listen", "", "HOST or HOST:PORT, or nothing for no network", "where this member waits for the others", set_listen, show_listen},
+    {"listen", "", "HOST or HOST:PORT, or nothing for no network", "where this member listens for the others", set_listen, show_listen},
     {"advertise", "", "HOST or HOST:PORT, or nothing for what it listens on", "where the others reach this member", set_advertise, show_advertise},
     {"timeout", "5s", "a time from 100ms to 10m, like 5s or 500ms; a plain number counts seconds",
      "how long a request waits for the cluster", set_timeout, show_timeout},
     {"reads", "leased", "leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
-    {"insecure", "no", "yes or no", "let members speak in the clear, also beyond this machine", set_insecure, show_insecure},
+    {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},
@@ -388,6 +388,7 @@ void opts_free(struct fs_options *o)
     free(o->cluster_list);
     free(o->token);
     free(o->from);
+    free(o->bump);
     free(o->join);
     free(o->closed);
     free(o->key);

@@ -52,7 +52,7 @@ joins() {
     [[ $status != 0 && $output == *'its invitation is not known here'* ]]
     joins 4 "${line%?????}aaaaa"
     [[ $status != 0 && $output == *'this is not a whole invitation'* ]]
-    same "nothing is left" "$(ls "$QFS_ROOT/d4" 2>/dev/null)" ''
+    same "all that is left" "$(ls "$QFS_ROOT/d4")" join
 }
 
 @test "a machine joins by one line, once" {
@@ -86,6 +86,7 @@ joins() {
 }
 
 # The file has the new key, the table of members perhaps not yet: the old one vouches for it then.
+# bats test_tags=long
 @test "a member that is killed while it replaces its key comes back" {
     local i pem=$QFS_ROOT/d2/member.pem
     has_another() { ! cmp -s "$pem" "$QFS_ROOT/pem"; }
@@ -100,6 +101,7 @@ joins() {
     done
 }
 
+# bats test_tags=long
 @test "a member that was away for many changes of a key still knows who is who" {
     local was changes=0
     is_new() { [ "$(key_of 1)" != "$was" ]; }

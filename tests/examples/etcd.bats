@@ -25,6 +25,7 @@ E
     same "left out" "$(sed 's/.*: //' "$S/left" | paste -sd' ')" '/dir/ /services/web/2'
 }
 
+# bats test_tags=long
 @test "a second time only what has changed is written" {
     local before
     etcd_says | "$QFS_EXAMPLES/from-etcd.py" . >/dev/null 2>&1 || true
@@ -35,9 +36,13 @@ E
     holds plain y
 }
 
+# bats test_tags=long
 @test "a key that cannot be written ends it with a sentence" {
-    mkdir plain
-    fails_with 'stopped at plain: Is a directory' "$QFS_EXAMPLES/from-etcd.py" . < <(etcd_says)
+    mkdir "$S/readonly"
+    mount --bind -o ro . "$S/readonly"
+    run "$QFS_EXAMPLES/from-etcd.py" "$S/readonly" < <(etcd_says)
+    umount "$S/readonly"
+    same "what it says" "$status $output" "1 from-etcd: stopped at /app: Read-only file system"
 }
 
 # ---- There and back -----------------------------------------------------------------------------------------------------------------
@@ -58,6 +63,7 @@ etcd_end() {
     wait "$ETCD" || true
 }
 
+# bats test_tags=long
 @test "what goes to an etcd and comes back is the same, whatever its names and bytes" {
     etcd_start
     python3 -c '
@@ -79,6 +85,9 @@ for name, text in ("tree/key/.value", "of the directory"), ("tree/key/sub", "bel
     ln -s sub tree/key/link
     fails_with 'left out, it is a symbolic link: tree/key/link' "$QFS_EXAMPLES/to-etcd.py" tree
     same "what has changed" "$(etcdctl get /key/sub --print-value-only)" changed
+    etcdctl user add root:secret && etcdctl user grant-role root root && etcdctl auth enable
+    fails_with 'user name is empty' "$QFS_EXAMPLES/to-etcd.py" tree/key
+    ETCDCTL_USER=root:secret "$QFS_EXAMPLES/to-etcd.py" tree/d1
     etcd_end
     fails_with 'no answer of the etcd at http://127' "$QFS_EXAMPLES/to-etcd.py" tree
 }

@@ -249,7 +249,7 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
     echo v >f
     local before=$(setting_of "$Q/status" files)
     same fields "$(grep -vE '^leases:' "$Q/status" | sed 's/:.*//' | paste -sd' ')" \
-        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads'
+        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads may_fail closed'
     ! grep -v '^[a-z_]*: [^ ]' "$Q/status" || false
     same "member, role, leader" "$(setting_of "$Q/status" member) $(setting_of "$Q/status" role) $(setting_of "$Q/status" leader)" '1 leader 1'
     same "members and voters" "$(setting_of "$Q/status" members) $(setting_of "$Q/status" voters)" '1 1'
@@ -452,7 +452,7 @@ as() { setpriv --reuid="$1" --regid="$1" --clear-groups "${@:2}"; } # as UID COM
 }
 
 @test "settings of the member are shown" {
-    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $((5 * QFS_TIME_SCALE))s leased no"
+    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $(rounds_of 1m $((5 * QFS_TIME_SCALE))s) leased no"
 }
 
 # ---- compact -----------------------------------------------------------------------------------------------------------------------
