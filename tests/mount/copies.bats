@@ -27,7 +27,8 @@ rsync_it() { rsync -I "$1" "$S/copy" && cat "$S/copy"; }
 
 is_whole() { # is_whole FILE COMMAND...
     "${@:2}" "$1" >"$S/seen"
-    [ -s "$S/seen" ] && cmp "$S/seen" <(cat "$1") || fail "$1 by ${*:2}"
+    [ -s "$S/seen" ] || fail "$1 by ${*:2} is empty"
+    cmp "$S/seen" <(cat "$1") || fail "$1 by ${*:2}"
 }
 
 @test "snapshot.db and archives are whole, also for programs that go by the size" {

@@ -26,7 +26,8 @@ xattr() { getfattr --absolute-names --only-values -n "$1" "$2"; }
 
 takes() { # takes COMMAND...: commits the archive that it writes
     mkdir "$X"
-    "$@" >"$X/tree.tar" && /bin/echo >"$X/commit" || fail "$(cat "$X/status")"
+    "$@" >"$X/tree.tar" || fail "$(cat "$X/status")"
+    /bin/echo >"$X/commit" || fail "$(cat "$X/status")"
     rmdir "$X"
 }
 
