@@ -24,7 +24,7 @@ def by_splice(path: str, between: Between) -> None:
     fd = os.open(path, os.O_RDONLY)
     out, into = os.pipe()
     between()
-    while count := os.splice(fd, into, 1 << 16):
+    while count := os.splice(fd, into, 1 << 16):  # type: ignore[attr-defined]
         sys.stdout.buffer.write(os.read(out, count))
 
 

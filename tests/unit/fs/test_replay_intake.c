@@ -158,7 +158,7 @@ static void a_directory_that_is_forgotten_while_it_is_compared_hides_nothing_of_
     for (int i = 0; f->r->stock && i < 10; i++)
         replay_woken(&f->fs);
     assert_null(f->r->stock);
-    assert_int_equal(f->r->stats.failed, 1);
+    assert_int_equal(f->r->stats.failed, 2); /* the new file, and its directory */
 }
 
 int main(void)
