@@ -184,7 +184,7 @@ void fresh_take(struct replica *r, const Qfs__BarrierAnswer *answer, int64_t ask
     if (answer->end > atomic_load(&f->needed) && rule(f, FRESH_END))
         raise_to(&f->all, answer->end);
     raise_to(&f->needed, rule(f, FRESH_END) ? answer->end : answer->index);
-    last_until(f, rule(f, FRESH_DRIFT) ? asked_ns + lasts_ns / 10 * 9 : clock_boottime_ns() + lasts_ns);
+    last_until(f, rule(f, FRESH_DRIFT) ? asked_ns + lasts_ns / 5 * 4 : clock_boottime_ns() + lasts_ns);
 }
 
 /* ---- The leader ------------------------------------------------------------------------------------------------------------- */

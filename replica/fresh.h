@@ -14,7 +14,7 @@
  *   self     The leader is bound by its grants, too: until the last one is over it neither votes nor stands. Else one that was told long ago
  *            to take over could be elected with its vote.
  *   silence  Who starts neither votes nor stands for as long as it may have promised before (guard_start).
- *   drift    The holder counts from when it asked, and a tenth less: clocks differ in rate.
+ *   drift    The holder counts from when it asked, and a fifth less: chrony can make one clock a twelfth slow and another a twelfth fast.
  *   leader   The leader reads under the same promises, and only what it has committed counts for it; not before an entry of its own term is
  *            committed.
  *   change   Who votes changes only while no lease is out, and none is granted before that is committed.

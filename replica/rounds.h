@@ -19,7 +19,7 @@
  * Promises: with its answer a voter may promise neither to vote nor to stand for election for
  * GUARD_PROMISE_MS, or for GUARD_PROMISE_LONG_MS. While the promises of a majority count, nobody can be elected, and the
  * leader need not ask (rounds_promised). It counts a promise from when it asked for it, and a
- * tenth shorter, because clocks differ in rate. Keepalives make use of promises: they are asked
+ * fifth shorter, because clocks differ in rate. Keepalives make use of promises: they are asked
  * for anew while they save keepalives a round, else once in ROUNDS_ALL_EVERY rounds. So do read
  * leases (fresh.h), which keep them up while somebody reads. A leader that hands over, or changes
  * who votes, lets them run out first (rounds_free).
@@ -41,8 +41,8 @@ enum {
     ROUNDS_LATE_MS = 5,    /* after that an answer is late */
     ROUNDS_ALL_EVERY = 64, /* rounds: one of so many asks all */
     ROUNDS_BEGUN = 8,      /* newest rounds whose beginning is known */
-    ROUNDS_PROMISE_MS = GUARD_PROMISE_MS - GUARD_PROMISE_MS / 10,
-    ROUNDS_LONG_MS = GUARD_PROMISE_LONG_MS - GUARD_PROMISE_LONG_MS / 10, /* the same of a long one */
+    ROUNDS_PROMISE_MS = GUARD_PROMISE_MS - GUARD_PROMISE_MS / 5,
+    ROUNDS_LONG_MS = GUARD_PROMISE_LONG_MS - GUARD_PROMISE_LONG_MS / 5, /* the same of a long one */
 };
 
 struct rounds_question { /* part of what waits for its confirmation */

@@ -13,7 +13,7 @@
 enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, STEPS_MAX = 6000000, SECONDS_MAX = 120 };
 
 static const char usage[] =
-    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-d] [-v] [-x]\n"
+    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-d] [-D] [-v] [-x]\n"
     "  -s  the first seed (QFS_SEED, 1)  -n  how many (1)\n"
     "  -m  members at the beginning (0: the seed decides between 3, 5 and 7)\n"
     "  -g  rules of the guard that are switched off (enum guard_rule; -1: all)\n"
@@ -21,7 +21,7 @@ static const char usage[] =
     "  -t  milliseconds of trouble, in virtual time\n"
     "  -f  the real store as state machine, in the current directory\n"
     "  -l  likewise, with leases, sessions, locks and reads\n"
-    "  -d  clocks differ in rate\n"
+    "  -d  clocks differ in rate         -D  each by a twelfth\n"
     "  -v  print a trace                 -x  end at the first seed that fails; succeed if there is one\n";
 
 static uint64_t healed_at; /* us */
@@ -227,7 +227,7 @@ int main(int argc, char **argv)
     bool expect = false;
     int c;
 
-    while ((c = getopt(argc, argv, "s:n:m:g:w:t:fldvx")) != -1) {
+    while ((c = getopt(argc, argv, "s:n:m:g:w:t:fldDvx")) != -1) {
         switch (c) {
         case 's': opt.seed = strtoull(optarg, NULL, 0); break;
         case 'n': n = strtoull(optarg, NULL, 0); break;
@@ -235,6 +235,7 @@ int main(int argc, char **argv)
         case 'g': opt.off = (unsigned)strtol(optarg, NULL, 0); break;
         case 'w': opt.fresh_off = (unsigned)strtol(optarg, NULL, 0); break;
         case 'd': opt.drift = true; break;
+        case 'D': opt.drift = opt.slewed = true; break;
         case 't': opt.ms = (unsigned)strtoul(optarg, NULL, 0); break;
         case 'f': opt.store = true; break;
         case 'l': opt.lives = opt.store = true; break;

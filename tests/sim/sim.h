@@ -23,6 +23,7 @@ struct options {
     bool store;        /* the real store as state machine */
     bool lives;        /* leases, sessions and locks on it: lives.c */
     bool drift;        /* clocks differ in rate */
+    bool slewed;       /* by as much as chrony can make them */
     unsigned fresh_off; /* enum fresh_rule that are switched off */
     bool verbose;      /* print a trace */
     unsigned ms;       /* how long trouble lasts; 0: the default */

@@ -111,12 +111,14 @@ void world_read_clock_of(const struct member *m)
     clock_of = m;
 }
 
-/* With -d the clocks of members differ in rate, by up to 9 % of each other. */
+/* With -d the clocks of members differ in rate, by up to 9 % of each other. With -D each is a twelfth slow or fast. */
 static int64_t world_clock(void *data)
 {
     int64_t rate = world.opt.drift && clock_of ? 955 + (int64_t)((clock_of->id * 37 + world.opt.seed * 11) % 91) : 1000;
 
     (void)data;
+    if (world.opt.slewed && clock_of)
+        rate = rate < 1000 ? 917 : 1083;
     return (int64_t)world.now * rate + INT64_C(1000000000);
 }
 
