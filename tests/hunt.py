@@ -21,11 +21,19 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+FAULTS = "/test_(kill|flip|syscall)/"
+
 # Which tests each preset runs, as options of ctest. Earlier presets have their turn first.
 PLAN: dict[str, list[str]] = {
     "dev": [],
     "fuzz": ["-L", "fuzz"],
-    "tsan": ["-R", "^(mount/|replica/|cluster/three$)", "-E", "/test_(kill|flip|syscall)/"],
+    # The thread sanitizer cannot follow a test that forks while members run.
+    "tsan": [
+        "-R",
+        "^(mount/|replica/|cluster/(three|programs)$)",
+        "-E",
+        "old_copy_stops|" + FAULTS,
+    ],
     "shipped": ["-LE", "long|lint"],
     "asan": ["-LE", "lint|fuzz"],
 }

@@ -105,6 +105,7 @@ w.join()
 assert torn == 0, "%d torn" % torn'
 }
 
+# bats test_tags=long
 @test "who asks for the size all the time is never told one that a writer has not committed" {
     needs_quorumfs
     put f "$(printf 'a%.0s' {1..50})"

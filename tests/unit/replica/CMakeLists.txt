@@ -19,7 +19,8 @@ function(qfs_member_test program)
     endforeach()
     foreach(name IN LISTS names)
         add_test(NAME replica/${program}/${name} COMMAND ${QFS_ALONE} $<TARGET_FILE:${program}> ${name})
-        set_tests_properties(replica/${program}/${name} PROPERTIES TIMEOUT 900)
+        set_tests_properties(replica/${program}/${name} PROPERTIES TIMEOUT 900
+            ENVIRONMENT TSAN_OPTIONS=die_after_fork=0) # idle threads of libuv are left from earlier members
         if("LONG_BUT" IN_LIST ARGN AND NOT name IN_LIST arg_LONG_BUT)
             qfs_long_tests(replica/${program}/${name})
         endif()
@@ -32,6 +33,7 @@ target_link_libraries(test_inbox PRIVATE PkgConfig::PROTOBUFC)
 qfs_member_test(test_segment)
 qfs_member_test(test_lessor)
 qfs_member_test(test_cluster cluster_fixture.c)
+qfs_long_tests(replica/test_cluster/a_member_from_an_old_copy_stops) # it forks while members run
 qfs_member_test(test_writes cluster_fixture.c LONG_BUT large_commands_of_a_follower_arrive)
 qfs_member_test(test_full cluster_fixture.c LONG_BUT)
 qfs_member_test(test_frame)

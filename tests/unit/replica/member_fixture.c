@@ -63,8 +63,12 @@ int member_start(struct member *m, struct buf *why)
 {
     struct replica_options options = {.dir = m->dir, .timeout_ms = m->timeout_ms, .listen = m->listen, .data = m, .fatal = fatal_cb,
                                       .lapsed = lapsed_cb, .leases_gone = m->leases_gone};
+    struct replica *r;
+    int err = replica_start(&options, 1000, &r, why);
 
-    return replica_start(&options, 1000, &m->r, why);
+    if (!err)
+        m->r = r;
+    return err;
 }
 
 void member_up(struct member *m)

@@ -15,7 +15,7 @@
 struct member {
     char dir[256];       /* DIR; its parent is removed at the end */
     char parent[200];
-    struct replica *r;   /* NULL: not running */
+    struct replica *_Atomic r; /* NULL: not running; a thread that starts it sets it */
     int timeout_ms;      /* of requests */
     uint32_t id;         /* 0: a cluster of one */
     const struct store_member *members; /* of its cluster, this one among them */

@@ -11,7 +11,7 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
-static const int64_t PATIENCE_NS = INT64_C(20000000000);
+static const int64_t PATIENCE_NS = INT64_C(120000000000); /* it only ends what hangs: 64 MiB take 8 s under the thread sanitizer */
 
 uv_loop_t loop;
 struct node nodes[NODES_MAX + 1];

@@ -624,6 +624,7 @@ static void a_follower_that_is_slow_takes_no_more_than_it_can_hold(void **state)
     struct replica_options slow = {.timeout_ms = 10000, .changed = slow_cb};
     static char content[64 << 10];
     uint32_t at, id;
+    struct replica *started;
     struct buf why = {0};
 
     (void)state;
@@ -635,7 +636,8 @@ static void a_follower_that_is_slow_takes_no_more_than_it_can_hold(void **state)
     slow.dir = c.m[id].dir;
     slow.listen = c.m[id].listen;
     setenv("QUORUMFS_TEST_BEHIND_BYTES", "500000", 1);
-    assert_int_equal(replica_start(&slow, 1000, &c.m[id].r, &why), 0);
+    assert_int_equal(replica_start(&slow, 1000, &started, &why), 0);
+    c.m[id].r = started;
     unsetenv("QUORUMFS_TEST_BEHIND_BYTES");
     for (int i = 0; i < 100; i++)
         assert_int_equal(member_put(&c.m[at], "big", content), 0);
