@@ -130,3 +130,7 @@ install(CODE "file(RELATIVE_PATH to \"/\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_
     file(CREATE_LINK \"\${to}\" \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_SBINDIR}/mount.fuse.quorumfs\" SYMBOLIC)")
 
 include(fs/package/deb.cmake)
+option(QFS_PORTABLE "Link all libraries but glibc into the program" OFF)
+if(QFS_PORTABLE)
+    include(fs/package/portable.cmake)
+endif()

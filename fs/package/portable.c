@@ -1,0 +1,32 @@
+/* What the portable program has in the place of two functions that Debian's libraries call
+ * (ld --wrap). */
+#include <archive.h>
+#include <errno.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+void __wrap___archive_write_entry_filetype_unsupported(struct archive *a,
+                                                       struct archive_entry *entry,
+                                                       const char *format);
+uint32_t __wrap_arc4random(void);
+
+/* libarchive has this beside its table of all formats, which would bring in libxml2, ICU and six
+ * more libraries. */
+void __wrap___archive_write_entry_filetype_unsupported(struct archive *a,
+                                                       struct archive_entry *entry,
+                                                       const char *format)
+{
+    (void)entry;
+    archive_set_error(a, EINVAL, "the format %s has no such type of file", format);
+}
+
+/* json-c seeds its hash with this, which glibc has only from 2.36 on. That one aborts, too. */
+uint32_t __wrap_arc4random(void)
+{
+    uint32_t n;
+
+    if (getentropy(&n, sizeof n))
+        abort();
+    return n;
+}

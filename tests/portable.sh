@@ -1,0 +1,79 @@
+#!/bin/bash
+# portable.sh TARBALL QUORUMFS SUITE...: unpacks the file of the preset `portable` in a bare chroot of
+# each Debian release (bookworm, trixie), from which the libraries of quorumfs are deleted. There root
+# and an ordinary user each join a cluster whose first member is the program QUORUMFS of this machine.
+# Not a part of tests/run.sh: it fetches some 50 MB for each.
+#
+# As root, with the packages debootstrap and fuse3. Environment: BUILD_DIR, where the chroots are
+# kept for the next time (default: build/ in the source tree).
+set -euo pipefail
+[ $# -gt 2 ] || { echo "usage: $0 TARBALL QUORUMFS SUITE..." >&2; exit 2; }
+# Mounts, ports and processes end with these namespaces.
+[ $$ = 1 ] || exec unshare --mount --net --pid --fork --mount-proc --kill-child -- \
+    env OUTER_NET="/proc/self/fd/9" "$0" "$@" 9</proc/self/ns/net
+build=${BUILD_DIR:-$(cd "$(dirname "$0")/.." && pwd)/build}/bare
+tarball=$1 quorumfs=$2 port=7400
+shift 2
+
+make_chroot() { # make_chroot SUITE
+    local mirror
+    # shellcheck disable=SC2016
+    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
+        awk '$1 !~ /-/ && !n++ { print $2 }')
+    rm -rf "$root"
+    mkdir -p "$root"
+    nsenter --net="$OUTER_NET" debootstrap --variant=minbase "$1" "$root" "$mirror" >"$root.log"
+    # The coreutils of Debian 13 need libcrypto for checksums only.
+    rm -f "$root"/usr/lib/*/lib{fuse3,raft,lz4,uv,sqlite3,ssl,crypto,protobuf-c,xxhash,inih}.so*
+    rm -f "$root"/usr/lib/*/lib{json-c,archive}.so*
+    touch "$root/made"
+}
+
+prepare_chroot() {
+    tar -C "$root/usr/local" --strip-components=1 -xzf "$tarball"
+    install -m 4755 "$(command -v fusermount3)" "$root/usr/bin"
+    echo "127.0.0.1 localhost" >"$root/etc/hosts"
+    mount --bind "$root" "$root"
+    mount -t proc proc "$root/proc"
+    mount -t tmpfs tmpfs "$root/tmp"
+    mount -t tmpfs -o dev tmpfs "$root/dev"
+    mknod -m 666 "$root/dev/fuse" c 10 229
+    mknod -m 666 "$root/dev/null" c 1 3
+}
+
+# join_as UID: a new member in the chroot reads what the first has written, and the reverse.
+join_as() {
+    # shellcheck disable=SC2016
+    timeout 120 chroot --userspec="$1:$1" "$root" env PATH=/usr/local/bin:/usr/bin sh -euc '
+        mkdir "/tmp/$1" && cd "/tmp/$1"
+        quorumfs init data --join "$2" --listen "localhost:$3"
+        quorumfs mount data mnt
+        [ "$(cat mnt/shared/greeting)" = hello ]
+        echo "$1" >"mnt/shared/$3"
+        mkdir "mnt/.quorum/txn/$3"
+        mkdir shared && echo packed >"shared/packed.$3"
+        tar c "shared/packed.$3" >"mnt/.quorum/txn/$3/tree.tar"
+        echo >"mnt/.quorum/txn/$3/commit"
+        [ "$(tar xO "shared/packed.$3" <mnt/.quorum/tar/head/shared.tar)" = packed ]
+        grep -q "\"closed\": \"yes\"" mnt/.quorum/status.json' \
+        sh "$1" "$("$quorumfs" invite "$first/mnt")" $((++port))
+    [ "$(cat "$first/mnt/shared/$port")" = "$1" ]
+}
+
+ip link set lo up
+first=$build/first
+mkdir -p "$first"
+mount -t tmpfs tmpfs "$first"
+"$quorumfs" init "$first/data" --listen "127.0.0.1:$port" --closed yes
+"$quorumfs" mount "$first/data" "$first/mnt"
+mkdir -m 1777 "$first/mnt/shared"
+echo hello >"$first/mnt/shared/greeting"
+for suite; do
+    root=$build/$suite
+    [ -e "$root/made" ] || make_chroot "$suite"
+    prepare_chroot
+    join_as 0
+    join_as 65534
+    echo "== $suite: passed"
+done
+"$quorumfs" status "$first/mnt" || true
