@@ -33,11 +33,15 @@ static const struct guard_server *server_of(const struct view *v, uint32_t id)
     return NULL;
 }
 
-/* It answers, and has all but the newest entries. */
+/* It is connected, answers, and has all but the newest entries. */
 static bool is_healthy(const struct replica *r, const struct guard_server *s)
 {
+    struct peer_state p = {.up = false};
+
+    if (r->network.peers)
+        peer_state(r->network.peers, s->id, &p);
     return s->id == r->id.member_id ||
-           (s->silent_ms <= (uint64_t)(r->election_ns / MS) && s->match > 0 && s->match + CHANGE_LAG_MAX >= guard_stored(&r->guard));
+           (p.up && s->silent_ms <= (uint64_t)(r->election_ns / MS) && s->match > 0 && s->match + CHANGE_LAG_MAX >= guard_stored(&r->guard));
 }
 
 /* Member `id` becomes `role` (RAFT_*; -1: it goes): are all who vote afterwards healthy, and

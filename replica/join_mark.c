@@ -53,6 +53,16 @@ int join_mark_write(const struct dir *d, const char *address, uint64_t nonce,
     return err;
 }
 
+void replica_join_failed(const char *dir)
+{
+    enum replica_dir_state state = dir_state(dir, NULL);
+    struct buf ignored = {0};
+
+    if ((state == REPLICA_DIR_MISSING || state == REPLICA_DIR_EMPTY) && !dir_make(dir, &ignored))
+        (void)dir_write_file(dir, DIR_JOIN, "", 0, &ignored);
+    buf_fini(&ignored);
+}
+
 void join_mark_remove(const struct dir *d)
 {
     char *path = dir_join(d->path, DIR_JOIN);

@@ -86,6 +86,10 @@ struct replica_join {
  * (refused), with a sentence. Waits. */
 int replica_join(const struct replica_join *join, uint32_t *id, struct buf *why);
 
+/* For a join that was refused before replica_join: makes a missing or empty directory
+ * REPLICA_DIR_JOINING all the same, if it can. */
+void replica_join_failed(const char *dir);
+
 struct replica_invite { /* a member, for those who are invited */
     const char *address;
     uint8_t key[STORE_KEY_SIZE];

@@ -1,5 +1,6 @@
 /* A SQLite connection: opened with the pragmas that its kind needs, its statements prepared once,
  * its errors translated. */
+#include "store/base/fds.h"
 #include "store/convert.h"
 #include "store/level.h"
 
@@ -162,7 +163,7 @@ static int open_unwritable(struct conn *c, const char *path)
 
 /* unix-excl: the file is this process's alone, as the lock of its directory says anyway; a
  * transaction needs no locks on the file, then. SQLite follows the links of a path once, and uses
- * the names that it found from then on. `by_fd` is the same, but leaves STORE_FD_PATH as it is. */
+ * the names that it found from then on. `by_fd` is the same, but leaves FDS_PATH as it is. */
 static const char EXCLUSIVE[] = "unix-excl";
 static sqlite3_vfs by_fd;
 
@@ -199,7 +200,7 @@ static void set_up_sqlite(void)
 
 static const char *vfs_for(const char *path)
 {
-    return by_fd.zName && !strncmp(path, STORE_FD_PATH, strlen(STORE_FD_PATH)) ? by_fd.zName : EXCLUSIVE;
+    return by_fd.zName && !strncmp(path, FDS_PATH, strlen(FDS_PATH)) ? by_fd.zName : EXCLUSIVE;
 }
 
 int conn_open(struct conn *c, const char *path, enum conn_kind kind, bool create, size_t cache_bytes)

@@ -372,11 +372,7 @@ bool store_address_ok(const char *address);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
-/* A directory may be given as this and the number of a descriptor. The store then never uses its name. */
-#define STORE_FD_PATH "/proc/self/fd/"
-
 #define STORE_BUMP_MAX INT64_C(1000000000000) /* a ninth of all revisions that there can be */
-
 struct store_initial {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     uint64_t epoch;          /* the same number as in the raft directory: neither may be swapped alone */
@@ -389,14 +385,12 @@ struct store_initial {
     int level;               /* that the cluster begins at; 0: the highest */
     /* A copy of a database (store_export) whose tree, history and settings the new one begins
      * with; then root_* and time_ns do not count, and `settings` replace those of the copy. Or
-     * the directory of a store that nobody has open, which is not changed. NULL: revision 1, an
-     * empty tree. */
+     * the directory of a store that nobody has open, which is not changed. NULL: an empty tree. */
     const char *from;
     int64_t bump;            /* is added to the revision of `from`, at most STORE_BUMP_MAX; those between never exist */
     bool open_as_from;       /* the cluster is open if that of `from` was, although the members have keys */
-    /* Called with the copy of such a directory's database, as it was there, before anything else
-     * is made of it: brings it up to what is known to follow, with store_apply. NULL: nothing
-     * does. */
+    /* Called first with the copy of such a directory's database: brings it up to what is known to
+     * follow, with store_apply. NULL: nothing does. */
     int (*catch_up)(void *data, struct store *s, struct buf *why);
     void *catch_up_data;
 };
@@ -653,9 +647,7 @@ int store_listxattr(struct store_reader *r, int64_t at, uint64_t ino, struct buf
 /* The newest revision at a time, to a tenth of a second. STALE: the time is before the oldest
  * revision that can be read; NOENT: and nothing is forgotten, so there was no tree yet. */
 int store_rev_at(struct store_reader *r, int64_t time_ns, int64_t *rev);
-/* A restore may skip revisions (store_initial.bump). STALE: this is one of them. Says nothing of
- * revisions that are compacted or still to come. */
-int store_rev_exists(struct store_reader *r, int64_t rev);
+int store_rev_exists(struct store_reader *r, int64_t rev); /* STALE: a restore has skipped it. Of one compacted or to come: 0 */
 int store_rev_back(struct store_reader *r, int64_t rev, int64_t n, int64_t *out); /* `n` before `rev`, without skipped ones; may be below 1 */
 /* "/a/b" of an inode as it is now, for messages. NOENT when it is deleted. */
 int store_path(struct store_reader *r, uint64_t ino, struct buf *out);

@@ -86,9 +86,9 @@ static void warn_of_entries(const struct fs_options *o, DIR *d)
 void below_guard(const struct fs_options *o)
 {
     DIR *d = opendir(o->mountpoint);
-    int err = d ? 0 : errno;
+    int err = !is_wanted(o) ? 0 : d ? make_immutable(dirfd(d)) : EACCES;
 
-    if (is_wanted(o) && (err || (err = make_immutable(dirfd(d)))))
+    if (err)
         warn(o,
              "cannot make the mount point \"%s\" immutable (%s): programs can write into it "
              "while the member is down",

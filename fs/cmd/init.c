@@ -1,6 +1,6 @@
 /* `quorumfs init`, step by step (run): DIR is looked at, all that was typed is checked, and only
  * then something is made. What cannot be checked before may still fail: then everything that was
- * made is taken away again (make). */
+ * made is taken away again (make), but for the mark of a join. */
 #include "fs/cmd/init.h"
 
 #include <assert.h>
@@ -320,6 +320,21 @@ static int make(struct fs_options *o, const struct member_list *l, struct buf *w
     return err;
 }
 
+static int check_and_make(struct fs_options *o, struct member_list *l, struct buf *why)
+{
+    int status = look_at_options(o, l, why);
+
+    if (status)
+        return status;
+    if (*o->key && list_read_key(l, o, why))
+        return OPTS_EXIT_FAILED;
+    if (look_at_listen(o, why))
+        return OPTS_EXIT_FAILED;
+    if (replica_tls_ok(&(struct replica_tls){o->tls_ca, o->tls_cert, o->tls_key}, why))
+        return OPTS_EXIT_FAILED;
+    return make(o, l, why) ? OPTS_EXIT_FAILED : 0;
+}
+
 static int run(struct fs_options *o, struct member_list *l, struct buf *why)
 {
     int status;
@@ -332,16 +347,10 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
         return OPTS_EXIT_FAILED;
     }
     buf_clear(why);
-    status = look_at_options(o, l, why);
-    if (status)
-        return status;
-    if (*o->key && list_read_key(l, o, why))
-        return OPTS_EXIT_FAILED;
-    if (look_at_listen(o, why))
-        return OPTS_EXIT_FAILED;
-    if (replica_tls_ok(&(struct replica_tls){o->tls_ca, o->tls_cert, o->tls_key}, why))
-        return OPTS_EXIT_FAILED;
-    return make(o, l, why) ? OPTS_EXIT_FAILED : 0;
+    status = check_and_make(o, l, why);
+    if (status == OPTS_EXIT_FAILED && *o->join) /* the next line of a script would mount it */
+        replica_join_failed(o->dir);
+    return status;
 }
 
 int init_run(struct fs_options *o, struct buf *why)

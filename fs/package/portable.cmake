@@ -29,7 +29,7 @@ qfs_link_in(INIH inih:libinih-dev)
 qfs_link_in(JSONC json-c:libjson-c-dev)
 qfs_link_in(ARCHIVE archive:libarchive-dev)
 
-add_library(qfs_portable OBJECT ${CMAKE_CURRENT_LIST_DIR}/portable.c)
+add_library(qfs_portable OBJECT ${PROJECT_SOURCE_DIR}/fs/host/portable.c)
 target_link_libraries(qfs_portable PRIVATE qfs_flags)
 target_link_options(qfs_portable INTERFACE LINKER:--wrap=__archive_write_entry_filetype_unsupported,--wrap=arc4random)
 target_link_libraries(quorumfs PRIVATE qfs_portable)

@@ -11,12 +11,13 @@
 #include <unistd.h>
 
 #include "store/base/err.h"
+#include "store/base/fds.h"
 
 static char *path_of(int fd)
 {
     char *path;
 
-    return asprintf(&path, STORE_FD_PATH "%d", fd) < 0 ? NULL : path;
+    return asprintf(&path, FDS_PATH "%d", fd) < 0 ? NULL : path;
 }
 
 /* The name that the kernel has for the directory now. Asks no file system. "": unknown. */

@@ -337,10 +337,11 @@ void pki_dates(const struct pki *p, struct pki_dates *out)
     size_t n = p ? p->n : 0;
 
     *out = (struct pki_dates){.n = 0};
-    if (n && p->authorities) /* first as others do it: of two certificates of one authority they take the one that is good now */
+    if (n && p->authorities) { /* first as others do it: of two certificates of one authority they take the one that is good now */
         way = way_to_authority(p, 0, &out->fault);
-    if (out->fault)
-        way = way_to_authority(p, X509_V_FLAG_NO_CHECK_TIME, &out->fault);
+        if (!way)
+            way = way_to_authority(p, X509_V_FLAG_NO_CHECK_TIME, &out->fault);
+    }
     if (way)
         n = (size_t)sk_X509_num(way);
     for (; out->n < n && out->n < sizeof out->chain / sizeof *out->chain; out->n++) {

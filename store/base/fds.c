@@ -15,7 +15,7 @@ void fds_close(unsigned first, unsigned last)
     if (syscall(SYS_close_range, first, last, 0) == 0)
         return;
 #endif
-    d = opendir("/proc/self/fd");
+    d = opendir(FDS_PATH);
     while (d && (e = readdir(d))) {
         unsigned long fd = strtoul(e->d_name, NULL, 10);
 

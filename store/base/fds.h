@@ -1,9 +1,13 @@
-/* Closing all descriptors of a range, also where close_range(2) is missing or forbidden: before
- * Linux 5.9, and under older seccomp profiles. */
+/* The descriptors of this process. */
 #ifndef QFS_BASE_FDS_H
 #define QFS_BASE_FDS_H
 
-/* Both included. For a process with one thread. */
+/* With the number of a descriptor behind it: a path that leads to what is open, wherever that has
+ * been moved. */
+#define FDS_PATH "/proc/self/fd/"
+
+/* Closes a range, both ends included, also where close_range(2) is missing or forbidden: before
+ * Linux 5.9, and under older seccomp profiles. For a process with one thread. */
 void fds_close(unsigned first, unsigned last);
 
 #endif

@@ -60,7 +60,7 @@ only_the_invited_join() {
 @test "an address in the place of an invitation is answered with how to get one" {
     fails_with '"host2:7400" is no invitation: get a line with "quorumfs invite"' \
         quorumfs_at 1 init DIR --join host2:7400
-    fails_with '--key FILE turns TLS on' quorumfs_at 1 init DIR --cluster 10.77.0.1,10.77.0.2
+    fails_with '--key FILE turns TLS on' quorumfs_at 2 init DIR --cluster 10.77.0.1,10.77.0.2
 }
 
 @test "a restored cluster keeps its TLS when insecure = yes was left over in quorumfs.conf" {

@@ -18,6 +18,12 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     wait $!
 }
 
+@test "an OpenSSL that does not work is not taken for a lack of memory" {
+    printf '%s\n' 'openssl_conf = top' '[top]' 'alg_section = algorithms' '[algorithms]' \
+        'default_properties = provider=none' >openssl.cnf
+    OPENSSL_CONF=$S/openssl.cnf fails_with 'OpenSSL does not work here' quorumfs init "$DIR"
+}
+
 @test "a user who is not root is told so by check and by invite" {
     cp "$QUORUMFS" program
     quorumfs init "$DIR" --closed yes --advertise 127.0.0.1:1

@@ -59,3 +59,17 @@ health() { cat "$MNT/.quorum/health"; }
     same health "$(health)" \
         'the certificate "/CN=machine" has not begun by the clock of this machine'
 }
+
+# bats test_tags=long
+@test "a renewed certificate is not used before it has begun" {
+    local end
+    end_of_chain() { grep '^quorumfs_certificate_end' "$MNT/.quorum/metrics"; }
+    start_with '+9 years' '+2 years' '-1 day'
+    end=$(end_of_chain)
+    allow_log 'the certificates that were read before stay in use'
+    sign machine middle '+1 day' '+18 months'
+    cat machine.key machine.pem middle.pem >renewed.pem
+    mv renewed.pem chain.pem
+    wait_until 60 grep -q 'has not begun' "$MNT/.quorum/health"
+    same "the end of what is in use" "$(end_of_chain)" "$end"
+}

@@ -85,6 +85,11 @@ begin_closed() {
     absent "$DIR.2/join"
 }
 
+@test "nor after a join whose line was damaged" {
+    fails_with 'not a whole invitation' quorumfs init "$DIR" --join qfs1abc
+    fails_with 'did not finish: repeat' quorumfs mount "$DIR" "$MNT"
+}
+
 @test "a join that was killed goes on with the same line, as the same member" {
     needs_failpoints
     begin_closed

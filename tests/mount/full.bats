@@ -16,7 +16,7 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
 
 @test "a start that has no room for a session serves reads, and writes when there is room" {
     small_disk
-    DIR=$S/disk/data
+    mkdir disk/data && ln -s disk/data "$DIR"
     daemon_start
     save "$MNT/f" kept
     daemon_stop

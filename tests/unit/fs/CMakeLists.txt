@@ -21,7 +21,7 @@ foreach(function fuse_reply_err fuse_reply_write fuse_req_userdata fuse_req_ctx 
 endforeach()
 qfs_fs_unit(mounts)
 foreach(function fuse_reply_attr fuse_reply_entry fuse_reply_err fuse_req_userdata fuse_req_ctx replica_barrier_needed replica_glance replica_writable
-        store_bookmark store_getattr store_lock work_start)
+        store_bookmark store_getattr store_lock store_rev_exists work_start)
     target_link_options(unit_fs_mounts PRIVATE LINKER:--wrap=${function})
 endforeach()
 qfs_fs_unit(locks)

@@ -35,7 +35,14 @@ int __wrap_replica_writable(struct replica *r);
 int __wrap_store_bookmark(struct store_reader *r, const char *name, struct store_bookmark *out);
 int __wrap_store_getattr(struct store_reader *r, int64_t at, uint64_t ino, struct store_attr *out);
 int __wrap_store_lock(struct store_reader *r, const char *name, struct store_lock *out, struct buf *value, int64_t *n_waiting);
+int __wrap_store_rev_exists(struct store_reader *r, int64_t rev);
 void __wrap_work_start(struct fs *fs, work_run_cb run, const struct pending_call *call);
+
+int __wrap_store_rev_exists(struct store_reader *r, int64_t rev)
+{
+    (void)r, (void)rev;
+    return 0;
+}
 
 int __wrap_fuse_reply_attr(fuse_req_t req, const struct stat *attr, double timeout)
 {

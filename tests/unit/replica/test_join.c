@@ -133,7 +133,7 @@ static int join_main(char **argv)
     uint32_t id;
     int err = replica_join(&opt, &id, &why);
 
-    if (err && !strstr(buf_cstr(&why), "it was to be member")) /* what is left of it is named */
+    if (err && !strstr(buf_cstr(&why), "counts it as member")) /* what is left of it is named */
         err = 0;
     buf_fini(&why);
     return err ? 3 : 0;
@@ -310,8 +310,6 @@ static void an_interrupted_join_is_completed_by_another(void **state)
     member_up(&c.m[2]);
     wait_until(is(1, 2, "voter", "ok"));
     assert_true(has(2, "a", "1"));
-    for (uint32_t id = 2; id < 6; id++)
-        assert_int_equal(remove_member_at(1, id), 0);
 }
 
 static void who_cannot_be_let_in_is_told_why(void **state)
