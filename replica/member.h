@@ -107,6 +107,7 @@ struct replica {
     struct raft_fsm fsm;          /* fsm.c */
     struct guard guard;           /* what makes libraft safe */
     bool io_inited;               /* raft_uv_init succeeded: raft_uv_close is due */
+    struct replica *kept_before;  /* of members that could not be freed: a checker of leaks finds them by this list */
     bool raft_inited;             /* raft_init succeeded: raft_close is due */
     struct raft_apply apply;      /* the one entry in flight */
     struct replica_request shorten; /* under way while `shortening` */

@@ -375,8 +375,12 @@ static void member_close(struct replica *r, bool loop_made)
     if (keep)
         r->dir.pin.fd = r->dir.pin.raft_fd = -1; /* libraft's paths must not come to mean something else */
     dir_fini(&r->dir);
-    if (keep)
-        return; /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
+    if (keep) { /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
+        static struct replica *_Atomic kept;
+
+        r->kept_before = atomic_exchange(&kept, r);
+        return;
+    }
     if (r->io_inited)
         raft_uv_close(&r->io);
     guard_fini(&r->guard);

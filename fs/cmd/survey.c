@@ -178,7 +178,7 @@ static bool report(const char *mountpoint, struct buf *out)
         buf_printf(out, "  ! %.*s\n", (int)strcspn(line, "\n"), line);
     voters = field_of(buf_cstr(&status), "voters");
     if (voters && voters % 2 == 0) /* a note only: it is so while a member is being replaced */
-        buf_printf(out, "  note: %lu voters are no safer than %lu: add one more\n", voters, voters - 1);
+        buf_printf(out, "  note: %lu voters are no safer than %lu: add one more, since an odd number is better\n", voters, voters - 1);
     level = field_of(buf_cstr(&status), "next_level");
     if (level)
         buf_printf(out, "  note: all members know level %lu, and the cluster is at %lu: echo %lu > %s/config/level (quorumfs(8), UPGRADING)\n", level,

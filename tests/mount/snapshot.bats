@@ -189,7 +189,7 @@ E
     same revision "$(cat "$N/.quorum/revision")" $(($(rev) + 1000000000))
     [ "$(setting_of "$N/.quorum/status" cluster)" != "$(setting_of "$Q/status" cluster)" ]
     echo new >"$N/g"
-    same "revisions go on" "$(cat "$N/.quorum/revision")" $(($(rev) + 1))
+    same "revisions go on" "$(cat "$N/.quorum/revision")" $(($(rev) + 1000000001))
     new_umount
     "$QUORUMFS" check "$S/new" >"$S/check" || fail "$(cat "$S/check")"
     x "echo 2G > $Q/config/quota"
