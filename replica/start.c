@@ -376,9 +376,9 @@ static void member_close(struct replica *r, bool loop_made)
         r->dir.pin.fd = r->dir.pin.raft_fd = -1; /* libraft's paths must not come to mean something else */
     dir_fini(&r->dir);
     if (keep) { /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
-        static struct replica *volatile kept __attribute__((unused)); /* a leak checker finds it here */
+        static struct replica *_Atomic kept;
 
-        kept = r;
+        r->kept_before = atomic_exchange(&kept, r);
         return;
     }
     if (r->io_inited)
