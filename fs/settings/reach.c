@@ -88,7 +88,7 @@ int reach_settle(struct fs_options *o, const char *address, struct buf *why)
     if (!*o->advertise)
         err = settle(o, &o->advertise, "advertise", o->listen, "--listen");
     if (!err)
-        log_info("init", "\"%s\" is a loopback address on this machine: this member waits on all interfaces (listen = %s)", o->listen, wider);
+        log_info("init", "\"%s\" is a loopback address on this machine: this member listens on all interfaces (listen = %s)", o->listen, wider);
     return err ? err : settle(o, &o->listen, "listen", wider, "--listen");
 }
 
@@ -121,7 +121,7 @@ bool reach_widen(const struct fs_options *o, const char *listen, const char *wid
             close(fd);
     }
     if (written)
-        log_info("mount", "this member waits on all interfaces: see the end of \"%s\"", buf_cstr(&path));
+        log_info("mount", "this member listens on all interfaces: see the end of \"%s\"", buf_cstr(&path));
     buf_fini(&path);
     buf_fini(&text);
     return written;

@@ -174,7 +174,7 @@ role_of() { at 1 cat "/mnt/q/.quorum/members/$1/role"; }
             *) type_line 1 "$line" ;;
         esac
     done 4< <(cat "$QFS_ROOT/several"/*' SEVERAL MACHINES')
-    same "lines" $n 9
+    same "lines" $n 8
     type_line 1 'echo hello > /mnt/q/greeting'
     becomes "what the fourth reads" hello at 4 cat /mnt/q/greeting
     same "members" "$(at 1 ls /mnt/q/.quorum/members | paste -sd' ')" '1 3 4'
