@@ -348,7 +348,7 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
     }
     buf_clear(why);
     status = check_and_make(o, l, why);
-    if (status == OPTS_EXIT_FAILED && *o->join) /* the next line of a script would mount it */
+    if (status && *o->join) /* the next line of a script would mount it */
         replica_join_failed(o->dir);
     return status;
 }

@@ -35,6 +35,7 @@ only_the_invited_join() {
     only_the_invited_join
 }
 
+# bats test_tags=long
 @test "so it does for all interfaces on the command line" {
     begin_alone
     mounts 1 --listen 0.0.0.0 --advertise host1
@@ -63,6 +64,7 @@ only_the_invited_join() {
     fails_with '--key FILE turns TLS on' quorumfs_at 2 init DIR --cluster 10.77.0.1,10.77.0.2
 }
 
+# bats test_tags=long
 @test "a restored cluster keeps its TLS when insecure = yes was left over in quorumfs.conf" {
     quorumfs_at 1 init "$QFS_ROOT/old" --listen 10.77.0.1
     echo 'insecure = yes' >>"$QFS_ROOT/old/quorumfs.conf"

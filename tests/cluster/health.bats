@@ -56,6 +56,7 @@ calls() {
     members_start 3
 }
 
+# bats test_tags=long
 @test "the warning of one member is in the health of the others" {
     mv "$QFS_ROOT/d3" "$QFS_ROOT/moved"
     wait_until 30 health_has 1 '^member 3: the data directory was moved'

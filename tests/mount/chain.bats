@@ -49,6 +49,7 @@ health() { cat "$MNT/.quorum/health"; }
         "$(date -d "$(openssl x509 -in middle.pem -noout -enddate | cut -d= -f2)" +%s)"
 }
 
+# bats test_tags=long
 @test "so is that of the authority itself" {
     start_with '+2 days' '+1 year' '-1 day'
     [[ $(health) == 'the certificate "/CN=root", above that in '*' ends in '* ]]

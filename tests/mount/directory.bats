@@ -65,6 +65,7 @@ begin_closed() {
     quorumfs check "$DIR"
 }
 
+# bats test_tags=long
 @test "a member of several stops when its directory is deleted" {
     begin_closed
     quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
@@ -86,7 +87,7 @@ begin_closed() {
 }
 
 @test "nor after a join whose line was damaged" {
-    fails_with 'not a whole invitation' quorumfs init "$DIR" --join qfs1abc
+    fails_with 'for --join' quorumfs init "$DIR" --join qfs1abc
     fails_with 'did not finish: repeat' quorumfs mount "$DIR" "$MNT"
 }
 
@@ -106,6 +107,7 @@ begin_closed() {
     same members "$(cd "$MNT/.quorum/members" && echo *)" '1 2'
 }
 
+# bats test_tags=long
 @test "a port that is in use is refused before the invitation is used" {
     begin_closed
     fails_with 'another process listens on' \

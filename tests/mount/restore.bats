@@ -49,6 +49,7 @@ restore() {
     same "the first compaction" "$(cat compact)" $(($(rev) - 40))
 }
 
+# bats test_tags=long
 @test "the jump can be chosen, or left out" {
     restore --bump-revision 0
     same revision "$(rev)" "$backup"
