@@ -20,40 +20,11 @@
 
 #include "store/base/buf.h"
 #include "store/base/err.h"
+#include "store/constants.h"
 
 struct store;
 struct store_reader;
 
-enum {
-    STORE_LEVEL = 3,                    /* the highest that this release knows: level.h */
-    STORE_NAME_MAX = 255,               /* bytes of a name */
-    STORE_TARGET_MAX = 4095,            /* bytes of a symbolic link's target */
-    STORE_XATTR_VALUE_MAX = 4096,       /* bytes of one extended attribute */
-    STORE_XATTR_TOTAL_MAX = 16384,      /* bytes of all of a file's: names, values */
-    STORE_ENTRY_COST = 64,              /* what an entry counts in live_bytes besides name, content, xattrs */
-    STORE_MAX_VALUE_CAP = 16 << 20,     /* the highest max-value */
-    STORE_INO_BLOCK = 4096,             /* inode numbers reserved by one STORE_OP_RESERVE */
-    STORE_RESULTS_MAX = 4096,           /* kept results of a session */
-    STORE_STAGE_BYTES_MAX = 80 << 20,   /* of the parts of one staged transaction */
-    STORE_OPS_MAX = 65536,              /* operations of a command, staged or not; each takes at most four positions of a revision */
-    STORE_CAUSE_MAX = 80,               /* bytes of a cause */
-    STORE_CLUSTER_ID_SIZE = 16,
-    STORE_COMPACT_HALF_MIN = 1 << 20,   /* bytes of history that a disk which fills up leaves alone */
-    STORE_BOOKMARKS_MAX = 1000,         /* more make no sense: the lowest one counts; of one user who is not root half of what others leave */
-    STORE_BOOKMARK_NAME_MAX = 64,
-    STORE_ADDRESS_MAX = 261,            /* bytes of host:port: a DNS name, brackets, a colon, a port */
-    STORE_MEMBERS_MAX = 64,             /* of a cluster */
-    STORE_KEY_SIZE = 32,                /* what is known of a public key: its SHA-256 */
-    STORE_INVITATIONS_MAX = 1000,
-    STORE_VOTERS_MAX = 7,               /* of them */
-    STORE_LEASE_NAME_MAX = 64,
-    STORE_LEASES_MAX = 200000,          /* of one user who is not root half of what others leave; likewise locks */
-    STORE_LEASE_FILES_MAX = 100000,     /* deleted in one revision when a lease ends */
-    STORE_LOCK_NAME_MAX = 200,          /* of a named lock */
-    STORE_LOCK_VALUE_MAX = 4096,        /* bytes that its holder proclaims */
-    STORE_LOCKS_MAX = 200000,           /* held and waited for, in the cluster */
-    STORE_LOCKS_OF_THING_MAX = 10000,   /* of one name, or of one class on one inode */
-};
 #define STORE_MEMBER_ID_MAX INT32_MAX
 #define STORE_LEASE_TTL_MIN INT64_C(1000000000) /* ns */
 #define STORE_LEASE_TTL_MAX (INT64_C(1) << 60)  /* 36 years */

@@ -357,8 +357,8 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         commit_settle_creation(fs, in, err, ino);
     if (err)
         commit_broken(k, err);
-    for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread reads what it has committed */
-        o->began = o->began || (h->tid > 0 && o->tid == h->tid && !o->peeks);
+    for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread that reads again finds what it has committed */
+        o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
     h->base_old = true;
     h->in_flight--;
     waiters_note(in, h, err);

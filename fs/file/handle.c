@@ -622,6 +622,7 @@ int handle_read(struct handle *h, size_t size, off_t off, const void **data, siz
     h->began = h->began || off == 0;
     h->in_middle = *len > 0 && (uint64_t)off + *len < b->len;
     h->at_end = *len == 0;
+    h->was_read = true;
     return 0;
 }
 

@@ -47,6 +47,7 @@ struct handle {
     bool base_old;         /* the next read begins with the newest version */
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
+    bool was_read;         /* at all, in whichever version */
     bool at_end;           /* the last read found nothing */
     struct content *paged; /* a reference; what a mapping was given last, or NULL */
     struct buf view;       /* has_view: base with the edits applied */

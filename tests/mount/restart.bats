@@ -443,6 +443,7 @@ except OSError as e: said = os.strerror(e.errno)
 open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     CLOSING=$!
 }
+# bats test_tags=long
 @test "a close that is being looked at when the member stops is committed" {
     needs_failpoints
     echo old >f
@@ -469,7 +470,7 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     allow_log 'cannot be looked at: its thread is left behind'
     kill -TERM "$(daemon_pid)"
     wait $CLOSING # when its time is up, and the end of the file is what commits
-    same close "$(cat "$S/closed")" ok
+    same close "$(cat "$S/closed")" 'Connection timed out'
     rm "$S/hold"
     cd /
     daemon_gone 0

@@ -205,7 +205,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_start
     mkdir "$MNT/d"
     for i in {1..50}; do head -c 1M /dev/urandom >"$MNT/d/$i"; done
-    for i in {10..30}; do
+    for i in {100..120}; do # the harness has lower descriptors
         eval "exec $i<'$Q/tar/head/d.tar'" 2>err || break
         n=$((n + 1))
     done
@@ -214,7 +214,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     for i in {1..30}; do echo $i >"$MNT/f"; done
     sync "$MNT/f"
     same "history before" "$(cat "$Q/compact")" 0
-    for ((i = 10; i < 10 + n; i++)); do eval "exec $i<&-"; done
+    for ((i = 100; i < 100 + n; i++)); do eval "exec $i<&-"; done
     wait_until 30 within 30 cat "$Q/tar/head/d.tar" # their room is free with the release, which follows the close
     daemon_stop
 }
