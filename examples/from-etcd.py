@@ -69,13 +69,15 @@ def read_dump(data: bytes) -> tuple[list[Key], int]:
 
 
 def is_in_quorumfs(directory: bytes) -> bool:
-    path = directory
-    while not os.path.lexists(path):
+    """By the nearest directory that can tell: a missing one cannot, nor one in a transaction."""
+    path = os.path.realpath(directory)
+    while True:
+        try:
+            return bool(os.getxattr(path, "user.quorum.mod_revision"))
+        except OSError:
+            if os.path.ismount(path):
+                return False
         path = os.path.dirname(path)
-    try:
-        return bool(os.getxattr(path, "user.quorum.mod_revision"))
-    except OSError:
-        return False
 
 
 def problem(key: Key) -> str:

@@ -230,7 +230,7 @@ static void op_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, str
 static void op_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     if (fi->fh == REPLAY_FH)
-        fuse_reply_write(req, attr_is_locked_empty(fs_of(req), node) ? 0 : size); /* or the holder would find the end behind the worker's byte */
+        replay_view_write(req, node, size);
     else if (fs_is_control(node))
         control_write(req, node, data, size, off, fi);
     else

@@ -50,20 +50,25 @@ has_capability() { (((0x$(awk '/^CapEff:/ { print $2 }' /proc/self/status) >> $1
 check_machine() {
     local advice="in a container add --device /dev/fuse"
     advice+=" --cap-add SYS_ADMIN --cap-add SYS_PTRACE --cap-add NET_ADMIN"
+    advice+=" --cap-add LINUX_IMMUTABLE"
     [ "$(id -u)" = 0 ] || die "the tests mount, change users and kill daemons: run as root"
     [ -e /dev/fuse ] || die "there is no /dev/fuse: load the module (modprobe fuse), or $advice"
     has_capability 21 || die "no right to mount: the capability SYS_ADMIN is missing; $advice"
     has_capability 12 || die "no right to make networks: NET_ADMIN is missing; $advice"
+    has_capability 9 || die "no right to protect mount points: LINUX_IMMUTABLE is missing; $advice"
 }
 
 # Test members make and remove gigabytes of small data directories. On a disk that discards what is
 # removed, that stalls every fsync of the machine for seconds. So they live in memory where there is
 # room, unless the caller names a place.
 choose_tmpdir() {
-    local room
+    local room probe
     [ -z "${TMPDIR:-}" ] || return 0
     room=$(df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { print $4 }')
-    [ "${room:-0}" -lt $((4 * 1024 * 1024)) ] || export TMPDIR=/dev/shm
+    [ "${room:-0}" -ge $((4 * 1024 * 1024)) ] || return 0
+    probe=$(mktemp -p /dev/shm)
+    ! setfattr -n user.probe "$probe" 2>/dev/null || export TMPDIR=/dev/shm # Linux 6.6 and later
+    rm "$probe"
 }
 
 build() { # build PRESET: it stops at the first warning
@@ -81,6 +86,7 @@ say_failures() {
 
 everyday() {
     install_packages "${packages[@]}"
+    choose_tmpdir
     build asan
     echo "== test"
     ctest --test-dir "$build/asan" -LE long -j "$jobs" --output-on-failure --no-tests=error ||
@@ -92,6 +98,7 @@ hunt() {
     local preset
     [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is not a number of hours, like 1 or 0.5"
     install_packages "${packages[@]}" "${packages_of_hunt[@]}"
+    choose_tmpdir
     for preset in $(tests/hunt.py presets); do build "$preset"; done
     exec tests/hunt.py run "$build" "$1" "$jobs"
 }
@@ -99,5 +106,4 @@ hunt() {
 [[ $# = 0 || ($1 = long && $# -le 2) ]] || die "usage: tests/run.sh [long [HOURS]]"
 cd "$root"
 check_machine
-choose_tmpdir
 if [ $# = 0 ]; then everyday; else hunt "${2:-1}"; fi

@@ -203,14 +203,15 @@ static bool is_given(const struct fs_options *o, const char *name)
 }
 
 /* Takes over a setting of the data directory that the new cluster is made of. Not the id, which is
- * new, and nothing that was typed. If the member `moves`, no address is taken over. */
+ * new, and nothing that was typed. If the member `moves`, no address is taken over. With a list of
+ * members `insecure` has to be typed: a forgotten --key must not make an open cluster. */
 static int inherit_one(struct fs_options *o, const struct fs_options *old, const char *name, bool moves)
 {
     bool address = !strcmp(name, "listen") || !strcmp(name, "advertise");
     struct buf was = {0}, is = {0};
     int err = 0;
 
-    if (!strcmp(name, "id") || is_given(o, name) || (address && moves))
+    if (!strcmp(name, "id") || is_given(o, name) || (address && moves) || (*o->cluster_list && !strcmp(name, "insecure")))
         return 0;
     if (!fs_options_show(old, name, &was) && !fs_options_show(o, name, &is) && strcmp(buf_cstr(&was), buf_cstr(&is)) != 0)
         err = opts_give(o, name, buf_cstr(&was), "--from");
@@ -223,7 +224,9 @@ static int inherit_one(struct fs_options *o, const struct fs_options *old, const
 static bool is_elsewhere(const struct fs_options *old)
 {
     struct buf why = {0};
-    bool elsewhere = *old->listen && replica_may_listen(old->listen, true, &why);
+    const bool everywhere = !strncmp(old->listen, "0.0.0.0", 7) || !strncmp(old->listen, "[::]", 4);
+    const char *address = everywhere && *old->advertise ? old->advertise : old->listen;
+    bool elsewhere = *address && replica_may_listen(address, true, &why);
 
     if (elsewhere)
         log_info("init", "listen and advertise of \"%s\" are not taken over: %s", old->dir, buf_cstr(&why));

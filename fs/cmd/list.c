@@ -169,31 +169,27 @@ static bool is_utf16(const struct buf *s)
     return s->len >= SECRET_MIN && zeros >= s->len / 2 - 1 && zeros <= s->len / 2;
 }
 
-/* A secret that is text gets to the other machines through editors and mail. So its byte order
- * mark, blanks and line ends do not count, nor do the capitals of hexadecimal digits. Returns how
- * many bytes it has for a person. */
-static size_t clean_secret(struct buf *s)
+/* A key that init has made gets to the other machines through editors and mail. So its byte order
+ * mark, blanks, line ends and capitals do not count. Of any other secret every byte counts, but for
+ * blanks at its end: members of all releases must make the same of it. */
+static void clean_secret(struct buf *s, const char *path)
 {
-    size_t from = s->len >= 3 && !memcmp(s->data, "\xEF\xBB\xBF", 3) ? 3 : 0, len = 0, typed;
-    bool hex = true;
+    const size_t from = s->len >= 3 && !memcmp(s->data, "\xEF\xBB\xBF", 3) ? 3 : 0;
+    size_t len = 0;
 
     while (s->len && isspace(s->data[s->len - 1]))
         s->len--;
-    typed = s->len;
-    for (size_t i = from; i < s->len; i++) {
-        if (!isgraph(s->data[i]) && !isspace(s->data[i]))
-            return typed;
-        hex = hex && (isxdigit(s->data[i]) || isspace(s->data[i]));
+    if (!strcasestr(buf_cstr(s), "qfskey")) {
+        if (from || (s->len && isspace(s->data[0])) || strstr(buf_cstr(s), "\r\n"))
+            log_warn("init", "\"%s\" has a byte order mark, a leading blank or CRLF, which are a part of the secret: "
+                     "check that init prints the same cluster id on all machines", path);
+        return;
     }
     for (size_t i = from; i < s->len; i++)
         if (!isspace(s->data[i]))
-            s->data[len++] = s->data[i];
+            s->data[len++] = (uint8_t)tolower(s->data[i]);
     explicit_bzero(s->data + len, s->len - len);
     s->len = len;
-    hex = hex || !strncasecmp(buf_cstr(s), KEY_PREFIX, strlen(KEY_PREFIX));
-    for (size_t i = 0; hex && i < len; i++)
-        s->data[i] = (uint8_t)tolower(s->data[i]);
-    return len ? typed - from : 0;
 }
 
 /* Whether it is a key that init has made, and has been changed since. */
@@ -215,14 +211,13 @@ static bool is_damaged(struct buf *s)
 
 static void check_secret(struct buf *s, const char *path, struct buf *why)
 {
-    size_t typed = clean_secret(s);
-
+    clean_secret(s, path);
     if (is_utf16(s))
         buf_printf(why, "\"%s\" is written in UTF-16: save it as UTF-8", path);
     else if (is_damaged(s))
         buf_printf(why, "the key in \"%s\" is cut or changed: copy the file again from the first member of the list", path);
-    else if (typed < SECRET_MIN)
-        buf_printf(why, "\"%s\" is too short for a secret: it has %zu bytes, and needs %d", path, typed, SECRET_MIN);
+    else if (s->len < SECRET_MIN)
+        buf_printf(why, "\"%s\" is too short for a secret: it has %zu bytes, and needs %d", path, s->len, SECRET_MIN);
 }
 
 int list_read_key(struct member_list *l, const struct fs_options *o, struct buf *why)

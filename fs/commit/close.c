@@ -158,8 +158,8 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
     struct handle *h = c->h;
-    bool due = h->dirty && (c->by_opener ? is_last_close(h, seen.table) : seen.table == PROC_NO_WRITER || seen.table == PROC_GONE);
-    const bool killed = seen.killed && c->by_opener; /* what a process wrote to a descriptor that it was given stays, as in a log */
+    bool due = h->dirty && (c->by_opener ? is_last_close(h, seen.table) : seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed));
+    const bool killed = seen.killed && c->by_opener; /* the edits of another process that is killed are left to the opener, or to RELEASE */
 
     if (seen.table == PROC_UNKNOWN || !c->by_opener)
         leave_to_release(h);

@@ -8,9 +8,10 @@
  *      the edits are lost: it is logged, counted, and told by the next fsync of that file by that
  *      user.
  *
- * Two have to wait (`struct commit_waiter`): a commit of a file whose first commit is on its way,
- * since only its result says which inode has the name; and an fsync or close that finds the edits
- * already sent by another thread.
+ * Three have to wait (`struct commit_waiter`): a commit of a file whose first commit is on its way,
+ * since only its result says which inode has the name; an fsync or close that finds the edits
+ * already sent by another thread; and a commit behind one that its writer has not asked for, since
+ * it must not take effect if that one fails.
  *
  * The first commit of a new file demands that its name is free. If somebody else took it meanwhile,
  * the edits go to his file (commit_name_taken), as they would have if open(2) had found it. The
@@ -361,6 +362,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
     h->base_old = true;
     h->in_flight--;
+    h->unasked -= k->call.kind == COMMIT_RELEASE;
     waiters_note(in, h, err);
     if (!err)
         commit_keep(fs, k);
@@ -530,7 +532,7 @@ void commit_start(struct handle *h, const struct commit_call *call)
     struct commit *k;
 
     assert(h->refs);
-    if (creation_is_sent(in) || (!h->dirty && h->in_flight)) {
+    if (creation_is_sent(in) || (!h->dirty && h->in_flight) || h->unasked) {
         waiter_add(in, h, call);
         return;
     }
@@ -540,7 +542,7 @@ void commit_start(struct handle *h, const struct commit_call *call)
         return;
     }
     if (creation_is_gone(in) || !h->dirty) {
-        commit_answer(h, call, in->gone_err);
+        commit_answer(h, call, h->failed ? h->failed : in->gone_err);
         return;
     }
     k = commit_new(h, call);
@@ -551,6 +553,7 @@ void commit_start(struct handle *h, const struct commit_call *call)
     }
     handle_ref(h);
     h->in_flight++;
+    h->unasked += call->kind == COMMIT_RELEASE;
     if (k->makes)
         creation_send(in);
     commit_send(k);
@@ -621,12 +624,21 @@ void commit_locked(struct handle *h, commit_then_cb then, void *data)
     commit_group(h, false, then, data);
 }
 
+static void reply_synced(struct fs *fs, void *req, int err)
+{
+    (void)fs;
+    fuse_reply_err(req, fs_errno(err));
+}
+
 void commit_fsync(fuse_req_t req, struct handle *h)
 {
     const struct commit_call call = {.req = req, .kind = COMMIT_FSYNC};
+    const struct handle *writer = locked_writer(h->in);
 
     if (flock_lost(h)) {
         fuse_reply_err(req, ESTALE);
+    } else if (writer && writer != h && !h->failed && (locked_by(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
+        commit_process(h, reply_synced, req);
     } else if (h->dirty || h->in_flight) {
         commit_start(h, &call);
     } else {

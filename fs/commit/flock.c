@@ -164,6 +164,7 @@ static void asking_granted(struct file_lock *l)
     free(l->spare);
     l->spare = NULL;
     l->asking = false;
+    l->granted_ns = clock_boottime_ns();
     flock__hold(l, in);
     flock__move_handles(l);
     if (asking_answer(l, 0) == -ENOENT) {

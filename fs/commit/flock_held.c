@@ -128,14 +128,9 @@ bool flock_lost(struct handle *h)
 
 bool flock_refuses(struct handle *h)
 {
-    const struct file_lock *l = h->fs->locks ? locked_by(h) : NULL;
+    const struct file_lock *l = locked_by(h);
 
-    if (flock_lost(h) || (l && flock_lost(l->h)))
-        return true;
-    for (const struct handle *o = h->fs->locks && !l ? handle_first(h->in) : NULL; o; o = handle_next(o))
-        if (o->lock_lost && !o->released && o->session == h->session)
-            return true;
-    return false;
+    return flock_lost(h) || (l ? flock_lost(l->h) : h->fs->locks && locked_has_lost(h->in, h->session));
 }
 
 void flock_fence(const struct handle *h, struct store_op *op)

@@ -16,6 +16,7 @@ struct file_lock {
     uint64_t owner;     /* the kernel's lock owner; for flock the open file's own number */
     int64_t start, end; /* fcntl: first and last byte */
     pid_t pid;          /* shown to others */
+    int64_t granted_ns; /* by clock_boottime_ns */
     struct lock *lock;  /* locks.h; NULL: the cluster was not asked yet, or it is a range that is held */
 
     /* While it is asked for. */

@@ -28,11 +28,19 @@ static bool covers(const struct file_lock *l, pid_t tgid, pid_t session, bool wr
     return writes && l->exclusive && session == l->h->session;
 }
 
+/* What a process of the session has begun to write before the lock was taken stays its own. */
+static bool takes_part(const struct handle *h, const struct file_lock *l)
+{
+    const bool earlier = h->dirty && h->dirty_ns < l->granted_ns;
+
+    return h->n_locks ? l->h == h : covers(l, h->tgid, h->session, h->writable && !earlier);
+}
+
 const struct file_lock *locked_by(const struct handle *h)
 {
     const struct file_lock *l = locks_of(h->in);
 
-    while (l && !(h->n_locks ? l->h == h : covers(l, h->tgid, h->session, h->writable)))
+    while (l && !takes_part(h, l))
         l = l->next;
     if (!l && h->has_pages && (h->dirty || h->in_flight)) /* the pages may be any holder's */
         return locks_of(h->in);
@@ -47,6 +55,19 @@ static bool covers_thread(const struct inode *in, pid_t tid, bool writes)
         if (covers(l, tgid, session, writes))
             return true;
     return false;
+}
+
+bool locked_has_lost(const struct inode *in, pid_t session)
+{
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (h->lock_lost && !h->released && h->session == session)
+            return true;
+    return false;
+}
+
+bool locked_refuses_cut(const struct inode *in, pid_t tid)
+{
+    return locked_has_lost(in, proc_session(tid)) && !covers_thread(in, tid, true);
 }
 
 static bool is_writer(const struct handle *h)

@@ -15,6 +15,10 @@ struct file_lock;
 bool locked_at_all(const struct inode *in); /* a process of this member holds a lock on the file */
 /* The lock in which an open file takes part; its own lock, if it has one. NULL: there is none. */
 const struct file_lock *locked_by(const struct handle *h);
+/* Whether a session has a descriptor of the file open whose lock is lost. */
+bool locked_has_lost(const struct inode *in, pid_t session);
+/* Whether a thread must not truncate the file by its name: as flock_refuses. */
+bool locked_refuses_cut(const struct inode *in, pid_t tid);
 /* An open file that takes part in a lock and has written what is not committed; or NULL. */
 struct handle *locked_writer(const struct inode *in);
 /* The open file that serves a page which the kernel reads or writes through `h`. All mappings of a

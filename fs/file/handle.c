@@ -164,6 +164,8 @@ void handle_count(struct handle *h)
     int files = h->dirty - h->dirty_counted;
 
     assert(h->dirty || !h->edits.n);
+    if (files > 0)
+        h->dirty_ns = clock_boottime_ns();
     atomic_fetch_add(&h->fs->dirty_bytes, bytes);
     atomic_fetch_add(&h->fs->n_dirty, (uint64_t)files);
     if (files || bytes)

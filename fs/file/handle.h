@@ -62,6 +62,8 @@ struct handle {
     bool dirty_counted; /* what handle_count knows of `dirty` and of the memory for edits */
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
+    size_t unasked;     /* those of them for which the writer does not wait */
+    int64_t dirty_ns;   /* since when it has the edits, by clock_boottime_ns */
     bool wrote;         /* a WRITE since the last commit */
     bool has_pages;     /* its edits, or commits on their way, have pages of a shared mapping */
     bool lent;          /* since the last commit another process than the opener has written */

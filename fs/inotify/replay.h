@@ -89,6 +89,7 @@ bool replay_is_worker_thread(struct fs *fs, pid_t tid);
 void replay_view_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void replay_view_getattr(fuse_req_t req, fuse_ino_t node);
 void replay_view_setattr(fuse_req_t req, fuse_ino_t node);
+void replay_view_write(fuse_req_t req, fuse_ino_t node, size_t size);
 void replay_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void replay_view_create(fuse_req_t req, fuse_ino_t parent, const char *name, struct fuse_file_info *fi);
 /* MKNOD, MKDIR and SYMLINK; UNLINK and RMDIR. */

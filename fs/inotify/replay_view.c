@@ -183,6 +183,18 @@ void replay_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     fuse_reply_open(req, fi);
 }
 
+/* The file may be empty by now. The kernel would then count the worker's byte, and a program that
+ * appends or looks for the end would be one byte too far. So nothing is taken. */
+void replay_view_write(fuse_req_t req, fuse_ino_t node, size_t size)
+{
+    const struct replay_frame *f = fs_is_control(node) ? NULL : frame_of(req);
+    struct store_attr attr;
+
+    if (f)
+        attr_of_node(fs_of(req), f, node, &attr);
+    fuse_reply_write(req, f && attr.size == 0 ? 0 : size);
+}
+
 /* Whether the order removes a name. */
 static bool takes_away(const struct replay_frame *f)
 {

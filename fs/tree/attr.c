@@ -98,14 +98,6 @@ int64_t attr_kernel_size(const struct inode *in, int64_t size)
     return inode_told_size(in, writer ? writer->size : size);
 }
 
-bool attr_is_locked_empty(struct fs *fs, fuse_ino_t node)
-{
-    const struct inode *in = inode_find(fs, node);
-    struct store_attr attr;
-
-    return in && in->locks && !store_getattr(fs->reader, STORE_HEAD, in->ino, &attr) && attr_kernel_size(in, attr.size) == 0;
-}
-
 /* The kernel has one size and one link count for a file, and takes them from each answer. Two of them
  * must differ from what a caller is told. The size is that of a lock's holder, whose lseek(2) to the end
  * goes by it. A deleted file has a link until inotify has been told, which tells when the last one goes.
@@ -351,6 +343,8 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     if (valid & FUSE_SET_ATTR_SIZE) {
         if (fi)
             err = file_may_change(h, fuse_req_ctx(req)->pid, attr->st_size == 0);
+        else if (in && locked_refuses_cut(in, fuse_req_ctx(req)->pid))
+            err = QE_STALE;
         if (!fi && !creation_is_private(fs, in))
             truncate_to = attr->st_size;
         else if (!err)

@@ -419,7 +419,7 @@ static void file_put(fuse_req_t req, struct handle *h, const void *data, size_t 
     if (!err)
         err = handle_write(h, data, size, off, paged);
     if (err)
-        handle_fail(h, err);
+        (paged ? handle_lose_edits : handle_fail)(h, err); /* no call of the program is told of a page */
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else if (sync)
@@ -443,7 +443,7 @@ static void file_put_page(fuse_req_t req, struct handle *mapper, const void *dat
     if (!err)
         err = mirror_note(mapper, off, size, data, size);
     if (err) {
-        handle_lose_edits(h, err); /* no call of the program waits for this answer */
+        handle_lose_edits(h, err);
         fuse_reply_err(req, fs_errno(err));
     } else {
         file_put(req, h, merged.len ? merged.data : data, size, off, true, false);

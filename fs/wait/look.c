@@ -74,8 +74,9 @@ static void look_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
 static bool others_write(const struct look_for *w, const struct proc_file *file)
 {
     const pid_t parent = w->opener ? proc_parent(w->tid) : 0;
+    const enum proc_table opener = w->opener ? proc_look_for_writer(file, w->opener, 0, false) : PROC_NO_WRITER;
 
-    if (w->opener && proc_look_for_writer(file, w->opener, 0, false) == PROC_WRITER)
+    if (opener == PROC_WRITER || (opener == PROC_GONE && proc_was_killed(w->opener))) /* its own close will drop the edits */
         return true;
     /* The parent of an orphan has nothing to do with it. */
     if (parent && proc_session(parent) == proc_session(w->tid) &&

@@ -71,6 +71,15 @@ only_the_invited_join() {
     quorumfs_at 1 init DIR --from "$QFS_ROOT/old"
     mounts 1
     only_the_invited_join
+    fails_with '--key FILE turns TLS on' quorumfs_at 1 init "$QFS_ROOT/listed" \
+        --from "$QFS_ROOT/old" --cluster 10.77.0.1:7411,10.77.0.2:7411
+}
+
+@test "a directory that listened on all interfaces does not bring the name of its machine along" {
+    quorumfs_at 1 init DIR --listen host1
+    run quorumfs_at 2 init DIR --from "$QFS_ROOT/d1"
+    [[ $status == 0 && $output == *'are not taken over'* ]]
+    ! grep -s host1 "$QFS_ROOT/d2/quorumfs.conf" || fail "it advertises the other machine"
 }
 
 @test "the directory of a dead machine is restored on another one, without its address" {

@@ -4,13 +4,15 @@ set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version 
 list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 
+if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`
+    list(FILTER QFS_MOUNT_TESTS EXCLUDE REGEX "^replay")
+endif()
+
 if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_MOUNT_TESTS)
         qfs_bats_test(mount/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600)
     endforeach()
-    qfs_slow_tests(80 mount/history mount/barrier mount/replay_load)
-    qfs_slow_tests(50 mount/txn mount/replay_local mount/restart mount/leases mount/concurrent)
-    qfs_slow_tests(40 mount/start mount/stream mount/replay_mount mount/edit mount/snapshot mount/tar)
+    qfs_slow_tests(50 mount/barrier mount/txn mount/leases mount/start mount/stream mount/tools)
     # Once more as a careful user who is not root. It is the same code that runs: one build is enough.
     if(NOT QFS_SANITIZE)
         foreach(subject tree commit edit error rename)

@@ -3,13 +3,15 @@ load ../lib/harness
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
-teardown() { leave_test; }
+teardown() {
+    umount "$S/reference"
+    leave_test
+}
 
 as_tmpfs() { # as_tmpfs SEED
     mkdir "$S/reference"
     mount -t tmpfs -o mode=777 none "$S/reference"
     within 40 python3 "$BATS_TEST_DIRNAME/differential.py" "$T" "$S/reference" "$1" 2000
-    umount "$S/reference"
 }
 
 @test "three sessions that take turns see what they would see on tmpfs" {

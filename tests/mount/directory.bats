@@ -36,6 +36,7 @@ begin_closed() {
     mounted
     save "$MNT/h" newer
     unmount "$MNT"
+    wait_until 10 flock -n "$DIR/lock" true
     quorumfs check "$DIR"
     quorumfs check "$DIR.before"
     daemon_start

@@ -100,6 +100,33 @@ beside_stat() {
     others_see f LAr
 }
 
+@test "fsync through one descriptor of the holder commits what another one has written" {
+    put f old
+    actor_start A
+    A open 3 f +
+    A open 4 f +
+    A flock 3 x
+    A pwrite 4 0 new
+    A fsync 3
+    others_see f new
+}
+
+# bats test_tags=long
+@test "a lock does not publish a new content that a process of its session had begun before" {
+    needs_quorumfs
+    put f old
+    actor_start A
+    actor_start B
+    A open 3 f wt
+    B open 3 f r
+    B flock 3 x
+    B flock 3 u
+    others_see f old
+    A write 3 new
+    A close 3
+    others_see f new
+}
+
 @test "of two sessions that create one file, each sees the other's writes and keeps its number" {
     local number
     actor_start A setsid
@@ -238,6 +265,22 @@ with open(\"f\", \"w\") as f:
                              stdin=subprocess.PIPE, stdout=f)
 child.communicate()"; cat f'
     holds f 'a\nb\n'
+}
+
+# bats test_tags=long
+@test "a shell that is killed together with its command publishes nothing" {
+    local group
+    needs_quorumfs
+    put f old
+    for _ in {1..100}; do
+        setsid sh -c '{ sh -c "echo half; : >$0; exec sleep 1000"; :; } >f' "$S/begun" 3>&- &
+        group=$!
+        wait_until 10 test -e "$S/begun"
+        kill -9 -- "-$group"
+        wait "$group" || true
+        rm "$S/begun"
+        holds f old
+    done
 }
 
 # ---- Writers with many descriptors ----

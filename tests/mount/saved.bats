@@ -51,14 +51,20 @@ cluster_of() { # cluster_of FILE: the id of the cluster that init makes with thi
 }
 
 @test "a key file makes the same cluster however it was saved" {
-    local id key
-    printf '0123456789abcdef%.0s' 1 2 3 4 >"$S/own"
-    for key in "$S/made" "$S/own"; do
-        id=$(cluster_of "$key")
-        { printf '\357\273\277 '; tr '[:lower:]' '[:upper:]' <"$key" | fold -w 30; } |
-            sed 's/$/\r/' >"$S/saved"
-        same "the cluster of $key" "$(cluster_of "$S/saved")" "$id"
-    done
+    local id
+    id=$(cluster_of "$S/made")
+    { printf '\357\273\277 '; tr '[:lower:]' '[:upper:]' <"$S/made" | fold -w 30; } |
+        sed 's/$/\r/' >"$S/saved"
+    same cluster "$(cluster_of "$S/saved")" "$id"
+}
+
+@test "of a secret of one's own every byte counts, as in earlier releases, and a mark is named" {
+    local id
+    echo 'a passphrase with Blanks and Capitals' >"$S/own"
+    id=$(cluster_of "$S/own")
+    same cluster "${id:0:40}" 'cluster cb7652d8953853ab825202d0d9fe6dbc'
+    { printf '\357\273\277'; cat "$S/own"; } >"$S/saved"
+    [[ $(cluster_of "$S/saved" 2>&1) == *'has a byte order mark'* ]]
 }
 
 @test "a key file that is cut, changed or in UTF-16 is refused" {

@@ -32,7 +32,7 @@ in_txn() { # in_txn TEXT: runs a piece of shell in a transaction's copy of $T, a
 
 # Holds on to names of the tree in every way.
 hold_names() {
-    mkdir -p d/cache d/cwd lower "$S"/{up,work,overlay}
+    mkdir -p d/cache d/cwd lower "$S"/{up,overlay}
     echo open >d/open
     echo hidden >d/secret
     echo low >lower/f
@@ -42,7 +42,10 @@ hold_names() {
     echo cached >d/cache/f
     mount_on "$T/d/secret" --bind "$S/over"
     mount_on "$S/out" --bind d/open
-    mount_on "$S/overlay" -t overlay -o "lowerdir=$T/lower,upperdir=$S/up,workdir=$S/work" none
+    mount_on "$S/up" -t tmpfs none # an overlay cannot lie on another one, as in a container
+    mkdir "$S/up/files" "$S/up/work"
+    mount_on "$S/overlay" -t overlay none \
+        -o "lowerdir=$T/lower,upperdir=$S/up/files,workdir=$S/up/work"
     holds "$S/overlay/f" 'low\n'
     exec 8<d/open
     cd d/cwd || return
