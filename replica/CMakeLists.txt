@@ -82,3 +82,7 @@ add_library(qfs_replica STATIC
 target_include_directories(qfs_replica PUBLIC ${PROJECT_BINARY_DIR})
 target_link_libraries(qfs_replica PUBLIC qfs_store PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC PkgConfig::TLS PkgConfig::OPENSSL)
 target_compile_definitions(qfs_replica PRIVATE HASH_NONFATAL_OOM=1) # uthash: out of memory is an error like others; what could not be added has no table
+if(QFS_SANITIZE)
+    target_sources(qfs_replica PRIVATE guard/guard_heap.c)
+    target_link_options(qfs_replica INTERFACE LINKER:-u,guard_heap_install)
+endif()
