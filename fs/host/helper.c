@@ -31,7 +31,7 @@ static void die_with(pid_t parent)
         _exit(0);
 }
 
-static void limit(int what, rlim_t n)
+static void limit(unsigned what, rlim_t n)
 {
     struct rlimit now;
 

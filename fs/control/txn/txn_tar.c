@@ -304,7 +304,7 @@ static void write_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
 /* Whether a file begins as those of gzip, bzip2, xz and zstd do. */
 static bool is_compressed(const char *data, size_t size)
 {
-    static const char *const magics[] = {"\x1f\x8b", "BZh", "\xfd" "7zXZ", "\x28\xb5\x2f\xfd"};
+    static const char *const magics[] = {"\x1f\x8b", "BZh", "\3757zXZ", "\x28\xb5\x2f\xfd"};
 
     for (size_t i = 0; i < sizeof magics / sizeof *magics; i++)
         if (size >= strlen(magics[i]) && !memcmp(data, magics[i], strlen(magics[i])))
