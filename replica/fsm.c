@@ -44,13 +44,14 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 {
     struct replica *r = fsm->data;
     uint64_t index = raft_last_applied(&r->raft) + 1;
+    const bool is_new = index > r->guard.store.applied; /* A start goes through the whole log again. */
     struct applier_item item = {.kind = APPLIER_ENTRY, .index = index, .term = guard_term_of(&r->guard, index),
                                 .data = {buf->base, buf->len}, .queued_ns = clock_boottime_ns()};
 
     *result = NULL;
-    if (FAILPOINT("replica.committed"))
+    if (is_new && FAILPOINT("replica.committed"))
         member_fail(r, "failpoint after commit of entry %" PRIu64, index);
-    if (index > r->guard.store.applied && applier_push(r, &item))
+    if (is_new && applier_push(r, &item))
         member_fail(r, "out of memory applying entry %" PRIu64, index);
     guard_marker_consider(&r->guard);
     return 0;
