@@ -100,9 +100,8 @@ static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, cons
     case FUSE_COPY_FILE_RANGE:
         return waits_to_use(a->copy.fh_in) || (!fs_is_control(a->copy.nodeid_out) && waits_to_use(a->copy.fh_out));
     case FUSE_GETATTR:
-        if ((a->getattr.getattr_flags & FUSE_GETATTR_FH) && locked_by((struct handle *)(uintptr_t)a->getattr.fh))
-            return waits_to_use(a->getattr.fh);
-        return locked_before_size(in, (pid_t)h->pid);
+        return locked_before_size(in, (pid_t)h->pid,
+                                  a->getattr.getattr_flags & FUSE_GETATTR_FH ? (struct handle *)(uintptr_t)a->getattr.fh : NULL);
     case FUSE_SETATTR: /* it only has to come behind them; and the kernel writes no pages back until it is answered */
         if (a->setattr.valid & FATTR_SIZE)
             (void)(a->setattr.valid & FATTR_FH ? waits_to_use(a->setattr.fh) : locked_before_cut(in, (pid_t)h->pid));

@@ -75,12 +75,17 @@ static bool is_writer(const struct handle *h)
     return (h->dirty || h->in_flight) && locked_by(h);
 }
 
+static bool is_newer(const struct handle *a, const struct handle *b)
+{
+    return a->dirty != b->dirty ? a->dirty : a->dirty_ns > b->dirty_ns;
+}
+
 struct handle *locked_writer(const struct inode *in)
 {
     struct handle *writer = NULL;
 
     for (struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h))
-        if (is_writer(h) && (!writer || (h->dirty && !writer->dirty)))
+        if (is_writer(h) && (!writer || is_newer(h, writer)))
             writer = h;
     return writer;
 }
@@ -139,15 +144,16 @@ bool locked_before_cut(struct inode *in, pid_t tid)
 
 /* Whether the thread can be told a size while the edits of the only writer stay private. A new
  * content always does: nobody must see it empty, or a part of it, because somebody has looked. */
-static bool stays_private(struct handle *writer, pid_t tid)
+static bool stays_private(struct handle *writer, pid_t tid, const struct handle *asked)
 {
     if (writer->in_flight)
         return false;
     return handle_catch_up(writer) || writer->size == writer->store_size ||
-           edits_are_whole(&writer->edits) || proc_is_in(tid, writer->tgid);
+           edits_are_whole(&writer->edits) || (asked && locked_by(asked)) ||
+           proc_is_in(tid, writer->tgid);
 }
 
-bool locked_before_size(struct inode *in, pid_t tid)
+bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
 {
     struct handle *writer = NULL;
 
@@ -158,7 +164,7 @@ bool locked_before_size(struct inode *in, pid_t tid)
             return commit_others(in, NULL);
         writer = h;
     }
-    return writer && !stays_private(writer, tid) && commit_others(in, NULL);
+    return writer && !stays_private(writer, tid, asked) && commit_others(in, NULL);
 }
 
 /* ---- The end of a lock ---- */

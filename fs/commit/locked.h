@@ -19,7 +19,8 @@ const struct file_lock *locked_by(const struct handle *h);
 bool locked_has_lost(const struct inode *in, pid_t session);
 /* Whether a thread must not truncate the file by its name: as flock_refuses. */
 bool locked_refuses_cut(const struct inode *in, pid_t tid);
-/* An open file that takes part in a lock and has written what is not committed; or NULL. */
+/* An open file that takes part in a lock and has written what is not committed; or NULL. Of several
+ * it is the one that wrote last. */
 struct handle *locked_writer(const struct inode *in);
 /* The open file that serves a page which the kernel reads or writes through `h`. All mappings of a
  * file share its pages, and the kernel takes any open file for them. They cannot wait for a commit.
@@ -33,8 +34,9 @@ bool locked_asks_as(const struct handle *writer, pid_t tid);
 int locked_catch_up(struct handle *h);
 
 /* These begin the commits that have to come before a request. True: they are on their way. */
-bool locked_before_use(struct handle *h);             /* it reads or writes through `h` */
-bool locked_before_cut(struct inode *in, pid_t tid);  /* it truncates the file by name */
-bool locked_before_size(struct inode *in, pid_t tid); /* it asks for the size */
+bool locked_before_use(struct handle *h);            /* it reads or writes through `h` */
+bool locked_before_cut(struct inode *in, pid_t tid); /* it truncates the file by name */
+bool locked_before_size(struct inode *in, pid_t tid,
+                        const struct handle *asked); /* it asks for the size */
 
 #endif

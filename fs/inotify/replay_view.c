@@ -15,9 +15,9 @@
 
 #include "fs/file/handle.h"
 #include "fs/file/inode.h"
-#include "fs/file/program.h"
 #include "fs/host/view.h"
 #include "fs/inotify/replay_parts.h"
+#include "fs/tree/tree.h"
 
 bool replay_is_worker_thread(struct fs *fs, pid_t tid)
 {
@@ -85,7 +85,7 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
         if ((h->dirty || h->in_flight) && !h->released)
             out->size = h->size;
     if (in)
-        out->size = program_size(in, out->size);
+        out->size = attr_kernel_size(in, out->size);
 }
 
 /* Makes an entry for a reply, and counts it as a lookup. 0 or an errno. */

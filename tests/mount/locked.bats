@@ -33,6 +33,37 @@ teardown() {
     holds f '1 2'
 }
 
+@test "the end is where the last of two descriptors has put it, also while their commits are on their way" {
+    within 120 python3 -c '
+import fcntl, os
+for i in range(100):
+    a = os.open(f"f{i}", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+    b = os.open(f"f{i}", os.O_RDWR)
+    fcntl.lockf(b, fcntl.LOCK_EX)
+    os.pwrite(b, b"x" * 32, 0)
+    os.pwrite(a, b"y" * 8, 16)
+    os.ftruncate(b, 0)
+    end = os.lseek(a, 0, os.SEEK_END)
+    assert end == 0, (i, end)
+    os.close(a)
+    os.close(b)'
+}
+
+@test "a holder that lost the race to make the file finds its end by a second descriptor" {
+    actor_start A
+    actor_start B setsid
+    A open 3 f +c
+    B open 3 f wac
+    B close 3
+    A flock 3 x
+    A open 4 f w
+    A pwrite 3 0 'one|'
+    A append 4 'two|'
+    A close 4
+    A close 3
+    holds f 'one|two|'
+}
+
 @test "a writer that was opened before others appended finds the end under its lock" {
     put f '1|'
     actor_start A
