@@ -197,6 +197,14 @@ static void put_another(void)
     replica_submit(c.m[1].r, &p->req, &cmd);
 }
 
+/* It may be another entry than that of a put, for example the session of a member that has just started. Puts then wait behind it. */
+static bool has_entry_on_its_way(void)
+{
+    const struct replica_status status = cluster_status(&c, 1);
+
+    return status.last_index > status.commit;
+}
+
 static bool all_answered(int times)
 {
     for (int i = 0; i < burst.n; i++)
@@ -407,14 +415,12 @@ static void without_a_leader_it_times_out(void **state)
 static void nobody_takes_the_leadership_over_while_an_entry_is_on_its_way(void **state)
 {
     struct replica_request handover = {.data = &burst.put[99], .cb = put_cb};
-    uint64_t before;
 
     (void)state;
     one_leads_two_processes(NULL);
     the_others_stand_still();
-    before = cluster_status(&c, 1).last_index;
     put_another();
-    wait_until(cluster_status(&c, 1).last_index > before);
+    wait_until(has_entry_on_its_way());
     replica_change(c.m[1].r, &handover, REPLICA_CHANGE_LEADER, 2, 0);
     wait_until((put_another(), burst.n == 90));
     wait_until(strcmp(cluster_status(&c, 1).role, "leader") != 0); /* it cannot reach a majority */
