@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/commit/locked.h"
 #include "fs/file/handle.h"
 #include "fs/fresh/lookup.h"
 #include "fs/fresh/moves.h"
@@ -214,12 +215,12 @@ static bool reads_newest(fuse_req_t req)
 }
 
 /* Whether the caller has the file open only to replace its content. What others have written there
- * does not matter to it. */
+ * does not matter to it. Under a lock it does: a holder asks whether its file was deleted. */
 static bool is_replacing(fuse_req_t req, fuse_ino_t node)
 {
     const struct inode *in = inode_find(fs_of(req), node);
 
-    return in && handle_only_replaces(in, fuse_req_ctx(req)->pid);
+    return in && !locked_at_all(in) && handle_only_replaces(in, fuse_req_ctx(req)->pid);
 }
 
 void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
