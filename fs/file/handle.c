@@ -667,20 +667,6 @@ struct handle *handle_asked(struct inode *in, pid_t tid)
     return own ? own : h; /* an inherited descriptor */
 }
 
-bool handle_only_replaces(const struct inode *in, pid_t tid)
-{
-    bool replaces = false;
-
-    for (const struct handle *h = tid > 0 ? in->handles : NULL; h; h = h->next) {
-        if (h->released)
-            continue;
-        if (h->tid != tid || !edits_are_whole(&h->edits))
-            return false;
-        replaces = true;
-    }
-    return replaces;
-}
-
 void handle_attr(const struct handle *h, struct store_attr *attr)
 {
     attr->size = h->size;

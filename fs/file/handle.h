@@ -151,7 +151,5 @@ void handle_overtake(struct inode *in, pid_t tid, const struct handle *self);
 
 /* An open file of the thread's session that has edits, or commits on their way; or NULL. */
 struct handle *handle_dirty_of(struct inode *in, pid_t tid);
-/* Whether the file is open only by this thread, which has emptied it and not committed that yet. */
-bool handle_only_replaces(const struct inode *in, pid_t tid);
 
 #endif

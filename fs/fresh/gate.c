@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/commit/locked.h"
 #include "fs/file/handle.h"
 #include "fs/fresh/lookup.h"
 #include "fs/fresh/moves.h"
@@ -214,15 +213,6 @@ static bool reads_newest(fuse_req_t req)
     return !fs_of(req)->opt->reads_local;
 }
 
-/* Whether the caller has the file open only to replace its content. What others have written there
- * does not matter to it. Under a lock it does: a holder asks whether its file was deleted. */
-static bool is_replacing(fuse_req_t req, fuse_ino_t node)
-{
-    const struct inode *in = inode_find(fs_of(req), node);
-
-    return in && !locked_at_all(in) && handle_only_replaces(in, fuse_req_ctx(req)->pid);
-}
-
 void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     pass(req, &(struct read){.kind = READ_LOOKUP, .node = parent, .name = name}, reads_newest(req));
@@ -230,8 +220,7 @@ void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void getattr_pass(fuse_req_t req, fuse_ino_t node)
 {
-    pass(req, &(struct read){.kind = READ_GETATTR, .node = node},
-         reads_newest(req) && node != STORE_ROOT_INO && !is_replacing(req, node));
+    pass(req, &(struct read){.kind = READ_GETATTR, .node = node}, reads_newest(req) && node != STORE_ROOT_INO);
 }
 
 void gate_getattr(fuse_req_t req, fuse_ino_t node)
@@ -273,7 +262,7 @@ void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     const bool writes = (fi->flags & O_ACCMODE) != O_RDONLY || (fi->flags & O_TRUNC);
 
     if (reads_newest(req)) {
-        pass(req, &r, !fs_of(req)->opt->default_permissions || is_replacing(req, node));
+        pass(req, &r, !fs_of(req)->opt->default_permissions);
         return;
     }
     if (writes && fs_of(req)->shared)

@@ -112,13 +112,14 @@ lags() {
     within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 150 1000)" "$M2/$T" "$M3/$T"
 }
 
-@test "the holder of a lock that has emptied the file learns that it was deleted" {
+@test "a writer that has emptied the file learns that it was deleted, with a lock and without" {
     local i
     lags
     actor_start A
-    for i in {1..5}; do
-        A open 3 "$M3/$T.$i" +c
-        A flock 3 x
+    for i in {1..6}; do
+        write_on 1 "$T.$i" one
+        A open 3 "$M3/$T.$i" +
+        ((i % 2)) || A flock 3 x
         A ftruncate 3 0
         rm "$M1/$T.$i"
         A nlink 3

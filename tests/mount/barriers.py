@@ -70,7 +70,7 @@ def descriptors(path):
     expect(0, f'fsync {path}', lambda: os.fsync(fd))
     expect(0, f'close {path}', lambda: os.close(fd))
     fd = os.open(path, os.O_WRONLY | os.O_TRUNC)
-    expect(0, f'fstat after O_TRUNC {path}', lambda: os.fstat(fd))
+    expect(1, f'fstat after O_TRUNC {path}', lambda: os.fstat(fd))  # for its link count
     os.close(fd)
 
 
