@@ -96,7 +96,7 @@ def writer(mnt, i, stop, seed):
         k += 1
         try:
             if not os.path.isdir(dir):
-                os.mkdir(dir)
+                os.mkdir('%s/../dir%d' % (q, i)) # by .quorum, so that it fails while nothing is mounted
             if i == 0 and k % 20 == 0:
                 transact(q, dir, k, r)
             else:
