@@ -75,17 +75,12 @@ static bool is_writer(const struct handle *h)
     return (h->dirty || h->in_flight) && locked_by(h);
 }
 
-static bool is_newer(const struct handle *a, const struct handle *b)
-{
-    return a->dirty != b->dirty ? a->dirty : a->dirty_ns > b->dirty_ns;
-}
-
 struct handle *locked_writer(const struct inode *in)
 {
     struct handle *writer = NULL;
 
     for (struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h))
-        if (is_writer(h) && (!writer || is_newer(h, writer)))
+        if (is_writer(h) && (!writer || handle_wrote_later(h, writer)))
             writer = h;
     return writer;
 }

@@ -667,6 +667,11 @@ struct handle *handle_asked(struct inode *in, pid_t tid)
     return own ? own : h; /* an inherited descriptor */
 }
 
+bool handle_wrote_later(const struct handle *a, const struct handle *b)
+{
+    return a->dirty != b->dirty ? a->dirty : a->dirty_ns > b->dirty_ns;
+}
+
 void handle_attr(const struct handle *h, struct store_attr *attr)
 {
     attr->size = h->size;

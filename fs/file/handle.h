@@ -151,5 +151,7 @@ void handle_overtake(struct inode *in, pid_t tid, const struct handle *self);
 
 /* An open file of the thread's session that has edits, or commits on their way; or NULL. */
 struct handle *handle_dirty_of(struct inode *in, pid_t tid);
+/* Of two open files with edits, or with commits on their way: whether those of `a` come later. */
+bool handle_wrote_later(const struct handle *a, const struct handle *b);
 
 #endif

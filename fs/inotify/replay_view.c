@@ -17,7 +17,6 @@
 #include "fs/file/inode.h"
 #include "fs/host/view.h"
 #include "fs/inotify/replay_parts.h"
-#include "fs/tree/tree.h"
 
 bool replay_is_worker_thread(struct fs *fs, pid_t tid)
 {
@@ -60,6 +59,17 @@ static uint32_t type_of(uint64_t ino)
     return S_IFREG;
 }
 
+/* The kernel takes its one size of a file from our answers, too. So it is that of the last writer. */
+static int64_t size_for_kernel(const struct inode *in, int64_t committed)
+{
+    const struct handle *writer = NULL;
+
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if ((h->dirty || h->in_flight) && !h->released && (!writer || handle_wrote_later(h, writer)))
+            writer = h;
+    return inode_told_size(in, writer ? writer->size : committed);
+}
+
 /* The attributes of a node. Of a deleted one those that it had last. If nobody knows these any
  * more, only root may use it. */
 static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t ino, struct store_attr *out)
@@ -81,11 +91,8 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
     out->ino = ino;
     if (out->nlink == 0)
         out->nlink = 1;
-    for (const struct handle *h = in ? in->handles : NULL; h; h = h->next)
-        if ((h->dirty || h->in_flight) && !h->released)
-            out->size = h->size;
     if (in)
-        out->size = attr_kernel_size(in, out->size);
+        out->size = size_for_kernel(in, out->size);
 }
 
 /* Makes an entry for a reply, and counts it as a lookup. 0 or an errno. */
