@@ -123,6 +123,7 @@ add_library(qfs_fs STATIC
     wait/pending.c
     wait/work.c)
 target_link_libraries(qfs_fs PUBLIC qfs_replica PkgConfig::FUSE3 PRIVATE PkgConfig::INIH PkgConfig::JSONC PkgConfig::ARCHIVE)
+add_subdirectory(etcd)
 
 add_executable(quorumfs main.c)
 target_link_libraries(quorumfs PRIVATE qfs_fs)

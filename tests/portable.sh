@@ -25,7 +25,7 @@ make_chroot() { # make_chroot SUITE
     nsenter --net="$OUTER_NET" debootstrap --variant=minbase "$1" "$root" "$mirror" >"$root.log"
     # The coreutils of Debian 13 need libcrypto for checksums only.
     rm -f "$root"/usr/lib/*/lib{fuse3,raft,lz4,uv,sqlite3,ssl,crypto,protobuf-c,xxhash,inih}.so*
-    rm -f "$root"/usr/lib/*/lib{json-c,archive}.so*
+    rm -f "$root"/usr/lib/*/lib{json-c,archive,nghttp2,http_parser}.so*
     touch "$root/made"
 }
 

@@ -28,6 +28,9 @@ qfs_link_in(XXHASH xxhash:libxxhash-dev)
 qfs_link_in(INIH inih:libinih-dev)
 qfs_link_in(JSONC json-c:libjson-c-dev)
 qfs_link_in(ARCHIVE archive:libarchive-dev)
+qfs_link_in(NGHTTP2 nghttp2:libnghttp2-dev)
+qfs_link_in(HTTP_PARSER http_parser:libhttp-parser-dev)
+qfs_link_in(CRYPT crypt:libcrypt-dev)
 
 add_library(qfs_portable OBJECT ${PROJECT_SOURCE_DIR}/fs/host/portable.c)
 target_link_libraries(qfs_portable PRIVATE qfs_flags)
@@ -35,7 +38,8 @@ target_link_options(qfs_portable INTERFACE LINKER:--wrap=__archive_write_entry_f
 target_link_libraries(quorumfs PRIVATE qfs_portable)
 
 # The packages that have the licences of these libraries.
-set(QFS_LINKED_IN libfuse3-3 libraft2 liblz4-1 libuv1 libsqlite3-0 libssl3 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libarchive13)
+set(QFS_LINKED_IN libfuse3-3 libraft2 liblz4-1 libuv1 libsqlite3-0 libssl3 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libarchive13
+    libnghttp2-14 libhttp-parser2.9 libcrypt1)
 
 add_custom_target(tarball
     COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${QFS_LINKED_IN}

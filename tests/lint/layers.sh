@@ -29,7 +29,8 @@ forbid fs 'replica/.*' 'fs sees replica/replica.h only' 'replica/replica\.h'
 
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'
 forbid replica 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|fuse.*' 'sqlite3 is for store, fuse is for fs, and of protobuf replica has its own messages' 'replica/net/peer\.pb-c\.h'
-forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica'
+forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica' 'fs/etcd/etcd\.pb-c\.h'
+[ ! -d fs/etcd ] || forbid fs/etcd 'fs/fs\.h|fuse.*' 'the door to etcd clients knows nothing of the mount'
 
 # order ROOM 'SHARED HEADERS OF THE ROOM' FOLDER...: a folder uses itself, earlier ones, and the shared headers. What ends
 # in _parts.h or _internal.h is for its own folder.
@@ -64,7 +65,7 @@ order() {
     done
 }
 order replica 'replica.h' dir guard net
-order fs 'fs.h hash.h' settings cmd host wait file inotify stream commit tree fresh control
+order fs 'fs.h hash.h' settings cmd host etcd wait file inotify stream commit tree fresh control
 
 # forbid_text PATTERN FILES... WHY: no source of fs matches but for those files (an extended regular expression)
 forbid_text() {

@@ -1,0 +1,11 @@
+# Generated: the codec of etcd's messages.
+set(codec ${CMAKE_CURRENT_BINARY_DIR}/etcd.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/etcd.pb-c.h)
+add_custom_command(OUTPUT ${codec}
+    COMMAND ${PROTOC_C} --c_out=${CMAKE_CURRENT_BINARY_DIR} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} etcd.proto
+    DEPENDS etcd.proto VERBATIM)
+add_library(qfs_etcd_codec STATIC ${codec})
+target_compile_options(qfs_etcd_codec PRIVATE -w)
+target_link_libraries(qfs_etcd_codec PUBLIC qfs_flags PkgConfig::PROTOBUFC)
+
+target_link_libraries(qfs_fs PUBLIC qfs_etcd_codec PRIVATE
+    PkgConfig::NGHTTP2 PkgConfig::HTTP_PARSER PkgConfig::CRYPT PkgConfig::TLS PkgConfig::OPENSSL)
