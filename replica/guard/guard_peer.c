@@ -510,6 +510,15 @@ static void begin_at_cut(struct guard *g)
     }
 }
 
+/* libraft may send again before begin_at_cut has run, when two entries are proposed in a row. That
+ * message would leave a gap. It is not sent, and libraft takes that as a lost connection. */
+static bool leaves_gap(struct guard *g, const struct raft_message *m)
+{
+    const struct guard_told *t = told(g, m->server_id);
+
+    return t && t->cut != 0 && m->append_entries.prev_log_index >= t->cut;
+}
+
 static int send_entries(struct guard *g, struct raft_io_send *inner, struct raft_message *m, raft_io_send_cb cb)
 {
     struct guard_send *s = calloc(1, sizeof *s);
@@ -569,7 +578,9 @@ int guard_peer_send(struct guard *g, struct raft_io_send *req, const struct raft
 
     switch (m.type) {
     case RAFT_IO_APPEND_ENTRIES:
-        return g->failed ? RAFT_IOERR : send_entries(g, req, &m, cb);
+        if (g->failed)
+            return RAFT_IOERR;
+        return leaves_gap(g, &m) ? RAFT_NOCONNECTION : send_entries(g, req, &m, cb);
     case RAFT_IO_APPEND_ENTRIES_RESULT:
         clamp_acknowledgement(g, &m.append_entries_result);
         return send_answer(g, req, &m, cb);

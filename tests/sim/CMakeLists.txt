@@ -44,6 +44,8 @@ qfs_sim_range(store 40001 2 60 -f)
 qfs_sim_range(lives 60001 2 40 -l -t 12000)
 qfs_sim_range(reads 70001 2 40 -l -d -t 12000)
 qfs_sim_test(slewed -l -D -s 60066 -n 1 -t 12000)
+# Standbys are far behind a lone voter that proposes several entries in a row.
+qfs_sim_test(catch_up -m 1 -s 998825783 -n 1)
 
 # What each rule of the guard is for: without it (-g, enum guard_rule) something is found, at the first seed given here as long as
 # nothing has changed that draws a random number. Memory that libraft damages shows differently under a sanitizer.

@@ -464,6 +464,35 @@ static bool messages_are_bounded(void)
     return true;
 }
 
+/* Two entries are proposed in a row while a follower is far behind: no message to it begins behind the end of the one before. */
+static bool proposals_in_a_row_leave_no_gap(void)
+{
+    static struct raft_barrier barriers[2];
+    uint64_t end = 3;
+
+    begin(1, 3, 1, (uint64_t[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, 12);
+    m->guard->message_entries = 2;
+    become_leader(2);
+    run(25 * MS);
+    receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {2, entries_for_2()->prev_log_index, 1}}, 2);
+    n_sent = 0;
+    receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {2, 0, end}}, 2);
+    for (unsigned i = 0; i < 2; i++)
+        if (raft_barrier(m->raft, &barriers[i], NULL))
+            world_fail(m, "an entry was refused");
+    run(60 * MS);
+    for (unsigned i = 0; i < n_sent; i++) {
+        const struct raft_append_entries *ae = &sent[i].append_entries;
+
+        if (sent[i].type != RAFT_IO_APPEND_ENTRIES || sent[i].server_id != 2)
+            continue;
+        if (ae->prev_log_index > end)
+            return false;
+        end = ae->prev_log_index + ae->n_entries;
+    }
+    return end > 7;
+}
+
 /* A hundred members have come and gone while one leads: of the next one it knows all the same whether it is there. */
 static bool newcomers_are_heard_after_many_others(void)
 {
@@ -536,6 +565,7 @@ static const struct {
     {"commits_are_told_at_once", GUARD_NUDGE, commits_are_told_at_once},
     {"commits_told_during_a_write_count", GUARD_NUDGE, commits_told_during_a_write_count},
     {"messages_are_bounded", GUARD_MESSAGE, messages_are_bounded},
+    {"proposals_in_a_row_leave_no_gap", 0, proposals_in_a_row_leave_no_gap},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
     {"newcomers_are_heard_after_many_others", 0, newcomers_are_heard_after_many_others}, /* 0: no rule, just so */
 };
