@@ -13,9 +13,24 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 strace -f -o /dev/null --seccomp-bpf \
         -e trace=close_range -e inject=close_range:error=ENOSYS \
         sh -c '"$@" && touch returned' sh "$QUORUMFS" mount "$DIR" "$MNT" >/dev/null 2>&1 3>&- &
+    local tracer=$!
     wait_until 30 test -e returned
     stop_background
-    wait $!
+    wait "$tracer"
+}
+
+# At a mount point of autofs, only the process group of the automounter may mount.
+@test "the daemon leaves the session of its caller after it has mounted, and not before" {
+    # shellcheck disable=SC2016
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 strace -f -o calls --seccomp-bpf -e trace=mount,setsid \
+        sh -c '"$@" && touch returned' sh "$QUORUMFS" mount "$DIR" "$MNT" >/dev/null 2>&1 3>&- &
+    local tracer=$!
+    wait_until 30 test -e returned
+    stop_background
+    wait "$tracer"
+    local daemon
+    daemon=$(awk '/ mount\(.*fuse/ { print $1; exit }' calls)
+    same "calls of the daemon" "$(sed -nE "s/^$daemon +(mount|setsid)\(.*/\1/p" calls | uniq | xargs)" 'mount setsid'
 }
 
 @test "an OpenSSL that does not work is not taken for a lack of memory" {
