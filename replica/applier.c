@@ -32,6 +32,7 @@ static const int64_t COMPACT_BUSY_NS = 1000 * MS;     /* how often compaction is
 static const int64_t COMPACT_SHORT_NS = 50 * MS;      /* while the disk fills up */
 static const int64_t SHORT_LOG_NS = 60 * 1000 * MS;   /* how often that is told */
 static const int64_t COMPACT_IDLE_NS = 60 * 1000 * MS; /* and when only time passes */
+static const int64_t NO_ROOM_NS = 200 * MS;           /* between two tries to write to a full disk */
 static const int64_t CHECKPOINT_NS = 1 * MS;          /* upkeep that takes longer than this has written the database */
 
 /* ---- The queue ----------------------------------------------------------------------------------------------------------- */
@@ -290,24 +291,68 @@ static void fail(struct replica *r, const char *doing, int err)
 {
     const char *detail = store_errmsg(r->store);
 
-    member_fail(r, "cannot %s: %s%s%s", doing, qfs_strerror(err), *detail ? ": " : "", detail);
+    member_fail(r, "cannot %s: %s%s%s%s", doing, qfs_strerror(err), err == QE_DISKFULL ? "; " DIR_REMEDY_ROOM : "", *detail ? ": " : "", detail);
+}
+
+static bool is_dead(struct applier *a)
+{
+    bool dead;
+
+    pthread_mutex_lock(&a->lock);
+    dead = a->dead;
+    pthread_mutex_unlock(&a->lock);
+    return dead;
+}
+
+/* Reads in the queue have no timeout, so they are refused while the queue stands still. */
+static void refuse_reads_and_pause(struct applier *a)
+{
+    const int64_t until = clock_boottime_ns() + NO_ROOM_NS;
+    struct request_list reads = {0};
+
+    pthread_mutex_lock(&a->lock);
+    while (!a->dead && cond_wait_until(&a->more, &a->lock, until))
+        ;
+    for (size_t i = 0; i < a->n; i++)
+        request_join(&reads, &a->items[(a->head + i) % a->cap].barriers);
+    pthread_mutex_unlock(&a->lock);
+    request_answer_all(&reads, QE_DISKFULL);
+}
+
+/* Whether to repeat a write to the database that ended with `err`. A failed write has changed nothing.
+ * On a full disk the ballast goes first. After that a follower waits for room, and takes no entries
+ * meanwhile. A leader does not wait, because the whole cluster would wait with it. */
+static bool try_again(struct replica *r, int err)
+{
+    bool waits;
+
+    if (err == QE_DISKFULL && dir_ballast_release(&r->dir)) {
+        log_warn("replica", "gave up the ballast of \"%s\" for the database", r->dir.pin.name);
+        atomic_store(&r->disk_full, true);
+        return true;
+    }
+    waits = err == QE_DISKFULL && atomic_load(&r->role) != RAFT_LEADER && !atomic_load(&r->stopping) && !member_failed(r) &&
+            !is_dead(&r->applier);
+    atomic_store(&r->applier.needs_room, waits);
+    if (waits)
+        refuse_reads_and_pause(&r->applier);
+    return waits;
 }
 
 /* True: there is more to do. */
 static bool maintain(struct replica *r, int slice_ms, bool idle)
 {
-    int64_t start = clock_boottime_ns(), took;
+    int64_t start, took;
     bool more = false;
-    int err = store_maintain(r->store, slice_ms, idle, &more);
+    int err;
 
+    do {
+        start = clock_boottime_ns();
+        err = store_maintain(r->store, slice_ms, idle, &more);
+    } while (try_again(r, err));
     took = clock_boottime_ns() - start;
     if (took >= CHECKPOINT_NS)
         hist_add(&r->checkpoint_time, took);
-    if (err == QE_DISKFULL && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "gave up the ballast of \"%s\" for a checkpoint", r->dir.pin.name);
-        atomic_store(&r->disk_full, true);
-        return true;
-    }
     if (err)
         fail(r, "maintain the database", err);
     return !err && more;
@@ -332,12 +377,9 @@ static int apply_entries(struct replica *r, const struct store_entry *entries, s
     int err;
 
     shorten_wal(r);
-    err = FAILPOINT("replica.store") ? QE_IO : store_apply(r->store, entries, n, &sink);
-    if (err == QE_DISKFULL && dir_ballast_release(&r->dir)) { /* nothing has changed: the same again, with room */
-        log_warn("replica", "gave up the ballast of \"%s\" to apply entry %" PRIu64, r->dir.pin.name, entries[0].index);
-        atomic_store(&r->disk_full, true);
-        err = store_apply(r->store, entries, n, &sink);
-    }
+    do
+        err = FAILPOINT("replica.store") ? QE_IO : store_apply(r->store, entries, n, &sink);
+    while (try_again(r, err));
     if (err) {
         snprintf(doing, sizeof doing, "apply entry %" PRIu64, entries[0].index);
         fail(r, doing, err);
@@ -428,7 +470,9 @@ static int make_durable(struct replica *r, struct applier_sync *s)
 
     store_position(r->store, &pos);
     if (pos.applied < s->index) {
-        err = store_lift(r->store, s->index, s->term);
+        do
+            err = store_lift(r->store, s->index, s->term);
+        while (try_again(r, err));
         if (err)
             return err;
         atomic_store(&a->applied, s->index);

@@ -45,6 +45,7 @@ struct applier {
     int64_t short_logged_ns;         /* and when it was last told that the disk fills up */
     struct replica_request compact;  /* our own proposal to compact */
     _Atomic bool compacting;         /* it is under way */
+    _Atomic bool needs_room;         /* the thread waits for room on the disk */
 
     /* Under `lock`. */
     pthread_mutex_t lock;

@@ -21,7 +21,8 @@
  *
  * A follower cannot refuse what the leader has accepted. When its next segments do not fit it takes
  * no more entries, and falls behind until there is room. That is later than a leader with the same
- * disk refuses writes, so deletions still find a majority. */
+ * disk refuses writes, so deletions still find a majority. If the entries that it has taken do not fit
+ * into the database, the store thread waits for room (try_again in applier.c). */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -46,6 +47,8 @@ static const int64_t SHORT_BYTES = 4 * SEGMENT;     /* free; more than that by S
 static const int64_t SHORT_MARGIN_MAX = INT64_C(256) << 20; /* of a small disk a quarter */
 static const int64_t LOW_BYTES = SHORT_BYTES + 8 * SEGMENT; /* free, or the log has to be short */
 static const int64_t NEW_BYTES = 14 * SEGMENT;      /* free for a new member: one segment for what it will hold */
+static const size_t UNWRITTEN_MAX = 2 << 20;        /* of entries that a follower with a low disk has taken: free space does not show them yet */
+static const int64_t MARKER_BYTES = 256 << 10;      /* free for the files of a marker */
 static const int64_t SHORTEN_EVERY_NS = 1000000000;
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
 
@@ -115,9 +118,9 @@ bool disk_follows(struct replica *r)
 
     if (now - r->disk_checked_ns > (disk_low(r) ? LOOK_EVERY_NS / 100 : LOOK_EVERY_NS))
         look(r, now);
-    fits = atomic_load(&r->free_bytes) < 0 || next_fits(r);
+    fits = !atomic_load(&r->applier.needs_room) && (atomic_load(&r->free_bytes) < 0 || next_fits(r));
     if (atomic_exchange(&r->disk_paused, !fits) == !fits)
-        return fits;
+        return fits && !(disk_low(r) && guard_unwritten_bytes(&r->guard) > UNWRITTEN_MAX);
     if (fits)
         log_info("replica", "there is room on the disk of \"%s\" again: this member catches up", r->dir.pin.name);
     else
@@ -159,7 +162,7 @@ void disk_look(struct replica *r)
         if (atomic_load(&r->free_bytes) >= 0 && next_fits(r))
             dir_ballast_make(&r->dir);
     }
-    if (atomic_load(&r->disk_paused))
+    if (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room))
         (void)disk_follows(r);
     if (!atomic_load(&r->disk_full))
         return;
@@ -184,6 +187,13 @@ bool disk_low(struct replica *r)
     int64_t free_bytes = atomic_load(&r->free_bytes);
 
     return free_bytes >= 0 && free_bytes < LOW_BYTES;
+}
+
+bool disk_takes_marker(struct replica *r)
+{
+    int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+
+    return free_bytes < 0 || free_bytes >= MARKER_BYTES;
 }
 
 int64_t replica_room(struct replica *r)

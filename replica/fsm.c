@@ -95,8 +95,8 @@ static int fsm_snapshot_async(struct raft_fsm *fsm, struct raft_buffer *bufs[], 
     (void)fsm;
     (void)n_bufs;
     err = applier_wait_sync(w->r, &w->sync);
-    if (err)
-        return RAFT_CANCELED;
+    if (err || !disk_takes_marker(w->r))
+        return RAFT_CANCELED; /* libraft begins another one later */
     marker_encode(&(struct marker){w->sync.index, w->sync.term, w->sync.rev, w->sync.hash}, w->bytes);
     return 0;
 }

@@ -196,6 +196,7 @@ bool disk_admits(struct replica *r, bool internal);     /* the loop's: is there 
 bool disk_follows(struct replica *r);                   /* the loop's: is there room for more entries of the leader? */
 void disk_look(struct replica *r);                      /* the loop's: notices room that came back */
 bool disk_low(struct replica *r);                       /* any thread: the log has to be short */
+bool disk_takes_marker(struct replica *r);              /* any thread: is there room to write a marker? */
 int disk_suffices(const char *dir, struct buf *why);    /* for a new member: 0, or QE_DISKFULL with a sentence */
 bool disk_short(struct replica *r, int64_t reusable);   /* any thread: is there little more than what writes need, `reusable` counted? */
 

@@ -28,6 +28,8 @@
 /* A copy that was made while the member wrote has a database that is ahead of its log. */
 #define DIR_REMEDY_COPY "if this is a copy that was made while quorumfs ran, take its \"raft\" directory away and make a new cluster of it with init NEWDIR --from; else " \
     DIR_REMEDY
+/* What to do about a full disk. */
+#define DIR_REMEDY_ROOM "make room there and mount again"
 
 #define DIR_OLD_LOG "raft.old"
 #define DIR_KEYS "member.pem"

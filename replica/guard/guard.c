@@ -51,7 +51,7 @@ static int guard_fail(struct guard *g, const char *what, int status)
 
     if (!g->failed && rule(g, GUARD_FAIL_STOP)) {
         g->failed = true;
-        snprintf(text, sizeof text, "%s failed: %s%s%s", what, status == RAFT_NOSPACE ? "no space left" : raft_strerror(status),
+        snprintf(text, sizeof text, "%s failed: %s%s%s", what, status == RAFT_NOSPACE ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status),
                  g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
         g->hooks.fail(g->hooks.data, text);
     }
@@ -673,6 +673,15 @@ void guard_fini(struct guard *g)
 {
     guard_peer_fini(g);
     buf_fini(&g->why);
+}
+
+size_t guard_unwritten_bytes(const struct guard *g)
+{
+    size_t bytes = 0;
+
+    for (const struct guard_write *w = g->writes; w; w = w->next)
+        bytes += w->bytes;
+    return bytes;
 }
 
 bool guard_busy(const struct guard *g)

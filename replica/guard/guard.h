@@ -159,6 +159,7 @@ bool guard_transferring(const struct guard *g);                  /* leader, and 
 bool guard_promise(struct guard *g, raft_id leader, unsigned ms);
 void guard_bind(struct guard *g, int64_t until_ns);              /* as the leader: the same, by ourselves */
 void guard_recount(struct guard *g);                             /* hooks.counts may answer something else for what does not count yet */
+size_t guard_unwritten_bytes(const struct guard *g);             /* of entries that are on their way to the disk */
 bool guard_busy(const struct guard *g);                          /* closing now would meet work under way */
 bool guard_settled(const struct guard *g);                       /* leader, and an entry of its own term is committed */
 struct guard_server { /* of the newest configuration */

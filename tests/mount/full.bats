@@ -30,9 +30,9 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
     wait_until 30 mkdir "$MNT/d"
 }
 
-# bats test_tags=long
-@test "a follower with a full disk stays mounted, says so on all members, and catches up" {
-    local port i
+# Member 2 is a standby with a small disk.
+two_members() {
+    local port
     port=$(next_ports)
     allow_coming_and_going
     allow_log 'ballast|takes no changes until there is room|replica: .*2 voters|no space left'
@@ -45,6 +45,28 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
     becomes role voter cat "$MNT/.quorum/members/2/role"
     echo standby >"$MNT/.quorum/members/2/role"
     save "$MNT.2/f" kept
+}
+
+@test "a follower whose database has no room for what it has taken waits for room" {
+    local i
+    two_members
+    head -c 1000000 /dev/urandom >large
+    rm disk/data/ballast
+    fill_disk $((20 << 20))
+    kill -STOP "$(second daemon_pid)"
+    for i in {1..30}; do cp large "$MNT/large$i"; done
+    kill -CONT "$(second daemon_pid)"
+    wait_until 30 health_has '^member 2: the disk of the data directory is full'
+    holds "$MNT.2/.quorum/local/f" 'kept\n'
+    rm "$S"/disk/filler.*
+    wait_until 30 cmp large "$MNT.2/large30"
+    save "$MNT.2/f" again
+}
+
+# bats test_tags=long
+@test "a follower with a full disk stays mounted, says so on all members, and catches up" {
+    local i
+    two_members
     fill_disk 0
     head -c 1000000 /dev/zero >large
     for i in {1..40}; do cp large "$MNT/large$i"; done
