@@ -108,6 +108,7 @@ endif()
 add_subdirectory(store)
 add_subdirectory(replica)
 add_subdirectory(fs)
+add_subdirectory(fs/manual)
 enable_testing() # without tests, too: tools that build packages call the target `test`
 if(QFS_TESTS)
     add_subdirectory(tests)
@@ -116,9 +117,6 @@ endif()
 # What is installed. mount(8) looks for mount.fuse.quorumfs in /usr/sbin (or /sbin) only. With another prefix its mount.fuse, of the package
 # fuse3, finds the program `quorumfs` in the PATH.
 install(TARGETS quorumfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(FILES fs/quorumfs.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
-install(FILES fs/quorumfs.7 DESTINATION ${CMAKE_INSTALL_MANDIR}/man7)
-install(FILES fs/quorumfs.8 fs/mount.fuse.quorumfs.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 install(FILES fs/quorumfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME quorumfs)
 install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS)

@@ -1,19 +1,18 @@
-# What the README and the man pages tell to type works as it stands, on a fresh tree, and works again: every command of their indented blocks, and of the
-# tables that say what to type, is run, but for those that are named in `not_here`. The machines are those of lib/machines.bash, with /mnt, /var/lib and
-# /var/backups of their own.
+# What the README and the manual tell to type works as it stands, on a fresh tree, and works again. Every command of their `sh` blocks, and of the tables that
+# say what to type, is run, except those in `not_here`. The machines are those of lib/machines.bash, with their own /mnt, /var/lib and /var/backups.
 load ../lib/harness
 load ../lib/netns
 load ../lib/machines
 setup_file() {
     machines_file 4 || return 1
     local id
-    HOME=$QFS_ROOT/home README=$(dirname "$QFS_EXAMPLES")/README.md PAGES=$(dirname "$QFS_EXAMPLES")/fs/quorumfs
-    export HOME README PAGES
+    HOME=$QFS_ROOT/home README=$(dirname "$QFS_EXAMPLES")/README.md MANUAL=$(dirname "$QFS_EXAMPLES")/fs/manual
+    export HOME README MANUAL
     mkdir -p "$HOME/conf" "$QFS_ROOT/path"
     cp -r "$QFS_EXAMPLES" "$HOME/examples"
     ln -s "$QUORUMFS" "$QFS_ROOT/bin/quorumfs"
     echo 'listen 80;' >"$HOME/conf/site.conf"
-    # What the reader has: programs of his own.
+    # What the reader has: their own programs.
     for id in nginx my-server make job deploy.sh nightly.sh; do printf '#!/bin/sh\necho %s "$@"\n' "$id" >"$HOME/$id"; done
     printf '#!/bin/sh\necho %s\n' "'{\"kvs\":[{\"key\":\"L2Zyb20vZXRjZA==\",\"value\":\"dg==\"}]}'" >"$HOME/etcdctl"
     stand_ins
@@ -41,12 +40,8 @@ teardown() {
 not_here() {
     case $1 in
         'git clone <this repository>'*) ;;      # the reader knows where it is from
-        'cmake -B build && cmake --build'* | 'cmake --install '*) ;; # it takes minutes: lint/configure and lint/install do it
+        'cmake --install '*) ;;                 # lint/install does it
         'tests/run.sh '*) ;;                    # runs this test
-        *' fuse.quorumfs '*) ;;                 # a line of /etc/fstab: mount/start has such
-        *' mount '*' -f -o nocreate') ;;        # stays in the foreground: examples/deployment has it, in the unit
-        *' > .quorum/leader' | 'rmdir .quorum/members/'*) ;; # need others: cluster/members
-        *' REVISION '* | 'quorumfs init DIR '* | 'see '* | 'chmod, '*) ;; # the reader knows what to put there
         *) return 1 ;;
     esac
 }
@@ -58,31 +53,38 @@ stand_ins() {
     cat >"$QFS_ROOT/path/systemctl" <<E
 #!/bin/bash
 unit=\${!#} name=\${unit#quorumfs@}
-[ "\$1" != stop ] || exec umount "/mnt/\$name"
+if [[ \$1 = stop || \$1 = restart ]] && mountpoint -q "/mnt/\$name"; then
+    kill "\$(cat "/var/lib/quorumfs/\$name/lock")" && flock -w 60 "/var/lib/quorumfs/\$name/lock" true || exit
+fi
+[ "\$1" != stop ] || exit 0
 mkdir -p "/mnt/\$name"
 exec \$(sed -n 's|^ExecStart=/usr/bin/||p' '$QFS_EXAMPLES/systemd/quorumfs@.service' | sed "s| -f | |; s|%i|\$name|g")
 E
 }
 
-# blocks_of FILE DIRECTORY: each indented block becomes a file, named by its number and the heading above it; so does what a table says to type: in the README
-# the commands of the last column below "What to type", in quorumfs(7) the last column below "COMING FROM ETCD".
+# blocks_of FILE DIRECTORY: each `sh` block becomes a file, named by its number and the heading above it. So does the code in the last column of the tables
+# below "What to type" and "Coming from etcd".
 blocks_of() {
     mkdir -p "$2"
     awk -v to="$2" '
         function type(line) {
             if (!inside) name = sprintf("%s/%02d %s", to, ++n, heading)
             inside = 1
-            if (sub(/ \\e$/, "", line)) printf "%s ", line > name; else print line > name
+            print line > name
         }
-        /^## / {heading = substr($0, 4)}
-        /^\.SH / {heading = substr($0, 5)}
-        /^    / {sub(/^ +/, ""); type($0); next}
-        /^\| .*`/ && heading == "What to type" {columns = split($0, column, "`"); for (i = 2; i < columns; i += 2) type(column[i]); next}
-        /\|/ && heading == "COMING FROM ETCD" && !/^(    |etcdctl|tab)/ {sub(/^[^|]*\|/, ""); type($0); next}
+        /^```/ {fence = fence ? "" : $0; inside = 0; next}
+        fence {if (fence == "```sh") type($0); next}
+        /^##+ / {heading = $0; sub(/^#+ /, "", heading); gsub(/\//, "", heading)}
+        /^\|/ && heading ~ /^(What to type|Coming from etcd)$/ {
+            sub(/ \|$/, ""); sub(/.*\| /, "")
+            columns = split($0, column, "`")
+            for (i = 2; i < columns; i += 2) type(column[i])
+            next
+        }
         {inside = 0}' "$1"
 }
 
-# own_values FILE: in the place of a time and a revision of the past the reader puts his own: those at which the test first came to them.
+# own_values FILE: in the place of a time and a revision of the past the reader puts real ones: those at which the test first came to them.
 own_values() {
     [ -e "$QFS_ROOT/values" ] || echo "s/2026-[0-9-]*T[0-9:]*Z/$(date -u +%FT%T.%1NZ)/; s/\<1042\>/$(at 1 cat /mnt/q/.quorum/revision)/" >"$QFS_ROOT/values"
     sed -i -f "$QFS_ROOT/values" "$1"
@@ -108,13 +110,10 @@ mounted_at() {
     fi
 }
 
-# ---- Tests ----------------------------------------------------------------------------------------------------------------------
-
-# type_blocks DIRECTORY: each of its blocks, twice; the tree is mounted, if the block does not do it.
+# type_blocks DIRECTORY: types each of its blocks twice, on one machine. The tree is mounted first, unless the block does that.
 type_blocks() {
     local block again
     for block in "$1"/*; do
-        [[ $block != *'SEVERAL MACHINES' ]] || continue
         for again in no yes; do
             if grep -q '^quorumfs mount' "$block"; then mounted_at 1 no; else mounted_at 1 yes; fi
             type_at 1 "$block"
@@ -122,77 +121,134 @@ type_blocks() {
     done
 }
 
-@test "what the README types works, and again" {
-    blocks_of "$README" "$QFS_ROOT/readme"
-    same "lines" "$(($(cat "$QFS_ROOT/readme"/* | wc -l) >= 20))" 1
-    type_blocks "$QFS_ROOT/readme"
-}
-
-# bats test_tags=long
-@test "what quorumfs(7) types on one machine works, and again" {
-    blocks_of "$PAGES.7" "$QFS_ROOT/page7"
-    same "lines" "$(($(cat "$QFS_ROOT/page7"/* | wc -l) >= 90))" 1
-    # The table of etcd is typed in the root of the tree, and looks back at a file that is there from the beginning. A backup is restored by a block.
-    sed -i -e '1i cd /mnt/q' -e '/NEWDIR/d' "$QFS_ROOT/page7"/*'COMING FROM ETCD'
-    mounted_at 1 yes
-    type_line 1 'mkdir /mnt/q/app; echo v > /mnt/q/app/conf'
-    type_blocks "$QFS_ROOT/page7"
-}
-
-# type_line N LINE: types one line there, after a change of it by sed if there is one.
+# type_line N LINE [SED]: types lines there, after sed has changed them.
 type_line() {
     printf '%s\n' "$2" | sed "${3:-}" >"$QFS_ROOT/line$1"
     type_at "$1" "$QFS_ROOT/line$1"
 }
 
-on_all_three() { # on_all_three LINE: at once
-    local id pids=()
-    for id in 1 2 3; do type_line "$id" "$1" & pids+=($!); done
-    for id in "${pids[@]}"; do wait "$id" || return 1; done
+# recipe HEADING [N]: prints the Nth block, by default the first, of this section of the guide.
+recipe() {
+    [ -d "$QFS_ROOT/recipes" ] || blocks_of "$MANUAL/guide.md" "$QFS_ROOT/recipes"
+    local blocks=("$QFS_ROOT/recipes"/??" $1")
+    cat "${blocks[${2:-1} - 1]}"
+}
+
+# follow N HEADING [BLOCK [SED]]: types a block of a recipe on machine N.
+follow() {
+    local lines
+    lines=$(recipe "$2" "${3:-1}") && type_line "$1" "$lines" "${4:-}"
 }
 
 role_of() { at 1 cat "/mnt/q/.quorum/members/$1/role"; }
+members() { at 1 ls /mnt/q/.quorum/members | paste -sd' '; }
 
-@test "what quorumfs(7) types on several machines makes them a cluster, takes in a fourth, and takes out a lost one" {
-    local line id n=0 to=one
-    blocks_of "$PAGES.7" "$QFS_ROOT/several"
-    while IFS= read -r -u 4 line; do
-        n=$((n + 1))
-        case $line in
-            *'--listen host1') type_line 1 "$line" ;;
-            'systemctl enable '*)
-                [ $to != one ] || { type_line 1 "$line"; continue; }
-                for id in 2 3 4; do type_line "$id" "$line"; done
-                for id in 2 3 4; do becomes "role of host$id" voter role_of "$id"; done
-                kill -9 "$(at 2 cat /var/lib/quorumfs/q/lock)"
-                ;;
-            'quorumfs invite '*) type_line 1 "$line >/dev/null" ;;
-            'echo '*) ;; # the next test
-            *'--join '*)
-                to=others
-                for id in 2 3 4; do type_line "$id" "$line" "s/LINE/$(at 1 "$QFS_ROOT/path/quorumfs" invite /mnt/q)/"; done
-                ;;
-            *) type_line 1 "$line" ;;
-        esac
-    done 4< <(cat "$QFS_ROOT/several"/*' SEVERAL MACHINES')
-    same "lines" $n 8
+add_machine() { # add_machine N: by the recipe, with an invitation from host1
+    local line
+    line=$(follow 1 'Add a machine' 1) && follow "$1" 'Add a machine' 2 "s/LINE/$line/"
+}
+
+cluster_of_three() {
+    local id
+    follow 1 'Create a cluster'
+    for id in 2 3; do
+        add_machine "$id"
+        becomes "role of host$id" voter role_of "$id"
+    done
     type_line 1 'echo hello > /mnt/q/greeting'
-    becomes "what the fourth reads" hello at 4 cat /mnt/q/greeting
-    same "members" "$(at 1 ls /mnt/q/.quorum/members | paste -sd' ')" '1 3 4'
+}
+
+kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
+
+# ---- Tests ----------------------------------------------------------------------------------------------------------------------
+
+@test "what the README types on one machine works, and again" {
+    blocks_of "$README" "$QFS_ROOT/readme"
+    rm "$QFS_ROOT/readme"/*'A cluster in five commands'
+    (($(cat "$QFS_ROOT/readme"/* | wc -l) >= 12))
+    type_blocks "$QFS_ROOT/readme"
 }
 
 # bats test_tags=long
-@test "a cluster of one gets an address by the lines of quorumfs(7), and another joins it" {
-    local line
-    blocks_of "$PAGES.7" "$QFS_ROOT/address"
+@test "the README's five commands make a cluster, on which its transcript is true" {
+    local line id invitation= transcript reader
+    blocks_of "$README" "$QFS_ROOT/five"
+    while IFS= read -r -u 4 line; do
+        for id in $(grep -o 'host[0-9]' <<<"${line#*# on }" | tr -d host); do
+            type_line "$id" "$line" "s/LINE/$invitation/" >"$QFS_ROOT/said"
+        done
+        [[ $line != *' invite '* ]] || invitation=$(cat "$QFS_ROOT/said")
+    done 4< <(cat "$QFS_ROOT/five"/*'A cluster in five commands')
+    for id in 2 3; do becomes "role of host$id" voter role_of "$id"; done
+
+    # The put is repeated until host2, which has to be waiting by then, has heard of it.
+    transcript=$(sed -n '/^```console/,/^```/{/^```/!p}' "$README")
+    at 2 timeout 60 bash -ec "$(sed -n 's/^host2\$ //p' <<<"$transcript")" >"$QFS_ROOT/shown" &
+    reader=$!
+    put_heard() { at 1 bash -ec "$(sed -n 's/^host1\$ //p' <<<"$transcript")" && [ -s "$QFS_ROOT/shown" ]; }
+    wait_until 30 put_heard
+    wait "$reader"
+    same "what host2 shows" "$(cat "$QFS_ROOT/shown")" "$(grep -v '^host.\$ ' <<<"$transcript")"
+}
+
+# bats test_tags=long
+@test "what the guide types on one machine works, and again" {
+    blocks_of "$MANUAL/guide.md" "$QFS_ROOT/guide"
+    rm "$QFS_ROOT/guide"/*{'Create a cluster','Add a machine','Replace a machine','Move a member'} # the next tests
+    (($(cat "$QFS_ROOT/guide"/* | wc -l) >= 80))
+    # The table of etcd is typed in the root of the tree, and looks back at a file that is there from the beginning. Its last line compacts that revision.
+    sed -i -e '1i cd /mnt/q' -e '/compact$/s/1042/$(cat .quorum\/compact)/' "$QFS_ROOT/guide"/*'Coming from etcd'
+    mounted_at 1 yes
+    type_line 1 'mkdir /mnt/q/app /mnt/q/conf; echo v > /mnt/q/app/conf'
+    type_blocks "$QFS_ROOT/guide"
+}
+
+@test "the guide's recipes make a cluster, and replace a dead machine" {
+    cluster_of_three
+    kill_member 2
+    follow 1 'Replace a machine'
+    add_machine 4
+    becomes "what the fourth reads" hello at 4 cat /mnt/q/greeting
+    same "members" "$(members)" '1 3 4'
+}
+
+# bats test_tags=long
+@test "a cluster of one gets an address by the guide, and another machine joins it" {
     type_line 1 'quorumfs mount /var/lib/quorumfs/q /mnt/q; echo hello > /mnt/q/greeting; umount /mnt/q'
     type_line 1 'quorumfs mount /var/lib/quorumfs/q /mnt/q'
     wait_until 20 eval '[ "$(at 1 cat /mnt/q/.quorum/members/1/key)" ]'
-    while IFS= read -r -u 4 line; do type_line 1 "$line"; done 4< <(cat "$QFS_ROOT/address"/* | grep '^echo .*\(quorumfs.conf\|closed\)')
-    type_line 1 'umount /mnt/q; quorumfs mount /var/lib/quorumfs/q /mnt/q'
-    type_line 4 "$(cat "$QFS_ROOT/address"/* | grep '^quorumfs init /.*--join' | sed "s/LINE/$(at 1 "$QFS_ROOT/path/quorumfs" invite /mnt/q)/")"
-    type_line 4 'systemctl enable --now quorumfs@q'
+    follow 1 'Add a machine' 3
+    add_machine 4
     becomes "what the newcomer reads" hello at 4 cat /mnt/q/greeting
+}
+
+# bats test_tags=long
+@test "a member moves to another address by the guide" {
+    cluster_of_three
+    at 3 ip address add 10.77.0.9/24 dev "$(at 3 ip -o route get 10.77.0.1 | awk '{print $3}')"
+    follow 3 'Move a member' 1 's/10\.0\.0\.9/10.77.0.9/'
+    becomes "its address" 10.77.0.9:7400 at 1 cat /mnt/q/.quorum/members/3/address
+    type_line 1 'echo moved > /mnt/q/greeting'
+    same "what it reads" "$(at 3 cat /mnt/q/greeting)" moved
+}
+
+# bats test_tags=long
+@test "a cluster comes back by the guide, from a survivor and from a backup" {
+    local id
+    cluster_of_three
+    follow 1 'Back up'
+    type_line 1 'echo later > /mnt/q/greeting'
+    for id in 2 3; do kill_member "$id"; done
+    follow 1 'Recover from a lost majority'
+    type_line 2 'mv /var/lib/quorumfs/q /var/lib/quorumfs/old'
+    add_machine 2
+    same "after the recovery" "$(at 2 cat /mnt/q/greeting)" later
+
+    type_line 2 'systemctl stop quorumfs@q; mv /var/lib/quorumfs/q /var/lib/quorumfs/older'
+    follow 1 'Restore a backup'
+    add_machine 2
+    same "after the restore" "$(at 2 cat /mnt/q/greeting)" hello
+    at 3 umount /mnt/q
 }
 
 # bats test_tags=long
@@ -211,65 +267,24 @@ role_of() { at 1 cat "/mnt/q/.quorum/members/$1/role"; }
     done
 }
 
-# examples_of PAGE: the commands of a man page that stand by themselves, before its problems; `example` is typed before each of them.
-examples_of() {
-    python3 - "$1" <<'E'
-import re, sys
-lines = open(sys.argv[1]).read().partition("\n.SH PROBLEMS")[0].splitlines() + ["."]
-before, block = "", ""
-for line, after in zip(lines, lines[1:]):
-    if line == ".nf":
-        block = before
-    elif line == ".fi":
-        block = ""
-    bold = line.startswith(".B ")
-    alone = bold and after[0] == "." and before in (".IP", ".br")
-    subject = bold and before == ".TP" and re.search(r"\.quorum/|>&", line)
-    if alone or subject or (block and bold) or (block == ".RS 4" and line != ".nf"):
-        text = line[3:] if bold else line
-        if bold and text[0] == '"':
-            text = text[1:-1].replace('""', '"')
-        for escape, char in (r"\-", "-"), (r"\(aq", "'"), (r"\(dq", '"'), (r"\e", "\\"):
-            text = text.replace(escape, char)
-        if before[0] == "." and not before.startswith(".B "):
-            print("example")
-        print(text)
-    before = line
-E
-}
-
 # bats test_tags=long
-@test "the examples of quorumfs(5) and quorumfs(8) work, and again" {
-    local again
-    examples_of "$PAGES.8" >"$QFS_ROOT/quorumfs.8"
-    (($(grep -c '^quorumfs' "$QFS_ROOT/quorumfs.8") >= 2))
-    examples_of "$PAGES.5" >"$QFS_ROOT/commands"
-    (($(wc -l <"$QFS_ROOT/commands") >= 60)) || fail "found only: $(cat "$QFS_ROOT/commands")"
-    # They are typed in the root of the tree; 1040 and 1042 stand for revisions of app/conf, which has the third version.
-    {
-        cat <<'E'
+@test "the examples of the reference pages work, and again" {
+    local block
+    blocks_of "$MANUAL/command.md" "$QFS_ROOT/command"
+    blocks_of "$MANUAL/tree.md" "$QFS_ROOT/tree"
+    (($(cat "$QFS_ROOT"/{command,tree}/* | wc -l) >= 15))
+    # They are typed in the root of the tree. 1040 and 1042 stand for revisions of app/conf.
+    cat >"$QFS_ROOT/before" <<'END'
 cd /mnt/q
-cp ~/deploy.sh ~/job .
-mkdir -p conf services
-echo new > conf/conf
-example() {
-    rm -rf app /var/lib/quorumfs/new
-    mkdir app
-    echo 1 > app/conf
-    OLD=$(getfattr --only-values -n user.quorum.mod_revision app/conf)
-    echo 2 > app/conf
-    echo 3 > app/conf
-    NEW=$(getfattr --only-values -n user.quorum.mod_revision app/conf)
-}
-E
-        sed 's/\<1040\>/"$OLD"/; s/\<1042\>/"$NEW"/' "$QFS_ROOT/commands"
-    } >"$QFS_ROOT/quorumfs.5"
-    sed -i '/^example$/d' "$QFS_ROOT/quorumfs.8"
-    for again in no yes; do
-        mounted_at 1 no
-        type_at 1 "$QFS_ROOT/quorumfs.8"
-        mounted_at 1 yes
-        type_at 1 "$QFS_ROOT/quorumfs.5"
-        type_at 1 "$QFS_ROOT/quorumfs.5"
+mkdir -p app conf
+echo 1 > app/conf
+OLD=$(cat .quorum/revision)
+echo 2 > app/conf
+NEW=$(cat .quorum/revision)
+END
+    for block in "$QFS_ROOT/tree"/*; do
+        sed -i -e 's/\<1040\>/"$OLD"/; s/\<1042\>/"$NEW"/' -e "1e cat '$QFS_ROOT/before'" "$block"
     done
+    type_blocks "$QFS_ROOT/tree"
+    type_blocks "$QFS_ROOT/command"
 }

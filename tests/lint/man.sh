@@ -1,28 +1,64 @@
 #!/bin/bash
-# man.sh ROOT QUORUMFS: the man pages render without warnings and have every setting and every control file.
+# man.sh ROOT PAGES QUORUMFS: the man pages in the folder PAGES render without warnings, the manual
+# has every command, setting and control file, and each link in a Markdown file leads somewhere.
 set -euo pipefail
-root=$1 quorumfs=$2
+export LC_ALL=C.UTF-8
+cd "$1"
+pages=$2 quorumfs=$3
 bad=0
 
-for page in "$root"/fs/quorumfs.[578]; do
-    warnings=$(LC_ALL=C.UTF-8 groff -Kutf8 -Tutf8 -t -man -ww -z "$page" 2>&1)
-    [ -z "$warnings" ] || { echo "$warnings"; bad=1; }
-    lines=$(LC_ALL=C.UTF-8 groff -Kutf8 -Tutf8 -t -man "$page" | wc -l)
-    [ "$lines" -gt 100 ] || { echo "$page renders to $lines lines"; bad=1; }
-done
-
-# has PAGE WORD: the word stands in the source of the page, with the hyphens that man pages want
-has() {
-    local text word
-    text=$(sed 's/\\-/-/g' "$root/fs/$1")
-    word=$(sed 's/[.]/\\./g' <<<"$2")
-    grep -qE "(^|[^[:alnum:]-])$word([^[:alnum:]-]|\$)" <<<"$text" || { echo "$1 does not mention \"$2\""; bad=1; }
+complain() {
+    echo "$*"
+    bad=1
 }
 
-settings=$("$quorumfs" --help | sed -nE 's/^  ([a-z-]+)  +.*/\1/p')
-[ "$(wc -w <<<"$settings")" -gt 10 ] || { echo "--help lists no settings"; exit 1; }
-for name in $settings; do has quorumfs.8 "$name"; done
-rows=$(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' "$root/fs/control/table.c")
-[ -n "$rows" ] || { echo "table.c has no rows"; exit 1; }
-for name in $rows; do has quorumfs.5 "$name"; done
+for page in "$pages"/*.[1-8]; do
+    warnings=$(groff -Kutf8 -Tutf8 -t -man -ww -z "$page" 2>&1)
+    [ -z "$warnings" ] || complain "$warnings"
+    lexgrog "$page" >/dev/null || complain "$page has no NAME that whatis can read"
+    text=$(groff -Kutf8 -Tascii -t -man -P-cbou "$page")
+    (($(wc -l <<<"$text") > 30)) || complain "$page is nearly empty"
+    ! grep -E '```|\]\(|\*\*|T[{}]' <<<"$text" || complain "$page shows markup"
+done
+
+# No word is lost on the way from Markdown to the screen.
+words_of() { tr -cs '[:alnum:]' '\n' | tr '[:upper:]' '[:lower:]' | sort -u; }
+while IFS=: read -r source page; do
+    lost=$(comm -23 <(sed -E '/^`{3}/d; s/\]\([^)]*\)//g' "fs/manual/$source" | words_of) \
+        <(groff -Kutf8 -Tascii -t -man -P-cbou "$pages/$page" | words_of))
+    [ -z "$lost" ] || complain "$page lacks these words of $source: $lost"
+done < <(grep -oE '[a-z-]+\.md:[a-z-]+\.[1-8]' fs/manual/CMakeLists.txt)
+
+# has FILE PREFIX WORD...: each word stands in the manual's file, after the prefix.
+has() {
+    local word
+    (($# > 7)) || complain "found only these words to look for in $1: ${*:3}"
+    for word in "${@:3}"; do
+        grep -qE "$2${word//./\\.}([^[:alnum:]-]|\$)" "fs/manual/$1" ||
+            complain "$1 does not describe \"$word\""
+    done
+}
+
+help=$("$quorumfs" --help)
+mapfile -t words < <(sed -nE 's/^(usage:| {6}) quorumfs ([a-z]+).*/\2/p' <<<"$help")
+has command.md '^quorumfs ' "${words[@]}"
+mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
+has command.md '^\| [^|]*`' "${words[@]}"
+mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/control/table.c)
+has tree.md '^(\| `|### (.*, )?)' "${words[@]}"
+
+# anchors FILE: the names by which a hosting site knows its headings.
+# shellcheck disable=SC2016
+anchors() { sed -nE '/^`{3}/,/^`{3}/d; /^#+ /{s/^#+ //; s/[^[:alnum:] _-]//g; s/ /-/g; s/.*/\L&/p}' "$1"; }
+
+while IFS=: read -r file link; do
+    link=${link:2:-1}
+    target=$(dirname "$file")/${link%%#*}
+    [[ $link != '#'* ]] || target=$file
+    if [ ! -e "$target" ]; then
+        complain "$file: the link $link leads to no file"
+    elif [[ $link == *'#'* ]] && ! grep -qxF -- "${link#*#}" <<<"$(anchors "$target")"; then
+        complain "$file: the link $link leads to no heading"
+    fi
+done < <(grep -roE --include='*.md' '\]\([^):]+\)' README.md .github examples fs replica store tests)
 exit $bad

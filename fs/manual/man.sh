@@ -1,0 +1,46 @@
+#!/bin/bash
+# man.sh LOWDOWN VERSION SOURCE PAGE: makes a man page of a Markdown file of this folder.
+#
+# The first line of SOURCE is "# NAME(SECTION): SUMMARY". A link to a heading of another page, as
+# [Limits](tree.md#limits), becomes "Limits in quorumfs(5)".
+set -euo pipefail
+export LC_ALL=C
+lowdown=$1 version=$2 source=$3 page=$4
+here=$(dirname "$0")
+title='^# ([a-z-]+)\(([1-8])\): (.+)$'
+
+links=
+for other in "$here"/*.md; do
+    [[ $(head -n 1 "$other") =~ $title ]] || continue
+    links+="s/\]\(${other##*/}#[^)]*\)/& in ${BASH_REMATCH[1]}(${BASH_REMATCH[2]})/g;"
+done
+
+if ! [[ $(head -n 1 "$source") =~ $title ]]; then
+    echo "$source: the first line is not \"# NAME(SECTION): SUMMARY\"" >&2
+    exit 1
+fi
+name=${BASH_REMATCH[1]} section=${BASH_REMATCH[2]} summary=${BASH_REMATCH[3]}
+# The date is that of the newest release, so every build gives the same bytes.
+date=$(date -u +%F -d "$(sed -n '/^ -- /{s/.*>  //p;q}' "$here/../package/changelog")")
+
+{
+    cat <<END
+'\\" t
+.TH ${name^^} $section $date "quorumfs $version"
+.nr HY 0
+.ds AD l
+.nh
+.ad l
+.\\" Hyphens and quotes that are copied from the screen have to be those of ASCII.
+.if '\\*[.T]'utf8' .char - \\N'45'
+.if '\\*[.T]'utf8' .char ' \\N'39'
+.if '\\*[.T]'utf8' .char \` \\N'96'
+.SH NAME
+$name \\- $summary
+END
+    sed -E -e 1d -e "$links" -e '/^## /s/.*/\U&/' "$source" |
+        "$lowdown" -tman --out-no-smarty --nroff-nolinks --parse-no-metadata --parse-no-autolink \
+            --parse-no-super --parse-no-intraemph --parse-no-deflists -Mshiftheadinglevelby=-1 |
+        awk -f "$here/layout.awk"
+} >"$page.new"
+mv "$page.new" "$page"
