@@ -10,6 +10,13 @@
 #include "fs/host/proc_kept.h"
 #include "fs/host/proc_text.h"
 
+/* Newer architectures do not have the calls without "at". */
+#ifdef SYS_open
+enum { OLD_OPEN = SYS_open, OLD_MKDIR = SYS_mkdir };
+#else
+enum { OLD_OPEN = -1, OLD_MKDIR = -1 };
+#endif
+
 /* Whether the arguments of a *at call say that its descriptor is meant and not a path. */
 static bool is_by_descriptor(unsigned long path, unsigned long flags)
 {
@@ -139,28 +146,26 @@ enum proc_call proc_call_of(pid_t tid, uint64_t *shape)
     return call_kind(c.nr, c.args);
 }
 
-enum proc_call proc_mkdir_of(pid_t tid)
+/* MAKE if the thread is in one of the calls `wanted`. That list ends with -1. */
+static enum proc_call call_among(pid_t tid, const long *wanted)
 {
     struct call c;
-    enum proc_call kind = read_call(tid, &c);
+    const enum proc_call kind = read_call(tid, &c);
 
-#ifdef SYS_mkdir
-    if (kind == PROC_CALL_OTHER && c.nr == SYS_mkdir)
-        return PROC_CALL_MAKE;
-#endif
-    return kind == PROC_CALL_OTHER && c.nr == SYS_mkdirat ? PROC_CALL_MAKE : kind;
+    for (; kind == PROC_CALL_OTHER && *wanted >= 0; wanted++)
+        if (c.nr == *wanted)
+            return PROC_CALL_MAKE;
+    return kind;
+}
+
+enum proc_call proc_mkdir_of(pid_t tid)
+{
+    return call_among(tid, (const long[]){SYS_mkdirat, OLD_MKDIR, -1});
 }
 
 enum proc_call proc_open_of(pid_t tid)
 {
-    struct call c;
-    enum proc_call kind = read_call(tid, &c);
-
-#ifdef SYS_open
-    if (kind == PROC_CALL_OTHER && c.nr == SYS_open)
-        return PROC_CALL_MAKE;
-#endif
-    return kind == PROC_CALL_OTHER && (c.nr == SYS_openat || c.nr == SYS_openat2) ? PROC_CALL_MAKE : kind;
+    return call_among(tid, (const long[]){SYS_openat, SYS_openat2, OLD_OPEN, -1});
 }
 
 int proc_descriptor_of(pid_t tid)
