@@ -101,6 +101,7 @@ add_library(qfs_fs STATIC
     inotify/replay_stock.c
     inotify/replay_view.c
     inotify/replayer.c
+    inotify/replayer_root.c
     settings/opts.c
     settings/opts_load.c
     settings/reach.c

@@ -1,11 +1,9 @@
 /* The worker's side of replayer.h. Nothing here touches the store, the log or libfuse; every failure
  * is an errno in a report.
  *
- * A worker carries out an order in these steps (perform). It opens the mount through the parent
- * directory of the mount point, which has been open since before the mount: so it needs
- * no right to search what is above. It compares the device number. It opens one or two directories
- * by one path walk each, with O_PATH, which makes no event. Then it makes the system calls, and
- * closes everything. */
+ * A worker carries out an order in these steps (perform). It opens the root of the mount
+ * (replayer_root.h). It opens one or two directories by one path walk each, with O_PATH, which makes
+ * no event. Then it makes the system calls, and closes everything. */
 #include "fs/inotify/replayer.h"
 
 #include <errno.h>
@@ -23,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/inotify/replayer_root.h"
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 
@@ -71,21 +70,6 @@ static void close_dir(const struct places *p, int fd)
 {
     if (fd >= 0 && fd != p->root)
         close(fd);
-}
-
-/* Opens the root of the mount. ENODEV: something else is there. */
-static int open_root(int parent, const char *base, const struct replayer_order *o)
-{
-    struct statx stx;
-    int fd = openat(parent, base, O_PATH | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
-
-    if (fd < 0)
-        return -1;
-    if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &stx) == 0 && stx.stx_dev_major == o->major && stx.stx_dev_minor == o->minor)
-        return fd;
-    close(fd);
-    errno = ENODEV;
-    return -1;
 }
 
 /* A program may have a lease on the file (F_SETLEASE). The open asks for it, and is tried again for
@@ -221,7 +205,7 @@ static bool take_string(const char **at, const char *end, const char **out)
     return true;
 }
 
-static int open_places(int parent, const char *base, const struct replayer_order *o, const char *dir, struct places *p)
+static int open_places(const struct replayer_place *place, const struct replayer_order *o, const char *dir, struct places *p)
 {
     int err;
 
@@ -238,7 +222,7 @@ static int open_places(int parent, const char *base, const struct replayer_order
         p->root = p->dir = -1;
         return 0;
     }
-    p->root = open_root(parent, base, o);
+    p->root = (o->call == REPLAYER_LOOK_UP ? replayer_root_open_plain : replayer_root_open)(place, o);
     p->dir = p->root < 0 ? -1 : open_dir(p->root, dir);
     if (p->root >= 0 && p->dir < 0 && errno == EXDEV && o->call == REPLAYER_LOOK_UP)
         p->dir = open_hidden_dir(p->root, dir);
@@ -250,7 +234,7 @@ static int open_places(int parent, const char *base, const struct replayer_order
     return err;
 }
 
-static int perform(int parent, const char *base, const char *message, size_t len)
+static int perform(const struct replayer_place *place, const char *message, size_t len)
 {
     const char *at = message + sizeof(struct replayer_order), *end = message + len, *dir, *dir2;
     struct replayer_order o;
@@ -261,7 +245,7 @@ static int perform(int parent, const char *base, const char *message, size_t len
         !take_string(&at, end, &p.name2))
         return EINVAL;
     memcpy(&o, message, sizeof o);
-    err = open_places(parent, base, &o, dir, &p);
+    err = open_places(place, &o, dir, &p);
     if (err || o.call == REPLAYER_REST)
         return err ? err : NOT_REPORTED;
     p.dir2 = o.call == REPLAYER_RENAME || o.call == REPLAYER_EXCHANGE ? open_dir(p.root, dir2) : p.dir;
@@ -291,10 +275,11 @@ void replayer_main(int sock, const void *data)
     do {
         if (report.err != NOT_REPORTED && send(sock, &report, sizeof report, MSG_NOSIGNAL) != sizeof report)
             break;
+        replayer_root_wait(sock);
         do
             n = recv(sock, message, sizeof message, 0);
         while (n < 0 && errno == EINTR);
-        report.err = n > 0 ? perform(place->parent, place->base, message, (size_t)n) : 0;
+        report.err = n > 0 ? perform(place, message, (size_t)n) : 0;
     } while (n > 0);
 }
 

@@ -3,8 +3,8 @@
  *
  * A process that waits for an answer of its own mount cannot be killed. If that were the daemon,
  * kill -9 would leave a mount on which everybody hangs. So the workers are helpers
- * (fs/host/helper.h). Between two orders a worker has nothing of the mount open, so that umount is
- * not refused. Only the directory of a series of orders stays open until the series ends.
+ * (fs/host/helper.h). A worker uses a private copy of the mount, so that umount is not refused
+ * (replayer_root.h). The directory of a series of orders stays open until the series ends.
  *
  * The daemon tells their requests from others by the process id. */
 #ifndef QFS_FS_REPLAYER_H

@@ -255,7 +255,7 @@ daemon_gone() { # daemon_gone [STATUS]: waits for the end of the process and che
     same "exit status of the daemon" "$(cat "$MNT.exit")" "${1:-0}"
 }
 
-# unmount MOUNTPOINT [COMMAND that runs it elsewhere...]: umount is refused for the moment in which inotify is told of another member's change.
+# unmount MOUNTPOINT [COMMAND that runs it elsewhere...]: umount is refused until a process that was killed has ended.
 unmount() { wait_until 10 "${@:2}" timeout 60 umount "$1"; }
 
 # daemon_stop: a clean end by umount.

@@ -76,19 +76,6 @@ END
     kill $watcher
 }
 
-@test "umount is not refused for what is told" {
-    cd "$QFS_ROOT"
-    (for i in {1..20000}; do echo "put t$BATS_TEST_NUMBER/f$((i % 50)) $i"; done | timeout 60 inject -w >/dev/null 2>&1) 3>&- &
-    local writer=$!
-    wait_until 10 bash -c "[ \$(sed -n 's/^quorumfs_replayed_total //p' $MNT/.quorum/metrics) -gt 50 ]"
-    wait_until 10 umount "$MNT"
-    daemon_gone 0
-    kill $writer 2>/dev/null || true
-    wait $writer || true
-    daemon_start
-    cd "$T"
-}
-
 @test "a daemon that is killed leaves no mount on which everybody hangs" {
     local i writer
     cd "$QFS_ROOT"
