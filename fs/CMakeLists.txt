@@ -71,11 +71,14 @@ add_library(qfs_fs STATIC
     file/creation.c
     file/edits.c
     file/handle.c
+    file/heir.c
+    file/holder.c
     file/inode.c
     file/mirror.c
     file/pages.c
     file/program.c
     file/sharing.c
+    file/size.c
     fresh/gate.c
     fresh/lookup.c
     fresh/moves.c

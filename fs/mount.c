@@ -24,6 +24,7 @@
 #include "fs/control/control.h"
 #include "fs/control/majority.h"
 #include "fs/control/tar/unpack.h"
+#include "fs/file/heir.h"
 #include "fs/file/pages.h"
 #include "fs/file/sharing.h"
 #include "fs/fresh/moves.h"
@@ -112,6 +113,7 @@ static void mount_on_changed(void *data, const struct store_change *changes, siz
 
     feed_changed(&m->fs, changes[n - 1].rev);
     replay_changed(&m->fs, changes, n);
+    heir_changed(&m->fs, changes, n);
     pages_changed(&m->fs, changes, n);
     sharing_changed(&m->fs, changes, n);
     recall_changed(&m->fs, changes, n);

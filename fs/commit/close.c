@@ -198,7 +198,7 @@ void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
     const pid_t tid = fuse_req_ctx(req)->pid;
     const bool matters = h->dirty || flock_has_ranges(h, owner);
     const bool by_opener = matters && proc_is_in(tid, h->tgid);
-    const struct look_for what = what_to_look_for(h, tid, by_opener);
+    struct look_for what;
     struct close_call *c;
 
     h->flushed = true;
@@ -209,6 +209,7 @@ void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
         close_decided(req, h, owner, false, false);
         return;
     }
+    what = what_to_look_for(h, tid, by_opener);
     c = malloc(sizeof *c);
     if (c) {
         *c = (struct close_call){req, h, owner, by_opener};
@@ -249,7 +250,7 @@ static void release_locks(struct fs *fs, void *data, int err)
 
 void close_release(struct handle *h)
 {
-    const struct commit_call call = {.kind = COMMIT_RELEASE, .then = release_locks, .data = h};
+    const struct commit_call call = {.kind = COMMIT_UNASKED, .then = release_locks, .data = h};
 
     h->released = true;
     if (!h->flushed && !h->wrote)

@@ -53,7 +53,7 @@ struct commit {
     pid_t pid;
     char comm[16];
 
-    struct edits edits;      /* owned until it is submitted; those of a new file are in its creation */
+    struct sent_edits sent;  /* owned; without a lock only until it is submitted; those of a new file are in its creation */
     struct store_edit *list; /* owned; the edits as the store wants them */
     bool whole;              /* they are a whole new content */
     bool kills_priv;         /* suid and sgid fall with it */
@@ -258,7 +258,7 @@ static void commit_keep(struct fs *fs, const struct commit *k)
 
 static void commit_free(struct commit *k)
 {
-    edits_fini(&k->edits);
+    edits_fini(&k->sent.edits);
     free(k->list);
     free(k);
 }
@@ -328,9 +328,10 @@ static void commit_broken(const struct commit *k, int err)
     struct handle *h = k->h;
 
     h->has_view = false;
+    holder_pages_lost(h, err);
     if (edits_are_whole(&h->edits))
         return;
-    if (k->call.kind == COMMIT_RELEASE || (k->whole && h->dirty))
+    if (k->call.kind == COMMIT_UNASKED || (k->whole && h->dirty))
         handle_lose_edits(h, err);
     if (k->whole)
         h->broken = err;
@@ -360,9 +361,8 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         commit_broken(k, err);
     for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread that reads again finds what it has committed */
         o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
-    h->base_old = true;
-    h->in_flight--;
-    h->unasked -= k->call.kind == COMMIT_RELEASE;
+    handle_settled(h, &k->sent);
+    h->unasked -= k->call.kind == COMMIT_UNASKED;
     waiters_note(in, h, err);
     if (!err)
         commit_keep(fs, k);
@@ -379,7 +379,7 @@ static void commit_op(const struct commit *k, struct store_op *op)
 {
     const struct inode *in = k->h->in;
     const struct creation *c = commit_creation(k);
-    const struct edits *edits = c ? &c->edits : &k->edits;
+    const struct edits *edits = c ? &c->edits : &k->sent.edits;
 
     edits_export(edits, k->list);
     *op = (struct store_op){.kind = STORE_OP_COMMIT, .ino = c ? k->taken_by : in->ino, .edits = k->list, .n_edits = edits->n};
@@ -424,12 +424,13 @@ static int64_t commit_time(const struct commit *k)
 /* What the kernel has to drop when the commit takes effect, and what it tells watchers.
  *
  * It keeps no attributes of a file with edits, and pages.c looks after the pages of mappings. So
- * there is something to drop only if the kernel knows the file by another number. A new name
- * changes the times of its directory. */
+ * there is something to drop only if the kernel knows the file by another number. Under a lock it
+ * keeps nothing by either number, and a drop would void the answer that an lseek(2) waits for. A new
+ * name changes the times of its directory. */
 static void commit_kernel(const struct commit *k, struct pending_call *call)
 {
     const struct inode *in = k->h->in;
-    bool alias = inode_has_alias(in);
+    const bool alias = inode_has_alias(in) && !(in->real && holder_lock_of(k->h));
 
     if (in->lease)
         call->changed[0] = k->makes ? 0 : in->ino;
@@ -458,10 +459,12 @@ static void commit_send(struct commit *k)
 
     commit_op(k, &op);
     commit_kernel(k, &call);
-    if (!k->makes) { /* not needed any more when it is submitted */
-        edits = k->edits;
+    if (!k->makes && holder_lock_of(k->h)) {
+        handle_sent(k->h, &k->sent);
+    } else if (!k->makes) { /* not needed any more when it is submitted */
+        edits = k->sent.edits;
         list = k->list;
-        k->edits = (struct edits){0};
+        k->sent.edits = (struct edits){0};
         k->list = NULL;
     } else if (!k->taken_by) {
         is_free.parent = op.parent;
@@ -515,7 +518,7 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     k->whole = edits_are_whole(&h->edits);
     k->kills_priv = h->kills_priv;
     commit_stamp(k);
-    edits = c ? &c->edits : &k->edits;
+    edits = c ? &c->edits : &k->sent.edits;
     handle_give_edits(h, edits);
     if (k->whole && edits->bytes > STORE_MAX_VALUE_CAP)
         (void)edits_fold(edits); /* or the edits may not fit into one command */
@@ -553,7 +556,7 @@ void commit_start(struct handle *h, const struct commit_call *call)
     }
     handle_ref(h);
     h->in_flight++;
-    h->unasked += call->kind == COMMIT_RELEASE;
+    h->unasked += call->kind == COMMIT_UNASKED;
     if (k->makes)
         creation_send(in);
     commit_send(k);
@@ -563,6 +566,8 @@ void commit_abandon(struct handle *h)
 {
     struct inode *in = h->in;
 
+    if (h->dirty)
+        holder_pages_lost(h, QE_IO);
     handle_drop_edits(h);
     if (!creation_is_local(in))
         return;
@@ -606,9 +611,9 @@ static void commit_group(struct handle *h, bool process, commit_then_cb then, vo
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
         const bool own = process && (o == h || (h->tgid && o->tgid == h->tgid));
 
-        if ((o->dirty || o->in_flight) && (own || locked_by(o))) {
+        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o))) {
             g->left++;
-            commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_RELEASE, .then = commit_group_settled, .data = g});
+            commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_UNASKED, .then = commit_group_settled, .data = g});
         }
     }
     commit_group_settled(h->fs, g, 0);
@@ -633,11 +638,11 @@ static void reply_synced(struct fs *fs, void *req, int err)
 void commit_fsync(fuse_req_t req, struct handle *h)
 {
     const struct commit_call call = {.req = req, .kind = COMMIT_FSYNC};
-    const struct handle *writer = locked_writer(h->in);
+    const struct handle *writer = holder_writer(h->in);
 
     if (flock_lost(h)) {
         fuse_reply_err(req, ESTALE);
-    } else if (writer && writer != h && !h->failed && (locked_by(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
+    } else if (writer && writer != h && !h->failed && (holder_lock_of(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
         commit_process(h, reply_synced, req);
     } else if (h->dirty || h->in_flight) {
         commit_start(h, &call);
@@ -668,7 +673,7 @@ void commit_create(struct handle *h, commit_then_cb then, void *data)
 
 void commit_idle(struct handle *h)
 {
-    const struct commit_call call = {.kind = COMMIT_RELEASE};
+    const struct commit_call call = {.kind = COMMIT_UNASKED};
 
     commit_start(h, &call);
 }

@@ -8,7 +8,12 @@
 /* Called once, when all is committed or has failed; inside the call that asked for it, if there is
  * nothing to wait for. */
 typedef void (*commit_then_cb)(struct fs *fs, void *data, int err);
-enum commit_kind { COMMIT_CLOSE, COMMIT_FSYNC, COMMIT_WRITE, COMMIT_RELEASE /* the writer does not wait for the result */ };
+enum commit_kind {
+    COMMIT_CLOSE,
+    COMMIT_FSYNC,
+    COMMIT_WRITE,
+    COMMIT_UNASKED, /* the writer does not wait for the result: RELEASE, a rest, another's request */
+};
 
 /* Who asks for a commit, and is told its result. */
 struct commit_call {

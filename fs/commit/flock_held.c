@@ -110,7 +110,7 @@ void flock__lose(struct handle *h)
              h->dirty ? ", and what was written under it is dropped" : "");
     buf_fini(&path);
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
-        if (o->dirty && (o == h || (!o->n_locks && locked_by(o)))) {
+        if (o->dirty && (o == h || (!o->n_locks && holder_lock_of(o)))) {
             atomic_fetch_add(&h->fs->failed_commits, 1);
             handle_lose_edits(o, QE_STALE);
         }
@@ -128,14 +128,14 @@ bool flock_lost(struct handle *h)
 
 bool flock_refuses(struct handle *h)
 {
-    const struct file_lock *l = locked_by(h);
+    const struct file_lock *l = holder_lock_of(h);
 
     return flock_lost(h) || (l ? flock_lost(l->h) : h->fs->locks && locked_has_lost(h->in, h->session));
 }
 
 void flock_fence(const struct handle *h, struct store_op *op)
 {
-    const struct file_lock *l = locked_by(h);
+    const struct file_lock *l = holder_lock_of(h);
 
     if (!l)
         return;

@@ -3,31 +3,7 @@
 #define QFS_FS_FLOCK_PARTS_H
 
 #include "fs/commit/flock.h"
-
-/* A lock that is held or asked for. */
-struct file_lock {
-    struct file_lock *prev, *next; /* in inode.locks or lock_table.asking */
-    struct fs *fs;
-    struct handle *h;   /* the open file through which it was asked for; a reference only until it is granted */
-    struct inode *in;   /* held: flock__inode(h) */
-    uint64_t ino;       /* the file in the store */
-    bool whole;         /* flock(2), else fcntl(2) */
-    bool exclusive;
-    uint64_t owner;     /* the kernel's lock owner; for flock the open file's own number */
-    int64_t start, end; /* fcntl: first and last byte */
-    pid_t pid;          /* shown to others */
-    int64_t granted_ns; /* by clock_boottime_ns */
-    struct lock *lock;  /* locks.h; NULL: the cluster was not asked yet, or it is a range that is held */
-
-    /* While it is asked for. */
-    bool asking;
-    bool wait;          /* as by LOCK_EX without LOCK_NB, or F_SETLKW */
-    fuse_req_t req;     /* NULL: was answered */
-    uid_t uid;          /* who asks */
-    gid_t gid;
-    int64_t signal_ns;  /* when a signal came; 0: none */
-    struct file_lock *spare; /* owned; a range that is granted may cut one that its owner holds in two */
-};
+#include "fs/file/holder.h"
 
 struct lock_table {
     struct file_lock *asking;  /* of all files */

@@ -2,60 +2,11 @@
 
 #include <stdlib.h>
 
-#include "fs/commit/flock_parts.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/wait/work.h"
 
-/* ---- Who takes part ---- */
-
-static const struct file_lock *locks_of(const struct inode *in)
-{
-    return in->real ? in->real->locks : in->locks;
-}
-
-bool locked_at_all(const struct inode *in)
-{
-    return locks_of(in);
-}
-
-/* The owner is the process that took the lock, or that opened the file. Writers of its session take
- * part in an exclusive lock, too: the command of flock(1) opens the file by itself. */
-static bool covers(const struct file_lock *l, pid_t tgid, pid_t session, bool writes)
-{
-    if (tgid > 0 && (tgid == l->h->tgid || tgid == l->pid))
-        return true;
-    return writes && l->exclusive && session == l->h->session;
-}
-
-/* What a process of the session has begun to write before the lock was taken stays its own. */
-static bool takes_part(const struct handle *h, const struct file_lock *l)
-{
-    const bool earlier = h->dirty && h->dirty_ns < l->granted_ns;
-
-    return h->n_locks ? l->h == h : covers(l, h->tgid, h->session, h->writable && !earlier);
-}
-
-const struct file_lock *locked_by(const struct handle *h)
-{
-    const struct file_lock *l = locks_of(h->in);
-
-    while (l && !takes_part(h, l))
-        l = l->next;
-    if (!l && h->has_pages && (h->dirty || h->in_flight)) /* the pages may be any holder's */
-        return locks_of(h->in);
-    return l;
-}
-
-static bool covers_thread(const struct inode *in, pid_t tid, bool writes)
-{
-    const pid_t tgid = proc_tgid(tid), session = proc_session(tid);
-
-    for (const struct file_lock *l = locks_of(in); l; l = l->next)
-        if (covers(l, tgid, session, writes))
-            return true;
-    return false;
-}
+/* ---- What the open files of a holder see ---- */
 
 bool locked_has_lost(const struct inode *in, pid_t session)
 {
@@ -67,38 +18,36 @@ bool locked_has_lost(const struct inode *in, pid_t session)
 
 bool locked_refuses_cut(const struct inode *in, pid_t tid)
 {
-    return locked_has_lost(in, proc_session(tid)) && !covers_thread(in, tid, true);
-}
-
-static bool is_writer(const struct handle *h)
-{
-    return (h->dirty || h->in_flight) && locked_by(h);
-}
-
-struct handle *locked_writer(const struct inode *in)
-{
-    struct handle *writer = NULL;
-
-    for (struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h))
-        if (is_writer(h) && (!writer || handle_wrote_later(h, writer)))
-            writer = h;
-    return writer;
+    return locked_has_lost(in, proc_session(tid)) && !holder_is_thread(in, tid, true);
 }
 
 struct handle *locked_pager(struct handle *h, bool writes)
 {
-    struct handle *writer = locked_writer(h->in);
+    struct handle *writer = holder_writer(h->in);
 
     if (!writer || !writer->readable || writer->released)
         return h;
-    return writes || writer->has_pages || locked_by(h) ? writer : h;
+    return writes || writer->has_pages || holder_lock_of(h) ? writer : h;
+}
+
+int locked_truncate(struct handle *h, int64_t size)
+{
+    struct handle *pager =
+        size > 0 && h->in->mapped && holder_lock_of(h) ? locked_pager(h, true) : h;
+    int err;
+
+    if (pager == h)
+        return handle_truncate(h, size);
+    err = handle_catch_up(pager);
+    pager->has_pages = true; /* it has another holder's edit from now on */
+    return err ? err : handle_truncate(pager, size);
 }
 
 bool locked_asks_as(const struct handle *writer, pid_t tid)
 {
     int fd;
 
-    if (proc_is_in(tid, writer->tgid) || covers_thread(writer->in, tid, false))
+    if (proc_is_in(tid, writer->tgid) || holder_is_thread(writer->in, tid, false))
         return true;
     if (proc_session(tid) != writer->session)
         return false;
@@ -108,7 +57,7 @@ bool locked_asks_as(const struct handle *writer, pid_t tid)
 
 int locked_catch_up(struct handle *h)
 {
-    return locked_by(h) ? handle_catch_up(h) : 0;
+    return holder_lock_of(h) ? handle_catch_up(h) : 0;
 }
 
 /* ---- What comes before a request ---- */
@@ -120,21 +69,21 @@ static bool commit_others(const struct inode *in, const struct handle *but)
     bool waits = false;
 
     for (struct handle *h = handle_first(in); h; h = handle_next(h)) {
-        if (h != but && h->dirty && !h->released && locked_by(h))
+        if (h != but && h->dirty && !h->released && holder_lock_of(h))
             commit_idle(h);
-        waits = waits || (h->in_flight && locked_by(h));
+        waits = waits || (h->in_flight && holder_lock_of(h));
     }
     return waits;
 }
 
 bool locked_before_use(struct handle *h)
 {
-    return locked_by(h) && commit_others(h->in, h);
+    return holder_lock_of(h) && commit_others(h->in, h);
 }
 
 bool locked_before_cut(struct inode *in, pid_t tid)
 {
-    return locked_writer(in) && covers_thread(in, tid, true) && commit_others(in, NULL);
+    return holder_writer(in) && holder_is_thread(in, tid, true) && commit_others(in, NULL);
 }
 
 /* Whether the thread can be told a size while the edits of the only writer stay private. A new
@@ -144,7 +93,7 @@ static bool stays_private(struct handle *writer, pid_t tid, const struct handle 
     if (writer->in_flight)
         return false;
     return handle_catch_up(writer) || writer->size == writer->store_size ||
-           edits_are_whole(&writer->edits) || (asked && locked_by(asked)) ||
+           edits_are_whole(&writer->edits) || (asked && holder_lock_of(asked)) ||
            proc_is_in(tid, writer->tgid);
 }
 
@@ -152,8 +101,8 @@ bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
 {
     struct handle *writer = NULL;
 
-    for (struct handle *h = locks_of(in) ? handle_first(in) : NULL; h; h = handle_next(h)) {
-        if (!is_writer(h))
+    for (struct handle *h = holder_locks(in) ? handle_first(in) : NULL; h; h = handle_next(h)) {
+        if (!holder_has_written(h))
             continue;
         if (writer)
             return commit_others(in, NULL);

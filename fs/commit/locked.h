@@ -1,6 +1,6 @@
 /* A locked file behaves as on a local disk.
  *
- * The open files of a lock's owner "take part" in the lock. Together they see one content:
+ * The open files of a lock's owner "take part" in the lock (file/holder.h). They see one content:
  *   1. What one of them has written is committed before another one is used.
  *   2. Each of them shows the newest version, with its own edits on top.
  *   3. The size that the kernel has for the file is theirs, whoever else asks for it.
@@ -9,23 +9,19 @@
 #define QFS_FS_LOCKED_H
 
 #include "fs/commit/commit.h"
+#include "fs/file/holder.h"
 
-struct file_lock;
-
-bool locked_at_all(const struct inode *in); /* a process of this member holds a lock on the file */
-/* The lock in which an open file takes part; its own lock, if it has one. NULL: there is none. */
-const struct file_lock *locked_by(const struct handle *h);
 /* Whether a session has a descriptor of the file open whose lock is lost. */
 bool locked_has_lost(const struct inode *in, pid_t session);
 /* Whether a thread must not truncate the file by its name: as flock_refuses. */
 bool locked_refuses_cut(const struct inode *in, pid_t tid);
-/* An open file that takes part in a lock and has written what is not committed; or NULL. Of several
- * it is the one that wrote last. */
-struct handle *locked_writer(const struct inode *in);
 /* The open file that serves a page which the kernel reads or writes through `h`. All mappings of a
  * file share its pages, and the kernel takes any open file for them. They cannot wait for a commit.
  * So they go to the open file that has written last, and stay in order with its edits. */
 struct handle *locked_pager(struct handle *h, bool writes);
+/* Truncates through an open file. Of a mapped file the truncation goes the way of its pages, since
+ * only one open file can show these. 0 or QE_*. */
+int locked_truncate(struct handle *h, int64_t size);
 /* Commits all that the owner has written, also to the pages of mappings: its lock is to end. */
 void locked_commit(struct handle *h, commit_then_cb then, void *data);
 /* Whether a thread that asks for attributes is to be told what `writer` has written. */

@@ -182,15 +182,31 @@ bool edits_are_whole(const struct edits *e)
     return e->n && e->list[0].kind == STORE_EDIT_TRUNCATE && e->list[0].off == 0;
 }
 
+static int64_t size_after(const struct edit *d, int64_t size)
+{
+    const int64_t end = (d->kind == STORE_EDIT_APPEND ? size : (int64_t)d->off) + (int64_t)d->bytes.len;
+
+    return d->kind == STORE_EDIT_TRUNCATE || end > size ? end : size;
+}
+
 int64_t edits_size(const struct edits *e, int64_t size)
 {
-    for (const struct edit *d = e->list; e->n && d < e->list + e->n; d++) {
-        const int64_t end = (d->kind == STORE_EDIT_APPEND ? size : (int64_t)d->off) + (int64_t)d->bytes.len;
-
-        if (d->kind == STORE_EDIT_TRUNCATE || end > size)
-            size = end;
-    }
+    for (size_t i = 0; i < e->n; i++)
+        size = size_after(&e->list[i], size);
     return size;
+}
+
+void edits_place(struct edits *e, int64_t size)
+{
+    for (size_t i = 0; i < e->n; i++) {
+        struct edit *d = &e->list[i];
+
+        if (d->kind == STORE_EDIT_APPEND) {
+            d->kind = STORE_EDIT_WRITE;
+            d->off = (uint64_t)size;
+        }
+        size = size_after(d, size);
+    }
 }
 
 void edits_fini(struct edits *e)

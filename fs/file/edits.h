@@ -42,6 +42,9 @@ int edits_fold(struct edits *e);
 bool edits_are_whole(const struct edits *e);
 /* The size of a content of `size` bytes after them. */
 int64_t edits_size(const struct edits *e, int64_t size);
+/* Turns appends into writes, for a content of `size` bytes. Applying the edits twice is then the
+ * same as applying them once. No edit may be added afterwards. */
+void edits_place(struct edits *e, int64_t size);
 void edits_fini(struct edits *e);
 /* Applies them to `content`, which is undefined after QE_NOMEM. */
 int edits_apply(const struct edits *e, struct buf *content);

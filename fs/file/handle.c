@@ -6,6 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "fs/file/holder.h"
 #include "fs/host/proc.h"
 #include "store/base/clock.h"
 
@@ -193,6 +194,7 @@ void handle_drop_edits(struct handle *h)
 
 void handle_lose_edits(struct handle *h, int err)
 {
+    holder_pages_lost(h, err);
     handle_drop_edits(h);
     h->has_view = false;
     h->failed = err;
@@ -226,6 +228,14 @@ int handle_load(struct handle *h)
     return 0;
 }
 
+/* The size of a content of `size` bytes after all edits of the open file. */
+static int64_t size_with_edits(const struct handle *h, int64_t size)
+{
+    for (const struct sent_edits *s = h->sent; s; s = s->next)
+        size = edits_size(&s->edits, size);
+    return edits_size(&h->edits, size);
+}
+
 /* Moves an open file to the version `attr`, with its content `c`: takes the reference. */
 static void handle_show(struct handle *h, struct content *c, const struct store_attr *attr)
 {
@@ -234,7 +244,7 @@ static void handle_show(struct handle *h, struct content *c, const struct store_
     h->base_old = h->began = h->in_middle = false;
     drop_view(h);
     h->store_size = attr->size;
-    h->size = edits_size(&h->edits, attr->size);
+    h->size = size_with_edits(h, attr->size);
 }
 
 /* Moves an open file to the newest version. */
@@ -260,16 +270,57 @@ static int handle_advance(struct handle *h)
 
 static int handle_make_view(struct handle *h);
 
+/* The attributes of the version to which the open file can move. QE_NOENT: the file was deleted, or
+ * a commit is on its way whose edits were not kept. */
+static int newest_attr(const struct handle *h, struct store_attr *attr)
+{
+    size_t n_sent = 0;
+
+    for (const struct sent_edits *s = h->sent; s; s = s->next)
+        n_sent++;
+    if (n_sent != h->in_flight || h->fs->stage == FS_STOPPED)
+        return QE_NOENT;
+    return store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, attr);
+}
+
 int handle_catch_up(struct handle *h)
 {
     struct store_attr attr;
-    int err = h->in_flight ? QE_NOENT : store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+    int err = newest_attr(h, &attr);
 
-    if (err) /* its own commit may be in the store or not; or the file was deleted */
+    if (err)
         return err == QE_NOENT ? 0 : err;
     if (h->base_old || (h->readable ? !h->base || h->base->id != attr.content : h->store_size != attr.size))
         err = handle_advance(h);
-    return !err && h->dirty && h->readable ? handle_make_view(h) : err; /* it is shown while the edits are on their way */
+    return !err && (h->dirty || h->sent) && h->readable ? handle_make_view(h) : err; /* it is shown while the edits are on their way */
+}
+
+int64_t handle_newest_size(const struct handle *h)
+{
+    struct store_attr attr;
+
+    return newest_attr(h, &attr) ? h->size : size_with_edits(h, attr.size);
+}
+
+void handle_sent(struct handle *h, struct sent_edits *sent)
+{
+    struct store_attr attr;
+    struct edits edits = sent->edits;
+
+    assert(h->in_flight && !h->edits.n);
+    sent->edits = (struct edits){0}; /* they do not count for the size at which they begin */
+    LL_APPEND(h->sent, sent);
+    edits_place(&edits, size_with_edits(h, newest_attr(h, &attr) ? h->store_size : attr.size));
+    sent->edits = edits;
+}
+
+void handle_settled(struct handle *h, struct sent_edits *sent)
+{
+    assert(h->in_flight);
+    if (h->sent)
+        LL_DELETE(h->sent, sent);
+    h->in_flight--;
+    h->base_old = true;
 }
 
 static bool is_clean_reader(const struct handle *h)
@@ -329,6 +380,8 @@ static int handle_make_view(struct handle *h)
     err = h->base ? view_admit(h, h->base->bytes.len) : 0;
     if (!err && h->base)
         err = buf_append(&h->view, h->base->bytes.data, h->base->bytes.len);
+    for (const struct sent_edits *s = h->sent; s && !err; s = s->next)
+        err = edits_apply(&s->edits, &h->view);
     if (!err)
         err = edits_apply(&h->edits, &h->view);
     h->has_view = !err;
@@ -609,7 +662,7 @@ int handle_read(struct handle *h, size_t size, off_t off, const void **data, siz
      * read from the begin again. */
     if (!h->dirty && (h->base_old || (!h->base && h->readable && !h->has_view) || (off == 0 && h->began && !h->in_flight)))
         err = handle_advance(h);
-    if (!err && (h->edits.n || !h->base))
+    if (!err && (h->edits.n || h->sent || !h->base))
         err = handle_make_view(h);
     if (err)
         return err;

@@ -22,6 +22,13 @@
 enum { HANDLE_DIRTY_PER_UID = 20000 };              /* open files with edits, of one user */
 #define HANDLE_DIRTY_BYTES_MAX (INT64_C(256) << 20) /* memory for edits, of all users: 16 files of the largest max-value; half of it for one who is not root */
 
+/* The edits of a commit under a lock, while it is on its way. Pages of mappings cannot wait for it,
+ * and have to show these edits on top of the newest version, which may have them already. */
+struct sent_edits {
+    struct sent_edits *next;
+    struct edits edits; /* without appends: edits_place */
+};
+
 struct handle {
     struct fs *fs;
     struct inode *in;
@@ -62,6 +69,7 @@ struct handle {
     bool dirty_counted; /* what handle_count knows of `dirty` and of the memory for edits */
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
+    struct sent_edits *sent; /* borrowed from those of them that were made under a lock; the oldest first */
     size_t unasked;     /* those of them for which the writer does not wait */
     int64_t dirty_ns;   /* since when it has the edits, by clock_boottime_ns */
     bool wrote;         /* a WRITE since the last commit */
@@ -98,6 +106,13 @@ int handle_load(struct handle *h);
 
 /* Moves to the newest version. Edits stay, on top of it. 0 or QE_*. */
 int handle_catch_up(struct handle *h);
+/* The size that it would show after handle_catch_up. */
+int64_t handle_newest_size(const struct handle *h);
+/* Notes the edits of the commit that was counted in `in_flight` last. They are borrowed until
+ * handle_settled. */
+void handle_sent(struct handle *h, struct sent_edits *sent);
+/* A commit is settled. `sent` need not have been noted. */
+void handle_settled(struct handle *h, struct sent_edits *sent);
 /* Whether a read at `off` asks for a newer version: it is of the begin, or of the end, once more. */
 bool handle_reads_anew(const struct handle *h, off_t off);
 

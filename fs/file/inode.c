@@ -99,21 +99,43 @@ void inode_bind(struct fs *fs, struct inode *in, uint64_t ino)
         LL_PREPEND2(in->real->next_alias, in, next_alias);
 }
 
+/* Takes an alias off the list of its file. */
+static void unlink_alias(struct inode *in)
+{
+    if (in->real)
+        LL_DELETE2(in->real->next_alias, in, next_alias);
+    in->real = in->next_alias = NULL;
+}
+
+/* Nothing uses the node but the kernel. The next open makes the kernel drop its pages. */
+static void follow_heir(struct fs *fs, struct inode *in)
+{
+    if (in->mapped)
+        pages_unmapped(fs, in);
+    in->mapped = in->stands_in = in->name_kept = false;
+    inode_bind(fs, in, in->heir);
+    in->heir = 0;
+    kernel_drop_attributes(fs, in->node);
+}
+
 void inode_unused(struct fs *fs, struct inode *in)
 {
     struct inode *real = in->real;
+    const bool follows = in->heir && fs->stage != FS_STOPPED;
 
-    if (!in->handles) {
-        program_unpin(in);
-        mirror_free(fs, in);
-        free(in->kept);
-        in->kept = NULL;
-    }
-    if (in->nlookup || in->handles || in->locks || (!real && in->next_alias))
+    if (in->handles)
         return;
-    if (real)
-        LL_DELETE2(real->next_alias, in, next_alias);
-    inode_free(fs, in);
+    program_unpin(in);
+    mirror_free(fs, in);
+    free(in->kept);
+    in->kept = NULL;
+    if (in->locks || (!real && in->next_alias) || (in->nlookup && !follows))
+        return;
+    unlink_alias(in);
+    if (in->nlookup)
+        follow_heir(fs, in);
+    else
+        inode_free(fs, in);
     if (real)
         inode_unused(fs, real);
 }
@@ -155,14 +177,6 @@ void inode_stop_keeping(struct fs *fs, const struct inode *in)
 {
     if (fs->cache_s > 0 && !has_writer_or_lock(in))
         kernel_drop_attributes(fs, in->node);
-}
-
-int64_t inode_told_size(const struct inode *in, int64_t size)
-{
-    for (const struct handle *h = in->mapped ? in->handles : NULL; h; h = h->next)
-        if ((h->dirty || h->in_flight) && h->size > size)
-            size = h->size;
-    return program_size(in, size);
 }
 
 uint64_t inode_ino(struct fs *fs, uint64_t node)

@@ -1,13 +1,15 @@
 /* The nodes that the kernel knows, with what this mount has to remember of each.
  *
  * The kernel names a file by its node id, the store by its inode number. They are the same but for
- * two kinds of files (inode_has_alias):
+ * these nodes (inode_has_alias):
  *   - a file in the making whose name somebody else took first: its edits went to that file, and
  *     `ino` is that file's number from then on;
+ *   - a file that a transaction has replaced, and that is still bound somewhere (heir.h);
+ *   - the new content of a program whose old content still runs (program.h);
  *   - a file below .quorum/leases/NAME/keys, which has a node id of that view.
  *
- * A node of the first kind is linked to the node that has the store's number (`real`). The locks of
- * the file are there, and handle_first finds the open files of both.
+ * All but the last kind are linked to the node that has the store's number (`real`). The locks of
+ * the file are there, and handle_first finds the open files of all these nodes.
  *
  * A node lives here while the kernel has looked it up, a program has it open, a lock is held on it,
  * or an alias is linked to it. FUSE loop only. */
@@ -27,6 +29,7 @@ struct file_lock;
 struct inode {
     uint64_t node;       /* key: the kernel's node id */
     uint64_t ino;        /* inode number in the store */
+    uint64_t heir;       /* the file that it becomes an alias of when it is not open any more; or 0 */
     uint64_t nlookup;    /* the kernel's lookup count */
     bool asked;          /* a program has looked it up, not only the replayer: it can be watched */
     bool name_kept;      /* the kernel may use its name without asking: tree/recall.h */
@@ -51,6 +54,7 @@ struct inode {
     size_t mirror_counted;        /* what content_count knows of it */
     struct content *program;      /* a reference; the content that its pages show, or NULL: program.h */
     bool runs;                    /* that content is executed or mapped */
+    bool stands_in;               /* an alias that lookups get while `real` runs an old content */
     struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */
     UT_hash_handle hh;
 };
@@ -89,12 +93,12 @@ struct inode *inode_add(struct fs *fs, uint64_t node);  /* finds or makes; NULL:
 void inode_remember(struct inode *in);
 void inode_remember_worker(struct inode *in); /* the same by a worker of the replayer */
 void inode_forget(struct fs *fs, uint64_t node, uint64_t nlookup);
-void inode_unused(struct fs *fs, struct inode *in); /* frees it if nothing needs it any more */
+void inode_unused(struct fs *fs, struct inode *in); /* frees it if nothing needs it any more; or lets it follow its heir */
 /* Keeps attributes for after a deletion. Out of memory: fstat of a deleted file will fail. */
 void inode_keep(struct inode *in, const struct store_attr *attr);
 /* The inode number in the store for a node id. */
 uint64_t inode_ino(struct fs *fs, uint64_t node);
-/* The first commit of a new file has gone to inode `ino` of the store. */
+/* The node stands for inode `ino` of the store from now on. It must not be an alias. */
 void inode_bind(struct fs *fs, struct inode *in, uint64_t ino);
 /* The store has the file by another number than the kernel. */
 static inline bool inode_has_alias(const struct inode *in) { return in->ino != in->node; }
@@ -116,10 +120,5 @@ double inode_cache_s(const struct fs *fs, const struct inode *in, const struct s
  * then takes that for old. A stat in between would tell a size that is not committed. While a lock
  * is held no open may cause a drop: it would void the answer that an lseek(2) of the holder waits for. */
 void inode_stop_keeping(struct fs *fs, const struct inode *in);
-/* The size to tell everybody of a file whose size in the store is `size`. Of a mapped file it is
- * the largest size that some open file has not committed yet: behind the size it is told the kernel
- * drops pages, also those with changes, and programs that use the mapping there are killed by
- * SIGBUS. */
-int64_t inode_told_size(const struct inode *in, int64_t size);
 
 #endif

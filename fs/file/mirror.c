@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "fs/file/holder.h"
+
 static bool may_be_written(const struct inode *in)
 {
     for (const struct handle *h = in->handles; h; h = h->next)
@@ -30,21 +32,51 @@ int mirror_note(struct handle *h, off_t off, size_t size, const void *data, size
     return err;
 }
 
-int mirror_merge(const struct inode *in, struct handle *h, off_t off, const void *page, size_t size,
-                 struct buf *out)
+static bool is_changed(const struct inode *in, size_t at, uint8_t byte)
 {
-    const uint8_t *bytes = page;
+    return byte != (at < in->mirror.len ? in->mirror.data[at] : 0);
+}
+
+/* Whether a write may include unchanged bytes, which keeps the edits few. It must not if a process
+ * on another member may be changing these bytes under a lock of its own. */
+static bool may_rewrite(const struct handle *h, off_t off, size_t size)
+{
+    return size == 0 || !h->fs->shared || holder_excludes(h->in, off, size);
+}
+
+/* Puts into `out` what `h` shows at `off`, padded with zeros. */
+static int copy_shown(struct handle *h, off_t off, size_t size, struct buf *out)
+{
     const void *shown = NULL;
     size_t len = 0;
     int err = handle_read_page(h, size, off, &shown, &len);
 
     if (!err)
         err = buf_append(out, shown, len);
-    if (!err)
-        err = buf_resize(out, size);
-    for (size_t i = 0, at = (size_t)off; !err && i < size; i++, at++)
-        if (bytes[i] != (at < in->mirror.len ? in->mirror.data[at] : 0))
-            out->data[i] = bytes[i];
+    return err ? err : buf_resize(out, size);
+}
+
+int mirror_write_changes(const struct inode *in, struct handle *h, off_t off, const void *pages,
+                         size_t size)
+{
+    const uint8_t *bytes = pages;
+    struct buf merged = {0};
+    size_t begin = 0, end = 0; /* of the write that is being collected */
+    int err = copy_shown(h, off, size, &merged);
+
+    for (size_t i = 0; !err && i < size; i++) {
+        if (!is_changed(in, (size_t)off + i, bytes[i]))
+            continue;
+        merged.data[i] = bytes[i];
+        if (begin == end || !may_rewrite(h, off + (off_t)end, i - end)) {
+            err = handle_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
+            begin = i;
+        }
+        end = i + 1;
+    }
+    if (!err && begin < end)
+        err = handle_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
+    buf_fini(&merged);
     return err;
 }
 

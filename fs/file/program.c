@@ -25,6 +25,26 @@ static bool is_outdated(struct fs *fs, const struct inode *in)
            attr.content != in->program->id;
 }
 
+/* A stand-in stays as long as it runs. Else the kernel would take the file that its programs run
+ * for deleted. */
+struct inode *program_node(struct fs *fs, struct inode *in)
+{
+    const bool needed = is_outdated(fs, in);
+    struct inode *alias;
+    uint64_t node;
+
+    for (alias = in->real ? NULL : in->next_alias; alias; alias = alias->next_alias)
+        if (alias->stands_in && (needed || alias->runs) && !is_outdated(fs, alias))
+            return alias;
+    node = needed ? replica_new_ino(fs->replica, STORE_FILE) : 0;
+    alias = node ? inode_add(fs, node) : NULL;
+    if (!alias)
+        return in;
+    inode_bind(fs, alias, in->ino);
+    alias->stands_in = true;
+    return alias;
+}
+
 static bool has_writer(const struct inode *in)
 {
     for (const struct handle *h = in->handles; h; h = h->next)

@@ -5,8 +5,9 @@
  * for reading, and its pages come from there until nobody has it open any more.
  *
  * The kernel has one set of pages and one size for all processes that have a file open. While it
- * shows an old content there, it cannot show the new one to anybody else. A further open fails with
- * ETXTBSY then.
+ * shows an old content there, it cannot show the new one to anybody else. So a lookup of the name
+ * gets another node then, a "stand-in". An open of the old node itself fails with ETXTBSY: that is
+ * one through a bind mount of the file, or through /proc.
  *
  * FUSE loop only. */
 #ifndef QFS_FS_PROGRAM_H
@@ -17,6 +18,8 @@
 /* Whether a content begins as an executable or a shared library does. */
 bool program_is_elf(const struct buf *content);
 
+/* The node to give to a lookup that has found the file of `in`: that one, or a stand-in. */
+struct inode *program_node(struct fs *fs, struct inode *in);
 /* To be called for a new open file, with the flags of its OPEN. False: the open has to fail. */
 bool program_admits(struct handle *h, int flags);
 /* As handle_read_page, but of a pinned content if there is one. */

@@ -5,16 +5,14 @@
  *
  * Names are for the moment only (timeout 0). Attributes are the true ones, since the kernel keeps
  * them for everybody, with two exceptions. A deleted file has a link until its deletion is told,
- * for inotify tells when the last link goes. The size of a file with edits is what the writers'
- * session was told, for the kernel appends there. Control files are answered by control/ for
- * workers too. */
+ * for inotify tells when the last link goes. The size of a file with edits is that of
+ * file/size.h. Control files are answered by control/ for workers too. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/file/handle.h"
-#include "fs/file/inode.h"
+#include "fs/file/size.h"
 #include "fs/host/view.h"
 #include "fs/inotify/replay_parts.h"
 
@@ -59,22 +57,12 @@ static uint32_t type_of(uint64_t ino)
     return S_IFREG;
 }
 
-/* The kernel takes its one size of a file from our answers, too. So it is that of the last writer. */
-static int64_t size_for_kernel(const struct inode *in, int64_t committed)
-{
-    const struct handle *writer = NULL;
-
-    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
-        if ((h->dirty || h->in_flight) && !h->released && (!writer || handle_wrote_later(h, writer)))
-            writer = h;
-    return inode_told_size(in, writer ? writer->size : committed);
-}
-
 /* The attributes of a node. Of a deleted one those that it had last. If nobody knows these any
  * more, only root may use it. */
 static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t ino, struct store_attr *out)
 {
     const struct inode *in = inode_find(fs, ino);
+    struct store_attr heir;
     int err = store_getattr(fs->reader, STORE_HEAD, ino, out);
 
     if (err && f->item && f->item->rev > 1) {
@@ -91,8 +79,10 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
     out->ino = ino;
     if (out->nlink == 0)
         out->nlink = 1;
+    if (in && in->real && !store_getattr(fs->reader, STORE_HEAD, in->ino, &heir))
+        out->size = heir.size; /* the kernel's pages are of that file by now: file/heir.h */
     if (in)
-        out->size = size_for_kernel(in, out->size);
+        out->size = size_to_tell(in, out->size, SIZE_FOR_REPLAYER);
 }
 
 /* Makes an entry for a reply, and counts it as a lookup. 0 or an errno. */

@@ -7,6 +7,7 @@
 
 #include "fs/commit/commit.h"
 #include "fs/commit/locked.h"
+#include "fs/file/size.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/host/view.h"
@@ -64,7 +65,7 @@ int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out)
  * that it means, or NULL. */
 static const struct handle *attr_writer(struct inode *in, pid_t tid, const struct handle *asked)
 {
-    const struct handle *writer = locked_writer(in);
+    const struct handle *writer = holder_writer(in);
 
     if (asked && (asked->dirty || asked->in_flight))
         return asked;
@@ -87,15 +88,8 @@ int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *as
     }
     if (asked)
         handle_attr(asked, out);
-    out->size = inode_told_size(in, out->size);
+    out->size = size_to_tell(in, out->size, SIZE_FOR_PROGRAM);
     return 0;
-}
-
-int64_t attr_kernel_size(const struct inode *in, int64_t size)
-{
-    const struct handle *writer = locked_writer(in);
-
-    return inode_told_size(in, writer ? writer->size : size);
 }
 
 /* The kernel has one size and one link count for a file, and takes them from each answer. Two of them
@@ -107,7 +101,7 @@ static bool attr_for_kernel(struct fs *fs, const struct inode *in, uint64_t ino,
     const struct store_attr told = *attr;
 
     if (in && attr->nlink)
-        attr->size = attr_kernel_size(in, attr->size);
+        attr->size = size_to_tell(in, attr->size, SIZE_FOR_KERNEL);
     if (!attr->nlink && replay_will_delete(fs, ino))
         attr->nlink = 1;
     return attr->size != told.size || attr->nlink != told.nlink;
@@ -348,7 +342,7 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         if (!fi && !creation_is_private(fs, in))
             truncate_to = attr->st_size;
         else if (!err)
-            err = h ? handle_truncate(h, attr->st_size) : QE_NOENT;
+            err = h ? locked_truncate(h, attr->st_size) : QE_NOENT;
     }
     if (!err && h && h->dirty && (op.valid & STORE_ATTR_MTIME)) { /* or the coming commit would set the time of the last write */
         h->mtime_ns = op.mtime_ns;

@@ -75,7 +75,7 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         handle_overtake(in, ctx->pid, h);
         err = handle_truncate(h, 0);
     } else if (!err) {
-        h->truncates = (flags & O_TRUNC) && !locked_by(h);
+        h->truncates = (flags & O_TRUNC) && !holder_lock_of(h);
     }
     if (!err && !h->writable)
         err = handle_peek(h, ctx->pid);
@@ -146,7 +146,7 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     }
     if (!program_admits(h, fi->flags)) {
         file_drop(h);
-        fuse_reply_err(req, ETXTBSY);
+        fuse_reply_err(req, !again && send_back(fs, tid) ? ESTALE : ETXTBSY); /* a new lookup finds a stand-in */
         return;
     }
     file_info(h, fi);
@@ -381,7 +381,7 @@ bool file_shows_newest(const struct fuse_file_info *fi)
 {
     const struct handle *h = file_handle(fi);
 
-    return !h->dirty && !h->lock_lost && !locked_by(h);
+    return !h->dirty && !h->lock_lost && !holder_lock_of(h);
 }
 
 bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
@@ -409,46 +409,52 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
         fuse_reply_buf(req, data, len);
 }
 
-/* Writes, and replies. `sync`: when it is committed. */
-static void file_put(fuse_req_t req, struct handle *h, const void *data, size_t size, off_t off, bool paged, bool sync)
+static int file_may_write(struct handle *h, pid_t tid)
 {
-    int err = file_may_change(h, fuse_req_ctx(req)->pid, false);
+    int err = file_may_change(h, tid, false);
 
-    if (!err)
-        err = replica_writable(h->fs->replica);
-    if (!err)
-        err = handle_write(h, data, size, off, paged);
-    if (err)
-        (paged ? handle_lose_edits : handle_fail)(h, err); /* no call of the program is told of a page */
-    if (err)
-        fuse_reply_err(req, fs_errno(err));
-    else if (sync)
-        commit_write(req, h, size);
-    else
-        fuse_reply_write(req, size);
+    return err ? err : replica_writable(h->fs->replica);
 }
 
-/* A page of a shared mapping. Under a lock it changes only the bytes that were changed in it. */
+/* Writes, and replies. `sync`: when it is committed. */
+static void file_put(fuse_req_t req, struct handle *h, const void *data, size_t size, off_t off, bool sync)
+{
+    int err = file_may_write(h, fuse_req_ctx(req)->pid);
+
+    if (!err)
+        err = handle_write(h, data, size, off, false);
+    if (err) {
+        handle_fail(h, err);
+        fuse_reply_err(req, fs_errno(err));
+    } else if (sync) {
+        commit_write(req, h, size);
+    } else {
+        fuse_reply_write(req, size);
+    }
+}
+
+/* Pages of a shared mapping. Under a lock only the bytes that were changed in them are written. */
 static void file_put_page(fuse_req_t req, struct handle *mapper, const void *data, size_t size, off_t off)
 {
     struct handle *h = locked_pager(mapper, true);
-    const bool locked = locked_at_all(h->in);
-    struct buf merged = {0};
-    int err = locked ? handle_catch_up(h) : 0; /* it takes part from now on */
+    const bool locked = holder_locks(h->in);
+    int err = file_may_write(h, fuse_req_ctx(req)->pid);
 
     if (!mapper->in->mapped)
         pages_mapped(h->fs, mapper->in);
     if (!err && locked)
-        err = mirror_merge(mapper->in, h, off, data, size, &merged);
+        err = handle_catch_up(h); /* it takes part from now on */
+    if (!err)
+        err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : handle_write(h, data, size, off, true);
     if (!err)
         err = mirror_note(mapper, off, size, data, size);
     if (err) {
-        handle_lose_edits(h, err);
+        h->has_pages = true;
+        handle_lose_edits(h, err); /* no call of the program is told of a page */
         fuse_reply_err(req, fs_errno(err));
     } else {
-        file_put(req, h, merged.len ? merged.data : data, size, off, true, false);
+        fuse_reply_write(req, size);
     }
-    buf_fini(&merged);
 }
 
 void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
@@ -461,7 +467,7 @@ void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, 
         return;
     }
     h->append = fi->flags & O_APPEND; /* as it is now: fcntl(2) can change it */
-    file_put(req, h, data, size, off, false, h->sync || fi->flags & O_DSYNC); /* pwritev2(2) has RWF_DSYNC */
+    file_put(req, h, data, size, off, h->sync || fi->flags & O_DSYNC); /* pwritev2(2) has RWF_DSYNC */
 }
 
 /* copy_file_range(2) copies no further than the size that the kernel knows, which is that of the
@@ -497,7 +503,7 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     else if (copy.len == 0)
         fuse_reply_write(req, 0);
     else
-        file_put(req, file_handle(to), copy.data, copy.len, to_off, false, file_handle(to)->sync);
+        file_put(req, file_handle(to), copy.data, copy.len, to_off, file_handle(to)->sync);
     buf_fini(&copy);
 }
 

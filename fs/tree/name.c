@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 
 #include "fs/commit/commit.h"
+#include "fs/file/program.h"
+#include "fs/file/size.h"
 #include "fs/host/proc.h"
 #include "fs/host/view.h"
 #include "fs/tree/recall.h"
@@ -23,34 +25,45 @@ int name_refused(fuse_ino_t parent, const char *name)
     return 0;
 }
 
-int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_param *e)
+/* Fills in an entry for the node `in`, and counts it as a lookup. */
+static void entry_for(struct fs *fs, struct inode *in, const struct store_attr *attr, struct fuse_entry_param *e)
 {
-    struct inode *in = inode_add(fs, attr->ino);
-
-    if (!in)
-        return QE_NOMEM;
     inode_remember(in);
     memset(e, 0, sizeof *e);
     e->attr_timeout = inode_cache_s(fs, in, attr);
     e->entry_timeout = recall_grant(fs, in, attr, e->attr_timeout);
     in->emptied = false;
     e->ino = in->node;
-    view_stat(attr, attr->ino, &e->attr);
-    e->attr.st_size = attr_kernel_size(in, attr->size);
+    view_stat(attr, in->node, &e->attr);
+    e->attr.st_size = size_to_tell(in, attr->size, SIZE_FOR_KERNEL);
+}
+
+int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_param *e)
+{
+    struct inode *in = inode_add(fs, attr->ino);
+
+    if (!in)
+        return QE_NOMEM;
+    entry_for(fs, in, attr, e);
     return 0;
 }
 
 void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr_s)
 {
+    struct fs *fs = fs_of(req);
+    struct inode *in = inode_add(fs, attr->ino);
     struct fuse_entry_param e;
-    int err = name_entry(fs_of(req), attr, &e);
 
-    if (!err && attr_s > e.attr_timeout)
+    if (!in) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    in->name_kept = false; /* also if a stand-in gets the name */
+    entry_for(fs, program_node(fs, in), attr, &e);
+    if (attr_s > e.attr_timeout)
         e.attr_timeout = attr_s;
-    if (err)
-        fuse_reply_err(req, fs_errno(err));
-    else if (fuse_reply_entry(req, &e) == -ENOENT)
-        inode_forget(fs_of(req), e.ino, 1);
+    if (fuse_reply_entry(req, &e) == -ENOENT)
+        inode_forget(fs, e.ino, 1);
 }
 
 bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name)

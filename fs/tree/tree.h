@@ -93,8 +93,6 @@ void attr_of_making_dir(struct fs *fs, pid_t tid, struct store_attr *out);
  * read: a writer that asks by its descriptor, what it has written; everybody else, what is
  * committed. `asked`: the open file that it means; NULL: not known. */
 int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *asked, struct store_attr *out);
-/* The size for the kernel to keep of a file whose committed size is `size`. */
-int64_t attr_kernel_size(const struct inode *in, int64_t size);
 /* Whether the store had this inode and has deleted it. Who had found its name before is not told
  * that it is gone. */
 bool attr_is_gone(struct fs *fs, uint64_t ino);

@@ -97,6 +97,12 @@ lags() {
         "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
+@test "so do counters in one page that members change at once, each under its own lock" {
+    mkdir "$M1/$T"
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 10 200)" \
+        "$M1/$T" "$M2/$T" "$M3/$T" "$M1/$T" "$M2/$T"
+}
+
 @test "of two members that cannot see their callers, only one renames a file" {
     local id program=$QFS_ROOT/unseeing
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$program"

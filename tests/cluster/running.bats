@@ -81,19 +81,60 @@ for line in sys.stdin: print(m[int(line)])' "$M2/$T/data"
     done
 }
 
-@test "cp on another member does not end a program, and new opens fail until it has ended" {
+@test "so does a bound file that is replaced, since programs may map it" {
+    local member round
+    : >"$S/bound"
+    head -c 20000 /dev/zero >"$S/src/data"
+    publish "$M1"
+    for member in "$M1" "$M2"; do
+        mount --bind "$member/$T/data" "$S/bound"
+        for round in 1 2 3; do
+            { head -c $((9000 * round)) /dev/zero && echo "$member"; } >"$S/src/data"
+            publish "$M1"
+            cmp "$S/bound" "$S/src/data"
+            same size "$(stat -c '%s %h' "$S/bound")" "$(stat -c '%s 1' "$S/src/data")"
+        done
+        umount "$S/bound"
+    done
+}
+
+@test "a program that runs from a bound file keeps its bytes, and the file is new when it has ended" {
+    : >"$S/bound"
+    cp /bin/cat "$S/src/p"
+    publish "$M1"
+    mount --bind "$M2/$T/p" "$S/bound"
+    start "$S/bound"
+    answers one one
+    cp /bin/true "$S/src/p"
+    publish "$M1"
+    cp /bin/echo "$S/src/p"
+    publish "$M1"
+    same "the new program" "$("$M2/$T/p" new)" new
+    answers two two
+    ends_well
+    wait_until 10 cmp "$S/bound" /bin/echo # the kernel tells of the last close a moment later
+    same "the bound program" "$("$S/bound" new)" new
+}
+
+@test "cp on another member does not end a program, and the next start has the new one" {
     cp /bin/cat "$M1/$T/p"
     start "$M2/$T/p"
     answers one one
     watch "$S/events" -m -e modify --format '%e %f' "$M2/$T" 7>&-
-    cp /bin/true "$M1/$T/p"
-    fails_with 'Text file busy' "$M2/$T/p"
-    fails_with 'Text file busy' cat "$M2/$T/p"
-    cmp "$M2/.quorum/local/$T/p" /bin/true
+    cp /bin/echo "$M1/$T/p"
+    same "the new program" "$("$M2/$T/p" new)" new
+    same size "$(stat -c %s "$M2/$T/p")" "$(stat -c %s /bin/echo)"
     wait_until 10 grep -qx 'MODIFY p' "$S/events"
+    cp /bin/sleep "$M1/$T/p"
+    "$M2/$T/p" 1000 3>&- 7>&- &
+    started+=("$!")
+    wait_until 10 grep -q "$M2/$T/p" "/proc/$!/maps"
+    cp /bin/true "$M1/$T/p"
+    cmp "$M2/$T/p" /bin/true
+    fails_with 'Text file busy' cat "/proc/$program/exe"
     answers two two
     ends_well
-    wait_until 10 cmp "$M2/$T/p" /bin/true # the kernel tells of the last close a moment later
+    cmp "$M2/$T/p" /bin/true
 }
 
 @test "a shared library keeps its bytes when a transaction empties its file" {

@@ -64,6 +64,29 @@ for i in range(100):
     holds f 'one|two|'
 }
 
+@test "so it does while what it wrote through the other descriptor is being committed" {
+    within 120 python3 -c '
+import fcntl, os
+for i in range(30):
+    name = f"f{i}"
+    lost = os.open(name, os.O_RDWR | os.O_CREAT)
+    if os.fork() == 0:
+        os.setsid()
+        os.close(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL))
+        os._exit(0)
+    assert os.wait()[1] == 0
+    fcntl.flock(lost, fcntl.LOCK_EX)
+    second = os.open(name, os.O_RDWR)
+    for size in range(1, 9):
+        writer, other = (lost, second) if size % 2 else (second, lost)
+        os.pwrite(other, b"x", 100)
+        os.ftruncate(writer, size)  # begins the commit of that write, and does not wait for it
+        end = os.lseek(other, 0, os.SEEK_END)
+        assert end == size, (i, size, end)
+    os.close(second)
+    os.close(lost)'
+}
+
 @test "a writer that was opened before others appended finds the end under its lock" {
     put f '1|'
     actor_start A
@@ -264,6 +287,24 @@ commits_fail() {
     A fails ETIMEDOUT close 3
     holds f 'old old'
     flock -n f true
+}
+
+@test "each holder is told when the pages of a shared mapping are lost" {
+    put f '0 0'
+    actor_start A
+    actor_start B setsid
+    A open 3 f +
+    B open 3 f +
+    B mmap 3 0 s 3
+    A lock 3 w 0 1
+    B lock 3 w 2 1
+    A pwrite 3 0 1
+    B mwrite 0 2 1
+    commits_fail
+    A fails ETIMEDOUT lock 3 u 0 1 # the kernel writes the page back, and this commit has it
+    expect_log 'commit of ".*/f" .* failed: timed out'
+    rm "$QFS_ROOT/fail"
+    B fails ETIMEDOUT lock 3 u 2 1
 }
 
 @test "the last process that was given a descriptor is told that its commit has failed" {

@@ -4,6 +4,56 @@ load ../lib/replay
 
 # ---- What local processes do meanwhile --------------------------------------------------------------------------------------------
 
+@test "the kernel keeps the size of a lock's holder, also if another process writes without the lock" {
+    put f x
+    actor_start A
+    actor_start B setsid
+    A open 3 f +
+    A flock 3 x
+    A pwrite 3 1 y
+    B open 3 f w
+    B pwrite 3 99 z
+    remote 'chmod f 600'; told
+    same size "$(stat -L --cached=always -c %s "/proc/${ACTOR_PID[A]}/fd/3")" 2
+}
+
+@test "a mapping shows a holder's write whose commit waits, also after another holder's truncation" {
+    held_daemon
+    put f '0 0'
+    actor_start A
+    actor_start B setsid
+    A open 3 f +
+    B open 3 f +
+    A mmap 3 0 s 3
+    A mread 0 0 1
+    A lock 3 w 0 1
+    B lock 3 w 2 0
+    touch "$S/hold"
+    A pwrite 3 0 1
+    B ftruncate 3 10
+    A mread 0 0 1
+    same "the byte" "$(said)" 1
+    rm "$S/hold"
+    actors_end
+    usual_daemon
+}
+
+@test "umount is not refused while a change is being told" {
+    cd "$QFS_ROOT"
+    daemon_stop
+    QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start
+    ls "$T"
+    touch "$S/hold"
+    remote 'put f v'
+    wait_until 10 bash -c 'for pid in $(pgrep -P "$(pgrep -P "$0")"); do ls -l "/proc/$pid/fd"; done |
+        grep -q "/$1\$"' "$(daemon_pid)" "${T##*/}"
+    umount "$MNT"
+    rm "$S/hold"
+    daemon_gone 0
+    daemon_start
+    cd "$T"
+}
+
 @test "a local process that looks first" {
     record "$S/events" "$T"
     remote $'hold\nput f hello'

@@ -69,6 +69,20 @@ all_is_held() {
     all_is_held
 }
 
+@test "a transaction that writes to a running program leaves it running, and the name has the new one" {
+    local program
+    cp /bin/sleep p
+    ./p 1000 3>&- &
+    program=$!
+    wait_until 10 grep -q "$T/p" "/proc/$program/maps"
+    in_txn 'cp /bin/echo p'
+    same "the new program" "$(./p new)" new
+    in_txn 'rm p'
+    absent p
+    kill "$program"
+    wait "$program" || same status $? 143
+}
+
 @test "they survive a put through a lease, and the end of the lease" {
     hold_names
     mkdir "$Q/leases/l"

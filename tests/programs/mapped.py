@@ -1,7 +1,8 @@
-"""mapped.py flock|lockf ROUNDS DIRECTORY...: three processes count in a shared mapping.
+"""mapped.py flock|lockf ROUNDS DIRECTORY...: processes count in a shared mapping.
 
-Each DIRECTORY is the same one on another member. With lockf each counter has a lock of its own.
-They race to create the file. It grows meanwhile, and another process asks for its size. No step may be lost.
+Each DIRECTORY is the same one, as some member shows it. Each gets a process, and there are at least
+three. With lockf each counter has a lock of its own. The processes race to create the file. It
+grows meanwhile, and another process asks for its size. No step may be lost.
 """
 
 import fcntl
@@ -12,7 +13,6 @@ import sys
 from multiprocessing.synchronize import Barrier
 
 COUNTERS = 4
-PROCESSES = 3
 SIZE = 8  # of a counter
 
 
@@ -37,17 +37,21 @@ def count(path: str, how: str, rounds: int, opened: Barrier) -> None:
             lock(fd, how, counter, fcntl.LOCK_EX)
             counters[counter] += 1
             if counter == 0:  # its lock also guards the end of the file
-                os.pwrite(fd, b".", os.fstat(fd).st_size)
+                size = os.fstat(fd).st_size
+                if size % 2:
+                    os.ftruncate(fd, size + 1)
+                os.pwrite(fd, b".", size)
             lock(fd, how, counter, fcntl.LOCK_UN)
 
 
 def main() -> None:
     how, rounds = sys.argv[1], int(sys.argv[2])
     paths = [directory + "/counters" for directory in sys.argv[3:]]
-    opened = multiprocessing.Barrier(PROCESSES)
+    n_processes = max(3, len(paths))
+    opened = multiprocessing.Barrier(n_processes)
     processes = [
         multiprocessing.Process(target=count, args=(paths[i % len(paths)], how, rounds, opened))
-        for i in range(PROCESSES)
+        for i in range(n_processes)
     ]
     for process in processes:
         process.start()
@@ -55,7 +59,7 @@ def main() -> None:
         for path in paths:
             os.path.exists(path)
     assert not any(process.exitcode for process in processes)
-    steps = PROCESSES * rounds
+    steps = n_processes * rounds
     for path in paths:
         with open(path, "rb") as file:
             counters, rest = list(memoryview(file.read(COUNTERS * SIZE)).cast("Q")), file.read()

@@ -221,8 +221,8 @@ static int place_symlink(struct txn_take *k, struct txn *t, const struct item *i
 }
 
 /* Whether programs are likely to map a content, or to keep places in it: an executable, a library,
- * a jar, binary data of more than a page. A new content in the same inode would crash them. Other
- * files keep their inode, so that a bind mount of the file shows the new content. */
+ * a jar, binary data of more than a page. A new content in the same inode would crash them. A bind
+ * mount of such a file follows later (fs/file/heir.h). Other files keep their inode. */
 static bool may_be_mapped(const struct buf *content)
 {
     enum { PAGE_BYTES = 4096 };

@@ -1,0 +1,43 @@
+#include "fs/file/size.h"
+
+#include "fs/file/holder.h"
+#include "fs/file/program.h"
+
+static bool has_written(const struct handle *h)
+{
+    return h->dirty || h->in_flight;
+}
+
+static const struct handle *last_writer(const struct inode *in)
+{
+    const struct handle *writer = NULL;
+
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (has_written(h) && !h->released && (!writer || handle_wrote_later(h, writer)))
+            writer = h;
+    return writer;
+}
+
+/* A smaller size would make the kernel drop pages, also changed ones, and end the programs that use
+ * them by SIGBUS. */
+static int64_t keeping_pages(const struct inode *in, int64_t size)
+{
+    for (const struct handle *h = in->mapped ? in->handles : NULL; h; h = h->next)
+        if (has_written(h) && h->size > size)
+            size = h->size;
+    return program_size(in, size);
+}
+
+/* Under a lock only the holder's size counts. Without a lock the replayer must not undo what the
+ * kernel has learnt from the last write: a program that is alone with its file would find a wrong
+ * end. */
+int64_t size_to_tell(const struct inode *in, int64_t size, enum size_for whom)
+{
+    const struct handle *writer;
+
+    if (whom != SIZE_FOR_PROGRAM && (writer = holder_writer(in)))
+        size = handle_newest_size(writer);
+    else if (whom == SIZE_FOR_REPLAYER && !holder_locks(in) && (writer = last_writer(in)))
+        size = writer->size;
+    return keeping_pages(in, size);
+}
