@@ -108,6 +108,7 @@ add_library(qfs_fs STATIC
     settings/opts.c
     settings/opts_load.c
     settings/reach.c
+    settings/url.c
     settings/value.c
     stream/fair_lock.c
     stream/feed.c

@@ -93,6 +93,7 @@ struct fs {
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
     struct recall *recall;
+    struct door *door;               /* etcd/door.h; NULL: etcd's API is not served */
     struct feed *_Atomic feed;       /* made with the first stream */
 
     /* Any thread: for metrics. */

@@ -14,6 +14,7 @@
 #include "fs/cmd/preflight.h"
 #include "fs/cmd/invite.h"
 #include "fs/cmd/survey.h"
+#include "fs/etcd/door.h"
 #include "fs/mount.h"
 #include "fs/settings/opts.h"
 #include "replica/replica.h"
@@ -154,7 +155,7 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
         return OPTS_EXIT_FAILED;
     if (!*made && !o->dead_mount)
         below_guard(o); /* also if the start fails */
-    if (look_at_dir(o, why))
+    if (look_at_dir(o, why) || door_check(o, why))
         return OPTS_EXIT_FAILED;
     if (o->create && *o->listen && replica_may_listen(o->listen, true, why)) /* a new cluster that needs TLS gets it */
         return OPTS_EXIT_FAILED;

@@ -25,6 +25,7 @@
 #include "fs/control/majority.h"
 #include "fs/control/tar/unpack.h"
 #include "fs/file/heir.h"
+#include "fs/etcd/door.h"
 #include "fs/file/pages.h"
 #include "fs/file/sharing.h"
 #include "fs/fresh/moves.h"
@@ -117,6 +118,7 @@ static void mount_on_changed(void *data, const struct store_change *changes, siz
     pages_changed(&m->fs, changes, n);
     sharing_changed(&m->fs, changes, n);
     recall_changed(&m->fs, changes, n);
+    door_changed(m->fs.door);
 }
 
 /* The store's thread. */
@@ -143,6 +145,7 @@ static void mount_on_installed(void *data, int64_t rev)
     locks_installed(&m->fs);
     feed_changed(&m->fs, rev);
     replay_installed(&m->fs, rev);
+    door_changed(m->fs.door);
 }
 
 /* The store's thread. */
@@ -344,6 +347,26 @@ static void member_close(struct fs *fs)
     fs->replica = NULL;
 }
 
+static int etcd_make(struct fs *fs)
+{
+    return door_make(fs->opt, &fs->door, mount_of(fs)->why);
+}
+
+static void etcd_free(struct fs *fs)
+{
+    door_free(fs->door);
+}
+
+static int etcd_start(struct fs *fs)
+{
+    return door_start(fs->door, fs->replica, mount_of(fs)->why);
+}
+
+static void etcd_stop(struct fs *fs)
+{
+    door_stop(fs->door);
+}
+
 static int device_open(struct fs *fs)
 {
     struct buf *why = mount_of(fs)->why;
@@ -385,6 +408,7 @@ static const struct part {
     {NULL, leases_close},
     {NULL, txn_close},
     {NULL, pending_end},              /* nobody answers any more what still waits for replica */
+    {etcd_make, etcd_free},           /* the member's threads tell it of changes */
     {member_open, member_close},      /* all readers below are closed before the store is */
     {NULL, moves_close},
     {NULL, commit_log_lost},          /* looks for paths in the store */
@@ -392,6 +416,7 @@ static const struct part {
     {NULL, claim_close},              /* gives locks back while the cluster can be told */
     {NULL, watch_close},              /* the feed's thread has a reader */
     {NULL, look_close},               /* a close that was looked at may begin a commit */
+    {etcd_start, etcd_stop},          /* its threads have readers */
     {device_open, device_unmount},    /* from here on the kernel has requests */
     {replay_open, NULL},              /* needs the number that the kernel gave the mount */
 };

@@ -289,12 +289,14 @@ struct replica_status {
     bool read_lease;         /* this member answers reads at once */
     uint32_t read_leases;    /* how many others do, while it leads */
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
+    bool damaged;            /* the database is damaged, or the members' states differ: `alarm` says which */
     char alarm[160];         /* "" or one sentence: what is wrong */
     int64_t certificate_end_s; /* the first end in the chain of tls-cert, in seconds since 1970; 0: there is none */
     struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time; /* submit..answer, entry..applied, log
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
 void replica_status(struct replica *r, struct replica_status *out);        /* any thread */
+uint64_t replica_term(struct replica *r);                                  /* any thread, cheap */
 /* Appends what is wrong with this member itself, a sentence on each line: the alarm, its
  * certificates, its disk, and what its owner has said. The other members are told the same. 0 or
  * QE_NOMEM. Any thread. */
@@ -302,6 +304,10 @@ int replica_warnings(struct replica *r, struct buf *out);
 enum { REPLICA_OWNER_WARNINGS = 2, REPLICA_WARNINGS_SIZE = 1024 };
 /* Sets the owner's warning number `i`. The sentence has to last. Any thread, cheap. */
 void replica_warn(struct replica *r, unsigned i, const char *sentence);
+enum { REPLICA_URLS_SIZE = 512 };
+/* Sets the URLs at which clients reach this member, with blanks between them. The other members are
+ * told. QE_RANGE: they are too long. Any thread. */
+int replica_tell_urls(struct replica *r, const char *urls);
 /* Where a member listens, as this one knows it; "" without a network. QE_NOENT: no such member;
  * QE_RANGE. Any thread. */
 int replica_member_address(struct replica *r, uint32_t id, char *out, size_t size);
@@ -320,6 +326,7 @@ struct replica_member {
     int can;            /* the highest level of the store that its release knows; 0: it has not said */
     bool refused;       /* it answers, and one of the two does not want the other; `why` says why */
     char why[256];      /* why it is unreachable; "" */
+    char urls[REPLICA_URLS_SIZE]; /* as it last told them with replica_tell_urls; "" */
     char warnings[REPLICA_WARNINGS_SIZE]; /* of another member that is reached: its replica_warnings, and whom else it does not reach */
 };
 /* All members, ascending by id; free with free(). 0 or QE_NOMEM. Any thread. */

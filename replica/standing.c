@@ -126,6 +126,34 @@ static void take_warnings(struct standing_member *m, const Qfs__Standing *said)
         m->unreached[m->n_unreached] = said->unreached[m->n_unreached];
 }
 
+/* A list that is too long would be wrong if it was cut. */
+static void take_urls(struct standing_member *m, const Qfs__Standing *said)
+{
+    const size_t len = said->urls.len < sizeof m->urls ? said->urls.len : 0;
+
+    for (size_t i = 0; i < len; i++)
+        m->urls[i] = (char)(said->urls.data[i] < ' ' || said->urls.data[i] > '~' ? '?' : said->urls.data[i]);
+    m->urls[len] = 0;
+}
+
+int replica_tell_urls(struct replica *r, const char *urls)
+{
+    if (strlen(urls) >= sizeof r->standing.urls)
+        return QE_RANGE;
+    pthread_mutex_lock(&r->standing.lock);
+    strcpy(r->standing.urls, urls);
+    pthread_mutex_unlock(&r->standing.lock);
+    atomic_store(&r->standing.news, true);
+    return 0;
+}
+
+void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE])
+{
+    pthread_mutex_lock(&r->standing.lock);
+    strcpy(out, r->standing.urls);
+    pthread_mutex_unlock(&r->standing.lock);
+}
+
 /* The member is at `applied` now. */
 static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
 {
@@ -238,6 +266,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         hear(r, member, m->applied);
         member->installing = m->installing;
         take_warnings(member, m);
+        take_urls(member, m);
         take_connections(r);
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
@@ -257,8 +286,11 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     Qfs__Standing standing = QFS__STANDING__INIT;
     struct standing *s = &r->standing;
     uint32_t unreached[GUARD_MEMBERS_MAX];
+    char urls[REPLICA_URLS_SIZE];
     struct buf warnings = {0};
 
+    standing_own_urls(r, urls);
+    standing.urls = (ProtobufCBinaryData){strlen(urls), (uint8_t *)urls};
     (void)replica_warnings(r, &warnings);
     standing.warnings = (ProtobufCBinaryData){warnings.len, warnings.data};
     standing.unreached = unreached;
@@ -329,7 +361,7 @@ void standing_tick(struct replica *r, int64_t now_ns)
     struct standing *s = &r->standing;
     uint64_t odd;
 
-    if (now_ns - s->told_ns < STANDING_PERIOD_MS * MS)
+    if (!atomic_exchange(&s->news, false) && now_ns - s->told_ns < STANDING_PERIOD_MS * MS)
         return;
     s->told_ns = now_ns;
     pthread_mutex_lock(&s->lock);

@@ -53,6 +53,7 @@ struct standing_member {
     uint32_t unreached[GUARD_MEMBERS_MAX]; /* members to which it has none, as it said */
     unsigned n_unreached;
     char warnings[REPLICA_WARNINGS_SIZE];  /* as it said: whole lines without control characters */
+    char urls[REPLICA_URLS_SIZE];          /* as it said: printable ASCII */
     bool refused;            /* it does not let us in, or we do not want it */
     char said[160];          /* why there is no connection to it; "" */
     struct standing_points points; /* raft loop only */
@@ -64,11 +65,13 @@ struct standing {
     struct standing_member members[GUARD_MEMBERS_MAX]; /* those of raft's configuration and those that have spoken */
     unsigned n;
     struct standing_points own; /* put here by the store thread */
+    char urls[REPLICA_URLS_SIZE]; /* replica_tell_urls */
     char diverged[160];      /* "": no; else which index no majority agrees on */
 
     /* Raft loop. */
     int64_t told_ns;         /* when we last told the others */
     uint64_t configuration;  /* 1 + index of the configuration that `members` shows */
+    _Atomic bool news;       /* the next tick tells the others. Any thread. */
     _Atomic bool refuse;     /* writes are refused: the members disagree. Any thread. */
 };
 
@@ -82,6 +85,7 @@ void standing_tick(struct replica *r, int64_t now_ns);  /* raft loop */
 void standing_up(struct replica *r, uint32_t id);       /* raft loop: there is a new connection to that member */
 void standing_down(struct replica *r);                  /* raft loop: a connection has broken */
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* raft loop; false: it is of another kind */
+void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE]); /* any thread */
 /* A copy of one member's. False: nothing is known of it. Any thread. */
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out);
 

@@ -76,6 +76,11 @@ void replica_warn(struct replica *r, unsigned i, const char *sentence)
     atomic_store_explicit(&r->owner_warnings[i], sentence, memory_order_relaxed);
 }
 
+uint64_t replica_term(struct replica *r)
+{
+    return atomic_load(&r->term);
+}
+
 void replica_status(struct replica *r, struct replica_status *out)
 {
     memset(out, 0, sizeof *out);
@@ -98,6 +103,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->leases_renewed = atomic_load(&r->tenure.n_renewed);
     out->leases_expired = atomic_load(&r->tenure.n_expired);
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
+    out->damaged = store_damage(r->store) != STORE_SOUND || atomic_load(&r->standing.refuse);
     find_alarm(r, out->alarm, sizeof out->alarm);
     out->certificate_end_s = atomic_load(&r->authority.end_s);
     hist_copy(&r->commit_time, &out->commit_time);
@@ -185,6 +191,9 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         all[i].applied = m.applied;
         all[i].lag = commit > m.applied ? commit - m.applied : 0;
         all[i].refused = m.refused;
+        if (rows[i].id == r->id.member_id)
+            standing_own_urls(r, m.urls);
+        strcpy(all[i].urls, m.urls);
         all[i].has_key = rows[i].has_key;
         memcpy(all[i].key, rows[i].key, sizeof all[i].key);
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;

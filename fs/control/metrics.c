@@ -7,6 +7,7 @@
 
 #include "fs/control/state.h"
 #include "fs/control/tree.h"
+#include "fs/etcd/door.h"
 #include "fs/inotify/replay.h"
 #include "fs/stream/feed.h"
 
@@ -141,6 +142,23 @@ static int metrics_replay(struct fs *fs, struct buf *out)
     return histogram(out, "replay_lag_seconds", "From applying a change to having told watchers of it.", &s.lag);
 }
 
+static int metrics_door(struct fs *fs, struct buf *out)
+{
+    struct door_stats s;
+
+    door_stats(fs->door, &s);
+    one(out, "etcd_connections", "gauge", "Connections of etcd clients.", s.connections);
+    one(out, "etcd_connections_total", "counter", "Connections that were accepted.", s.connections_total);
+    one(out, "etcd_calls", "gauge", "Calls and streams that are open.", s.calls);
+    one(out, "etcd_calls_total", "counter", "Calls and streams that were begun.", s.calls_total);
+    one(out, "etcd_failed_total", "counter", "Calls that ended with an error.", s.failed_total);
+    one(out, "etcd_refused_total", "counter", "Calls and connections that met a limit, or had no access.", s.refused_total);
+    one(out, "etcd_request_bytes", "gauge", "Memory of requests that are not finished.", s.request_bytes);
+    one(out, "etcd_unsent_bytes", "gauge", "Answers that clients have not taken yet.", s.unsent_bytes);
+    one(out, "etcd_received_bytes_total", "counter", "Bytes from clients.", s.received_bytes_total);
+    return one(out, "etcd_sent_bytes_total", "counter", "Bytes to clients.", s.sent_bytes_total);
+}
+
 int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
 {
     struct control_facts f;
@@ -152,6 +170,8 @@ int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
     metrics_store(&f.glance, out);
     metrics_mount(fs, &f, out);
     metrics_replay(fs, out);
+    if (fs->door)
+        metrics_door(fs, out);
     histogram(out, "commit_duration_seconds", "From submitting a command to its answer.", &f.status.commit_time);
     histogram(out, "apply_duration_seconds", "Applying a committed entry to the store.", &f.status.apply_time);
     histogram(out, "log_write_duration_seconds", "Writing an entry to the log, durably.", &f.status.fsync_time);

@@ -7,5 +7,33 @@ add_library(qfs_etcd_codec STATIC ${codec})
 target_compile_options(qfs_etcd_codec PRIVATE -w)
 target_link_libraries(qfs_etcd_codec PUBLIC qfs_flags PkgConfig::PROTOBUFC)
 
+target_sources(qfs_fs PRIVATE
+    admin/members.c
+    admin/snapshot.c
+    admin/status.c
+    ask.c
+    door.c
+    keys/keyspace.c
+    loop.c
+    who/auth.c
+    who/client.c
+    who/socket.c
+    who/users.c
+    who/who.c
+    wire/answer.c
+    wire/call.c
+    wire/conn.c
+    wire/http1.c
+    wire/http2.c
+    wire/json_in.c
+    wire/json_out.c
+    wire/limits.c
+    wire/listen.c
+    wire/queue.c
+    wire/route.c
+    wire/tls.c
+    wire/unpack.c
+    wire/wire.c
+    workers.c)
 target_link_libraries(qfs_fs PUBLIC qfs_etcd_codec PRIVATE
     PkgConfig::NGHTTP2 PkgConfig::HTTP_PARSER PkgConfig::CRYPT PkgConfig::TLS PkgConfig::OPENSSL)

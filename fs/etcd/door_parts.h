@@ -2,8 +2,11 @@
 #ifndef QFS_FS_ETCD_DOOR_PARTS_H
 #define QFS_FS_ETCD_DOOR_PARTS_H
 
+#include <stdatomic.h>
+
 #include "fs/etcd/loop.h"
 #include "fs/etcd/rpc.h"
+#include "fs/settings/opts.h"
 #include "replica/replica.h"
 
 struct door {
@@ -13,6 +16,17 @@ struct door {
     int timeout_ms;            /* the member's setting */
     bool read_only;            /* the mount's option `ro` */
     struct keyspace *keyspace; /* the state of the services that work on keys and leases */
+
+    const struct fs_options *opt;
+    uint64_t cluster;  /* the first 8 bytes of the cluster's id */
+    uint32_t member;   /* this member's id */
+    struct wire *wire; /* listeners, connections and calls */
+    struct who *who;   /* users */
+    /* Each kind of slow work has threads of its own, so that it delays no other kind. */
+    struct workers_pool *readers, *passwords, *snapshots;
+    size_t n_snapshots;     /* that are being made or sent */
+    atomic_bool closing;    /* any thread: long jobs give up */
+    int64_t quiet_until_ns; /* door_complain */
 };
 
 /* Who a client is. */
@@ -34,7 +48,13 @@ struct door_job {
     void (*run)(struct door_job *job, struct store_reader *reader); /* on a worker's thread */
     void (*done)(struct door_job *job);                             /* afterwards, on the loop */
     struct door_mail mail;                                          /* the workers' own */
+    struct workers_pool *pool;                                      /* likewise */
 };
 void door_work(struct door *door, struct door_job *job);
+
+/* Logs a warning about a client. Clients cannot flood the log: beyond a burst, one line a second is
+ * written. */
+void door_complain(struct door *door, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -40,6 +40,7 @@ enum {                      /* the flags of a method */
        RPC_UNCOUNTED =
            4, /* it does not count as a waiting call, and is never refused as too many */
        RPC_ANONYMOUS = 8, /* the client needs no name */
+       RPC_PAGE = 16,     /* `path` is for HTTP's GET; there is no request, and no descriptors */
 };
 
 struct rpc_method {
@@ -62,6 +63,8 @@ struct door *rpc_door(const struct rpc_call *call);
 void *rpc_data(const struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
 bool rpc_is_canceled(const struct rpc_call *call);
+/* Where the call comes from, for the log. */
+const char *rpc_from(const struct rpc_call *call);
 
 /* Sends one message of a stream: a struct, or its encoded bytes, which are taken from `bytes`. */
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *response);
@@ -77,5 +80,9 @@ void rpc_finish(struct rpc_call *call, enum rpc_code code, const char *text);
 /* Sends the one response, and ends the call with RPC_OK. */
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *response);
 void rpc_reply_encoded(struct rpc_call *call, struct buf *bytes);
+/* The answer of an RPC_PAGE. It is JSON if it begins with a brace, else plain text. */
+void rpc_reply_page(struct rpc_call *call, int http_status, const char *text);
+/* Ends the call with etcd's error for a code of err.h that replica or the store gave. */
+void rpc_fail(struct rpc_call *call, int err);
 
 #endif

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/settings/url.h"
 #include "fs/settings/value.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
@@ -133,14 +134,10 @@ static int show_hard_links(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->links_copy ? "copy" : "no");
 }
 
-/* A member starts in whatever directory. */
-static int set_path(char **out, const char *value)
+static int set_text(char **out, const char *value)
 {
-    char *copy;
+    char *copy = strdup(value);
 
-    if (*value && *value != '/')
-        return QE_INVAL;
-    copy = strdup(value);
     if (!copy)
         return QE_NOMEM;
     free(*out);
@@ -148,34 +145,59 @@ static int set_path(char **out, const char *value)
     return 0;
 }
 
-static int set_tls_ca(struct fs_options *o, const char *value)
+/* A member starts in whatever directory. */
+static int set_path(char **out, const char *value)
 {
-    return set_path(&o->tls_ca, value);
+    return *value && *value != '/' ? QE_INVAL : set_text(out, value);
 }
 
-static int set_tls_cert(struct fs_options *o, const char *value)
+static int set_urls(char **out, const char *value)
 {
-    return set_path(&o->tls_cert, value);
+    struct buf all = {0};
+    struct url url;
+    int err;
+
+    while (!(err = url_next(&value, &url)) && !(err = buf_printf(&all, "%s%s", all.len ? "," : "", url.text)))
+        ;
+    if (err == QE_NOENT)
+        err = set_text(out, buf_cstr(&all));
+    buf_fini(&all);
+    return err;
 }
 
-static int set_tls_key(struct fs_options *o, const char *value)
+static int set_etcd_insecure(struct fs_options *o, const char *value)
 {
-    return set_path(&o->tls_key, value);
+    return value_yes(value, &o->etcd_insecure) ? 0 : QE_INVAL;
 }
 
-static int show_tls_ca(const struct fs_options *o, struct buf *out)
+static int show_etcd_insecure(const struct fs_options *o, struct buf *out)
 {
-    return buf_printf(out, "%s", o->tls_ca);
+    return buf_printf(out, "%s", o->etcd_insecure ? "yes" : "no");
 }
 
-static int show_tls_cert(const struct fs_options *o, struct buf *out)
-{
-    return buf_printf(out, "%s", o->tls_cert);
-}
+/* set_FIELD and show_FIELD, for a setting that is kept as text. */
+#define TEXT_SETTING(field, set) \
+    static int set_##field(struct fs_options *o, const char *value) \
+    { \
+        return set(&o->field, value); \
+    } \
+    static int show_##field(const struct fs_options *o, struct buf *out) \
+    { \
+        return buf_printf(out, "%s", o->field); \
+    }
+TEXT_SETTING(tls_ca, set_path)
+TEXT_SETTING(tls_cert, set_path)
+TEXT_SETTING(tls_key, set_path)
+TEXT_SETTING(etcd, set_urls)
+TEXT_SETTING(etcd_advertise, set_urls)
+TEXT_SETTING(etcd_user, set_text)
+TEXT_SETTING(etcd_ca, set_path)
+TEXT_SETTING(etcd_cert, set_path)
+TEXT_SETTING(etcd_key, set_path)
 
-static int show_tls_key(const struct fs_options *o, struct buf *out)
+bool opts_has_door(const struct fs_options *o)
 {
-    return buf_printf(out, "%s", o->tls_key);
+    return o->etcd && *o->etcd;
 }
 
 static const struct opts_row rows[] = {
@@ -190,6 +212,14 @@ static const struct opts_row rows[] = {
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},
     {"tls-key", "", "the absolute path of a file, or nothing if it stands in that of tls-cert", "key of that certificate", set_tls_key, show_tls_key},
+    {"etcd", "", "URLs like http://127.0.0.1:2379, https://HOST:PORT or unix:/PATH, or nothing", "where this member serves etcd's API", set_etcd, show_etcd},
+    {"etcd-advertise", "", "URLs like https://HOST:PORT, or nothing for those of etcd", "where etcd's clients reach this member", set_etcd_advertise,
+     show_etcd_advertise},
+    {"etcd-insecure", "no", "yes or no", "serve etcd's API beyond this machine without TLS", set_etcd_insecure, show_etcd_insecure},
+    {"etcd-user", "", "a user's name, UID or UID:GID, or nothing", "who etcd's clients over TCP are if they give no name", set_etcd_user, show_etcd_user},
+    {"etcd-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: clients without one of them are refused", set_etcd_ca, show_etcd_ca},
+    {"etcd-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for https", set_etcd_cert, show_etcd_cert},
+    {"etcd-key", "", "the absolute path of a file, or nothing if it stands in that of etcd-cert", "key of that certificate", set_etcd_key, show_etcd_key},
 };
 enum { N_ROWS = sizeof rows / sizeof *rows };
 
@@ -385,6 +415,12 @@ void opts_free(struct fs_options *o)
     free(o->tls_ca);
     free(o->tls_cert);
     free(o->tls_key);
+    free(o->etcd);
+    free(o->etcd_advertise);
+    free(o->etcd_user);
+    free(o->etcd_ca);
+    free(o->etcd_cert);
+    free(o->etcd_key);
     free(o->cluster_list);
     free(o->token);
     free(o->from);

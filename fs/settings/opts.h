@@ -55,6 +55,11 @@ struct fs_options {
     bool insecure;
     bool links_copy;    /* hard-links = copy */
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */
+    char *etcd;         /* the URLs at which etcd's API is served (url.h); "": it is not */
+    char *etcd_advertise; /* the URLs for MemberList; "": those of `etcd` */
+    bool etcd_insecure;
+    char *etcd_user;    /* who a TCP client without a name is; "": the owner of its socket */
+    char *etcd_ca, *etcd_cert, *etcd_key; /* absolute paths, or "" */
 
     /* Settings as text, before opts_load and for init. */
     struct opts_pair *given; /* from the command line and -o, in order; member and cluster settings */
@@ -85,6 +90,8 @@ int opts_save(const struct fs_options *o, int64_t *was, struct buf *why);
 void opts_unsave(const struct fs_options *o, int64_t was);
 /* DIR belongs to `member`. QE_INVAL with a sentence: another id was asked for. */
 int opts_settle_id(struct fs_options *o, uint32_t member, struct buf *why);
+/* Whether this member serves etcd's API. */
+bool opts_has_door(const struct fs_options *o);
 void opts_free(struct fs_options *o);
 void opts_help(enum opts_command about, struct buf *out); /* help.c */
 

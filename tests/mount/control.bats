@@ -19,6 +19,13 @@ config 555 directory
 config/advertise 444 file
 config/closed 644 file
 config/election-timeout 644 file
+config/etcd 444 file
+config/etcd-advertise 444 file
+config/etcd-ca 444 file
+config/etcd-cert 444 file
+config/etcd-insecure 444 file
+config/etcd-key 444 file
+config/etcd-user 444 file
 config/hard-links 444 file
 config/heartbeat 644 file
 config/id 444 file

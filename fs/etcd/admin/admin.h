@@ -1,0 +1,19 @@
+/* The calls about the member and its cluster. */
+#ifndef QFS_FS_ETCD_ADMIN_H
+#define QFS_FS_ETCD_ADMIN_H
+
+#include "fs/etcd/door_parts.h"
+
+/* The release of etcd that clients shall take us for. They choose their calls by it. */
+#define ADMIN_ETCD_VERSION "3.6.0"
+
+extern const struct rpc_method admin_methods[], admin_member_methods[], admin_snapshot_methods[];
+extern const struct rpc_method admin_pages[];
+
+/* Tells the other members at which URLs clients reach this one. QE_INVAL with a sentence. */
+int admin_advertise(struct door *door, struct buf *why);
+
+/* The header of a response, at the newest revision. */
+void admin_header(struct door *door, Etcdserverpb__ResponseHeader *out);
+
+#endif

@@ -1,0 +1,174 @@
+/* Snapshot: a copy of the database, and then its SHA-256, which etcdctl demands. The copy is made
+ * in a file without a name. A worker reads each piece when the client has taken the one before. */
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "fs/etcd/admin/admin.h"
+#include "fs/etcd/ask.h"
+#include "fs/etcd/workers.h"
+
+enum { PIECE_SIZE = 512 << 10 };
+
+struct snapshot {
+    struct door_job job;
+    struct door *door;
+    struct rpc_call *call;
+    bool working; /* the job runs, and has all that follows */
+    atomic_bool canceled;
+    int fd, err;
+    struct store_export copy;
+    int64_t sent;
+    EVP_MD_CTX *digest;
+    size_t piece_len;
+    uint8_t piece[PIECE_SIZE];
+};
+
+static void snapshot_end(struct snapshot *s, int err)
+{
+    if (err)
+        rpc_fail(s->call, err);
+    else
+        rpc_finish(s->call, RPC_OK, NULL);
+    if (s->fd >= 0)
+        close(s->fd);
+    replica_passing(s->door->replica, -s->copy.bytes);
+    s->door->n_snapshots--;
+    EVP_MD_CTX_free(s->digest);
+    free(s);
+}
+
+static bool go_on(void *data)
+{
+    return !atomic_load(&((struct snapshot *)data)->canceled);
+}
+
+static void read_piece(struct door_job *job, struct store_reader *reader)
+{
+    struct snapshot *s = DOOR_OWNER(job, struct snapshot, job);
+    const int64_t left = s->copy.bytes - s->sent;
+    const ssize_t n =
+        pread(s->fd, s->piece, left < PIECE_SIZE ? (size_t)left : PIECE_SIZE, s->sent);
+
+    (void)reader;
+    if (n <= 0 || !EVP_DigestUpdate(s->digest, s->piece, (size_t)n))
+        s->err = QE_IO;
+    s->piece_len = (size_t)n;
+}
+
+static void make_copy(struct door_job *job, struct store_reader *reader)
+{
+    struct snapshot *s = DOOR_OWNER(job, struct snapshot, job);
+
+    s->err = go_on(s) ? replica_passing_file(s->door->replica, &s->fd) : QE_INTR;
+    if (!s->err)
+        s->err = replica_export(s->door->replica, s->fd, go_on, s, &s->copy);
+    if (!s->err)
+        read_piece(job, reader);
+}
+
+static void send_piece(struct snapshot *s, size_t len)
+{
+    Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+
+    door_header(s->door, s->copy.rev, &header);
+    response.header = &header;
+    response.remaining_bytes = (uint64_t)(s->copy.bytes - s->sent);
+    response.blob = (ProtobufCBinaryData){len, s->piece};
+    response.version = ADMIN_ETCD_VERSION;
+    rpc_send(s->call, &response.base);
+}
+
+static void piece_is_read(struct door_job *job)
+{
+    struct snapshot *s = DOOR_OWNER(job, struct snapshot, job);
+    unsigned len;
+
+    s->working = false;
+    if (s->err || rpc_is_canceled(s->call)) {
+        snapshot_end(s, s->err ? s->err : QE_INTR);
+        return;
+    }
+    s->sent += (int64_t)s->piece_len;
+    send_piece(s, s->piece_len);
+    if (s->sent < s->copy.bytes)
+        return;
+    if (!EVP_DigestFinal_ex(s->digest, s->piece, &len)) {
+        snapshot_end(s, QE_IO);
+        return;
+    }
+    send_piece(s, len);
+    snapshot_end(s, 0);
+}
+
+static void snapshot_drained(struct rpc_call *call)
+{
+    struct snapshot *s = rpc_data(call);
+
+    if (!s || s->working)
+        return;
+    s->working = true;
+    s->job.run = read_piece;
+    door_work(s->door, &s->job);
+}
+
+static void snapshot_canceled(struct rpc_call *call)
+{
+    struct snapshot *s = rpc_data(call);
+
+    if (s && s->working)
+        atomic_store(&s->canceled, true);
+    else if (s)
+        snapshot_end(s, QE_INTR);
+}
+
+static void snapshot_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
+{
+    struct door *door = rpc_door(call);
+    struct snapshot *s = NULL;
+
+    (void)request;
+    if (!err && !rpc_is_canceled(call) && door->n_snapshots < STORE_EXPORTS_MAX)
+        s = calloc(1, sizeof *s);
+    if (!s) {
+        rpc_fail(call, err ? err : QE_BUSY);
+        return;
+    }
+    door->n_snapshots++;
+    s->job = (struct door_job){.run = make_copy, .done = piece_is_read};
+    s->door = door;
+    s->call = call;
+    s->fd = -1;
+    s->digest = EVP_MD_CTX_new();
+    if (!s->digest || !EVP_DigestInit_ex(s->digest, EVP_sha256(), NULL)) {
+        snapshot_end(s, QE_NOMEM);
+        return;
+    }
+    s->working = true;
+    rpc_set_data(call, s);
+    workers_add(door->snapshots, &s->job);
+}
+
+/* A cluster without a leader needs a backup most. It gets what this member has, as from etcd. */
+static void snapshot(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    if (!door_client(call)->privileged)
+        rpc_fail(call, QE_ACCES);
+    else if (replica_writable(rpc_door(call)->replica) == QE_TIMEDOUT)
+        snapshot_now(call, request, 0);
+    else
+        ask_barrier(call, request, snapshot_now);
+}
+
+const struct rpc_method admin_snapshot_methods[] = {
+    {.path = "/etcdserverpb.Maintenance/Snapshot",
+     .json_paths = {"maintenance/snapshot"},
+     .request = &etcdserverpb__snapshot_request__descriptor,
+     .response = &etcdserverpb__snapshot_response__descriptor,
+     .flags = RPC_STREAMS_OUT,
+     .message = snapshot,
+     .drained = snapshot_drained,
+     .canceled = snapshot_canceled},
+    {0},
+};

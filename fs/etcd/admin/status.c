@@ -1,0 +1,259 @@
+/* Status, Alarm, Defragment, the hashes, and the pages for health checks. */
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/etcd/admin/admin.h"
+#include "fs/etcd/ask.h"
+
+enum { QUOTA_SLACK_MAX = 64 << 10 };
+
+void admin_header(struct door *door, Etcdserverpb__ResponseHeader *out)
+{
+    struct store_glance glance;
+
+    replica_glance(door->replica, &glance);
+    door_header(door, glance.rev, out);
+}
+
+/* A put that does not fit is refused, so the quota is seldom reached to the byte. */
+static bool lacks_space(struct door *door)
+{
+    struct store_glance glance;
+    int64_t slack;
+
+    replica_glance(door->replica, &glance);
+    slack = glance.quota / 100 < QUOTA_SLACK_MAX ? glance.quota / 100 : QUOTA_SLACK_MAX;
+    return glance.live_bytes + slack >= glance.quota ||
+           replica_writable(door->replica) == QE_DISKFULL;
+}
+
+static void status(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
+    struct door *door = rpc_door(call);
+    Etcdserverpb__ResponseHeader header;
+    struct replica_status member;
+    struct store_glance glance;
+    char *errors[2];
+
+    (void)request;
+    replica_status(door->replica, &member);
+    replica_glance(door->replica, &glance);
+    door_header(door, glance.rev, &header);
+    response.header = &header;
+    response.version = response.storageversion = ADMIN_ETCD_VERSION;
+    response.dbsize = response.dbsizeinuse = glance.live_bytes + glance.hist_bytes;
+    response.dbsizequota = glance.quota;
+    response.leader = member.leader;
+    response.raftindex = member.commit;
+    response.raftterm = member.term;
+    response.raftappliedindex = member.applied;
+    response.islearner = !strcmp(member.role, "standby");
+    response.errors = errors;
+    if (!member.leader)
+        errors[response.n_errors++] = "etcdserver: no leader";
+    if (*member.alarm)
+        errors[response.n_errors++] = member.alarm;
+    else if (lacks_space(door))
+        errors[response.n_errors++] = "the quota or the leader's disk is full";
+    rpc_reply(call, &response.base);
+}
+
+/* An alarm lasts as long as its cause. So there is nothing to disarm. */
+static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__AlarmRequest *request = (const Etcdserverpb__AlarmRequest *)message;
+    Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    const bool get = request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
+    Etcdserverpb__AlarmMember raised[2], *list[2] = {&raised[0], &raised[1]};
+    struct door *door = rpc_door(call);
+    Etcdserverpb__ResponseHeader header;
+    struct replica_status member;
+
+    if (!get && request->action != ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) {
+        rpc_finish(call, RPC_UNIMPLEMENTED,
+                   "quorumfs: an alarm cannot be raised by hand: it lasts as long as its cause");
+        return;
+    }
+    replica_status(door->replica, &member);
+    for (Etcdserverpb__AlarmType type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+         get && type <= ETCDSERVERPB__ALARM_TYPE__CORRUPT; type++) {
+        if ((request->alarm && request->alarm != type) ||
+            !(type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? lacks_space(door) : member.damaged))
+            continue;
+        etcdserverpb__alarm_member__init(&raised[response.n_alarms]);
+        raised[response.n_alarms].memberid = door->member;
+        raised[response.n_alarms++].alarm = type;
+    }
+    admin_header(door, &header);
+    response.header = &header;
+    response.alarms = list;
+    rpc_reply(call, &response.base);
+}
+
+/* The store uses free pages again by itself. */
+static void defragment(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    Etcdserverpb__DefragmentResponse response = ETCDSERVERPB__DEFRAGMENT_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+
+    (void)request;
+    admin_header(rpc_door(call), &header);
+    response.header = &header;
+    rpc_reply(call, &response.base);
+}
+
+/* False: the call is finished. */
+static bool hash_of_head(struct rpc_call *call, Etcdserverpb__ResponseHeader *header, uint32_t *out)
+{
+    uint64_t hash = 0;
+    int64_t rev = 0;
+    const int err = store_shown_hash(rpc_door(call)->reader, &rev, &hash);
+
+    if (err)
+        rpc_fail(call, err);
+    door_header(rpc_door(call), rev, header);
+    *out = (uint32_t)(hash ^ hash >> 32);
+    return !err;
+}
+
+static void hash(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    Etcdserverpb__HashResponse response = ETCDSERVERPB__HASH_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+
+    (void)request;
+    response.header = &header;
+    if (hash_of_head(call, &header, &response.hash))
+        rpc_reply(call, &response.base);
+}
+
+static void hash_kv(struct rpc_call *call, const ProtobufCMessage *message)
+{
+    const int64_t wanted = ((const Etcdserverpb__HashKVRequest *)message)->revision;
+    Etcdserverpb__HashKVResponse response = ETCDSERVERPB__HASH_KVRESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+    struct store_glance glance;
+
+    if (!hash_of_head(call, &header, &response.hash))
+        return;
+    replica_glance(rpc_door(call)->replica, &glance);
+    response.header = &header;
+    response.hash_revision = header.revision;
+    response.compact_revision = glance.compacted ? glance.compacted + 1 : -1;
+    if (wanted > header.revision)
+        rpc_finish(call, RPC_OUT_OF_RANGE,
+                   "etcdserver: mvcc: required revision is a future revision");
+    else if (wanted > 0 && wanted < header.revision)
+        rpc_finish(call, RPC_FAILED_PRECONDITION, "quorumfs: only the newest revision has a hash");
+    else
+        rpc_reply(call, &response.base);
+}
+
+const struct rpc_method admin_methods[] = {
+    {.path = "/etcdserverpb.Maintenance/Status",
+     .json_paths = {"maintenance/status"},
+     .request = &etcdserverpb__status_request__descriptor,
+     .response = &etcdserverpb__status_response__descriptor,
+     .flags = RPC_ANONYMOUS | RPC_UNCOUNTED,
+     .message = status},
+    {.path = "/etcdserverpb.Maintenance/Alarm",
+     .json_paths = {"maintenance/alarm"},
+     .request = &etcdserverpb__alarm_request__descriptor,
+     .response = &etcdserverpb__alarm_response__descriptor,
+     .message = alarms},
+    {.path = "/etcdserverpb.Maintenance/Defragment",
+     .json_paths = {"maintenance/defragment"},
+     .request = &etcdserverpb__defragment_request__descriptor,
+     .response = &etcdserverpb__defragment_response__descriptor,
+     .message = defragment},
+    {.path = "/etcdserverpb.Maintenance/Hash",
+     .json_paths = {"maintenance/hash"},
+     .request = &etcdserverpb__hash_request__descriptor,
+     .response = &etcdserverpb__hash_response__descriptor,
+     .message = hash},
+    {.path = "/etcdserverpb.Maintenance/HashKV",
+     .json_paths = {"maintenance/hashkv"},
+     .request = &etcdserverpb__hash_kvrequest__descriptor,
+     .response = &etcdserverpb__hash_kvresponse__descriptor,
+     .message = hash_kv},
+    {0},
+};
+
+/* ---- Pages ---- */
+
+static void version(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    (void)request;
+    rpc_reply_page(call, 200,
+                   "{\"etcdserver\":\"" ADMIN_ETCD_VERSION
+                   "\",\"etcdcluster\":\"" ADMIN_ETCD_VERSION "\",\"storage\":\"" ADMIN_ETCD_VERSION
+                   "\"}");
+}
+
+/* Why a member is not healthy whose barrier had this result, or NULL. */
+static const char *illness(struct rpc_call *call, int err)
+{
+    struct replica_status member;
+
+    replica_status(rpc_door(call)->replica, &member);
+    if (member.damaged)
+        return "ALARM CORRUPT";
+    return !err ? NULL : member.leader ? qfs_strerror(err) : "RAFT NO LEADER";
+}
+
+static void health_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
+{
+    const char *reason = illness(call, err);
+    char text[192];
+
+    (void)request;
+    snprintf(text, sizeof text, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason ? "false" : "true",
+             reason ? reason : "");
+    rpc_reply_page(call, reason ? 503 : 200, text);
+}
+
+static void ready_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
+{
+    const char *reason = illness(call, err);
+    char text[192];
+
+    (void)request;
+    snprintf(text, sizeof text, "%s\n", reason ? reason : "ok");
+    rpc_reply_page(call, reason ? 503 : 200, text);
+}
+
+/* A probe has little patience, so a member that knows of no leader says so at once. */
+static void probe(struct rpc_call *call, ask_answered answered)
+{
+    if (replica_writable(rpc_door(call)->replica) == QE_TIMEDOUT)
+        answered(call, NULL, QE_TIMEDOUT);
+    else
+        ask_barrier(call, NULL, answered);
+}
+
+static void health(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    (void)request;
+    probe(call, health_now);
+}
+
+static void ready(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    (void)request;
+    probe(call, ready_now);
+}
+
+static void live(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    (void)request;
+    rpc_reply_page(call, 200, "ok\n");
+}
+
+const struct rpc_method admin_pages[] = {
+    {.path = "/version", .flags = RPC_PAGE | RPC_ANONYMOUS | RPC_UNCOUNTED, .message = version},
+    {.path = "/health", .flags = RPC_PAGE | RPC_ANONYMOUS, .message = health},
+    {.path = "/readyz", .flags = RPC_PAGE | RPC_ANONYMOUS, .message = ready},
+    {.path = "/livez", .flags = RPC_PAGE | RPC_ANONYMOUS | RPC_UNCOUNTED, .message = live},
+    {0},
+};

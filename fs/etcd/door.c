@@ -1,0 +1,264 @@
+/* The life of the door, and the turns of its thread. */
+#include "fs/etcd/door.h"
+
+#include <endian.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/etcd/admin/admin.h"
+#include "fs/etcd/keys/keyspace.h"
+#include "fs/etcd/who/who.h"
+#include "fs/etcd/wire/wire.h"
+#include "fs/etcd/workers.h"
+#include "store/base/log.h"
+
+#define SECOND INT64_C(1000000000)
+enum { COMPLAINTS_BURST = 20 };
+
+struct life {
+    struct door door;
+    struct door_mail stop;
+    pthread_t thread;
+    bool runs, has_keyspace;
+
+    pthread_mutex_t lock; /* for the rest */
+    bool hears_changes;
+    struct door_stats stats;
+};
+
+static struct life *life_of(struct door *door)
+{
+    return DOOR_OWNER(door, struct life, door);
+}
+
+void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHeader *out)
+{
+    *out = (Etcdserverpb__ResponseHeader)ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    out->cluster_id = door->cluster;
+    out->member_id = door->member;
+    out->revision = revision;
+    out->raft_term = replica_term(door->replica);
+}
+
+void door_complain(struct door *door, const char *format, ...)
+{
+    const int64_t now = door_loop_now(door->loop);
+    char line[512];
+    va_list ap;
+
+    if (door->quiet_until_ns > now + COMPLAINTS_BURST * SECOND)
+        return;
+    door->quiet_until_ns = (door->quiet_until_ns > now ? door->quiet_until_ns : now) + SECOND;
+    va_start(ap, format);
+    vsnprintf(line, sizeof line, format, ap);
+    va_end(ap);
+    log_warn("etcd", "%s", line);
+}
+
+void door_changed(struct door *door)
+{
+    if (!door)
+        return;
+    pthread_mutex_lock(&life_of(door)->lock);
+    if (life_of(door)->hears_changes)
+        keyspace_changed(door);
+    pthread_mutex_unlock(&life_of(door)->lock);
+}
+
+static void hear_changes(struct life *life, bool on)
+{
+    pthread_mutex_lock(&life->lock);
+    life->hears_changes = on;
+    pthread_mutex_unlock(&life->lock);
+}
+
+void door_stats(struct door *door, struct door_stats *out)
+{
+    *out = (struct door_stats){0};
+    if (!door)
+        return;
+    pthread_mutex_lock(&life_of(door)->lock);
+    *out = life_of(door)->stats;
+    pthread_mutex_unlock(&life_of(door)->lock);
+}
+
+/* ---- The thread ---- */
+
+static void take_turn(struct life *life, bool at_once)
+{
+    struct door *door = &life->door;
+
+    door_loop_wait(door->loop, at_once || wire_has_work(door->wire));
+    replica_hold();
+    door_loop_handle(door->loop);
+    wire_attend(door->wire);
+    keyspace_turn_ends(door);
+    replica_release(door->replica);
+    wire_flush(door->wire);
+    if (!pthread_mutex_trylock(&life->lock)) { /* else the next turn or tick does it */
+        wire_stats(door->wire, &life->stats);
+        pthread_mutex_unlock(&life->lock);
+    }
+}
+
+static void begin_to_stop(struct door_mail *mail)
+{
+    struct door *door = &DOOR_OWNER(mail, struct life, stop)->door;
+
+    atomic_store(&door->closing, true);
+    wire_end_calls(door->wire);
+    keyspace_closing(door);
+}
+
+static bool is_done(struct door *door)
+{
+    return atomic_load(&door->closing) && wire_idle(door->wire) && !workers_busy(door->readers) &&
+           !workers_busy(door->passwords) && !workers_busy(door->snapshots) && keyspace_idle(door);
+}
+
+static void *door_main(void *data)
+{
+    struct life *life = data;
+
+    take_turn(life, true);
+    while (!is_done(&life->door))
+        take_turn(life, false);
+    wire_hang_up(life->door.wire);
+    return NULL;
+}
+
+/* ---- Starting and stopping ---- */
+
+static int add_services(struct door *door)
+{
+    const struct rpc_method *const own[] = {admin_methods, admin_member_methods,
+                                            admin_pages,   admin_snapshot_methods,
+                                            who_methods,   NULL};
+    int err = wire_add_methods(door->wire, keyspace_methods);
+
+    return err ? err : wire_add_methods(door->wire, own);
+}
+
+static int start_workers(struct door *door)
+{
+    int err = workers_start(door, "qfs-etcd-read", WORKERS_MAX, &door->readers);
+
+    if (!err)
+        err = workers_start(door, "qfs-etcd-crypt", 1, &door->passwords);
+    return err ? err : workers_start(door, "qfs-etcd-copy", 1, &door->snapshots);
+}
+
+int door_start(struct door *door, struct replica *replica, struct buf *why)
+{
+    struct replica_status status;
+    struct life *life;
+    int err;
+
+    if (!door)
+        return 0;
+    life = life_of(door);
+    replica_status(replica, &status);
+    door->replica = replica;
+    door->member = status.member;
+    memcpy(&door->cluster, status.cluster_id, sizeof door->cluster);
+    door->cluster = be64toh(door->cluster); /* in hex it reads as the beginning of the id */
+    err = wire_listen(door->wire, why);
+    if (!err)
+        err = admin_advertise(door, why);
+    if (!err)
+        err = replica_reader(replica, &door->reader);
+    if (!err)
+        err = start_workers(door);
+    if (!err)
+        err = keyspace_open(door);
+    if (err)
+        return err;
+    life->has_keyspace = true;
+    hear_changes(life, true);
+    door_changed(door); /* for what came in between */
+    if (pthread_create(&life->thread, NULL, door_main, life))
+        return QE_NOMEM;
+    life->runs = true;
+    pthread_setname_np(life->thread, "qfs-etcd");
+    log_info("etcd", "listens at \"%s\"", door->opt->etcd);
+    return 0;
+}
+
+void door_stop(struct door *door)
+{
+    struct life *life;
+
+    if (!door)
+        return;
+    life = life_of(door);
+    if (life->runs) {
+        door_loop_post(door->loop, &life->stop);
+        pthread_join(life->thread, NULL);
+    }
+    wire_stop_listening(door->wire);
+    hear_changes(life, false);
+    if (life->has_keyspace)
+        keyspace_close(door);
+    workers_stop(door->snapshots);
+    workers_stop(door->passwords);
+    workers_stop(door->readers);
+    if (door->reader)
+        store_reader_close(door->reader);
+}
+
+int door_make(const struct fs_options *opt, struct door **out, struct buf *why)
+{
+    struct life *life;
+    struct door *door;
+    int err;
+
+    *out = NULL;
+    if (!opts_has_door(opt))
+        return 0;
+    life = calloc(1, sizeof *life);
+    if (!life)
+        return QE_NOMEM;
+    pthread_mutex_init(&life->lock, NULL);
+    life->stop.run = begin_to_stop;
+    door = &life->door;
+    door->opt = opt;
+    door->timeout_ms = opt->timeout_ms;
+    door->read_only = opt->read_only;
+    err = door_loop_open(&door->loop);
+    if (!err)
+        err = who_open(door, why);
+    if (!err)
+        err = wire_make(door, why);
+    if (!err)
+        err = add_services(door);
+    if (err && !why->len)
+        buf_printf(why, "cannot serve etcd's API: %s", qfs_strerror(err));
+    if (err)
+        door_free(door);
+    else
+        *out = door;
+    return err;
+}
+
+void door_free(struct door *door)
+{
+    if (!door)
+        return;
+    wire_destroy(door->wire);
+    who_close(door->who);
+    door_loop_close(door->loop);
+    pthread_mutex_destroy(&life_of(door)->lock);
+    free(life_of(door));
+}
+
+int door_check(const struct fs_options *opt, struct buf *why)
+{
+    struct door *door;
+    int err = door_make(opt, &door, why);
+
+    door_free(door);
+    return err;
+}

@@ -1,0 +1,178 @@
+/* Clients, and the groups that this machine gives to its users. */
+#include <ctype.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/etcd/who/who_parts.h"
+#include "fs/etcd/wire/wire.h"
+
+#define ACCOUNT_LASTS_NS INT64_C(10000000000)
+enum { NOGROUP = 65534, ENTRY_SIZE = 16384 };
+
+struct groups {
+    gid_t gid, *list; /* the list is owned */
+    size_t n;
+};
+
+struct lookup {
+    struct door_job job;
+    struct door *door;
+    struct client *client;
+    struct groups groups;
+};
+
+static bool set_groups(struct client *client, uint32_t gid, const uint32_t *groups, size_t n)
+{
+    uint32_t *all = malloc((n + 1) * sizeof *all);
+
+    if (!all)
+        return false;
+    free((void *)client->is.groups);
+    client->is.gid = all[0] = gid;
+    client->is.groups = all;
+    client->is.n_groups = 1;
+    for (size_t i = 0; i < n; i++)
+        if (groups[i] != gid)
+            all[client->is.n_groups++] = groups[i];
+    return true;
+}
+
+struct client *client_new(const struct who *who, uint32_t uid, uint32_t gid, const uint32_t *groups,
+                          size_t n_groups)
+{
+    struct client *client = calloc(1, sizeof *client);
+
+    if (!client || !set_groups(client, gid, groups, n_groups)) {
+        free(client);
+        return NULL;
+    }
+    client->refs = 1;
+    client->is.uid = uid;
+    client->is.privileged = uid == 0 || uid == who->own_uid;
+    return client;
+}
+
+struct client *client_ref(struct client *client)
+{
+    client->refs++;
+    return client;
+}
+
+void client_unref(struct client *client)
+{
+    if (!client || --client->refs)
+        return;
+    free((void *)client->is.groups);
+    free(client);
+}
+
+/* A user that the machine does not know has no group of its own. This may wait for a directory
+ * service. */
+static void look_up_groups(uint32_t uid, struct groups *out)
+{
+    struct passwd entry, *found = NULL;
+    char text[ENTRY_SIZE];
+    int n = 0;
+
+    *out = (struct groups){.gid = uid == geteuid() ? getegid() : NOGROUP};
+    if (getpwuid_r(uid, &entry, text, sizeof text, &found) || !found)
+        return;
+    out->gid = entry.pw_gid;
+    getgrouplist(entry.pw_name, entry.pw_gid, &(gid_t){0}, &n);
+    out->list = calloc((size_t)n + 1, sizeof *out->list);
+    if (out->list && getgrouplist(entry.pw_name, entry.pw_gid, out->list, &n) >= 0)
+        out->n = (size_t)n;
+}
+
+static bool take_number(const char **text, uint32_t *out)
+{
+    char *end;
+    const unsigned long long n = strtoull(*text, &end, 10);
+    const bool ok = isdigit((unsigned char)**text) && n < UINT32_MAX;
+
+    *text = end;
+    *out = (uint32_t)n;
+    return ok;
+}
+
+int client_of_setting(const struct who *who, const char *text, struct client **out)
+{
+    struct passwd entry, *found = NULL;
+    struct groups groups = {0};
+    char memory[ENTRY_SIZE];
+    const char *rest = text;
+    uint32_t uid;
+    const bool number = take_number(&rest, &uid);
+
+    if (number && *rest == ':') {
+        rest++;
+        if (!take_number(&rest, &groups.gid) || *rest)
+            return QE_NOENT;
+    } else if (number && !*rest) {
+        look_up_groups(uid, &groups);
+    } else if (!getpwnam_r(text, &entry, memory, sizeof memory, &found) && found) {
+        uid = entry.pw_uid;
+        look_up_groups(uid, &groups);
+    } else {
+        return QE_NOENT;
+    }
+    *out = client_new(who, uid, groups.gid, groups.list, groups.n);
+    free(groups.list);
+    return *out ? 0 : QE_NOMEM;
+}
+
+static void lookup_run(struct door_job *job, struct store_reader *reader)
+{
+    struct lookup *lookup = DOOR_OWNER(job, struct lookup, job);
+
+    (void)reader;
+    look_up_groups(lookup->client->is.uid, &lookup->groups);
+}
+
+static void lookup_done(struct door_job *job)
+{
+    struct lookup *lookup = DOOR_OWNER(job, struct lookup, job);
+
+    if (!set_groups(lookup->client, lookup->groups.gid, lookup->groups.list, lookup->groups.n))
+        door_complain(lookup->door, "user %u gets no groups: out of memory",
+                      lookup->client->is.uid);
+    lookup->client->incomplete = false;
+    wire_review(lookup->door->wire);
+    client_unref(lookup->client);
+    free(lookup->groups.list);
+    free(lookup);
+}
+
+struct client *client_of_account(struct door *door, uint32_t uid)
+{
+    const int64_t now = door_loop_now(door->loop);
+    struct account *accounts = door->who->accounts, *oldest = accounts;
+    struct lookup *lookup;
+    struct client *client;
+
+    for (size_t i = 0; i < ACCOUNTS_KEPT; i++) {
+        client = accounts[i].client;
+        if (client && client->is.uid == uid &&
+            (client->incomplete || now - accounts[i].since_ns < ACCOUNT_LASTS_NS))
+            return client_ref(client);
+        if (accounts[i].since_ns < oldest->since_ns)
+            oldest = &accounts[i];
+    }
+    lookup = calloc(1, sizeof *lookup);
+    client = lookup ? client_new(door->who, uid, NOGROUP, NULL, 0) : NULL;
+    if (!client) {
+        free(lookup);
+        return NULL;
+    }
+    client->incomplete = true;
+    client_unref(oldest->client);
+    *oldest = (struct account){client_ref(client), now};
+    *lookup = (struct lookup){.job = {.run = lookup_run, .done = lookup_done},
+                              .door = door,
+                              .client = client_ref(client)};
+    door_work(door, &lookup->job);
+    return client;
+}

@@ -1,0 +1,156 @@
+/* What the kernel tells about the other end of a connection. */
+#include <errno.h>
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/etcd/who/who_parts.h"
+
+struct endpoint { /* an IPv4 address is that, also if the socket shows it as one of IPv6 */
+    uint8_t family;
+    uint16_t port;
+    uint32_t address[4];
+};
+
+static struct endpoint endpoint_of(const struct sockaddr *address)
+{
+    struct endpoint end = {.family = AF_INET};
+    struct sockaddr_in6 six;
+    struct sockaddr_in four;
+
+    if (address->sa_family == AF_INET) {
+        memcpy(&four, address, sizeof four);
+        end.port = four.sin_port;
+        end.address[0] = four.sin_addr.s_addr;
+        return end;
+    }
+    memcpy(&six, address, sizeof six);
+    end.port = six.sin6_port;
+    if (IN6_IS_ADDR_V4MAPPED(&six.sin6_addr)) {
+        end.address[0] = six.sin6_addr.s6_addr32[3];
+    } else {
+        end.family = AF_INET6;
+        memcpy(end.address, &six.sin6_addr, sizeof end.address);
+    }
+    return end;
+}
+
+bool who_is_loopback(const struct sockaddr *address)
+{
+    const struct endpoint end = endpoint_of(address);
+
+    if (end.family == AF_INET)
+        return ntohl(end.address[0]) >> 24 == IN_LOOPBACKNET;
+    return !memcmp(end.address, &in6addr_loopback, sizeof end.address);
+}
+
+/* The kernel answers inside send. Only an established socket with an inode counts: one that was
+ * closed shows uid 0, and its request can still be read. */
+static bool owner_of_peer(struct who *who, int fd, const struct sockaddr *peer, uint32_t *uid)
+{
+    struct {
+        struct nlmsghdr head;
+        struct inet_diag_req_v2 body;
+    } ask = {{sizeof ask, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, ++who->diag_sequence, 0}, {0}};
+    struct {
+        struct nlmsghdr head;
+        struct inet_diag_msg body;
+    } answer;
+    struct sockaddr_storage own = {0};
+    struct sockaddr_nl sender = {0};
+    struct endpoint from = endpoint_of(peer), to;
+    ssize_t n;
+
+    if (getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof own}))
+        return false;
+    to = endpoint_of((struct sockaddr *)&own);
+    ask.body =
+        (struct inet_diag_req_v2){.sdiag_family = from.family,
+                                  .sdiag_protocol = IPPROTO_TCP,
+                                  .idiag_states = 1 << TCP_ESTABLISHED,
+                                  .id = {.idiag_sport = from.port,
+                                         .idiag_dport = to.port,
+                                         .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}};
+    memcpy(ask.body.id.idiag_src, from.address, sizeof from.address);
+    memcpy(ask.body.id.idiag_dst, to.address, sizeof to.address);
+    if (send(who->diag, &ask, sizeof ask, 0) != sizeof ask)
+        return false;
+    do
+        n = recvfrom(who->diag, &answer, sizeof answer, 0, (struct sockaddr *)&sender,
+                     &(socklen_t){sizeof sender});
+    while (n >= (ssize_t)sizeof answer.head &&
+           (sender.nl_pid != 0 || answer.head.nlmsg_seq != who->diag_sequence));
+    if (n != sizeof answer || answer.head.nlmsg_type != SOCK_DIAG_BY_FAMILY ||
+        answer.body.idiag_state != TCP_ESTABLISHED || !answer.body.idiag_inode)
+        return false;
+    *uid = answer.body.idiag_uid;
+    return true;
+}
+
+/* As the mount: without allow_other it is for its own user. Root could become that user anyway. */
+static bool lets_in(const struct door *door, uint32_t uid, struct caller *out)
+{
+    out->forbidden = !door->opt->allow_other && uid != 0 && uid != door->who->own_uid;
+    out->lacks = out->forbidden
+                     ? "other users need the option allow_other, or a name in .etcd-users"
+                     : "out of memory";
+    return !out->forbidden;
+}
+
+static void connects_locally(struct door *door, int fd, struct caller *out)
+{
+    struct ucred peer;
+    socklen_t size = 0;
+    gid_t *groups;
+
+    snprintf(out->from, sizeof out->from, "a client of the Unix socket");
+    out->lacks = "the kernel does not tell its user and groups";
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) ||
+        (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &size) && errno != ERANGE))
+        return;
+    snprintf(out->from, sizeof out->from, "process %d of user %u", peer.pid, peer.uid);
+    if (!lets_in(door, peer.uid, out))
+        return;
+    groups = malloc(size + 1);
+    if (groups && !getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size))
+        out->by_socket = client_new(door->who, peer.uid, peer.gid, groups, size / sizeof *groups);
+    if (out->by_socket)
+        out->by_socket->is.pid = peer.pid;
+    free(groups);
+}
+
+void who_connects(struct door *door, int fd, struct caller *out)
+{
+    struct sockaddr_storage storage = {0};
+    struct sockaddr *peer = (struct sockaddr *)&storage;
+    socklen_t len = sizeof storage;
+    char host[INET6_ADDRSTRLEN + 1] = "?";
+    uint32_t uid;
+
+    if (getpeername(fd, peer, &len)) {
+        snprintf(out->from, sizeof out->from, "a client");
+        out->lacks = "it has closed its socket";
+        return;
+    }
+    if (peer->sa_family == AF_UNIX) {
+        connects_locally(door, fd, out);
+        return;
+    }
+    getnameinfo(peer, len, host, sizeof host, NULL, 0, NI_NUMERICHOST);
+    snprintf(out->from, sizeof out->from, "a client at %s", host);
+    if (door->who->etcd_user)
+        out->by_socket = client_ref(door->who->etcd_user);
+    else if (!who_is_loopback(peer))
+        out->lacks = "it needs a password or a certificate with a name in .etcd-users, or this "
+                     "member needs the setting etcd-user";
+    else if (!owner_of_peer(door->who, fd, peer, &uid))
+        out->lacks = "the kernel does not tell who owns its socket; etcd-user would say who it is";
+    else if (lets_in(door, uid, out))
+        out->by_socket = client_of_account(door, uid);
+}

@@ -1,0 +1,300 @@
+/* The output of a call: its messages and its outcome, as gRPC or as JSON. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/etcd/wire/wire_parts.h"
+
+enum { GRPC_PREFIX = 5 };
+
+size_t rpc_unsent(const struct rpc_call *call)
+{
+    return call->out.len;
+}
+
+size_t rpc_unsent_all(const struct door *door)
+{
+    return door->wire->unsent;
+}
+
+const char *call_content_type(const struct rpc_call *call)
+{
+    if (call->body == BODY_GRPC)
+        return "application/grpc";
+    return call->plain_text ? "text/plain; charset=utf-8" : "application/json";
+}
+
+bool call_take_output(struct rpc_call *call, size_t len, struct buf *out)
+{
+    if (!len)
+        return true;
+    if (buf_reserve(out, len))
+        return false;
+    queue_take(&call->out, len, out->data + out->len);
+    out->len += len;
+    call->out_since_ns = door_loop_now(call->wire->door->loop);
+    limits_count_unsent(call->conn, 0, len);
+    if (!call->out.len && !call->ended && (call->held || call->method->drained)) {
+        call->drained = true;
+        call_wake(call);
+    }
+    return true;
+}
+
+void call_drop_output(struct rpc_call *call)
+{
+    limits_count_unsent(call->conn, 0, call->out.len);
+    queue_take(&call->out, call->out.len, NULL);
+}
+
+/* The queue has grown from `before`. If not all of a message went in, the client must see none. */
+static void appended(struct rpc_call *call, size_t before, bool ok)
+{
+    if (!before)
+        call->out_since_ns = door_loop_now(call->wire->door->loop);
+    call->has_sent = true;
+    limits_count_unsent(call->conn, call->out.len - before, 0);
+    if (!ok)
+        conn_kill(call->conn);
+}
+
+/* Takes `text`. */
+static void append_text(struct rpc_call *call, struct buf *text, bool ok)
+{
+    const size_t before = call->out.len;
+    char size[24];
+
+    if (call->chunked)
+        ok = ok &&
+             queue_append(&call->out, size,
+                          (size_t)snprintf(size, sizeof size, "%zx\r\n", text->len)) &&
+             !buf_append(text, "\r\n", 2);
+    appended(call, before, ok && queue_adopt(&call->out, text));
+    buf_fini(text);
+}
+
+static void append_json(struct rpc_call *call, const struct buf *message)
+{
+    const bool stream = call->method->flags & RPC_STREAMS_OUT;
+    struct buf text = {0};
+    int err = buf_reserve(&text, message->len + message->len / 2 + 256);
+
+    if (!err && stream)
+        err = buf_printf(&text, "{\"result\":");
+    if (!err)
+        err = json_from_wire(call->method->response, message->data, message->len, &text);
+    assert(err != QE_INVAL);
+    if (!err && stream)
+        err = buf_append(&text, "}\n", 2);
+    append_text(call, &text, !err);
+}
+
+/* Appends the prefix of a message, and `room` more bytes, whose address is returned. */
+static uint8_t *append_prefix(struct rpc_call *call, size_t len, size_t room)
+{
+    uint8_t *to = len > UINT32_MAX ? NULL : queue_extend(&call->out, GRPC_PREFIX + room);
+
+    if (!to)
+        return NULL;
+    to[0] = 0;
+    for (int i = 0; i < 4; i++)
+        to[1 + i] = (uint8_t)(len >> (24 - 8 * i));
+    return to + GRPC_PREFIX;
+}
+
+static bool may_send(struct rpc_call *call)
+{
+    assert(call_is_served(call));
+    if (!call->ended && !limits_allow_answer(call)) {
+        call->wire->stats.refused_total++;
+        call_abort(call, RPC_UNAVAILABLE, TEXT_TIMED_OUT); /* it may have written */
+    }
+    return !call->ended;
+}
+
+static void append_encoded(struct rpc_call *call, struct buf *bytes)
+{
+    const size_t before = call->out.len;
+
+    if (call->body == BODY_JSON)
+        append_json(call, bytes);
+    else
+        appended(call, before,
+                 append_prefix(call, bytes->len, 0) && queue_adopt(&call->out, bytes));
+}
+
+static void append_message(struct rpc_call *call, const ProtobufCMessage *response)
+{
+    const size_t before = call->out.len, len = protobuf_c_message_get_packed_size(response);
+    struct buf bytes = {0};
+    uint8_t *to;
+
+    assert(response->descriptor == call->method->response);
+    if (call->body == BODY_GRPC) {
+        to = append_prefix(call, len, len);
+        if (to)
+            protobuf_c_message_pack(response, to);
+        appended(call, before, to);
+    } else if (buf_reserve(&bytes, len + 1)) {
+        conn_kill(call->conn);
+    } else {
+        bytes.len = protobuf_c_message_pack(response, bytes.data);
+        append_json(call, &bytes);
+        buf_fini(&bytes);
+    }
+}
+
+void rpc_send(struct rpc_call *call, const ProtobufCMessage *response)
+{
+    if (!may_send(call))
+        return;
+    append_message(call, response);
+    call->conn->protocol->has_output(call);
+}
+
+void rpc_send_encoded(struct rpc_call *call, struct buf *bytes)
+{
+    if (may_send(call)) {
+        append_encoded(call, bytes);
+        call->conn->protocol->has_output(call);
+    }
+    buf_fini(bytes);
+}
+
+void rpc_reply(struct rpc_call *call, const ProtobufCMessage *response)
+{
+    if (may_send(call))
+        append_message(call, response);
+    rpc_finish(call, RPC_OK, NULL);
+}
+
+void rpc_reply_encoded(struct rpc_call *call, struct buf *bytes)
+{
+    if (may_send(call))
+        append_encoded(call, bytes);
+    buf_fini(bytes);
+    rpc_finish(call, RPC_OK, NULL);
+}
+
+void rpc_reply_page(struct rpc_call *call, int http_status, const char *text)
+{
+    const size_t before = call->out.len;
+
+    if (may_send(call)) {
+        call->http_status = http_status;
+        call->plain_text = *text != '{';
+        appended(call, before, queue_append(&call->out, text, strlen(text)));
+    }
+    rpc_finish(call, RPC_OK, NULL);
+}
+
+/* ---- The outcome ---- */
+
+static int http_status_of(enum rpc_code code)
+{
+    switch (code) {
+    case RPC_INVALID_ARGUMENT:
+    case RPC_FAILED_PRECONDITION:
+    case RPC_OUT_OF_RANGE:
+        return 400;
+    case RPC_UNAUTHENTICATED:
+        return 401;
+    case RPC_PERMISSION_DENIED:
+        return 403;
+    case RPC_NOT_FOUND:
+        return 404;
+    case RPC_RESOURCE_EXHAUSTED:
+        return 429;
+    case RPC_UNIMPLEMENTED:
+        return 501;
+    case RPC_UNAVAILABLE:
+        return 503;
+    default:
+        return 500;
+    }
+}
+
+static void append_json_error(struct rpc_call *call, const char *text)
+{
+    struct buf json = {0};
+    const bool failed = buf_printf(&json, "{\"error\":") || json_quote(text, strlen(text), &json) ||
+                        buf_printf(&json, ",\"code\":%d,\"message\":", (int)call->code) ||
+                        json_quote(text, strlen(text), &json) ||
+                        buf_printf(&json, call->has_sent ? "}\n" : "}");
+
+    if (!call->has_sent) {
+        call->http_status = http_status_of(call->code);
+        call->chunked = false;
+    }
+    append_text(call, &json, !failed);
+}
+
+/* gRPC's trailer has all but printable ASCII as %XX. */
+static char *percent_encoded(const char *text)
+{
+    char *encoded = malloc(3 * strlen(text) + 1), *to = encoded;
+
+    if (!encoded)
+        return NULL;
+    for (const unsigned char *c = (const unsigned char *)text; *c; c++) {
+        if (*c < ' ' || *c > '~' || *c == '%')
+            to += sprintf(to, "%%%02X", *c);
+        else
+            *to++ = (char)*c;
+    }
+    *to = 0;
+    return encoded;
+}
+
+void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
+{
+    if (call->ended)
+        return;
+    call->ended = true;
+    call->code = code;
+    door_timer_stop(call->wire->door->loop, &call->deadline);
+    if (!call->out.len)
+        call->out_since_ns = door_loop_now(call->wire->door->loop);
+    if (code != RPC_OK) {
+        call->wire->stats.failed_total++;
+        if (call->body == BODY_JSON)
+            append_json_error(call, text ? text : "");
+        else if (text)
+            call->text = percent_encoded(text);
+    }
+    if (call->in.len && !call->started)
+        call_wake(call); /* to give its input back */
+    call->conn->protocol->has_output(call);
+}
+
+void rpc_fail(struct rpc_call *call, int err)
+{
+    char text[128];
+
+    switch (err) {
+    case QE_TIMEDOUT:
+        rpc_finish(call, RPC_UNAVAILABLE, TEXT_TIMED_OUT);
+        break;
+    case QE_SHUTDOWN:
+        rpc_finish(call, RPC_UNAVAILABLE, TEXT_STOPPED);
+        break;
+    case QE_ACCES:
+        rpc_finish(call, RPC_PERMISSION_DENIED, "etcdserver: permission denied");
+        break;
+    case QE_NOSPC:
+    case QE_DISKFULL:
+        rpc_finish(call, RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded");
+        break;
+    case QE_NOMEM:
+    case QE_BUSY:
+        rpc_finish(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
+        break;
+    case QE_CORRUPT:
+        rpc_finish(call, RPC_DATA_LOSS, "etcdserver: corrupt cluster");
+        break;
+    default:
+        snprintf(text, sizeof text, "quorumfs: %s", qfs_strerror(err));
+        rpc_finish(call, RPC_FAILED_PRECONDITION, text);
+    }
+}

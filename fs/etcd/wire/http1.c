@@ -1,0 +1,313 @@
+/* HTTP/1.1, by libhttp-parser. A connection has one call at a time. The parser pauses behind a
+ * request until its response is written. */
+#include <ctype.h>
+#include <http_parser.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "fs/etcd/wire/wire_parts.h"
+
+enum {
+    NAME_MAX_LEN = 32,        /* no header that we know has a longer name */
+    PIPELINED_MAX = 16 << 10, /* of later requests; beyond it the client has to send them again */
+};
+
+struct http1 {
+    http_parser parser;
+    struct request_head head;
+    /* The header that is being read. What is too long is cut. */
+    char name[NAME_MAX_LEN], value[WIRE_TOKEN_MAX + 1];
+    size_t name_len, value_len;
+    bool in_value;
+
+    struct rpc_call *call; /* NULL between requests, and when the response is written */
+    bool expects_continue;
+    bool complete;     /* the request has ended, and the parser is paused */
+    bool last;         /* the connection ends behind this response */
+    bool no_body;      /* the request was HEAD */
+    const char *fault; /* what is wrong with the HTTP itself */
+    struct buf later;  /* what came behind the request */
+};
+
+static struct http1 *state_of(const http_parser *parser)
+{
+    return ((struct conn *)parser->data)->state;
+}
+
+/* ---- Receiving ---- */
+
+static void collect(char *to, size_t *len, size_t max, const char *text, size_t n)
+{
+    n = n < max - *len ? n : max - *len;
+    memcpy(to + *len, text, n);
+    *len += n;
+}
+
+static void end_header(struct http1 *h1)
+{
+    if (!h1->in_value)
+        return;
+    for (size_t i = 0; i < h1->name_len; i++)
+        h1->name[i] = (char)tolower((unsigned char)h1->name[i]);
+    while (h1->value_len && isblank((unsigned char)h1->value[h1->value_len - 1]))
+        h1->value_len--;
+    if (h1->name_len == 6 && !memcmp(h1->name, "expect", 6))
+        h1->expects_continue = true;
+    head_add(&h1->head, h1->name, h1->name_len, h1->value, h1->value_len);
+    h1->name_len = h1->value_len = 0;
+    h1->in_value = false;
+}
+
+static int on_begin(http_parser *parser)
+{
+    struct http1 *h1 = state_of(parser);
+
+    conn_await_head(parser->data, true);
+    head_begin(&h1->head);
+    h1->name_len = h1->value_len = 0;
+    collect(h1->name, &h1->name_len, sizeof h1->name, ":path", 5); /* the URL is its value */
+    h1->expects_continue = false;
+    return 0;
+}
+
+static int on_name(http_parser *parser, const char *text, size_t len)
+{
+    struct http1 *h1 = state_of(parser);
+
+    end_header(h1);
+    collect(h1->name, &h1->name_len, sizeof h1->name, text, len);
+    return 0;
+}
+
+static int on_value(http_parser *parser, const char *text, size_t len)
+{
+    struct http1 *h1 = state_of(parser);
+
+    h1->in_value = true;
+    collect(h1->value, &h1->value_len, sizeof h1->value, text, len);
+    return 0;
+}
+
+static int on_head_end(http_parser *parser)
+{
+    struct conn *conn = parser->data;
+    struct http1 *h1 = conn->state;
+    const bool old = parser->http_major < 1 || (parser->http_major == 1 && !parser->http_minor);
+    struct rpc_call *call;
+
+    end_header(h1);
+    conn_await_head(conn, false);
+    parser->upgrade = 0; /* the offer of another protocol is ignored */
+    h1->head.verb = parser->method == HTTP_POST  ? VERB_POST
+                    : parser->method == HTTP_GET ? VERB_GET
+                                                 : VERB_OTHER;
+    h1->head.grpc = false;
+    h1->no_body = parser->method == HTTP_HEAD;
+    h1->last = old || !http_should_keep_alive(parser);
+    call = h1->call = call_new(conn);
+    if (!call)
+        return -1;
+    route_call(call, &h1->head);
+    call->chunked = !old && !call->ended && call->method->flags & RPC_STREAMS_OUT;
+    if (h1->expects_continue) {
+        h1->last |= call->ended; /* nobody knows whether the body will come */
+        conn_touch(conn);
+    }
+    return 0;
+}
+
+static int on_body(http_parser *parser, const char *data, size_t len)
+{
+    struct http1 *h1 = state_of(parser);
+
+    if (h1->call)
+        call_received(h1->call, (const uint8_t *)data, len);
+    return 0;
+}
+
+static int on_end(http_parser *parser)
+{
+    struct http1 *h1 = state_of(parser);
+
+    h1->expects_continue = false;
+    if (!h1->call) { /* it was answered before its end */
+        conn_await_head(parser->data, false);
+        return 0;
+    }
+    h1->complete = true;
+    http_parser_pause(parser, 1);
+    call_input_ends(h1->call);
+    return 0;
+}
+
+static void parse(struct conn *conn, const uint8_t *data, size_t len)
+{
+    static const http_parser_settings settings = {
+        .on_message_begin = on_begin,
+        .on_url = on_value,
+        .on_header_field = on_name,
+        .on_header_value = on_value,
+        .on_headers_complete = on_head_end,
+        .on_body = on_body,
+        .on_message_complete = on_end,
+    };
+    struct http1 *h1 = conn->state;
+    const size_t n =
+        h1->complete ? 0 : http_parser_execute(&h1->parser, &settings, (const char *)data, len);
+
+    if (h1->complete) {
+        if (!h1->last &&
+            (h1->later.len + len - n > PIPELINED_MAX || buf_append(&h1->later, data + n, len - n)))
+            h1->last = true;
+    } else if (HTTP_PARSER_ERRNO(&h1->parser) != HPE_OK) {
+        h1->fault = http_errno_description(HTTP_PARSER_ERRNO(&h1->parser));
+        conn->wire->stats.refused_total++;
+        conn_touch(conn);
+    }
+}
+
+static void http1_received(struct conn *conn, const uint8_t *data, size_t len)
+{
+    struct http1 *h1 = conn->state;
+
+    if (!h1->fault)
+        parse(conn, data, len);
+    if (h1->call && h1->call->held && !h1->complete) {
+        conn->deaf = true;
+        conn_touch(conn);
+    }
+}
+
+static void http1_wants_input(struct rpc_call *call)
+{
+    if (!call->conn->deaf)
+        return;
+    call->conn->deaf = false;
+    conn_touch(call->conn);
+}
+
+/* ---- Sending ---- */
+
+static int put_head(const struct http1 *h1, struct rpc_call *call, struct buf *out)
+{
+    const bool stream = !call->ended || call->chunked;
+    char length[48] = "";
+
+    if (!stream)
+        snprintf(length, sizeof length, "Content-Length: %zu\r\n", call->out.len);
+    call->responded = true;
+    return buf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s\r\n", call->http_status,
+                      http_status_str((enum http_status)call->http_status), call_content_type(call),
+                      call->chunked ? "Transfer-Encoding: chunked\r\n" : length,
+                      h1->last ? "Connection: close\r\n" : "");
+}
+
+static void put_fault(struct conn *conn, struct buf *out)
+{
+    const struct http1 *h1 = conn->state;
+    char text[192];
+
+    snprintf(text, sizeof text, "quorumfs: the request is no HTTP: %s\n", h1->fault);
+    if (!h1->call || !h1->call->responded)
+        buf_printf(out,
+                   "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %zu\r\n"
+                   "Connection: close\r\n\r\n%s",
+                   strlen(text), text);
+    conn->ending = true;
+}
+
+/* The response is written. */
+static void next_request(struct conn *conn)
+{
+    struct http1 *h1 = conn->state;
+    struct buf later = h1->later;
+
+    call_detach(h1->call);
+    h1->call = NULL;
+    conn->deaf = false;
+    conn->ending = h1->last;
+    if (h1->last)
+        return;
+    if (!h1->complete) { /* the rest of its body is skipped */
+        conn_await_head(conn, true);
+        return;
+    }
+    h1->complete = false;
+    h1->later = (struct buf){0};
+    http_parser_pause(&h1->parser, 0);
+    if (later.len)
+        parse(conn, later.data, later.len);
+    buf_fini(&later);
+}
+
+static void http1_produce(struct conn *conn, struct buf *out)
+{
+    struct http1 *h1 = conn->state;
+    struct rpc_call *call = h1->call;
+    int err = 0;
+
+    if (h1->fault)
+        put_fault(conn, out);
+    if (h1->fault || !call)
+        return;
+    if (h1->expects_continue && !call->ended && !call->responded)
+        err = buf_printf(out, "HTTP/1.1 100 Continue\r\n\r\n");
+    h1->expects_continue = false;
+    if (!err && !call->responded && (call->ended || call->out.len))
+        err = put_head(h1, call, out);
+    if (h1->no_body)
+        call_drop_output(call);
+    if (!err && !call_take_output(
+                    call, call->out.len < WIRE_WRITE_SIZE ? call->out.len : WIRE_WRITE_SIZE, out))
+        err = QE_NOMEM;
+    if (!err && call->ended && !call->out.len && call->chunked)
+        err = buf_append(out, "0\r\n\r\n", 5);
+    if (err)
+        conn_kill(conn);
+    else if (call->ended && !call->out.len)
+        next_request(conn);
+}
+
+static void http1_has_output(struct rpc_call *call)
+{
+    conn_touch(call->conn);
+}
+
+static void http1_reset(struct rpc_call *call)
+{
+    conn_kill(call->conn);
+}
+
+/* ---- Life ---- */
+
+static bool http1_open(struct conn *conn)
+{
+    struct http1 *h1 = conn->state = calloc(1, sizeof *h1);
+
+    if (!h1)
+        return false;
+    http_parser_init(&h1->parser, HTTP_REQUEST);
+    h1->parser.data = conn;
+    return true;
+}
+
+static void http1_close(struct conn *conn)
+{
+    struct http1 *h1 = conn->state;
+
+    if (h1)
+        buf_fini(&h1->later);
+    free(h1);
+}
+
+const struct protocol http1_protocol = {
+    .open = http1_open,
+    .received = http1_received,
+    .produce = http1_produce,
+    .close = http1_close,
+    .has_output = http1_has_output,
+    .wants_input = http1_wants_input,
+    .reset = http1_reset,
+};

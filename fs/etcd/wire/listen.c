@@ -1,0 +1,257 @@
+/* The sockets at which the door listens. */
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "fs/etcd/wire/wire_parts.h"
+#include "fs/settings/url.h"
+
+enum {
+    ACCEPTS_PER_TURN = 16,
+    REST_MS = 100, /* after accept has failed for lack of descriptors or memory */
+    KEEPALIVE_IDLE_S = 60,
+    KEEPALIVE_INTERVAL_S = 15,
+    KEEPALIVE_PROBES = 4,
+};
+
+struct listener {
+    struct door_socket socket;
+    struct door_timer rest;
+    struct wire *wire;
+    struct url url;
+    struct sockaddr_storage address;
+    socklen_t address_len;
+};
+
+/* ---- Addresses ---- */
+
+static int add_listener(struct wire *wire, const struct url *url, const void *address,
+                        socklen_t len)
+{
+    struct listener *all;
+
+    for (size_t i = 0; i < wire->n_listeners; i++)
+        if (wire->listeners[i].url.scheme == url->scheme && wire->listeners[i].address_len == len &&
+            !memcmp(&wire->listeners[i].address, address, len))
+            return 0;
+    all = realloc(wire->listeners, (wire->n_listeners + 1) * sizeof *all);
+    if (!all)
+        return QE_NOMEM;
+    wire->listeners = all;
+    all[wire->n_listeners] =
+        (struct listener){.socket.fd = -1, .wire = wire, .url = *url, .address_len = len};
+    memcpy(&all[wire->n_listeners++].address, address, len);
+    return 0;
+}
+
+static int resolve_unix(struct wire *wire, const struct url *url, struct buf *why)
+{
+    const char *mountpoint = wire->door->opt->mountpoint;
+    const size_t n = mountpoint ? strlen(mountpoint) : 0;
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+    if (n && !strncmp(url->host, mountpoint, n) && url->host[n] == '/') {
+        buf_printf(why, "the socket \"%s\" would be hidden by the mount: give etcd another path",
+                   url->host);
+        return QE_INVAL;
+    }
+    memcpy(address.sun_path, url->host, strnlen(url->host, sizeof address.sun_path - 1));
+    return add_listener(wire, url, &address, sizeof address);
+}
+
+static int resolve_tcp(struct wire *wire, const struct url *url, struct buf *why)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
+    struct addrinfo *all;
+    int err = getaddrinfo(url->host, url->port, &hints, &all);
+
+    if (err) {
+        buf_printf(why, "cannot listen at \"%s\": %s", url->text, gai_strerror(err));
+        return QE_INVAL;
+    }
+    for (const struct addrinfo *one = all; one && !err; one = one->ai_next) {
+        if (url->scheme == URL_HTTP && !wire->door->opt->etcd_insecure &&
+            !who_is_loopback(one->ai_addr)) {
+            buf_printf(
+                why,
+                "\"%s\" can be reached from other machines, and has no TLS: use https, or set "
+                "etcd-insecure = yes",
+                url->text);
+            err = QE_PERM;
+        } else {
+            err = add_listener(wire, url, one->ai_addr, one->ai_addrlen);
+        }
+    }
+    freeaddrinfo(all);
+    return err;
+}
+
+int listeners_resolve(struct wire *wire, struct buf *why)
+{
+    const char *list = wire->door->opt->etcd;
+    struct url url;
+    int err = 0;
+
+    while (!err && !url_next(&list, &url)) {
+        err = url.scheme == URL_UNIX ? resolve_unix(wire, &url, why) : resolve_tcp(wire, &url, why);
+        if (!err && url.scheme == URL_HTTPS && !wire->tls)
+            err = tls_server_open(wire, why);
+    }
+    return err;
+}
+
+/* ---- Accepting ---- */
+
+static void rested(struct door_timer *timer)
+{
+    struct listener *listener = DOOR_OWNER(timer, struct listener, rest);
+    struct door_loop *loop = listener->wire->door->loop;
+
+    if (door_loop_watch(loop, &listener->socket, EPOLLIN))
+        door_timer_start(loop, timer, REST_MS);
+}
+
+static void accept_some(struct door_socket *socket, uint32_t events)
+{
+    struct listener *listener = DOOR_OWNER(socket, struct listener, socket);
+    struct door *door = listener->wire->door;
+
+    (void)events;
+    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+        const int fd = accept4(socket->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+        if (fd >= 0) {
+            conn_accept(listener->wire, fd, listener->url.scheme == URL_HTTPS);
+            continue;
+        }
+        if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+            door_complain(door, "cannot accept a client at \"%s\": %s", listener->url.text,
+                          strerror(errno));
+            door_loop_watch(door->loop, socket, 0);
+            door_timer_start(door->loop, &listener->rest, REST_MS);
+        }
+        return;
+    }
+}
+
+/* ---- Listening ---- */
+
+/* A socket that nobody listens at was left by a daemon that died. */
+static void remove_stale_socket(const struct listener *listener)
+{
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct stat st;
+
+    if (fd < 0)
+        return;
+    if (!lstat(listener->url.host, &st) && S_ISSOCK(st.st_mode) &&
+        connect(fd, (const struct sockaddr *)&listener->address, listener->address_len) &&
+        errno == ECONNREFUSED)
+        unlink(listener->url.host);
+    close(fd);
+}
+
+static void set_option(int fd, int level, int name, int value)
+{
+    (void)setsockopt(fd, level, name, &value, sizeof value);
+}
+
+static bool has_ipv4_twin(const struct listener *listener)
+{
+    const struct wire *wire = listener->wire;
+
+    for (size_t i = 0; i < wire->n_listeners; i++)
+        if (wire->listeners[i].address.ss_family == AF_INET &&
+            !strcmp(wire->listeners[i].url.port, listener->url.port))
+            return true;
+    return false;
+}
+
+/* Connections inherit these. Keepalives end the watches of a machine that has vanished. */
+static void set_tcp_options(const struct listener *listener, int fd)
+{
+    set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+    set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+    if (listener->address.ss_family == AF_INET6)
+        set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, has_ipv4_twin(listener));
+}
+
+/* 0 or an errno. */
+static int open_listener(struct listener *listener)
+{
+    const bool local = listener->url.scheme == URL_UNIX;
+    const int fd =
+        socket(listener->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd < 0)
+        return errno;
+    if (local)
+        remove_stale_socket(listener);
+    else
+        set_tcp_options(listener, fd);
+    if (bind(fd, (const struct sockaddr *)&listener->address, listener->address_len)) {
+        const int failure = errno;
+
+        close(fd);
+        return failure;
+    }
+    listener->socket = (struct door_socket){.ready = accept_some, .fd = fd};
+    listener->rest.fire = rested;
+    if ((local && chmod(listener->url.host, 0666)) || listen(fd, SOMAXCONN) ||
+        door_loop_watch(listener->wire->door->loop, &listener->socket, EPOLLIN))
+        return errno;
+    return 0;
+}
+
+/* Whether another address of the same URL listens, or is still to be tried. */
+static bool has_alternative(const struct wire *wire, size_t failed)
+{
+    for (size_t i = 0; i < wire->n_listeners; i++)
+        if ((i > failed || wire->listeners[i].socket.fd >= 0) &&
+            !strcmp(wire->listeners[i].url.text, wire->listeners[failed].url.text))
+            return true;
+    return false;
+}
+
+int wire_listen(struct wire *wire, struct buf *why)
+{
+    for (size_t i = 0; i < wire->n_listeners; i++) {
+        const int failure = open_listener(&wire->listeners[i]);
+
+        /* A name may have an address that this machine lacks, as localhost has without IPv6. */
+        if (!failure ||
+            ((failure == EADDRNOTAVAIL || failure == EAFNOSUPPORT) && has_alternative(wire, i)))
+            continue;
+        buf_printf(why, "cannot listen at \"%s\": %s", wire->listeners[i].url.text,
+                   strerror(failure));
+        return QE_IO;
+    }
+    return 0;
+}
+
+void wire_stop_listening(struct wire *wire)
+{
+    for (size_t i = 0; i < wire->n_listeners; i++) {
+        struct listener *listener = &wire->listeners[i];
+
+        if (listener->socket.fd < 0)
+            continue;
+        door_timer_stop(wire->door->loop, &listener->rest);
+        door_loop_watch(wire->door->loop, &listener->socket, 0);
+        if (listener->url.scheme == URL_UNIX)
+            unlink(listener->url.host);
+        close(listener->socket.fd);
+        listener->socket.fd = -1;
+    }
+}

@@ -1,0 +1,99 @@
+#include "fs/etcd/wire/queue.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    PIECE_MIN = 472, /* with its head 512 bytes */
+    PIECE_MAX = 64 << 10,
+    ADOPT_MIN = 2048,
+};
+
+struct queue_piece {
+    struct queue_piece *next;
+    uint8_t *data; /* `room`, or a buffer that was taken over */
+    size_t pos, len, cap;
+    uint8_t room[];
+};
+
+static struct queue_piece *add_piece(struct queue *queue, size_t cap)
+{
+    struct queue_piece *piece = malloc(sizeof *piece + cap);
+
+    if (!piece)
+        return NULL;
+    *piece = (struct queue_piece){.data = piece->room, .cap = cap};
+    *(queue->last ? &queue->last->next : &queue->first) = piece;
+    queue->last = piece;
+    return piece;
+}
+
+uint8_t *queue_extend(struct queue *queue, size_t len)
+{
+    struct queue_piece *piece = queue->last;
+
+    assert(len);
+    if (!piece || piece->cap - piece->len < len) {
+        /* Pieces grow while short messages follow each other. */
+        size_t cap = piece && piece->data == piece->room ? 2 * piece->cap : PIECE_MIN;
+
+        cap = cap < PIECE_MAX ? cap : PIECE_MAX;
+        piece = add_piece(queue, cap > len ? cap : len);
+        if (!piece)
+            return NULL;
+    }
+    piece->len += len;
+    queue->len += len;
+    return piece->data + piece->len - len;
+}
+
+bool queue_append(struct queue *queue, const void *data, size_t len)
+{
+    uint8_t *to = len ? queue_extend(queue, len) : NULL;
+
+    if (to)
+        memcpy(to, data, len);
+    return to || !len;
+}
+
+bool queue_adopt(struct queue *queue, struct buf *bytes)
+{
+    struct queue_piece *piece = bytes->len < ADOPT_MIN ? NULL : add_piece(queue, 0);
+    bool ok = piece || queue_append(queue, bytes->data, bytes->len);
+
+    if (piece) {
+        piece->data = bytes->data;
+        piece->len = bytes->len;
+        piece->cap = bytes->cap;
+        queue->len += bytes->len;
+        *bytes = (struct buf){0};
+    }
+    buf_fini(bytes);
+    return ok;
+}
+
+void queue_take(struct queue *queue, size_t len, uint8_t *to)
+{
+    assert(len <= queue->len);
+    queue->len -= len;
+    while (len) {
+        struct queue_piece *piece = queue->first;
+        size_t n = piece->len - piece->pos < len ? piece->len - piece->pos : len;
+
+        if (to) {
+            memcpy(to, piece->data + piece->pos, n);
+            to += n;
+        }
+        piece->pos += n;
+        len -= n;
+        if (piece->pos < piece->len)
+            break;
+        queue->first = piece->next;
+        if (!queue->first)
+            queue->last = NULL;
+        if (piece->data != piece->room)
+            free(piece->data);
+        free(piece);
+    }
+}

@@ -1,0 +1,236 @@
+/* From the headers of a request to its method and its client. */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#define HASH_NONFATAL_OOM 1
+#include <uthash.h>
+
+#include "fs/etcd/wire/wire_parts.h"
+
+struct route {
+    const char *path; /* that of gRPC or a page begins with a slash; that of JSON does not */
+    const struct rpc_method *method;
+    UT_hash_handle hh;
+};
+
+/* ---- Headers ---- */
+
+static bool is(const char *text, size_t len, const char *word)
+{
+    return len == strlen(word) && !memcmp(text, word, len);
+}
+
+static bool begins(const char *text, size_t len, const char *word)
+{
+    return len >= strlen(word) && !strncasecmp(text, word, strlen(word));
+}
+
+/* What is not printable ASCII becomes a question mark. It is in no path or token. */
+static void copy_printable(char *to, size_t max, const char *text, size_t len)
+{
+    len = len < max ? len : max;
+    for (size_t i = 0; i < len; i++)
+        to[i] = (char)(text[i] < ' ' || text[i] > '~' ? '?' : text[i]);
+    to[len] = 0;
+}
+
+/* Up to eight digits and a unit. -1: it is something else. */
+static int64_t timeout_ms(const char *text, size_t len)
+{
+    static const char units[] = "HMSmun";
+    static const int64_t times[] = {3600000, 60000, 1000, 1, 1, 1};
+    static const int64_t parts[] = {1, 1, 1, 1, 1000, 1000000};
+    const char *unit = len >= 2 && len <= 9 && text[len - 1] ? strchr(units, text[len - 1]) : NULL;
+    int64_t n = 0;
+
+    if (!unit)
+        return -1;
+    for (size_t i = 0; i < len - 1; i++) {
+        if (!isdigit((unsigned char)text[i]))
+            return -1;
+        n = n * 10 + (text[i] - '0');
+    }
+    return (n * times[unit - units] + parts[unit - units] - 1) / parts[unit - units];
+}
+
+void head_begin(struct request_head *head)
+{
+    head->verb = VERB_OTHER;
+    head->path[0] = head->token[0] = 0;
+    head->grpc = head->origin = head->needs_leader = false;
+    head->timeout_ms = -1;
+}
+
+void head_add(struct request_head *head, const char *name, size_t name_len, const char *value,
+              size_t len)
+{
+    static const char metadata[] = "grpc-metadata-", bearer[] = "bearer ";
+
+    if (begins(name, name_len, metadata)) { /* as the gateway passes it on */
+        name += sizeof metadata - 1;
+        name_len -= sizeof metadata - 1;
+    }
+    if (is(name, name_len, ":path")) {
+        const char *query = memchr(value, '?', len);
+
+        copy_printable(head->path, WIRE_PATH_MAX, value, query ? (size_t)(query - value) : len);
+    } else if (is(name, name_len, ":method")) {
+        head->verb = is(value, len, "POST")  ? VERB_POST
+                     : is(value, len, "GET") ? VERB_GET
+                                             : VERB_OTHER;
+    } else if (is(name, name_len, "content-type")) {
+        head->grpc = begins(value, len, "application/grpc");
+    } else if (is(name, name_len, "grpc-timeout")) {
+        head->timeout_ms = timeout_ms(value, len);
+    } else if (is(name, name_len, "hasleader")) {
+        head->needs_leader = is(value, len, "true");
+    } else if (is(name, name_len, "origin")) {
+        head->origin = true;
+    } else if (is(name, name_len, "token") || is(name, name_len, "authorization")) {
+        const size_t skip = begins(value, len, bearer) ? sizeof bearer - 1 : 0;
+
+        /* Patroni adds HTTP's basic authentication to its requests. That is no token. */
+        if (!begins(value, len, "basic "))
+            copy_printable(head->token, WIRE_TOKEN_MAX, value + skip, len - skip);
+    }
+}
+
+/* ---- Methods ---- */
+
+static int add_route(struct wire *wire, const char *path, const struct rpc_method *method)
+{
+    struct route *route = calloc(1, sizeof *route);
+
+    if (!route)
+        return QE_NOMEM;
+    route->path = path;
+    route->method = method;
+    HASH_ADD_KEYPTR(hh, wire->routes, path, (unsigned)strlen(path), route);
+    if (route->hh.tbl)
+        return 0;
+    free(route);
+    return QE_NOMEM;
+}
+
+int wire_add_methods(struct wire *wire, const struct rpc_method *const *tables)
+{
+    int err = 0;
+
+    for (; *tables; tables++)
+        for (const struct rpc_method *method = *tables; !err && method->path; method++) {
+            err = add_route(wire, method->path, method);
+            for (size_t i = 0; !err && i < 2 && method->json_paths[i]; i++)
+                err = add_route(wire, method->json_paths[i], method);
+        }
+    return err;
+}
+
+void routes_free(struct wire *wire)
+{
+    struct route *route = wire->routes, *next;
+
+    HASH_CLEAR(hh, wire->routes);
+    for (; route; route = next) {
+        next = route->hh.next;
+        free(route);
+    }
+}
+
+/* What stands behind the version in a path of the gateway, or NULL. */
+static const char *json_path(const char *path)
+{
+    static const char *const versions[] = {"/v3/", "/v3beta/", "/v3alpha/"};
+
+    for (size_t i = 0; i < sizeof versions / sizeof *versions; i++)
+        if (!strncmp(path, versions[i], strlen(versions[i])) && path[strlen(versions[i])] != '/')
+            return path + strlen(versions[i]);
+    return NULL;
+}
+
+static const struct rpc_method *find_method(struct wire *wire, const struct request_head *head)
+{
+    const bool page = !head->grpc && head->verb == VERB_GET;
+    const char *path = head->grpc || page ? head->path : json_path(head->path);
+    struct route *route = NULL;
+
+    if (path && *head->path == '/' && (page || head->verb == VERB_POST))
+        HASH_FIND(hh, wire->routes, path, (unsigned)strlen(path), route);
+    return route && page == !!(route->method->flags & RPC_PAGE) ? route->method : NULL;
+}
+
+static void refuse_unknown(struct rpc_call *call, const struct request_head *head)
+{
+    static const struct {
+        const char *word, *way;
+    } ways[] = {
+        {"member", "members are added by quorumfs init --join, and changed in .quorum/members"},
+        {"auth", "users are lines of the file .etcd-users, and the owners and modes of files say "
+                 "what they may do"},
+        {"downgrade", ".quorum/config/level says which releases can be members"},
+        {"/metrics", "the metrics are in .quorum/metrics"},
+        {"/v2", "only version 3 of etcd's API is served"},
+    };
+    const bool api = head->grpc || json_path(head->path);
+    const char *way = api && head->verb != VERB_POST
+                          ? "calls are made with POST"
+                          : "the manual lists the calls of etcd that are";
+    char text[384];
+
+    for (size_t i = 0; i < sizeof ways / sizeof *ways; i++)
+        if ((!api || head->verb == VERB_POST) && strcasestr(head->path, ways[i].word))
+            way = ways[i].way;
+    snprintf(text, sizeof text, "quorumfs: \"%s\" is not served: %s", head->path, way);
+    call_end(call, api ? RPC_UNIMPLEMENTED : RPC_NOT_FOUND, text);
+}
+
+/* ---- Clients ---- */
+
+static void refuse(struct rpc_call *call, enum rpc_code code, const char *text)
+{
+    call->wire->stats.refused_total++;
+    call_end(call, code, text);
+}
+
+/* False: the call has ended. */
+static bool find_client(struct rpc_call *call, const char *token)
+{
+    struct door *door = call->wire->door;
+    struct conn *conn = call->conn;
+    const struct refusal *refusal = who_calls(door, &conn->caller, token, &call->client);
+
+    if (refusal) {
+        refuse(call, refusal->code, refusal->text);
+    } else if (!conn_admit(conn)) {
+        door_complain(door, "refused %s: there are %zu connections already", conn->caller.from,
+                      call->wire->limits.connections);
+        refuse(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
+    }
+    return !call->ended;
+}
+
+void route_call(struct rpc_call *call, const struct request_head *head)
+{
+    struct wire *wire = call->wire;
+
+    call->body = head->grpc ? BODY_GRPC : BODY_JSON;
+    call->method = find_method(wire, head);
+    call->needs_leader = head->needs_leader;
+    if (head->origin) {
+        refuse(call, RPC_FAILED_PRECONDITION,
+               "quorumfs: requests with an Origin header are refused: web pages have no access");
+    } else if (wire->closing) {
+        call_end(call, RPC_UNAVAILABLE, TEXT_STOPPED);
+    } else if (!call->method) {
+        refuse_unknown(call, head);
+    } else if (!(call->method->flags & RPC_ANONYMOUS) && !find_client(call, head->token)) {
+        return;
+    } else if (!limits_allow_call(call->conn)) {
+        refuse(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
+    } else if (head->needs_leader && replica_writable(wire->door->replica) == QE_TIMEDOUT) {
+        call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
+    } else if (head->timeout_ms >= 0) {
+        door_timer_start(wire->door->loop, &call->deadline, head->timeout_ms);
+    }
+}

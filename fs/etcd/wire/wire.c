@@ -1,0 +1,115 @@
+/* The transport as a whole: its life, and what concerns all of its calls. */
+#include <assert.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "fs/etcd/wire/wire_parts.h"
+
+int wire_make(struct door *door, struct buf *why)
+{
+    struct wire *wire = door->wire = calloc(1, sizeof *wire);
+    int err;
+
+    if (!wire)
+        return QE_NOMEM;
+    wire->door = door;
+    wire->ready_end = &wire->ready;
+    limits_init(wire);
+    err = listeners_resolve(wire, why);
+    return err ? err : http2_setup(wire);
+}
+
+void wire_destroy(struct wire *wire)
+{
+    if (!wire)
+        return;
+    assert(!wire->stats.connections && !wire->stats.calls && !wire->request_bytes);
+    free(wire->listeners);
+    tls_server_close(wire->tls);
+    http2_setup_free(wire);
+    routes_free(wire);
+    buf_fini(&wire->out);
+    buf_fini(&wire->sealed);
+    buf_fini(&wire->message);
+    free(wire);
+}
+
+bool wire_has_work(const struct wire *wire)
+{
+    return wire->ready || wire->dirty;
+}
+
+bool wire_idle(const struct wire *wire)
+{
+    return !wire->n_served;
+}
+
+void wire_stats(const struct wire *wire, struct door_stats *out)
+{
+    *out = wire->stats;
+    out->request_bytes = (int64_t)wire->request_bytes;
+    out->unsent_bytes = (int64_t)wire->unsent;
+}
+
+static void each_conn(struct wire *wire, void (*visit)(struct conn *conn))
+{
+    struct conn *conn;
+
+    DL_FOREACH(wire->admitted, conn)
+        visit(conn);
+    DL_FOREACH(wire->strangers, conn)
+        visit(conn);
+}
+
+static void review(struct conn *conn)
+{
+    struct rpc_call *call;
+
+    DL_FOREACH(conn->calls, call) {
+        if (!call->client || call->ended)
+            continue;
+        /* A call that may have written must not be told that nothing happened. */
+        if (call->client->revoked && (!call->started || call->method->flags & RPC_STREAMS_OUT))
+            call_abort(call, who_bad_token.code, who_bad_token.text);
+        else if (call->held)
+            call_wake(call);
+    }
+}
+
+void wire_review(struct wire *wire)
+{
+    each_conn(wire, review);
+}
+
+static void end_calls(struct conn *conn)
+{
+    struct rpc_call *call;
+
+    DL_FOREACH(conn->calls, call) {
+        const bool may_have_written = call->started && !(call->method->flags & RPC_STREAMS_OUT);
+
+        call_abort(call, RPC_UNAVAILABLE, may_have_written ? TEXT_TIMED_OUT : TEXT_STOPPED);
+    }
+    if (conn->protocol && conn->protocol->goodbye && !conn->dead)
+        conn->protocol->goodbye(conn);
+}
+
+void wire_end_calls(struct wire *wire)
+{
+    wire_stop_listening(wire);
+    wire->closing = true;
+    each_conn(wire, end_calls);
+    wire_attend(wire);
+}
+
+void wire_hang_up(struct wire *wire)
+{
+    assert(wire->closing && wire_idle(wire));
+    while (wire_has_work(wire)) { /* nothing is read any more, so this ends */
+        wire_attend(wire);
+        wire_flush(wire);
+    }
+    each_conn(wire, conn_kill);
+    wire_flush(wire);
+    wire_attend(wire);
+}

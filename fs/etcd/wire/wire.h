@@ -1,0 +1,33 @@
+/* The transport, as the door sees it: listeners, connections, and the calls on them. */
+#ifndef QFS_FS_ETCD_WIRE_H
+#define QFS_FS_ETCD_WIRE_H
+
+#include "fs/etcd/door.h"
+#include "fs/etcd/door_parts.h"
+
+/* Makes door->wire. Resolves the addresses and reads the certificates, but does not listen. */
+int wire_make(struct door *door, struct buf *why);
+void wire_destroy(struct wire *wire);
+/* `tables` ends with NULL. 0 or QE_NOMEM. */
+int wire_add_methods(struct wire *wire, const struct rpc_method *const *tables);
+int wire_listen(struct wire *wire, struct buf *why);
+void wire_stop_listening(struct wire *wire);
+
+/* In each turn: runs the callbacks of the calls that have news. */
+void wire_attend(struct wire *wire);
+/* At the end of each turn: writes to the sockets, and closes those that are done. */
+void wire_flush(struct wire *wire);
+/* Whether the next turn must not wait. */
+bool wire_has_work(const struct wire *wire);
+/* Who a client is has changed. Calls that waited for that go on, and those of former users end. */
+void wire_review(struct wire *wire);
+void wire_stats(const struct wire *wire, struct door_stats *out);
+
+/* Stops listening, ends all calls, and tells their services. New calls are refused. */
+void wire_end_calls(struct wire *wire);
+/* Whether no service has a call. */
+bool wire_idle(const struct wire *wire);
+/* Writes what the sockets take at once, and closes them. No service may have a call. */
+void wire_hang_up(struct wire *wire);
+
+#endif

@@ -1,0 +1,234 @@
+/* What the files of the transport share.
+ *
+ * A connection speaks a protocol, HTTP/2 or HTTP/1.1, which carries calls. The body of a call is
+ * gRPC or JSON, whichever protocol carries it. Protocols only collect bytes. Services are called
+ * later, by wire_attend, and connections are freed later still, by wire_flush. So no library is
+ * entered twice, and nothing is freed under its user. */
+#ifndef QFS_FS_ETCD_WIRE_PARTS_H
+#define QFS_FS_ETCD_WIRE_PARTS_H
+
+#include "fs/etcd/who/who.h"
+#include "fs/etcd/wire/json.h"
+#include "fs/etcd/wire/queue.h"
+#include "fs/etcd/wire/unpack.h"
+#include "fs/etcd/wire/wire.h"
+
+#define WIRE_MS INT64_C(1000000)
+enum {
+    WIRE_READ_SIZE = 128 << 10,  /* of one socket in one turn */
+    WIRE_WRITE_SIZE = 256 << 10, /* likewise */
+    WIRE_PATH_MAX = 127,
+    WIRE_TOKEN_MAX = 511,
+};
+
+#define TEXT_TOO_MANY "etcdserver: too many requests"
+#define TEXT_TOO_LARGE "etcdserver: request is too large"
+#define TEXT_NO_LEADER "etcdserver: no leader"
+#define TEXT_TIMED_OUT "etcdserver: request timed out"
+#define TEXT_STOPPED "etcdserver: server stopped"
+
+struct conn;
+
+struct protocol {
+    bool (*open)(struct conn *conn); /* false: out of memory; `close` is called all the same */
+    void (*received)(struct conn *conn, const uint8_t *data, size_t len);
+    /* Appends what is to be sent, about WIRE_WRITE_SIZE at most. */
+    void (*produce)(struct conn *conn, struct buf *out);
+    void (*goodbye)(struct conn *conn); /* the door closes; may be NULL */
+    void (*close)(struct conn *conn);   /* the calls are detached already */
+
+    void (*has_output)(struct rpc_call *call);  /* it has more to send, or has ended */
+    void (*wants_input)(struct rpc_call *call); /* its client may send more */
+    void (*reset)(struct rpc_call *call);       /* drops it with all that is unsent */
+};
+extern const struct protocol http2_protocol, http1_protocol;
+
+struct conn {
+    struct door_socket socket;
+    struct wire *wire;
+    const struct protocol *protocol; /* NULL until the first bytes tell */
+    void *state;                     /* the protocol's */
+    struct tls_session *tls;
+    struct caller caller;
+    uint8_t first[4]; /* the first bytes, while there are too few to tell */
+    size_t n_first;
+
+    struct rpc_call *calls;
+    size_t n_calls;
+    size_t request_bytes;    /* of its calls */
+    size_t unsent;           /* of its calls, and of `pending` */
+    struct buf pending;      /* what the socket has not taken */
+    size_t pending_counted;  /* as much of it is in `unsent` */
+    struct door_timer timer; /* closes it: a handshake takes too long, or nothing is taken */
+    bool awaits_head;        /* the timer runs for a handshake, or the head of a request */
+    bool admitted;           /* it has had a call of a known client */
+    bool holds_calls;        /* some calls wait until less is unsent */
+    bool deaf;               /* the protocol wants no input now */
+    bool ending;             /* it is closed when all is written */
+    bool dead;               /* it is closed at the end of the turn */
+    bool dirty;              /* it is in wire.dirty */
+    struct conn *prev, *next, *next_dirty;
+};
+
+enum call_body { BODY_GRPC, BODY_JSON };
+
+struct rpc_call {
+    struct wire *wire;
+    struct conn *conn; /* NULL: the protocol has let go of it */
+    const struct rpc_method *method;
+    struct client *client;
+    void *data;
+    enum call_body body;
+    bool chunked;      /* HTTP/1.1: each message of a stream is a chunk */
+    bool needs_leader; /* the metadata `hasleader` */
+    struct door_timer deadline;
+
+    struct buf in; /* the request's bytes; those before `in_pos` are used up */
+    size_t in_pos;
+    struct json_split split;
+    struct arena arena;   /* has the unpacked request */
+    size_t request_bytes; /* what `in` and `arena` are counted as */
+    int64_t in_since_ns;  /* when the message began that is not complete */
+    bool in_ended, in_end_told, paused, held;
+
+    struct queue out;
+    int64_t out_since_ns; /* when its client last took something, or had nothing to take */
+    bool has_sent, drained;
+    int http_status;
+    bool plain_text; /* the answer is no JSON */
+    bool ended;      /* towards the client: `code` and `text` are set */
+    enum rpc_code code;
+    char *text;
+
+    bool started;  /* the service has had a message */
+    bool finished; /* the service has ended it */
+    bool canceled, cancel_told;
+    bool queued; /* it is in wire.ready */
+
+    int32_t stream;    /* HTTP/2: its id */
+    size_t unconsumed; /* HTTP/2: bytes for which the client has no new window yet */
+    bool responded;    /* the head of the response is on its way */
+    struct rpc_call *prev, *next, *next_ready;
+};
+
+struct wire_limits {
+    size_t connections; /* that are admitted */
+    size_t sockets;     /* all connections */
+    int64_t handshake_ms, stall_ms, stall_pressed_ms;
+};
+
+struct wire {
+    struct door *door;
+    struct wire_limits limits;
+    struct listener *listeners;
+    size_t n_listeners;
+    struct tls_server *tls;
+    struct route *routes;
+    struct http2_setup *http2;
+
+    struct conn *admitted, *strangers; /* the oldest first */
+    size_t n_admitted;
+    struct conn *dirty;
+    struct rpc_call *ready, **ready_end;
+    size_t n_waiting; /* calls that count as waiting */
+    size_t n_served;  /* calls that a service has */
+    size_t request_bytes, unsent;
+    struct door_stats stats;
+    struct door_timer tick;
+    int64_t swept_ns;
+    bool closing;
+
+    struct buf out, sealed, message; /* for one connection or call at a time */
+    uint8_t in[WIRE_READ_SIZE];
+};
+
+/* ---- listen.c ---- */
+
+int listeners_resolve(struct wire *wire, struct buf *why);
+
+/* ---- conn.c ---- */
+
+/* Takes the socket, also on failure. */
+void conn_accept(struct wire *wire, int fd, bool tls);
+/* The connection has something to write, or its `deaf` or `ending` has changed. */
+void conn_touch(struct conn *conn);
+void conn_kill(struct conn *conn);
+/* While this is on, the client has a few seconds to complete its handshake or request line. */
+void conn_await_head(struct conn *conn, bool on);
+/* False: there are too many connections. */
+bool conn_admit(struct conn *conn);
+/* Hands bytes to the protocol, which the first ones choose. */
+void conn_received(struct conn *conn, const uint8_t *data, size_t len);
+
+/* ---- route.c ---- */
+
+/* What the headers of a request say. */
+struct request_head {
+    enum { VERB_OTHER, VERB_GET, VERB_POST } verb;
+    char path[WIRE_PATH_MAX + 1];   /* a longer one is cut */
+    char token[WIRE_TOKEN_MAX + 1]; /* likewise */
+    bool grpc, origin, needs_leader;
+    int64_t timeout_ms; /* -1: none */
+};
+void head_begin(struct request_head *head);
+/* `name` is in lower case. Method and path come as `:method` and `:path`. */
+void head_add(struct request_head *head, const char *name, size_t name_len, const char *value,
+              size_t len);
+/* Finds the call's method and client, or ends the call with the reason why not. */
+void route_call(struct rpc_call *call, const struct request_head *head);
+void routes_free(struct wire *wire);
+
+/* ---- call.c ---- */
+
+struct rpc_call *call_new(struct conn *conn); /* NULL: out of memory */
+void call_received(struct rpc_call *call, const uint8_t *data, size_t len);
+void call_input_ends(struct rpc_call *call);
+/* wire_attend will look at it. */
+void call_wake(struct rpc_call *call);
+/* Ends the call towards its client, behind what was sent. Its service is told. */
+void call_abort(struct rpc_call *call, enum rpc_code code, const char *text);
+/* The protocol lets go of the call, which may be freed here. Not inside wire_attend. */
+void call_detach(struct rpc_call *call);
+bool call_is_served(const struct rpc_call *call);
+
+/* ---- answer.c ---- */
+
+/* Sets the outcome, and tells the protocol. Only the first one counts. */
+void call_end(struct rpc_call *call, enum rpc_code code, const char *text);
+/* Moves so many bytes of the call's output to `out`. False: out of memory. */
+bool call_take_output(struct rpc_call *call, size_t len, struct buf *out);
+void call_drop_output(struct rpc_call *call);
+const char *call_content_type(const struct rpc_call *call);
+
+/* ---- limits.c ---- */
+
+void limits_init(struct wire *wire);
+void limits_begin_ticks(struct wire *wire);
+bool limits_allow_message(const struct wire *wire, size_t len);
+bool limits_allow_call(const struct conn *conn);
+/* Counts what the call's request takes now. False: that is too much. */
+bool limits_count_request(struct rpc_call *call, size_t bytes);
+/* Whether a service may get the first message of this call. */
+bool limits_allow_start(const struct rpc_call *call);
+/* Whether its messages have to wait, since its client takes too few answers. */
+bool limits_hold_back(const struct rpc_call *call);
+bool limits_allow_answer(const struct rpc_call *call);
+void limits_count_unsent(struct conn *conn, size_t more, size_t less);
+
+/* ---- http2.c ---- */
+
+int http2_setup(struct wire *wire);
+void http2_setup_free(struct wire *wire);
+
+/* ---- tls.c ---- */
+
+int tls_server_open(struct wire *wire, struct buf *why);
+void tls_server_close(struct tls_server *server);
+bool tls_begin(struct conn *conn);
+void tls_end(struct conn *conn);
+/* Decrypts, for conn_received. What TLS itself has to answer is appended to conn->pending. */
+void tls_received(struct conn *conn, const uint8_t *data, size_t len);
+/* Appends the records for `plain`; with `last`, the end of TLS, too. False: it has failed. */
+bool tls_seal(struct conn *conn, const struct buf *plain, bool last, struct buf *out);
+
+#endif

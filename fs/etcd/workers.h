@@ -1,0 +1,17 @@
+/* Threads that run the jobs which take too long for the loop. Each has a reader of its own. */
+#ifndef QFS_FS_ETCD_WORKERS_H
+#define QFS_FS_ETCD_WORKERS_H
+
+#include "fs/etcd/door_parts.h"
+
+enum { WORKERS_MAX = 2 };
+
+/* `name` is for the threads. On an error `*out` still has to be stopped. */
+int workers_start(struct door *door, const char *name, unsigned n, struct workers_pool **out);
+/* No job may be left. NULL is fine. */
+void workers_stop(struct workers_pool *pool);
+void workers_add(struct workers_pool *pool, struct door_job *job);
+/* The jobs whose `done` has not run yet. */
+size_t workers_busy(const struct workers_pool *pool);
+
+#endif

@@ -1,0 +1,9 @@
+# etcd's API, with real clients and with clients that misbehave.
+set(QFS_ETCD_TESTS
+    door)
+
+if(TARGET quorumfs)
+    foreach(subject IN LISTS QFS_ETCD_TESTS)
+        qfs_bats_test(etcd/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats etcd 600)
+    endforeach()
+endif()

@@ -1,0 +1,69 @@
+#!/usr/bin/env bats
+# The door of one member: where it listens, and the calls that are not about keys.
+
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+
+setup_file() { door_file; }
+teardown_file() { unmount_file; }
+setup() { enter_test; }
+teardown() { leave_test; }
+
+has() { [[ $1 == *"$2"* ]] || fail "expected '$2' in '$1'"; }
+
+@test "Status tells the version, the leader and the revision" {
+    local said
+    put f one
+    said=$(ctl endpoint status -w fields)
+    has "$said" '"Version" : "3.6.0"'
+    has "$said" '"Leader" : 1'
+    has "$said" "\"Revision\" : $(rev)"$'\n'
+    has "$(ctl member list)" "1, started, member1, , http://$ETCD, false"
+}
+
+@test "the pages for health checks answer over HTTP/1.0, 1.1 and 2" {
+    local version
+    for version in --http1.0 --http1.1 --http2 --http2-prior-knowledge; do
+        has "$(get /version $version)" '"etcdserver":"3.6.0","etcdcluster":"3.6.0"'
+        same "health" "$(get '/health?exclude=NOSPACE' $version)" '{"health":"true","reason":""}'
+    done
+    same readyz "$(get /readyz)" ok
+    same livez "$(get /livez)" ok
+}
+
+@test "a call that is not served names our way" {
+    fails_with "Unimplemented desc = quorumfs: \"/etcdserverpb.Cluster/MemberRemove\" is not served" \
+        ctl member remove 5
+    fails_with "lines of the file .etcd-users" ctl role list
+    has "$(post auth/user/add '{}' -w ' %{http_code}')" '"code":12,'
+    has "$(get /metrics -w ' %{http_code}')" '.quorum/metrics"} 404'
+    has "$(get /v3/maintenance/status)" 'calls are made with POST'
+}
+
+@test "a web page has no access" {
+    has "$(post maintenance/status '' -H 'Origin: http://localhost')" 'Origin header are refused'
+}
+
+@test "the hash follows the tree, and only the newest revision has one" {
+    local before
+    before=$(ctl endpoint hashkv)
+    same "the hash, asked again" "$(ctl endpoint hashkv --rev "$(rev)")" "$before"
+    put f one
+    [ "$(ctl endpoint hashkv)" != "$before" ]
+    fails_with "only the newest revision" ctl endpoint hashkv --rev 1
+    fails_with "future revision" ctl endpoint hashkv --rev 1000000
+    has "$(ctl defrag)" Finished
+}
+
+@test "a full quota is an alarm while it lasts" {
+    same alarms "$(ctl alarm list)" ""
+    echo 1M >"$MNT/.quorum/config/quota"
+    head -c 1040000 /dev/zero >big
+    same alarms "$(ctl alarm list)" "memberID:1 alarm:NOSPACE "
+    ctl alarm disarm
+    has "$(ctl endpoint status)" "disk is full"
+    rm big
+    same alarms "$(ctl alarm list)" ""
+    echo 2G >"$MNT/.quorum/config/quota"
+}

@@ -1,0 +1,61 @@
+# shellcheck shell=bash
+# Members that serve etcd's API on free ports of loopback. Loaded behind harness and cluster:
+#
+#     setup_file() { door_file; }            # as mount_file; $ETCD is HOST:PORT of its door
+#     setup_file() { door_cluster_file 3; }  # as cluster_file; $E1, $E2, $E3; $ETCD is $E1
+#
+# A member that is started again has the same door. ETCD=$E2 ctl ... talks to another member.
+
+# The interpreter that has Debian's modules.
+export DEBIAN_PYTHON=/usr/bin/python3
+
+door_port() {
+    local port
+    port=$(next_ports)
+    until port_is_free "$port"; do port=$((port + 1)); done
+    echo "$port"
+}
+
+door_file() { # door_file [OPTION of mount...]
+    root_file || return 1
+    ETCD=127.0.0.1:$(door_port)
+    export ETCD QUORUMFS_ETCD=http://$ETCD
+    daemon_start "$@"
+}
+
+door_cluster_file() { # door_cluster_file N [OPTION of init...]
+    local id
+    export CLUSTER_SIZE=$1
+    root_file || return 1
+    allow_coming_and_going
+    cluster_init "${@:2}" || return 1
+    for id in $(members); do
+        ETCD=127.0.0.1:$(door_port)
+        export "E$id=$ETCD"
+        echo "etcd = http://$ETCD" >>"$QFS_ROOT/d$id/quorumfs.conf"
+    done
+    export ETCD=$E1
+    # shellcheck disable=SC2119 # all of them
+    members_start && wait_all_serve
+}
+
+# ctl ARGUMENT...: etcdctl. $AS is a command that runs it as another user.
+ctl() {
+    # shellcheck disable=SC2086 # $AS has words
+    within 60 ${AS:-} etcdctl --endpoints "$ETCD" --dial-timeout 60s --command-timeout 60s "$@" 3>&-
+}
+
+# as_user UID COMMAND...: ctl, post or get as that user, with the group of the same number.
+as_user() { AS="setpriv --reuid=$1 --regid=$1 --clear-groups" "${@:2}"; }
+
+# get PATH [OPTION of curl...]: prints the body.
+get() {
+    # shellcheck disable=SC2086 # $AS has words
+    within 60 ${AS:-} curl -q --silent --show-error --noproxy '*' "${@:2}" "$ETCD$1" 3>&-
+}
+
+# post CALL JSON [OPTION of curl...]: a call of the JSON gateway, like kv/range. Prints the body.
+post() { get "/v3/$1" --data-binary "$2" "${@:3}"; }
+
+# door_metric NAME: quorumfs_etcd_NAME of the member at $MNT.
+door_metric() { sed -n "s/^quorumfs_etcd_$1 //p" "$MNT/.quorum/metrics"; }
