@@ -1,8 +1,11 @@
 add_library(qfs_fs STATIC
     hash.c
+    member.c
     mount.c
     ops.c
+    serve.c
     cmd/below.c
+    cmd/checksum.c
     cmd/cmdline.c
     cmd/daemon.c
     cmd/help.c

@@ -16,6 +16,7 @@
 #include "fs/cmd/survey.h"
 #include "fs/etcd/door.h"
 #include "fs/mount.h"
+#include "fs/serve.h"
 #include "fs/settings/opts.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
@@ -204,6 +205,46 @@ static int run_mount(struct fs_options *o, struct buf *why)
     return status;
 }
 
+/* ---- quorumfs serve ---------------------------------------------------------------------------------------------------------- */
+
+static int prepare_serve(struct fs_options *o, struct buf *why)
+{
+    int status;
+
+    if (preflight_dir(&o->dir, why) || preflight_elsewhere(o->dir, why))
+        return OPTS_EXIT_FAILED;
+    status = opts_load(o, why);
+    if (status)
+        return status;
+    if (!opts_has_door(o)) {
+        free(o->etcd);
+        o->etcd = strdup(SERVE_DEFAULT_URL);
+    }
+    if (!o->etcd || look_at_dir(o, why) || door_check(o, why))
+        return OPTS_EXIT_FAILED;
+    if (o->create && ((*o->listen && replica_may_listen(o->listen, true, why)) || preflight_make_dir(o->dir, why)))
+        return OPTS_EXIT_FAILED;
+    return preflight_writable(o->dir, why) ? OPTS_EXIT_FAILED : 0;
+}
+
+static int run_serve(struct fs_options *o, struct buf *why)
+{
+    struct daemon d = {.pipe = -1};
+    int made = o->create ? preflight_make_parents(o->dir) : 0, status;
+
+    o->foreground = true;
+    status = prepare_serve(o, why);
+    if (status) {
+        preflight_unmake_parents(o->dir, made);
+        return status;
+    }
+    daemon_clean_fds();
+    umask(077);
+    if (o->create && init_cluster(o, why))
+        return OPTS_EXIT_FAILED;
+    return serve_run(o, tell_ready, &d, why);
+}
+
 int main(int argc, char *argv[])
 {
     struct fs_options o;
@@ -219,6 +260,7 @@ int main(int argc, char *argv[])
             break;
         case OPTS_VERSION: printf("quorumfs %s\n", QFS_VERSION); break;
         case OPTS_MOUNT: status = run_mount(&o, &why); break;
+        case OPTS_SERVE: status = run_serve(&o, &why); break;
         case OPTS_INIT: status = run_init(&o, &why); break;
         case OPTS_STATUS: status = survey_run(o.mountpoint, &why); break;
         case OPTS_INVITE: status = invite_run(&o, &why); break;

@@ -22,7 +22,6 @@
 #include "fs/commit/late.h"
 #include "fs/commit/locks.h"
 #include "fs/control/control.h"
-#include "fs/control/majority.h"
 #include "fs/control/tar/unpack.h"
 #include "fs/file/heir.h"
 #include "fs/etcd/door.h"
@@ -35,6 +34,7 @@
 #include "fs/host/kernel.h"
 #include "fs/inotify/replay.h"
 #include "fs/inotify/replayer.h"
+#include "fs/member.h"
 #include "fs/ops.h"
 #include "fs/settings/reach.h"
 #include "fs/stream/feed.h"
@@ -54,7 +54,6 @@ enum {
     HOLD_MAX = 16,        /* requests whose commands and barriers are passed on together */
     BURST_MAX = 64,       /* requests before signals and the rest are looked at */
     REMEMBERED = 16384,   /* inodes, in 4 MB: in a cluster the kernel asks for each name at each call */
-    LOCK_WAIT_MS = 10000, /* for an old process that is about to let go of DIR */
     STOP_LOOK_MS = 100,   /* while stopping, how often the deadline is looked at */
 };
 
@@ -163,44 +162,6 @@ static const struct pending_hooks pending_hooks = {
     .timed_out = replay_timed_out,
 };
 
-static void mount_tell(const struct fs *fs, struct buf *text)
-{
-    if (!fs->opt->foreground)
-        fprintf(stderr, "quorumfs: warning: %s\n", buf_cstr(text));
-}
-
-/* The first of several members is mounted, and usable for what needs no quorum. */
-static void mount_tell_majority(const struct fs *fs)
-{
-    struct replica_member *all;
-    struct buf text = {0};
-    size_t n;
-
-    if (replica_members(fs->replica, &all, &n))
-        return;
-    if (majority_lacks(all, n, fs->member, &text)) {
-        log_info("mount", "%s", buf_cstr(&text));
-        mount_tell(fs, &text);
-    }
-    free(all);
-    buf_fini(&text);
-}
-
-/* Easily done to the first member, which was given its address on the command line when others were to join: it waits for them in vain. Whoever
- * mounts it, and whoever reads its log or health, is told. */
-static void mount_tell_no_network(const struct fs *fs)
-{
-    char address[STORE_ADDRESS_MAX + 1] = "";
-    struct buf text = {0};
-
-    (void)replica_member_address(fs->replica, fs->member, address, sizeof address);
-    buf_printf(&text, "member %u has no network, and the cluster has others: its setting listen is empty; the others look for it at \"%s\"", fs->member,
-               address);
-    log_warn("mount", "%s", buf_cstr(&text));
-    mount_tell(fs, &text);
-    buf_fini(&text);
-}
-
 /* Before the member listens; nobody else uses the options yet. */
 static bool mount_on_listen_wider(void *data, const char *listen, const char *wider)
 {
@@ -214,16 +175,8 @@ static bool mount_on_listen_wider(void *data, const char *listen, const char *wi
 static int signals_open(struct fs *fs)
 {
     struct mount *m = mount_of(fs);
-    sigset_t set;
 
-    signal(SIGPIPE, SIG_IGN);
-    sigemptyset(&set);
-    sigaddset(&set, SIGTERM);
-    sigaddset(&set, SIGINT);
-    sigaddset(&set, SIGHUP);
-    if (sigprocmask(SIG_BLOCK, &set, NULL))
-        return QE_IO;
-    m->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    m->signals = member_signals();
     m->fatal = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     return m->signals < 0 || m->fatal < 0 ? QE_IO : 0;
 }
@@ -305,26 +258,14 @@ static int queue_open(struct fs *fs)
 static int member_open(struct fs *fs)
 {
     struct mount *m = mount_of(fs);
-    const struct fs_options *opt = fs->opt;
-    const struct replica_options options = {
-        .dir = opt->dir, .timeout_ms = opt->timeout_ms, .listen = opt->listen, .advertise = opt->advertise,
-        .insecure = opt->insecure, .tls = {opt->tls_ca, opt->tls_cert, opt->tls_key}, .asks = !opt->reads_leased,
+    struct replica_options options = {
         .listen_wider = mount_on_listen_wider, .data = m,
         .changed = mount_on_changed, .installed = mount_on_installed, .membership = mount_on_membership,
         .leases_gone = mount_on_leases_gone, .locks = mount_on_locks, .lapsed = mount_on_lapsed,
         .fatal = mount_on_fatal};
-    struct replica_status status;
-    int err = replica_start(&options, LOCK_WAIT_MS, &fs->replica, m->why);
+    int err = member_start(fs->opt, &options, &fs->replica, m->why);
 
-    if (err)
-        return err;
-    replica_status(fs->replica, &status);
-    fs->member = status.member;
-    if (status.n_members > 1 && !*opt->listen)
-        mount_tell_no_network(fs);
-    else if (status.n_members > 1 && !status.leader)
-        mount_tell_majority(fs);
-    err = opts_settle_id(fs->opt, status.member, m->why);
+    fs->member = fs->opt->id;
     if (!err)
         err = replica_reader(fs->replica, &fs->reader);
     if (!err)
@@ -585,12 +526,6 @@ static int mount_tick(struct fs *fs)
     return replay_tick(fs, wait_ms);
 }
 
-/* The exit status of a member that has failed. Replica gives the reason as a sentence only. */
-static int status_of_failure(const char *why)
-{
-    return strstr(why, "was removed from the cluster") ? OPTS_EXIT_UNFIT : OPTS_EXIT_FAILED;
-}
-
 /* Returns the exit status. */
 static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
 {
@@ -608,7 +543,7 @@ static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
             return 1;
         if (fds[3].revents) {
             log_error("mount", "the member stops: %s", m->why_fatal);
-            return status_of_failure(m->why_fatal); /* the mount stays, dead: without it programs would write into the directory below */
+            return member_exit_status(0, m->why_fatal); /* the mount stays, dead: without it programs would write into the directory below */
         }
         if (fds[1].revents) {
             pending_woken(fs);
@@ -642,7 +577,7 @@ int mount_run(struct fs_options *opt, void (*ready)(void *data), void *data, str
     if (err) {
         if (!why->len)
             buf_printf(why, "%s", qfs_strerror(err));
-        return err == QE_STALE ? OPTS_EXIT_UNFIT : status_of_failure(buf_cstr(why));
+        return member_exit_status(err, buf_cstr(why));
     }
     log_info("mount", "mounted dir=\"%s\" on=\"%s\"", opt->dir, opt->mountpoint);
     status = mount_loop(m, ready, data);

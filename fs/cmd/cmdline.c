@@ -216,7 +216,7 @@ static int take_short(struct cmdline *c, const char *arg)
     const char *value;
 
     for (const char *p = arg + 1; *p; p++) {
-        if (c->command == OPTS_MOUNT && (*p == 'o' || (m8 && strchr("tN", *p)))) {
+        if ((c->command == OPTS_MOUNT || c->command == OPTS_SERVE) && (*p == 'o' || (m8 && strchr("tN", *p)))) {
             value = option_value(c, p + 1);
             if (!value)
                 return usage(c, "option \"%s\" needs a value; see quorumfs --help", arg);
@@ -276,10 +276,10 @@ static int take_all(struct cmdline *c)
 }
 
 static const struct { const char *name; enum opts_command command; } commands[] = {
-    {"mount", OPTS_MOUNT}, {"init", OPTS_INIT}, {"status", OPTS_STATUS}, {"invite", OPTS_INVITE},
+    {"mount", OPTS_MOUNT}, {"serve", OPTS_SERVE}, {"init", OPTS_INIT}, {"status", OPTS_STATUS}, {"invite", OPTS_INVITE},
     {"check", OPTS_CHECK}, {"help", OPTS_HELP}, {"version", OPTS_VERSION}};
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
-#define COMMANDS "mount, init, status, invite, check, help and version"
+#define COMMANDS "mount, serve, init, status, invite, check, help and version"
 
 static bool find_command(const char *word, enum opts_command *out)
 {

@@ -16,6 +16,11 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "  -o protect   makes MOUNTPOINT immutable, so that nothing is written into it while the member is down\n"
      "  -o           also show-control, ro, allow_other, default_permissions, noexec, noatime, the generic ones of\n"
      "               mount(8), and every NAME=VALUE of the settings below\n"},
+    {OPTS_SERVE, "serve",
+     "quorumfs serve DIR [-o OPT,...] [--NAME VALUE]...\n",
+     "Runs the member of DIR without a mount, and serves etcd's API: at " SERVE_DEFAULT_URL ", unless --etcd says where.\n"
+     "Needs neither FUSE nor root. Stays in the foreground. Makes a cluster of one if DIR is empty or missing.\n"
+     "  -o           nocreate, ro, allow_other, and every NAME=VALUE of the settings below\n"},
     {OPTS_INIT, "init",
      "quorumfs init DIR [--NAME VALUE]...\n"
      "quorumfs init DIR --cluster HOST,HOST,... --key FILE [--id N] [--NAME VALUE]...\n"
@@ -102,7 +107,7 @@ void opts_help(enum opts_command about, struct buf *out)
         if (about == commands[i].command) {
             put_usage(out, commands[i].usage, true);
             buf_printf(out, "\n%s", commands[i].text);
-            if (about == OPTS_MOUNT || about == OPTS_INIT)
+            if (about == OPTS_MOUNT || about == OPTS_SERVE || about == OPTS_INIT)
                 put_settings(out);
             return;
         }

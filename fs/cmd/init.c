@@ -13,12 +13,14 @@
 #include <unistd.h>
 
 #include "fs/cmd/list.h"
+#include "fs/cmd/checksum.h"
 #include "fs/cmd/preflight.h"
 #include "fs/settings/reach.h"
 #include "fs/settings/value.h"
 #include "replica/replica.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "store/base/fds.h"
 #include "store/base/hex.h"
 #include "store/base/log.h"
 
@@ -75,6 +77,33 @@ static bool is_insecure_inherited(const struct fs_options *o)
     return false;
 }
 
+/* Messages name the user's file, not our copy of it. */
+static void rename_in(struct buf *why, const char *copy, const char *name)
+{
+    const char *text = buf_cstr(why), *at = strstr(text, copy);
+    struct buf better = {0};
+
+    if (at && !buf_printf(&better, "%.*s%s%s", (int)(at - text), text, name, at + strlen(copy)))
+        buf_move(why, &better);
+}
+
+/* As replica_init, but `from` may be a snapshot that etcdctl has saved. */
+static int init_from_anything(const struct replica_init *init, struct buf *why)
+{
+    struct replica_init plain = *init;
+    char copy[sizeof FDS_PATH + 16];
+    int fd = -1, err = init->from ? checksum_strip(init->from, init->dir, &fd, why) : 0;
+
+    if (fd < 0)
+        return err ? err : replica_init(init, why);
+    snprintf(copy, sizeof copy, FDS_PATH "%d", fd);
+    plain.from = copy;
+    err = replica_init(&plain, why);
+    rename_in(why, copy, init->from);
+    close(fd);
+    return err;
+}
+
 static int make_cluster(const struct fs_options *o, const struct member_list *l, struct buf *why)
 {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
@@ -94,7 +123,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
         return err;
     init.settings = (const char *const(*)[2])settings;
     init.n_settings = o->n_cluster;
-    err = replica_init(&init, why);
+    err = init_from_anything(&init, why);
     if (!err && l->n)
         tell_member(o, l, cluster_id);
     else if (!err)

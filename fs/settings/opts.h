@@ -11,7 +11,10 @@
 
 #include "store/base/buf.h"
 
-enum opts_command { OPTS_HELP, OPTS_VERSION, OPTS_MOUNT, OPTS_INIT, OPTS_STATUS, OPTS_INVITE, OPTS_CHECK };
+enum opts_command { OPTS_HELP, OPTS_VERSION, OPTS_MOUNT, OPTS_SERVE, OPTS_INIT, OPTS_STATUS, OPTS_INVITE, OPTS_CHECK };
+
+/* Where `quorumfs serve` listens if the setting etcd is empty. */
+#define SERVE_DEFAULT_URL "http://127.0.0.1:2379"
 
 enum opts_protect { OPTS_PROTECT_FSTAB /* if it is mounted by a line of /etc/fstab */, OPTS_PROTECT_YES, OPTS_PROTECT_NO };
 

@@ -10,8 +10,6 @@ teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }
 
-has() { [[ $1 == *"$2"* ]] || fail "expected '$2' in '$1'"; }
-
 @test "Status tells the version, the leader and the revision" {
     local said
     put f one

@@ -39,6 +39,33 @@ door_cluster_file() { # door_cluster_file N [OPTION of init...]
     members_start && wait_all_serve
 }
 
+# serve_start [OPTION...]: `quorumfs serve $DIR` at $ETCD, run by $AS. As with a mount, $MNT.pid,
+# .log and .exit are about it.
+serve_start() {
+    local program=$QUORUMFS
+    [ -z "${AS:-}" ] || { program=$QFS_ROOT/bin/quorumfs && cp -u "$QUORUMFS" "$program"; }
+    rm -f "$MNT.exit" "$MNT.pid"
+    : >"$MNT.log"
+    rm -f "$MNT.log.seen"
+    (
+        set +e
+        # shellcheck disable=SC2086 # $AS has words
+        ${AS:-} "$program" serve "$DIR" --etcd "http://$ETCD" "$@" </dev/null >>"$MNT.log" 2>&1 &
+        echo $! >"$MNT.pid"
+        wait $!
+        echo $? >"$MNT.exit"
+    ) 3>&- >/dev/null 2>&1 &
+    wait_until 20 serves_or_ended
+    [ ! -e "$MNT.exit" ] || fail "it did not start: $(cat "$MNT.log")"
+}
+
+serves_or_ended() { { [ -s "$MNT.pid" ] && grep -q 'serve: serves' "$MNT.log"; } || [ -e "$MNT.exit" ]; }
+
+serve_stop() { kill -TERM "$(daemon_pid)" && daemon_gone 0; }
+
+# has TEXT PART
+has() { [[ $1 == *"$2"* ]] || fail "expected '$2' in '$1'"; }
+
 # ctl ARGUMENT...: etcdctl. $AS is a command that runs it as another user.
 ctl() {
     # shellcheck disable=SC2086 # $AS has words

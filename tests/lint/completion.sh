@@ -26,7 +26,7 @@ lines=('' he 'help m' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o r
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 [ ${#became[@]} = ${#lines[@]} ] || { cat "$tmp/log"; echo "${#became[@]} lines of ${#lines[@]} were completed"; exit 1; }
 
-wanted=('check help init invite mount status version' help 'help mount' 'mount data' 'mount --reads leased linearizable local' 'mount --reads=local'
+wanted=('check help init invite mount serve status version' help 'help mount' 'mount data' 'mount --reads leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }

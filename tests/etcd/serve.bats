@@ -1,0 +1,95 @@
+#!/usr/bin/env bats
+# Starting and stopping a door, with a mount and without one; its settings; snapshots.
+
+bats_require_minimum_version 1.5.0
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+
+setup_file() { root_file; }
+teardown_file() { nothing_left; }
+
+setup() {
+    S=$QFS_ROOT/s$BATS_TEST_NUMBER
+    DIR=$S/data MNT=$S/mnt ETCD=127.0.0.1:$(door_port)
+    mkdir -m 1777 "$S"
+    cd "$S" || return 1
+}
+
+teardown() {
+    cd / || return 1
+    ! daemon_alive || daemon_end
+    log_check "$S"
+}
+
+quorumfs() { within 30 "$QUORUMFS" "$@" 3>&-; }
+refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
+
+@test "without the setting there is no door" {
+    daemon_start
+    run ! grep -r qfs-etcd "/proc/$(daemon_pid)/task" --include=comm
+    run ! grep etcd_ "$MNT/.quorum/metrics"
+}
+
+@test "an ordinary user serves without a mount, for itself and root" {
+    as_user 1234 serve_start --etcd "http://$ETCD unix:$S/socket"
+    as_user 1234 ctl alarm list
+    ctl alarm list
+    fails_with "etcdserver: permission denied" as_user 1235 ctl alarm list
+    has "$(as_user 1235 post maintenance/alarm '' --unix-socket "$S/socket")" '"code":7'
+    expect_log 'refused process [0-9]+ of user 1235: other users need the option allow_other'
+    expect_log 'refused a client at 127.0.0.1: other users need the option allow_other'
+    serve_stop
+    absent "$S/socket"
+    as_user 1234 serve_start -o allow_other
+    as_user 1235 ctl alarm list
+}
+
+@test "a bad setting is refused before a cluster is made" {
+    refused 'bad value "127.0.0.1:2379" for etcd' --etcd 127.0.0.1:2379
+    refused 'bad value "http://localhost:70000"' --etcd http://localhost:70000
+    refused 'bad value "http://localhost/v3"' --etcd http://localhost/v3
+    refused 'bad value "unix:socket"' --etcd unix:socket
+    refused 'has no TLS: use https, or set etcd-insecure' --etcd "http://0.0.0.0:${ETCD#*:}"
+    refused 'etcd-cert is not set' --etcd "https://$ETCD"
+    refused "cannot use \"$S/none\" as etcd-cert: No such file" --etcd "https://$ETCD" \
+        --etcd-cert "$S/none"
+    refused 'no such user' --etcd "http://$ETCD" --etcd-user no-such-user
+    fails_with 'would be hidden by the mount' quorumfs mount "$DIR" "$MNT" --etcd "unix:$MNT/socket"
+}
+
+@test "an address in use is refused, and the socket of a killed daemon is taken over" {
+    serve_start --etcd "http://$ETCD,unix://$S/socket"
+    fails_with "cannot listen at \"http://$ETCD\": Address already in use" \
+        quorumfs mount "$DIR.2" "$MNT.2" -f --etcd "http://$ETCD"
+    fails_with "Address already in use" quorumfs serve "$DIR.2" --etcd "unix:$S/socket"
+    touch file
+    fails_with "Address already in use" quorumfs serve "$DIR.2" --etcd "unix:$S/file"
+    [ -f file ]
+    kill -9 "$(daemon_pid)"
+    daemon_gone 137
+    serve_start --etcd "http://$ETCD,unix://$S/socket"
+    same "the socket" "$(get /livez --unix-socket "$S/socket")" ok
+}
+
+@test "the member list has the advertised URLs" {
+    serve_start --etcd-advertise 'HTTPS://a.example/ http://[::1]:1'
+    has "$(post cluster/member/list '')" '"clientURLs":["https://a.example:2379","http://[::1]:1"]'
+}
+
+@test "a snapshot of etcdctl is restored, and a damaged one is refused" {
+    daemon_start --etcd "http://$ETCD"
+    head -c 1000000 /dev/urandom | tee value "$MNT/f" >"$MNT/g"
+    fails_with "permission denied" as_user 1234 ctl snapshot save other.db
+    ctl snapshot save snapshot.db
+    daemon_stop
+    cd "$S"
+    cp snapshot.db damaged.db
+    printf 'wrong' | dd of=damaged.db bs=1 seek=700000 conv=notrunc status=none
+    fails_with '"damaged.db" is damaged: its last 32 bytes' quorumfs init new --from damaged.db
+    { head -c 4096 /dev/zero && head -c 4096 /dev/zero | openssl sha256 -binary; } >foreign.db
+    fails_with '"foreign.db" is not a snapshot of quorumfs' quorumfs init new --from foreign.db
+    quorumfs init new --from snapshot.db
+    DIR=$S/new daemon_start
+    cmp value "$MNT/g"
+}
