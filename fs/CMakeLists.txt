@@ -31,6 +31,7 @@ add_library(qfs_fs STATIC
     control/config.c
     control/control.c
     control/copy.c
+    control/etcd_keys.c
     control/lease/leases.c
     control/lease/leases_alive.c
     control/lease/leases_keys.c

@@ -659,7 +659,7 @@ static void *applier_main(void *arg)
         if (idle && dirty)
             note_state(r);
         end_install(r);
-        if (dirty || more) {
+        if (dirty || more || idle) { /* replica_keep may have let go of old revisions */
             more = maintain(r, idle ? SLICE_MS : now < rested ? NO_SLICE : SLICE_BUSY_MS, idle);
             dirty = !idle || more;
             rested = rest_until(r, rested, now, idle);

@@ -324,7 +324,7 @@ int replica_init(const struct replica_init *init, struct buf *why)
     struct store_member members[REPLICA_VOTERS_MAX];
     struct dir d = {.lock_fd = -1}, source = {.lock_fd = -1};
     struct salvage salvage = {.source = &source, .into = &d};
-    struct store_initial initial = {.from = init->from, .bump = init->bump, .root_uid = init->root_uid, .root_gid = init->root_gid, .settings = init->settings,
+    struct store_initial initial = {.from = init->from, .bump = init->bump, .keys = init->keys, .root_uid = init->root_uid, .root_gid = init->root_gid, .settings = init->settings,
                                     .n_settings = init->n_settings, .members = members, .n_members = init->n_members ? init->n_members : 1,
                                     .time_ns = init->n_members ? BEGINNING_NS : clock_realtime_ns(),
                                     .open_as_from = init->stays_closed && !init->closed, .catch_up = salvage_apply, .catch_up_data = &salvage};

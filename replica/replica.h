@@ -44,6 +44,7 @@ struct replica_init {
     const void *secret;      /* closed, with a list of members: the same on each of them, and nowhere else */
     size_t secret_len;       /* 0: an open cluster */
     const char *from;        /* a copy of a database (replica_export), or a data directory that is not in use, to begin with; NULL: an empty tree */
+    bool keys;               /* a new tree begins with etcd's keys on */
     int64_t bump;            /* with `from`: as store_initial's */
     const char *listen;      /* cluster of one: its address, for members that join later; NULL or "": it has none yet */
     const char *advertise;   /* cluster of one: as in replica_options */
@@ -242,6 +243,7 @@ void replica_barrier(struct replica *r, struct replica_request *req);
 
 int replica_reader(struct replica *r, struct store_reader **out);          /* any thread; close with store_reader_close */
 void replica_glance(struct replica *r, struct store_glance *out);          /* any thread, cheap */
+void replica_keep(struct replica *r, int64_t rev);                         /* store_keep; any thread, cheap */
 
 /* Writes a copy of the database, one revision, to an empty file: a SQLite database that any
  * program can open. `go_on` (may be NULL) is asked now and then. QE_BUSY: too many copies at

@@ -226,6 +226,11 @@ int replica_reader(struct replica *r, struct store_reader **out)
     return store_reader_open(r->store, out);
 }
 
+void replica_keep(struct replica *r, int64_t rev)
+{
+    store_keep(r->store, rev);
+}
+
 void replica_glance(struct replica *r, struct store_glance *out)
 {
     store_glance(r->store, out);

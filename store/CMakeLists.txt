@@ -27,6 +27,7 @@ add_library(qfs_store STATIC
     attr.c
     bookmark.c
     check.c
+    check_keys.c
     check_lives.c
     check_tree.c
     check_versions.c
@@ -45,6 +46,16 @@ add_library(qfs_store STATIC
     history.c
     install.c
     invitation.c
+    kv_follow.c
+    kv_locate.c
+    kv_name.c
+    kv_op.c
+    kv_perm.c
+    kv_read.c
+    kv_scan.c
+    kv_steps.c
+    kv_table.c
+    kv_write.c
     lease.c
     lease_end.c
     level.c

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "store/base/failpoint.h"
-#include "store/internal.h"
+#include "store/kv.h"
 
 enum { SCRATCH_KEPT = 256 << 10 };
 
@@ -48,6 +48,9 @@ static const struct op_def ops[] = {
     [STORE_OP_LEASE] = {op_lease, STORE_OP_ALONE},
     [STORE_OP_LEVEL] = {op_level, STORE_OP_ALONE},
     [STORE_OP_INVITE] = {op_invite, STORE_OP_ALONE},
+    [STORE_OP_KEYS] = {op_keys, STORE_OP_ALONE},
+    [STORE_OP_KV] = {op_kv, STORE_OP_ALONE},
+    [STORE_OP_KV_DELETE] = {op_kv, STORE_OP_ALONE | STORE_OP_FREES},
 };
 _Static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation has a row");
 
@@ -133,7 +136,23 @@ static int run_checked(struct store *s, struct txn *t, uint64_t *ino, uint64_t *
     return run_ops(s, t, cmd->ops, cmd->n_ops, ino, at);
 }
 
-/* Runs several operations within a savepoint, so that what the first one did is undone when the
+/* Whether it writes the tables of the keys by itself. Those of other commands follow the tree. */
+static bool is_about_keys(const struct store_command *cmd)
+{
+    const enum store_op_kind kind = cmd->n_ops ? cmd->ops[0].kind : STORE_OP_N;
+
+    return kind == STORE_OP_KEYS || kind == STORE_OP_KV || kind == STORE_OP_KV_DELETE;
+}
+
+/* Whether it can fail after it has written something. */
+static bool needs_savepoint(const struct store *s, const struct store_command *cmd)
+{
+    if (cmd->n_ops != 1 || cmd->n_conditions || is_about_keys(cmd))
+        return true;
+    return cmd->ops[0].kind == STORE_OP_STAGED || (cmd->ops[0].kind == STORE_OP_RENAME && s->st.kv_from);
+}
+
+/* Runs a command within a savepoint, so that what its first operation did is undone when the
  * second one fails. */
 static int run_group(struct store *s, struct txn *t, uint64_t *ino, uint64_t *at)
 {
@@ -144,6 +163,8 @@ static int run_group(struct store *s, struct txn *t, uint64_t *ino, uint64_t *at
     if (err)
         return err;
     answer = run_checked(s, t, ino, at);
+    if (!answer && !is_about_keys(t->cmd))
+        answer = kv_follow(s, t, n_changes, true);
     if (err_is_fatal(answer))
         return answer;
     if (answer) {
@@ -169,11 +190,14 @@ static int run_command(struct store *s, struct txn *t, uint64_t *ino)
 {
     const struct store_command *cmd = t->cmd;
     bool staged = cmd->n_ops && cmd->ops[0].kind == STORE_OP_STAGED;
+    const size_t n_changes = s->changes.n;
     uint64_t at = 0;
     int answer, err = 0;
 
-    if (cmd->n_ops == 1 && cmd->n_conditions == 0 && !staged)
-        return run_ops(s, t, cmd->ops, 1, ino, &at);
+    if (!needs_savepoint(s, cmd)) {
+        answer = run_ops(s, t, cmd->ops, 1, ino, &at);
+        return answer ? answer : kv_follow(s, t, n_changes, false);
+    }
     answer = run_group(s, t, ino, &at);
     if (answer)
         *ino = at;
@@ -195,7 +219,8 @@ static bool well_formed(const struct store_command *cmd)
 
 static int apply_command(struct store *s, uint64_t index, uint64_t term, const struct store_command *cmd)
 {
-    struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term};
+    struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term,
+                    .unasked = cmd->cause && !strcmp(cmd->cause, STORE_CAUSE_KEY)};
     struct store_result r;
     uint64_t ino = 0;
     int err;

@@ -252,6 +252,8 @@ static int check_tables(struct check *k)
     if (!err)
         err = check_versions(k);
     if (!err)
+        err = check_keys(k);
+    if (!err)
         check_sums(k);
     check_chains_close(k);
     return err;

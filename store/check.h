@@ -37,6 +37,7 @@ int check_database(const char *path, store_say_cb say, void *data);
 int check_inodes(struct check *k);   /* check_tree.c: node: the tree, links, counters */
 int check_names(struct check *k);    /* check_tree.c: name_h */
 int check_lives(struct check *k);    /* check_lives.c: lease and lock; the sessions are loaded */
+int check_keys(struct check *k);     /* check_keys.c: kv and kv_log; after the tree and its versions */
 
 /* check_versions.c: ver and big. */
 int check_chains_open(struct check *k);

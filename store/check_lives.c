@@ -1,6 +1,7 @@
 /* Leases and locks: files are attached to leases that there are; locks are of sessions that
  * there are, nobody holds what another one excludes, and nobody waits for nothing. */
 #include "store/check.h"
+#include "store/lease.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -13,8 +14,9 @@
 static bool check_lease(void *data, const struct store_lease *l)
 {
     struct check *k = data;
+    const bool granted = l->id <= (uint64_t)k->s->st.rev || l->id - LEASE_FIRST_NUMBERED < (uint64_t)k->s->st.next_lease;
 
-    if (!store_lease_name_ok(l->name, strlen(l->name)) || l->id == 0 || l->id > (uint64_t)k->s->st.rev || l->ttl_ns < STORE_LEASE_TTL_MIN ||
+    if (!store_lease_name_ok(l->name, strlen(l->name)) || l->id == 0 || !granted || l->ttl_ns < STORE_LEASE_TTL_MIN ||
         l->ttl_ns > STORE_LEASE_TTL_MAX || l->left_ns < 0 || l->left_ns >= l->ttl_ns || l->renewed > k->s->st.applied)
         check_damage(k, "lease %" PRIu64 ", \"%s\", cannot be", l->id, l->name);
     k->found.hash += hash_lease(l);

@@ -1,6 +1,7 @@
 /* Physical compaction.
  *
- * A pass takes versions from `from` (all superseded ones up to there have gone) to `to` (the compacted revision when the pass began).
+ * A pass takes versions from `from` (all superseded ones up to there have gone) to `to` (the compacted revision when the pass began,
+ * or a lower one of store_keep).
  * It walks ver in order of seq over (from, to]. For a row r:
  *   - its predecessor, when at or before `from`, is what the pass before left of the inode: it goes (the one delete that is not in
  *     order, so at most one for each inode that changed);
@@ -14,6 +15,7 @@
 
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/kv.h"
 
 enum { SLICE_ROWS = 512, SCAN_ROWS = 64, TIME_ROWS = 256 };
 
@@ -26,9 +28,17 @@ struct row { /* of ver */
     size_t name_len;
 };
 
+/* Where a pass ends that begins now. */
+static int64_t next_target(const struct store *s)
+{
+    const int64_t keep = atomic_load(&s->keep), to = keep < s->st.compacted ? keep : s->st.compacted;
+
+    return to > s->st.compact_to ? to : s->st.compact_to;
+}
+
 bool compact_pending(const struct store *s)
 {
-    return s->st.compact_from < s->st.compacted;
+    return s->st.compact_from < next_target(s);
 }
 
 /* ---- One row ------------------------------------------------------------------------------------------------------------- */
@@ -226,10 +236,12 @@ static int slice_rows(struct store *s, int64_t until_ns)
             s->st.compact_pos = rows[i].seq + 1;
         }
         if (!err && i == n && n < SCAN_ROWS) {
-            bool done;
+            bool times_done, keys_done = false;
 
-            err = prune_time(s, &done);
-            if (!err && done)
+            err = prune_time(s, &times_done);
+            if (!err)
+                err = kv_prune(s, &keys_done);
+            if (!err && times_done && keys_done)
                 s->st.compact_from = s->st.compact_to;
             break;
         }
@@ -243,7 +255,7 @@ int compact_slice(struct store *s, int64_t until_ns)
 
     if (!err) {
         if (s->st.compact_from == s->st.compact_to) {
-            s->st.compact_to = s->st.compacted;
+            s->st.compact_to = next_target(s);
             s->st.compact_pos = seq_of(s->st.compact_from + 1, 0);
         }
         err = slice_rows(s, until_ns);

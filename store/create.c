@@ -68,6 +68,7 @@ static int fill(struct store *s, const struct store_initial *initial)
     if (err)
         return err;
     s->st.rev = 1;
+    s->st.kv_from = initial->keys && s->st.level >= STORE_KEYS_LEVEL;
     s->st.next_ino = 1;
     s->st.time = initial->time_ns;
     bind_i(q, 1, initial->time_ns);
@@ -173,6 +174,8 @@ static int describe(const struct store_initial *initial, const char *token, stru
         err = restore_describe(initial->from, out);
     if (!err && initial->bump)
         err = buf_printf(out, "bump %" PRId64 "\n", initial->bump);
+    if (!err && initial->keys)
+        err = buf_printf(out, "keys\n");
     return err ? err : buf_printf(out, "token %s\n", token);
 }
 

@@ -64,7 +64,8 @@ int conn_prepare(struct conn *c, enum conn_kind kind)
     for (int i = 0; i < STMT_N; i++) {
         int rc;
 
-        if (c->stmts[i] || (kind != CONN_WRITER && stmt_defs[i].traits & STMT_WRITER) || (c->level < 2 && stmt_defs[i].traits & STMT_LEVEL_2))
+        if (c->stmts[i] || (kind != CONN_WRITER && stmt_defs[i].traits & STMT_WRITER) || (c->level < 2 && stmt_defs[i].traits & STMT_LEVEL_2) ||
+            (c->level < 4 && stmt_defs[i].traits & STMT_LEVEL_4))
             continue;
         rc = sqlite3_prepare_v3(c->db, stmt_defs[i].sql, -1, SQLITE_PREPARE_PERSISTENT, &c->stmts[i], NULL);
         if (rc)

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "store/base/le.h"
+#include "store/kv.h"
 #include "store/lock.h"
 
 enum { PACK_WORDS = 20 };
@@ -169,6 +170,19 @@ uint64_t hash_lock(const struct lock_thing *th, const struct lock_row *r)
     return XXH3_64bits_withSeed(th->name.len ? th->name.data : "", th->name.len, XXH3_64bits(p.bytes, p.len));
 }
 
+uint64_t hash_kv(struct store_bytes key, const struct kv_row *row)
+{
+    struct pack p = {.len = 0};
+
+    pack_u(&p, 'V');
+    pack_i(&p, row->id);
+    pack_i(&p, row->seq);
+    pack_i(&p, row->create_rev);
+    pack_i(&p, row->version);
+    pack_i(&p, row->lease);
+    return XXH3_64bits_withSeed(key.data, key.len, XXH3_64bits(p.bytes, p.len));
+}
+
 uint64_t hash_content(const void *data, size_t len)
 {
     return len ? XXH3_64bits(data, len) : 0;
@@ -199,6 +213,10 @@ uint64_t hash_state(const struct state *st)
         pack_i(&p, st->level);
         pack_i(&p, st->closed);
         pack_u(&p, st->tree);
+    }
+    if (st->level >= STORE_KEYS_LEVEL) {
+        pack_i(&p, st->kv_from);
+        pack_i(&p, st->next_lease);
     }
     return XXH3_64bits(p.bytes, p.len);
 }

@@ -40,6 +40,8 @@ struct state {
     uint64_t tree;                       /* from level 2 on: those of table node alone */
     int level;                           /* what commands do: level.h */
     bool closed;                         /* from level 2 on: members speak TLS, and come by invitation */
+    int64_t kv_from;                     /* from level 4 on: keys are on since this revision; 0: off */
+    int64_t next_lease;                  /* from level 4 on: leases that were granted without a revision */
     int64_t compact_from, compact_to, compact_pos; /* physical deletion */
     int64_t last_time, last_time_rev;    /* newest row of table time */
     int64_t quota, max_value;            /* settings that decide results */
@@ -96,7 +98,7 @@ struct events { /* of locks, leases and sessions */
 };
 
 struct store_glance_atomics {
-    _Atomic int64_t rev, compacted, live_bytes, quota, max_value, session_ttl_ns, hist_bytes, n_files, n_dirs, n_symlinks, n_leases, n_locks, level, closed;
+    _Atomic int64_t rev, compacted, live_bytes, quota, max_value, session_ttl_ns, hist_bytes, n_files, n_dirs, n_symlinks, n_leases, n_locks, level, closed, keys;
 };
 
 struct store {
@@ -138,6 +140,7 @@ struct store {
     pthread_mutex_t where;       /* over `path`, which changes when a copy is installed */
     _Atomic uint64_t generation; /* raised then: readers open the new one */
     _Atomic int damage;          /* enum store_damage: what readers have met */
+    _Atomic int64_t keep;        /* store_keep */
     _Atomic uint64_t exports;    /* copies under way, see export.c: no checkpoint may run */
 };
 
@@ -176,9 +179,10 @@ struct txn {
     uint64_t term;     /* of it, too */
     int64_t token;     /* the revision that answers, when it is not the current one; else 0 */
     bool stands;       /* what it did stays although its answer is an error: a lock that is waited for */
-    bool unasked;      /* it deletes what nobody's call asked to delete */
+    bool unasked;      /* no call of a mount has asked for what it does */
     bool fenced;       /* it commits under a lock */
     uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */
+    int64_t key_events, key_bytes; /* rows of kv_log in its revision; the bytes of their keys */
 };
 
 void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
@@ -186,6 +190,7 @@ void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
 int node_load(struct store *s, uint64_t ino, struct node *n);
 int node_load_name(struct store *s, uint64_t parent, struct store_bytes name, struct node *n);
 void node_fini(struct node *n);
+int ino_compare(const void *a, const void *b); /* two inode numbers, for qsort */
 /* All rows, by ascending number and without `was`, until `cb` returns an error. */
 int nodes_each(struct store *s, int (*cb)(void *data, const struct node *n), void *data);
 /* What the inode counts in live_bytes as it is in memory, less what it counts now. */
@@ -234,6 +239,8 @@ int op_lapse(struct store *s, struct txn *t, const struct store_op *op, uint64_t
 int op_lease(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);        /* lease.c */
 int op_invite(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);       /* invitation.c */
 int op_level(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);        /* level.c */
+int op_keys(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);         /* kv_table.c */
+int op_kv(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);           /* kv_op.c: KV KV_DELETE */
 
 void attr_apply(struct node *n, const struct txn *t, const struct store_op *op); /* the attributes in op->valid */
 int lease_check(struct store *s, const struct txn *t, const struct store_op *op); /* lease.c: may a file be attached as op->valid says? */

@@ -8,7 +8,7 @@
 #include "store/base/le.h"
 #include "store/reader.h"
 
-enum { LEFT_ENDING = 1 /* ns that are left of a lease whose files are being deleted in parts */, PAIR = 16 };
+enum { PAIR = 16 };
 
 bool store_lease_name_ok(const char *name, size_t len)
 {
@@ -55,7 +55,7 @@ int lease_by_id(struct conn *c, uint64_t id, struct store_lease *out)
     return get(c, q, out);
 }
 
-static int lease_by_name(struct conn *c, struct store_bytes name, struct store_lease *out)
+int lease_by_name(struct conn *c, struct store_bytes name, struct store_lease *out)
 {
     sqlite3_stmt *q = conn_stmt(c, STMT_LEASE_BY_NAME);
 
@@ -118,8 +118,11 @@ static bool ttl_ok(int64_t ns)
 static int grant(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
     struct store_lease l = {.id = (uint64_t)t->rev, .owner = t->cmd->uid, .ttl_ns = op->rev, .renewed = t->index}, other;
+    const bool numbered = op->flags == STORE_LEASE_GRANT_NUMBERED;
     int err;
 
+    if (numbered && (s->st.level < STORE_KEYS_LEVEL || !lease_number_in(op->name)))
+        return QE_INVAL;
     if (!store_lease_name_ok(op->name.data, op->name.len) || !ttl_ok(op->rev))
         return QE_INVAL;
     err = lease_by_name(&s->conn, op->name, &other);
@@ -128,10 +131,12 @@ static int grant(struct store *s, struct txn *t, const struct store_op *op, uint
     if (s->st.n_leases >= STORE_LEASES_MAX || !owner_may_lease(s, l.owner))
         return QE_NOSPC;
     memcpy(l.name, op->name.data, op->name.len);
+    if (numbered)
+        l.id = LEASE_FIRST_NUMBERED + (uint64_t)s->st.next_lease++;
     err = lease_put(s, NULL, &l);
     if (err)
         return err;
-    t->takes_rev = true;
+    t->takes_rev = !numbered;
     *ino = l.id;
     return tell(s, &l, true);
 }
@@ -153,7 +158,7 @@ static int set_ttl(struct store *s, struct txn *t, const struct store_op *op, ui
 
     if (err)
         return err;
-    if (was.left_ns == LEFT_ENDING)
+    if (was.left_ns == LEASE_ENDING)
         return QE_STALE;
     is = was;
     is.ttl_ns = op->rev;
@@ -173,7 +178,7 @@ static int end(struct store *s, struct txn *t, const struct store_lease *l, cons
 
     if (err || *ino == 0)
         return err ? err : event_life(s, &(struct store_life_event){.kind = STORE_LIFE_LEASE_GONE, .id = l->id});
-    is.left_ns = LEFT_ENDING; /* whoever leads next goes on at once */
+    is.left_ns = LEASE_ENDING; /* whoever leads next goes on at once */
     err = lease_put(s, l, &is);
     return err ? err : tell(s, &is, false);
 }
@@ -196,11 +201,11 @@ static int note(struct store *s, uint64_t id, uint64_t left, int64_t seen)
 
     if (err)
         return err == QE_NOENT ? 0 : err;
-    if ((int64_t)was.renewed > seen || was.left_ns == LEFT_ENDING)
+    if ((int64_t)was.renewed > seen || was.left_ns == LEASE_ENDING)
         return 0;
     is = was;
     is.left_ns = left >= (uint64_t)was.ttl_ns ? 0 : (int64_t)left;
-    if (is.left_ns == LEFT_ENDING)
+    if (is.left_ns == LEASE_ENDING)
         is.left_ns++;
     if (is.left_ns == was.left_ns)
         return 0;
@@ -228,7 +233,7 @@ int op_lease(struct store *s, struct txn *t, const struct store_op *op, uint64_t
     int err;
 
     switch (op->flags) {
-    case STORE_LEASE_GRANT: return grant(s, t, op, ino);
+    case STORE_LEASE_GRANT: case STORE_LEASE_GRANT_NUMBERED: return grant(s, t, op, ino);
     case STORE_LEASE_TTL: return set_ttl(s, t, op, ino);
     case STORE_LEASE_REVOKE: err = find(s, t, op->ino, &l); return err ? err : end(s, t, &l, "revoked", ino);
     case STORE_LEASE_EXPIRE: return expire(s, t, op, ino);
@@ -245,7 +250,7 @@ int lease_check(struct store *s, const struct txn *t, const struct store_op *op)
     if (!(op->valid & STORE_ATTR_LEASE) || op->lease == 0)
         return 0;
     err = find(s, t, op->lease, &l);
-    return !err && l.left_ns == LEFT_ENDING ? QE_STALE : err;
+    return !err && l.left_ns == LEASE_ENDING ? QE_STALE : err;
 }
 
 static int count(struct store *s, enum stmt id, int64_t *all, int64_t *some)

@@ -50,18 +50,11 @@ static int delete_all(struct store *s, struct txn *t, struct list *list)
     return err == QE_NOENT ? QE_CORRUPT : err;
 }
 
-static int by_number(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
 static int touch_all(struct store *s, struct txn *t, struct list *dirs)
 {
     int err = 0;
 
-    qsort(dirs->inos, dirs->n, sizeof *dirs->inos, by_number);
+    qsort(dirs->inos, dirs->n, sizeof *dirs->inos, ino_compare);
     for (size_t i = 0; !err && i < dirs->n; i++) {
         struct node dir;
 

@@ -37,6 +37,22 @@ static const char *const steps[STORE_LEVEL + 1] = {
           "ends INTEGER NOT NULL"                                        /* replicated: in the store's time */
           ") STRICT, WITHOUT ROWID",
     [3] = "",
+    [4] = "ALTER TABLE meta ADD COLUMN kv_from INTEGER NOT NULL DEFAULT 0;"    /* replicated: keys are on since this revision; 0: off */
+          "ALTER TABLE meta ADD COLUMN next_lease INTEGER NOT NULL DEFAULT 0;" /* replicated: leases that were granted by number */
+          "CREATE TABLE kv("             /* etcd's keys. The row of a deleted one is local: it goes with its event */
+          "key BLOB PRIMARY KEY NOT NULL,"
+          "id INTEGER NOT NULL,"         /* replicated: its newest event; mod_revision << 20 | n */
+          "seq INTEGER NOT NULL,"        /* replicated: its file's newest row in ver, which has the value; 0: deleted */
+          "create_rev INTEGER NOT NULL," /* replicated */
+          "version INTEGER NOT NULL,"    /* replicated */
+          "lease INTEGER NOT NULL"       /* replicated: etcd's number of it; 0: none */
+          ") STRICT, WITHOUT ROWID;"
+          "CREATE TABLE kv_log("         /* the events of keys */
+          "id INTEGER PRIMARY KEY,"      /* replicated: revision << 20 | n, where n counts the events of that revision */
+          "key BLOB NOT NULL, seq INTEGER NOT NULL, lease INTEGER NOT NULL," /* replicated: as in kv */
+          "was_id INTEGER NOT NULL,"     /* the row of kv before; local if the key was not there */
+          "was_seq INTEGER NOT NULL, was_create INTEGER NOT NULL, was_version INTEGER NOT NULL, was_lease INTEGER NOT NULL"
+          ") STRICT",
 };
 
 int level_tables(sqlite3 *db, int level)

@@ -136,6 +136,13 @@ void node_fini(struct node *n)
     buf_fini(&n->xattr);
 }
 
+int ino_compare(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
 /* ---- Counting ------------------------------------------------------------------------------------------------------------ */
 
 int64_t node_cost(const struct node *n)

@@ -16,7 +16,7 @@ enum { WAL_FRAME_SIZE = 4096 + 24 };
 /* The columns of table meta, in order; those of higher levels come last. */
 enum { META_ID, META_FORMAT, META_CLUSTER_ID, META_EPOCH, META_APPLIED, META_TERM, META_CRC, META_REV, META_TIME, META_COMPACTED, META_NEXT_INO,
        META_NEXT_MEMBER, META_LIVE_BYTES, META_N_FILES, META_N_DIRS, META_N_SYMLINKS, META_HIST_TOTAL, META_HIST_BASE, META_STATE_HASH,
-       META_COMPACT_FROM, META_COMPACT_TO, META_COMPACT_POS, META_TREE, META_CLOSED };
+       META_COMPACT_FROM, META_COMPACT_TO, META_COMPACT_POS, META_TREE, META_CLOSED, META_KV_FROM, META_NEXT_LEASE };
 
 static void state_from_row(sqlite3_stmt *q, struct state *st)
 {
@@ -41,6 +41,8 @@ static void state_from_row(sqlite3_stmt *q, struct state *st)
     st->compact_pos = col_i(q, META_COMPACT_POS);
     st->tree = st->level > 1 ? col_u(q, META_TREE) : 0;
     st->closed = st->level > 1 && col_i(q, META_CLOSED);
+    st->kv_from = st->level >= STORE_KEYS_LEVEL ? col_i(q, META_KV_FROM) : 0;
+    st->next_lease = st->level >= STORE_KEYS_LEVEL ? col_i(q, META_NEXT_LEASE) : 0;
 }
 
 static bool plausible(const struct state *st)
@@ -48,7 +50,8 @@ static bool plausible(const struct state *st)
     return st->rev >= 1 && st->compacted >= 0 && st->compacted <= st->rev && st->compact_from >= 0 && st->compact_from <= st->compact_to &&
            st->compact_to <= st->compacted && st->next_ino >= 1 && st->live_bytes >= 0 && st->n_files >= 0 && st->n_dirs >= 1 &&
            st->n_symlinks >= 0 && st->next_member >= 1 && st->next_member <= STORE_MEMBER_ID_MAX + INT64_C(1) && st->hist_base >= 0 &&
-           st->hist_base <= st->hist_total && st->rev < INT64_MAX >> STORE_SUB_BITS;
+           st->hist_base <= st->hist_total && st->rev < INT64_MAX >> STORE_SUB_BITS && st->kv_from >= 0 && st->kv_from <= st->rev &&
+           st->next_lease >= 0;
 }
 
 int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t *epoch, int64_t *format)
@@ -77,7 +80,8 @@ int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER
 
 int meta_save(struct store *s)
 {
-    sqlite3_stmt *q = conn_stmt(&s->conn, s->st.level > 1 ? STMT_META_SET_2 : STMT_META_SET);
+    static const enum stmt of_level[STORE_LEVEL + 1] = {[1] = STMT_META_SET, STMT_META_SET_2, STMT_META_SET_2, STMT_META_SET_4};
+    sqlite3_stmt *q = conn_stmt(&s->conn, of_level[s->st.level]);
     const struct state *st = &s->st;
     int err;
 
@@ -103,6 +107,10 @@ int meta_save(struct store *s)
         bind_u(q, 19, st->tree);
         bind_i(q, 20, st->closed);
     }
+    if (st->level >= STORE_KEYS_LEVEL) {
+        bind_i(q, 21, st->kv_from);
+        bind_i(q, 22, st->next_lease);
+    }
     err = conn_run(&s->conn, q);
     return err || sqlite3_changes(s->conn.db) == 1 ? err : QE_CORRUPT;
 }
@@ -111,10 +119,11 @@ struct store *store_new(void)
 {
     struct store *s = calloc(1, sizeof *s);
 
-    if (s)
-        s->copy_fd = -1;
-    if (s)
-        pthread_mutex_init(&s->where, NULL);
+    if (!s)
+        return NULL;
+    s->copy_fd = -1;
+    s->keep = INT64_MAX;
+    pthread_mutex_init(&s->where, NULL);
     return s;
 }
 
@@ -159,6 +168,7 @@ void glance_publish(struct store *s)
     atomic_store_explicit(&g->compacted, st->compacted, memory_order_relaxed);
     atomic_store_explicit(&g->level, st->level, memory_order_relaxed);
     atomic_store_explicit(&g->closed, st->closed, memory_order_relaxed);
+    atomic_store_explicit(&g->keys, st->kv_from != 0, memory_order_relaxed);
     atomic_store_explicit(&g->rev, st->rev, memory_order_release);
 }
 
@@ -170,6 +180,7 @@ void store_glance(const struct store *s, struct store_glance *out)
     out->compacted = atomic_load_explicit(&g->compacted, memory_order_relaxed);
     out->level = atomic_load_explicit(&g->level, memory_order_relaxed);
     out->closed = atomic_load_explicit(&g->closed, memory_order_relaxed);
+    out->keys = atomic_load_explicit(&g->keys, memory_order_relaxed);
     out->live_bytes = atomic_load_explicit(&g->live_bytes, memory_order_relaxed);
     out->quota = atomic_load_explicit(&g->quota, memory_order_relaxed);
     out->max_value = atomic_load_explicit(&g->max_value, memory_order_relaxed);

@@ -18,6 +18,7 @@
 #include <xxhash.h>
 
 #include "store/check.h"
+#include "store/kv.h"
 #include "store/level.h"
 #include "store/restore.h"
 #include "store/skip.h"
@@ -250,6 +251,7 @@ static int begin_new_life(struct store *s, int64_t bump)
     struct store_command cmd = {.time_ns = s->st.time, .comm = "init", .cause = "restored"};
     struct txn t = {.cmd = &cmd, .rev = s->st.rev + (bump ? bump : 1)};
     uint8_t name[STORE_NAME_MAX];
+    size_t followed = s->changes.n;
     uint64_t ino;
     int err;
 
@@ -264,11 +266,18 @@ static int begin_new_life(struct store *s, int64_t bump)
         err = next_attached(s, &op.parent, name, &op.name.len);
         if (!err)
             err = op_remove(s, &t, &op, &ino);
-        if (!err && n % REMOVALS_MAX == 0)
+        if (!err && n % REMOVALS_MAX == 0) {
+            err = kv_follow(s, &t, followed, false);
+            followed = s->changes.n;
             t = (struct txn){.cmd = &cmd, .rev = t.rev + 1};
+        }
     }
+    if (err == QE_NODATA)
+        err = kv_follow(s, &t, followed, false);
     s->st.rev = t.takes_rev ? t.rev : t.rev - 1;
-    return err == QE_NODATA ? 0 : err;
+    if (bump && s->st.kv_from) /* a client of the old cluster hears "compacted", and lists anew */
+        s->st.kv_from = s->st.rev;
+    return err;
 }
 
 static int new_identity(struct store *s, const struct store_initial *initial)

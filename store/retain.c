@@ -21,8 +21,15 @@ static int hist_at(struct store *s, int64_t rev, int64_t *out)
     return 0;
 }
 
+/* With keys on, the events of the newest revision stay: a client watches from the revision that it has just read. */
+static int64_t at_most(const struct store *s, int64_t rev)
+{
+    return s->st.kv_from && rev == s->st.rev ? rev - 1 : rev;
+}
+
 int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
+    const int64_t rev = at_most(s, op->rev);
     int64_t base;
     int err;
 
@@ -32,10 +39,10 @@ int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64
         return QE_RANGE;
     if (op->rev <= s->st.compacted)
         return QE_STALE;
-    err = hist_at(s, op->rev, &base);
+    err = hist_at(s, rev, &base);
     if (err)
         return err;
-    s->st.compacted = op->rev;
+    s->st.compacted = rev;
     s->st.hist_base = base;
     return 0;
 }
@@ -156,6 +163,7 @@ int64_t store_compact_wanted(struct store *s, int64_t time_ns, int64_t *passed)
         err = retain_parse(buf_cstr(&text), &r);
     if (!err)
         err = wanted(s, &r, time_ns, &rev);
+    rev = at_most(s, rev);
     if (!err && rev > s->st.compacted)
         err = held_back(s, &r, time_ns, &rev);
     if (!err && rev > s->st.compacted)
@@ -184,8 +192,10 @@ int64_t store_compact_half(struct store *s, int64_t *passed)
     int64_t hist = s->st.hist_total - s->st.hist_base, rev, lowest, count = 0;
     int err = s->broken || compact_pending(s) || hist < STORE_COMPACT_HALF_MIN ? QE_AGAIN : rev_for_bytes(s, hist / 2, &rev);
 
-    if (!err)
+    if (!err) {
+        rev = at_most(s, rev);
         err = bookmarks_lowest(&s->conn, s->st.compacted, &lowest);
+    }
     if (!err && rev > lowest && lowest > s->st.compacted)
         rev = lowest;
     if (!err)

@@ -16,8 +16,10 @@
     "n_symlinks = ?11, hist_total = ?12, hist_base = ?13, state_hash = ?14, compact_from = ?15, compact_to = ?16, compact_pos = ?17, next_member = ?18"
 #define LEASE_COLUMNS "id, name, owner, ttl, remaining, renewed"
 #define LOCK_COLUMNS "id, session, owner, request, exclusive, first, last, token, member, uid, pid, comm, vhash"
+#define KV_COLUMNS "key, id, seq, create_rev, version, lease"
+#define KV_WAS_COLUMNS "was_id, was_seq, was_create, was_version, was_lease"
 
-enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2 };
+enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4 };
 
 const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_BEGIN_WRITE] = {"BEGIN IMMEDIATE", WRITE},
@@ -31,6 +33,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_META_GET] = {"SELECT * FROM meta WHERE id = 1", READ}, /* higher levels have more columns, at the end */
     [STMT_META_SET] = {"UPDATE meta SET " META_VALUES " WHERE id = 1", WRITE},
     [STMT_META_SET_2] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20 WHERE id = 1", WRITE | LEVEL_2},
+    [STMT_META_SET_4] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20, kv_from = ?21, next_lease = ?22 WHERE id = 1", WRITE | LEVEL_4},
     [STMT_META_SPAN] = {"SELECT rev, compacted FROM meta WHERE id = 1", READ},
     [STMT_META_TIME] = {"SELECT time FROM meta WHERE id = 1", READ},
 
@@ -53,6 +56,10 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_NODE_BIND] = {"UPDATE node SET parent = ?2, name = ?3, born = ?4 WHERE ino = ?1", WRITE},
     [STMT_NODE_TOUCH] = {"UPDATE node SET mtime = ?2, ctime = ?3, nlink = ?4, entries = ?5 WHERE ino = ?1", WRITE},
     [STMT_NODE_DELETE] = {"DELETE FROM node WHERE ino = ?1 AND parent IS NULL", WRITE},
+    /* The last column: it is a live directory without entries, whose newest row has the cause ?3. */
+    [STMT_NODE_MADE_FOR_KEYS] = {"SELECT ino, parent, name, mtime, CASE WHEN ino & 3 = 1 AND parent IS NOT NULL THEN "
+                                 "NOT EXISTS (SELECT 1 FROM node c WHERE c.parent = n.ino) AND (SELECT cause FROM ver WHERE seq = n.seq) = ?3 END "
+                                 "FROM node n WHERE ino > ?1 ORDER BY ino LIMIT ?2", READ},
 
     [STMT_VER_INSERT] = {"INSERT INTO ver(" VER_COLUMNS ") VALUES(" VER_VALUES ", ?25, ?26, ?27, ?28, ?29)", WRITE},
     /* The new row keeps content and writer of the row before. */
@@ -70,6 +77,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
                        "ORDER BY seq LIMIT ?3", WRITE},
     [STMT_VER_DELETE] = {"DELETE FROM ver WHERE seq = ?1 RETURNING vseq, size", WRITE},
     [STMT_VER_VSEQ] = {"SELECT vseq FROM ver WHERE seq = ?1", READ},
+    [STMT_VER_CONTENT] = {"SELECT vseq, size, chash, value FROM ver WHERE seq = ?1", READ},
+    [STMT_VER_SET_HIST] = {"UPDATE ver SET hist = ?2 WHERE seq = ?1", WRITE},
     [STMT_EVENTS] = {"SELECT seq, op, ino, parent, name, old_parent, old_name, cause, create_rev, version FROM ver WHERE seq >= ?1 ORDER BY seq", READ},
 
     [STMT_BIG_INSERT] = {"INSERT INTO big(vid, data) VALUES(?1, ?2)", WRITE},
@@ -172,4 +181,18 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_TIME_PRUNE] = {"DELETE FROM time WHERE t < ?1", WRITE},
     /* rev grows with t. */
     [STMT_TIME_PRUNE_TO] = {"DELETE FROM time WHERE t < (SELECT max(t) FROM (SELECT t, rev FROM time ORDER BY t LIMIT ?2) WHERE rev <= ?1)", WRITE},
+
+    [STMT_KV_SPAN] = {"SELECT kv_from, compact_to FROM meta WHERE id = 1", READ | LEVEL_4},
+    [STMT_KV_GET] = {"SELECT " KV_COLUMNS " FROM kv WHERE key = ?1", READ | LEVEL_4},
+    [STMT_KV_FROM] = {"SELECT " KV_COLUMNS " FROM kv WHERE key >= ?1 ORDER BY key", READ | LEVEL_4},
+    [STMT_KV_BETWEEN] = {"SELECT " KV_COLUMNS " FROM kv WHERE key >= ?1 AND key < ?2 ORDER BY key", READ | LEVEL_4},
+    [STMT_KV_SET] = {"INSERT INTO kv(" KV_COLUMNS ") VALUES(?1, ?2, ?3, ?4, ?5, ?6) "
+                     "ON CONFLICT(key) DO UPDATE SET id = ?2, seq = ?3, create_rev = ?4, version = ?5, lease = ?6", WRITE | LEVEL_4},
+    /* Both are about the ?2 oldest events below ?1. */
+    [STMT_KV_PRUNE] = {"DELETE FROM kv WHERE (key, id) IN (SELECT key, id FROM (SELECT key, id, seq FROM kv_log WHERE id < ?1 ORDER BY id LIMIT ?2) "
+                       "WHERE seq = 0)", WRITE | LEVEL_4},
+    [STMT_KV_LOG_PRUNE] = {"DELETE FROM kv_log WHERE id IN (SELECT id FROM kv_log WHERE id < ?1 ORDER BY id LIMIT ?2)", WRITE | LEVEL_4},
+    [STMT_KV_LOG_INSERT] = {"INSERT INTO kv_log(id, key, seq, lease, " KV_WAS_COLUMNS ") VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)", WRITE | LEVEL_4},
+    [STMT_KV_LOG_WAS] = {"SELECT " KV_WAS_COLUMNS " FROM kv_log WHERE id = ?1", READ | LEVEL_4},
+    [STMT_KV_LOG_FROM] = {"SELECT id, key, seq, lease, " KV_WAS_COLUMNS " FROM kv_log WHERE id >= ?1 ORDER BY id", READ | LEVEL_4},
 };

@@ -13,6 +13,7 @@ enum stmt {
     STMT_META_GET,
     STMT_META_SET,
     STMT_META_SET_2,
+    STMT_META_SET_4,
     STMT_META_SPAN,
     STMT_META_TIME,
     STMT_NODE_GET,
@@ -30,6 +31,7 @@ enum stmt {
     STMT_NODE_BIND,
     STMT_NODE_TOUCH,
     STMT_NODE_DELETE,
+    STMT_NODE_MADE_FOR_KEYS,
     STMT_VER_INSERT,
     STMT_VER_CARRY,
     STMT_VER_LINKS,
@@ -43,6 +45,8 @@ enum stmt {
     STMT_VER_SCAN,
     STMT_VER_DELETE,
     STMT_VER_VSEQ,
+    STMT_VER_CONTENT,
+    STMT_VER_SET_HIST,
     STMT_EVENTS,
     STMT_BIG_INSERT,
     STMT_BIG_GET,
@@ -120,12 +124,23 @@ enum stmt {
     STMT_TIME_TAKE_BACK,
     STMT_TIME_PRUNE,
     STMT_TIME_PRUNE_TO,
+    STMT_KV_SPAN,
+    STMT_KV_GET,
+    STMT_KV_FROM,
+    STMT_KV_BETWEEN,
+    STMT_KV_SET,
+    STMT_KV_PRUNE,
+    STMT_KV_LOG_INSERT,
+    STMT_KV_LOG_WAS,
+    STMT_KV_LOG_FROM,
+    STMT_KV_LOG_PRUNE,
     STMT_N
 };
 
 enum stmt_trait {
     STMT_WRITER = 1,  /* readers do not prepare it */
     STMT_LEVEL_2 = 2, /* lower levels lack what it names */
+    STMT_LEVEL_4 = 4,
 };
 
 struct stmt_def {

@@ -75,7 +75,8 @@ enum store_op_kind {
     STORE_OP_SETXATTR,     /* `name` of `ino` becomes `bytes`. `flags`: STORE_XATTR_* */
     STORE_OP_REMOVEXATTR,
     STORE_OP_SETTING,      /* the cluster setting `name` becomes `bytes`, if store_setting_check allows it */
-    STORE_OP_COMPACT,      /* forget what only revisions before `rev` need. Reading those is STALE afterwards. No revision */
+    STORE_OP_COMPACT,      /* forget what only revisions before `rev` need. Reading those is STALE afterwards. No revision.
+                            * With keys on, the newest revision counts as the one before it */
     STORE_OP_SESSION,      /* a new session, see below */
     STORE_OP_SESSION_END,  /* session `ino` ends, and what it holds and waits for. A revision only if others get a lock */
     STORE_OP_RESERVE,      /* STORE_INO_BLOCK inode numbers; result.ino is the first n (ino = n * 4 + kind). No revision */
@@ -90,6 +91,9 @@ enum store_op_kind {
     STORE_OP_LEASE,        /* `flags`: enum store_lease_change */
     STORE_OP_LEVEL,        /* the cluster comes to level `rev`, see below */
     STORE_OP_INVITE,       /* a new member may come, see below. No revision */
+    STORE_OP_KEYS,         /* turns etcd's keys on or off: keys.h, as the next two */
+    STORE_OP_KV,           /* a transaction on keys */
+    STORE_OP_KV_DELETE,
     STORE_OP_N,            /* not a kind: one above the last */
 };
 /* SESSION makes a session for the command's member and ends its older one. The id is the index
@@ -122,6 +126,7 @@ unsigned store_op_traits(enum store_op_kind kind); /* any thread */
  * begun. PERM: the user is neither its owner nor root.
  * GRANT: `name`, and the TTL in ns as `rev`, at least 1 s. The command's user owns the lease.
  *   Its id is the revision of the command, and result.ino. EXIST; NOSPC.
+ * GRANT_NUMBERED (level 4) is the same for a name of store_lease_name_of, but takes no revision.
  * TTL: `rev` is the new TTL. The lease begins anew. No revision.
  * REVOKE deletes all attached files in the command's revision, with the cause "revoked NAME";
  *   without files there is no revision. At most STORE_LEASE_FILES_MAX go at a time. result.ino
@@ -132,7 +137,8 @@ unsigned store_op_traits(enum store_op_kind kind); /* any thread */
  * CHECKPOINT is the leader's, too, with `rev` and `first` as in EXPIRE. `bytes` are pairs of
  *   little-endian 64-bit numbers: an id, and the ns that the lease has left (0, or its TTL or
  *   more: all). Leases that are STALE are passed over. No revision. */
-enum store_lease_change { STORE_LEASE_GRANT = 1, STORE_LEASE_TTL, STORE_LEASE_REVOKE, STORE_LEASE_EXPIRE, STORE_LEASE_CHECKPOINT };
+enum store_lease_change { STORE_LEASE_GRANT = 1, STORE_LEASE_TTL, STORE_LEASE_REVOKE, STORE_LEASE_EXPIRE, STORE_LEASE_CHECKPOINT,
+                          STORE_LEASE_GRANT_NUMBERED };
 /* Locks. A lock has a class. NAMED locks are on a name (`name`), the others on an inode (`ino`),
  * deleted or not. Locks of different classes never exclude each other. A lock belongs to
  * `owner`, a number that the command's session chooses. `request` numbers the LOCK operations of
@@ -359,6 +365,7 @@ struct store_initial {
      * the directory of a store that nobody has open, which is not changed. NULL: an empty tree. */
     const char *from;
     int64_t bump;            /* is added to the revision of `from`, at most STORE_BUMP_MAX; those between never exist */
+    bool keys;               /* an empty tree begins with etcd's keys on */
     bool open_as_from;       /* the cluster is open if that of `from` was, although the members have keys */
     /* Called first with the copy of such a directory's database: brings it up to what is known to
      * follow, with store_apply. NULL: nothing does. */
@@ -425,7 +432,7 @@ struct store_change {
     uint32_t member;
     enum store_made made;
     bool leased;          /* the file is attached to a lease */
-    bool unasked;         /* a lease ended (STORE_OP_LEASE): no call that a kernel knows of */
+    bool unasked;         /* of no call that a kernel knows of: a lease ended, or a key was changed */
     bool fenced;          /* a commit that took effect only because its lock was held */
 };
 
@@ -558,6 +565,7 @@ struct store_glance {
     int64_t n_leases, n_locks;           /* n_locks: held ones */
     int64_t level;                       /* what commands do: STORE_LEVEL */
     int64_t closed;                      /* 1: members speak TLS, and come by invitation */
+    int64_t keys;                        /* 1: etcd's keys are on */
 };
 void store_glance(const struct store *s, struct store_glance *out);
 /* What readers have met since the store was opened. Any thread. */
@@ -700,7 +708,7 @@ typedef bool (*store_bookmark_cb)(void *data, const struct store_bookmark *b);
 int store_bookmarks(struct store_reader *r, store_bookmark_cb cb, void *data);
 
 struct store_lease {
-    uint64_t id;             /* the revision of its grant; never given to another one */
+    uint64_t id;             /* the revision of its grant, or a number above all revisions; never given to another one */
     char name[STORE_LEASE_NAME_MAX + 1];
     uint32_t owner;          /* uid */
     int64_t ttl_ns, left_ns; /* left: as checkpointed; 0: the whole TTL; 1: its end has begun */
@@ -761,6 +769,8 @@ int store_invitations(struct store_reader *r, store_invitation_cb cb, void *data
 int store_hash(struct store_reader *r, int64_t *rev, uint64_t *hash);
 /* A hash for people: members at the same revision have the same. At level 1 it is the state's, which changes without a revision, too. */
 int store_shown_hash(struct store_reader *r, int64_t *rev, uint64_t *hash);
+
+#include "store/keys.h"
 
 /* ---- Offline ------------------------------------------------------------------------------------------------------------- */
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/kv.h"
 #include "store/lock.h"
 
 #define VERIFY_BYTES_MAX (INT64_C(64) << 20) /* about 0.2 s */
@@ -139,6 +140,7 @@ static int sum_locks(struct store *s, uint64_t *sum)
 int verify_sum_others(struct store *s, uint64_t *out)
 {
     uint64_t sum = 0;
+    int64_t key_bytes = 0;
     int err = sum_settings(s, &sum);
 
     if (!err)
@@ -153,6 +155,8 @@ int verify_sum_others(struct store *s, uint64_t *out)
         err = leases_each(&s->conn, "", sum_lease, &sum);
     if (!err)
         err = sum_locks(s, &sum);
+    if (!err)
+        err = kv_sum(&s->conn, &sum, &key_bytes);
     if (err)
         return err;
     sum_sessions(s, &sum);

@@ -1,4 +1,4 @@
-/* The files .quorum/config/NAME, each a setting but for `closed` and `level`, and .quorum/compact.
+/* The files .quorum/config/NAME, each a setting but for `closed`, `level` and `etcd-keys`, and .quorum/compact.
  * Settings of this member are read-only here; those of the cluster can be written. */
 #include <ctype.h>
 #include <errno.h>
@@ -9,8 +9,25 @@
 #include "fs/control/tree.h"
 #include "fs/settings/value.h"
 
-/* No settings: what they say is changed once, and by all members together. */
-static const char closed_name[] = "closed", level_name[] = "level";
+/* No settings: each is changed by a command of its own. */
+static const struct state_file {
+    const char *name;
+    int (*read)(struct fs *fs, struct buf *out);
+    int (*command)(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why);
+} state_files[] = {
+    {"closed", control__read_closed, control__command_closed},
+    {"level", control__read_level, control__command_level},
+    {"etcd-keys", control__read_etcd_keys, control__command_etcd_keys},
+};
+enum { N_STATE_FILES = sizeof state_files / sizeof *state_files };
+
+static const struct state_file *state_file(const char *child)
+{
+    for (size_t i = 0; i < N_STATE_FILES; i++)
+        if (child == state_files[i].name)
+            return &state_files[i];
+    return NULL;
+}
 
 const char *control__config_child(size_t i, mode_t *mode)
 {
@@ -25,7 +42,7 @@ const char *control__config_child(size_t i, mode_t *mode)
         }
     defs = store_setting_defs(&n);
     *mode = S_IFREG | 0644;
-    return i < n ? defs[i].name : i == n ? closed_name : i == n + 1 ? level_name : NULL;
+    return i < n ? defs[i].name : i - n < N_STATE_FILES ? state_files[i - n].name : NULL;
 }
 
 int control__read_config(struct fs *fs, const char *child, struct buf *out)
@@ -34,10 +51,8 @@ int control__read_config(struct fs *fs, const char *child, struct buf *out)
 
     if (!child)
         return QE_ISDIR;
-    if (child == level_name)
-        err = control__read_level(fs, out);
-    else if (child == closed_name)
-        err = control__read_closed(fs, out);
+    if (state_file(child))
+        err = state_file(child)->read(fs, out);
     else
         err = opts_is_cluster(child) ? store_setting(fs->reader, child, out) : fs_options_show(fs->opt, child, out);
     return err ? err : buf_append(out, "\n", 1);
@@ -65,10 +80,8 @@ int control__command_config(struct fs *fs, const char *child, const char *line, 
 {
     int err;
 
-    if (child == level_name)
-        return control__command_level(fs, line, cmd, why);
-    if (child == closed_name)
-        return control__command_closed(fs, line, cmd, why);
+    if (state_file(child))
+        return state_file(child)->command(fs, line, cmd, why);
     if (!child || !opts_is_cluster(child)) {
         buf_printf(why, "a setting of the member is changed in quorumfs.conf");
         return QE_ACCES;

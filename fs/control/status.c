@@ -216,5 +216,6 @@ int control__read_health(struct fs *fs, const char *child, struct buf *out)
         buf_printf(out, "writes are refused: %s\n", qfs_strerror(err));
     if (f.glance.live_bytes / QUOTA_NEARLY_PERCENT >= f.glance.quota / 100)
         buf_printf(out, "the quota is nearly used up: %s of %s\n", size_text(f.glance.live_bytes, size), size_text(f.glance.quota, quota));
+    control__warn_etcd_keys(fs, &f.glance, out);
     return out->len ? 0 : buf_printf(out, "ok\n");
 }

@@ -34,6 +34,7 @@ enum qfs_err {
     QE_QUEUED = -23,      /* no failure: the lock is waited for, an event will tell */
     QE_DEADLOCK = -24,    /* who holds the lock waits, directly or not, for what the caller holds */
     QE_NOLOCK = -25,      /* too many locks */
+    QE_COMPACTED = -26,   /* the keys of that revision cannot be read any more */
 
     /* The environment's: this member, this moment. Never part of a kept result. */
     QE_TIMEDOUT = -64,    /* no quorum, or no answer in time: may or may not have taken effect */

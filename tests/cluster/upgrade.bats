@@ -125,7 +125,7 @@ load_ends() {
     echo "$(grep -c . "$QFS_ROOT/steps") replacements, $(cat "$QFS_ROOT"/writer? | awk '{ n += $2 } END { print n + 0 }') commits acknowledged, none lost" >&3
 }
 
-only_from_first() { [ "$RELEASE" = $FIRST_RELEASE ] || skip "release $RELEASE knows every level"; }
+only_from_first() { [ "$RELEASE" = $FIRST_RELEASE ] || skip "these steps begin at level 1"; }
 
 level_is() { # level_is N: on all members
     [ "$(cat "$QFS_ROOT"/m?/.quorum/config/level | sort -u)" = "$1" ]
@@ -141,8 +141,8 @@ level_is() { # level_is N: on all members
     grep 'the release of member 3 does not know level 2: upgrade it first' "$q/why"
     [ "$(cat "$q/config/level")" = 1 ]
     replace 3 "$NEW"
-    wait_until 20 grep -q '^next_level: 3$' "$q/status"
-    for level in 2 3; do
+    wait_until 20 grep -q '^next_level: 4$' "$q/status"
+    for level in 2 3 4; do
         within 20 sh -c "echo $level >'$q/config/level'"
         wait_until 20 level_is $level
     done
@@ -154,7 +154,7 @@ level_is() { # level_is N: on all members
     only_from_first
     member_stop 3
     run within 20 "$OLD" mount "$QFS_ROOT/d3" "$QFS_ROOT/m3" -f
-    [[ $status = 1 && $output == *"its format is 5"* ]]
+    [[ $status = 1 && $output == *"its format is 6"* ]]
     members_start 3
     wait_all_follow
     wait_until 30 hashes_agree

@@ -25,6 +25,7 @@ config/etcd-ca 444 file
 config/etcd-cert 444 file
 config/etcd-insecure 444 file
 config/etcd-key 444 file
+config/etcd-keys 644 file
 config/etcd-user 444 file
 config/hard-links 444 file
 config/heartbeat 644 file
@@ -269,12 +270,12 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
 }
 
 @test "a new cluster has the highest level, and goes to no other" {
-    same level "$(cat "$Q/config/level") $(setting_of "$Q/status" next_level)" '3 0'
-    echo 3 >"$Q/config/level"
+    same level "$(cat "$Q/config/level") $(setting_of "$Q/status" next_level)" '4 0'
+    echo 4 >"$Q/config/level"
     refused '1' config/level
     grep 'there is no way back' "$Q/why"
-    refused '4' config/level
-    grep 'this release knows 1 to 3' "$Q/why"
+    refused '5' config/level
+    grep 'this release knows 1 to 4' "$Q/why"
     refused 'two' config/level
 }
 

@@ -441,7 +441,7 @@ static void a_failed_append_does_not_take_the_next_one_with_it(void **state)
 /* Nobody waits for the commit of a file that is gone. */
 static void a_failure_that_nobody_was_told_is_told_by_the_next_fsync(void **state)
 {
-    const struct commit_call unheard = {.kind = COMMIT_RELEASE};
+    const struct commit_call unheard = {.kind = COMMIT_UNASKED};
     struct handle *h, *other;
 
     (void)state;

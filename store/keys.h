@@ -1,0 +1,142 @@
+/* The tree as etcd's keys (level 4). It is a part of store.h; doc/keys.md has the rules.
+ *
+ * A regular file is a key if some key leads to its path. While keys are on, the store keeps a table
+ * of them and a log of their changes, in the same transaction as the tree. */
+#ifndef QFS_STORE_KEYS_H
+#define QFS_STORE_KEYS_H
+
+enum {
+    STORE_KEYS_LEVEL = 4,
+    STORE_KV_KEY_MAX = 16 << 10,   /* bytes of a key */
+    STORE_KV_DEPTH_MAX = 16,       /* transactions within each other, the outermost one counted */
+    STORE_KV_STEPS_MAX = 65536,    /* of a command, in all branches */
+    STORE_KV_ROWS_MAX = 1000000,   /* keys that a command changes; keys that it looks at */
+    STORE_KV_BYTES_MAX = 128 << 20 /* of the keys that a command changes, without their values */
+};
+
+/* The cause of a directory that was made for a key. A command with this cause is `unasked`. */
+#define STORE_CAUSE_KEY "for a key"
+
+/* Keys from `key` up to, but without, `end`. An empty `end`: `key` alone. "\0": no end. */
+struct store_range {
+    struct store_bytes key, end;
+};
+bool store_range_has(const struct store_range *range, struct store_bytes key); /* any thread */
+int store_bytes_compare(struct store_bytes a, struct store_bytes b);           /* as memcmp */
+
+/* ---- Commands ---- */
+
+/* STORE_OP_KEYS: `flags` 1 turns keys on, 0 off. A change takes a revision. NOSPC: the quota has no
+ *   room for the table. NOTSUP: the level is too low.
+ * STORE_OP_KV: `bytes` are the steps of one transaction, and `name2` the user's groups, as
+ *   little-endian numbers of 32 bits. result.ino is 1 if it took a revision.
+ *   NOTSUP: keys are off. INVAL: the steps are malformed. COMPACTED, RANGE: the revision of a
+ *   range. NOENT: no key to keep the value or lease of. NODATA: no such lease. LOOP: something that
+ *   is no key is in the way. ACCES, FBIG, NOSPC. 2BIG: one of the limits above.
+ * STORE_OP_KV_DELETE is the same without puts. It is allowed while the disk is nearly full. */
+enum store_step_kind {
+    STORE_STEP_TXN = 1, /* its compares follow, then the steps of both branches */
+    STORE_STEP_COMPARE,
+    STORE_STEP_PUT,
+    STORE_STEP_DELETE,
+    STORE_STEP_RANGE, /* changes nothing: the store checks that it can be answered */
+};
+enum store_step_target {
+    STORE_TARGET_VERSION,
+    STORE_TARGET_CREATE,
+    STORE_TARGET_MOD,
+    STORE_TARGET_VALUE,
+    STORE_TARGET_LEASE,
+};
+enum {
+    STORE_STEP_SHOWS_OLD = 1, /* PUT, DELETE: the answer will have what was there */
+    STORE_STEP_KEEPS_VALUE = 2,
+    STORE_STEP_KEEPS_LEASE = 4,
+};
+struct store_step {
+    enum store_step_kind kind;
+    unsigned flags;
+    enum store_step_target target; /* COMPARE */
+    enum store_compare compare;    /* COMPARE */
+    struct store_range range;      /* PUT: one key */
+    struct store_bytes value;      /* PUT; COMPARE of the value */
+    int64_t
+        number; /* COMPARE: the other side; PUT: the lease's number; RANGE: the revision, or 0 */
+    uint32_t n_compares, n_then, n_else; /* TXN: a transaction within it counts as one */
+};
+/* Appends a step. The first one of a command is a TXN. 0 or QE_NOMEM. Any thread. */
+int store_step_encode(const struct store_step *step, struct buf *out);
+
+/* ---- Leases: etcd knows them by numbers. Any thread. ---- */
+
+int64_t store_lease_number(const struct store_lease *lease);
+/* The name of a new lease with that number. False: the number is 0, or is kept for other names. */
+bool store_lease_name_of(int64_t number, char name[STORE_LEASE_NAME_MAX + 1]);
+
+/* ---- Reading. All of these need store_read_begin. ---- */
+
+struct store_kv_span {
+    int64_t rev;   /* the newest revision */
+    int64_t floor; /* clients may read and watch from this revision on; 0: keys are off */
+    int64_t kept;  /* this member can still read the keys as of this revision, and later ones */
+};
+int store_kv_span(struct store_reader *r, struct store_kv_span *out);
+/* From now on this member keeps the keys as of `rev`, if it still has them, also when the cluster
+ * compacts. INT64_MAX: nothing is kept. Any thread. */
+void store_keep(struct store *s, int64_t rev);
+
+struct store_user {
+    uint32_t uid, gid;
+    const uint32_t *groups;
+    size_t n_groups;
+};
+
+struct store_kv_view {
+    int64_t rev;                   /* the keys as of this revision, which is kept, */
+    int64_t changes;               /* and after so many changes of the next one */
+    const struct store_user *user; /* QE_ACCES for what it may not read; NULL: all may be read */
+    int64_t rows_left;             /* QE_2BIG when so many rows were looked at */
+};
+
+struct store_kv {
+    struct store_bytes key; /* borrowed during a callback */
+    int64_t create_rev, mod_rev, version, lease;
+    int64_t seq; /* names the value; 0: the key is not there */
+};
+/* The callback returns 0 to go on, STORE_KV_STOP, or an error, which the function returns. It may
+ * read values. */
+enum { STORE_KV_STOP = 1 };
+typedef int (*store_kv_cb)(void *data, const struct store_kv *kv);
+/* The keys of a range in byte order, those from `from` on (len 0: all). */
+int store_kv_range(struct store_reader *r, struct store_kv_view *view,
+                   const struct store_range *range, struct store_bytes from, store_kv_cb cb,
+                   void *data);
+int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out); /* appends */
+int store_kv_holds(struct store_reader *r, struct store_kv_view *view,
+                   const struct store_step *compare, bool *holds);
+
+struct store_kv_event {
+    int64_t position;         /* events are ordered by it */
+    struct store_kv now, was; /* now.mod_rev is the revision, also of a deletion */
+};
+int64_t store_kv_position(int64_t rev); /* of the first event that a revision can have */
+typedef int (*store_kv_event_cb)(void *data, const struct store_kv_event *e);
+/* The events from a position on. The revision before it has to be kept. */
+int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb cb, void *data);
+/* Whether the user may watch a range now; with `e`: may see that event of it. 0 or QE_ACCES. */
+int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range, const struct store_kv_event *e);
+
+int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out); /* NOENT */
+int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* NOENT: no key */
+
+struct store_kv_dir { /* an empty directory that was made for a key, and was not changed since */
+    uint64_t ino, parent;
+    struct store_bytes name; /* borrowed during the callback */
+    int64_t mtime_ns;        /* since then it is empty */
+};
+typedef int (*store_kv_dir_cb)(void *data, const struct store_kv_dir *dir);
+/* Looks at some thousand inodes above *after, which becomes the last of them; 0 at the end. */
+int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data);
+
+#endif

@@ -1,0 +1,166 @@
+/* What readers know of keys. Each function works within the reader's transaction. */
+#include <assert.h>
+
+#include "store/kv.h"
+#include "store/reader.h"
+
+enum { DIRS_PAGE = 8192 }; /* inodes that one look for empty directories covers */
+
+static struct conn *conn_of(struct store_reader *r)
+{
+    assert(r->begun);
+    return &r->conn;
+}
+
+void store_keep(struct store *s, int64_t rev)
+{
+    atomic_store(&s->keep, rev);
+}
+
+int store_kv_span(struct store_reader *r, struct store_kv_span *out)
+{
+    struct conn *c = conn_of(r);
+    sqlite3_stmt *q;
+    int64_t from, deleted;
+    int err;
+
+    *out = (struct store_kv_span){.rev = r->rev, .kept = INT64_MAX};
+    if (c->level < STORE_KEYS_LEVEL)
+        return 0;
+    q = conn_stmt(c, STMT_KV_SPAN);
+    err = conn_get(c, q, QE_CORRUPT);
+    if (err)
+        return err;
+    from = col_i(q, 0);
+    deleted = col_i(q, 1);
+    conn_reset(q);
+    if (from) {
+        out->floor = from > r->compacted ? from : r->compacted + 1;
+        out->kept = from > deleted ? from : deleted;
+    }
+    return 0;
+}
+
+static struct kv_guard guard_at(struct store_reader *r, const struct store_user *user, int64_t rev)
+{
+    return (struct kv_guard){.conn = conn_of(r),
+                             .user = user && user->uid ? user : NULL,
+                             .at = rev == r->rev ? STORE_HEAD : rev};
+}
+
+static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view)
+{
+    assert(view->rev <= r->rev);
+    assert(!view->changes || !view->user); /* the store has checked what a command shows */
+    return (struct kv_scan){.guard = guard_at(r, view->user, view->rev),
+                            .want = KV_READ,
+                            .position = seq_of(view->rev + 1, view->changes),
+                            .counts_dead = true,
+                            .rows_left = &view->rows_left};
+}
+
+int store_kv_range(struct store_reader *r, struct store_kv_view *view,
+                   const struct store_range *range, struct store_bytes from, store_kv_cb cb,
+                   void *data)
+{
+    struct kv_scan scan = scan_of(r, view);
+
+    return kv_scan(&scan, range, from, cb, data);
+}
+
+int store_kv_holds(struct store_reader *r, struct store_kv_view *view,
+                   const struct store_step *compare, bool *holds)
+{
+    struct kv_scan scan = scan_of(r, view);
+
+    return kv_holds(&scan, compare, holds);
+}
+
+int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out)
+{
+    return kv_value(conn_of(r), seq, out);
+}
+
+/* ---- Events ---- */
+
+int64_t store_kv_position(int64_t rev)
+{
+    return seq_of(rev, 0);
+}
+
+int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb cb, void *data)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_KV_LOG_FROM);
+    bool found;
+    int err = 0;
+
+    bind_i(q, 1, position);
+    while (!err && !(err = conn_row(&r->conn, q, &found)) && found) {
+        const struct store_bytes key = col_b(q, 1);
+        const struct kv_row was = kv_row_at(q, 4);
+        const struct kv_row now = kv_row_after(&was, col_i(q, 0), col_i(q, 2), col_i(q, 3));
+
+        err = cb(data, &(struct store_kv_event){now.id, kv_shown(key, &now), kv_shown(key, &was)});
+    }
+    conn_reset(q);
+    return err == STORE_KV_STOP ? 0 : err;
+}
+
+static int may_read(struct kv_guard guard, const struct store_range *range, int64_t seq)
+{
+    int err = kv_guard_range(&guard, range);
+
+    return err || !seq ? err : kv_guard_key(&guard, seq, KV_READ);
+}
+
+/* An event shows the key before its revision, and after it. */
+int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range, const struct store_kv_event *e)
+{
+    int err = 0;
+
+    if (!e)
+        return may_read(guard_at(r, user, r->rev), range, 0);
+    if (e->was.seq && e->was.mod_rev < e->now.mod_rev) /* else an earlier event has shown it */
+        err = may_read(guard_at(r, user, e->now.mod_rev - 1), range, e->was.seq);
+    if (!err && e->now.seq)
+        err = may_read(guard_at(r, user, e->now.mod_rev), range, e->now.seq);
+    return err;
+}
+
+/* ---- Leases and directories ---- */
+
+int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out)
+{
+    return kv_lease_by_number(conn_of(r), number, out);
+}
+
+int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out)
+{
+    struct kv_locator locator = {.conn = conn_of(r)};
+    int err = kv_locate(&locator, ino);
+
+    if (!err)
+        buf_move(out, &locator.key);
+    kv_locator_fini(&locator);
+    return err;
+}
+
+int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_NODE_MADE_FOR_KEYS);
+    bool found;
+    int err = 0;
+
+    bind_u(q, 1, *after);
+    bind_i(q, 2, DIRS_PAGE);
+    bind_t(q, 3, STORE_CAUSE_KEY);
+    *after = 0;
+    while (!err && !(err = conn_row(&r->conn, q, &found)) && found) {
+        *after = col_u(q, 0);
+        if (col_i(q, 4))
+            err = cb(data, &(struct store_kv_dir){*after, col_u(q, 1), col_b(q, 2), col_i(q, 3)});
+    }
+    conn_reset(q);
+    return err;
+}

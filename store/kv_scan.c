@@ -1,0 +1,183 @@
+/* Reading keys, for commands and for readers alike.
+ *
+ * Table kv has the newest row of each key. An event in kv_log has the row before it. So the row as
+ * of a position is found by undoing the events from that position on. */
+#include "store/kv.h"
+
+int kv_file(struct conn *c, int64_t seq, struct store_attr *out)
+{
+    sqlite3_stmt *q = conn_stmt(c, STMT_VER_ATTR);
+    int err;
+
+    bind_i(q, 1, seq);
+    err = conn_get(c, q, QE_CORRUPT);
+    if (err)
+        return err;
+    attr_from_row(q, out);
+    conn_reset(q);
+    return 0;
+}
+
+int kv_value(struct conn *c, int64_t seq, struct buf *out)
+{
+    sqlite3_stmt *q = conn_stmt(c, STMT_VER_CONTENT);
+    struct content_at where = {.seq = seq};
+    int err;
+
+    bind_i(q, 1, seq);
+    err = conn_get(c, q, QE_CORRUPT);
+    if (err)
+        return err;
+    where.vseq = col_i(q, 0);
+    where.size = col_i(q, 1);
+    where.chash = col_u(q, 2);
+    if (where.size > STORE_INLINE_MAX) {
+        err = content_of(c, &where, out);
+    } else if (where.size) {
+        const struct store_bytes value = col_b(q, 3);
+
+        err = content_check(c, &where, value);
+        if (!err)
+            err = buf_append(out, value.data, value.len);
+    }
+    conn_reset(q);
+    return err;
+}
+
+static int undo_event(struct conn *c, struct kv_row *row)
+{
+    sqlite3_stmt *q = conn_stmt(c, STMT_KV_LOG_WAS);
+    const int64_t id = row->id;
+    int err;
+
+    bind_i(q, 1, id);
+    err = conn_get(c, q, QE_CORRUPT);
+    if (err)
+        return err;
+    *row = kv_row_at(q, 0);
+    conn_reset(q);
+    return row->id < id ? 0 : QE_CORRUPT;
+}
+
+static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void *data)
+{
+    struct kv_row row = kv_row_at(q, 1);
+    struct store_kv kv;
+    int err = 0;
+
+    while (!err && row.id >= scan->position) {
+        *scan->rows_left -= scan->counts_dead;
+        err = scan->counts_dead && *scan->rows_left < 0 ? QE_2BIG
+                                                        : undo_event(scan->guard.conn, &row);
+    }
+    if (!err && (row.seq || scan->counts_dead) && --*scan->rows_left < 0)
+        err = QE_2BIG;
+    if (err || row.seq == 0)
+        return err;
+    err = kv_guard_key(&scan->guard, row.seq, scan->want);
+    kv = kv_shown(col_b(q, 0), &row);
+    return err || !cb ? err : cb(data, &kv);
+}
+
+static sqlite3_stmt *select_rows(struct conn *c, const struct store_range *range,
+                                 struct store_bytes from)
+{
+    sqlite3_stmt *q;
+
+    if (range->end.len == 0) {
+        q = conn_stmt(c, STMT_KV_GET);
+    } else if (!store_bytes_compare(range->end, KV_TEXT("\0"))) {
+        q = conn_stmt(c, STMT_KV_FROM);
+    } else {
+        q = conn_stmt(c, STMT_KV_BETWEEN);
+        bind_b(q, 2, range->end.data, range->end.len);
+    }
+    bind_b(q, 1, from.data, from.len);
+    return q;
+}
+
+/* `cb` may be NULL: then only the permissions are checked. */
+int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,
+            store_kv_cb cb, void *data)
+{
+    sqlite3_stmt *q;
+    bool found;
+    int err = kv_guard_range(&scan->guard, range);
+
+    if (err)
+        return err;
+    q = select_rows(scan->guard.conn, range, from.len ? from : range->key);
+    while (!err && !(err = conn_row(scan->guard.conn, q, &found)) && found)
+        err = scan_row(scan, q, cb, data);
+    conn_reset(q);
+    return err == STORE_KV_STOP ? 0 : err;
+}
+
+/* ---- Compares ---- */
+
+struct comparing {
+    struct conn *conn;
+    const struct store_step *step;
+    struct buf value;
+    bool any, holds;
+};
+
+static bool order_is(enum store_compare compare, int order)
+{
+    switch (compare) {
+    case STORE_EQ:
+        return order == 0;
+    case STORE_NE:
+        return order != 0;
+    case STORE_LT:
+        return order < 0;
+    case STORE_GT:
+        return order > 0;
+    }
+    return false;
+}
+
+static bool number_holds(const struct store_step *step, const struct store_kv *kv)
+{
+    const int64_t numbers[] = {[STORE_TARGET_VERSION] = kv->version,
+                               [STORE_TARGET_CREATE] = kv->create_rev,
+                               [STORE_TARGET_MOD] = kv->mod_rev,
+                               [STORE_TARGET_LEASE] = kv->lease};
+    const int64_t number = numbers[step->target];
+
+    return order_is(step->compare, (number > step->number) - (number < step->number));
+}
+
+static int compare_key(void *data, const struct store_kv *kv)
+{
+    struct comparing *c = data;
+
+    c->any = true;
+    if (c->step->target == STORE_TARGET_VALUE) {
+        int err;
+
+        buf_clear(&c->value);
+        err = kv_value(c->conn, kv->seq, &c->value);
+        if (err)
+            return err;
+        c->holds =
+            order_is(c->step->compare, store_bytes_compare(kv_bytes(&c->value), c->step->value));
+    } else {
+        c->holds = number_holds(c->step, kv);
+    }
+    return c->holds ? 0 : STORE_KV_STOP;
+}
+
+/* Each key of the range must hold. A missing key has zeros, but no value. */
+int kv_holds(struct kv_scan *scan, const struct store_step *compare, bool *holds)
+{
+    struct comparing c = {.conn = scan->guard.conn, .step = compare};
+    int err = kv_scan(scan, &compare->range, KV_TEXT(""), compare_key, &c);
+
+    buf_fini(&c.value);
+    if (!c.any)
+        c.holds =
+            compare->target != STORE_TARGET_VALUE && number_holds(compare, &(struct store_kv){0});
+    *holds = c.holds;
+    return err;
+}
