@@ -41,13 +41,19 @@ static int64_t bump_of(const struct fs_options *o)
     return o->bump[strspn(o->bump, "0123456789")] || n > STORE_BUMP_MAX ? -1 : n;
 }
 
-static int settings_of(const struct fs_options *o, const char *(**out)[2])
+/* A tree that begins with etcd's keys takes values as large as etcd does, unless max-value is given. */
+static int settings_of(const struct fs_options *o, bool keys, const char *(**out)[2], size_t *n)
 {
     const char *(*settings)[2] = calloc(o->n_cluster + 1, sizeof *settings);
 
     if (!settings)
         return QE_NOMEM;
+    settings[o->n_cluster][0] = "max-value";
+    settings[o->n_cluster][1] = "1536K";
+    *n = o->n_cluster + keys;
     for (size_t i = 0; i < o->n_cluster; i++) {
+        if (!strcmp(o->cluster[i].name, "max-value"))
+            *n = o->n_cluster;
         settings[i][0] = o->cluster[i].name;
         settings[i][1] = o->cluster[i].value;
         if (opts_quota_is_large(settings[i][0], settings[i][1]))
@@ -109,9 +115,9 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     struct replica_init init = {.dir = o->dir, .member_id = o->id, .root_uid = geteuid(), .root_gid = getegid(), .members = l->members,
                                 .n_members = l->n, .token = o->token, .listen = o->listen, .advertise = o->advertise, .from = *o->from ? o->from : NULL,
-                                .bump = bump_of(o), .cluster_id = cluster_id};
+                                .bump = bump_of(o), .keys = !l->n && !*o->from && opts_has_door(o), .cluster_id = cluster_id};
     const char *(*settings)[2] = NULL;
-    int err = settings_of(o, &settings);
+    int err = settings_of(o, init.keys, &settings, &init.n_settings);
 
     init.closed = reach_is_closed(o);
     init.stays_closed = !l->n && !*o->closed && is_insecure_inherited(o);
@@ -122,7 +128,6 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     if (err)
         return err;
     init.settings = (const char *const(*)[2])settings;
-    init.n_settings = o->n_cluster;
     err = init_from_anything(&init, why);
     if (!err && l->n)
         tell_member(o, l, cluster_id);

@@ -13,7 +13,25 @@ target_sources(qfs_fs PRIVATE
     admin/status.c
     ask.c
     door.c
+    keys/answer.c
+    keys/behind.c
+    keys/contend.c
+    keys/encode.c
+    keys/errors.c
+    keys/keepalive.c
     keys/keyspace.c
+    keys/kv.c
+    keys/lease.c
+    keys/memo.c
+    keys/observe.c
+    keys/plan.c
+    keys/queue.c
+    keys/range.c
+    keys/sweep.c
+    keys/tail.c
+    keys/task.c
+    keys/watch.c
+    keys/watchers.c
     loop.c
     who/auth.c
     who/client.c

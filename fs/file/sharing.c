@@ -49,7 +49,7 @@ void sharing_forget_names(struct fs *fs, const char *why)
 static void forget_sizes(struct fs *fs, const struct store_change *changes, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (changes[i].op == STORE_EV_PUT && changes[i].member == fs->member && !changes[i].fenced)
+        if (changes[i].op == STORE_EV_PUT && changes[i].member == fs->member && !changes[i].unasked && !changes[i].fenced)
             kernel_drop_attributes(fs, changes[i].ino);
 }
 
@@ -88,10 +88,10 @@ static void forget_attributes(struct fs *fs)
         kernel_drop_attributes(fs, in->node);
 }
 
-/* Whether anybody else may change the tree. */
+/* Whether anybody else may change the tree. To the kernel, a client of etcd's API is another member. */
 static bool has_others(struct fs *fs)
 {
-    return !replica_alone(fs->replica) || replica_barrier_needed(fs->replica) || FAILPOINT("fs.shared");
+    return fs->door || !replica_alone(fs->replica) || replica_barrier_needed(fs->replica) || FAILPOINT("fs.shared");
 }
 
 static void set_cache(struct fs *fs)

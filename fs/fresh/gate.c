@@ -188,6 +188,12 @@ static void wait_for_barrier(fuse_req_t req, const struct read *want)
 
 /* ---- The gate ---- */
 
+/* Then the store has every change before its writer is answered. */
+static bool is_alone_with_door(struct fs *fs)
+{
+    return fs->door && !replica_barrier_needed(fs->replica);
+}
+
 /* `newest`: the request has to show the newest state of the cluster. */
 static void pass(fuse_req_t req, struct read *r, bool newest)
 {
@@ -196,7 +202,7 @@ static void pass(fuse_req_t req, struct read *r, bool newest)
     r->owed = walk_take_error(req, r->node);
     if (r->kind != READ_LOOKUP)
         walk_pause(req);
-    newest = newest && fs->shared && !FAILPOINT("fs.barrier.off") &&
+    newest = newest && fs->shared && !is_alone_with_door(fs) && !FAILPOINT("fs.barrier.off") &&
              (fs_is_control(r->node) || !creation_is_private(fs, inode_find(fs, r->node)));
     if (!r->owed && !newest) {
         answer(req, r);

@@ -1,35 +1,179 @@
+/* The life of the services on keys and leases. A door turns the keys on: when it opens, or when the
+ * cluster comes to their level. */
 #include "fs/etcd/keys/keyspace.h"
 
-const struct rpc_method *const keyspace_methods[] = {NULL};
+#include <assert.h>
+#include <errno.h>
+#include <semaphore.h>
+#include <stdlib.h>
+
+#include "fs/etcd/keys/encode.h"
+#include "fs/etcd/keys/memo.h"
+#include "fs/etcd/keys/watchers.h"
+#include "store/base/log.h"
+
+enum { RETRY_MS = 200 };
+
+const struct rpc_method *const keyspace_methods[] = {
+    kv_methods,      watch_methods,   lease_methods, keepalive_methods,
+    contend_methods, observe_methods, NULL};
+
+int keys_read_begin(struct store_reader *reader, struct store_kv_span *span)
+{
+    int err = store_read_begin(reader, NULL);
+
+    if (!err)
+        err = store_kv_span(reader, span);
+    if (!err && !span->floor)
+        err = KEYS_OFF;
+    if (err)
+        store_read_end(reader);
+    return err;
+}
+
+static struct store_glance glance_of(struct door *door)
+{
+    struct store_glance glance;
+
+    replica_glance(door->replica, &glance);
+    return glance;
+}
+
+bool keys_are_on(struct door *door)
+{
+    return glance_of(door).keys;
+}
+
+int64_t keys_revision(struct door *door)
+{
+    return glance_of(door).rev;
+}
+
+void keys_reply_header(struct rpc_call *call, int64_t rev)
+{
+    struct encoder e = {0};
+
+    encode_header(&e, rpc_door(call), rev);
+    if (e.err)
+        keys_fail(call, QE_TIMEDOUT); /* something may have been written */
+    else
+        rpc_reply_encoded(call, &e.bytes);
+    buf_fini(&e.bytes);
+}
+
+/* ---- Turning the keys on ---- */
+
+static const struct store_op turn_on = {.kind = STORE_OP_KEYS, .flags = 1};
+static const struct store_command turn_on_command = {
+    .comm = "quorumfs", .ops = &turn_on, .n_ops = 1};
+
+static void tried(struct task *task)
+{
+    struct keyspace *ks = DOOR_OWNER(task, struct keyspace, turning_on);
+
+    if (task->err == QE_NOSPC)
+        log_warn("etcd", "the quota has no room for etcd's keys: raise it, then write on to "
+                         ".quorum/config/etcd-keys");
+    ks->turns_on = task->err && task->err != QE_NOSPC && !ks->closing;
+    if (ks->turns_on)
+        door_timer_start(task->door->loop, &ks->retry, RETRY_MS);
+}
+
+static void try_again(struct door_timer *timer)
+{
+    struct task *task = &DOOR_OWNER(timer, struct keyspace, retry)->turning_on;
+    const struct store_glance glance = glance_of(task->door);
+
+    task->err = glance.keys ? 0 : KEYS_OFF;
+    if (glance.keys || glance.level < STORE_KEYS_LEVEL)
+        tried(task);
+    else /* also a read-only member does this: it changes no file */
+        replica_submit(task->door->replica, task_request(task, tried), &turn_on_command);
+}
+
+static void first_answered(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    (void)err, (void)rev, (void)ino;
+    sem_post(request->data);
+}
+
+/* So the first client finds them on, if there is a quorum. */
+static void turn_on_at_once(struct door *door)
+{
+    const struct store_glance glance = glance_of(door);
+    sem_t answered;
+    struct replica_request request = {.data = &answered, .cb = first_answered};
+
+    if (glance.keys || glance.level < STORE_KEYS_LEVEL || replica_writable(door->replica))
+        return;
+    sem_init(&answered, 0, 0);
+    replica_submit(door->replica, &request, &turn_on_command);
+    while (sem_wait(&answered) && errno == EINTR)
+        continue;
+    sem_destroy(&answered);
+}
+
+/* ---- Life ---- */
 
 int keyspace_open(struct door *door)
 {
-    (void)door;
+    struct keyspace *ks = door->keyspace = calloc(1, sizeof *ks);
+
+    if (!ks)
+        return QE_NOMEM;
+    ks->kept = INT64_MAX;
+    ks->turning_on.door = door;
+    ks->retry.fire = try_again;
+    ks->memo = memo_new();
+    if (!ks->memo || watchers_open(door) || sweep_open(door)) {
+        keyspace_close(door);
+        return QE_NOMEM;
+    }
+    turn_on_at_once(door);
+    ks->turns_on = !keys_are_on(door);
+    if (ks->turns_on)
+        door_timer_start(door->loop, &ks->retry, RETRY_MS);
     return 0;
 }
 
 void keyspace_turn_ends(struct door *door)
 {
-    (void)door;
+    struct keyspace *ks = door->keyspace;
+
+    if (watchers_serve(ks->watchers))
+        watch_report_progress(door);
+    kv_start_long_reads(door);
+    tasks_update_keep(door);
 }
 
 void keyspace_changed(struct door *door)
 {
-    door_loop_wake(door->loop);
+    watchers_changed(door->keyspace->watchers);
 }
 
 void keyspace_closing(struct door *door)
 {
-    (void)door;
+    door->keyspace->closing = true;
+    door_timer_stop(door->loop, &door->keyspace->retry);
+    sweep_stop(door);
 }
 
 bool keyspace_idle(struct door *door)
 {
-    (void)door;
-    return true;
+    return door->keyspace->n_waiting == 0;
 }
 
 void keyspace_close(struct door *door)
 {
-    (void)door;
+    struct keyspace *ks = door->keyspace;
+
+    if (!ks)
+        return;
+    assert(!ks->keeping && !ks->streams && !ks->long_reads);
+    replica_keep(door->replica, INT64_MAX);
+    memo_free(ks->memo);
+    watchers_close(ks->watchers);
+    free(ks->sweep);
+    free(ks);
+    door->keyspace = NULL;
 }

@@ -1,0 +1,82 @@
+/* Errors as clients get them. They match both the code and the text, so etcd's are spelled as
+ * there. Our own begin with "quorumfs: ". */
+#include "fs/etcd/keys/keys_parts.h"
+
+#define ETCD "etcdserver: "
+#define OWN "quorumfs: "
+
+static const struct {
+    int err;
+    struct keys_error error;
+} errors[] = {
+    {KEYS_NO_KEY, {RPC_INVALID_ARGUMENT, ETCD "key is not provided"}},
+    {QE_NOENT, {RPC_INVALID_ARGUMENT, ETCD "key not found"}},
+    {KEYS_HAS_VALUE, {RPC_INVALID_ARGUMENT, ETCD "value is provided"}},
+    {KEYS_HAS_LEASE, {RPC_INVALID_ARGUMENT, ETCD "lease is provided"}},
+    {KEYS_BAD_SORT, {RPC_INVALID_ARGUMENT, ETCD "invalid sort option"}},
+    {KEYS_BAD_COMPARE, {RPC_INVALID_ARGUMENT, OWN "a compare has an unknown target or result"}},
+    {KEYS_DUPLICATE, {RPC_INVALID_ARGUMENT, ETCD "duplicate key given in txn request"}},
+    {KEYS_TOO_MANY_STEPS, {RPC_INVALID_ARGUMENT, ETCD "too many operations in txn request"}},
+    {QE_FBIG, {RPC_INVALID_ARGUMENT, ETCD "request is too large"}},
+    {QE_2BIG, {RPC_INVALID_ARGUMENT, ETCD "request is too large"}},
+    {QE_NODATA, {RPC_NOT_FOUND, ETCD "requested lease not found"}},
+    {QE_EXIST, {RPC_FAILED_PRECONDITION, ETCD "lease already exists"}},
+    {KEYS_TTL_TOO_LARGE, {RPC_OUT_OF_RANGE, ETCD "too large lease TTL"}},
+    {QE_ACCES, {RPC_PERMISSION_DENIED, ETCD "permission denied"}},
+    {QE_PERM, {RPC_PERMISSION_DENIED, ETCD "permission denied"}},
+    {QE_NOSPC, {RPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
+    {QE_DISKFULL, {RPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
+    {QE_NOMEM, {RPC_RESOURCE_EXHAUSTED, ETCD "too many requests"}},
+    {QE_COMPACTED, {RPC_OUT_OF_RANGE, ETCD "mvcc: required revision has been compacted"}},
+    {QE_RANGE, {RPC_OUT_OF_RANGE, ETCD "mvcc: required revision is a future revision"}},
+    {KEYS_NO_LEADER, {RPC_UNAVAILABLE, ETCD "no leader"}},
+    {QE_TIMEDOUT, {RPC_UNAVAILABLE, ETCD "request timed out"}},
+    {QE_STALE, {RPC_UNAVAILABLE, ETCD "request timed out"}}, /* the member's session is unknown */
+    {QE_SHUTDOWN, {RPC_UNAVAILABLE, ETCD "server stopped"}},
+    {QE_CORRUPT, {RPC_DATA_LOSS, ETCD "corrupt cluster"}},
+    {QE_IO, {RPC_UNAVAILABLE, OWN "this member cannot serve: `quorumfs status` says why"}},
+    {KEYS_READ_ONLY,
+     {RPC_FAILED_PRECONDITION, OWN "this member is read-only: write to another one"}},
+    {QE_LOOP,
+     {RPC_FAILED_PRECONDITION,
+      OWN "the path of this key is taken by a symbolic link, or by a file that is no key"}},
+    {KEYS_ANSWER_TOO_LARGE,
+     {RPC_FAILED_PRECONDITION,
+      OWN "the answer is larger than 1 GiB: ask for fewer keys at a time"}},
+    {KEYS_LOCK_LOST, {RPC_UNKNOWN, "mutex: session is expired"}},
+    {KEYS_NOBODY_LEADS, {RPC_UNKNOWN, "election: no leader"}},
+    {KEYS_NOT_LEADER, {RPC_UNKNOWN, "election: not leader"}},
+    {KEYS_LEADER_MISSING, {RPC_UNKNOWN, "\"leader\" field must be provided"}},
+};
+
+static struct keys_error why_off(struct door *door)
+{
+    struct store_glance glance;
+
+    replica_glance(door->replica, &glance);
+    if (glance.level < STORE_KEYS_LEVEL)
+        return (struct keys_error){RPC_FAILED_PRECONDITION,
+                                   OWN "etcd's API needs level 4 of the cluster: upgrade all "
+                                       "members, then write 4 to .quorum/config/level"};
+    if (door->keyspace->turns_on || glance.keys) /* it works in a moment, or with a quorum */
+        return (struct keys_error){RPC_UNAVAILABLE, ETCD "no leader"};
+    return (struct keys_error){RPC_FAILED_PRECONDITION,
+                               OWN "etcd's keys are off: write on to .quorum/config/etcd-keys"};
+}
+
+struct keys_error keys_error_of(struct door *door, int err)
+{
+    if (err == KEYS_OFF || err == QE_NOTSUP)
+        return why_off(door);
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
+        if (errors[i].err == err)
+            return errors[i].error;
+    return (struct keys_error){RPC_INTERNAL, qfs_strerror(err)};
+}
+
+void keys_fail(struct rpc_call *call, int err)
+{
+    const struct keys_error error = keys_error_of(rpc_door(call), err);
+
+    rpc_finish(call, error.code, error.text);
+}

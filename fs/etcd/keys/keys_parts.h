@@ -1,0 +1,170 @@
+/* What the services on keys and leases share. All is for the loop's thread, unless it says so. */
+#ifndef QFS_FS_ETCD_KEYS_PARTS_H
+#define QFS_FS_ETCD_KEYS_PARTS_H
+
+#include <stdatomic.h>
+#include <stddef.h>
+
+#include "fs/etcd/door_parts.h"
+
+/* The request and the response of a method. */
+#define MESSAGES(name) \
+    &etcdserverpb__##name##_request__descriptor, &etcdserverpb__##name##_response__descriptor
+#define SECOND_NS INT64_C(1000000000)
+
+enum {
+    LOOP_ROWS = 1000,       /* a read of more rows would hold up the loop */
+    LOOP_BYTES = 1 << 20,   /* likewise an answer of more bytes */
+    SMALL_BYTES = 16 << 10, /* an answer up to this size never waits for others */
+    ANSWER_BYTES_MAX = 1 << 30,
+    STREAM_UNSENT_MAX = 1 << 20, /* beyond it a stream gets nothing more until its client reads */
+    DOOR_UNSENT_MAX = 256 << 20, /* beyond it, of all calls together, long answers wait */
+};
+
+static inline struct store_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct store_bytes){data.data, data.len};
+}
+
+static inline struct store_bytes bytes_in(const struct buf *b)
+{
+    return (struct store_bytes){b->data, b->len};
+}
+
+static inline ProtobufCBinaryData data_in(const struct buf *b)
+{
+    return (ProtobufCBinaryData){b->len, b->data};
+}
+
+static inline struct store_user user_of(const struct door_client *client)
+{
+    return (struct store_user){client->uid, client->gid, client->groups, client->n_groups};
+}
+
+/* While very much is unsent, only a stream whose client has taken everything gets more. */
+static inline bool stream_has_room(const struct rpc_call *call)
+{
+    const bool crowded = rpc_unsent_all(rpc_door(call)) > DOOR_UNSENT_MAX;
+
+    return rpc_unsent(call) < (crowded ? 1 : STREAM_UNSENT_MAX);
+}
+
+/* ---- task.c: work that waits for the member ---- */
+
+struct task;
+typedef void (*task_cb)(struct task *task);
+
+/* It stays at its address while it waits. `then` always runs, on the loop. */
+struct task {
+    struct door *door;
+    struct rpc_call *call; /* whose work it is; NULL: the door's own */
+    int err;               /* the result, with the next two as in replica_cb */
+    int64_t rev;
+    uint64_t ino;
+    task_cb then;
+    int64_t keeps; /* a revision; 0: none */
+    struct task *prev, *next;
+    struct replica_request request;
+    struct door_mail mail;
+};
+/* Allocates a struct of `size` zeros that begins with a task, as the data of the call. NULL: the
+ * call has failed. */
+void *task_for_call(struct rpc_call *call, size_t size);
+/* Ends the task's call with the error, and frees what task_for_call has allocated. */
+void task_fail(struct task *task, int err);
+/* The same for a response that has only a header, with the task's revision. */
+void task_reply_header(struct task *task);
+/* Goes on with that result, in a later step of the loop. */
+void task_resume(struct task *task, int err, task_cb then);
+/* The request for a function of replica.h. */
+struct replica_request *task_request(struct task *task, task_cb then);
+/* A command of the call's client; task_submit submits such a one. */
+struct store_command task_command(const struct task *task, const struct store_op *op);
+void task_submit(struct task *task, const struct store_op *op, task_cb then);
+void task_submit_command(struct task *task, const struct store_command *cmd, task_cb then);
+/* Submits steps as a transaction of the client. */
+void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_bytes steps,
+                       task_cb then);
+/* Goes on when the store has all that was committed before now; perhaps before this returns. */
+void task_await_newest(struct task *task, task_cb then);
+/* The keys as of `rev`, or of the newest revision if that is lower, stay readable until
+ * task_keep_nothing. */
+void task_keep(struct task *task, int64_t rev);
+void task_keep_nothing(struct task *task);
+void tasks_update_keep(struct door *door);
+
+/* ---- errors.c ---- */
+
+enum {                        /* besides the codes of err.h */
+       KEYS_NO_LEADER = -200, /* nothing was submitted */
+       KEYS_OFF = -201,
+       KEYS_READ_ONLY = -202,
+       KEYS_NO_KEY = -203,
+       KEYS_HAS_VALUE = -204,
+       KEYS_HAS_LEASE = -205,
+       KEYS_BAD_SORT = -206,
+       KEYS_DUPLICATE = -207,
+       KEYS_TOO_MANY_STEPS = -208,
+       KEYS_TTL_TOO_LARGE = -209,
+       KEYS_ANSWER_TOO_LARGE = -210,
+       KEYS_BAD_COMPARE = -211,
+       KEYS_LOCK_LOST = -212,
+       KEYS_NOBODY_LEADS = -213,
+       KEYS_NOT_LEADER = -214,
+       KEYS_LEADER_MISSING = -215,
+};
+struct keys_error {
+    enum rpc_code code;
+    const char *text;
+};
+/* Of the store's codes those count that STORE_OP_KV has. */
+struct keys_error keys_error_of(struct door *door, int err);
+void keys_fail(struct rpc_call *call, int err);
+
+/* ---- keyspace.c ---- */
+
+struct keyspace {
+    struct task *keeping; /* a list of the tasks that keep a revision */
+    size_t n_waiting;     /* tasks that wait for the member */
+    int64_t kept;         /* what the store was told last */
+    bool keep_may_rise;
+    bool closing;
+    bool turns_on; /* it has yet to turn the keys on, with the next two */
+    struct task turning_on;
+    struct door_timer retry;
+    struct kv_call *long_reads; /* a list of those that wait for a worker */
+    int n_long_reads;           /* at work */
+    struct list_memo *memo;
+    struct watchers *watchers;
+    struct watch_stream *streams; /* a list */
+    struct door_timer streams_tick;
+    size_t n_progress_wanted; /* streams that wait for a report of progress */
+    struct sweep *sweep;
+};
+
+/* Begins a transaction of the reader. KEYS_OFF and other errors leave none open. Any thread. */
+int keys_read_begin(struct store_reader *reader, struct store_kv_span *span);
+/* Ends a call with a response that has only a header. */
+void keys_reply_header(struct rpc_call *call, int64_t rev);
+bool keys_are_on(struct door *door);
+int64_t keys_revision(struct door *door); /* the newest one */
+
+/* ---- The services ---- */
+
+extern const struct rpc_method kv_methods[], watch_methods[], lease_methods[], keepalive_methods[],
+    contend_methods[], observe_methods[];
+
+void kv_start_long_reads(struct door *door);
+void watch_report_progress(struct door *door);
+
+/* lease.c: looks a lease up by its number, in a transaction of its own. QE_NODATA: there is none.
+ */
+int lease_find(struct door *door, int64_t number, struct store_lease *out, int64_t *rev);
+int lease_draw_number(int64_t *number);
+void lease_grant(struct task *task, int64_t number, int64_t ttl_s, task_cb then);
+bool lease_is_of(const struct store_lease *lease, const struct door_client *client);
+
+int sweep_open(struct door *door);
+void sweep_stop(struct door *door);
+
+#endif

@@ -1,0 +1,243 @@
+/* The service KV. Range, Put and DeleteRange are transactions of one step.
+ *
+ * A transaction with a write in any branch is one command. One without is only read, when the store
+ * is new enough. Either way the answer is read from the store (answer.h): on the loop, or, if that
+ * turns out to be long, on a worker. */
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "fs/etcd/keys/answer.h"
+#include "fs/etcd/keys/plan.h"
+
+enum { LONG_READS_MAX = 2 }; /* at work at once */
+
+struct kv_call {
+    struct task task;
+    const Etcdserverpb__TxnRequest *txn;
+    struct { /* for a call with one step: the transaction that it stands for */
+        Etcdserverpb__TxnRequest txn;
+        Etcdserverpb__RequestOp op, *list;
+    } alone;
+    struct store_user user;
+    int64_t oldest_rev; /* as in the plan */
+    bool shows_state;
+    int64_t base; /* the revision before its write; 0: it only reads */
+    struct door_job job;
+    struct buf answer; /* a worker's */
+    struct kv_call *prev, *next;
+};
+
+/* ---- Answering ---- */
+
+static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_loop)
+{
+    struct answer a = {.door = c->task.door,
+                       .reader = reader,
+                       .on_loop = on_loop,
+                       .reads_nothing = c->base && !c->shows_state,
+                       .base = c->base,
+                       .user = c->base ? NULL : &c->user};
+    int err = answer_make(&a, c->txn, c->txn == &c->alone.txn);
+
+    if (err)
+        buf_fini(&a.out.bytes);
+    c->answer = a.out.bytes;
+    return err;
+}
+
+/* After a write, a client takes any error but a timeout for "nothing has happened". */
+static void finish(struct kv_call *c, int err)
+{
+    if (err) {
+        task_fail(&c->task, c->base ? QE_TIMEDOUT : err);
+        return;
+    }
+    task_keep_nothing(&c->task);
+    rpc_reply_encoded(c->task.call, &c->answer);
+    buf_fini(&c->answer);
+    free(c);
+}
+
+static void read_long(struct door_job *job, struct store_reader *reader)
+{
+    struct kv_call *c = DOOR_OWNER(job, struct kv_call, job);
+
+    c->task.err = read_answer(c, reader, false);
+}
+
+static void long_read_done(struct door_job *job)
+{
+    struct kv_call *c = DOOR_OWNER(job, struct kv_call, job);
+
+    c->task.door->keyspace->n_long_reads--;
+    finish(c, c->task.err);
+}
+
+void kv_start_long_reads(struct door *door)
+{
+    struct keyspace *ks = door->keyspace;
+
+    while (ks->long_reads && ks->n_long_reads < LONG_READS_MAX) {
+        struct kv_call *c = ks->long_reads;
+
+        if (!rpc_is_canceled(c->task.call) && rpc_unsent_all(door) > DOOR_UNSENT_MAX)
+            break;
+        DL_DELETE(ks->long_reads, c);
+        if (rpc_is_canceled(c->task.call)) {
+            finish(c, QE_INTR);
+            continue;
+        }
+        c->job = (struct door_job){.run = read_long, .done = long_read_done};
+        ks->n_long_reads++;
+        door_work(door, &c->job);
+    }
+}
+
+static void answer(struct task *task)
+{
+    struct kv_call *c = (struct kv_call *)task;
+    int err = task->err ? task->err : read_answer(c, task->door->reader, true);
+
+    /* While many answers are unsent, only small ones are added at once. */
+    if (!err && c->answer.len > SMALL_BYTES && rpc_unsent_all(task->door) > DOOR_UNSENT_MAX) {
+        buf_fini(&c->answer);
+        err = QE_AGAIN;
+    }
+    if (err != QE_AGAIN) {
+        finish(c, err);
+        return;
+    }
+    if (!task->keeps)
+        task_keep(task, c->oldest_rev);
+    DL_APPEND(task->door->keyspace->long_reads, c);
+}
+
+static void applied(struct task *task)
+{
+    if (!task->err)
+        ((struct kv_call *)task)->base = task->rev - (int64_t)task->ino;
+    answer(task);
+}
+
+/* ---- Calls ---- */
+
+static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
+{
+    struct task *task = &c->task;
+    struct plan plan;
+    int err = plan_make(txn, &plan);
+
+    c->txn = txn;
+    c->user = user_of(door_client(task->call));
+    c->oldest_rev = plan.oldest_rev;
+    c->shows_state = plan.shows_state;
+    if (err) {
+        task_fail(task, err);
+    } else if (plan.puts || plan.deletes) {
+        if (plan.shows_state)
+            task_keep(task, plan.oldest_rev);
+        task_submit_steps(task,
+                          plan_frees(&plan, task->door->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV,
+                          bytes_in(&plan.steps), applied);
+    } else if (plan.needs_newest) {
+        task_await_newest(task, answer);
+    } else {
+        answer(task);
+    }
+    plan_fini(&plan);
+}
+
+static void call_txn(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    struct kv_call *c = task_for_call(call, sizeof *c);
+
+    if (c)
+        begin(c, (const Etcdserverpb__TxnRequest *)request);
+}
+
+static void call_alone(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    struct kv_call *c = task_for_call(call, sizeof *c);
+    Etcdserverpb__RequestOp *op;
+    void *step = (void *)(uintptr_t)request; /* protobuf-c has no const members */
+
+    if (!c)
+        return;
+    op = c->alone.list = &c->alone.op;
+    if (request->descriptor == &etcdserverpb__range_request__descriptor) {
+        op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+        op->request_range = step;
+    } else if (request->descriptor == &etcdserverpb__put_request__descriptor) {
+        op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        op->request_put = step;
+    } else {
+        op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        op->request_delete_range = step;
+    }
+    c->alone.txn.n_success = 1;
+    c->alone.txn.success = &c->alone.list;
+    begin(c, &c->alone.txn);
+}
+
+/* ---- Compact ---- */
+
+struct compaction {
+    struct task task;
+    int64_t rev;
+};
+
+static void compacted(struct task *task)
+{
+    if (task->err)
+        task_fail(task, task->err == QE_STALE ? QE_COMPACTED : task->err);
+    else
+        task_reply_header(task);
+}
+
+/* A watch may begin at the revision that the client names, so the store keeps the one before. */
+static void compact(struct task *task)
+{
+    const int64_t rev = ((struct compaction *)task)->rev;
+    struct store_kv_span span;
+    int err = task->err ? task->err : keys_read_begin(task->door->reader, &span);
+
+    if (err) {
+        task_fail(task, err);
+        return;
+    }
+    store_read_end(task->door->reader);
+    task->rev = span.rev;
+    if (rev > span.rev)
+        task_fail(task, QE_RANGE);
+    else if (rev <= 1 && span.floor == 1)
+        task_reply_header(task);
+    else if (rev <= span.floor)
+        task_fail(task, QE_COMPACTED);
+    else
+        task_submit(task, &(struct store_op){.kind = STORE_OP_COMPACT, .rev = rev - 1}, compacted);
+}
+
+static void call_compact(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    struct compaction *c = task_for_call(call, sizeof *c);
+
+    if (!c)
+        return;
+    c->rev = ((const Etcdserverpb__CompactionRequest *)request)->revision;
+    if (door_client(call)->privileged)
+        task_await_newest(&c->task, compact);
+    else
+        task_fail(&c->task, QE_ACCES);
+}
+
+const struct rpc_method kv_methods[] = {
+    {"/etcdserverpb.KV/Range", {"kv/range"}, MESSAGES(range), .message = call_alone},
+    {"/etcdserverpb.KV/Put", {"kv/put"}, MESSAGES(put), .message = call_alone},
+    {"/etcdserverpb.KV/DeleteRange",
+     {"kv/deleterange"},
+     MESSAGES(delete_range),
+     .message = call_alone},
+    {"/etcdserverpb.KV/Txn", {"kv/txn"}, MESSAGES(txn), .message = call_txn},
+    {"/etcdserverpb.KV/Compact", {"kv/compaction"}, MESSAGES(compaction), .message = call_compact},
+    {0},
+};

@@ -1,0 +1,255 @@
+#include "fs/etcd/keys/plan.h"
+
+#include <string.h>
+
+enum {
+    LIST_MAX = 128,    /* compares or steps in a list, less those of the lists around it */
+    WRITES_MAX = 4096, /* puts and deletes in all branches: each is compared with each */
+};
+
+struct write {
+    struct store_range range;
+    bool is_put;
+    int hidden; /* by so many transactions whose other branch is being read */
+};
+
+static struct write *writes_of(const struct plan *plan, size_t *n)
+{
+    *n = plan->writes.len / sizeof(struct write);
+    return (struct write *)(void *)plan->writes.data;
+}
+
+/* ---- No key is put twice, or put and deleted ---- */
+
+/* etcd does not count a delete without an end, and programs rely on that. */
+static bool covers(const struct write *w, struct store_bytes key)
+{
+    const struct store_bytes end = w->range.end;
+
+    if (end.len == 0)
+        return key.len == w->range.key.len && !memcmp(key.data, w->range.key.data, key.len);
+    return !(end.len == 1 && *(const char *)end.data == 0) && store_range_has(&w->range, key);
+}
+
+static int add_write(struct plan *plan, const struct write *add)
+{
+    size_t n;
+    const struct write *writes = writes_of(plan, &n);
+
+    if (n == WRITES_MAX)
+        return KEYS_TOO_MANY_STEPS;
+    for (size_t i = 0; i < n; i++) {
+        const struct write *w = &writes[i];
+
+        if (w->hidden)
+            continue;
+        if (add->is_put ? covers(w, add->range.key) : w->is_put && covers(add, w->range.key))
+            return KEYS_DUPLICATE;
+    }
+    return buf_append(&plan->writes, add, sizeof *add);
+}
+
+static void hide(struct plan *plan, size_t first, size_t end, int by)
+{
+    size_t n;
+    struct write *writes = writes_of(plan, &n);
+
+    for (size_t i = first; i < end; i++)
+        writes[i].hidden += by;
+}
+
+/* ---- Steps ---- */
+
+static int add_step(struct plan *plan, const struct store_step *step)
+{
+    if (step->range.key.len == 0)
+        return KEYS_NO_KEY;
+    return store_step_encode(step, &plan->steps);
+}
+
+struct store_step plan_compare(const Etcdserverpb__Compare *c)
+{
+    static const enum store_compare results[] = {STORE_EQ, STORE_GT, STORE_LT, STORE_NE};
+    static const struct {
+        enum store_step_target target;
+        Etcdserverpb__Compare__TargetUnionCase field;
+    } targets[] = {
+        {STORE_TARGET_VERSION, ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION},
+        {STORE_TARGET_CREATE, ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION},
+        {STORE_TARGET_MOD, ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION},
+        {STORE_TARGET_VALUE, ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE},
+        {STORE_TARGET_LEASE, ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE},
+    };
+    struct store_step step = {.kind = STORE_STEP_COMPARE,
+                              .target = targets[c->target].target,
+                              .compare = results[c->result],
+                              .range = {bytes_of(c->key), bytes_of(c->range_end)}};
+
+    if (c->target_union_case != targets[c->target].field) /* then the other side is 0, or empty */
+        return step;
+    if (step.target == STORE_TARGET_VALUE)
+        step.value = bytes_of(c->value);
+    else
+        step.number = c->version; /* the numbers of the union are in one place */
+    return step;
+}
+
+static int add_compare(struct plan *plan, const Etcdserverpb__Compare *compare)
+{
+    struct store_step step;
+
+    if ((unsigned)compare->target > ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE ||
+        (unsigned)compare->result > ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL)
+        return KEYS_BAD_COMPARE;
+    step = plan_compare(compare);
+    plan->shows_state = true;
+    return add_step(plan, &step);
+}
+
+static int add_range(struct plan *plan, const Etcdserverpb__RangeRequest *r)
+{
+    const struct store_step step = {.kind = STORE_STEP_RANGE,
+                                    .range = {bytes_of(r->key), bytes_of(r->range_end)},
+                                    .number = r->revision};
+
+    if ((unsigned)r->sort_order > ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND ||
+        (unsigned)r->sort_target > ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE)
+        return r->key.len ? KEYS_BAD_SORT : KEYS_NO_KEY;
+    if (r->revision > 0 && r->revision < plan->oldest_rev)
+        plan->oldest_rev = r->revision;
+    plan->needs_newest = plan->needs_newest || !r->serializable;
+    plan->shows_state = true;
+    return add_step(plan, &step);
+}
+
+static int add_put(struct plan *plan, const Etcdserverpb__PutRequest *r)
+{
+    const struct store_step step = {.kind = STORE_STEP_PUT,
+                                    .flags = (r->prev_kv ? STORE_STEP_SHOWS_OLD : 0u) |
+                                             (r->ignore_value ? STORE_STEP_KEEPS_VALUE : 0u) |
+                                             (r->ignore_lease ? STORE_STEP_KEEPS_LEASE : 0u),
+                                    .range.key = bytes_of(r->key),
+                                    .value = bytes_of(r->value),
+                                    .number = r->lease};
+    int err = add_step(plan, &step);
+
+    if (err)
+        return err;
+    if (r->ignore_value && r->value.len)
+        return KEYS_HAS_VALUE;
+    if (r->ignore_lease && r->lease)
+        return KEYS_HAS_LEASE;
+    if (r->key.len > STORE_KV_KEY_MAX)
+        return QE_2BIG;
+    plan->puts = true;
+    plan->shows_state = plan->shows_state || r->prev_kv;
+    return add_write(plan, &(struct write){.range = step.range, .is_put = true});
+}
+
+static int add_delete(struct plan *plan, const Etcdserverpb__DeleteRangeRequest *r)
+{
+    const struct store_step step = {.kind = STORE_STEP_DELETE,
+                                    .flags = r->prev_kv ? STORE_STEP_SHOWS_OLD : 0,
+                                    .range = {bytes_of(r->key), bytes_of(r->range_end)}};
+    int err = add_step(plan, &step);
+
+    plan->deletes = plan->shows_state = true;
+    return err ? err : add_write(plan, &(struct write){.range = step.range});
+}
+
+/* ---- Transactions ---- */
+
+struct nesting {
+    size_t list_max;
+    int depth;
+    size_t *n_steps; /* of the whole */
+};
+
+static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struct nesting nesting);
+
+static int add_op(struct plan *plan, const Etcdserverpb__RequestOp *op, struct nesting nesting)
+{
+    switch (op->request_case) {
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return add_range(plan, op->request_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+        return add_put(plan, op->request_put);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return add_delete(plan, op->request_delete_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+        plan->needs_newest = true;
+        return add_txn(plan, op->request_txn, nesting);
+    default:
+        return QE_NOENT; /* as etcd */
+    }
+}
+
+static size_t larger(size_t a, size_t b)
+{
+    return a > b ? a : b;
+}
+
+static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struct nesting nesting)
+{
+    const size_t longest = larger(txn->n_compare, larger(txn->n_success, txn->n_failure));
+    const struct store_step step = {.kind = STORE_STEP_TXN,
+                                    .n_compares = (uint32_t)txn->n_compare,
+                                    .n_then = (uint32_t)txn->n_success,
+                                    .n_else = (uint32_t)txn->n_failure};
+    size_t first, end;
+    int err;
+
+    *nesting.n_steps += txn->n_compare + txn->n_success + txn->n_failure;
+    if (longest > nesting.list_max || ++nesting.depth > STORE_KV_DEPTH_MAX ||
+        *nesting.n_steps > STORE_KV_STEPS_MAX)
+        return KEYS_TOO_MANY_STEPS;
+    nesting.list_max -= longest;
+    err = store_step_encode(&step, &plan->steps);
+    for (size_t i = 0; !err && i < txn->n_compare; i++)
+        err = add_compare(plan, txn->compare[i]);
+    writes_of(plan, &first);
+    for (size_t i = 0; !err && i < txn->n_success; i++)
+        err = add_op(plan, txn->success[i], nesting);
+    writes_of(plan, &end);
+    hide(plan, first, end, 1);
+    for (size_t i = 0; !err && i < txn->n_failure; i++)
+        err = add_op(plan, txn->failure[i], nesting);
+    hide(plan, first, end, -1);
+    return err;
+}
+
+int plan_make(const Etcdserverpb__TxnRequest *txn, struct plan *plan)
+{
+    size_t n_steps = 1;
+
+    *plan = (struct plan){.oldest_rev = INT64_MAX,
+                          .needs_newest = txn->n_success + txn->n_failure == 0};
+    return add_txn(plan, txn, (struct nesting){LIST_MAX, 0, &n_steps});
+}
+
+void plan_fini(struct plan *plan)
+{
+    buf_fini(&plan->steps);
+    buf_fini(&plan->writes);
+}
+
+bool plan_frees(const struct plan *plan, struct store_reader *reader)
+{
+    struct store_kv_view view = {.rows_left = LOOP_ROWS};
+    struct store_kv_span span;
+    size_t n;
+    const struct write *writes = writes_of(plan, &n);
+    int err = 0;
+
+    if (plan->puts || n > LOOP_ROWS)
+        return false;
+    if (n == 1 && writes[0].range.end.len == 0)
+        return true;
+    if (keys_read_begin(reader, &span))
+        return false;
+    view.rev = span.rev;
+    for (size_t i = 0; !err && i < n; i++)
+        err = store_kv_range(reader, &view, &writes[i].range, (struct store_bytes){0}, NULL, NULL);
+    store_read_end(reader);
+    return !err;
+}

@@ -1,0 +1,24 @@
+/* Checks a transaction as far as that needs no state, and turns it into the store's steps. */
+#ifndef QFS_FS_ETCD_KEYS_PLAN_H
+#define QFS_FS_ETCD_KEYS_PLAN_H
+
+#include "fs/etcd/keys/keys_parts.h"
+
+struct plan {
+    struct buf steps;   /* owned */
+    bool puts, deletes; /* in any branch */
+    bool needs_newest;  /* it has a range that is not serializable, or none at all */
+    bool shows_state;   /* its answer needs more than its revision */
+    int64_t oldest_rev; /* that a range names; INT64_MAX: none does */
+    struct buf writes;  /* owned; plan.c's own */
+};
+
+/* `plan` needs plan_fini, also after an error. */
+int plan_make(const Etcdserverpb__TxnRequest *txn, struct plan *plan);
+void plan_fini(struct plan *plan);
+/* Whether it deletes so few keys that it makes room on a disk that is nearly full. */
+bool plan_frees(const struct plan *plan, struct store_reader *reader);
+/* Of a compare that plan_make has accepted. */
+struct store_step plan_compare(const Etcdserverpb__Compare *compare);
+
+#endif

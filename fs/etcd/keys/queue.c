@@ -1,0 +1,155 @@
+#include "fs/etcd/keys/queue.h"
+
+#include <stdlib.h>
+
+void *queue_for_call(struct rpc_call *call, size_t size, ProtobufCBinaryData name)
+{
+    struct queue_call *q = task_for_call(call, size);
+
+    if (!q)
+        return NULL;
+    if (name.len > STORE_KV_KEY_MAX) {
+        queue_finish(q, QE_2BIG, NULL);
+        return NULL;
+    }
+    if (buf_append(&q->prefix, name.data, name.len) || buf_append(&q->prefix, "/", 1) ||
+        buf_append(&q->end, name.data, name.len) || buf_append(&q->end, "0", 1)) {
+        queue_finish(q, QE_NOMEM, NULL);
+        return NULL;
+    }
+    return q;
+}
+
+/* In etcd these services are clients of the others, and pass their errors on as text. */
+void queue_finish(struct queue_call *q, int err, struct buf *answer)
+{
+    struct rpc_call *call = q->task.call;
+
+    if (err)
+        rpc_finish(call, RPC_UNKNOWN, keys_error_of(q->task.door, err).text);
+    else if (answer)
+        rpc_reply_encoded(call, answer);
+    else
+        keys_reply_header(call, q->task.rev);
+    buf_fini(&q->prefix);
+    buf_fini(&q->end);
+    buf_fini(&q->key);
+    buf_fini(&q->found);
+    free(q);
+}
+
+/* ---- Reading ---- */
+
+struct finding {
+    struct queue_call *q;
+    int64_t before;
+    struct store_kv *best;
+};
+
+static int consider(void *data, const struct store_kv *kv)
+{
+    struct finding *f = data;
+    const bool is_better = f->before
+                               ? kv->create_rev < f->before && kv->create_rev > f->best->create_rev
+                               : !f->best->seq || kv->create_rev < f->best->create_rev;
+
+    if (!is_better)
+        return 0;
+    *f->best = *kv;
+    buf_clear(&f->q->found);
+    return buf_append(&f->q->found, kv->key.data, kv->key.len);
+}
+
+int queue_find(struct queue_call *q, int64_t rev, int64_t before, struct store_kv *out)
+{
+    const struct store_user user = user_of(door_client(q->task.call));
+    const struct store_range range = {bytes_in(&q->prefix), bytes_in(&q->end)};
+    struct store_kv_view view = {.rev = rev, .user = &user, .rows_left = STORE_KV_ROWS_MAX};
+    struct finding f = {q, before, out};
+    int err;
+
+    *out = (struct store_kv){0};
+    err =
+        store_kv_range(q->task.door->reader, &view, &range, (struct store_bytes){0}, consider, &f);
+    out->key = bytes_in(&q->found);
+    return err;
+}
+
+/* ---- Waiting ---- */
+
+static void wake(struct queue_call *q, int err, int64_t rev)
+{
+    struct replica_request *request = task_request(&q->task, q->woken);
+
+    watcher_stop(q->task.door->keyspace->watchers, &q->watcher);
+    request->cb(request, err, rev, 0);
+}
+
+static bool has_room(struct watcher *w)
+{
+    (void)w;
+    return true;
+}
+
+static void on_events(struct watcher *w, int64_t rev, struct store_bytes events)
+{
+    (void)events;
+    wake(DOOR_OWNER(w, struct queue_call, watcher), 0, rev);
+}
+
+static void on_failed(struct watcher *w, int err, int64_t floor)
+{
+    (void)floor;
+    wake(DOOR_OWNER(w, struct queue_call, watcher), err == QE_COMPACTED ? 0 : err, 0);
+}
+
+void queue_await(struct queue_call *q, struct store_range range, int64_t rev, task_cb woken)
+{
+    static const struct watcher_hooks hooks = {has_room, on_events, on_failed};
+    struct door *door = q->task.door;
+    int err;
+
+    q->woken = woken;
+    q->watcher = (struct watcher){.hooks = &hooks,
+                                  .range = range,
+                                  .user = user_of(door_client(q->task.call)),
+                                  .next_rev = rev + 1,
+                                  .one_revision = true};
+    err = watcher_start(door->keyspace->watchers, &q->watcher, rev);
+    if (err)
+        wake(q, err, 0);
+}
+
+/* A call that waits for anything else sees by itself that it was canceled. */
+void queue_on_canceled(struct rpc_call *call)
+{
+    struct queue_call *q = rpc_data(call);
+
+    if (q->watcher.state != WATCHER_STOPPED)
+        wake(q, 0, 0);
+}
+
+/* ---- Writing ---- */
+
+void queue_submit_if(struct queue_call *q, struct store_bytes key, int64_t create_rev,
+                     const struct store_step *then_step, const struct buf *else_steps, task_cb then)
+{
+    const struct store_step txn = {
+        .kind = STORE_STEP_TXN, .n_compares = 1, .n_then = 1, .n_else = else_steps != NULL};
+    const struct store_step compare = {.kind = STORE_STEP_COMPARE,
+                                       .target = STORE_TARGET_CREATE,
+                                       .compare = STORE_EQ,
+                                       .range.key = key,
+                                       .number = create_rev};
+    struct buf steps = {0};
+
+    if (key.len == 0)
+        task_resume(&q->task, KEYS_NO_KEY, then);
+    else if (store_step_encode(&txn, &steps) || store_step_encode(&compare, &steps) ||
+             store_step_encode(then_step, &steps) ||
+             (else_steps && buf_append(&steps, else_steps->data, else_steps->len)))
+        task_resume(&q->task, QE_NOMEM, then);
+    else
+        task_submit_steps(&q->task, STORE_OP_KV, bytes_in(&steps), then);
+    buf_fini(&steps);
+}

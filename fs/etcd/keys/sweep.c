@@ -1,0 +1,159 @@
+/* The sweep removes empty directories that were made for keys.
+ *
+ * No delete removes a directory: an inotify watch on it would be deaf for ever. But programs that
+ * name their keys by dates or ids would fill the tree. So when there are many empty ones, those go
+ * that have been empty for long. `touch` keeps a directory for good. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/etcd/keys/keys_parts.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+
+enum {
+    PERIOD_MS = 10 * 60 * 1000,
+    HURRIED_MS = 100,
+    EMPTY_FOR_S = 3600,
+    TOLERATED = 1000,  /* empty directories */
+    ROUND_MAX = 20000, /* that one sweep removes */
+    COMMAND_MAX =
+        50, /* that one command removes; if one has changed, all wait for the next sweep */
+};
+
+struct doomed {
+    uint64_t ino, parent;
+    int64_t rev; /* at which it was seen */
+    size_t name_len;
+    char name[STORE_NAME_MAX];
+};
+
+struct sweep {
+    struct task task;
+    struct door_timer timer;
+    struct door_job job;
+    atomic_bool stopped;
+    /* Of the sweep under way. */
+    int64_t rev, empty_before_ns;
+    size_t n_empty;
+    struct doomed *doomed; /* owned */
+    size_t n_doomed, cap_doomed;
+};
+
+static bool hurried(void)
+{
+    return FAILPOINT("etcd.sweep.now");
+}
+
+static void rest(struct sweep *s)
+{
+    free(s->doomed);
+    s->doomed = NULL;
+    s->n_empty = s->n_doomed = s->cap_doomed = 0;
+    if (!s->stopped)
+        door_timer_start(s->task.door->loop, &s->timer, hurried() ? HURRIED_MS : PERIOD_MS);
+}
+
+/* ---- Looking, on a worker ---- */
+
+static int note_dir(void *data, const struct store_kv_dir *dir)
+{
+    struct sweep *s = data;
+    struct doomed *d;
+
+    s->n_empty++;
+    if (dir->mtime_ns > s->empty_before_ns || s->n_doomed == ROUND_MAX)
+        return 0;
+    if (dir->name.len > sizeof d->name)
+        return QE_CORRUPT;
+    if (ARRAY_RESERVE(s->doomed, s->cap_doomed, s->n_doomed + 1))
+        return QE_NOMEM;
+    d = &s->doomed[s->n_doomed++];
+    *d = (struct doomed){dir->ino, dir->parent, s->rev, dir->name.len, ""};
+    memcpy(d->name, dir->name.data, dir->name.len);
+    return 0;
+}
+
+/* After an error it has seen fewer directories, which does no harm. */
+static void look(struct door_job *job, struct store_reader *reader)
+{
+    struct sweep *s = DOOR_OWNER(job, struct sweep, job);
+    uint64_t after = 0;
+    int err = 0;
+
+    do {
+        if (s->stopped || store_read_begin(reader, &s->rev))
+            return;
+        err = store_kv_empty_dirs(reader, &after, note_dir, s);
+        store_read_end(reader);
+    } while (!err && after);
+}
+
+/* ---- Removing ---- */
+
+static void remove_some(struct task *task)
+{
+    struct sweep *s = (struct sweep *)task;
+    struct store_op ops[COMMAND_MAX];
+    struct store_condition conditions[2 * COMMAND_MAX];
+    struct store_command cmd = {
+        .comm = "quorumfs", .cause = STORE_CAUSE_KEY, .ops = ops, .conditions = conditions};
+
+    if (s->stopped || s->n_doomed == 0 || (task->err && task->err != QE_CANCELED)) {
+        rest(s);
+        return;
+    }
+    while (s->n_doomed && cmd.n_ops < COMMAND_MAX) {
+        const struct doomed *d = &s->doomed[--s->n_doomed];
+
+        ops[cmd.n_ops++] = (struct store_op){
+            .kind = STORE_OP_RMDIR, .parent = d->parent, .name = {d->name, d->name_len}};
+        conditions[cmd.n_conditions++] =
+            (struct store_condition){.kind = STORE_IF_UNCHANGED, .ino = d->ino, .number = d->rev};
+        conditions[cmd.n_conditions++] =
+            (struct store_condition){.kind = STORE_IF_LIST, .ino = d->ino, .number = d->rev};
+    }
+    task_submit_command(task, &cmd, remove_some);
+}
+
+static void looked(struct door_job *job)
+{
+    struct sweep *s = DOOR_OWNER(job, struct sweep, job);
+
+    if (s->n_empty <= TOLERATED)
+        s->n_doomed = 0;
+    s->task.err = 0;
+    remove_some(&s->task);
+}
+
+static void begin(struct door_timer *timer)
+{
+    struct sweep *s = DOOR_OWNER(timer, struct sweep, timer);
+
+    if (!keys_are_on(s->task.door)) {
+        rest(s);
+        return;
+    }
+    s->empty_before_ns = clock_realtime_ns() - (hurried() ? 0 : EMPTY_FOR_S * SECOND_NS);
+    s->job = (struct door_job){.run = look, .done = looked};
+    door_work(s->task.door, &s->job);
+}
+
+int sweep_open(struct door *door)
+{
+    struct sweep *s = calloc(1, sizeof *s);
+
+    if (!s)
+        return QE_NOMEM;
+    s->task.door = door;
+    s->timer.fire = begin;
+    s->stopped = door->read_only;
+    door->keyspace->sweep = s;
+    rest(s);
+    return 0;
+}
+
+void sweep_stop(struct door *door)
+{
+    door->keyspace->sweep->stopped = true;
+    door_timer_stop(door->loop, &door->keyspace->sweep->timer);
+}

@@ -1,0 +1,395 @@
+/* The service Watch. A stream has any number of watchers (watchers.h), each with an id. */
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "fs/etcd/keys/encode.h"
+#include "fs/etcd/keys/watchers.h"
+#include "fs/hash.h"
+
+enum {
+    NO_WATCH = -1,
+    TICK_MS = 1000,
+    QUIET_TICKS = 5, /* without events, before progress is reported to a watcher that wants it */
+};
+
+struct stream_watcher {
+    struct watcher watcher;
+    struct watch_stream *stream;
+    int64_t id;
+    int64_t start; /* as the client gave it */
+    bool fragments, wants_progress;
+    int quiet_ticks;
+    UT_hash_handle hh;
+    uint8_t range_bytes[];
+};
+
+struct watch_stream {
+    struct rpc_call *call;
+    struct keyspace *ks;
+    struct stream_watcher *watchers; /* a table, by id */
+    int64_t next_id;
+    bool progress_wanted;
+    bool broken;   /* a response could not be made, so the stream has to end */
+    bool was_full; /* some watcher may wait for room */
+    struct watch_stream *prev, *next;
+};
+
+/* ---- Responses ---- */
+
+struct response {
+    int64_t rev, id;
+    bool created, canceled, fragment;
+    int64_t compact_revision;
+    const char *reason;
+    struct store_bytes events;
+};
+
+static void respond(struct watch_stream *s, const struct response *r)
+{
+    struct encoder e = {0};
+
+    e.err = buf_reserve(&e.bytes, 96 + r->events.len);
+    encode_header(&e, rpc_door(s->call), r->rev);
+    encode_number(&e, 2, r->id);
+    encode_number(&e, 3, r->created);
+    encode_number(&e, 4, r->canceled);
+    encode_number(&e, 5, r->compact_revision);
+    if (r->reason)
+        encode_bytes(&e, 6, (struct store_bytes){r->reason, strlen(r->reason)});
+    encode_number(&e, 7, r->fragment);
+    encode_raw(&e, r->events);
+    if (e.err) /* what follows would have a gap */
+        s->broken = true;
+    if (!s->broken)
+        rpc_send_encoded(s->call, &e.bytes);
+    buf_fini(&e.bytes);
+}
+
+static void forget(struct stream_watcher *sw)
+{
+    watcher_stop(sw->stream->ks->watchers, &sw->watcher);
+    HASH_DEL(sw->stream->watchers, sw);
+    free(sw);
+}
+
+static bool has_room(struct watcher *w)
+{
+    struct watch_stream *s = ((struct stream_watcher *)w)->stream;
+    const bool room = stream_has_room(s->call);
+
+    s->was_full = s->was_full || !room;
+    return room;
+}
+
+/* The length of the first fragment: one event, and as many more as fit. */
+static size_t fragment_len(struct store_bytes events)
+{
+    const uint8_t *bytes = events.data;
+    size_t len = encoded_event_len(bytes);
+
+    while (len < events.len && len + encoded_event_len(bytes + len) <= LOOP_BYTES)
+        len += encoded_event_len(bytes + len);
+    return len;
+}
+
+static void send_events(struct watcher *w, int64_t rev, struct store_bytes events)
+{
+    struct stream_watcher *sw = (struct stream_watcher *)w;
+
+    sw->quiet_ticks = 0;
+    while (events.len) {
+        const size_t len = sw->fragments ? fragment_len(events) : events.len;
+
+        respond(sw->stream, &(struct response){.rev = rev,
+                                               .id = sw->id,
+                                               .fragment = len < events.len,
+                                               .events = {events.data, len}});
+        events = (struct store_bytes){(const uint8_t *)events.data + len, events.len - len};
+    }
+}
+
+static void watcher_failed(struct watcher *w, int err, int64_t floor)
+{
+    struct stream_watcher *sw = (struct stream_watcher *)w;
+    struct door *door = rpc_door(sw->stream->call);
+    struct response r = {.rev = keys_revision(door), .id = sw->id, .canceled = true};
+
+    if (err == QE_COMPACTED)
+        r.compact_revision = floor;
+    else if (err == KEYS_OFF) /* the client lists anew, and is told why that fails */
+        r.compact_revision = r.rev + 1;
+    else
+        r.reason = keys_error_of(door, err).text;
+    respond(sw->stream, &r);
+    forget(sw);
+}
+
+static const struct watcher_hooks hooks = {has_room, send_events, watcher_failed};
+
+/* ---- Requests ---- */
+
+static struct stream_watcher *find(struct watch_stream *s, int64_t id)
+{
+    struct stream_watcher *sw;
+
+    HASH_FIND(hh, s->watchers, &id, sizeof id, sw);
+    return sw;
+}
+
+static struct stream_watcher *watcher_new(struct watch_stream *s,
+                                          const Etcdserverpb__WatchCreateRequest *r)
+{
+    const size_t key_len = r->key.len ? r->key.len : 1; /* no key is the lowest one, "\0" */
+    struct stream_watcher *sw = calloc(1, sizeof *sw + key_len + r->range_end.len);
+    struct watcher *w;
+
+    if (!sw)
+        return NULL;
+    if (r->key.len)
+        memcpy(sw->range_bytes, r->key.data, key_len);
+    if (r->range_end.len)
+        memcpy(sw->range_bytes + key_len, r->range_end.data, r->range_end.len);
+    sw->stream = s;
+    sw->id = r->watch_id;
+    sw->start = r->start_revision;
+    sw->fragments = r->fragment;
+    sw->wants_progress = r->progress_notify;
+    w = &sw->watcher;
+    w->hooks = &hooks;
+    w->range = (struct store_range){{sw->range_bytes, key_len},
+                                    {sw->range_bytes + key_len, r->range_end.len}};
+    w->user = user_of(door_client(s->call));
+    w->with_old = r->prev_kv;
+    for (size_t i = 0; i < r->n_filters; i++) {
+        w->no_puts |= r->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
+        w->no_deletes |= r->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
+    }
+    return sw;
+}
+
+/* NULL: the watcher has its id, and is in the stream's table. */
+static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
+{
+    struct door *door = rpc_door(s->call);
+    const struct watcher *w = &sw->watcher;
+    int err;
+
+    if (!store_range_has(&w->range, w->range.key))
+        return "mvcc: watcher range is empty";
+    if (sw->id && (sw->id == NO_WATCH || find(s, sw->id)))
+        return "mvcc: duplicate watch ID provided on the WatchStream";
+    err = store_kv_may_watch(door->reader, &w->user, &w->range, NULL);
+    if (err)
+        return keys_error_of(door, err).text;
+    if (sw->id == 0) {
+        while (find(s, s->next_id))
+            s->next_id++;
+        sw->id = s->next_id++;
+    }
+    HASH_ADD(hh, s->watchers, id, sizeof sw->id, sw);
+    return sw->hh.tbl ? NULL : keys_error_of(door, QE_NOMEM).text;
+}
+
+static void start(struct stream_watcher *sw, const struct store_kv_span *span)
+{
+    struct watcher *w = &sw->watcher;
+    int err;
+
+    w->next_rev = sw->start ? sw->start : span->rev + 1;
+    if (w->next_rev < span->floor)
+        err = QE_COMPACTED;
+    else
+        err = watcher_start(sw->stream->ks->watchers, w, span->rev);
+    if (err)
+        watcher_failed(w, err, span->floor);
+}
+
+static int create(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *request)
+{
+    struct store_reader *reader = rpc_door(s->call)->reader;
+    struct response r = {.created = true};
+    struct store_kv_span span;
+    struct stream_watcher *sw = watcher_new(s, request);
+    int err = sw ? keys_read_begin(reader, &span) : QE_NOMEM;
+
+    if (err) {
+        free(sw);
+        return err;
+    }
+    r.reason = admit(s, sw);
+    store_read_end(reader);
+    r.rev = span.rev;
+    r.canceled = r.reason != NULL;
+    r.id = r.canceled ? NO_WATCH : sw->id;
+    respond(s, &r);
+    if (r.canceled)
+        free(sw);
+    else
+        start(sw, &span);
+    return 0;
+}
+
+static void cancel(struct watch_stream *s, int64_t id)
+{
+    struct stream_watcher *sw = find(s, id);
+
+    if (!sw)
+        return;
+    forget(sw);
+    respond(
+        s, &(struct response){.rev = keys_revision(rpc_door(s->call)), .id = id, .canceled = true});
+}
+
+/* ---- Progress ---- */
+
+/* Whether the watcher has had all its events up to the watchers' revision. */
+static bool is_up_to_date(const struct stream_watcher *sw)
+{
+    return sw->watcher.state == WATCHER_CURRENT &&
+           sw->start <= watchers_revision(sw->stream->ks->watchers);
+}
+
+static void want_progress(struct watch_stream *s, bool wanted)
+{
+    s->ks->n_progress_wanted -= s->progress_wanted;
+    s->progress_wanted = wanted;
+    s->ks->n_progress_wanted += wanted;
+}
+
+static void report_progress(struct watch_stream *s)
+{
+    for (const struct stream_watcher *sw = s->watchers; sw; sw = sw->hh.next)
+        if (!is_up_to_date(sw))
+            return;
+    want_progress(s, false);
+    if (s->watchers)
+        respond(s, &(struct response){.rev = watchers_revision(s->ks->watchers), .id = NO_WATCH});
+}
+
+void watch_report_progress(struct door *door)
+{
+    struct keyspace *ks = door->keyspace;
+
+    for (struct watch_stream *s = ks->streams; s && ks->n_progress_wanted; s = s->next)
+        if (s->progress_wanted)
+            report_progress(s);
+}
+
+/* ---- Streams ---- */
+
+static void end_stream(struct watch_stream *s, int err)
+{
+    struct keyspace *ks = s->ks;
+    struct stream_watcher *sw, *next;
+
+    HASH_ITER(hh, s->watchers, sw, next)
+        forget(sw);
+    want_progress(s, false);
+    DL_DELETE(ks->streams, s);
+    if (!ks->streams)
+        door_timer_stop(rpc_door(s->call)->loop, &ks->streams_tick);
+    keys_fail(s->call, err);
+    free(s);
+}
+
+static void resume(struct watch_stream *s)
+{
+    if (!s->was_full || !stream_has_room(s->call))
+        return;
+    s->was_full = false;
+    rpc_pause(s->call, false);
+    for (struct stream_watcher *sw = s->watchers; sw; sw = sw->hh.next)
+        watcher_resume(s->ks->watchers, &sw->watcher);
+}
+
+static void tick_stream(struct watch_stream *s)
+{
+    resume(s); /* other streams may have made room */
+    for (struct stream_watcher *sw = s->watchers; sw; sw = sw->hh.next) {
+        if (!sw->wants_progress || ++sw->quiet_ticks <= QUIET_TICKS)
+            continue;
+        sw->quiet_ticks = 1;
+        if (is_up_to_date(sw) && stream_has_room(s->call))
+            respond(s, &(struct response){.rev = watchers_revision(s->ks->watchers), .id = sw->id});
+    }
+    if (s->broken)
+        end_stream(s, QE_NOMEM);
+}
+
+static void tick(struct door_timer *timer)
+{
+    struct keyspace *ks = DOOR_OWNER(timer, struct keyspace, streams_tick);
+    struct watch_stream *s, *next;
+
+    door_timer_start(rpc_door(ks->streams->call)->loop, timer, TICK_MS);
+    DL_FOREACH_SAFE(ks->streams, s, next)
+        tick_stream(s);
+}
+
+static struct watch_stream *stream_new(struct rpc_call *call)
+{
+    struct door *door = rpc_door(call);
+    struct keyspace *ks = door->keyspace;
+    struct watch_stream *s = calloc(1, sizeof *s);
+
+    if (!s)
+        return NULL;
+    s->call = call;
+    s->ks = ks;
+    if (!ks->streams) {
+        ks->streams_tick.fire = tick;
+        door_timer_start(door->loop, &ks->streams_tick, TICK_MS);
+    }
+    DL_APPEND(ks->streams, s);
+    rpc_set_data(call, s);
+    return s;
+}
+
+static void on_message(struct rpc_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__WatchRequest *r = (const Etcdserverpb__WatchRequest *)message;
+    struct watch_stream *s = rpc_data(call) ? rpc_data(call) : stream_new(call);
+    int err = 0;
+
+    if (!s) {
+        keys_fail(call, QE_NOMEM);
+        return;
+    }
+    if (r->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST) {
+        err = create(s, r->create_request);
+    } else if (r->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST) {
+        cancel(s, r->cancel_request->watch_id);
+    } else if (r->request_union_case) {
+        want_progress(s, true);
+        watchers_refresh(s->ks->watchers);
+    }
+    if (err) {
+        end_stream(s, err);
+    } else if (rpc_unsent(call) >= STREAM_UNSENT_MAX) { /* each request adds a response */
+        s->was_full = true;
+        rpc_pause(call, true);
+    }
+}
+
+static void on_drained(struct rpc_call *call)
+{
+    resume(rpc_data(call));
+}
+
+static void on_canceled(struct rpc_call *call)
+{
+    end_stream(rpc_data(call), QE_INTR);
+}
+
+/* The end of the client's side ends no watch. */
+const struct rpc_method watch_methods[] = {
+    {"/etcdserverpb.Watch/Watch",
+     {"watch"},
+     MESSAGES(watch),
+     RPC_STREAMS_IN | RPC_STREAMS_OUT | RPC_UNCOUNTED,
+     on_message,
+     .drained = on_drained,
+     .canceled = on_canceled},
+    {0},
+};

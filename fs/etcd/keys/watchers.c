@@ -1,0 +1,263 @@
+/* The set of watchers, and the states that each goes through. */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "fs/etcd/keys/watchers_parts.h"
+
+enum {
+    WATCHERS_MAX = 100000,
+    RANGE_BYTES_MAX = 64 << 20, /* of all watchers */
+    TICK_MS = 500,              /* no hook tells when keys are turned off */
+};
+
+/* ---- Interests ---- */
+
+static struct interest *interest_new(const struct store_range *range, size_t *len)
+{
+    const uint32_t key_len = (uint32_t)range->key.len;
+    struct interest *interest;
+
+    *len = key_len + (range->end.len ? range->end.len + sizeof key_len : 0);
+    interest = calloc(1, sizeof *interest + *len);
+    if (!interest)
+        return NULL;
+    interest->range.key = (struct store_bytes){interest->bytes, key_len};
+    interest->range.end = (struct store_bytes){interest->bytes + key_len, range->end.len};
+    memcpy(interest->bytes, range->key.data, key_len);
+    if (range->end.len) {
+        memcpy(interest->bytes + key_len, range->end.data, range->end.len);
+        memcpy(interest->bytes + *len - sizeof key_len, &key_len, sizeof key_len);
+    }
+    return interest;
+}
+
+static struct interest *interest_in(struct watchers *all, const struct store_range *range)
+{
+    struct interest **table = range->end.len ? &all->ranges : &all->keys, *found;
+    size_t len;
+    struct interest *interest = interest_new(range, &len);
+
+    if (!interest)
+        return NULL;
+    HASH_FIND(hh, *table, interest->bytes, len, found);
+    if (!found)
+        HASH_ADD_KEYPTR(hh, *table, interest->bytes, len, interest);
+    if (found || !interest->hh.tbl) {
+        free(interest);
+        return found;
+    }
+    if (range->end.len)
+        DL_APPEND(all->range_list, interest);
+    return interest;
+}
+
+void interest_release(struct watchers *all, struct interest *interest)
+{
+    if (interest->watchers || interest->touched)
+        return;
+    if (interest->range.end.len) {
+        HASH_DEL(all->ranges, interest);
+        DL_DELETE(all->range_list, interest);
+    } else {
+        HASH_DEL(all->keys, interest);
+    }
+    free(interest);
+}
+
+/* ---- States ---- */
+
+static void leave_state(struct watchers *all, struct watcher *w)
+{
+    if (w->state == WATCHER_CURRENT) {
+        DL_DELETE(w->interest->watchers, w);
+        interest_release(all, w->interest);
+    } else if (w->state == WATCHER_BEHIND) {
+        if (w == all->behind) {
+            buf_fini(&all->reading.events.bytes);
+            memset(&all->reading, 0, sizeof all->reading);
+        }
+        DL_DELETE(all->behind, w);
+    }
+    w->state = WATCHER_STOPPED;
+}
+
+int watcher_make_current(struct watchers *all, struct watcher *w)
+{
+    struct interest *interest = interest_in(all, &w->range);
+
+    assert(w->state != WATCHER_CURRENT && w->next_rev > all->rev);
+    if (!interest)
+        return QE_NOMEM;
+    leave_state(all, w);
+    w->state = WATCHER_CURRENT;
+    w->interest = interest;
+    DL_APPEND(interest->watchers, w);
+    return 0;
+}
+
+void watcher_make_behind(struct watchers *all, struct watcher *w, bool has_room)
+{
+    if (w->state == WATCHER_CURRENT && w->next_rev <= all->rev)
+        w->next_rev = all->rev + 1;
+    leave_state(all, w);
+    w->state = has_room ? WATCHER_BEHIND : WATCHER_STALLED;
+    if (has_room)
+        DL_APPEND(all->behind, w);
+}
+
+void watcher_resume(struct watchers *all, struct watcher *w)
+{
+    if (w->state != WATCHER_STALLED)
+        return;
+    watcher_make_behind(all, w, true);
+    door_loop_wake(all->door->loop);
+}
+
+int watcher_start(struct watchers *all, struct watcher *w, int64_t newest)
+{
+    const size_t bytes = w->range.key.len + w->range.end.len;
+
+    assert(w->state == WATCHER_STOPPED && w->next_rev > 0);
+    if (watchers_are_full(all) || all->range_bytes + bytes > RANGE_BYTES_MAX)
+        return QE_NOMEM;
+    if (all->n == 0)
+        all->rev = newest;
+    if (w->next_rev <= all->rev)
+        watcher_make_behind(all, w, true);
+    else if (watcher_make_current(all, w))
+        return QE_NOMEM;
+    if (all->n++ == 0)
+        door_timer_start(all->door->loop, &all->tick, TICK_MS);
+    all->range_bytes += bytes;
+    watchers_refresh(all);
+    return 0;
+}
+
+void watcher_stop(struct watchers *all, struct watcher *w)
+{
+    if (w->state == WATCHER_STOPPED)
+        return;
+    leave_state(all, w);
+    all->range_bytes -= w->range.key.len + w->range.end.len;
+    if (--all->n == 0) {
+        door_timer_stop(all->door->loop, &all->tick);
+        all->door->keyspace->keep_may_rise = true;
+    }
+}
+
+void watcher_fail(struct watchers *all, struct watcher *w, int err, int64_t floor)
+{
+    watcher_stop(all, w);
+    w->hooks->failed(w, err, floor);
+}
+
+bool watcher_wants(const struct watcher *w, const struct store_kv_event *e)
+{
+    return e->now.mod_rev >= w->next_rev && !(e->now.seq ? w->no_puts : w->no_deletes) &&
+           store_range_has(&w->range, e->now.key);
+}
+
+/* ---- All of them ---- */
+
+bool span_has_events(const struct store_kv_span *span, int64_t rev)
+{
+    return span->floor && (rev >= span->floor || rev > span->kept);
+}
+
+/* Each finds out by itself what it has missed. */
+static void all_fall_behind(struct watchers *all)
+{
+    while (all->keys)
+        watcher_make_behind(all, all->keys->watchers, true);
+    while (all->ranges)
+        watcher_make_behind(all, all->ranges->watchers, true);
+}
+
+static void all_fail(struct watchers *all, int err)
+{
+    all_fall_behind(all);
+    while (all->behind)
+        watcher_fail(all, all->behind, err, 0);
+}
+
+bool watchers_serve(struct watchers *all)
+{
+    struct store_reader *reader = all->door->reader;
+    struct store_kv_span span;
+    int err;
+
+    if (all->n == 0 || (!atomic_exchange(&all->changed, false) && !all->behind))
+        return true;
+    err = keys_read_begin(reader, &span);
+    if (err) {
+        all_fail(all, err);
+        return true;
+    }
+    if ((all->keys || all->ranges) &&
+        (!span_has_events(&span, all->rev + 1) || tail_read(all, &span)))
+        all_fall_behind(all);
+    if (!all->keys && !all->ranges)
+        all->rev = span.rev;
+    behind_serve(all, &span);
+    store_read_end(reader);
+    all->door->keyspace->keep_may_rise = true;
+    if (all->rev < span.rev)
+        all->changed = true;
+    if (all->rev < span.rev || all->behind)
+        door_loop_wake(all->door->loop);
+    return all->rev >= span.rev;
+}
+
+bool watchers_are_full(const struct watchers *all)
+{
+    return all->n >= WATCHERS_MAX;
+}
+
+void watchers_changed(struct watchers *all)
+{
+    if (!atomic_exchange(&all->changed, true) && all->n)
+        door_loop_wake(all->door->loop);
+}
+
+void watchers_refresh(struct watchers *all)
+{
+    all->changed = true;
+}
+
+int64_t watchers_revision(const struct watchers *all)
+{
+    return all->rev;
+}
+
+int64_t watchers_keep(const struct watchers *all)
+{
+    return all->n ? all->rev : INT64_MAX;
+}
+
+static void tick(struct door_timer *timer)
+{
+    struct watchers *all = DOOR_OWNER(timer, struct watchers, tick);
+
+    watchers_refresh(all);
+    door_timer_start(all->door->loop, timer, TICK_MS);
+}
+
+int watchers_open(struct door *door)
+{
+    struct watchers *all = calloc(1, sizeof *all);
+
+    if (!all)
+        return QE_NOMEM;
+    all->door = door;
+    all->tick.fire = tick;
+    door->keyspace->watchers = all;
+    return 0;
+}
+
+void watchers_close(struct watchers *all)
+{
+    assert(!all || all->n == 0);
+    free(all);
+}

@@ -1,0 +1,59 @@
+/* Watchers: each gets the events of a range of keys, from a revision on, in order and without gaps.
+ *
+ * The loop reads the new events once, and hands them to the watchers that are current (tail.c). A
+ * watcher that begins in the past, or that has no room for more, is behind. Those read the events
+ * by themselves, in turn, until they are current again (behind.c). */
+#ifndef QFS_FS_ETCD_KEYS_WATCHERS_H
+#define QFS_FS_ETCD_KEYS_WATCHERS_H
+
+#include "fs/etcd/keys/keys_parts.h"
+
+struct watcher;
+
+/* These run within a transaction of the door's reader. They may stop this watcher, but no other. */
+struct watcher_hooks {
+    /* Whether it takes events now. If not, it gets none until watcher_resume. */
+    bool (*has_room)(struct watcher *w);
+    /* All its events up to `rev`, as encode_event writes them. */
+    void (*events)(struct watcher *w, int64_t rev, struct store_bytes events);
+    /* It has been stopped. With QE_COMPACTED, a watch could begin at `floor`. */
+    void (*failed)(struct watcher *w, int err, int64_t floor);
+};
+
+enum watcher_state { WATCHER_STOPPED, WATCHER_CURRENT, WATCHER_BEHIND, WATCHER_STALLED };
+
+struct watcher {
+    /* The owner sets these before watcher_start. The range has to last until it is stopped. */
+    const struct watcher_hooks *hooks;
+    struct store_range range;
+    struct store_user user;
+    int64_t next_rev; /* its next events are of this revision, or of a later one */
+    bool no_puts, no_deletes, with_old;
+    bool one_revision; /* `events` gets one revision at a time, also of the past */
+    /* The rest is the watchers' own. */
+    enum watcher_state state;
+    struct interest *interest;   /* CURRENT */
+    struct watcher *prev, *next; /* CURRENT: of the same interest. BEHIND: in the queue */
+};
+
+int watchers_open(struct door *door);
+void watchers_close(struct watchers *all);
+void watchers_changed(struct watchers *all); /* any thread */
+/* Reads what is new, and serves some that are behind. Once a turn. False: the current watchers have
+ * not got all that is new yet. */
+bool watchers_serve(struct watchers *all);
+/* The next watchers_serve reads the store, although no change was told: a lock takes a revision
+ * without one. */
+void watchers_refresh(struct watchers *all);
+/* The revision up to which current watchers have everything. */
+int64_t watchers_revision(const struct watchers *all);
+/* The same for replica_keep: INT64_MAX if there are none. */
+int64_t watchers_keep(const struct watchers *all);
+bool watchers_are_full(const struct watchers *all);
+
+/* `newest` is a revision that the store has. QE_NOMEM: there are too many watchers. */
+int watcher_start(struct watchers *all, struct watcher *w, int64_t newest);
+void watcher_stop(struct watchers *all, struct watcher *w);   /* also one that is stopped */
+void watcher_resume(struct watchers *all, struct watcher *w); /* it may have room again */
+
+#endif
