@@ -1,6 +1,9 @@
 # etcd's API, with real clients and with clients that misbehave.
 set(QFS_ETCD_TESTS
     door
+    members
+    rude
+    users
     serve)
 
 if(TARGET quorumfs)

@@ -84,5 +84,8 @@ get() {
 # post CALL JSON [OPTION of curl...]: a call of the JSON gateway, like kv/range. Prints the body.
 post() { get "/v3/$1" --data-binary "$2" "${@:3}"; }
 
+# rude CASE [ARGUMENT...]: a client that misbehaves.
+rude() { within 60 "$DEBIAN_PYTHON" "$QFS_LIB/../etcd/rude.py" "$1" "$ETCD" "${@:2}" 3>&-; }
+
 # door_metric NAME: quorumfs_etcd_NAME of the member at $MNT.
 door_metric() { sed -n "s/^quorumfs_etcd_$1 //p" "$MNT/.quorum/metrics"; }

@@ -9,7 +9,7 @@
 
 enum {
     GRPC_PREFIX = 5,         /* a flag and a length stand before each message */
-    MESSAGES_PER_TURN = 256, /* of one stream; then the others have their turn */
+    MESSAGES_PER_TURN = 128, /* of one connection; then the others have their turn */
     KEPT_INPUT = 512,        /* a stream keeps so much memory between messages */
 };
 
@@ -333,10 +333,17 @@ static bool must_wait(struct rpc_call *call)
     return true;
 }
 
+static bool has_had_its_turn(struct conn *conn)
+{
+    if (conn->turn != conn->wire->turn)
+        conn->n_delivered = 0;
+    conn->turn = conn->wire->turn;
+    return conn->n_delivered >= MESSAGES_PER_TURN;
+}
+
 static void attend_input(struct rpc_call *call)
 {
     ProtobufCMessage *request;
-    unsigned n = 0;
 
     if (call->held) /* that time was not the client's */
         call->in_since_ns = door_loop_now(call->wire->door->loop);
@@ -344,10 +351,11 @@ static void attend_input(struct rpc_call *call)
     while (takes_input(call) && !call->held) {
         if (must_wait(call)) {
             call->held = true;
-        } else if (n++ == MESSAGES_PER_TURN) {
+        } else if (has_had_its_turn(call->conn)) {
             call->held = true;
             call_wake(call);
         } else if (next_message(call, &request)) {
+            call->conn->n_delivered++;
             deliver(call, request);
         } else {
             if (call->in_ended && !call->ended)
@@ -381,6 +389,7 @@ void wire_attend(struct wire *wire)
 {
     struct rpc_call *call = wire->ready, *next;
 
+    wire->turn++;
     wire->ready = NULL;
     wire->ready_end = &wire->ready;
     for (; call; call = next) {

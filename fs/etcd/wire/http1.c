@@ -190,13 +190,14 @@ static void http1_wants_input(struct rpc_call *call)
 
 /* ---- Sending ---- */
 
-static int put_head(const struct http1 *h1, struct rpc_call *call, struct buf *out)
+static int put_head(struct http1 *h1, struct rpc_call *call, struct buf *out)
 {
     const bool stream = !call->ended || call->chunked;
     char length[48] = "";
 
     if (!stream)
         snprintf(length, sizeof length, "Content-Length: %zu\r\n", call->out.len);
+    h1->last |= stream && !call->chunked; /* only the end of the connection can end this body */
     call->responded = true;
     return buf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s\r\n", call->http_status,
                       http_status_str((enum http_status)call->http_status), call_content_type(call),

@@ -11,6 +11,7 @@ enum {
     CONNECTION_WINDOW = 4 << 20,
     STREAMS_MAX = 20000,
     FRAME_HEAD = 9,
+    FRAME_SIZE = 16 << 10,
 };
 
 struct http2_setup {
@@ -67,6 +68,13 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
         conn_await_head(conn, false);
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
         return 0;
+    if (is_request(frame) &&
+        !limits_allow_call(conn)) { /* a refusal with a text would take memory */
+        conn->wire->stats.refused_total++;
+        return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM)
+                   ? NGHTTP2_ERR_CALLBACK_FAILURE
+                   : 0;
+    }
     if (is_request(frame)) {
         call = call_new(conn);
         if (!call || nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, call))
@@ -105,13 +113,6 @@ static int on_stream_close(nghttp2_session *session, int32_t stream, uint32_t er
     return 0;
 }
 
-/* A client that gets its calls refused, and does not read that, would pile them up. */
-static bool piles_up(const struct conn *conn)
-{
-    return conn->pending.len && !limits_allow_call(conn) &&
-           nghttp2_session_get_outbound_queue_size(session_of(conn)) > 0;
-}
-
 static void http2_received(struct conn *conn, const uint8_t *data, size_t len)
 {
     const ssize_t n = nghttp2_session_mem_recv(session_of(conn), data, len);
@@ -121,9 +122,6 @@ static void http2_received(struct conn *conn, const uint8_t *data, size_t len)
                       nghttp2_strerror((int)n));
         conn->wire->stats.refused_total++;
         conn_kill(conn);
-    } else if (piles_up(conn)) {
-        conn->deaf = true;
-        conn_touch(conn);
     } else if (nghttp2_session_want_write(session_of(conn)) ||
                !nghttp2_session_want_read(session_of(conn))) {
         conn_touch(conn);
@@ -211,6 +209,7 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
 
 static int respond(struct rpc_call *call)
 {
+    static const nghttp2_extpri by_turns = {NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
     const nghttp2_data_provider body = {.source.ptr = call, .read_callback = plan_frame};
     const bool only_head = call->ended && !call->out.len;
     char status[12] = "200";
@@ -223,6 +222,10 @@ static int respond(struct rpc_call *call)
     headers[1] = header("content-type", call_content_type(call), true);
     if (only_head && call->body == BODY_GRPC)
         n += outcome(call, headers + n);
+    /* By default a stream is sent to its end before a later one gets a frame. */
+    if (!call->ended || call->out.len > FRAME_SIZE)
+        nghttp2_session_change_extpri_stream_priority(session_of(call->conn), call->stream,
+                                                      &by_turns, 1);
     call->responded = true;
     return nghttp2_submit_response(session_of(call->conn), call->stream, headers, n,
                                    only_head ? NULL : &body);
@@ -257,7 +260,6 @@ static void http2_produce(struct conn *conn, struct buf *out)
     ssize_t n = 0;
 
     h2->out = out;
-    conn->deaf = false;
     while (out->len < WIRE_WRITE_SIZE && (n = nghttp2_session_mem_send(h2->session, &bytes)) > 0)
         if (buf_append(out, bytes, (size_t)n)) {
             n = -1;

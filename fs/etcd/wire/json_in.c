@@ -1,7 +1,7 @@
 /* Requests in JSON. They are read as leniently as etcd's gateway reads them. */
 #include <ctype.h>
 #include <errno.h>
-#include <json.h>
+#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 

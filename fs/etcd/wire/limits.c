@@ -40,10 +40,10 @@ bool limits_allow_message(const struct wire *wire, size_t len)
 
 bool limits_allow_call(const struct conn *conn)
 {
-    if (conn->n_calls <= CALLS_SURE)
+    if (conn->n_calls < CALLS_SURE)
         return true;
-    /* Clients without a name get half, so they cannot use up what the others need. */
-    return conn->wire->stats.calls <= (conn->admitted ? CALLS_MAX : CALLS_MAX / 2);
+    /* Clients without a name get a small part, so they cannot use up what the others need. */
+    return conn->wire->stats.calls < (conn->admitted ? CALLS_MAX : CALLS_MAX / 8);
 }
 
 bool limits_count_request(struct rpc_call *call, size_t bytes)
@@ -53,7 +53,10 @@ bool limits_count_request(struct rpc_call *call, size_t bytes)
     const size_t more = bytes - call->request_bytes; /* modulo, if it is less */
 
     if (bytes > call->request_bytes && conn && conn->request_bytes + more > REQUESTS_SURE) {
-        const size_t max = call->method->flags & RPC_UNCOUNTED ? 2 * REQUESTS_MAX : REQUESTS_MAX;
+        /* There is a reserve for keepalives, and for clients that make one call at a time. */
+        const bool modest =
+            call->method->flags & RPC_UNCOUNTED || conn->request_bytes == call->request_bytes;
+        const size_t max = modest ? REQUESTS_MAX + REQUESTS_MAX / 2 : REQUESTS_MAX;
 
         if (wire->request_bytes + more > (conn->admitted ? max : REQUESTS_MAX / 8))
             return false;
@@ -114,7 +117,7 @@ void limits_count_unsent(struct conn *conn, size_t more, size_t less)
 
 static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool leaderless)
 {
-    const bool stream = call->method && call->method->flags & RPC_STREAMS_IN;
+    const bool stream = !call->ended && call->method->flags & RPC_STREAMS_IN;
 
     if ((call->out.len || call->ended) && call->out_since_ns < stalled_before_ns) {
         door_complain(call->wire->door, "dropped a call of %s: it does not take its answer",

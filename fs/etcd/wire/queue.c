@@ -79,8 +79,10 @@ void queue_take(struct queue *queue, size_t len, uint8_t *to)
     queue->len -= len;
     while (len) {
         struct queue_piece *piece = queue->first;
-        size_t n = piece->len - piece->pos < len ? piece->len - piece->pos : len;
+        size_t n;
 
+        assert(piece);
+        n = piece->len - piece->pos < len ? piece->len - piece->pos : len;
         if (to) {
             memcpy(to, piece->data + piece->pos, n);
             to += n;

@@ -226,8 +226,6 @@ void route_call(struct rpc_call *call, const struct request_head *head)
         refuse_unknown(call, head);
     } else if (!(call->method->flags & RPC_ANONYMOUS) && !find_client(call, head->token)) {
         return;
-    } else if (!limits_allow_call(call->conn)) {
-        refuse(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
     } else if (head->needs_leader && replica_writable(wire->door->replica) == QE_TIMEDOUT) {
         call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
     } else if (head->timeout_ms >= 0) {

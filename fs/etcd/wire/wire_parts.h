@@ -55,6 +55,8 @@ struct conn {
 
     struct rpc_call *calls;
     size_t n_calls;
+    uint64_t turn; /* in this turn the services have got `n_delivered` of its messages */
+    unsigned n_delivered;
     size_t request_bytes;    /* of its calls */
     size_t unsent;           /* of its calls, and of `pending` */
     struct buf pending;      /* what the socket has not taken */
@@ -136,6 +138,7 @@ struct wire {
     struct door_stats stats;
     struct door_timer tick;
     int64_t swept_ns;
+    uint64_t turn;
     bool closing;
 
     struct buf out, sealed, message; /* for one connection or call at a time */
@@ -205,6 +208,7 @@ const char *call_content_type(const struct rpc_call *call);
 void limits_init(struct wire *wire);
 void limits_begin_ticks(struct wire *wire);
 bool limits_allow_message(const struct wire *wire, size_t len);
+/* Whether the connection may open another call. */
 bool limits_allow_call(const struct conn *conn);
 /* Counts what the call's request takes now. False: that is too much. */
 bool limits_count_request(struct rpc_call *call, size_t bytes);

@@ -1,0 +1,59 @@
+#!/usr/bin/env bats
+# The doors of three members: the list of members, the leader, and a member without a majority.
+# shellcheck disable=SC2034 # the harness reads these variables
+
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+
+setup_file() { QUORUMFS_READS=linearizable door_cluster_file 3; }
+teardown_file() { cluster_file_end; }
+setup() { enter_cluster_test; }
+teardown() { leave_cluster_test; }
+
+client_urls() { ctl member list | awk -F', ' '{ printf "%s=%s ", $1, $5 }'; }
+
+@test "each member lists the URLs of all" {
+    for ETCD in "$E1" "$E2" "$E3"; do
+        becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
+    done
+    same "healthy members" "$(ctl endpoint status --cluster | grep -c 3.6.0)" 3
+}
+
+moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '{"header"'* ]]; }
+
+@test "the leader is moved by root, to a member that exists" {
+    local next
+    next=$(others "$(leader)" | head -1)
+    has "$(as_user 1234 post maintenance/transfer-leadership "{\"targetID\":$next}")" '"code":7'
+    has "$(post maintenance/transfer-leadership '{"targetID":"9"}')" 'bad leader transferee'
+    wait_until 30 moves_to "$next"
+    becomes "the leader" "$next" leader
+}
+
+@test "a token of one member is good at the others" {
+    local token
+    (umask 077 && echo "ann:1234:1234:$(openssl passwd -6 secret)" >"$M1/.etcd-users")
+    token=$(ETCD=$E2 post auth/authenticate '{"name":"ann","password":"secret"}' | cut -d'"' -f22)
+    cat "$M3/.etcd-users" >/dev/null
+    has "$(ETCD=$E3 post auth/status '' -H "Authorization: $token")" '"enabled":true'
+    rm "$M1/.etcd-users"
+}
+
+@test "calls that wait have deadlines and a limit, and are ended when their member stops" {
+    member_pause 2
+    member_pause 3
+    rude waiting "$(on 1 daemon_pid)"
+    member_resume 2
+    member_resume 3
+    on 1 daemon_gone 0
+}
+
+@test "a member without a majority lives, is not healthy, and has no leader for who asks" {
+    all_killed
+    on 1 daemon_launch --timeout 100ms
+    wait_until 30 get /livez
+    has "$(get /health -w ' %{http_code}')" '"reason":"RAFT NO LEADER"} 503'
+    same livez "$(get /livez)" ok
+    rude leaderless
+}

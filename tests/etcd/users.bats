@@ -1,0 +1,157 @@
+#!/usr/bin/env bats
+# Who a client is: by its socket, by the setting etcd-user, by a password, by a certificate. Only
+# root may move the leader, so that call tells who the door takes a client for.
+# shellcheck disable=SC2034 # the harness reads these variables
+
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+
+# certificate FILE NAME [AUTHORITY]
+certificate() {
+    local by=()
+    [ -z "${3:-}" ] || by=(-CA "$PKI/$3.pem" -CAkey "$PKI/$3.key" -addext basicConstraints=CA:false)
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$2" "${by[@]}" \
+        -addext subjectAltName=IP:127.0.0.1 -keyout "$PKI/$1.key" -out "$PKI/$1.pem" 2>/dev/null
+}
+
+setup_file() {
+    root_file
+    export PKI=$QFS_ROOT/pki ETCD TLS HASH USERS=$MNT/.etcd-users
+    ETCD=127.0.0.1:$(door_port) TLS=127.0.0.1:$(door_port) HASH=$(openssl passwd -6 secret)
+    mkdir "$PKI"
+    certificate ca authority
+    certificate door first ca
+    certificate admin system:admin ca
+    certificate ann ann ca
+    certificate stranger system:admin
+    export QUORUMFS_ETCD="http://$ETCD,https://$TLS,unix:$QFS_ROOT/socket"
+    daemon_start --etcd-ca "$PKI/ca.pem" --etcd-cert "$PKI/door.pem" --etcd-key "$PKI/door.key"
+    allow_log 'etcd: (refused|\.etcd-users)'
+}
+teardown_file() { unmount_file; }
+setup() { enter_test; }
+teardown() { rm -f "$USERS" && leave_test; }
+
+users() { (umask 077 && printf '%b' "$@" >"$USERS"); }
+
+# taken_for [OPTION of curl...]: root, other, or why the client is refused.
+taken_for() {
+    local said
+    said=$(post maintenance/alarm '' "$@" 2>&1)
+    [[ $said == '{"header"'* ]] || { echo "${said##*\"message\":}" && return; }
+    if [[ $(post maintenance/transfer-leadership '' "$@") == *transferee* ]]; then echo root; else echo other; fi
+}
+
+# showing FILE [OPTION of curl...]: taken_for, with that certificate.
+showing() {
+    ETCD=https://$TLS taken_for --cacert "$PKI/ca.pem" --cert "$PKI/$1.pem" --key "$PKI/$1.key" "${@:2}"
+}
+
+token_of() { post auth/authenticate "{\"name\":\"$1\",\"password\":\"$2\"}" | sed -n 's/.*"token":"\(.*\)"}/\1/p'; }
+
+@test "a client is the user of its socket" {
+    same "root on loopback" "$(taken_for)" root
+    same "a user on loopback" "$(as_user 1234 taken_for)" other
+    same "root at the Unix socket" "$(taken_for --unix-socket "$QFS_ROOT/socket")" root
+    same "a user at the Unix socket" "$(as_user 1234 taken_for --unix-socket "$QFS_ROOT/socket")" other
+    ETCD=unix://$QFS_ROOT/socket ctl alarm list
+}
+
+@test "a client that has closed its socket is not taken for root" {
+    local failed
+    failed=$(door_metric refused_total)
+    kill -STOP "$(daemon_pid)"
+    setpriv --reuid=1234 bash -c \
+        "printf 'POST /v3/maintenance/alarm HTTP/1.1\r\n\r\n' >/dev/tcp/${ETCD/://}" || true
+    kill -CONT "$(daemon_pid)"
+    becomes refusals $((failed + 1)) door_metric refused_total
+    expect_log 'the kernel does not tell who owns its socket'
+}
+
+# In a network of its own, with an address that is not loopback's.
+from_afar() {
+    ip link set lo up && ip address add 10.77.0.1/32 dev lo || return 1
+    DIR=$S/data MNT=$S/serve ETCD=10.77.0.1:2379
+    serve_start --etcd http://0.0.0.0 --etcd-insecure yes "$@" || return 1
+    taken_for
+    post cluster/member/list '' | grep -o 'clientURLs.*'
+    serve_stop
+}
+
+@test "a client of another machine has no name, unless etcd-user gives it one" {
+    local run=(unshare --net bash -c ". $QFS_LIB/harness.bash; . $QFS_LIB/door.bash
+        $(declare -f taken_for from_afar); from_afar \"\$@\"" -)
+    export S
+    same "without etcd-user" "$("${run[@]}")" '"etcdserver: user name is empty"}
+clientURLs":["http://'"$(hostname)"':2379"]}]}'
+    grep -q 'refused a client at 10.77.0.1: it needs a password' "$S/serve.log"
+    has "$("${run[@]}" --etcd-user nobody)" other
+    has "$("${run[@]}" --etcd-user 0:5)" root
+}
+
+@test "a password gives a token, which ends with the user's line" {
+    local token
+    has "$(post auth/authenticate '{"name":"ann"}')" 'authentication is not enabled'
+    users "ann:1234:1234:$HASH\nboss:0:0:$HASH\nnone:0:0:*\n"
+    fails_with "permission denied" ctl --user ann:secret snapshot save "$S/copy"
+    as_user 1234 ctl --user boss:secret snapshot save "$S/copy"
+    for wrong in ann:Secret bob:secret none:secret 'none:*'; do
+        fails_with "invalid user ID or password" ctl --user "$wrong" alarm list
+    done
+    token=$(token_of ann secret)
+    same "with the token" "$(taken_for -H "Authorization: $token")" other
+    has "$(taken_for -H "Authorization: 626f7373.${token#*.}")" 'invalid auth token'
+    has "$(taken_for -H "Authorization: ${token/./.9}")" 'invalid auth token'
+    echo "cy:5:5:*" >>"$USERS"
+    same "after another line has come" "$(taken_for -H "Authorization: Bearer $token")" other
+    users "ann:0:1234:$HASH\n"
+    has "$(taken_for -H "Authorization: $token")" 'invalid auth token'
+}
+
+@test "the file of users counts only if others can neither read nor replace it" {
+    users "ann:1234:1234:$HASH\n"
+    for change in "chmod 640 $USERS:chmod 600 $USERS" "chown 1234 $USERS:chown 0 $USERS" \
+        "chmod 777 $MNT:chmod 755 $MNT"; do
+        ${change%:*}
+        same "a token after ${change%:*}" "$(token_of ann secret)" ""
+        has "$(showing admin)" "permission denied"
+        ${change#*:}
+        [ -n "$(token_of ann secret)" ]
+    done
+    expect_log 'etcd-users does not count: others may read or write it'
+}
+
+@test "a file of users from another editor is understood, and a bad line costs only itself" {
+    users "\xef\xbb\xbfann : 1234 : 1234, 27 : $HASH \r\n\r\n# none\r\nbob:1:1:plain\r\n" \
+        "cy:1:1:$HASH\r\ncy:2:2:$HASH\r\ndee:7:7:$HASH"
+    [ -n "$(token_of ann secret)" ] && [ -n "$(token_of dee secret)" ] || false
+    same "tokens of bad lines" "$(token_of bob plain)$(token_of cy secret)" ""
+    expect_log 'etcd-users: line 4 does not count: its HASH is'
+}
+
+@test "a certificate names its user, and one of another authority is refused" {
+    same "without a file of users, by its socket" "$(showing ann)" root
+    users "system:admin:0:0:*\n"
+    same "over HTTP/2" "$(showing admin)" root
+    same "over HTTP/1.1 and TLS 1.2" "$(showing admin --http1.1 --tls-max 1.2)" root
+    has "$(showing ann)" "permission denied"
+    users "system:admin:0:0:*\nann:1234:1234:\n"
+    same "ann" "$(showing ann)" other
+    has "$(showing stranger)" "curl: "
+    has "$(ETCD=https://$TLS taken_for --cacert "$PKI/ca.pem")" "curl: "
+    expect_log 'TLS: peer did not return a certificate'
+    head -c 1000000 /dev/urandom >large
+    ETCD=https://$TLS ctl --cacert "$PKI/ca.pem" --cert "$PKI/admin.pem" --key "$PKI/admin.key" \
+        snapshot save "$S/copy"
+    "$QUORUMFS" init "$S/restored" --from "$S/copy"
+}
+
+subject() { showing admin --verbose | sed -n 's/^\* *subject: //p'; }
+
+@test "a renewed certificate is used without a restart" {
+    allow_log 'keeps the old certificates' # between the two files
+    same "at first" "$(subject)" CN=first
+    certificate door second ca
+    becomes "the subject" CN=second subject
+}
