@@ -1,6 +1,7 @@
 # etcd's API, with real clients and with clients that misbehave.
 set(QFS_ETCD_TESTS
     door
+    gateway
     members
     rude
     users

@@ -57,3 +57,12 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     same livez "$(get /livez)" ok
     rude leaderless
 }
+
+# bats test_tags=long
+@test "a watch with hasleader ends when the majority is lost" {
+    wait_until 30 ctl get key
+    rude orphaned "$(on 2 daemon_pid)" "$(on 3 daemon_pid)"
+    on 2 daemon_gone 137
+    on 3 daemon_gone 137
+    umount -l "$M2" "$M3"
+}

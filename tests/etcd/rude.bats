@@ -33,6 +33,14 @@ with_own_door() (
 
 @test "a malformed, deep or huge request is refused, and the connection goes on" { rude messages; }
 
+@test "Txns are nested 16 deep, and no deeper" { rude deep; }
+
+@test "a client that reads late loses nothing, and a long answer holds up no short one" {
+    head -c 100000 /dev/zero >large
+    rude greedy "${T#"$MNT"}/large"
+    rude fair "${T#"$MNT"}/large"
+}
+
 @test "requests in a pipeline are answered in order" { rude pipeline; }
 
 @test "a client may cancel thousands of calls" { rude cancel; }

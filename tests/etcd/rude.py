@@ -23,6 +23,9 @@ ALARM = "/etcdserverpb.Maintenance/Alarm"
 STATUS = "/etcdserverpb.Maintenance/Status"
 AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus"
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
+RANGE = "/etcdserverpb.KV/Range"
+TXN = "/etcdserverpb.KV/Txn"
+WATCH = "/etcdserverpb.Watch/Watch"
 TOO_MANY = "8 etcdserver: too many requests"
 TOO_LARGE = "3 etcdserver: request is too large"
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -230,6 +233,44 @@ def messages() -> None:
         expect(f"{body[:20]!r}", post("maintenance/alarm", body), wanted)
 
 
+def deep() -> None:
+    client = Http2()
+    refused = "3 etcdserver: too many operations in txn request"
+    for depth, wanted in (16, "0"), (17, refused), (20000, refused):
+        txn = b""
+        for _ in range(depth - 1):
+            txn = delimited(2, delimited(4, txn))
+        expect(f"{depth} Txns", client.call(TXN, message(txn)), wanted)
+        text = b'{"success":[{"request_txn":' * (depth - 1) + b"{}" + b"}]}" * (depth - 1)
+        expect(f"{depth} Txns in JSON", post("kv/txn", text), wanted)
+
+
+def greedy() -> None:
+    """Asks for 60 MB, and reads them later. ARGUMENT: a key with a value of 100 KB."""
+    client = Http2()
+    get = message(delimited(1, sys.argv[3].encode()))
+    client.sock.sendall(
+        b"".join(
+            client.head(RANGE) + frame(DATA, END_STREAM, client.stream, get) for _ in range(600)
+        )
+    )
+    wait_until("answers wait", lambda: metric("unsent_bytes") > 8 * MIB)
+    expect("another client", Http2().call(RANGE, get), "0")
+    expect("bounded memory", metric("unsent_bytes") < 32 * MIB, True)
+    while len(client.outcomes) < 600:
+        client.read()
+    expect("nothing is lost", set(client.outcomes.values()), {"0"})
+
+
+def fair() -> None:
+    """A short answer overtakes a long one. ARGUMENT: as for greedy."""
+    client = Http2()
+    get = message(delimited(1, sys.argv[3].encode()))
+    client.sock.sendall(client.head(RANGE) + frame(DATA, END_STREAM, 1, get) + client.small(STATUS))
+    client.outcome(1)
+    expect("the order", list(client.outcomes), [3, 1])
+
+
 def pipeline() -> None:
     sock = connect()
     sock.sendall(
@@ -343,6 +384,21 @@ def leaderless() -> None:
     expect("without hasleader", client.ask(STATUS), "0")
 
 
+def orphaned() -> None:
+    """Watches, and kills the majority. ARGUMENTS: its processes."""
+    client = Http2()
+    create = message(delimited(1, delimited(1, b"key")))
+    for more in [("hasleader", "true")], []:
+        client.sock.sendall(client.head(WATCH, *more) + frame(DATA, 0, client.stream, create))
+        while client.read() != DATA:
+            expect("watches that have ended", client.outcomes, {})
+    for pid in sys.argv[3:]:
+        os.kill(int(pid), 9)
+    expect("with hasleader", client.outcome(1), "14 etcdserver: no leader")
+    client.ping()
+    expect("without it", client.outcomes.get(3), None)
+
+
 def waiting() -> None:
     """For a member whose reads wait for the others. ARGUMENT: its process, which is ended."""
     client = Http2()
@@ -364,5 +420,4 @@ def waiting() -> None:
     expect("calls that waited, beside the one whose deadline has passed", waited, 9999)
 
 
-CASES = [frames, messages, pipeline, cancel, hoard, deaf, stall, crowd, leaderless, waiting]
-{case.__name__: case for case in CASES}[sys.argv[1]]()
+globals()[sys.argv[1]]()

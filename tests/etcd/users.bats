@@ -109,6 +109,17 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
     has "$(taken_for -H "Authorization: $token")" 'invalid auth token'
 }
 
+@test "a watch ends when its user's line changes" {
+    local watcher
+    users "boss:0:0:$HASH\n"
+    post watch '{"create_request":{"key":"YQ=="}}' -N -H "Authorization: $(token_of boss secret)" >"$S/said" &
+    watcher=$!
+    wait_until 5 grep -q created "$S/said"
+    users "boss:0:0:*\n"
+    wait $watcher
+    has "$(tail -1 "$S/said")" '"code":16'
+}
+
 @test "the file of users counts only if others can neither read nor replace it" {
     users "ann:1234:1234:$HASH\n"
     for change in "chmod 640 $USERS:chmod 600 $USERS" "chown 1234 $USERS:chown 0 $USERS" \
