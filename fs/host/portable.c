@@ -1,4 +1,4 @@
-/* What the portable program has in the place of two functions that Debian's libraries call
+/* What the portable program has in the place of three functions that Debian's libraries call
  * (ld --wrap). */
 #include <archive.h>
 #include <errno.h>
@@ -10,6 +10,7 @@ void __wrap___archive_write_entry_filetype_unsupported(struct archive *a,
                                                        struct archive_entry *entry,
                                                        const char *format);
 uint32_t __wrap_arc4random(void);
+void __wrap_arc4random_buf(void *out, size_t len);
 
 /* libarchive has this beside its table of all formats, which would bring in libxml2, ICU and six
  * more libraries. */
@@ -29,4 +30,11 @@ uint32_t __wrap_arc4random(void)
     if (getentropy(&n, sizeof n))
         abort();
     return n;
+}
+
+/* libcrypt makes salts with this, which is as new. */
+void __wrap_arc4random_buf(void *out, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        ((uint8_t *)out)[i] = (uint8_t)__wrap_arc4random();
 }

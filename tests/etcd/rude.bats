@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Clients that send nonsense, too much or too little. rude.py has the cases.
-# shellcheck disable=SC2034 # the harness reads these variables
+# shellcheck disable=SC2030,SC2031,SC2034 # variables for the harness, some only in a subshell
 
 load ../lib/harness
 load ../lib/cluster

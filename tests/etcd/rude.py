@@ -388,8 +388,10 @@ def orphaned() -> None:
     """Watches, and kills the majority. ARGUMENTS: its processes."""
     client = Http2()
     create = message(delimited(1, delimited(1, b"key")))
-    for more in [("hasleader", "true")], []:
-        client.sock.sendall(client.head(WATCH, *more) + frame(DATA, 0, client.stream, create))
+    for wanted in "true", "false":
+        client.sock.sendall(
+            client.head(WATCH, ("hasleader", wanted)) + frame(DATA, 0, client.stream, create)
+        )
         while client.read() != DATA:
             expect("watches that have ended", client.outcomes, {})
     for pid in sys.argv[3:]:

@@ -6,7 +6,10 @@
 
 #include "fs/etcd/wire/wire_parts.h"
 
-enum { GRPC_PREFIX = 5 };
+enum {
+    GRPC_PREFIX = 5,
+    CONVERT_ON_LOOP_MAX = 512 << 10, /* a longer reply becomes JSON on a worker */
+};
 
 size_t rpc_unsent(const struct rpc_call *call)
 {
@@ -169,8 +172,54 @@ void rpc_reply(struct rpc_call *call, const ProtobufCMessage *response)
     rpc_finish(call, RPC_OK, NULL);
 }
 
+struct conversion {
+    struct door_job job;
+    struct rpc_call *call;
+    struct buf message, text;
+    int err;
+};
+
+static void convert(struct door_job *job, struct store_reader *reader)
+{
+    struct conversion *c = DOOR_OWNER(job, struct conversion, job);
+
+    (void)reader;
+    c->err = json_from_wire(c->call->method->response, c->message.data, c->message.len, &c->text);
+}
+
+static void converted(struct door_job *job)
+{
+    struct conversion *c = DOOR_OWNER(job, struct conversion, job);
+
+    c->call->wire->unsent -= c->message.len;
+    if (may_send(c->call))
+        append_text(c->call, &c->text, !c->err);
+    rpc_finish(c->call, RPC_OK, NULL);
+    buf_fini(&c->message);
+    buf_fini(&c->text);
+    free(c);
+}
+
+/* True: a worker has the bytes, and the call is finished when it is done. */
+static bool convert_elsewhere(struct rpc_call *call, struct buf *bytes)
+{
+    struct conversion *c;
+
+    if (call->body != BODY_JSON || bytes->len <= CONVERT_ON_LOOP_MAX || call->ended ||
+        call->method->flags & (RPC_STREAMS_IN | RPC_STREAMS_OUT) || !(c = malloc(sizeof *c)))
+        return false;
+    *c = (struct conversion){.job = {.run = convert, .done = converted}, .call = call};
+    buf_move(&c->message, bytes);
+    call->wire->unsent += c->message.len;
+    call->silent = true;
+    door_work(call->wire->door, &c->job);
+    return true;
+}
+
 void rpc_reply_encoded(struct rpc_call *call, struct buf *bytes)
 {
+    if (convert_elsewhere(call, bytes))
+        return;
     if (may_send(call))
         append_encoded(call, bytes);
     buf_fini(bytes);

@@ -374,10 +374,10 @@ static void attend(struct rpc_call *call)
 
     call->drained = false;
     attend_input(call);
-    if (!call_is_served(call) || call->cancel_told)
+    if (!call_is_served(call) || call->silent)
         return;
     if (call->canceled) {
-        call->cancel_told = true;
+        call->silent = true;
         if (call->method->canceled)
             call->method->canceled(call);
     } else if (drained && call->method->drained) {

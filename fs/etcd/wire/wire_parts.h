@@ -104,7 +104,8 @@ struct rpc_call {
 
     bool started;  /* the service has had a message */
     bool finished; /* the service has ended it */
-    bool canceled, cancel_told;
+    bool canceled;
+    bool silent; /* its service gets no more callbacks */
     bool queued; /* it is in wire.ready */
 
     int32_t stream;    /* HTTP/2: its id */
