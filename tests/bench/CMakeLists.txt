@@ -14,8 +14,11 @@ target_link_libraries(bench_store_put PRIVATE store_kit PkgConfig::SQLITE3)
 add_executable(bench_history history.c)
 target_link_libraries(bench_history PRIVATE store_kit)
 
-add_executable(treeload treeload.c)
+add_executable(treeload treeload.c measure.c)
 target_link_libraries(treeload PRIVATE qfs_flags)
 
 add_executable(watch_lag watch_lag.c)
 target_link_libraries(watch_lag PRIVATE qfs_flags Threads::Threads)
+
+add_executable(etcdload etcd/etcdload.c etcd/grpc.c measure.c)
+target_link_libraries(etcdload PRIVATE qfs_store PkgConfig::NGHTTP2)

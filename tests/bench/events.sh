@@ -5,7 +5,7 @@
 set -u
 SECS=${1:-3} REVISIONS=${2:-500000}
 ROOT=$(cd "$(dirname "$0")/../.." && pwd)
-QUORUMFS=${QUORUMFS:-$ROOT/build/release/fs/quorumfs} TREELOAD=${TREELOAD:-$ROOT/build/release/tests/bench/treeload}
+QUORUMFS=${QUORUMFS:-$ROOT/build/shipped/fs/quorumfs} TREELOAD=${TREELOAD:-$ROOT/build/shipped/tests/bench/treeload}
 
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/quorumfs-bench.XXXXXX")
 MNT=$WORK/mnt Q=$WORK/mnt/.quorum READER=

@@ -3,7 +3,7 @@
 # the same on a tmpfs and on the writer's own member. As root. QUORUMFS and WATCH_LAG name the programs.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) top=$(cd "$(dirname "$0")/../.." && pwd)
-: "${QUORUMFS:=$top/build/release/fs/quorumfs}" "${WATCH_LAG:=$top/build/release/tests/bench/watch_lag}"
+: "${QUORUMFS:=$top/build/shipped/fs/quorumfs}" "${WATCH_LAG:=$top/build/shipped/tests/bench/watch_lag}"
 files=${1:-2000}
 root=$(mktemp -d "${TMPDIR:-/dev/shm}/quorumfs-bench.XXXXXX")
 first=$((20000 + RANDOM % 20000))

@@ -4,9 +4,8 @@
 set -u
 SECS=${1:-2}
 ROOT=$(cd "$(dirname "$0")/../.." && pwd)
-QUORUMFS=${QUORUMFS:-$ROOT/build/release/fs/quorumfs} TREELOAD=${TREELOAD:-$ROOT/build/release/tests/bench/treeload}
+QUORUMFS=${QUORUMFS:-$ROOT/build/shipped/fs/quorumfs} TREELOAD=${TREELOAD:-$ROOT/build/shipped/tests/bench/treeload}
 FILES=${FILES:-100000}
-unset BENCH_SYS
 
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/quorumfs-bench.XXXXXX")
 DIR=$WORK/data MNT=$WORK/mnt

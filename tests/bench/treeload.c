@@ -12,9 +12,7 @@
  *   grant   makes leases      renew   ... renews one of its own
  *   fill    writes FILES files once
  *
- * Clients are processes. One line on standard output: a table row for people, or with BENCH_SYS set the tab-separated line
- *   sys topo case rep n secs ops_s p50_us p90_us p99_us max_us mean_us err srv_cpu_us cli_cpu_us other_pct steal_pct load1
- * in which srv_cpu is that of the processes BENCH_PIDS and other the CPU time that neither used. Times are kept in buckets of 1.6 %. */
+ * Clients are processes. The result is one line on standard output (measure.h). */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -23,22 +21,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { CLIENTS_MAX = 512, VALUE_BYTES = 256, PER_OCTAVE = 64, OCTAVES = 40, BUCKETS = PER_OCTAVE * OCTAVES, WARM_UP_MS = 200 };
+#include "tests/bench/measure.h"
 
-struct client { /* one process, in memory shared with the parent */
-    uint64_t buckets[BUCKETS]; /* how many operations took that long */
-    uint64_t n, err;           /* operations, and failed ones */
-    int64_t sum_ns, max_ns;
-};
+enum { CLIENTS_MAX = 512 };
 
 struct shared {
-    struct client clients[CLIENTS_MAX];
+    struct times clients[CLIENTS_MAX];
     _Atomic int phase;   /* 0 warm-up, 1 measure, 2 stop */
     _Atomic int n_ready; /* clients that have opened what they need */
     _Atomic int64_t released_ns; /* lockc: when the holder began to close; 0: nobody has */
@@ -56,57 +48,7 @@ struct load { /* what one client does */
     char path[4096];
 };
 
-struct cpu {
-    double self, servers, busy, total, steal; /* seconds so far */
-};
-
 static struct shared *shared;
-
-static int64_t now_ns(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
-}
-
-/* ---- Times -------------------------------------------------------------------------------------------------------------------- */
-
-static int bucket_of(int64_t ns)
-{
-    uint64_t x = ns < PER_OCTAVE ? PER_OCTAVE : (uint64_t)ns;
-    int octave = 63 - __builtin_clzll(x) - 6;
-    int i = octave * PER_OCTAVE + (int)(x >> octave) - PER_OCTAVE;
-
-    return i < BUCKETS ? i : BUCKETS - 1;
-}
-
-static double bucket_us(int i)
-{
-    return (double)((uint64_t)(PER_OCTAVE + i % PER_OCTAVE) << (i / PER_OCTAVE)) * 1.008 / 1000;
-}
-
-static void client_add(struct client *c, int64_t ns, bool failed)
-{
-    c->buckets[bucket_of(ns)]++;
-    c->n++;
-    c->err += failed;
-    c->sum_ns += ns;
-    if (ns > c->max_ns)
-        c->max_ns = ns;
-}
-
-static double quantile_us(const struct client *all, double q)
-{
-    uint64_t want = (uint64_t)(q * (double)all->n), seen = 0;
-
-    for (int i = 0; i < BUCKETS; i++) {
-        seen += all->buckets[i];
-        if (seen > want)
-            return bucket_us(i);
-    }
-    return (double)all->max_ns / 1000;
-}
 
 /* ---- Operations --------------------------------------------------------------------------------------------------------------- */
 
@@ -325,7 +267,7 @@ static int fill(struct load *l)
 
         file_path(l, i);
         rc = put(l, O_TRUNC);
-        client_add(&shared->clients[l->me], now_ns() - start, rc != 0);
+        times_add(&shared->clients[l->me], now_ns() - start, rc != 0);
         l->seq++;
     }
     return 0;
@@ -350,86 +292,17 @@ static void client_main(struct load *l, int (*op)(struct load *l))
         if (rc && op == op_unlink)
             break; /* all that this client made is gone */
         if (phase == 1)
-            client_add(&shared->clients[l->me], l->took_ns ? l->took_ns : now_ns() - start, rc != 0);
+            times_add(&shared->clients[l->me], l->took_ns ? l->took_ns : now_ns() - start, rc != 0);
         l->seq++;
     }
     _exit(0);
-}
-
-/* ---- Processor time ------------------------------------------------------------------------------------------------------------ */
-
-static double stat_seconds(const char *pid)
-{
-    char path[64], line[1024], *p;
-    double user = 0, sys = 0;
-    FILE *f;
-
-    snprintf(path, sizeof path, "/proc/%s/stat", pid);
-    f = fopen(path, "r");
-    if (!f)
-        return 0;
-    if (fgets(line, sizeof line, f) && (p = strrchr(line, ')')))
-        sscanf(p + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lf %lf", &user, &sys);
-    fclose(f);
-    return (user + sys) / (double)sysconf(_SC_CLK_TCK);
-}
-
-static struct cpu cpu_now(void)
-{
-    struct cpu c = {0};
-    struct rusage r;
-    double v[8] = {0}, hz = (double)sysconf(_SC_CLK_TCK);
-    char *pids = strdup(getenv("BENCH_PIDS") ? getenv("BENCH_PIDS") : ""), *save = NULL;
-    FILE *f = fopen("/proc/stat", "r");
-
-    getrusage(RUSAGE_CHILDREN, &r);
-    c.self = (double)(r.ru_utime.tv_sec + r.ru_stime.tv_sec) + (double)(r.ru_utime.tv_usec + r.ru_stime.tv_usec) / 1e6;
-    if (f && fscanf(f, "cpu %lf %lf %lf %lf %lf %lf %lf %lf", v, v + 1, v + 2, v + 3, v + 4, v + 5, v + 6, v + 7) == 8) {
-        c.busy = (v[0] + v[1] + v[2] + v[5] + v[6]) / hz;
-        c.steal = v[7] / hz;
-        c.total = c.busy + c.steal + (v[3] + v[4]) / hz;
-    }
-    if (f)
-        fclose(f);
-    for (char *p = pids ? strtok_r(pids, ",", &save) : NULL; p; p = strtok_r(NULL, ",", &save))
-        c.servers += stat_seconds(p);
-    free(pids);
-    return c;
-}
-
-static const char *env_or(const char *name, const char *otherwise)
-{
-    const char *v = getenv(name);
-
-    return v && *v ? v : otherwise;
-}
-
-static void print_result(const char *name, int clients, double secs, const struct client *all, struct cpu a, struct cpu b)
-{
-    double n = all->n ? (double)all->n : 1, total = b.total - a.total, self = b.self - a.self, servers = b.servers - a.servers;
-    double other = b.busy - a.busy - self - servers, load = 0;
-    FILE *f = fopen("/proc/loadavg", "r");
-
-    if (f && fscanf(f, "%lf", &load) != 1)
-        load = 0;
-    if (f)
-        fclose(f);
-    other = total > 0 && other > 0 ? 100 * other / total : 0;
-    if (getenv("BENCH_SYS"))
-        printf("%s\t%s\t%s\t%s\t%" PRIu64 "\t%.2f\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%" PRIu64 "\t%.1f\t%.1f\t%.1f\t%.1f\t%.2f\n",
-               env_or("BENCH_SYS", "-"), env_or("BENCH_TOPO", "-"), name, env_or("BENCH_REP", "0"), all->n, secs, n / secs,
-               quantile_us(all, .5), quantile_us(all, .9), quantile_us(all, .99), (double)all->max_ns / 1000, (double)all->sum_ns / n / 1000,
-               all->err, servers * 1e6 / n, self * 1e6 / n, other, total > 0 ? 100 * (b.steal - a.steal) / total : 0, load);
-    else
-        printf("%-12s %4d clients %9.0f /s   p50 %8.1f us   p99 %9.1f us   max %9.1f us   errors %" PRIu64 "   others' CPU %.0f %%\n", name,
-               clients, n / secs, quantile_us(all, .5), quantile_us(all, .99), (double)all->max_ns / 1000, all->err, other);
 }
 
 /* ---- A run ---------------------------------------------------------------------------------------------------------------------- */
 
 static void run(const char *name, struct load *plan, int (*op)(struct load *l), double secs)
 {
-    struct client *all = &shared->clients[CLIENTS_MAX - 1];
+    struct times *all = &shared->clients[CLIENTS_MAX - 1];
     struct cpu before, after;
     int64_t start, end;
 
@@ -459,16 +332,8 @@ static void run(const char *name, struct load *plan, int (*op)(struct load *l), 
     while (wait(NULL) > 0)
         ;
     after = cpu_now();
-    for (int i = 0; i < plan->clients; i++) {
-        const struct client *c = &shared->clients[i];
-
-        for (int k = 0; k < BUCKETS; k++)
-            all->buckets[k] += c->buckets[k];
-        all->n += c->n;
-        all->err += c->err;
-        all->sum_ns += c->sum_ns;
-        all->max_ns = c->max_ns > all->max_ns ? c->max_ns : all->max_ns;
-    }
+    for (int i = 0; i < plan->clients; i++)
+        times_merge(all, &shared->clients[i]);
     print_result(name, plan->clients, (double)(end - start) / 1e9, all, before, after);
 }
 
