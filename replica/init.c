@@ -195,6 +195,10 @@ static int make_identity(const struct replica_init *init, struct store_initial *
     int err = init->n_members ? store_initial_cluster_id(initial, init->token ? init->token : "")
                               : init_random(initial->cluster_id, sizeof initial->cluster_id);
 
+    if (err == QE_NOENT && init->from) { /* the cluster id depends on its bytes */
+        buf_printf(why, "cannot open \"%s\": %s", init->from, strerror(errno));
+        return err;
+    }
     if (!err)
         err = init_random(&id->epoch, sizeof id->epoch);
     if (err) {

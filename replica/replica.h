@@ -45,7 +45,7 @@ struct replica_init {
     size_t secret_len;       /* 0: an open cluster */
     const char *from;        /* a copy of a database (replica_export), or a data directory that is not in use, to begin with; NULL: an empty tree */
     bool keys;               /* a new tree begins with etcd's keys on */
-    int64_t bump;            /* with `from`: as store_initial's */
+    int64_t bump;            /* as store_initial's */
     const char *listen;      /* cluster of one: its address, for members that join later; NULL or "": it has none yet */
     const char *advertise;   /* cluster of one: as in replica_options */
 };

@@ -11,6 +11,7 @@
 #include "store/base/hex.h"
 #include "store/level.h"
 #include "store/restore.h"
+#include "store/skip.h"
 
 extern const char store__schema[]; /* schema.sql */
 
@@ -55,6 +56,19 @@ static int put_root(struct store *s, const struct store_initial *initial)
     return err;
 }
 
+/* A new cluster that takes the place of an etcd begins above that one's revisions. */
+static int jump_ahead(struct store *s, const struct store_initial *initial)
+{
+    const struct store_command cmd = {.time_ns = initial->time_ns, .comm = "init"};
+    struct txn t = {.cmd = &cmd, .rev = s->st.rev + initial->bump};
+    const int err = skip_mark(s, &t);
+
+    s->st.rev = t.rev;
+    if (s->st.kv_from)
+        s->st.kv_from = t.rev;
+    return err;
+}
+
 static int fill(struct store *s, const struct store_initial *initial)
 {
     sqlite3_stmt *q = conn_stmt(&s->conn, STMT_TIME_SET);
@@ -73,7 +87,8 @@ static int fill(struct store *s, const struct store_initial *initial)
     s->st.time = initial->time_ns;
     bind_i(q, 1, initial->time_ns);
     bind_i(q, 2, 1);
-    return conn_run(&s->conn, q);
+    err = conn_run(&s->conn, q);
+    return err || !initial->bump ? err : jump_ahead(s, initial);
 }
 
 static int build(struct store *s, const char *path, const struct store_initial *initial)

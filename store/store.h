@@ -364,7 +364,7 @@ struct store_initial {
      * with; then root_* and time_ns do not count, and `settings` replace those of the copy. Or
      * the directory of a store that nobody has open, which is not changed. NULL: an empty tree. */
     const char *from;
-    int64_t bump;            /* is added to the revision of `from`, at most STORE_BUMP_MAX; those between never exist */
+    int64_t bump;            /* is added to the revision of `from`, or to 1, at most STORE_BUMP_MAX; those between never exist */
     bool keys;               /* an empty tree begins with etcd's keys on */
     bool open_as_from;       /* the cluster is open if that of `from` was, although the members have keys */
     /* Called first with the copy of such a directory's database: brings it up to what is known to

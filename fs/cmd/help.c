@@ -36,7 +36,7 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "               can reach it, unless insecure = yes\n"
      "  --from       with the tree and the history of a snapshot, or of the data directory of a member that is not running\n"
      "  --bump-revision N\n"
-     "               with --from: the revision jumps ahead by N, so that no fencing token comes twice; default 1000000000\n"},
+     "               the revision jumps ahead by N, so that no fencing token comes twice; with --from the default is 1000000000\n"},
     {OPTS_STATUS, "status",
      "quorumfs status [MOUNTPOINT]\n",
      "Shows the members of the cluster, who leads, who lags, and what is wrong.\n"

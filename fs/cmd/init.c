@@ -309,8 +309,8 @@ static int look_at_options(struct fs_options *o, struct member_list *l, struct b
         buf_printf(why, "bad value \"%s\" for --closed: allowed is yes or no", o->closed);
         return OPTS_EXIT_USAGE;
     }
-    if (*o->bump && !*o->from) {
-        buf_printf(why, "--bump-revision needs --from: it is added to the revision of a backup");
+    if (*o->bump && *o->join) {
+        buf_printf(why, "--join and --bump-revision exclude each other: a cluster that is joined has its revision already");
         return OPTS_EXIT_USAGE;
     }
     if (bump_of(o) < 0) {

@@ -54,5 +54,10 @@ restore() {
     restore --bump-revision 0
     same revision "$(rev)" "$backup"
     fails_with '"1e9" for --bump-revision' quorumfs init "$S/x" --from "$DIR" --bump-revision 1e9
-    fails_with 'needs --from' quorumfs init "$S/x" --bump-revision 5
+    fails_with 'exclude each other' quorumfs init "$S/x" --join 127.0.0.1:1 --bump-revision 5
+}
+
+@test "a backup that is missing is named, also with a list of members" {
+    fails_with "cannot open \"$S/none.db\": No such file" \
+        quorumfs init "$S/x" --id 1 --cluster 1=127.0.0.1:1,2=127.0.0.1:2 --from "$S/none.db"
 }

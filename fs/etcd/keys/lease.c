@@ -188,6 +188,12 @@ struct page {
     size_t n;
     uint64_t last_ino;
     char last_name[STORE_LEASE_NAME_MAX + 1];
+    struct buf leases; /* of struct listed_lease */
+};
+
+struct listed_lease {
+    uint64_t id;
+    int64_t number;
 };
 
 static bool list_key(void *data, uint64_t ino)
@@ -220,12 +226,33 @@ static void list_keys(struct door_job *job, struct store_reader *reader)
 static bool list_lease(void *data, const struct store_lease *lease)
 {
     struct page *p = data;
-    const size_t opened = encode_open(&p->c->out, 2);
+    const struct listed_lease entry = {lease->id, store_lease_number(lease)};
 
-    encode_number(&p->c->out, 1, store_lease_number(lease));
-    encode_close(&p->c->out, opened);
+    if (buf_append(&p->leases, &entry, sizeof entry))
+        p->c->out.err = QE_NOMEM;
     memcpy(p->last_name, lease->name, sizeof p->last_name);
     return ++p->n < LIST_PAGE;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    const struct listed_lease *x = a, *y = b;
+
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+/* In the order of their grants. etcd sorts by the time that is left, which only our leader knows.
+ * For new leases of one TTL, both orders are the same. */
+static void encode_leases(struct encoder *out, struct listed_lease *leases, size_t n)
+{
+    if (n)
+        qsort(leases, n, sizeof *leases, by_id);
+    for (size_t i = 0; i < n; i++) {
+        const size_t opened = encode_open(out, 2);
+
+        encode_number(out, 1, leases[i].number);
+        encode_close(out, opened);
+    }
 }
 
 static void list_leases(struct door_job *job, struct store_reader *reader)
@@ -240,6 +267,8 @@ static void list_leases(struct door_job *job, struct store_reader *reader)
         p.n = 0;
         c->task.err = store_leases(reader, after, list_lease, &p);
     }
+    encode_leases(&c->out, (void *)p.leases.data, p.leases.len / sizeof(struct listed_lease));
+    buf_fini(&p.leases);
 }
 
 static void leases_newest(struct task *task)
