@@ -5,6 +5,7 @@
 # bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
+load ../lib/door
 FIRST_RELEASE=5760ea9
 RELEASE=${QFS_RELEASE:-$FIRST_RELEASE}
 setup_file() {
@@ -15,6 +16,7 @@ setup_file() {
     allow_log 'commit: commit of .* failed: (timed out without a quorum|input/output error)'
     allow_log 'commit: uncommitted changes to .* are lost: the member stops' # the client is told, too
     for id in $(members); do mkdir "$QFS_ROOT/m$id/w$id" "$QFS_ROOT/m$id/c$id" || return 1; done
+    mkdir -p "$M1/old/app" "$M1/@" && write_on 1 old/app/conf one && write_on 1 old/app/conf two && write_on 1 old/app/.hidden x && write_on 1 @/bare y
 }
 teardown_file() { [ -z "${QFS_ROOT:-}" ] || cluster_file_end; }
 setup() { enter_cluster_test; }
@@ -148,6 +150,37 @@ level_is() { # level_is N: on all members
     done
     replace 2 "$NEW"
     load_ends
+}
+
+door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
+
+@test "etcd's clients are refused until the level is raised, and then find the old files as keys" {
+    local id q=$M1/.quorum advice='write 4 to .quorum/config/level' doors=()
+    [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
+    allow_log "$advice"
+    load_begins
+    for id in $(members); do
+        doors[id]=127.0.0.1:$(door_port)
+        QUORUMFS_ETCD=http://${doors[id]} replace "$id" "$NEW"
+    done
+    ETCD=${doors[1]}
+    fails_with "$advice" ctl put /new v
+    fails_with "$advice" ctl get /old/app/conf
+    has "$(cat "$q/health")" "$advice"
+    wait_until 20 grep -q '^next_level: 4$' "$q/status"
+    within 20 sh -c "echo 4 >'$q/config/level'"
+    for ETCD in "${doors[@]}"; do
+        wait_until 20 door_has /old/app/conf two
+        same "the keys" "$(ctl get --prefix --keys-only /old/)" /old/app/conf
+        door_has bare y
+    done
+    has "$(ctl get /old/app/conf -w fields)" "\"Version\" : $(fact "$M1/old/app/conf" version)"$'\n'
+    [[ $(cat "$q/health") != *etcd* ]]
+    ctl put /old/app/conf three
+    everywhere old/app/conf three
+    QUORUMFS_ETCD=http://${doors[2]} replace 2 "$NEW"
+    load_ends
+    same "keys of the writers" "$(ctl get --prefix --keys-only /w | grep . | sort)" "$(cd "$M1" && find w? -type f ! -path '*/.*' -printf '/%p\n' | sort)"
 }
 
 @test "the first release refuses what is above its level, and harms nothing" {
