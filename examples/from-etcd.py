@@ -6,8 +6,12 @@
 A key that is also the directory of others, as /a where there is /a/b, becomes a/.value. A second
 call brings what has changed. Files whose key was deleted stay, unless --delete is given.
 
+If DIRECTORY is the root of a tree with etcd's keys on, each key gets the file in which etcd's
+clients find it: foo becomes @/foo, and /a/.env becomes a/%%.env (etcd_names.py, beside this file).
+If an earlier call has left a file under the other name, that one is written too, and named.
+
 Left out, and named: keys with a lease, whose owners have to announce them anew
-(service-register.sh), keys that cannot be a file, as a/, and values that are too large. The exit
+(service-register.sh), keys that cannot be a file, as a/ with keys off, and large values. The exit
 status is then 1. New files get their mode from the umask: type umask 077 first if values are
 secret. to-etcd.py is the way back.
 """
@@ -19,7 +23,9 @@ import os
 import sys
 from typing import NamedTuple, NoReturn
 
-VALUE = b".value"  # of a key that is also a directory; to-etcd.py knows it, too
+sys.dont_write_bytecode = True
+from etcd_names import KEY_MAX, VALUE, Names, key_of, keys_are_on, names_of
+
 COMMAND = 'etcdctl get --prefix "" --write-out json'
 # Errors that concern one key. Any other would hit all that follow.
 OF_ONE_KEY = {errno.EFBIG, errno.ENAMETOOLONG, errno.EACCES, errno.EISDIR, errno.ENOTDIR,
@@ -30,8 +36,11 @@ class Key(NamedTuple):
     name: bytes
     value: bytes
     leased: bool
+    mapped: bool = False  # the tree has keys on
 
-    def parts(self) -> tuple[bytes, ...]:
+    def parts(self) -> Names:
+        if self.mapped:
+            return names_of(self.name)
         return tuple(self.name.removeprefix(b"/").split(b"/"))
 
     def __str__(self) -> str:
@@ -84,6 +93,8 @@ def problem(key: Key) -> str:
     parts = key.parts()
     if key.leased:
         return "has a lease"
+    if key.mapped:
+        return "" if 0 < len(key.name) <= KEY_MAX else "is empty or longer than 16 KiB"
     if parts[0] == b".quorum" or any(p in (b"", b".", b"..") or b"\0" in p or len(p) > 255
                                      for p in parts):
         return "is no path"
@@ -130,6 +141,26 @@ def put(path: bytes, content: bytes) -> None:
         raise
 
 
+def files_of_old_names(root: bytes, keys: list[Key]) -> dict[bytes, Key]:
+    """What a call has left while the keys were off. The file of another key is not among them."""
+    own = {key.parts() for key in keys}
+    old = (key._replace(mapped=False) for key in keys)
+    files = {place(root, key, set()): key for key in old
+             if key.parts() not in own and key.parts() != (b".etcd-users",) and not problem(key)}
+    return {path: key for path, key in files.items()
+            if os.path.isfile(path) and not os.path.islink(path)}
+
+
+def put_old_names(files: dict[bytes, Key]) -> None:
+    """Programs may still read them."""
+    for path, key in files.items():
+        try:
+            put(path, key.value)
+        except OSError as e:
+            stop(f"stopped at {os.fsdecode(path)!r}: {e.strerror}")
+        say(f"also written under its old name {os.fsdecode(path)!r}: {key}")
+
+
 def put_all(root: bytes, keys: list[Key], directories: set[tuple[bytes, ...]]) -> int:
     """Returns how many keys are files now."""
     taken: set[bytes] = set()
@@ -152,18 +183,25 @@ def put_all(root: bytes, keys: list[Key], directories: set[tuple[bytes, ...]]) -
     return len(taken)
 
 
-def delete_others(root: bytes, prefix: bytes, keys: list[Key]) -> None:
+def delete_others(root: bytes, prefix: bytes, keys: list[Key], mapped: bool) -> None:
     """Deletes the files whose keys would begin with the prefix, and are not in the dump."""
     def fail(e: OSError) -> NoReturn:
         raise e
 
+    def is_below_prefix(path: bytes, name: bytes) -> bool:
+        if not mapped:
+            return name.startswith(prefix.removeprefix(b"/"))
+        key = key_of(tuple(os.path.relpath(path, root).split(b"/")))
+        return key is not None and key.startswith(prefix) and not os.path.islink(path)
+
     wanted = {b"/".join(key.parts()) for key in keys}
+    wanted |= {key.name.removeprefix(b"/") for key in files_of_old_names(root, keys).values()}
     for where, names, leaves in os.walk(root, onerror=fail):
         names[:] = [name for name in names if name != b".quorum"]
         for leaf in leaves:
             path = os.path.join(where, leaf)
             name = os.path.relpath(path, root).removesuffix(b"/" + VALUE)
-            if name.startswith(prefix.removeprefix(b"/")) and name not in wanted:
+            if name not in wanted and is_below_prefix(path, name):
                 os.unlink(path)
                 print(f"deleted {os.fsdecode(path)!r}")
 
@@ -172,7 +210,8 @@ def check_values(root: bytes, keys: list[Key], directories: set[tuple[bytes, ...
     """A dump of --keys-only looks like one of empty values."""
     if not keys or any(key.value for key in keys):
         return
-    for path in (place(root, key, directories) for key in keys if not problem(key)):
+    files = [place(root, key, directories) for key in keys if not problem(key)]
+    for path in files + list(files_of_old_names(root, keys)):
         if os.path.isfile(path) and os.path.getsize(path):
             stop(f"no key has a value, as after --keys-only, and {os.fsdecode(path)!r} would be "
                  "emptied: give --empty if that is right")
@@ -192,6 +231,11 @@ def main() -> None:
     keys, count = read_dump(sys.stdin.buffer.read())
     if not args.anywhere and not is_in_quorumfs(root):
         stop(f"{args.directory} is not in a mounted quorumfs: mount it, or give --anywhere")
+    try:
+        mapped = keys_are_on(root)
+    except OSError as e:
+        stop(f"cannot read {os.fsdecode(e.filename)!r}: {e.strerror}")
+    keys = [key._replace(mapped=mapped) for key in keys]
     if count > len(keys):
         say(f"the input has only {len(keys)} of {count} keys: leave out --limit")
         if args.delete is not None:
@@ -200,9 +244,10 @@ def main() -> None:
     if not args.empty:
         check_values(root, keys, directories)
     done = put_all(root, keys, directories)
+    put_old_names(files_of_old_names(root, keys))
     try:
         if args.delete is not None:
-            delete_others(root, os.fsencode(args.delete), keys)
+            delete_others(root, os.fsencode(args.delete), keys, mapped)
     except OSError as e:
         stop(f"stopped deleting at {os.fsdecode(e.filename)!r}: {e.strerror}")
     print(f"{done} of {count} keys are files in {args.directory}")

@@ -7,6 +7,9 @@ The etcd is that of etcdctl: ETCDCTL_ENDPOINTS (one address, by default http://1
 A user logs in by ETCDCTL_USER (NAME:PASSWORD), or by that and ETCDCTL_PASSWORD.
 Only what differs is put; keys without a file stay. a/.value becomes the key /a, as from-etcd.py has it. Left out, and named: symbolic links. The exit status is
 then 1.
+
+If DIRECTORY is the root of a tree with etcd's keys on, each file gets the key that etcd's clients see there: @/foo becomes foo, and a/%%.env becomes /a/.env
+(etcd_names.py, beside this file). Files without a key, like a/.env, are left out and named. Another PREFIX than / replaces the leading slash, if there is one.
 """
 import base64
 import json
@@ -16,7 +19,9 @@ import sys
 import urllib.error
 import urllib.request
 
-VALUE = ".value"  # of a key that is also a directory
+sys.dont_write_bytecode = True
+from etcd_names import VALUE, Names, key_of, keys_are_on
+
 AT_ONCE = 100     # puts of one transaction: etcd takes 128
 BYTES_AT_ONCE = 1 << 20
 
@@ -69,36 +74,50 @@ def fail(e: OSError) -> None:
     raise e
 
 
-def files(directory, prefix):
-    """Each file: its key and its path. A symbolic link: its path and None."""
+def key_for(names: Names, prefix: bytes, mapped: bool) -> bytes | None:
+    if not mapped:
+        return prefix + b"/".join(names[:-1] if names[-1] == VALUE and len(names) > 1 else names)
+    key = key_of(names)
+    return key if key is None or prefix == b"/" else prefix + key.removeprefix(b"/")
+
+
+def find_files(directory: bytes, prefix: bytes) -> tuple[dict[bytes, bytes], int]:
+    """The path of each key, and how many files are left out."""
+    mapped, left = keys_are_on(directory), 0
+    paths: dict[bytes, bytes] = {}
     for where, names, leaves in os.walk(directory, onerror=fail):
-        if where == directory and ".quorum" in names:
-            names.remove(".quorum")
+        if where == directory:
+            names[:] = [name for name in names if name != b".quorum"]
+            leaves = [name for name in leaves if not mapped or name != b".etcd-users"]
         names.sort()
         for name in sorted(leaves) + [n for n in names if os.path.islink(os.path.join(where, n))]:
             path = os.path.join(where, name)
-            parts = os.path.relpath(path, directory).split(os.sep)
+            key = key_for(tuple(os.path.relpath(path, directory).split(b"/")), prefix, mapped)
             if os.path.islink(path):
-                yield path, None
+                why = "is a symbolic link"
+            elif key is None:
+                why = "has no key"
+            elif key in paths:
+                why = "would have the same key as another one"
             else:
-                yield os.fsencode(prefix + "/".join(parts[:-1] if parts[-1] == VALUE and len(parts) > 1 else parts)), path
+                paths[key] = path
+                continue
+            print(f"to-etcd: left out, it {why}: {os.fsdecode(path)}", file=sys.stderr)
+            left += 1
+    return paths, left
 
 
 def main():
     if len(sys.argv) not in (2, 3) or not os.path.isdir(sys.argv[1]):
         sys.exit(f"usage: {sys.argv[0]} DIRECTORY [PREFIX]")
-    prefix = sys.argv[2] if len(sys.argv) == 3 else "/"
+    prefix = os.fsencode(sys.argv[2] if len(sys.argv) == 3 else "/")
     etcd = Etcd()
-    there = etcd.get_all(os.fsencode(prefix))
-    puts, size, n, left = [], 0, 0, 0
-    for key, path in files(sys.argv[1], prefix):
-        if path is None:
-            print(f"to-etcd: left out, it is a symbolic link: {key}", file=sys.stderr)
-            left += 1
-            continue
+    paths, left = find_files(os.fsencode(sys.argv[1]), prefix)
+    there = etcd.get_all(os.path.commonprefix([prefix, *paths]))
+    puts, size = [], 0
+    for key, path in paths.items():
         with open(path, "rb") as f:
             value = f.read()
-        n += 1
         if there.get(key) == value:
             continue
         if puts and (len(puts) == AT_ONCE or size + len(value) > BYTES_AT_ONCE):
@@ -108,11 +127,11 @@ def main():
         size += len(value)
     if puts:
         etcd.put(puts)
-    print(f"{n} files of {sys.argv[1]} are keys of the etcd at {etcd.url}")
+    print(f"{len(paths)} files of {sys.argv[1]} are keys of the etcd at {etcd.url}")
     sys.exit(left > 0)
 
 
 try:
     main()
 except OSError as error:
-    sys.exit(f"to-etcd: stopped at {error.filename}: {error.strerror}")
+    sys.exit(f"to-etcd: stopped at {os.fsdecode(error.filename or '')}: {error.strerror}")

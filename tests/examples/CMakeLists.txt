@@ -21,7 +21,8 @@ if(TARGET quorumfs)
     qfs_bats_test(examples/locks ${CMAKE_CURRENT_SOURCE_DIR}/locks.bats examples 600 ${QFS_EXAMPLES_ENV})
 endif()
 
-# What from-etcd.py makes of dumps that are not as they should be.
+# from-etcd.py and to-etcd.py with etcd's keys on, and with dumps that are not as they should be.
 if(TARGET quorumfs)
+    qfs_bats_test(examples/keys ${CMAKE_CURRENT_SOURCE_DIR}/keys.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/import ${CMAKE_CURRENT_SOURCE_DIR}/import.bats examples 600 ${QFS_EXAMPLES_ENV})
 endif()
