@@ -1,13 +1,17 @@
 #!/bin/bash
-# A nightly backup: a consistent snapshot, looked over, under a name with its date and revision; old ones go. For cron or a systemd timer.
+# A nightly backup, for cron or a systemd timer: `quorumfs backup`, and old backups are removed.
 #
 #   backup.sh MOUNTPOINT DIRECTORY [KEEP]
 #
-# The snapshot is one revision, made while programs go on writing. It is copied under a temporary name and renamed when it is whole and on disk, so
-# a file named *.db here is a good one. KEEP (14) of them are kept. Needs sqlite3 to look them over. To restore:
+# It prints the name of the new file. KEEP files are kept, 14 by default. To restore one:
 #
 #   quorumfs init NEWDIR --from DIRECTORY/quorumfs-DATE-rREVISION.db && quorumfs mount NEWDIR MOUNTPOINT
 set -euo pipefail
+
+# The program is $QUORUMFS, or the installed one, or the one that quickstart.sh has built.
+places=$PATH:/usr/local/bin:$(dirname -- "$0")/../build/release/fs
+quorumfs=${QUORUMFS:-$(PATH=$places command -v quorumfs || echo quorumfs)}
+
 umask 077 # contents of all users are in it
 
 fail() {
@@ -15,23 +19,15 @@ fail() {
     exit 1
 }
 
-[ $# -ge 2 ] && [ $# -le 3 ] || { echo "usage: $0 MOUNTPOINT DIRECTORY [KEEP]" >&2; exit 2; }
+[[ $# == [23] ]] || { echo "usage: $0 MOUNTPOINT DIRECTORY [KEEP]" >&2; exit 2; }
 mnt=$1 to=$2 keep=${3:-14}
 [[ $keep =~ ^[1-9][0-9]*$ ]] || fail "KEEP is a number from 1, not \"$keep\""
 [ -e "$mnt/.quorum/snapshot.db" ] || fail "$mnt is not a quorumfs, or you may not look"
-mkdir -p "$to"
+mkdir -p -- "$to"
 
-tmp=$to/.new-$$
-trap 'rm -f "$tmp"' EXIT
-cp "$mnt/.quorum/snapshot.db" "$tmp"
-sync "$tmp"
-[ "$(sqlite3 -readonly "$tmp" 'PRAGMA quick_check')" = ok ] || fail "the copy is damaged"
-rev=$(sqlite3 -readonly "$tmp" 'SELECT max(revision) FROM history')
-name=$to/quorumfs-$(date -u +%Y%m%dT%H%M%SZ)-r$rev.db
-mv "$tmp" "$name"
-sync "$to"
-trap - EXIT
-echo "$name"
+said=$("$quorumfs" backup --json -- "$mnt" "$to/")
+[[ $said =~ /(quorumfs-[0-9TZ]+-r[0-9]+\.db)\" ]]
+echo "$to/${BASH_REMATCH[1]}"
 
 # The names sort by date.
 printf '%s\0' "$to"/quorumfs-*.db | sort -zr | tail -z -n "+$((keep + 1))" | xargs -0 -r rm -f --

@@ -115,11 +115,11 @@ Try, with M='$mnt':
     echo 10.0.0.7:80 > "\$M/web1"              # one atomic, durable commit
     cat "\$M/web1"
     getfattr --only-values -n user.quorum "\$M/web1"    # revisions, version, writer (package attr)
-    $here/publish.sh /etc/default "\$M" conf   # publish a directory at once, again after each change
+    $quorumfs publish /etc/default "\$M/conf"   # publish a directory at once, again after each change
     cat "\$M/.quorum/README" "\$M/.quorum/status"
     cat "\$M/.quorum/watch/.events" &                  # every change as it happens, exactly once
-    echo 10.0.0.8:80 > "\$M/web1"; diff -r --no-dereference "\$M/.quorum/at/head-1/" "\$M"      # what the last change did
-    cp "\$M/.quorum/snapshot.db" backup.db            # a backup, which brings all of it back:
+    echo 10.0.0.8:80 > "\$M/web1"; $quorumfs diff head-1 "\$M"      # what the last change did
+    $quorumfs backup "\$M" backup.db            # a backup, which brings all of it back:
     $quorumfs init NEWDIR --from backup.db
 
 Stop it with: $0 stop       (the data stays; remove $base to begin anew)

@@ -6,6 +6,28 @@ add_library(qfs_fs STATIC
     serve.c
     cmd/below.c
     cmd/checksum.c
+    cmd/client/announce.c
+    cmd/client/backup.c
+    cmd/client/child.c
+    cmd/client/cleanup.c
+    cmd/client/client.c
+    cmd/client/commands.c
+    cmd/client/compare.c
+    cmd/client/diff.c
+    cmd/client/events.c
+    cmd/client/lock.c
+    cmd/client/log.c
+    cmd/client/members.c
+    cmd/client/patch.c
+    cmd/client/place.c
+    cmd/client/publish.c
+    cmd/client/revision.c
+    cmd/client/show.c
+    cmd/client/side.c
+    cmd/client/status.c
+    cmd/client/stop.c
+    cmd/client/txn.c
+    cmd/client/verify.c
     cmd/cmdline.c
     cmd/daemon.c
     cmd/help.c
@@ -14,7 +36,8 @@ add_library(qfs_fs STATIC
     cmd/list.c
     cmd/mounts.c
     cmd/preflight.c
-    cmd/survey.c
+    cmd/progress.c
+    cmd/secret.c
     commit/close.c
     commit/commit.c
     commit/flock.c
@@ -41,6 +64,7 @@ add_library(qfs_fs STATIC
     control/listing.c
     control/local.c
     control/locks.c
+    control/log.c
     control/majority.c
     control/members.c
     control/metrics.c

@@ -9,11 +9,14 @@
 #include <unistd.h>
 
 #include "fs/cmd/below.h"
+#include "fs/cmd/client/client.h"
+#include "fs/cmd/client/show.h"
+#include "fs/cmd/client/verify.h"
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
 #include "fs/cmd/preflight.h"
 #include "fs/cmd/invite.h"
-#include "fs/cmd/survey.h"
+#include "fs/cmd/progress.h"
 #include "fs/etcd/door.h"
 #include "fs/mount.h"
 #include "fs/serve.h"
@@ -22,40 +25,47 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
-static int fail(int status, struct buf *why)
-{
-    fprintf(stderr, "quorumfs: %s\n", buf_cstr(why));
-    return status;
-}
-
 /* ---- quorumfs check ---------------------------------------------------------------------------------------------------------- */
+
+struct report {
+    struct buf last;
+    struct progress progress;
+};
 
 /* Prints a line of the report when the next one comes: if there is none, it may be the reason why nothing was checked. */
 static void print_line(void *data, const char *line)
 {
-    struct buf *last = data;
+    struct report *r = data;
 
-    if (last->len)
-        puts(buf_cstr(last));
-    buf_clear(last);
-    buf_printf(last, "%s", line);
+    if (r->last.len) {
+        progress_end(&r->progress);
+        puts(buf_cstr(&r->last));
+        progress_begin(&r->progress);
+    }
+    buf_clear(&r->last);
+    buf_printf(&r->last, "%s", line);
 }
 
 static int run_check(struct fs_options *o, struct buf *why)
 {
-    struct buf last = {0};
+    struct report r = {.progress.doing = "checking"};
+    struct stat st;
     int err;
 
+    if (stat(o->dir, &st) == 0 && S_ISREG(st.st_mode))
+        return verify_run(o->dir, why);
     if (preflight_dir(&o->dir, why))
         return OPTS_EXIT_FAILED;
-    err = replica_check(o->dir, print_line, &last);
+    progress_begin(&r.progress);
+    err = replica_check(o->dir, print_line, &r);
     if (err == QE_NOCLUSTER)
-        buf_printf(why, "%s", buf_cstr(&last));
+        buf_printf(why, "%s", buf_cstr(&r.last));
     else if (err == QE_LOCKED)
-        buf_printf(why, "%s: unmount it before a check", buf_cstr(&last));
+        buf_printf(why, "%s: unmount it before a check", buf_cstr(&r.last));
     else
-        print_line(&last, "");
-    buf_fini(&last);
+        print_line(&r, "");
+    progress_end(&r.progress);
+    buf_fini(&r.last);
     if (err == QE_CORRUPT)
         buf_printf(why, "\"%s\" is damaged: the report names what was found", o->dir);
     else if (err == QE_FORMAT)
@@ -262,13 +272,13 @@ int main(int argc, char *argv[])
         case OPTS_MOUNT: status = run_mount(&o, &why); break;
         case OPTS_SERVE: status = run_serve(&o, &why); break;
         case OPTS_INIT: status = run_init(&o, &why); break;
-        case OPTS_STATUS: status = survey_run(o.mountpoint, &why); break;
+        case OPTS_CLIENT: status = client_main(argc, argv, &why); break;
         case OPTS_INVITE: status = invite_run(&o, &why); break;
         case OPTS_CHECK: status = run_check(&o, &why); break;
         }
     }
     if (status && why.len)
-        fail(status, &why);
+        show_error(buf_cstr(&why));
     if (fflush(stdout))
         status = OPTS_EXIT_FAILED;
     opts_free(&o);

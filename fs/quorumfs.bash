@@ -14,11 +14,35 @@ _quorumfs_values() {
     text=$(awk -v name="$2" '/^ ? ?[^ ]/ { on = $1 == name } on { $1 = $1; printf " %s", $0 }' <<<"$1")
     if [[ $text =~ \ (([a-z]+,\ )*)([a-z]+)\ or\ ([a-z]+)(;|$) ]]; then
         echo "${BASH_REMATCH[1]//,/} ${BASH_REMATCH[3]} ${BASH_REMATCH[4]}"
-    elif [[ $text == *' path of a file'* || $2 == @(from|key) ]]; then
+    elif [[ $text == *' path of a file'* || $2 == @(from|key|join-file) ]]; then
         echo FILE
     elif [[ $text =~ \;\ default\ (.*) ]]; then
         echo "${BASH_REMATCH[1]}"
     fi
+}
+
+_quorumfs_mounts() {
+    findmnt -rno TARGET -t fuse.quorumfs
+}
+
+# _quorumfs_argument PROGRAM: sets `allowed` for a word that is no option. compgen expands that
+# list, so it gets only names with harmless characters.
+_quorumfs_argument() {
+    local mount
+    case ${words[1]} in
+        status | invite | stop) allowed=$(_quorumfs_mounts) ;;
+        mount | init) allowed=DIR ;;
+        lock)
+            allowed=$(_quorumfs_mounts | while read -r mount; do
+                timeout 1 ls -b "$mount/.quorum/locks"
+            done 2>/dev/null | grep -xE '[[:alnum:]._:@+-]+')
+            ;;
+        remove)
+            allowed=$("$1" status --json 2>/dev/null | grep -oE '"id":[0-9]+,"host":"[[:alnum:]._-]*' |
+                sed -E 's/"id":|"host":"//g; s/,/ /')
+            ;;
+        *) allowed=FILE ;;
+    esac
 }
 
 # _quorumfs_words PROGRAM: sets `allowed`, and `word`, the part of `cur` that is to become one of them
@@ -29,7 +53,9 @@ _quorumfs_words() {
     [[ $prev != -o ]] || word=${cur##*,}
     if [[ $cword == 1 || ${words[1]} == help ]]; then
         allowed=$(sed -nE 's/^(usage:|      ) quorumfs ([a-z]+).*/\2/p' <<<"$help")
-    elif [[ $prev == --?* && $prev != *=* ]]; then
+    elif [[ $prev == --mount ]]; then
+        allowed=$(_quorumfs_mounts)
+    elif [[ $prev == --?* && $prev != *=* && $prev != --@(json|wait|dry-run|follow|patch) ]]; then
         allowed=$(_quorumfs_values "$help" "${prev#--}")
     elif [[ $word == --*=* || $prev == -o && $word == *=* ]]; then
         name=${word%%=*} word=${word#*=}
@@ -39,16 +65,20 @@ _quorumfs_words() {
         allowed="$_quorumfs_mount_options $(_quorumfs_settings "$help" | sed 's/$/=/')"
     elif [[ $cur == -* ]]; then
         allowed="$(grep -owE -- '--[a-z-]+|-[a-z]' <<<"$help") $(_quorumfs_settings "$help" | sed 's/^/--/')"
-    elif [[ ${words[1]} == @(status|invite) ]]; then
-        allowed=$(findmnt -rno TARGET -t fuse.quorumfs)
     else
-        allowed=DIR
+        _quorumfs_argument "$1"
     fi
 }
 
 _quorumfs() {
     local cur prev words cword word allowed= breaks=${COMP_WORDBREAKS//[^=:]/}
     _get_comp_words_by_ref -n =: cur prev words cword
+    if [[ ${words[1]} == @(lock|announce) ]]; then
+        local i
+        for ((i = 3; i < COMP_CWORD; i++)); do
+            [[ ${COMP_WORDS[i]} != -- ]] || { _command_offset $((i + 1)); return; }
+        done
+    fi
     _quorumfs_words "$1"
     case $allowed in
         DIR) _filedir -d ;;

@@ -316,6 +316,11 @@ int replica_member_address(struct replica *r, uint32_t id, char *out, size_t siz
 
 /* ---- Members ------------------------------------------------------------------------------------------------------------- */
 
+struct replica_about { /* what a member says of itself; "": it has not been heard, or is of an older release */
+    char host[65];
+    char release[32];
+};
+
 struct replica_member {
     uint32_t id;
     char address[STORE_ADDRESS_MAX + 1]; /* "": it has no network */
@@ -326,6 +331,7 @@ struct replica_member {
     uint8_t key[STORE_KEY_SIZE]; /* SHA-256 of its public key */
     bool has_key;       /* not before it has told it, at level 2 of the store */
     int can;            /* the highest level of the store that its release knows; 0: it has not said */
+    struct replica_about about;
     bool refused;       /* it answers, and one of the two does not want the other; `why` says why */
     char why[256];      /* why it is unreachable; "" */
     char urls[REPLICA_URLS_SIZE]; /* as it last told them with replica_tell_urls; "" */

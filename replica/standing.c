@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "replica/member.h"
 #include "store/base/clock.h"
@@ -154,6 +155,28 @@ void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE])
     pthread_mutex_unlock(&r->standing.lock);
 }
 
+/* The word goes to terminals, and into columns. */
+static void take_word(char *to, size_t size, const char *word)
+{
+    snprintf(to, size, "%s", word);
+    for (; *to; to++)
+        if (*to <= ' ' || *to > '~')
+            *to = '?';
+}
+
+static void take_about(struct replica_about *about, const char *host, const char *release)
+{
+    take_word(about->host, sizeof about->host, host);
+    take_word(about->release, sizeof about->release, release);
+}
+
+static void own_about(struct replica_about *about)
+{
+    struct utsname machine;
+
+    take_about(about, uname(&machine) ? "" : machine.nodename, QFS_VERSION);
+}
+
 /* The member is at `applied` now. */
 static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
 {
@@ -173,8 +196,10 @@ bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
     if (m)
         *out = *m;
     pthread_mutex_unlock(&r->standing.lock);
-    if (m && id == r->id.member_id)
+    if (m && id == r->id.member_id) {
         hear(r, out, replica_reached(r));
+        own_about(&out->about);
+    }
     return m != NULL;
 }
 
@@ -267,6 +292,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         member->installing = m->installing;
         take_warnings(member, m);
         take_urls(member, m);
+        take_about(&member->about, m->host, m->release);
         take_connections(r);
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
@@ -288,9 +314,13 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     uint32_t unreached[GUARD_MEMBERS_MAX];
     char urls[REPLICA_URLS_SIZE];
     struct buf warnings = {0};
+    struct replica_about about;
 
     standing_own_urls(r, urls);
     standing.urls = (ProtobufCBinaryData){strlen(urls), (uint8_t *)urls};
+    own_about(&about);
+    standing.host = about.host;
+    standing.release = about.release;
     (void)replica_warnings(r, &warnings);
     standing.warnings = (ProtobufCBinaryData){warnings.len, warnings.data};
     standing.unreached = unreached;

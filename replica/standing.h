@@ -54,6 +54,7 @@ struct standing_member {
     unsigned n_unreached;
     char warnings[REPLICA_WARNINGS_SIZE];  /* as it said: whole lines without control characters */
     char urls[REPLICA_URLS_SIZE];          /* as it said: printable ASCII */
+    struct replica_about about;
     bool refused;            /* it does not let us in, or we do not want it */
     char said[160];          /* why there is no connection to it; "" */
     struct standing_points points; /* raft loop only */

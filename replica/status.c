@@ -194,6 +194,7 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         if (rows[i].id == r->id.member_id)
             standing_own_urls(r, m.urls);
         strcpy(all[i].urls, m.urls);
+        all[i].about = m.about;
         all[i].has_key = rows[i].has_key;
         memcpy(all[i].key, rows[i].key, sizeof all[i].key);
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;

@@ -82,3 +82,12 @@ int checksum_strip(const char *path, const char *dir, int *fd, struct buf *why)
     }
     return err;
 }
+
+void checksum_rename_in(struct buf *why, const char *copy, const char *name)
+{
+    const char *text = buf_cstr(why), *at = strstr(text, copy);
+    struct buf better = {0};
+
+    if (at && !buf_printf(&better, "%.*s%s%s", (int)(at - text), text, name, at + strlen(copy)))
+        buf_move(why, &better);
+}

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/client.h"
 #include "fs/settings/opts.h"
 #include "store/base/err.h"
 
@@ -172,7 +173,7 @@ static int take_own_option(struct cmdline *c, const char *name, const char *valu
     const struct { enum opts_command command; const char *name; char **to; } options[] = {
         {OPTS_INIT, "cluster", &c->o->cluster_list}, {OPTS_INIT, "token", &c->o->token}, {OPTS_INIT, "from", &c->o->from},
         {OPTS_INIT, "join", &c->o->join}, {OPTS_INIT, "closed", &c->o->closed}, {OPTS_INIT, "key", &c->o->key}, {OPTS_INVITE, "for", &c->o->invite_for},
-        {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}};
+        {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}, {OPTS_INIT, "join-file", &c->o->join_file}};
 
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         if (options[i].command != c->command || strcmp(name, options[i].name) != 0)
@@ -201,7 +202,7 @@ static int take_long(struct cmdline *c, const char *arg)
     status = take_own_option(c, name, value);
     if (status >= 0)
         return status;
-    if (c->command == OPTS_CHECK || c->command == OPTS_STATUS || c->command == OPTS_INVITE)
+    if (c->command == OPTS_CHECK || c->command == OPTS_INVITE)
         return usage(c, "%s takes no option \"%s\"; see quorumfs --help", c->argv[1], arg);
     if (!value)
         return usage(c, "option \"%s\" needs a value; see quorumfs --help", where);
@@ -236,7 +237,7 @@ static int take_short(struct cmdline *c, const char *arg)
 
 static bool is_about_mount(enum opts_command command)
 {
-    return command == OPTS_STATUS || command == OPTS_INVITE;
+    return command == OPTS_INVITE;
 }
 
 static int take_word(struct cmdline *c, const char *word)
@@ -264,22 +265,39 @@ static int take_all(struct cmdline *c)
         else
             err = take_short(c, arg);
     }
-    if (!err && c->command == OPTS_INVITE && !c->o->mountpoint)
-        return usage(c, "%s is missing; see quorumfs --help", "MOUNTPOINT");
     if (err || is_about_mount(c->command))
         return err;
     if (!c->o->dir || !*c->o->dir)
-        return usage(c, "%s is missing; see quorumfs --help", "DIR");
+        return usage(c, "%s is missing; see quorumfs --help", c->command == OPTS_CHECK ? "DIR or FILE" : "DIR");
     if (c->command == OPTS_MOUNT && (!c->o->mountpoint || !*c->o->mountpoint))
         return usage(c, "%s is missing; see quorumfs --help", "MOUNTPOINT");
     return 0;
 }
 
 static const struct { const char *name; enum opts_command command; } commands[] = {
-    {"mount", OPTS_MOUNT}, {"serve", OPTS_SERVE}, {"init", OPTS_INIT}, {"status", OPTS_STATUS}, {"invite", OPTS_INVITE},
+    {"mount", OPTS_MOUNT}, {"serve", OPTS_SERVE}, {"init", OPTS_INIT}, {"invite", OPTS_INVITE},
     {"check", OPTS_CHECK}, {"help", OPTS_HELP}, {"version", OPTS_VERSION}};
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
-#define COMMANDS "mount, serve, init, status, invite, check, help and version"
+
+/* Ends a sentence with the names of all commands. */
+static int list_commands(struct cmdline *c)
+{
+    for (size_t i = 0; i < N_COMMANDS; i++)
+        if (commands[i].command != OPTS_HELP && commands[i].command != OPTS_VERSION)
+            buf_printf(c->why, "%s, ", commands[i].name);
+    for (const struct client_command *other = client_commands(); other->name; other++)
+        buf_printf(c->why, "%s, ", other->name);
+    return usage(c, "help and version; see quorumfs --help");
+}
+
+static int refuse_command(struct cmdline *c, const char *word)
+{
+    if (word)
+        buf_printf(c->why, "unknown command \"%s\": allowed are ", word);
+    else
+        buf_printf(c->why, "a command is missing: allowed are ");
+    return list_commands(c);
+}
 
 static bool find_command(const char *word, enum opts_command *out)
 {
@@ -345,17 +363,19 @@ int opts_parse(int argc, char *const argv[], struct fs_options *o, enum opts_com
         set_string(&c, &o->cluster_list, "") || set_string(&c, &o->token, "") || set_string(&c, &o->from, "") || set_string(&c, &o->join, "") || set_string(&c, &o->closed, "") || set_string(&c, &o->key, "") ||
         set_string(&c, &o->invite_for, "") || set_string(&c, &o->invite_uses, "") || set_string(&c, &o->bump, ""))
         return OPTS_EXIT_FAILED;
+    if (!o->from_mount8 && argc > 1 && client_find(argv[argc > 2 && !strcmp(argv[1], "help") ? 2 : 1])) {
+        *command = OPTS_CLIENT; /* it takes its arguments apart itself */
+        return 0;
+    }
     if (argc > 2 && !strcmp(argv[1], "help") && *argv[2] != '-' && !find_command(argv[2], &c.command))
-        return usage(&c, "unknown command \"%s\": allowed are " COMMANDS, argv[2]);
+        return refuse_command(&c, argv[2]);
     if (asks_for_help(&c)) {
         *command = c.command;
         return 0;
     }
     if (!o->from_mount8) {
-        if (argc < 2)
-            return usage(&c, "a command is missing: " COMMANDS " are there; see quorumfs --help");
-        if (!find_command(argv[1], &c.command))
-            return usage(&c, "unknown command \"%s\": allowed are " COMMANDS "; see quorumfs --help", argv[1]);
+        if (argc < 2 || !find_command(argv[1], &c.command))
+            return refuse_command(&c, argc < 2 ? NULL : argv[1]);
         c.i = 2;
     }
     err = take_all(&c);

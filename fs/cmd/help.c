@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/cmd/client/client.h"
 #include "fs/settings/opts_table.h"
 
 enum { WIDTH = 100, MARGIN = 20 /* columns before what is said of a setting */ };
@@ -18,7 +19,7 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "               mount(8), and every NAME=VALUE of the settings below\n"},
     {OPTS_SERVE, "serve",
      "quorumfs serve DIR [-o OPT,...] [--NAME VALUE]...\n",
-     "Runs the member of DIR without a mount, and serves etcd's API: at " SERVE_DEFAULT_URL ", unless --etcd says where.\n"
+     "Runs the member of DIR without a mount, and serves etcd's API at --etcd, by default " SERVE_DEFAULT_URL ".\n"
      "Needs neither FUSE nor root. Stays in the foreground. Makes a cluster of one if DIR is empty or missing.\n"
      "  -o           nocreate, ro, allow_other, and every NAME=VALUE of the settings below\n"},
     {OPTS_INIT, "init",
@@ -26,29 +27,28 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "quorumfs init DIR --cluster HOST,HOST,... --key FILE [--id N] [--NAME VALUE]...\n"
      "quorumfs init DIR --id N --cluster 1=HOST:PORT,2=HOST:PORT,... [--token TEXT] [--NAME VALUE]...\n"
      "quorumfs init DIR --join INVITATION|HOST:PORT [--listen HOST:PORT] [--NAME VALUE]...\n"
+     "quorumfs init DIR --join-file FILE [--listen HOST:PORT] [--NAME VALUE]...\n"
      "quorumfs init DIR --from SNAPSHOT.db|OLDDIR [--bump-revision N] [--NAME VALUE]...\n",
      "Makes the data directory DIR of a new cluster of one, or\n"
      "  --cluster    of one member of a new cluster; the list, and the token if there is one, are the same on every member\n"
      "  --key        closes such a cluster; FILE is the same on every member. The first one of the list makes it\n"
      "  --join       of a new member of a running cluster: by the line that quorumfs invite has printed there,\n"
      "               or, if the cluster is open, by where any member of it listens\n"
+     "  --join-file  the same with the line in a file, where other users do not see it; --join - reads standard input\n"
      "  --closed     yes: members speak TLS, and only who is invited can join. The default where other machines\n"
      "               can reach it, unless insecure = yes\n"
      "  --from       with the tree and the history of a snapshot, or of the data directory of a member that is not running\n"
      "  --bump-revision N\n"
-     "               the revision jumps ahead by N, so that no fencing token comes twice; with --from the default is 1000000000\n"},
-    {OPTS_STATUS, "status",
-     "quorumfs status [MOUNTPOINT]\n",
-     "Shows the members of the cluster, who leads, who lags, and what is wrong.\n"
-     "Without MOUNTPOINT: of each mount of this machine. Exit status 1 if something is wrong.\n"},
+     "               the revision jumps ahead by N, so that no fencing token comes twice; default with --from: 1000000000\n"},
     {OPTS_INVITE, "invite",
-     "quorumfs invite MOUNTPOINT [--for TIME] [--uses N]\n",
+     "quorumfs invite [MOUNTPOINT] [--for TIME] [--uses N]\n",
      "Prints a line with which another machine joins the closed cluster that is mounted there.\n"
      "  --for        how long it can be used; default 1h\n"
      "  --uses       by how many machines; default 1\n"},
     {OPTS_CHECK, "check",
-     "quorumfs check DIR\n",
-     "Looks through the data directory DIR, which nobody may be using, and names all damage.\n"},
+     "quorumfs check DIR|FILE\n",
+     "Looks through the data directory DIR, which nobody may be using, and names all damage.\n"
+     "Or verifies the backup FILE, and tells its revision and date. That takes a copy in TMPDIR or /var/tmp.\n"},
 };
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
 
@@ -113,10 +113,16 @@ void opts_help(enum opts_command about, struct buf *out)
         }
     for (size_t i = 0; i < N_COMMANDS; i++)
         put_usage(out, commands[i].usage, i == 0);
+    for (const struct client_command *other = client_commands(); other->name; other++)
+        buf_printf(out, "       quorumfs %s %s\n", other->name, other->usage);
     put_usage(out, "quorumfs help [COMMAND]\nquorumfs version\n", false);
     buf_printf(out, "\nA small tree of files, replicated by raft: closing a file is one atomic, durable commit.\n");
     for (size_t i = 0; i < N_COMMANDS; i++)
         buf_printf(out, "\n%s: %s", commands[i].name, commands[i].text);
+    buf_printf(out, "\n");
+    for (const struct client_command *other = client_commands(); other->name; other++)
+        buf_printf(out, "%s: %s\n", other->name, other->summary);
+    buf_printf(out, "quorumfs help COMMAND says more about each of these.\n");
     put_settings(out);
     buf_printf(out, "\nExit status: 0 done, 1 failed (one line on stderr says why), 2 wrong usage. See quorumfs(7), (8) and (5).\n");
 }

@@ -15,6 +15,8 @@
 #include "fs/cmd/list.h"
 #include "fs/cmd/checksum.h"
 #include "fs/cmd/preflight.h"
+#include "fs/cmd/progress.h"
+#include "fs/cmd/secret.h"
 #include "fs/settings/reach.h"
 #include "fs/settings/value.h"
 #include "replica/replica.h"
@@ -83,16 +85,6 @@ static bool is_insecure_inherited(const struct fs_options *o)
     return false;
 }
 
-/* Messages name the user's file, not our copy of it. */
-static void rename_in(struct buf *why, const char *copy, const char *name)
-{
-    const char *text = buf_cstr(why), *at = strstr(text, copy);
-    struct buf better = {0};
-
-    if (at && !buf_printf(&better, "%.*s%s%s", (int)(at - text), text, name, at + strlen(copy)))
-        buf_move(why, &better);
-}
-
 /* As replica_init, but `from` may be a snapshot that etcdctl has saved. */
 static int init_from_anything(const struct replica_init *init, struct buf *why)
 {
@@ -105,7 +97,7 @@ static int init_from_anything(const struct replica_init *init, struct buf *why)
     snprintf(copy, sizeof copy, FDS_PATH "%d", fd);
     plain.from = copy;
     err = replica_init(&plain, why);
-    rename_in(why, copy, init->from);
+    checksum_rename_in(why, copy, init->from);
     close(fd);
     return err;
 }
@@ -116,6 +108,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     struct replica_init init = {.dir = o->dir, .member_id = o->id, .root_uid = geteuid(), .root_gid = getegid(), .members = l->members,
                                 .n_members = l->n, .token = o->token, .listen = o->listen, .advertise = o->advertise, .from = *o->from ? o->from : NULL,
                                 .bump = bump_of(o), .keys = !l->n && !*o->from && opts_has_door(o), .cluster_id = cluster_id};
+    struct progress progress = {.doing = "restoring", .database = o->dir};
     const char *(*settings)[2] = NULL;
     int err = settings_of(o, init.keys, &settings, &init.n_settings);
 
@@ -128,7 +121,10 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     if (err)
         return err;
     init.settings = (const char *const(*)[2])settings;
+    if (*o->from)
+        progress_begin(&progress);
     err = init_from_anything(&init, why);
+    progress_end(&progress);
     if (!err && l->n)
         tell_member(o, l, cluster_id);
     else if (!err)
@@ -144,9 +140,13 @@ static int join_cluster(const struct fs_options *o, struct buf *why)
 {
     const struct replica_join join = {.dir = o->dir, .member = o->join, .listen = o->listen, .advertise = o->advertise, .insecure = o->insecure,
                                       .tls = {o->tls_ca, o->tls_cert, o->tls_key}};
+    struct progress progress = {.doing = "joining", .database = o->dir};
     uint32_t id;
-    int err = replica_join(&join, &id, why);
+    int err;
 
+    progress_begin(&progress);
+    err = replica_join(&join, &id, why);
+    progress_end(&progress);
     if (!err)
         printf("joined the cluster as member %" PRIu32 " in %s\n", id, o->dir);
     fflush(stdout);
@@ -384,8 +384,10 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
         return OPTS_EXIT_FAILED;
     }
     buf_clear(why);
-    status = check_and_make(o, l, why);
-    if (status && *o->join) /* the next line of a script would mount it */
+    status = secret_read_invitation(o, why);
+    if (!status)
+        status = check_and_make(o, l, why);
+    if (status && (*o->join || o->join_file)) /* the next line of a script would mount it */
         replica_join_failed(o->dir);
     return status;
 }

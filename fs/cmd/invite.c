@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/place.h"
 #include "fs/settings/value.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
@@ -131,7 +132,20 @@ static int invite(int control, const struct fs_options *o, struct buf *why)
     return err ? OPTS_EXIT_FAILED : 0;
 }
 
-int invite_run(const struct fs_options *o, struct buf *why)
+/* Without MOUNTPOINT: the mount of the working directory, or the only one. */
+static int find_mount(struct fs_options *o, struct buf *why)
+{
+    static const struct client_command command = {.name = "invite"};
+    struct client c = {.command = &command, .why = why};
+    int status = o->mountpoint ? 0 : place_find_mount(&c, NULL);
+
+    if (c.mount)
+        o->mountpoint = client_memory(strdup(c.mount));
+    client_end(&c);
+    return status;
+}
+
+int invite_run(struct fs_options *o, struct buf *why)
 {
     char path[PATH_MAX], *end = NULL;
     int64_t ns;
@@ -145,6 +159,9 @@ int invite_run(const struct fs_options *o, struct buf *why)
         buf_printf(why, "bad value \"%s\" for --uses: allowed is a number from 1 to %d", o->invite_uses, STORE_MEMBERS_MAX);
         return OPTS_EXIT_USAGE;
     }
+    status = find_mount(o, why);
+    if (status)
+        return status;
     snprintf(path, sizeof path, "%s/.quorum", o->mountpoint);
     control = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (control < 0) {

@@ -4,6 +4,6 @@
 
 #include "fs/settings/opts.h"
 
-int invite_run(const struct fs_options *o, struct buf *why); /* an exit status */
+int invite_run(struct fs_options *o, struct buf *why); /* an exit status */
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "store/base/err.h"
 
@@ -25,11 +26,12 @@ static void unescape(char *s)
 
 static bool parse_mount(char *line, struct mount_line *m)
 {
-    char *point = line, *sep = strstr(line, " - "), *end;
+    char *point = line, *root = NULL, *sep = strstr(line, " - "), *end;
 
     if (sscanf(line, "%*d %*d %u:%u", &m->major, &m->minor) != 2)
         return false;
     for (int i = 0; i < 4 && point; i++) { /* id, parent, major:minor and root come before the mount point */
+        root = point;
         point = strchr(point, ' ');
         point = point ? point + 1 : NULL;
     }
@@ -37,8 +39,10 @@ static bool parse_mount(char *line, struct mount_line *m)
     if (!end || !sep)
         return false;
     snprintf(m->type, sizeof m->type, "%.*s", (int)strcspn(sep + 3, " \n"), sep + 3);
-    *end = 0;
+    *end = point[-1] = 0;
+    unescape(root);
     unescape(point);
+    m->root = root;
     m->point = point;
     return true;
 }
@@ -58,4 +62,11 @@ int mounts_each(bool (*cb)(void *data, const struct mount_line *m), void *data)
     free(line);
     fclose(f);
     return 0;
+}
+
+int64_t mounts_pid_namespace(void)
+{
+    struct stat st;
+
+    return stat("/proc/self/ns/pid", &st) ? 0 : (int64_t)st.st_ino;
 }

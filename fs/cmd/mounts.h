@@ -4,16 +4,22 @@
 #define QFS_FS_MOUNTS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #define MOUNTS_OUR_TYPE "fuse.quorumfs"
 
 struct mount_line {
     const char *point; /* borrowed for the call */
+    const char *root;  /* the directory of the file system that is shown there; borrowed */
     unsigned major, minor;
     char type[64];
 };
 /* Calls `cb` for each mount until it returns true. A later mount lies above an earlier one at the
  * same place. 0 or QE_IO. */
 int mounts_each(bool (*cb)(void *data, const struct mount_line *m), void *data);
+
+/* The inode number of this process's pid namespace. A pid means the same process only within one
+ * namespace. 0: unknown. */
+int64_t mounts_pid_namespace(void);
 
 #endif

@@ -22,11 +22,11 @@
 #include "fs/wait/pending.h"
 #include "store/base/hex.h"
 
-enum { FILE_BITS = 4, FILE_DIR = 0, FILE_ADDRESS, FILE_ROLE, FILE_STATE, FILE_APPLIED, FILE_LAG, FILE_KEY, N_FILES };
+enum { FILE_BITS = 4, FILE_DIR = 0, FILE_ADDRESS, FILE_ROLE, FILE_STATE, FILE_APPLIED, FILE_LAG, FILE_KEY, FILE_HOST, FILE_RELEASE, N_FILES };
 static const struct { const char *name; mode_t mode; } files[N_FILES] = {
     [FILE_DIR] = {"", S_IFDIR | 0555}, [FILE_ADDRESS] = {"address", S_IFREG | 0444}, [FILE_ROLE] = {"role", S_IFREG | 0644},
     [FILE_STATE] = {"state", S_IFREG | 0444}, [FILE_APPLIED] = {"applied", S_IFREG | 0444}, [FILE_LAG] = {"lag", S_IFREG | 0444},
-    [FILE_KEY] = {"key", S_IFREG | 0644},
+    [FILE_KEY] = {"key", S_IFREG | 0644}, [FILE_HOST] = {"host", S_IFREG | 0444}, [FILE_RELEASE] = {"release", S_IFREG | 0444},
 };
 
 static fuse_ino_t member_node(uint32_t id, int file)
@@ -94,6 +94,8 @@ static int member_read(struct fs *fs, fuse_ino_t node, struct buf *out)
     case FILE_STATE: return buf_printf(out, "%s\n", m.state);
     case FILE_APPLIED: return buf_printf(out, "%" PRIu64 "\n", m.applied);
     case FILE_LAG: return buf_printf(out, "%" PRIu64 "\n", m.lag);
+    case FILE_HOST: return buf_printf(out, "%s\n", m.about.host);
+    case FILE_RELEASE: return buf_printf(out, "%s\n", m.about.release);
     case FILE_KEY:
         hex_put(m.key, m.has_key ? sizeof m.key : 0, key);
         return buf_printf(out, "%s\n", key);

@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "fs/cmd/mounts.h"
 #include "fs/commit/close.h"
 #include "fs/control/control.h"
 #include "fs/control/majority.h"
@@ -15,7 +17,7 @@
 
 enum {
     QUOTA_NEARLY_PERCENT = 90,          /* `health` warns from here on */
-    FIELDS_MAX = 26,
+    FIELDS_MAX = 28,
 };
 
 struct status_field {
@@ -81,6 +83,8 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"reads", f->reads, 0},
         {"may_fail", NULL, f->may_fail},
         {"closed", g->closed ? "yes" : "no", 0},
+        {"pid", NULL, getpid()},
+        {"pid_namespace", NULL, mounts_pid_namespace()},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

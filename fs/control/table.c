@@ -19,6 +19,7 @@ static const struct control_row rows[] = {
     {.name = "leases", .mode = S_IFDIR | S_ISVTX | 0777, .view = FS_VIEW_LEASES},
     {.name = "local", .mode = S_IFDIR | 0555, .view = FS_VIEW_LOCAL},
     {.name = "locks", .mode = S_IFDIR | S_ISVTX | 0777, .view = FS_VIEW_LOCKS},
+    {.name = "log", .mode = S_IFDIR | 0555, .view = FS_VIEW_LOG},
     {.name = "members", .mode = S_IFDIR | 0755, .view = FS_VIEW_MEMBERS},
     {.name = "metrics", .mode = S_IFREG | 0444, .read = control__read_metrics},
     {.name = "revision", .mode = S_IFREG | 0444, .read = control__read_revision, .newest = true},

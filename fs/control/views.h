@@ -73,6 +73,7 @@ extern const struct control_view control__local_view; /* local.c: local/ */
 
 extern const struct control_view control__at_view;    /* at.c: at/ */
 extern const struct control_view control__watch_view; /* watch.c: watch/ and since/ */
+extern const struct control_view control__log_view; /* watch.c, log.c: log/ */
 extern const struct control_view control__txn_view;   /* txn/txn.c: txn/ */
 /* txn/txn_view.c: txn/NAME/tree. Each transaction has a view number of its own for it. */
 extern const struct control_view control__txn_tree_view;

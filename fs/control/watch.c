@@ -1,7 +1,9 @@
 /* The files .quorum/watch/PATH/.events and .quorum/since/REV/PATH/.events. Reading one gives the
  * events of the tree below PATH: those from now on, or those after revision REV.
  *
- * In these two views every name but `.events` is a directory, whether the tree has that path or
+ * The names of .quorum/log/FROM..TO/PATH/.events are kept here, too; log.c makes its content.
+ *
+ * In these views every name but `.events` is a directory, whether the tree has that path or
  * not. Directories are listed as empty, so that programs that walk .quorum do not find files that
  * block.
  *
@@ -21,6 +23,7 @@
 #include <sys/stat.h>
 
 #include "fs/control/listing.h"
+#include "fs/control/log.h"
 #include "fs/control/state.h"
 #include "fs/control/sweep.h"
 #include "fs/control/tree.h"
@@ -224,6 +227,8 @@ static int lookup_allowed(enum fs_view view, const struct watch_node *up, const 
         return QE_NOTDIR;
     if (view == FS_VIEW_SINCE && !up && !is_revision(name))
         return QE_NOENT;
+    if (view == FS_VIEW_LOG && !up && !log_range_parse(name, &(struct log_range){0}))
+        return QE_NOENT;
     return (up ? up->path_len : 0) + 1 + strlen(name) > FEED_PATH_MAX ? QE_NAMETOOLONG : 0;
 }
 
@@ -395,26 +400,25 @@ static size_t streams_of(const struct fs *fs, uid_t uid)
     return n;
 }
 
-/* From the node of an `.events`: f->path is the path in the tree that it is about. *after is the
- * revision in since/REV, and -1 in watch/. */
-static int stream_path(const struct watch_node *file, struct feed_filter *f, int64_t *after)
+/* From the node of an `.events`: f->path is the path in the tree that it is about. `first` gets
+ * the name that stands before that path in since/ and log/, and "" in watch/. */
+static int events_path(const struct watch_node *file, struct feed_filter *f, char first[STORE_NAME_MAX + 1])
 {
     const struct watch_node *top = file->parent, *stop = NULL;
     char *at;
 
     assert(file->file);
-    *after = -1;
-    for (const struct watch_node *n = file->parent; n && file->view == FS_VIEW_SINCE; n = n->parent)
-        if (!n->parent) { /* its name is the revision */
-            char digits[REV_DIGITS_MAX + 1] = "";
+    *first = 0;
+    for (const struct watch_node *n = file->parent; n && file->view != FS_VIEW_WATCH; n = n->parent)
+        if (!n->parent) {
             size_t len;
             const char *name = node_name(n, &len);
 
-            memcpy(digits, name, len);
-            *after = strtoll(digits, NULL, 10);
+            memcpy(first, name, len);
+            first[len] = 0;
             stop = n;
         }
-    if (file->view == FS_VIEW_SINCE && !stop)
+    if (file->view != FS_VIEW_WATCH && !stop)
         return QE_NOENT; /* since/.events has no revision */
     f->len = !top || top == stop ? 0 : top->path_len - (stop ? stop->path_len + 1 : 0);
     f->path = calloc(1, f->len + 1);
@@ -431,6 +435,16 @@ static int stream_path(const struct watch_node *file, struct feed_filter *f, int
             *--at = '/';
     }
     return 0;
+}
+
+/* The same for a stream. *after is the revision in since/REV, and -1 in watch/. */
+static int stream_path(const struct watch_node *file, struct feed_filter *f, int64_t *after)
+{
+    char first[STORE_NAME_MAX + 1];
+    int err = events_path(file, f, first);
+
+    *after = *first ? strtoll(first, NULL, 10) : -1;
+    return err;
 }
 
 static int stream_open(fuse_req_t req, const struct watch_node *file, struct watch_stream **out)
@@ -483,6 +497,18 @@ static bool is_ahead(fuse_req_t req, const struct watch_node *file)
     return !err && after > g.rev && replica_barrier_needed(fs->replica);
 }
 
+/* Whether a node can be opened in this way. 0 or QE_*. */
+static int open_allowed(struct fs *fs, fuse_ino_t node, const struct fuse_file_info *fi)
+{
+    const struct watch_node *n = node_find(fs, node);
+
+    if (!n || !n->file)
+        return n || fs_number_of(node) == VIEW_ROOT ? QE_ISDIR : QE_STALE;
+    if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
+        return QE_ACCES;
+    return fs->stage >= FS_STOPPING ? QE_SHUTDOWN : 0;
+}
+
 /* Replies: the open file. Errors: EACCES: opened for writing; EISDIR; ERANGE: the revision does not
  * exist yet; ESTALE: it has been compacted; EMFILE: the user has too many open. */
 static void watch_open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
@@ -490,15 +516,9 @@ static void watch_open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
     struct fs *fs = fs_of(req);
     const struct watch_node *n = node_find(fs, node);
     struct watch_stream *s;
-    int err = 0;
+    int err = open_allowed(fs, node, fi);
 
-    if (!n || !n->file)
-        err = n || fs_number_of(node) == VIEW_ROOT ? QE_ISDIR : QE_STALE;
-    else if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
-        err = QE_ACCES;
-    else if (fs->stage >= FS_STOPPING)
-        err = QE_SHUTDOWN;
-    else if (streams_of(fs, fuse_req_ctx(req)->uid) >= STREAMS_PER_UID)
+    if (!err && streams_of(fs, fuse_req_ctx(req)->uid) >= STREAMS_PER_UID)
         err = QE_MFILE;
     if (!err)
         err = stream_open(req, n, &s);
@@ -576,6 +596,51 @@ static void watch_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     stream_close(fs_of(req), (struct watch_stream *)(uintptr_t)fi->fh);
     fuse_reply_err(req, 0);
 }
+
+/* ---- log/ ---- */
+
+static void log_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct feed_filter filter = {0};
+    char range[STORE_NAME_MAX + 1];
+    int err = open_allowed(fs_of(req), node, fi);
+
+    if (!err)
+        err = events_path(node_find(fs_of(req), node), &filter, range);
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        log_file_open(req, fi, range, filter.path);
+}
+
+/* The size of the file is not known before it is opened, so it has no pages: as for a stream. */
+static void log_view_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    (void)node;
+    if (kernel_reads_page(fi))
+        fuse_reply_err(req, EINVAL);
+    else
+        control__read(req, size, off, fi);
+}
+
+static void log_view_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    (void)node;
+    control__release(req, fi);
+}
+
+const struct control_view control__log_view = {
+    .refusal = EPERM,
+    .lookup = watch_lookup,
+    .forget = watch_forget,
+    .getattr = watch_getattr,
+    .open = log_view_open,
+    .read = log_view_read,
+    .release = log_view_release,
+    .opendir = listing_open_empty,
+    .readdir = listing_readdir,
+    .releasedir = listing_releasedir,
+};
 
 /* ---- The end ---- */
 

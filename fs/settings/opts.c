@@ -426,6 +426,7 @@ void opts_free(struct fs_options *o)
     free(o->from);
     free(o->bump);
     free(o->join);
+    free(o->join_file);
     free(o->closed);
     free(o->key);
     free(o->invite_for);

@@ -11,7 +11,7 @@
 
 #include "store/base/buf.h"
 
-enum opts_command { OPTS_HELP, OPTS_VERSION, OPTS_MOUNT, OPTS_SERVE, OPTS_INIT, OPTS_STATUS, OPTS_INVITE, OPTS_CHECK };
+enum opts_command { OPTS_HELP, OPTS_VERSION, OPTS_MOUNT, OPTS_SERVE, OPTS_INIT, OPTS_CLIENT /* one of fs/cmd/client */, OPTS_INVITE, OPTS_CHECK };
 
 /* Where `quorumfs serve` listens if the setting etcd is empty. */
 #define SERVE_DEFAULT_URL "http://127.0.0.1:2379"
@@ -32,6 +32,7 @@ struct fs_options {
     char *cluster_list; /* init --cluster: "1=HOST:PORT,2=…"; "" */
     char *token;       /* init --token; "" */
     char *join;        /* init --join: HOST:PORT of a running member, or an invitation; "" */
+    char *join_file;   /* init --join-file; NULL */
     char *key;         /* init --key: the file with the secret of a list of members; "" */
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     char *invite_for;  /* invite --for: a time; "" */

@@ -52,6 +52,7 @@ struct feed_event {
     int64_t rev;
     enum store_event_op op;
     enum store_kind kind;
+    uint64_t ino;
     struct feed_place now, was; /* `was`: of a rename */
     size_t cause, cause_len;    /* in `text` */
 };
@@ -118,6 +119,10 @@ enum feed_seen { FEED_HIDDEN = 0, FEED_OLD = 1, FEED_NEW = 2, FEED_BOTH = 3 };
 enum feed_seen feed_sees(const struct feed_filter *f, const struct feed_block *b, size_t i,
                          struct feed_sight *sight);
 
+/* The word for event `i`, as "put". A rename with one hidden end gets another word. */
+const char *feed_word(const struct feed_block *b, size_t i, enum feed_seen seen);
+/* Appends a tab and a path as lines show it. 0 or QE_NOMEM. */
+int feed_append_path(const struct feed_block *b, const struct feed_place *p, struct buf *out);
 /* Appends the line of event `i`. 0 or QE_NOMEM. */
 int feed_line(const struct feed_block *b, size_t i, enum feed_seen seen, struct buf *out);
 /* Appends a name or a path as lines show it: without line breaks, whatever it has. 0 or

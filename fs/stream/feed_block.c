@@ -224,7 +224,7 @@ static int add_event(struct page *p, const struct store_event *e)
             p->cache->generation++; /* and so has the block, with all directories below it */
     }
     to = &b->events[b->n_events];
-    *to = (struct feed_event){.rev = e->rev, .op = e->op, .kind = store_ino_kind(e->ino), .cause = b->text.len, .cause_len = e->cause.len};
+    *to = (struct feed_event){.rev = e->rev, .op = e->op, .kind = store_ino_kind(e->ino), .ino = e->ino, .cause = b->text.len, .cause_len = e->cause.len};
     err = buf_append(&b->text, e->cause.data, e->cause.len);
     if (!err)
         err = place(p, e, e->parent, e->name, &to->now);
@@ -397,7 +397,7 @@ static int append_column(const char *p, size_t len, struct buf *out)
     return err ? err : len ? feed_append_name(p, len, out) : buf_append(out, ".", 1);
 }
 
-static int append_path(const struct feed_block *b, const struct feed_place *p, struct buf *out)
+int feed_append_path(const struct feed_block *b, const struct feed_place *p, struct buf *out)
 {
     const char *path = (const char *)b->text.data + p->path;
     struct buf whole = {0};
@@ -414,22 +414,27 @@ static int append_path(const struct feed_block *b, const struct feed_place *p, s
     return err;
 }
 
-int feed_line(const struct feed_block *b, size_t i, enum feed_seen seen, struct buf *out)
+const char *feed_word(const struct feed_block *b, size_t i, enum feed_seen seen)
 {
     static const char *const words[] = {[STORE_EV_PUT] = "put", [STORE_EV_DELETE] = "delete", [STORE_EV_MKDIR] = "mkdir", [STORE_EV_RMDIR] = "rmdir",
                                         [STORE_EV_SYMLINK] = "symlink", [STORE_EV_RENAME] = "rename", [STORE_EV_ATTRIB] = "attrib"};
     static const char *const comes[] = {[STORE_FILE] = "put", [STORE_DIR] = "mkdir", [STORE_SYMLINK] = "symlink"};
     const struct feed_event *e = &b->events[i];
-    const char *word = words[e->op];
-    int err;
 
     if (e->op == STORE_EV_RENAME && seen != FEED_BOTH)
-        word = seen == FEED_NEW ? comes[e->kind] : e->kind == STORE_DIR ? "rmdir" : "delete";
-    err = buf_printf(out, "%lld\t%s", (long long)e->rev, word);
+        return seen == FEED_NEW ? comes[e->kind] : e->kind == STORE_DIR ? "rmdir" : "delete";
+    return words[e->op];
+}
+
+int feed_line(const struct feed_block *b, size_t i, enum feed_seen seen, struct buf *out)
+{
+    const struct feed_event *e = &b->events[i];
+    int err = buf_printf(out, "%lld\t%s", (long long)e->rev, feed_word(b, i, seen));
+
     if (!err && seen & FEED_OLD)
-        err = append_path(b, &e->was, out);
+        err = feed_append_path(b, &e->was, out);
     if (!err && seen & FEED_NEW)
-        err = append_path(b, &e->now, out);
+        err = feed_append_path(b, &e->now, out);
     if (!err && e->cause_len)
         err = buf_append(out, "\t", 1);
     if (!err && e->cause_len)

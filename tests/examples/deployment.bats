@@ -80,7 +80,7 @@ E
     (($(wc -l <lines) > 5))
     for times in 1 2; do
         while read -r line; do
-            eval "$line" >out 2>&1 || [[ $line == *'diff -r'* ]] || fail "$line: $(cat out)"
+            PATH=$S/bin:$PATH eval "$line" >out 2>&1 || fail "$line: $(cat out)"
         done <lines
         diff -r /etc/default "$M/conf"
     done

@@ -50,7 +50,7 @@ teardown() {
     mkdir conf; echo 1 >conf/a; echo 2 >conf/a
     "$QFS_EXAMPLES/rollback.sh" conf >"$S/out"
     grep -q "put.*conf/a" "$S/out"
-    fails_with 'not a directory' "$QFS_EXAMPLES/rollback.sh" none 1
+    fails_with 'did not exist' "$QFS_EXAMPLES/rollback.sh" none 1
     fails_with 'not on a quorumfs' "$QFS_EXAMPLES/rollback.sh" "$S" 1
     fails_with 'at 1' "$QFS_EXAMPLES/rollback.sh" conf 1
     fails_with 'out of range' "$QFS_EXAMPLES/rollback.sh" conf 99999999

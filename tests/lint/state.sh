@@ -6,8 +6,7 @@ cd "$1"
 allowed='
 a signal handler has nothing else
 fs/cmd/daemon.c: static volatile pid_t waited_for;
-a command that ends has no mount
-fs/cmd/survey.c: static struct member all[MEMBERS_MAX];
+fs/cmd/client/cleanup.c: static const char *volatile noted[CLEANUP_KINDS];
 made of the table of settings, once
 fs/settings/opts.c: static const char *names[N_ROWS + 1];
 a thread serves one mount

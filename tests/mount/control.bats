@@ -50,12 +50,15 @@ leader 644 file
 leases 1777 directory
 local 755 directory
 locks 1777 directory
+log 555 directory
 members 755 directory
 members/1 555 directory
 members/1/address 444 file
 members/1/applied 444 file
+members/1/host 444 file
 members/1/key 644 file
 members/1/lag 444 file
+members/1/release 444 file
 members/1/role 644 file
 members/1/state 444 file
 metrics 444 file
@@ -257,7 +260,7 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
     echo v >f
     local before=$(setting_of "$Q/status" files)
     same fields "$(grep -vE '^leases:' "$Q/status" | sed 's/:.*//' | paste -sd' ')" \
-        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads may_fail closed'
+        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads may_fail closed pid pid_namespace'
     ! grep -v '^[a-z_]*: [^ ]' "$Q/status" || false
     same "member, role, leader" "$(setting_of "$Q/status" member) $(setting_of "$Q/status" role) $(setting_of "$Q/status" leader)" '1 leader 1'
     same "members and voters" "$(setting_of "$Q/status" members) $(setting_of "$Q/status" voters)" '1 1'
@@ -327,7 +330,7 @@ E
 
 @test "the only member is shown, leads, and can be neither demoted nor removed" {
     same members "$(ls "$Q/members")" 1
-    same files "$(ls "$Q/members/1" | paste -sd' ')" 'address applied key lag role state'
+    same files "$(ls "$Q/members/1" | paste -sd' ')" 'address applied host key lag release role state'
     same address "$(cat "$Q/members/1/address")" ''
     wait_until 5 grep -qx voter "$Q/members/1/role"
     same "state, lag" "$(cat "$Q/members/1/"{state,lag} | paste -sd' ')" 'ok 0'

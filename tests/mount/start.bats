@@ -340,7 +340,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     same version "$(quorumfs version)" "$(quorumfs --version)"
     same help "$(quorumfs help)" "$(quorumfs --help)"
     same "help of check" "$(quorumfs help check)" "$(quorumfs check --help)"
-    same "first line" "$(quorumfs check --help | head -1)" 'usage: quorumfs check DIR'
+    same "first line" "$(quorumfs check --help | head -1)" 'usage: quorumfs check DIR|FILE'
     (($(quorumfs check --help | wc -l) < 5 && $(quorumfs help | wc -L) <= 120))
     quorumfs help init | grep -q -- --cluster
 }
@@ -729,7 +729,7 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     quorumfs status "$MNT" >out
     grep -q "^$MNT: healthy, revision [0-9]" out || fail "$(cat out)"
     last_row() { quorumfs status "$MNT" | sed -n 's/  */ /g; $p'; }
-    becomes member ' 1 (this one) no network leader ok nothing' last_row
+    becomes member " 1 (this one) no network leader ok nothing $HOSTNAME $(setting_of "$MNT/.quorum/status" version)" last_row
     quorumfs status >all || true # other mounts of this machine may be ill
     grep -q "^$MNT: healthy, revision " all || fail "$(cat all)"
     echo 1M >"$MNT/.quorum/config/quota"

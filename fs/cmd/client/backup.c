@@ -1,0 +1,191 @@
+/* `quorumfs backup`. The copy gets its name only when it is verified and on the disk, so an older
+ * backup of that name stays until then. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/cleanup.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
+#include "fs/cmd/client/verify.h"
+#include "fs/cmd/progress.h"
+
+enum { PIECE_BYTES = 1 << 20 };
+
+struct backup {
+    struct client *c;
+    const char *dir;  /* that gets the file */
+    const char *file; /* NULL: it gets a name with date and revision */
+    char *temporary;
+    struct verified facts;
+};
+
+/* Bytes 68 to 71 of a SQLite database say which program it belongs to. */
+static bool is_backup(const char *path)
+{
+    uint8_t head[72];
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const bool whole = fd >= 0 && read(fd, head, sizeof head) == (ssize_t)sizeof head;
+
+    if (fd >= 0)
+        close(fd);
+    return whole && !memcmp(head, "SQLite format 3", 16) && !memcmp(head + 68, "qfs1", 4);
+}
+
+static int find_target(struct backup *b, const char *typed)
+{
+    struct client *c = b->c;
+    const char *path, *mount;
+    struct stat st;
+    bool there;
+
+    if (!*typed || !strcmp(typed, "-"))
+        return client_usage(c, "FILE has to be a file or a directory, not \"%s\"", typed);
+    path = place_resolve(c, typed, true);
+    if (!path)
+        return client_fail(c, "cannot look at \"%s\": %s", typed, client_strerror(errno));
+    mount = place_mount_of(c, path);
+    if (mount)
+        return client_usage(c, "\"%s\" is in the tree at %s: name a FILE outside of it", typed,
+                            mount);
+    there = stat(path, &st) == 0;
+    if (!there && typed[strlen(typed) - 1] == '/')
+        return client_fail(c, "cannot write to \"%s\": %s", typed, strerror(errno));
+    if (there && S_ISDIR(st.st_mode)) {
+        b->dir = path;
+        return 0;
+    }
+    if (there && (!S_ISREG(st.st_mode) || (st.st_size > 0 && !is_backup(path))))
+        return client_fail(c, "\"%s\" is there and is no backup: remove it, or name another FILE",
+                           typed);
+    b->file = path;
+    b->dir = dirname(client_format(c, "%s", path));
+    return 0;
+}
+
+static int copy_bytes(struct backup *b, int from, int to, struct progress *progress)
+{
+    char *piece = client_keep(b->c, malloc(PIECE_BYTES));
+    ssize_t n;
+
+    while ((n = read(from, piece, PIECE_BYTES)) > 0) {
+        for (ssize_t done = 0, written; done < n; done += written)
+            if ((written = write(to, piece + done, (size_t)(n - done))) < 0)
+                return client_fail(b->c, "cannot write to \"%s\": %s", b->dir, strerror(errno));
+        progress->done += n;
+    }
+    if (n < 0)
+        return client_fail(b->c, "cannot read the snapshot: %s", client_strerror(errno));
+    return fsync(to) ? client_fail(b->c, "cannot write to \"%s\": %s", b->dir, strerror(errno)) : 0;
+}
+
+static const char *why_no_snapshot(int error)
+{
+    switch (error) {
+    case EACCES:
+        return "only root, or the user who has mounted, may";
+    case EBUSY:
+        return "two others are being made; try again later";
+    case ENOSPC:
+        return "the disk of the data directory has no room for a copy of the database";
+    default:
+        return client_strerror(error);
+    }
+}
+
+static int copy_snapshot(struct backup *b)
+{
+    struct client *c = b->c;
+    struct progress progress = {.doing = "copying"};
+    struct stat st;
+    int from, to, status;
+
+    b->temporary = client_format(c, "%s/.quorumfs-backup-XXXXXX", b->dir);
+    to = mkostemp(b->temporary, O_CLOEXEC);
+    if (to < 0)
+        return client_fail(c, "cannot write to \"%s\": %s", b->dir, strerror(errno));
+    cleanup_note(CLEANUP_FILE, b->temporary);
+    progress_begin(&progress);
+    from = open(client_format(c, "%s/snapshot.db", c->control), O_RDONLY | O_CLOEXEC);
+    if (from < 0) {
+        status = client_fail(c, "cannot make a backup of %s: %s", c->mount, why_no_snapshot(errno));
+    } else {
+        progress.total = fstat(from, &st) ? 0 : st.st_size;
+        status = copy_bytes(b, from, to, &progress);
+        close(from);
+    }
+    progress_end(&progress);
+    close(to);
+    return status;
+}
+
+static int give_name(struct backup *b)
+{
+    const time_t now = time(NULL);
+    char date[32];
+    struct tm tm;
+    int dir, error;
+
+    strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
+    if (!b->file)
+        b->file = client_format(b->c, "%s/quorumfs-%s-r%" PRId64 ".db", b->dir, date, b->facts.rev);
+    if (rename(b->temporary, b->file))
+        return client_fail(b->c, "cannot make \"%s\": %s", b->file, strerror(errno));
+    cleanup_forget(CLEANUP_FILE);
+    dir = open(b->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    error = dir < 0 || fsync(dir) ? errno : 0;
+    if (dir >= 0)
+        close(dir);
+    return error ? client_fail(b->c, "cannot sync \"%s\": %s", b->dir, strerror(error)) : 0;
+}
+
+static void report(const struct backup *b, bool current)
+{
+    struct json_object *all;
+    char time[SHOW_TIME_SIZE];
+
+    if (!current)
+        client_warn("warning: no majority of the members answers, so the backup may lack the "
+                    "newest changes");
+    if (!b->c->option[CLIENT_JSON]) {
+        show_name("", b->file, "");
+        printf(": ");
+        verify_print(&b->facts);
+        return;
+    }
+    all = show_json_object();
+    show_json_number(all, "revision", b->facts.rev);
+    if (b->facts.time_ns > 0)
+        show_json_text(all, "time", show_time(b->facts.time_ns, time));
+    show_json_number(all, "files", b->facts.n_files);
+    show_json_text(all, "file", b->file);
+    show_json(all);
+}
+
+int client_backup(struct client *c)
+{
+    struct backup b = {.c = c};
+    int status = find_target(&b, c->words[c->n_words - 1]);
+    bool current;
+
+    if (!status)
+        status = place_find_mount(c, c->n_words > 1 ? c->words[0] : NULL);
+    if (status)
+        return status;
+    /* When this is read, the member has all that the cluster has committed. */
+    current = place_read(c, c->control, "revision") != NULL;
+    status = copy_snapshot(&b);
+    if (!status)
+        status = verify_backup(c, b.temporary, b.dir, &b.facts);
+    if (!status)
+        status = give_name(&b);
+    if (!status)
+        report(&b, current);
+    return status;
+}

@@ -1,0 +1,98 @@
+/* The commands that are plain users of a mount and of its control files. commands.c has their
+ * table and their help, client.c takes their arguments apart. See README.md here. */
+#ifndef QFS_FS_CLIENT_H
+#define QFS_FS_CLIENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "fs/settings/opts.h"
+
+enum client_option {
+    CLIENT_MOUNT,
+    CLIENT_DRY_RUN,
+    CLIENT_JSON,
+    CLIENT_FOLLOW,
+    CLIENT_PATCH,
+    CLIENT_LAST,
+    CLIENT_SINCE,
+    CLIENT_LIMIT,
+    CLIENT_VALUE,
+    CLIENT_TTL,
+    CLIENT_WAIT,
+    CLIENT_TIMEOUT,
+    CLIENT_OPTIONS
+};
+
+enum { CLIENT_WORDS_MAX = 2 };
+
+struct client {
+    const struct client_command *command;
+    const char *words[CLIENT_WORDS_MAX]; /* the arguments that are no options; NULL: not given */
+    int n_words;
+    char *const *run;                   /* the COMMAND of lock and announce */
+    const char *option[CLIENT_OPTIONS]; /* NULL: not given; "": given, and it has no value */
+    struct buf *why;
+
+    /* place.h fills these in. */
+    const char *mount;   /* the root of the tree */
+    const char *control; /* its .quorum */
+
+    struct buf kept; /* pointers that client_end frees */
+};
+
+struct client_command {
+    const char *name;
+    int (*run)(struct client *c);         /* returns the exit status */
+    const char *needed[CLIENT_WORDS_MAX]; /* names of the arguments that it cannot do without */
+    int max_words;
+    bool runs;        /* a COMMAND follows the arguments */
+    unsigned options; /* a bit for each enum client_option */
+    const char *usage, *summary, *text;
+};
+
+/* commands.c. The table ends with a row whose name is NULL. */
+const struct client_command *client_commands(void);
+const struct client_command *client_find(const char *name);
+
+/* Runs `quorumfs COMMAND ...` or `quorumfs help COMMAND`. Returns the exit status. If that is not
+ * 0, `why` may have a sentence. */
+int client_main(int argc, char *const argv[], struct buf *why);
+void client_end(struct client *c);
+
+/* These put a sentence into c->why, unless it has one, and return an exit status. */
+#define client_fail(c, ...) (client_explain(c, __VA_ARGS__), (int)OPTS_EXIT_FAILED)
+#define client_usage(c, ...) (client_explain(c, __VA_ARGS__), (int)OPTS_EXIT_USAGE)
+void client_explain(struct client *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Prints a sentence to stderr at once. */
+void client_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* strerror, but in words that say what an error means on this file system. */
+const char *client_strerror(int error);
+
+/* Ends the program if memory has run out, which NULL says. */
+void *client_memory(void *memory) __attribute__((returns_nonnull));
+/* Memory that lives until client_end. */
+void *client_keep(struct client *c, void *memory) __attribute__((returns_nonnull));
+/* A command that runs for long frees what it has kept since a mark. */
+size_t client_mark(const struct client *c);
+void client_release(struct client *c, size_t mark);
+char *client_format(struct client *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3), returns_nonnull));
+
+/* The value of an option. If it was not given, `out` stays. 0 or an exit status. */
+int client_number(struct client *c, enum client_option option, int64_t max, int64_t *out);
+int client_time(struct client *c, enum client_option option, int64_t *out_ns);
+
+int client_announce(struct client *c);
+int client_backup(struct client *c);
+int client_diff(struct client *c);
+int client_lock(struct client *c);
+int client_log(struct client *c);
+int client_publish(struct client *c);
+int client_remove(struct client *c);
+int client_rollback(struct client *c);
+int client_status(struct client *c);
+int client_stop(struct client *c);
+
+#endif

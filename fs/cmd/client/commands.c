@@ -1,0 +1,139 @@
+/* The table of commands. Completion reads the options from the help, so each stands there. */
+#include <string.h>
+
+#include "fs/cmd/client/client.h"
+
+#define TAKES(option) (1U << CLIENT_##option)
+
+#define JSON_HELP "  --json          prints JSON\n"
+#define DRY_RUN_HELP "  -n, --dry-run   says what would be done, and changes nothing\n"
+#define MOUNT_HELP \
+    "  --mount MOUNTPOINT\n" \
+    "                  default: the mount of the working directory, or the only one\n"
+#define PATH_HELP \
+    "\nOutside of a mount, a relative path in the tree begins at the root of the tree.\n"
+#define REV_HELP \
+    "\nREV is a revision (1042), head, head-N, a time as date -Is prints it, a local time\n" \
+    "(\"2026-11-22 10:00\"), \"10m ago\", \"2 days ago\" or yesterday (24 hours ago)."
+
+static const struct client_command commands[] = {
+    {.name = "status",
+     .run = client_status,
+     .max_words = 1,
+     .options = TAKES(JSON) | TAKES(WAIT) | TAKES(TIMEOUT),
+     .usage = "[MOUNTPOINT] [--json] [--wait [--timeout TIME]]",
+     .summary = "Shows the members of the cluster, who leads, who lags, and what is wrong.",
+     .text = "Without MOUNTPOINT: of each mount of this machine.\n"
+             "Exit status 1 if something is wrong.\n"
+             "  --json          prints a line of JSON for each mount\n"
+             "  --wait          waits until the tree is mounted and the cluster is healthy\n"
+             "  --timeout TIME  gives up waiting after that time, as 30s\n"},
+    {.name = "publish",
+     .run = client_publish,
+     .needed = {"SRC", "DEST"},
+     .max_words = 2,
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON),
+     .usage = "SRC DEST [-n] [--json]",
+     .summary = "Makes DEST in the tree a copy of the directory or file SRC, in one revision.",
+     .text = "What SRC does not have is removed from DEST. A file that is the same is not "
+             "written.\n" DRY_RUN_HELP JSON_HELP MOUNT_HELP PATH_HELP},
+    {.name = "log",
+     .run = client_log,
+     .max_words = 1,
+     .options =
+         TAKES(MOUNT) | TAKES(JSON) | TAKES(FOLLOW) | TAKES(PATCH) | TAKES(LAST) | TAKES(SINCE),
+     .usage = "[PATH] [-f] [-p] [--last N] [--since REV] [--json]",
+     .summary = "Shows who changed what and when, newest first.",
+     .text = "Without PATH: in the whole tree. Who removed or renamed something is not recorded.\n"
+             "  -f, --follow    shows the last 10 revisions, oldest first, and then each new one\n"
+             "  -p, --patch     shows the differences, too\n"
+             "  --last N        shows N revisions at most\n"
+             "  --since REV     shows only what came after REV\n"
+             "  --json          prints a line of JSON for each revision\n" MOUNT_HELP REV_HELP
+                 PATH_HELP},
+    {.name = "diff",
+     .run = client_diff,
+     .needed = {"REV"},
+     .max_words = 2,
+     .options = TAKES(MOUNT) | TAKES(JSON),
+     .usage = "REV[..REV] [PATH] [--json]",
+     .summary = "Shows what has changed since a revision, or between two, as a unified diff.",
+     .text = "Without PATH: in the whole tree.\n"
+             "  --json          prints only the names that differ, as JSON\n" MOUNT_HELP REV_HELP
+                 PATH_HELP},
+    {.name = "rollback",
+     .run = client_rollback,
+     .needed = {"PATH", "REV"},
+     .max_words = 2,
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON),
+     .usage = "PATH REV [-n] [--json]",
+     .summary = "Puts a file or directory back as it was at REV, in one revision.",
+     .text = "PATH may have been removed since. A rollback is a new revision, so it can be "
+             "undone.\n" DRY_RUN_HELP JSON_HELP MOUNT_HELP REV_HELP PATH_HELP},
+    {.name = "lock",
+     .run = client_lock,
+     .needed = {"NAME"},
+     .max_words = 1,
+     .runs = true,
+     .options = TAKES(MOUNT) | TAKES(LIMIT) | TAKES(VALUE) | TAKES(TIMEOUT),
+     .usage = "NAME [--limit N] [--value TEXT] [--timeout TIME] -- COMMAND...",
+     .summary = "Runs COMMAND while it holds a lock of the whole cluster.",
+     .text = "COMMAND finds the fencing token in QUORUMFS_TOKEN. The exit status is that of "
+             "COMMAND.\n"
+             "If the lock is lost, COMMAND is ended, and the exit status is 1.\n"
+             "  --limit N       lets N commands run at once; all of them give the same N\n"
+             "  --value TEXT    is what others read in .quorum/locks/NAME meanwhile\n"
+             "  --timeout TIME  gives up waiting after that time, with exit status 75; 0 does not "
+             "wait\n" MOUNT_HELP},
+    {.name = "announce",
+     .run = client_announce,
+     .needed = {"PATH", "VALUE"},
+     .max_words = 2,
+     .runs = true,
+     .options = TAKES(MOUNT) | TAKES(TTL),
+     .usage = "PATH VALUE [--ttl TIME] -- COMMAND...",
+     .summary = "Runs COMMAND, and keeps a file with the line VALUE in the tree while it runs.",
+     .text = "The exit status is that of COMMAND. Missing directories of PATH are made.\n"
+             "  --ttl TIME      how long the file stays when this machine dies; default "
+             "10s\n" MOUNT_HELP PATH_HELP},
+    {.name = "backup",
+     .run = client_backup,
+     .needed = {"FILE"},
+     .max_words = 2,
+     .options = TAKES(JSON),
+     .usage = "[MOUNTPOINT] FILE [--json]",
+     .summary = "Writes a verified copy of the tree and its history to FILE.",
+     .text = "If FILE is a directory, the copy gets a name with the date and the revision.\n"
+             "To restore it: quorumfs init DIR --from FILE\n" JSON_HELP},
+    {.name = "remove",
+     .run = client_remove,
+     .needed = {"MEMBER"},
+     .max_words = 1,
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN),
+     .usage = "MEMBER [-n]",
+     .summary = "Takes a member out of the cluster for good.",
+     .text =
+         "MEMBER is a number, a host name or an address, as quorumfs status shows them.\n"
+         "It is refused if the other members would have no majority.\n" DRY_RUN_HELP MOUNT_HELP},
+    {.name = "stop",
+     .run = client_stop,
+     .max_words = 1,
+     .usage = "[MOUNTPOINT]",
+     .summary = "Ends the member and unmounts its tree, also if the tree is in use.",
+     .text = "It returns when the member has ended. The member stays in the cluster.\n"
+             "Without MOUNTPOINT: the mount of the working directory, or the only one.\n"},
+    {0},
+};
+
+const struct client_command *client_commands(void)
+{
+    return commands;
+}
+
+const struct client_command *client_find(const char *name)
+{
+    for (const struct client_command *command = commands; command->name; command++)
+        if (!strcmp(command->name, name))
+            return command;
+    return NULL;
+}

@@ -1,0 +1,303 @@
+/* Both sides are listed one directory at a time, and the two sorted lists are merged. */
+#include "fs/cmd/client/compare.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
+
+static const char *const kind_names[CHANGE_KINDS] = {"added", "changed", "removed"};
+
+/* ---- Changes ---- */
+
+void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type)
+{
+    client_memory(ARRAY_RESERVE(changes->list, changes->cap, changes->n + 1) ? NULL : changes);
+    changes->list[changes->n++] = (struct change){client_memory(strdup(path)), kind, type};
+}
+
+void changes_print(const struct changes *changes)
+{
+    for (size_t i = 0; i < changes->n; i++) {
+        const struct change *x = &changes->list[i];
+
+        printf("%-8s ", kind_names[x->kind]);
+        show_name("", *x->path ? x->path : ".", x->type == S_IFDIR ? "/" : "");
+        putchar('\n');
+    }
+}
+
+struct json_object *changes_json(const struct changes *changes)
+{
+    struct json_object *all = show_json_array();
+
+    for (size_t i = 0; i < changes->n; i++) {
+        const struct change *x = &changes->list[i];
+        struct json_object *one = show_json_object();
+
+        show_json_text(one, "change", kind_names[x->kind]);
+        show_json_text(one, "path", *x->path ? x->path : ".");
+        show_json_text(one, "type",
+                       x->type == S_IFDIR   ? "directory"
+                       : x->type == S_IFLNK ? "symlink"
+                                            : "file");
+        show_json_append(all, one);
+    }
+    return all;
+}
+
+void compare_fini(struct comparison *k)
+{
+    for (size_t i = 0; i < k->changes.n; i++)
+        free(k->changes.list[i].path);
+    free(k->changes.list);
+    k->changes = (struct changes){0};
+    buf_fini(&k->old_bytes);
+    buf_fini(&k->new_bytes);
+}
+
+static const char *name_for_message(struct client *c, const struct side *s, const char *path)
+{
+    const char *below = path + strlen(s->top);
+
+    if (!s->said)
+        return *path ? path : ".";
+    return client_keep(c, place_join(s->said, below + (*below == '/')));
+}
+
+int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error)
+{
+    const char *name = name_for_message(k->c, s, path);
+
+    if (!k->lenient || error != EACCES)
+        return client_fail(k->c, "cannot read \"%s\": %s", name,
+                           error == ESTALE ? "its revision has just been compacted"
+                                           : client_strerror(error));
+    client_warn("cannot read \"%s\": %s", name, strerror(error));
+    k->unread++;
+    return 0;
+}
+
+/* ---- One name that both sides have ---- */
+
+struct found {
+    struct side_entry entry;
+    struct stat st;
+};
+
+static bool stats_differ(const struct comparison *k, const struct stat *a, const struct stat *b)
+{
+    const bool dir = S_ISDIR(a->st_mode);
+
+    if (a->st_mode != b->st_mode || (!dir && a->st_size != b->st_size))
+        return true;
+    if (k->owners && (a->st_uid != b->st_uid || a->st_gid != b->st_gid))
+        return true;
+    return k->times && !dir &&
+           (a->st_mtim.tv_sec != b->st_mtim.tv_sec || a->st_mtim.tv_nsec != b->st_mtim.tv_nsec);
+}
+
+/* Whether `all` has each attribute of `some`, with the same value. */
+static bool has_xattrs(const struct buf *all, const struct buf *some)
+{
+    struct side_xattr x, y;
+
+    for (size_t at = 0; side_next_xattr(some, &at, &x);)
+        if (!side_find_xattr(all, x.name, &y) || x.len != y.len ||
+            memcmp(x.value, y.value, x.len) != 0)
+            return false;
+    return true;
+}
+
+/* What may not be read on the old side counts as different: it may still be replaced. */
+static int read_both(struct comparison *k, const char *path, const struct found *a,
+                     const struct found *b,
+                     int (*read)(const struct side_entry *, mode_t, struct buf *), bool *differs)
+{
+    int error = read(&b->entry, b->st.st_mode, &k->new_bytes);
+
+    if (error) {
+        buf_clear(&k->old_bytes);
+        buf_clear(&k->new_bytes);
+        return compare_unreadable(k, k->new, path, error);
+    }
+    if (read == side_xattrs && k->new_bytes.len == 0 && !k->lost_xattrs) {
+        buf_clear(&k->old_bytes); /* whatever it has, it does not count */
+        return 0;
+    }
+    error = read(&a->entry, a->st.st_mode, &k->old_bytes);
+    *differs = error == EACCES;
+    return error && !*differs ? compare_unreadable(k, k->old, path, error) : 0;
+}
+
+static int look_closely(struct comparison *k, const char *path, bool *differs)
+{
+    const struct buf *was = &k->old_bytes, *is = &k->new_bytes;
+    const size_t unread = k->unread;
+    struct found a, b;
+    int status = side_stat(k->old, path, &a.entry, &a.st);
+
+    if (status)
+        return compare_unreadable(k, k->old, path, status);
+    status = side_stat(k->new, path, &b.entry, &b.st);
+    if (status)
+        return compare_unreadable(k, k->new, path, status);
+    *differs = stats_differ(k, &a.st, &b.st);
+    if (!*differs && !S_ISDIR(a.st.st_mode)) {
+        status = read_both(k, path, &a, &b, side_content, differs);
+        *differs = *differs || was->len != is->len ||
+                   (is->len > 0 && memcmp(was->data, is->data, is->len) != 0);
+    }
+    if (status || *differs || k->unread > unread)
+        return status;
+    status = read_both(k, path, &a, &b, side_xattrs, differs);
+    *differs = *differs || !has_xattrs(was, is) || (k->lost_xattrs && !has_xattrs(is, was));
+    return status;
+}
+
+/* ---- Directories ---- */
+
+struct names {
+    struct dirent **list; /* owned */
+    int n;
+};
+
+static int is_name(const struct dirent *e)
+{
+    return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+}
+
+static int by_bytes(const struct dirent **a, const struct dirent **b)
+{
+    return strcmp((*a)->d_name, (*b)->d_name);
+}
+
+static int list_names(struct comparison *k, struct side *s, const char *path, struct names *out)
+{
+    struct side_entry e;
+    int error = side_find(s, path, &e), fd = -1;
+
+    if (!error) {
+        fd = openat(e.dir, e.name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        out->n = fd < 0 ? -1 : scandirat(fd, ".", &out->list, is_name, by_bytes);
+        error = out->n < 0 ? errno : 0;
+    }
+    if (fd >= 0)
+        close(fd);
+    if (!error)
+        return 0;
+    *out = (struct names){0};
+    return compare_unreadable(k, s, path, error);
+}
+
+static void names_fini(struct names *names)
+{
+    for (int i = 0; i < names->n; i++)
+        free(names->list[i]);
+    free(names->list);
+}
+
+/* `type` gets 0 if there is no such name. `listed` is its entry in a directory, or NULL. */
+static int type_of(struct comparison *k, struct side *s, const char *path,
+                   const struct dirent *listed, mode_t *type)
+{
+    struct found f;
+    int error;
+
+    *type = listed ? (mode_t)DTTOIF(listed->d_type) : 0;
+    if (!*type) {
+        error = side_stat(s, path, &f.entry, &f.st);
+        if (error)
+            return error == ENOENT ? 0 : compare_unreadable(k, s, path, error);
+        *type = f.st.st_mode & S_IFMT;
+    }
+    if (*type == S_IFREG || *type == S_IFDIR || *type == S_IFLNK)
+        return 0;
+    return client_fail(k->c,
+                       "\"%s\" is no file, directory or symbolic link: the tree has no others",
+                       name_for_message(k->c, s, path));
+}
+
+static int compare_typed(struct comparison *k, const char *path, mode_t was, mode_t is, bool deep);
+
+static int compare_entry(struct comparison *k, const char *dir, const struct dirent *old,
+                         const struct dirent *new)
+{
+    char *path = place_join(dir, (old ? old : new)->d_name);
+    mode_t was = 0, is = 0;
+    int status = old ? type_of(k, k->old, path, old, &was) : 0;
+
+    if (!status && new)
+        status = type_of(k, k->new, path, new, &is);
+    if (!status)
+        status = compare_typed(k, path, was, is, true);
+    free(path);
+    return status;
+}
+
+static int compare_directory(struct comparison *k, const char *path, bool in_old, bool in_new)
+{
+    const size_t unread = k->unread;
+    struct names a = {0}, b = {0};
+    int status = in_old ? list_names(k, k->old, path, &a) : 0, i = 0, j = 0;
+    bool listed;
+
+    if (!status && in_new && k->unread == unread)
+        status = list_names(k, k->new, path, &b);
+    listed = k->unread == unread;
+    while (!status && listed && (i < a.n || j < b.n)) {
+        const int order = i == a.n   ? 1
+                          : j == b.n ? -1
+                                     : strcmp(a.list[i]->d_name, b.list[j]->d_name);
+        const struct dirent *old = order <= 0 ? a.list[i++] : NULL;
+        const struct dirent *new = order >= 0 ? b.list[j++] : NULL;
+
+        status = compare_entry(k, path, old, new);
+    }
+    names_fini(&a);
+    names_fini(&b);
+    return status;
+}
+
+/* `was` and `is` are the types on the two sides; 0: the name is not there. */
+static int compare_typed(struct comparison *k, const char *path, mode_t was, mode_t is, bool deep)
+{
+    bool differs = k->names_only || !was || !is;
+    int status = 0;
+
+    if (was && is && was != is) {
+        status = compare_typed(k, path, was, 0, deep);
+        return status ? status : compare_typed(k, path, 0, is, deep);
+    }
+    if (!was && !is)
+        return 0;
+    if (k->progress)
+        k->progress->done++;
+    if (!differs)
+        status = look_closely(k, path, &differs);
+    if (!status && differs)
+        changes_add(&k->changes, path,
+                    !was  ? CHANGE_ADDED
+                    : !is ? CHANGE_REMOVED
+                          : CHANGE_CHANGED,
+                    was | is);
+    if (status || !deep || (was | is) != S_IFDIR)
+        return status;
+    return compare_directory(k, path, was != 0, is != 0);
+}
+
+int compare(struct comparison *k, const char *path, bool deep)
+{
+    const size_t unread = k->unread;
+    mode_t was = 0, is = 0;
+    int status = type_of(k, k->old, path, NULL, &was);
+
+    if (!status && k->unread == unread)
+        status = type_of(k, k->new, path, NULL, &is);
+    return status || k->unread > unread ? status : compare_typed(k, path, was, is, deep);
+}

@@ -1,0 +1,51 @@
+/* Finds what differs between two sides, below a path of the tree. */
+#ifndef QFS_FS_COMPARE_H
+#define QFS_FS_COMPARE_H
+
+#include "fs/cmd/client/client.h"
+#include "fs/cmd/client/side.h"
+#include "fs/cmd/progress.h"
+
+struct json_object;
+
+enum change_kind { CHANGE_ADDED, CHANGE_CHANGED, CHANGE_REMOVED, CHANGE_KINDS };
+
+struct change {
+    char *path; /* owned; from the root of the tree */
+    enum change_kind kind;
+    mode_t type; /* S_IFREG, S_IFDIR or S_IFLNK */
+};
+
+/* A directory comes before what is in it. A name that changes its type is removed, and then
+ * added. */
+struct changes {
+    struct change *list; /* owned */
+    size_t n, cap;
+};
+
+struct comparison {
+    struct client *c;
+    struct side *old, *new;
+    bool names_only;  /* whatever both sides have counts as changed, and is not looked at */
+    bool owners;      /* owner and group count */
+    bool times;       /* the mtime counts, except that of a directory */
+    bool lost_xattrs; /* an attribute that only the old side has counts */
+    bool lenient;     /* what may not be read is a warning, and is counted in `unread` */
+    size_t unread;
+    struct progress *progress; /* counts names; may be NULL */
+    struct changes changes;
+
+    struct buf old_bytes, new_bytes;
+};
+
+/* Appends to k->changes. `deep`: with all that is below the path. 0 or an exit status. */
+int compare(struct comparison *k, const char *path, bool deep);
+/* Says that a path of a side cannot be read. Returns an exit status, or 0 after a warning. */
+int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error);
+void compare_fini(struct comparison *k);
+
+void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type);
+void changes_print(const struct changes *changes);
+struct json_object *changes_json(const struct changes *changes);
+
+#endif

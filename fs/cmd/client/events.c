@@ -1,0 +1,170 @@
+#include "fs/cmd/client/events.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/place.h"
+
+/* The columns of a line. Later releases may append more. */
+enum { REV, TIME, WHAT, PATH, OLD_PATH, MEMBER, UID, PID, COMMAND, CAUSE, COLUMNS };
+
+/* Undoes the escapes of a column, in place. */
+static char *unescape(char *text)
+{
+    char *to = text;
+
+    for (const char *p = text; *p; p++) {
+        if (*p == '\\' && p[1]) {
+            p++;
+            *to++ = (char)(*p == 'n' ? '\n' : *p == 't' ? '\t' : *p);
+        } else {
+            *to++ = *p;
+        }
+    }
+    *to = 0;
+    return text;
+}
+
+static bool parse(const char *line, struct event *e)
+{
+    char *rest = client_memory(strdup(line)), *column[COLUMNS], *fraction;
+
+    *e = (struct event){.line = rest};
+    for (int i = 0; i < COLUMNS; i++)
+        if (!(column[i] = strsep(&rest, "\t")))
+            return false;
+    e->rev = strtoll(column[REV], NULL, 10);
+    e->time_ns = strtoll(column[TIME], &fraction, 10) * 1000000000;
+    e->time_ns += *fraction ? strtoll(fraction + 1, NULL, 10) : 0;
+    e->what = column[WHAT];
+    e->path = strcmp(column[PATH], ".") ? unescape(column[PATH]) : "";
+    e->old_path = *column[OLD_PATH] ? unescape(column[OLD_PATH]) : NULL;
+    e->has_writer = *column[MEMBER];
+    e->member = strtoll(column[MEMBER], NULL, 10);
+    e->uid = strtoll(column[UID], NULL, 10);
+    e->pid = strtoll(column[PID], NULL, 10);
+    e->command = unescape(column[COMMAND]);
+    e->cause = column[CAUSE];
+    return true;
+}
+
+static bool concerns(const struct event *e, const char *path)
+{
+    return place_is_within(e->path, path) ||
+           (e->old_path && (place_is_within(e->old_path, path) ||
+                            place_is_within(path, e->old_path) || place_is_within(path, e->path)));
+}
+
+/* Returns the revision of the line "end"; -1: the text is not understood. */
+static int64_t take_lines(char *text, const char *path, struct events *out)
+{
+    for (char *line; (line = strsep(&text, "\n"));) {
+        struct event e;
+        bool understood;
+
+        if (!strncmp(line, "end\t", 4))
+            return strtoll(line + 4, NULL, 10);
+        understood = parse(line, &e);
+        if (understood && concerns(&e, path)) {
+            client_memory(ARRAY_RESERVE(out->list, out->cap, out->n + 1) ? NULL : out);
+            out->list[out->n++] = e;
+        } else {
+            free(e.line);
+        }
+        if (!understood)
+            break;
+    }
+    return -1;
+}
+
+/* A name `.events` cannot be a part of the path in log/. So the directory above it is asked for,
+ * and take_lines leaves out what is too much. */
+static int askable_length(const char *path)
+{
+    for (const char *p = path; *p; p = strchrnul(p + 1, '/'))
+        if (place_is_within(p + (*p == '/'), ".events"))
+            return (int)(p - path);
+    return (int)strlen(path);
+}
+
+static int explain(struct client *c, int64_t after, int error)
+{
+    if (error == ENOENT)
+        return place_too_old(c);
+    if (error == ESTALE)
+        return client_fail(c, "the changes after revision %" PRId64 " have been compacted", after);
+    return client_fail(c, "cannot read %s/log: %s", c->control, client_strerror(error));
+}
+
+int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
+                     struct events *out)
+{
+    struct buf name = {0}, text = {0};
+    int64_t end = -1;
+    int fd, error;
+
+    error = buf_printf(&name, "%s/log/%" PRId64 "..%" PRId64 "/%.*s/.events", c->control, *after,
+                       last, askable_length(path), path);
+    fd = open(client_memory(error ? NULL : name.data), O_RDONLY | O_CLOEXEC);
+    error = fd < 0 ? errno : place_read_all(fd, &text);
+    if (!error) {
+        client_memory(buf_append(&text, "", 1) ? NULL : &text);
+        end = take_lines((char *)text.data, path, out);
+        error = end > *after || end == last ? 0 : EBADMSG;
+    }
+    if (fd >= 0)
+        close(fd);
+    buf_fini(&name);
+    buf_fini(&text);
+    if (error)
+        return explain(c, *after, error);
+    *after = end;
+    return 0;
+}
+
+int events_open_stream(struct client *c, const char *path, int64_t after, int *stream)
+{
+    *stream = open(client_format(c, "%s/since/%" PRId64 "/%.*s/.events", c->control, after,
+                                 askable_length(path), path),
+                   O_RDONLY | O_CLOEXEC);
+    return *stream < 0 ? explain(c, after, errno) : 0;
+}
+
+/* The lines of the stream lack the time and the writer, so they are thrown away. */
+int events_await(struct client *c, int stream, int64_t *rev)
+{
+    char lines[64 << 10];
+    const ssize_t n = read(stream, lines, sizeof lines);
+    const size_t mark = client_mark(c);
+    int status;
+
+    if (n < 0 && errno == ESTALE)
+        return explain(c, *rev, errno);
+    if (n <= 0)
+        return client_fail(c, "cannot follow any more: %s", client_strerror(n ? errno : ENOTCONN));
+    status = place_status(c, "revision", rev);
+    client_release(c, mark);
+    return status;
+}
+
+size_t events_end_of_revision(const struct events *e, size_t first)
+{
+    size_t end = first;
+
+    while (end < e->n && e->list[end].rev == e->list[first].rev)
+        end++;
+    return end;
+}
+
+void events_free(struct events *e)
+{
+    for (size_t i = 0; i < e->n; i++)
+        free(e->list[i].line);
+    free(e->list);
+    *e = (struct events){0};
+}

@@ -1,0 +1,326 @@
+/* `quorumfs log`. .quorum/log is read forwards, and the newest revision is to come first. So the
+ * history is read in windows of revisions, from its end. A window grows while it is quick to read,
+ * and shrinks where the revisions are large. */
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/patch.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/show.h"
+
+enum {
+    FOLLOW_LAST = 10, /* revisions that -f begins with */
+    WINDOW_READS = 3, /* a window that takes more reads is too large */
+    WINDOW_SHRINKS = 8,
+    REMEMBERED = 16, /* names of users, and of hosts */
+};
+
+struct known_name {
+    int64_t id;
+    const char *name; /* NULL: the place is free; "": the id has no name */
+};
+
+struct log {
+    struct client *c;
+    struct patch patch; /* it has the path */
+    int64_t since;      /* only revisions behind it are shown */
+    int64_t left;       /* so many may still be shown */
+    int64_t oldest;     /* of the revisions that were found; 0: none */
+    bool counts;        /* revisions are only counted */
+    struct known_name users[REMEMBERED], hosts[REMEMBERED];
+};
+
+/* ---- One revision ---- */
+
+static const char *user_of(struct log *l, int64_t uid)
+{
+    struct known_name *k = &l->users[(uint64_t)uid % REMEMBERED];
+
+    if (!k->name || k->id != uid) {
+        const struct passwd *user = getpwuid((uid_t)uid);
+
+        *k = (struct known_name){uid, user ? client_format(l->c, "%s", user->pw_name) : ""};
+    }
+    return k->name;
+}
+
+static const char *host_of(struct log *l, int64_t member)
+{
+    struct known_name *k = &l->hosts[(uint64_t)member % REMEMBERED];
+
+    if (!k->name || k->id != member) {
+        const char *host = place_read(l->c, l->c->control,
+                                      client_format(l->c, "members/%" PRId64 "/host", member));
+
+        *k = (struct known_name){member, host ? host : ""};
+    }
+    return k->name;
+}
+
+static void print_writer(struct log *l, const struct event *e)
+{
+    if (*user_of(l, e->uid))
+        show_name("", user_of(l, e->uid), "");
+    else
+        printf("uid %" PRId64, e->uid);
+    if (*host_of(l, e->member))
+        printf(" on %s (member %" PRId64 "), ", host_of(l, e->member), e->member);
+    else
+        printf(" on member %" PRId64 ", ", e->member);
+    show_name("", e->command, "");
+    printf("[%" PRId64 "]", e->pid);
+}
+
+static void print_event(struct log *l, const struct event *e)
+{
+    printf("    %-8s ", e->what);
+    if (e->old_path) {
+        show_name("", e->old_path, "");
+        printf(" -> ");
+    }
+    show_name("", *e->path ? e->path : ".", "");
+    if (e->old_path && e->has_writer) {
+        printf(", written by ");
+        print_writer(l, e);
+    }
+    putchar('\n');
+}
+
+/* All events of a revision come from one command. A rename names the writer of an older one. */
+static const struct event *writer_among(const struct event *events, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (events[i].has_writer && !events[i].old_path)
+            return &events[i];
+    return NULL;
+}
+
+static int64_t time_among(const struct event *events, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (events[i].time_ns)
+            return events[i].time_ns;
+    return 0;
+}
+
+static void print_text(struct log *l, const struct event *events, size_t n)
+{
+    const struct event *writer = writer_among(events, n);
+    const int64_t time_ns = time_among(events, n);
+    char time[SHOW_TIME_SIZE];
+
+    printf("revision %" PRId64, events->rev);
+    if (time_ns)
+        printf("  %s", show_time(time_ns, time));
+    if (writer) {
+        printf("  ");
+        print_writer(l, writer);
+    }
+    if (*events->cause) {
+        printf("  (");
+        show_line(events->cause, strlen(events->cause));
+        putchar(')');
+    }
+    putchar('\n');
+    for (size_t i = 0; i < n; i++)
+        print_event(l, &events[i]);
+}
+
+static struct json_object *writer_json(struct log *l, const struct event *e)
+{
+    struct json_object *writer = show_json_object();
+
+    show_json_number(writer, "member", e->member);
+    show_json_text(writer, "host", host_of(l, e->member));
+    show_json_number(writer, "uid", e->uid);
+    show_json_text(writer, "user", user_of(l, e->uid));
+    show_json_number(writer, "pid", e->pid);
+    show_json_text(writer, "command", e->command);
+    return writer;
+}
+
+static void print_json(struct log *l, const struct event *events, size_t n)
+{
+    struct json_object *all = show_json_object(), *changes = show_json_array();
+    const struct event *writer = writer_among(events, n);
+    const int64_t time_ns = time_among(events, n);
+    char time[SHOW_TIME_SIZE];
+
+    show_json_number(all, "revision", events->rev);
+    if (time_ns)
+        show_json_text(all, "time", show_time(time_ns, time));
+    if (writer)
+        show_json_set(all, "writer", writer_json(l, writer));
+    if (*events->cause)
+        show_json_text(all, "cause", events->cause);
+    for (const struct event *e = events; e < events + n; e++) {
+        struct json_object *one = show_json_object();
+
+        show_json_text(one, "event", e->what);
+        show_json_text(one, "path", *e->path ? e->path : ".");
+        if (e->old_path)
+            show_json_text(one, "old_path", e->old_path);
+        if (e->old_path && e->has_writer)
+            show_json_set(one, "written_by", writer_json(l, e));
+        show_json_append(changes, one);
+    }
+    show_json_set(all, "events", changes);
+    show_json(all);
+}
+
+/* The first revision after a restore names the last one before it. */
+static int64_t revision_before(const struct event *e)
+{
+    static const char restored[] = "restored ";
+
+    return strncmp(e->cause, restored, strlen(restored))
+               ? e->rev - 1
+               : strtoll(e->cause + strlen(restored), NULL, 10);
+}
+
+static int print_revision(struct log *l, const struct event *events, size_t n)
+{
+    size_t mark;
+    int status;
+
+    if (l->c->option[CLIENT_JSON])
+        print_json(l, events, n);
+    else
+        print_text(l, events, n);
+    if (ferror(stdout))
+        return OPTS_EXIT_FAILED;
+    if (!l->c->option[CLIENT_PATCH])
+        return 0;
+    for (size_t i = 0; i < n; i++)
+        patch_touch(&l->patch, &events[i]);
+    mark = client_mark(l->c);
+    status = patch_print(&l->patch, revision_before(events), events->rev);
+    client_release(l->c, mark);
+    patch_clear(&l->patch);
+    putchar('\n');
+    return status;
+}
+
+/* ---- Backwards ---- */
+
+static int print_backwards(struct log *l, const struct events *events)
+{
+    int status = 0;
+
+    for (size_t end = events->n, first; !status && end > 0 && l->left > 0; end = first) {
+        for (first = end - 1; first > 0 && events->list[first - 1].rev == events->list[first].rev;)
+            first--;
+        l->left--;
+        l->oldest = events->list[first].rev;
+        status = l->counts ? 0 : print_revision(l, &events->list[first], end - first);
+    }
+    fflush(stdout);
+    return status;
+}
+
+static int go_back(struct log *l, int64_t last)
+{
+    int64_t window = 1;
+    int status = 0;
+
+    while (!status && last > l->since && l->left > 0) {
+        const int64_t first = last - window > l->since ? last - window : l->since;
+        struct events events = {0};
+        int64_t at = first;
+        int reads = 0;
+
+        for (; !status && at < last && reads < WINDOW_READS; reads++)
+            status = events_read_some(l->c, l->patch.path, &at, last, &events);
+        if (!status && at == last) {
+            status = print_backwards(l, &events);
+            window = (last - first) * (reads == 1 ? 2 : 1);
+            last = first;
+        } else {
+            window = (last - first) / WINDOW_SHRINKS + 1;
+        }
+        events_free(&events);
+    }
+    return status;
+}
+
+/* ---- Forwards ---- */
+
+static int go_on(struct log *l, int64_t *at, int64_t last)
+{
+    int status = 0;
+
+    while (!status && *at < last) {
+        struct events events = {0};
+
+        status = events_read_some(l->c, l->patch.path, at, last, &events);
+        for (size_t first = 0, end; !status && first < events.n; first = end) {
+            end = events_end_of_revision(&events, first);
+            status = print_revision(l, &events.list[first], end - first);
+        }
+        events_free(&events);
+    }
+    return status ? status : fflush(stdout) ? OPTS_EXIT_FAILED : 0;
+}
+
+static int follow(struct log *l, int64_t head)
+{
+    struct client *c = l->c;
+    int64_t at;
+    int stream = -1, status;
+
+    l->counts = true;
+    status = l->left == INT64_MAX ? 0 : go_back(l, head);
+    at = l->left == 0 ? l->oldest - 1 : l->since;
+    if (!status)
+        status = events_open_stream(c, l->patch.path, head, &stream);
+    while (!status && !(status = go_on(l, &at, head)))
+        status = events_await(c, stream, &head);
+    if (stream >= 0)
+        close(stream);
+    return status;
+}
+
+static int prepare(struct log *l, int64_t *head, int64_t *compacted)
+{
+    struct client *c = l->c;
+    int status = client_number(c, CLIENT_LAST, INT32_MAX, &l->left);
+
+    if (!status && c->option[CLIENT_PATCH] && c->option[CLIENT_JSON])
+        status = client_usage(c, "-p and --json exclude each other");
+    if (!status)
+        status = c->words[0] ? place_find_path(c, c->words[0], false, &l->patch.path)
+                             : place_find_mount(c, NULL);
+    if (!status && c->option[CLIENT_SINCE])
+        status = revision_find(c, c->option[CLIENT_SINCE], true, &l->since);
+    if (!status)
+        status = revision_head(c, head);
+    if (!status)
+        status = place_status(c, "compacted", compacted);
+    if (!c->option[CLIENT_SINCE])
+        l->since = *compacted;
+    if (c->option[CLIENT_FOLLOW] && !c->option[CLIENT_SINCE] && !c->option[CLIENT_LAST])
+        l->left = FOLLOW_LAST;
+    return status;
+}
+
+int client_log(struct client *c)
+{
+    struct log l = {.c = c, .patch = {.c = c, .path = ""}, .left = INT64_MAX};
+    int64_t head = 0, compacted = 0;
+    int status = prepare(&l, &head, &compacted);
+
+    if (status)
+        return status;
+    if (c->option[CLIENT_FOLLOW])
+        return follow(&l, head);
+    status = go_back(&l, head);
+    if (!status && !l.oldest)
+        status = revision_knows_path(c, l.patch.path, head);
+    if (!status && compacted > 1 && l.left > 0 && !c->option[CLIENT_SINCE])
+        client_warn("the history up to revision %" PRId64 " has been compacted", compacted);
+    return status ? status : l.patch.unread ? OPTS_EXIT_FAILED : 0;
+}

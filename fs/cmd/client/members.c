@@ -1,0 +1,180 @@
+/* The list of members, and `quorumfs remove`. */
+#include "fs/cmd/client/members.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/place.h"
+
+/* False: it has been removed meanwhile. A member of an older release has no host and release. */
+static bool read_member(struct client *c, const char *name, struct listed_member *m)
+{
+    const char *dir = client_format(c, "%s/members/%s", c->control, name);
+    const char *host = place_read(c, dir, "host"), *release = place_read(c, dir, "release");
+
+    *m = (struct listed_member){.id = strtoll(name, NULL, 10),
+                                .address = place_read(c, dir, "address"),
+                                .role = place_read(c, dir, "role"),
+                                .state = place_read(c, dir, "state"),
+                                .lag = place_read(c, dir, "lag"),
+                                .host = host ? host : "",
+                                .release = release ? release : ""};
+    return m->address && m->role && m->state && m->lag;
+}
+
+int members_list(struct client *c, struct listed_members *out)
+{
+    struct dirent **names;
+    const int n = scandir(client_format(c, "%s/members", c->control), &names, NULL, versionsort);
+
+    *out = (struct listed_members){0};
+    if (n < 0)
+        return errno;
+    out->list = client_keep(c, calloc((size_t)n + 1, sizeof *out->list));
+    for (int i = 0; i < n; i++) {
+        if (*names[i]->d_name != '.' && read_member(c, names[i]->d_name, &out->list[out->n]))
+            out->n++;
+        free(names[i]);
+    }
+    free(names);
+    return 0;
+}
+
+bool members_is_reached(const struct listed_member *m)
+{
+    return strcmp(m->state, "unreachable") != 0;
+}
+
+/* ---- quorumfs remove ---- */
+
+/* Whether `text` is `word`, or begins with it and one of the characters in `ends`. */
+static bool begins_with(const char *text, const char *word, const char *ends)
+{
+    return *word && !strncasecmp(text, word, strlen(word)) && strchr(ends, text[strlen(word)]);
+}
+
+/* A number is an id and nothing else: "10" must not mean 10.0.0.7. */
+static bool is_named(struct client *c, const struct listed_member *m, const char *word)
+{
+    const bool numeric = !word[strspn(word, "0123456789.")];
+
+    if (!word[strspn(word, "0123456789")])
+        return m->id == strtoll(word, NULL, 10);
+    return begins_with(m->host, word, ".") || begins_with(m->address, word, numeric ? ":" : ":.") ||
+           begins_with(m->address, client_format(c, "[%s]", word), ":");
+}
+
+static const char *describe(struct client *c, const struct listed_member *m)
+{
+    return client_format(c, "member %" PRId64 " (%s%s%s)", m->id, m->host, *m->host ? ", " : "",
+                         *m->address ? m->address : "no network");
+}
+
+static int find_member(struct client *c, const struct listed_members *all,
+                       const struct listed_member **out)
+{
+    const char *word = c->words[0];
+
+    *out = NULL;
+    for (const struct listed_member *m = all->list; m < all->list + all->n; m++) {
+        if (!is_named(c, m, word))
+            continue;
+        if (*out)
+            return client_fail(c,
+                               "\"%s\" may be member %" PRId64 " or %" PRId64 ": give its number",
+                               word, (*out)->id, m->id);
+        *out = m;
+    }
+    return *out ? 0 : client_fail(c, "there is no member \"%s\": quorumfs status lists them", word);
+}
+
+static bool is_voter(const struct listed_member *m)
+{
+    return !strcmp(m->role, "voter");
+}
+
+/* The cluster decides. This says beforehand what it would refuse, and why. */
+static int check_majority(struct client *c, const struct listed_members *all,
+                          const struct listed_member *going, size_t *left)
+{
+    const struct listed_member *silent = NULL;
+    size_t answer = 0;
+
+    *left = 0;
+    for (const struct listed_member *m = all->list; m < all->list + all->n; m++) {
+        if (m == going || !is_voter(m))
+            continue;
+        ++*left;
+        answer += members_is_reached(m);
+        silent = members_is_reached(m) ? silent : m;
+    }
+    if (*left == 0)
+        return client_fail(c, "%s is the last voter, so it cannot be removed", describe(c, going));
+    if (silent &&
+        (answer + (is_voter(going) && members_is_reached(going))) * 2 <= *left + is_voter(going))
+        return client_fail(c, "%s cannot be removed: %s", describe(c, going),
+                           client_strerror(ETIMEDOUT));
+    if (silent && is_voter(going) && members_is_reached(going))
+        return client_fail(c,
+                           "removing %s would put the majority at risk: %s does not answer; "
+                           "start or remove that one first",
+                           describe(c, going), describe(c, silent));
+    return 0;
+}
+
+static int remove_member(struct client *c, const struct listed_member *m)
+{
+    const char *name = describe(c, m);
+    int64_t self = 0;
+
+    if (place_status(c, "member", &self))
+        return OPTS_EXIT_FAILED;
+    if (rmdir(client_format(c, "%s/members/%" PRId64, c->control, m->id)) == 0)
+        return 0;
+    /* A member stops when it hears that it was removed, often before it has answered. */
+    if (m->id == self &&
+        (errno == ENOTCONN || errno == ECONNABORTED || errno == ESHUTDOWN || errno == EIO))
+        return 0;
+    switch (errno) {
+    case EACCES:
+        return client_fail(c, "cannot remove %s: only root, or the user who has mounted, may",
+                           name);
+    case EBUSY:
+        return client_fail(c,
+                           "cannot remove %s: the others would have no healthy majority, or "
+                           "another change is under way (see quorumfs status)",
+                           name);
+    case ETIMEDOUT:
+        return client_fail(c, "%s may still be removed: there was no answer in time", name);
+    default:
+        return client_fail(c, "cannot remove %s: %s", name, client_strerror(errno));
+    }
+}
+
+int client_remove(struct client *c)
+{
+    const bool dry = c->option[CLIENT_DRY_RUN];
+    const struct listed_member *m = NULL;
+    struct listed_members all = {0};
+    size_t left = 0;
+    int status = place_find_mount(c, NULL), error;
+
+    if (!status && (error = members_list(c, &all)))
+        status = client_fail(c, "cannot read %s/members: %s", c->control, client_strerror(error));
+    if (!status)
+        status = find_member(c, &all, &m);
+    if (!status)
+        status = check_majority(c, &all, m, &left);
+    if (!status && !dry)
+        status = remove_member(c, m);
+    if (status)
+        return status;
+    printf("%s %s; %zu voter%s left%s\n", dry ? "would remove" : "removed", describe(c, m), left,
+           left == 1 ? " is" : "s are", left == 2 ? ", and neither may fail: add a third" : "");
+    return 0;
+}

@@ -1,0 +1,316 @@
+#include "fs/cmd/client/place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/mounts.h"
+
+/* ---- Paths as text ---- */
+
+bool place_is_within(const char *path, const char *top)
+{
+    const size_t len = strlen(top);
+
+    return len == 0 || (!strncmp(path, top, len) && (!path[len] || path[len] == '/'));
+}
+
+char *place_join(const char *dir, const char *name)
+{
+    char *path;
+
+    return client_memory(asprintf(&path, "%s%s%s", dir, *dir && *name ? "/" : "", name) < 0 ? NULL
+                                                                                            : path);
+}
+
+/* Takes ".", ".." and needless slashes out of an absolute path, in place. */
+static char *normalize(char *path)
+{
+    char *to = path;
+
+    for (const char *from = path + strspn(path, "/"); *from; from += strspn(from, "/")) {
+        const size_t len = strcspn(from, "/");
+
+        if (len == 2 && !strncmp(from, "..", 2)) {
+            while (to > path && *--to != '/')
+                ;
+        } else if (len != 1 || *from != '.') {
+            *to++ = '/';
+            to = (char *)memmove(to, from, len) + len;
+        }
+        from += len;
+    }
+    if (to == path)
+        *to++ = '/';
+    *to = 0;
+    return path;
+}
+
+/* NULL: errno says why the working directory has no path. */
+static char *from_root(struct client *c, const char *path)
+{
+    char *here = *path == '/' ? strdup("") : getcwd(NULL, 0);
+
+    return here ? client_format(c, "%s/%s", (char *)client_keep(c, here), path) : NULL;
+}
+
+const char *place_absolute(struct client *c, const char *path)
+{
+    char *all = from_root(c, path);
+
+    return all ? normalize(all) : NULL;
+}
+
+const char *place_resolve(struct client *c, const char *path, bool follow)
+{
+    const char *all = from_root(c, path);
+    const char *rest = !all ? NULL : follow ? all + strlen(all) : strrchr(all, '/');
+
+    while (rest) {
+        char *real = realpath(client_format(c, "/%.*s", (int)(rest - all), all), NULL);
+
+        if (real)
+            return normalize(client_format(c, "%s/%s", (char *)client_keep(c, real), rest));
+        if (errno != ENOENT && errno != ENOTDIR)
+            break;
+        rest = memrchr(all, '/', (size_t)(rest - all));
+    }
+    return NULL;
+}
+
+/* ---- Mounts ---- */
+
+struct search {
+    struct client *c;
+    const char *path;
+    struct mount_line found; /* its strings are the client's; point NULL: nothing yet */
+    int n_trees;
+};
+
+static void keep(struct search *s, const struct mount_line *m)
+{
+    s->found = *m;
+    s->found.point = client_format(s->c, "%s", m->point);
+    s->found.root = client_format(s->c, "%s", m->root);
+}
+
+static bool is_whole_tree(const struct mount_line *m)
+{
+    return !strcmp(m->type, MOUNTS_OUR_TYPE) && !strcmp(m->root, "/");
+}
+
+static bool note_innermost(void *data, const struct mount_line *m)
+{
+    struct search *s = data;
+
+    if (place_is_within(s->path, strcmp(m->point, "/") ? m->point : "") &&
+        (!s->found.point || strlen(m->point) >= strlen(s->found.point)))
+        keep(s, m);
+    return false;
+}
+
+static bool note_same_tree(void *data, const struct mount_line *m)
+{
+    struct search *s = data;
+
+    if (!is_whole_tree(m) || m->major != s->found.major || m->minor != s->found.minor)
+        return false;
+    keep(s, m);
+    return true;
+}
+
+/* A tree that is bound to several places counts once. */
+static bool count_trees(void *data, const struct mount_line *m)
+{
+    struct search *s = data;
+
+    if (!is_whole_tree(m) || (s->n_trees > 0 && m->minor == s->found.minor))
+        return false;
+    keep(s, m);
+    return ++s->n_trees > 1;
+}
+
+/* As place_mount_of. `inside` gets the path from the root of the tree. The path may lead through a
+ * bind mount of a part of the tree. */
+static const char *locate(struct client *c, const char *absolute, const char **inside)
+{
+    struct search s = {.c = c, .path = absolute};
+
+    if (mounts_each(note_innermost, &s) || !s.found.point ||
+        strcmp(s.found.type, MOUNTS_OUR_TYPE) != 0)
+        return NULL;
+    *inside = normalize(client_format(c, "%s/%s", s.found.root, absolute + strlen(s.found.point)));
+    ++*inside;
+    if (!is_whole_tree(&s.found))
+        (void)mounts_each(note_same_tree, &s);
+    return is_whole_tree(&s.found) ? s.found.point : NULL;
+}
+
+const char *place_mount_of(struct client *c, const char *absolute)
+{
+    const char *inside;
+
+    return locate(c, absolute, &inside);
+}
+
+static int settle(struct client *c, const char *mount, const char *typed)
+{
+    if (!mount)
+        return client_fail(c, "\"%s\" is not on a quorumfs mount", typed);
+    c->mount = mount;
+    c->control = client_format(c, "%s/.quorum", mount);
+    return 0;
+}
+
+static int find_default(struct client *c)
+{
+    const char *here = place_absolute(c, ".");
+    const char *mount = here ? place_mount_of(c, here) : NULL;
+    struct search s = {.c = c};
+
+    if (mount)
+        return settle(c, mount, ".");
+    if (mounts_each(count_trees, &s))
+        return client_fail(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
+    if (s.n_trees == 0)
+        return client_fail(c, "no quorumfs is mounted on this machine");
+    if (s.n_trees > 1)
+        return client_usage(c, "more than one quorumfs is mounted: name one%s",
+                            c->command->options & 1U << CLIENT_MOUNT ? " with --mount MOUNTPOINT"
+                                                                     : " as MOUNTPOINT");
+    return settle(c, s.found.point, "");
+}
+
+int place_find_mount(struct client *c, const char *path)
+{
+    const char *absolute, *mount;
+
+    path = path ? path : c->option[CLIENT_MOUNT];
+    if (!path)
+        return find_default(c);
+    if (!*path)
+        return client_usage(c, "the mount point is an empty word");
+    absolute = place_absolute(c, path);
+    mount = absolute ? place_mount_of(c, absolute) : NULL;
+    if (mount && !strcmp(mount, absolute))
+        return settle(c, mount, path);
+    absolute = place_resolve(c, path, true);
+    if (!absolute || access(absolute, F_OK))
+        return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(errno));
+    return settle(c, place_mount_of(c, absolute), path);
+}
+
+/* Whether a path says where it begins: with "/", "." or "..". */
+static bool is_anchored(const char *path)
+{
+    const size_t dots = strspn(path, ".");
+
+    return dots <= 2 && (path[dots] == '/' || !path[dots]);
+}
+
+/* Whether two mount points show the same tree. */
+static bool is_same_tree(struct client *c, const char *a, const char *b)
+{
+    struct search one = {.c = c, .path = a}, other = {.c = c, .path = b};
+
+    return !mounts_each(note_innermost, &one) && !mounts_each(note_innermost, &other) &&
+           one.found.minor == other.found.minor;
+}
+
+int place_find_path(struct client *c, const char *path, bool follow, const char **out)
+{
+    const char *absolute, *mount;
+    int status = c->option[CLIENT_MOUNT] ? place_find_mount(c, NULL) : 0;
+
+    if (status)
+        return status;
+    if (!*path) /* an unset variable must not mean the whole tree */
+        return client_usage(c, "the path is an empty word");
+    absolute = place_resolve(c, path, follow);
+    mount = absolute ? locate(c, absolute, out) : NULL;
+    if (mount && c->mount && !is_same_tree(c, mount, c->mount))
+        mount = NULL;
+    if (!mount && !is_anchored(path)) {
+        status = c->mount ? 0 : find_default(c);
+        if (status)
+            return status;
+        absolute = place_resolve(c, client_format(c, "%s/%s", c->mount, path), follow);
+        mount = absolute ? locate(c, absolute, out) : NULL;
+    }
+    if (!absolute)
+        return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(errno));
+    if (!mount && c->option[CLIENT_MOUNT])
+        return client_fail(c, "\"%s\" is not in the tree at %s", path, c->mount);
+    if (mount && place_is_within(*out, ".quorum"))
+        return client_fail(c, "\"%s\" is in .quorum, which is no part of the tree", path);
+    return settle(c, mount, path);
+}
+
+/* ---- Control files ---- */
+
+int place_read_all(int fd, struct buf *out)
+{
+    for (;;) {
+        ssize_t n;
+
+        client_memory(buf_reserve(out, 64 << 10) ? NULL : out);
+        n = read(fd, out->data + out->len, out->cap - out->len - 1);
+        if (n == 0 || (n < 0 && errno != EINTR))
+            return n ? errno : 0;
+        out->len += n > 0 ? (size_t)n : 0;
+    }
+}
+
+const char *place_read(struct client *c, const char *dir, const char *name)
+{
+    const int fd = open(client_format(c, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC);
+    struct buf text = {0};
+    const char *kept = NULL;
+    int error = fd < 0 ? errno : place_read_all(fd, &text);
+
+    if (text.len > 0 && text.data[text.len - 1] == '\n')
+        text.len--;
+    if (!error)
+        kept = client_format(c, "%s", buf_cstr(&text));
+    buf_fini(&text);
+    if (fd >= 0)
+        close(fd);
+    errno = error;
+    return kept;
+}
+
+int place_write(struct client *c, const char *dir, const char *name, const char *line)
+{
+    const char *text = client_format(c, "%s\n", line);
+    const int fd = open(client_format(c, "%s/%s", dir, name), O_WRONLY | O_CLOEXEC);
+    const int error = fd < 0 || write(fd, text, strlen(text)) < 0 ? errno : 0;
+
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+int place_too_old(struct client *c)
+{
+    return client_fail(c,
+                       "the member at %s runs an older release, which cannot do %s: "
+                       "unmount it and mount it again",
+                       c->mount, c->command->name);
+}
+
+int place_status(struct client *c, const char *field, int64_t *out)
+{
+    const char *lines = place_read(c, c->control, "status"), *key, *line;
+
+    if (!lines)
+        return client_fail(c, "cannot read %s/status: %s", c->control, client_strerror(errno));
+    key = client_format(c, "\n%s: ", field);
+    line = strstr(lines, key);
+    if (!line)
+        return place_too_old(c);
+    *out = strtoll(line + strlen(key), NULL, 10);
+    return 0;
+}

@@ -1,0 +1,44 @@
+/* Finds the mount that a command is about, and reads and writes its control files.
+ *
+ * The mount is that of a path that was given, else that of --mount, else that of the working
+ * directory, else the only one. All functions that take the client return 0 or an exit status,
+ * unless they say otherwise. */
+#ifndef QFS_FS_PLACE_H
+#define QFS_FS_PLACE_H
+
+#include <stddef.h>
+
+#include "fs/cmd/client/client.h"
+
+/* Sets c->mount and c->control. `path` is in the mount, or NULL. A mount point is found without
+ * asking its member, which may have died. */
+int place_find_mount(struct client *c, const char *path);
+
+/* The same for a path that need not exist. `out` gets it from the root of the tree, as "a/b"; the
+ * root is "". `follow`: if it ends in a symbolic link, the target is meant. */
+int place_find_path(struct client *c, const char *path, bool follow, const char **out);
+
+/* The root of the tree in which an absolute path lies, by its text alone. NULL: there is none. */
+const char *place_mount_of(struct client *c, const char *absolute);
+/* The absolute path without symbolic links, as far as it exists. NULL: errno says why not. */
+const char *place_resolve(struct client *c, const char *path, bool follow);
+/* The absolute path, by its text alone. NULL: errno says why not. */
+const char *place_absolute(struct client *c, const char *path);
+
+/* Whether a path of the tree is `top` or below it. */
+bool place_is_within(const char *path, const char *top);
+/* "a/b" of "a" and "b". Either may be "". The caller frees it. */
+char *place_join(const char *dir, const char *name);
+
+/* Appends all that can be read from a descriptor. 0 or an errno. */
+int place_read_all(int fd, struct buf *out);
+/* The text of a file, without its last newline. NULL: errno says why not. */
+const char *place_read(struct client *c, const char *dir, const char *name);
+/* Writes a line to a control file. 0 or an errno. */
+int place_write(struct client *c, const char *dir, const char *name, const char *line);
+/* A number of .quorum/status. */
+int place_status(struct client *c, const char *field, int64_t *out);
+/* Says that the member lacks what this command needs. */
+int place_too_old(struct client *c);
+
+#endif

@@ -1,0 +1,393 @@
+/* `quorumfs publish` and `quorumfs rollback`. Both make a path of the tree a copy of a source,
+ * which is a directory of this machine or an old revision:
+ *
+ *   1. A transaction begins. The source is compared with its view, so the commit fails if somebody
+ *      else changes the path meanwhile.
+ *   2. The differences are staged and committed.
+ *   3. The log of that revision says which files have really changed.
+ *
+ * publish compares only names in the first step. It sends all files, which is quicker than to read
+ * the old ones. With -n there is no transaction, and the newest revision is the old side. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/events.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/show.h"
+#include "fs/cmd/client/txn.h"
+
+struct copy {
+    struct client *c;
+    const char *path; /* in the tree */
+    struct side source;
+    int64_t source_rev; /* of a rollback; else 0 */
+    struct comparison k;
+    struct progress progress;
+    struct client_txn txn;
+    bool existed; /* the path, before */
+    int64_t rev;  /* of the commit; if nothing was committed, the newest one */
+};
+
+/* ---- Comparing ---- */
+
+/* A file in the place of a directory would remove all that is in it. cp(1) would copy it into the
+ * directory, so that is not what the user means. */
+static int check_types(struct copy *p, const struct stat *dest)
+{
+    struct side_entry e;
+    struct stat source;
+    int error = side_stat(&p->source, p->path, &e, &source);
+
+    if (error == ENOENT && p->source_rev)
+        return client_fail(p->c, "\"%s\" did not exist at %" PRId64 "%s", p->path, p->source_rev,
+                           dest ? ": rm removes it" : ": quorumfs log shows when it did");
+    if (error)
+        return compare_unreadable(&p->k, &p->source, p->path, error);
+    if (p->source_rev || !dest || S_ISDIR(source.st_mode) == S_ISDIR(dest->st_mode))
+        return 0;
+    return client_fail(p->c,
+                       S_ISDIR(dest->st_mode)
+                           ? "\"%s\" is a file and \"%s\" is a directory: name the file in DEST"
+                           : "\"%s\" is a directory and \"%s\" is not: remove that first",
+                       p->c->words[0], p->c->words[1]);
+}
+
+/* Adds the directories above the path that are missing. */
+static int add_parents(struct copy *p)
+{
+    for (const char *slash = strchr(p->path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        const char *dir = client_format(p->c, "%.*s", (int)(slash - p->path), p->path);
+        struct side_entry e;
+        struct stat st;
+        int error = side_stat(p->k.old, dir, &e, &st);
+
+        if (error == ENOENT)
+            changes_add(&p->k.changes, dir, CHANGE_ADDED, S_IFDIR);
+        else if (error)
+            return compare_unreadable(&p->k, p->k.old, dir, error);
+        else if (!S_ISDIR(st.st_mode))
+            return client_fail(p->c, "\"%s\" is not a directory", dir);
+    }
+    return 0;
+}
+
+/* Leaves out the changes for which `keeps` is false. */
+static void sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
+                 const void *data)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < changes->n; i++)
+        if (keeps(&changes->list[i], data))
+            changes->list[kept++] = changes->list[i];
+        else
+            free(changes->list[i].path);
+    changes->n = kept;
+}
+
+static bool is_below_root(const struct change *x, const void *data)
+{
+    (void)data;
+    return *x->path;
+}
+
+static int find_changes(struct copy *p, struct side *dest)
+{
+    struct side_entry e;
+    struct stat st;
+    int status;
+
+    p->k.old = dest;
+    p->existed = side_stat(dest, p->path, &e, &st) == 0;
+    status = check_types(p, p->existed ? &st : NULL);
+    if (!status)
+        status = add_parents(p);
+    if (status)
+        return status;
+    p->progress = (struct progress){.doing = "comparing", .unit = "files"};
+    progress_begin(&p->progress);
+    status = compare(&p->k, p->path, true);
+    progress_end(&p->progress);
+    sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
+    return status;
+}
+
+/* ---- What an archive cannot do ---- */
+
+/* The source of publish does not have the directories above DEST, so they are made as by mkdir. */
+static int make_parents(struct copy *p, size_t *n)
+{
+    for (*n = 0; !p->source_rev && *n < p->k.changes.n; ++*n) {
+        const char *dir = p->k.changes.list[*n].path;
+        struct side_entry e;
+        int error;
+
+        if (place_is_within(dir, p->path))
+            break;
+        error = side_find(&p->txn.tree, dir, &e);
+        if (error || mkdirat(e.dir, e.name, 0777))
+            return client_txn_fail(&p->txn, "make", dir, error ? error : errno);
+    }
+    return 0;
+}
+
+/* 0 or an errno. */
+static int remove_later_xattrs(struct copy *p, const struct change *x)
+{
+    struct side_entry then, now;
+    struct side_xattr has, had;
+    int error = side_find(&p->source, x->path, &then), fd = -1;
+
+    if (!error)
+        error = side_find(&p->txn.tree, x->path, &now);
+    if (!error)
+        error = side_xattrs(&now, x->type, &p->k.old_bytes);
+    if (!error && p->k.old_bytes.len > 0)
+        error = side_xattrs(&then, x->type, &p->k.new_bytes);
+    for (size_t at = 0; !error && side_next_xattr(&p->k.old_bytes, &at, &has);) {
+        if (side_find_xattr(&p->k.new_bytes, has.name, &had))
+            continue;
+        fd = fd < 0 ? side_open(&now) : fd;
+        error = fd < 0 || fremovexattr(fd, has.name) ? errno : 0;
+    }
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+/* As with an archive, the time of another user's file stays. A directory always gets its time: else
+ * the commit would set it. 0 or an errno. */
+static int restore_time(struct copy *p, const char *path)
+{
+    struct side_entry e;
+    struct stat then, now;
+    int error = side_stat(&p->source, path, &e, &then);
+
+    if (!error)
+        error = side_stat(&p->txn.tree, path, &e, &now);
+    if (error)
+        return error == ENOENT ? 0 : error;
+    if (!S_ISDIR(now.st_mode) && now.st_mtim.tv_sec == then.st_mtim.tv_sec &&
+        now.st_mtim.tv_nsec == then.st_mtim.tv_nsec)
+        return 0;
+    if (!utimensat(e.dir, e.name, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, then.st_mtim},
+                   AT_SYMLINK_NOFOLLOW))
+        return 0;
+    return errno == EPERM ? 0 : errno;
+}
+
+/* An archive removes no attribute, and sets no time of what it leaves alone. `timed` is the
+ * directory whose time was set last. */
+static int finish_rollback(struct copy *p)
+{
+    const char *timed = "", *added = NULL;
+
+    for (size_t i = 0; i < p->k.changes.n; i++) {
+        const struct change *x = &p->k.changes.list[i];
+        const char *slash = strrchr(x->path, '/');
+        const int len = slash ? (int)(slash - x->path) : 0;
+        int error = 0;
+
+        if (added && place_is_within(x->path, added))
+            continue;
+        if (x->kind == CHANGE_CHANGED && !(error = remove_later_xattrs(p, x)))
+            error = restore_time(p, x->path);
+        if (x->kind != CHANGE_CHANGED && len > 0 && (size_t)len >= strlen(p->path) &&
+            (strncmp(timed, x->path, (size_t)len) != 0 || timed[len])) {
+            timed = client_format(p->c, "%.*s", len, x->path);
+            error = restore_time(p, timed);
+        }
+        if (error)
+            return client_txn_fail(&p->txn, "put back", x->path, error);
+        added = x->kind == CHANGE_ADDED ? x->path : NULL;
+    }
+    return 0;
+}
+
+/* ---- Committing ---- */
+
+static int by_path(const void *a, const void *b)
+{
+    return strcmp(((const struct event *)a)->path, ((const struct event *)b)->path);
+}
+
+static bool has_happened(const struct change *x, const void *data)
+{
+    const struct events *events = data;
+    const struct event key = {.path = x->path};
+
+    return x->kind != CHANGE_CHANGED ||
+           (events->n > 0 && bsearch(&key, events->list, events->n, sizeof key, by_path));
+}
+
+/* The commit is made, so the command does not fail here. */
+static void keep_what_happened(struct copy *p)
+{
+    struct events events = {0};
+    int64_t after = p->rev - 1;
+    bool unsure = false;
+
+    for (size_t i = 0; i < p->k.changes.n; i++)
+        unsure = unsure || p->k.changes.list[i].kind == CHANGE_CHANGED;
+    if (unsure && p->rev > p->txn.seen &&
+        events_read_some(p->c, p->path, &after, p->rev, &events)) {
+        client_warn("files that are listed as changed may be the same: %s", buf_cstr(p->c->why));
+        buf_clear(p->c->why);
+    } else {
+        if (events.n > 0)
+            qsort(events.list, events.n, sizeof *events.list, by_path);
+        sift(&p->k.changes, has_happened, &events);
+    }
+    events_free(&events);
+}
+
+static int stage_and_commit(struct copy *p)
+{
+    struct comparison rest = p->k;
+    size_t parents = 0;
+    int status = make_parents(p, &parents);
+
+    rest.changes.list += parents;
+    rest.changes.n -= parents;
+    p->progress =
+        (struct progress){.doing = "sending", .unit = "files", .total = (int64_t)rest.changes.n};
+    progress_begin(&p->progress);
+    if (!status)
+        status = client_txn_stage(&p->txn, &rest);
+    if (!status && p->source_rev)
+        status = finish_rollback(p);
+    if (!status)
+        status = client_txn_commit(&p->txn, &p->rev);
+    progress_end(&p->progress);
+    if (!status)
+        keep_what_happened(p);
+    return status;
+}
+
+static int copy_really(struct copy *p)
+{
+    int status = client_txn_begin(p->c, &p->txn);
+
+    p->k.names_only = !p->source_rev;
+    p->rev = p->txn.seen;
+    if (!status)
+        status = find_changes(p, &p->txn.tree);
+    if (!status && p->k.changes.n > 0)
+        status = stage_and_commit(p);
+    client_txn_end(&p->txn);
+    return status;
+}
+
+static int copy_dry(struct copy *p)
+{
+    struct side newest = {.root = -1, .top = ""};
+    int status = revision_head(p->c, &p->rev);
+
+    if (!status)
+        status = revision_open(p->c, p->rev, &newest.root);
+    if (!status)
+        status = find_changes(p, &newest);
+    side_close(&newest);
+    p->k.old = NULL;
+    return status;
+}
+
+/* ---- The report ---- */
+
+static void report_json(const struct copy *p, bool commits)
+{
+    struct json_object *all = show_json_object();
+
+    show_json_number(all, "revision", p->rev);
+    if (p->source_rev)
+        show_json_number(all, "from_revision", p->source_rev);
+    show_json_number(all, "previous_revision", commits ? p->rev - 1 : p->rev);
+    show_json_set(all, "changes", changes_json(&p->k.changes));
+    show_json(all);
+}
+
+static void report(const struct copy *p)
+{
+    const bool dry = p->c->option[CLIENT_DRY_RUN], commits = !dry && p->k.changes.n > 0;
+    size_t n[CHANGE_KINDS] = {0};
+
+    if (p->c->option[CLIENT_JSON]) {
+        report_json(p, commits);
+        return;
+    }
+    changes_print(&p->k.changes);
+    for (size_t i = 0; i < p->k.changes.n; i++)
+        n[p->k.changes.list[i].kind]++;
+    if (p->k.changes.n == 0)
+        printf("nothing differs at revision %" PRId64 "\n", p->rev);
+    else if (dry)
+        printf("dry run: %zu to add, %zu to change, %zu to remove\n", n[CHANGE_ADDED],
+               n[CHANGE_CHANGED], n[CHANGE_REMOVED]);
+    else
+        printf("revision %" PRId64 ": %zu added, %zu changed, %zu removed\n", p->rev,
+               n[CHANGE_ADDED], n[CHANGE_CHANGED], n[CHANGE_REMOVED]);
+    if (!commits || !p->existed || (!p->source_rev && n[CHANGE_REMOVED] == 0))
+        return;
+    printf("to undo this: quorumfs rollback ");
+    show_for_shell(client_keep(p->c, place_join(p->c->mount, p->path)));
+    printf(" %" PRId64 "\n", p->rev - 1);
+}
+
+static int copy(struct copy *p)
+{
+    int status;
+
+    p->k = (struct comparison){.c = p->c,
+                               .new = &p->source,
+                               .owners = geteuid() == 0,
+                               .times = p->source_rev != 0,
+                               .lost_xattrs = p->source_rev != 0,
+                               .progress = &p->progress};
+    status = p->c->option[CLIENT_DRY_RUN] ? copy_dry(p) : copy_really(p);
+    if (!status)
+        report(p);
+    compare_fini(&p->k);
+    side_close(&p->source);
+    return status;
+}
+
+int client_publish(struct client *c)
+{
+    struct copy p = {.c = c};
+    const char *typed = c->words[0];
+    char *real, *name;
+    int status = place_find_path(c, c->words[1], true, &p.path);
+
+    if (status)
+        return status;
+    real = realpath(typed, NULL);
+    if (!real)
+        return client_fail(c, "cannot read \"%s\": %s", typed, client_strerror(errno));
+    name = strrchr(client_keep(c, real), '/');
+    *name++ = 0;
+    p.source = (struct side){.root = open(*real ? real : "/", O_PATH | O_DIRECTORY | O_CLOEXEC),
+                             .top = p.path,
+                             .name = *name ? name : ".",
+                             .said = typed};
+    if (p.source.root < 0)
+        return client_fail(c, "cannot read \"%s\": %s", typed, client_strerror(errno));
+    return copy(&p);
+}
+
+int client_rollback(struct client *c)
+{
+    struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
+    int status = place_find_path(c, c->words[0], false, &p.path);
+
+    if (!status)
+        status = revision_find(c, c->words[1], false, &p.source_rev);
+    if (!status)
+        status = revision_open(c, p.source_rev, &p.source.root);
+    return status ? status : copy(&p);
+}

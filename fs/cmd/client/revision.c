@@ -1,0 +1,193 @@
+/* A text becomes a name that .quorum/at knows. The member then says which revision that is. */
+#include "fs/cmd/client/revision.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/side.h"
+#include "fs/settings/value.h"
+#include "store/base/clock.h"
+
+#define DIGITS "0123456789"
+
+static const int64_t SECOND_NS = 1000000000;
+static const int64_t DAY_S = 86400;
+
+static bool is_number(const char *text)
+{
+    return *text && strlen(text) <= 18 && !text[strspn(text, DIGITS)];
+}
+
+/* "10m", "1.5 h", "2 days". */
+static bool parse_span(const char *text, int64_t *ns)
+{
+    static const struct {
+        const char *word;
+        int64_t seconds;
+    } units[] = {{"sec", 1},     {"second", 1},  {"min", 60},   {"minute", 60},
+                 {"hour", 3600}, {"day", 86400}, {"w", 604800}, {"week", 604800}};
+    const size_t digits = strspn(text, DIGITS);
+    const char *unit = text + digits + strspn(text + digits, " ");
+
+    for (size_t i = 0; digits > 0 && digits < 5 && i < sizeof units / sizeof *units; i++) {
+        const size_t len = strlen(units[i].word);
+
+        if (!strncasecmp(unit, units[i].word, len) && (!unit[len] || !strcmp(unit + len, "s"))) {
+            *ns = strtoll(text, NULL, 10) * units[i].seconds * SECOND_NS;
+            return true;
+        }
+    }
+    return *unit && value_time(text, ns);
+}
+
+/* Takes the fraction of a second, if there is one. `date -Ins` writes it with a comma. */
+static const char *take_fraction(const char *p, int64_t *ns)
+{
+    if ((*p != '.' && *p != ',') || !isdigit((unsigned char)p[1]))
+        return p;
+    p++;
+    for (int64_t unit = SECOND_NS / 10; isdigit((unsigned char)*p); p++, unit /= 10)
+        *ns += (*p - '0') * unit;
+    return p;
+}
+
+/* A day, perhaps with a time, perhaps with a zone. Without a zone it is local. */
+static bool parse_date(const char *text, int64_t *ns)
+{
+    struct tm tm = {0}, zone = {0}, day;
+    const char *p = strptime(text, "%Y-%m-%d", &tm), *end;
+
+    *ns = 0;
+    if (p && (*p == 'T' || *p == ' '))
+        p = strptime(p + 1, "%H:%M", &tm);
+    if (p && *p == ':' && (p = strptime(p + 1, "%S", &tm)))
+        p = take_fraction(p, ns);
+    if (!p || tm.tm_year < 70 || tm.tm_year > 300)
+        return false;
+    day = tm;
+    if (timegm(&day) == -1 || day.tm_mday != tm.tm_mday) /* February 30 has become a day of March */
+        return false;
+    tm.tm_isdst = -1;
+    if (!*p) {
+        *ns += mktime(&tm) * SECOND_NS;
+        return true;
+    }
+    end = strcmp(p, " UTC") ? strptime(p, " %z", &zone) : "";
+    *ns += (timegm(&tm) - zone.tm_gmtoff) * SECOND_NS;
+    return end && !*end;
+}
+
+static bool parse_time(struct client *c, const char *text, int64_t *ns)
+{
+    const size_t len = strlen(text);
+    int64_t span = DAY_S * SECOND_NS;
+
+    if (len > 4 && !strcmp(text + len - 4, " ago")) {
+        if (!parse_span(client_format(c, "%.*s", (int)(len - 4), text), &span))
+            return false;
+    } else if (strcmp(text, "yesterday") != 0) {
+        return parse_date(text, ns);
+    }
+    *ns = clock_realtime_ns() - span;
+    return true;
+}
+
+/* NULL: the text is not understood. */
+static const char *name_in_at(struct client *c, const char *text)
+{
+    char utc[32];
+    struct tm tm;
+    time_t seconds;
+    int64_t ns;
+
+    if (is_number(text))
+        return client_format(c, "%lld", strtoll(text, NULL, 10));
+    if (!strcasecmp(text, "head") || !strcmp(text, "now"))
+        return "head-0";
+    if (!strncasecmp(text, "head", 4) && (text[4] == '-' || text[4] == '~') && is_number(text + 5))
+        return client_format(c, "head-%lld", strtoll(text + 5, NULL, 10));
+    if (!parse_time(c, text, &ns))
+        return NULL;
+    ns = ns < 0 ? 0 : ns;
+    seconds = (time_t)(ns / SECOND_NS);
+    strftime(utc, sizeof utc, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
+    return client_format(c, "%s.%09" PRId64 "Z", utc, ns % SECOND_NS);
+}
+
+static int explain(struct client *c, const char *text, int error)
+{
+    int64_t rev = 0;
+
+    if (error == ENOENT)
+        return client_fail(c, "revision \"%s\" lies before the tree was made", text);
+    if (error == ERANGE && !place_status(c, "revision", &rev))
+        return client_fail(c, "revision \"%s\" is out of range: the newest one is %" PRId64, text,
+                           rev);
+    if (error == ESTALE && !place_status(c, "compacted", &rev))
+        return client_fail(c,
+                           "revision \"%s\" is compacted, or a restore has skipped it: "
+                           "the oldest one is %" PRId64,
+                           text, rev > 1 ? rev : 1);
+    return client_fail(c, "cannot look at revision \"%s\": %s", text, client_strerror(error));
+}
+
+int revision_find(struct client *c, const char *text, bool from_begin, int64_t *out)
+{
+    const char *name = name_in_at(c, text);
+    char target[32] = "";
+
+    if (!name)
+        return client_usage(c,
+                            "bad revision \"%s\": allowed are a number, head-N, "
+                            "a time like \"2026-11-22 10:00\", and \"10m ago\"",
+                            text);
+    if (readlink(client_format(c, "%s/at/%s", c->control, name), target, sizeof target - 1) > 0)
+        *out = strtoll(target, NULL, 10);
+    else if (errno == EINVAL && is_number(name)) /* it is there, and is no link */
+        *out = strtoll(name, NULL, 10);
+    else if (errno == ENOENT && from_begin)
+        *out = 1;
+    else
+        return explain(c, text, errno);
+    return 0;
+}
+
+int revision_head(struct client *c, int64_t *out)
+{
+    const char *text = place_read(c, c->control, "revision");
+
+    if (!text)
+        return client_fail(c, "cannot read %s/revision: %s", c->control, client_strerror(errno));
+    *out = strtoll(text, NULL, 10);
+    return 0;
+}
+
+int revision_open(struct client *c, int64_t rev, int *fd)
+{
+    const char *name = client_format(c, "%" PRId64, rev);
+
+    *fd = open(client_format(c, "%s/at/%s", c->control, name), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    return *fd < 0 ? explain(c, name, errno) : 0;
+}
+
+int revision_knows_path(struct client *c, const char *path, int64_t rev)
+{
+    struct side tree = {.top = ""};
+    struct side_entry e;
+    struct stat st;
+    int status = revision_open(c, rev, &tree.root);
+    const int error = status ? 0 : side_stat(&tree, path, &e, &st);
+
+    side_close(&tree);
+    if (error == ENOENT)
+        return client_fail(c, "\"%s\" is not in the tree, and has no changes to show", path);
+    return error ? client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(error))
+                 : status;
+}

@@ -1,0 +1,188 @@
+#include "fs/cmd/client/show.h"
+
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "fs/cmd/client/client.h"
+#include "store/base/hex.h"
+
+/* The length of the UTF-8 character at `text`, which is put into `code`. 0: there is none. */
+static size_t decode(const char *text, size_t left, uint32_t *code)
+{
+    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
+    const unsigned char *p = (const unsigned char *)text;
+    const size_t len = *p < 0x80 ? 1 : *p < 0xC0 ? 0 : *p < 0xE0 ? 2 : *p < 0xF0 ? 3 : 4;
+
+    if (len == 0 || len > left || *p >= 0xF8)
+        return 0;
+    *code = len == 1 ? *p : *p & (0x7FU >> len);
+    for (size_t i = 1; i < len; i++) {
+        if ((p[i] & 0xC0) != 0x80)
+            return 0;
+        *code = *code << 6 | (p[i] & 0x3FU);
+    }
+    if (*code < lowest[len] || *code > 0x10FFFF || (*code >= 0xD800 && *code <= 0xDFFF))
+        return 0;
+    return len;
+}
+
+/* The length of the character at `text`, if a terminal just shows it; else 0. The ranges are
+ * control characters, and marks that break a line or change the direction of writing. */
+static size_t harmless(const char *text, size_t left)
+{
+    uint32_t c = 0;
+    const size_t len = decode(text, left, &c);
+    const bool acts = c < 0x20 || (c >= 0x7F && c < 0xA0) || (c >= 0x2028 && c <= 0x202E) ||
+                      (c >= 0x2066 && c <= 0x2069);
+
+    return acts ? 0 : len;
+}
+
+static bool is_harmless(const char *text)
+{
+    size_t left = strlen(text), len;
+
+    for (; left > 0 && (len = harmless(text, left)) > 0; left -= len)
+        text += len;
+    return left == 0;
+}
+
+/* The characters in `kept` stay as they are. Those in `quoted` get a backslash. */
+static void put_escaped(FILE *out, const char *text, size_t left, const char *kept,
+                        const char *quoted)
+{
+    while (left > 0) {
+        size_t len = *text && strchr(kept, *text) ? 1 : harmless(text, left);
+
+        if (len > 0 && strchr(quoted, *text))
+            putc('\\', out);
+        if (len > 0)
+            fwrite(text, 1, len, out);
+        else if (*text == '\n' || *text == '\t' || *text == '\r')
+            fputs(*text == '\n' ? "\\n" : *text == '\t' ? "\\t" : "\\r", out);
+        else
+            fprintf(out, "\\%03o", (unsigned char)*text);
+        len = len ? len : 1;
+        text += len;
+        left -= len;
+    }
+}
+
+void show_name(const char *prefix, const char *name, const char *suffix)
+{
+    const char *quote = is_harmless(name) && !strpbrk(name, " \"\\") ? "" : "\"";
+
+    printf("%s%s", quote, prefix);
+    put_escaped(stdout, name, strlen(name), "", "\"\\");
+    printf("%s%s", suffix, quote);
+}
+
+void show_for_shell(const char *name)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,";
+
+    if (*name && !name[strspn(name, plain)]) {
+        fputs(name, stdout);
+    } else if (is_harmless(name) && !strchr(name, '\'')) {
+        printf("'%s'", name);
+    } else {
+        fputs("$'", stdout);
+        put_escaped(stdout, name, strlen(name), "", "'\\");
+        putchar('\'');
+    }
+}
+
+void show_line(const char *line, size_t len)
+{
+    put_escaped(stdout, line, len, "\t\n", "");
+}
+
+void show_error(const char *sentence)
+{
+    char *line = NULL;
+    size_t size = 0;
+    FILE *out = client_memory(open_memstream(&line, &size));
+
+    put_escaped(out, sentence, strlen(sentence), "", "");
+    fclose(out);
+    fprintf(stderr, "quorumfs: %s\n", (char *)client_memory(line));
+    free(line);
+}
+
+const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE])
+{
+    const time_t seconds = (time_t)(ns / 1000000000);
+    struct tm tm = {0};
+    size_t len;
+
+    localtime_r(&seconds, &tm);
+    len = strftime(out, SHOW_TIME_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
+    snprintf(out + len, SHOW_TIME_SIZE - len, "%c%02d:%02d", tm.tm_gmtoff < 0 ? '-' : '+',
+             (int)(labs(tm.tm_gmtoff) / 3600 % 100), (int)(labs(tm.tm_gmtoff) / 60 % 60));
+    return out;
+}
+
+/* ---- JSON ---- */
+
+struct json_object *show_json_object(void)
+{
+    return client_memory(json_object_new_object());
+}
+
+struct json_object *show_json_array(void)
+{
+    return client_memory(json_object_new_array());
+}
+
+void show_json_set(struct json_object *object, const char *key, struct json_object *value)
+{
+    client_memory(json_object_object_add(object, key, client_memory(value)) ? NULL : object);
+}
+
+void show_json_append(struct json_object *array, struct json_object *value)
+{
+    client_memory(json_object_array_add(array, client_memory(value)) ? NULL : array);
+}
+
+void show_json_number(struct json_object *object, const char *key, int64_t number)
+{
+    show_json_set(object, key, json_object_new_int64(number));
+}
+
+void show_json_text(struct json_object *object, const char *key, const char *text)
+{
+    const size_t size = strlen(text);
+    char *made = client_memory(malloc(3 * size + 1)), *to = made, hex_key[64];
+    bool replaced = false;
+
+    for (size_t at = 0; at < size;) {
+        uint32_t code;
+        const size_t len = decode(text + at, size - at, &code);
+
+        to = len ? mempcpy(to, text + at, len) : mempcpy(to, "\xEF\xBF\xBD", 3);
+        replaced = replaced || !len;
+        at += len ? len : 1;
+    }
+    *to = 0;
+    show_json_set(object, key, json_object_new_string(made));
+    if (replaced) {
+        hex_put(text, size, made);
+        snprintf(hex_key, sizeof hex_key, "%s_hex", key);
+        show_json_set(object, hex_key, json_object_new_string(made));
+    }
+    free(made);
+}
+
+void show_json(struct json_object *object)
+{
+    const char *text = json_object_to_json_string_ext(object, JSON_C_TO_STRING_NOSLASHESCAPE);
+
+    if (text)
+        puts(text);
+    else
+        client_memory(NULL);
+    json_object_put(object);
+}

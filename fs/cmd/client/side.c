@@ -1,0 +1,169 @@
+#include "fs/cmd/client/side.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/place.h"
+
+void side_forget(struct side *s)
+{
+    if (s->dir)
+        close(s->dir_fd);
+    free(s->dir);
+    s->dir = NULL;
+}
+
+void side_close(struct side *s)
+{
+    side_forget(s);
+    if (s->root >= 0)
+        close(s->root);
+    s->root = -1;
+}
+
+/* Opens a directory below the root, one name after the other. Returns it, or -1 with errno. */
+static int open_below(const struct side *s, const char *dir)
+{
+    const int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    char *names = client_memory(strdup(dir)), *rest = *names ? names : NULL;
+    int fd = openat(s->root, s->name ? s->name : ".", flags), error = errno;
+
+    for (const char *name; fd >= 0 && (name = strsep(&rest, "/"));) {
+        const int above = fd;
+
+        fd = openat(above, name, flags);
+        error = errno;
+        close(above);
+    }
+    free(names);
+    errno = error == ENOTDIR || error == ELOOP ? ENOENT : error;
+    return fd;
+}
+
+int side_find(struct side *s, const char *path, struct side_entry *out)
+{
+    const char *below = path + strlen(s->top), *slash;
+    size_t len;
+
+    assert(place_is_within(path, s->top));
+    below += *below == '/';
+    if (!*below) {
+        *out = (struct side_entry){s->root, s->name ? s->name : "."};
+        return 0;
+    }
+    slash = strrchr(below, '/');
+    len = slash ? (size_t)(slash - below) : 0;
+    if (!s->dir || strlen(s->dir) != len || strncmp(s->dir, below, len) != 0) {
+        char *dir = client_memory(strndup(below, len));
+        const int fd = open_below(s, dir), error = errno;
+
+        if (fd < 0) {
+            free(dir);
+            return error ? error : EIO;
+        }
+        side_forget(s);
+        s->dir = dir;
+        s->dir_fd = fd;
+    }
+    *out = (struct side_entry){s->dir_fd, slash ? slash + 1 : below};
+    return 0;
+}
+
+int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
+{
+    int error = side_find(s, path, entry);
+
+    return error ? error : fstatat(entry->dir, entry->name, st, AT_SYMLINK_NOFOLLOW) ? errno : 0;
+}
+
+int side_open(const struct side_entry *e)
+{
+    return openat(e->dir, e->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+}
+
+int side_content(const struct side_entry *e, mode_t mode, struct buf *out)
+{
+    int fd, error;
+
+    buf_clear(out);
+    if (S_ISLNK(mode)) {
+        ssize_t n;
+
+        client_memory(buf_reserve(out, PATH_MAX + 1) ? NULL : out);
+        n = readlinkat(e->dir, e->name, (char *)out->data, PATH_MAX);
+        out->len = n > 0 ? (size_t)n : 0;
+        return n < 0 ? errno : 0;
+    }
+    fd = side_open(e);
+    if (fd < 0)
+        return errno;
+    error = place_read_all(fd, out);
+    close(fd);
+    return error;
+}
+
+/* An attribute is its name with a NUL, the length of its value, and the value. */
+static int append_xattr(int fd, const char *name, struct buf *out)
+{
+    const size_t head = strlen(name) + 1 + sizeof(size_t);
+    ssize_t n;
+    size_t len;
+
+    client_memory(buf_reserve(out, head + XATTR_SIZE_MAX) ? NULL : out);
+    n = fgetxattr(fd, name, out->data + out->len + head, XATTR_SIZE_MAX);
+    if (n < 0)
+        return errno == ENODATA ? 0 : errno;
+    len = (size_t)n;
+    memcpy(stpcpy((char *)out->data + out->len, name) + 1, &len, sizeof len);
+    out->len += head + len;
+    return 0;
+}
+
+int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out)
+{
+    char names[XATTR_LIST_MAX];
+    ssize_t size;
+    int fd, error;
+
+    buf_clear(out);
+    if (S_ISLNK(mode))
+        return 0;
+    fd = side_open(e);
+    if (fd < 0)
+        return errno;
+    size = flistxattr(fd, NULL, 0); /* mostly 0, which spares the kernel a large buffer */
+    if (size > 0)
+        size = flistxattr(fd, names, sizeof names);
+    error = size < 0 && errno != ENOTSUP ? errno : 0;
+    for (ssize_t at = 0; !error && at < size; at += (ssize_t)strlen(names + at) + 1)
+        if (!strncmp(names + at, "user.", 5))
+            error = append_xattr(fd, names + at, out);
+    close(fd);
+    return error;
+}
+
+bool side_next_xattr(const struct buf *xattrs, size_t *at, struct side_xattr *out)
+{
+    if (*at >= xattrs->len)
+        return false;
+    out->name = (const char *)xattrs->data + *at;
+    *at += strlen(out->name) + 1;
+    memcpy(&out->len, xattrs->data + *at, sizeof out->len);
+    out->value = xattrs->data + *at + sizeof out->len;
+    *at += sizeof out->len + out->len;
+    return true;
+}
+
+bool side_find_xattr(const struct buf *xattrs, const char *name, struct side_xattr *out)
+{
+    for (size_t at = 0; side_next_xattr(xattrs, &at, out);)
+        if (!strcmp(out->name, name))
+            return true;
+    return false;
+}

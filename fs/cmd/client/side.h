@@ -1,0 +1,54 @@
+/* One side of a comparison or of a copy: a directory of this machine, a revision in .quorum/at, or
+ * the tree of a transaction. Its names are reached without following a symbolic link. A link that
+ * somebody has put into the tree would otherwise lead a command of root out of it. */
+#ifndef QFS_FS_SIDE_H
+#define QFS_FS_SIDE_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+#include "store/base/buf.h"
+
+struct side {
+    int root;         /* owned; -1: none */
+    const char *top;  /* the path of the tree that `root` stands for, */
+    const char *name; /* or, if this is not NULL, that this name in `root` stands for */
+    const char *said; /* what messages call `top`; NULL: its path in the tree */
+
+    char *dir; /* owned; the directory that was opened last, */
+    int dir_fd;
+};
+
+struct side_entry {
+    int dir;          /* borrowed until the side is used again */
+    const char *name; /* in it; "." for the root */
+};
+
+/* All of these return 0 or an errno. */
+
+/* Opens the directory in which a path of the tree lies. ENOENT: there is none. */
+int side_find(struct side *s, const char *path, struct side_entry *out);
+/* ENOENT: there is no such name. */
+int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st);
+/* Opens a file or a directory for reading. Returns the descriptor, or -1 with errno. */
+int side_open(const struct side_entry *e);
+/* Replaces `out` by the content of a file, or the target of a symbolic link. */
+int side_content(const struct side_entry *e, mode_t mode, struct buf *out);
+/* Replaces `out` by the user.* attributes. side_next_xattr takes them apart. */
+int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out);
+
+struct side_xattr {
+    const char *name;
+    const void *value;
+    size_t len;
+};
+/* `at` begins with 0. False: there are no more. */
+bool side_next_xattr(const struct buf *xattrs, size_t *at, struct side_xattr *out);
+/* Finds the attribute of that name. */
+bool side_find_xattr(const struct buf *xattrs, const char *name, struct side_xattr *out);
+
+/* To be called when directories were removed or replaced. */
+void side_forget(struct side *s);
+void side_close(struct side *s);
+
+#endif

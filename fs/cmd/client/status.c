@@ -1,0 +1,339 @@
+/* `quorumfs status`. A mount whose daemon is stopped does not answer, and only a SIGKILL ends the
+ * wait for it. So a child looks at each mount, and writes a report to a pipe. The parent waits for
+ * that, but not for ever. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/members.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
+#include "fs/cmd/mounts.h"
+#include "store/base/clock.h"
+
+enum { ANSWER_WAIT_MS = 5000, LOOK_AGAIN_MS = 200, MOUNTS_MAX = 256 };
+
+static const int64_t MS = 1000000;
+
+/* ---- In the child: the report ---- */
+
+struct report {
+    struct json_object *status; /* of status.json; an older mount has fewer fields */
+    const char *problems;       /* a line for each */
+    struct listed_members members;
+};
+
+static int64_t number_of(const struct report *r, const char *field)
+{
+    return json_object_get_int64(json_object_object_get(r->status, field));
+}
+
+static const char *or_else(const char *text, const char *otherwise)
+{
+    return *text ? text : otherwise;
+}
+
+/* Ends the first line: how safe the cluster is. */
+static void print_safety(const struct report *r)
+{
+    const char *closed = json_object_get_string(json_object_object_get(r->status, "closed"));
+    const int64_t n = json_object_object_get(r->status, "may_fail") ? number_of(r, "may_fail") : -1;
+
+    if (n > 0)
+        printf(", %" PRId64 " more voter%s may fail", n, n > 1 ? "s" : "");
+    else if (n == 0 && number_of(r, "members") > 1)
+        printf(", no voter may fail");
+    if (closed)
+        printf(", %s", strcmp(closed, "yes") ? "no TLS" : "TLS");
+    putchar('\n');
+}
+
+static int widen(int width, const char *text)
+{
+    return (int)strlen(text) > width ? (int)strlen(text) : width;
+}
+
+/* A leader lacks nothing: its lag is only what it is applying just now. */
+static void print_members(const struct report *r)
+{
+    const struct listed_member *all = r->members.list;
+    int addresses = widen(0, "ADDRESS"), hosts = widen(0, "HOST");
+
+    for (size_t i = 0; i < r->members.n; i++) {
+        addresses = widen(addresses, or_else(all[i].address, "no network"));
+        hosts = widen(hosts, all[i].host);
+    }
+    printf("  %-16s %-*s  %-8s %-12s %-9s  %-*s  %s\n", "MEMBER", addresses, "ADDRESS", "ROLE",
+           "STATE", "BEHIND BY", hosts, "HOST", "RELEASE");
+    for (const struct listed_member *m = all; m < all + r->members.n; m++) {
+        const bool leads = m->id == number_of(r, "leader");
+        const char *lag = leads || !strcmp(m->lag, "0") ? "nothing" : m->lag;
+        char id[40];
+
+        snprintf(id, sizeof id, "%" PRId64 "%s", m->id,
+                 m->id == number_of(r, "member") ? " (this one)" : "");
+        printf("  %-16s %-*s  %-8s %-12s %-9s  %-*s  %s\n", id, addresses,
+               or_else(m->address, "no network"), leads ? "leader" : m->role, m->state,
+               members_is_reached(m) ? lag : "?", hosts, or_else(m->host, "?"),
+               or_else(m->release, "?"));
+    }
+}
+
+static const char *next_line(const char *line)
+{
+    line += strcspn(line, "\n");
+    return line + (*line == '\n');
+}
+
+static void print_text(const struct client *c, const struct report *r)
+{
+    const int64_t voters = number_of(r, "voters"), level = number_of(r, "next_level");
+
+    printf("%s: %s, revision %" PRId64, c->mount, *r->problems ? "NOT HEALTHY" : "healthy",
+           number_of(r, "revision"));
+    print_safety(r);
+    for (const char *line = r->problems; *line; line = next_line(line))
+        printf("  ! %.*s\n", (int)strcspn(line, "\n"), line);
+    if (voters && voters % 2 == 0) /* a note only: it is so while a member is being replaced */
+        printf("  note: %" PRId64 " voters are no safer than %" PRId64
+               ": add one more, since an odd number is better\n",
+               voters, voters - 1);
+    if (level)
+        printf("  note: all members know level %" PRId64 ", and the cluster is at %" PRId64
+               ": echo %" PRId64 " > %s/config/level (quorumfs(8), UPGRADING)\n",
+               level, number_of(r, "level"), level, c->control);
+    print_members(r);
+}
+
+static struct json_object *member_json(const struct report *r, const struct listed_member *m)
+{
+    struct json_object *one = show_json_object();
+
+    show_json_number(one, "id", m->id);
+    show_json_text(one, "host", m->host);
+    show_json_text(one, "address", m->address);
+    show_json_text(one, "role", m->role);
+    show_json_set(one, "leader", json_object_new_boolean(m->id == number_of(r, "leader")));
+    show_json_text(one, "state", m->state);
+    show_json_number(one, "lag", strtoll(m->lag, NULL, 10));
+    show_json_text(one, "release", m->release);
+    return one;
+}
+
+/* The fields of status.json, with a list in the place of the number of members. */
+static void print_json(struct client *c, const struct report *r)
+{
+    struct json_object *all = show_json_object(), *problems = show_json_array();
+    struct json_object *members = show_json_array();
+
+    show_json_text(all, "mountpoint", c->mount);
+    show_json_set(all, "healthy", json_object_new_boolean(!*r->problems));
+    for (const char *line = r->problems; *line; line = next_line(line))
+        show_json_append(problems, json_object_new_string_len(line, (int)strcspn(line, "\n")));
+    show_json_set(all, "problems", problems);
+    for (struct lh_entry *e = r->status ? json_object_get_object(r->status)->head : NULL; e;
+         e = e->next)
+        show_json_set(all, lh_entry_k(e), json_object_get(lh_entry_v(e)));
+    for (size_t i = 0; i < r->members.n; i++)
+        show_json_append(members, member_json(r, &r->members.list[i]));
+    show_json_set(all, "members", members);
+    show_json(all);
+}
+
+/* The report of a mount that cannot be looked at. */
+static void print_failure(struct client *c, const char *sentence)
+{
+    if (c->option[CLIENT_JSON])
+        print_json(c, &(struct report){.problems = sentence});
+    else
+        printf("%s: %s\n", c->mount, sentence);
+}
+
+static const char *why_unread(int error)
+{
+    if (error == ENOENT || error == ENOTDIR)
+        return "no quorumfs is mounted there";
+    if (error == ENOTCONN)
+        return "the process of this mount has died, or has stopped because its member was removed "
+               "or has failed: its log says which";
+    return strerror(error);
+}
+
+/* True: the cluster is healthy. */
+static bool print_report(struct client *c)
+{
+    const char *status = place_read(c, c->control, "status.json");
+    struct report r = {.problems = status ? place_read(c, c->control, "health") : NULL};
+    int error = r.problems ? members_list(c, &r.members) : errno;
+
+    r.status = r.problems && !error ? json_tokener_parse(status) : NULL;
+    if (!r.problems || !json_object_is_type(r.status, json_type_object)) {
+        print_failure(c, why_unread(error ? error : EBADMSG));
+        return false;
+    }
+    if (!strcmp(r.problems, "ok")) { /* a moment ago, or by the rules of an older mount */
+        r.problems = "";
+        for (size_t i = 0; i < r.members.n; i++)
+            if (!members_is_reached(&r.members.list[i]))
+                r.problems = "a member is unreachable";
+    }
+    if (c->option[CLIENT_JSON])
+        print_json(c, &r);
+    else
+        print_text(c, &r);
+    json_object_put(r.status);
+    return !*r.problems;
+}
+
+/* ---- In the parent ---- */
+
+/* Reads all that the child writes. False: it has taken too long. */
+static bool collect(int fd, struct buf *out)
+{
+    const int64_t until = clock_boottime_ns() + ANSWER_WAIT_MS * MS;
+    char text[4096];
+
+    for (;;) {
+        struct pollfd p = {.fd = fd, .events = POLLIN};
+        const int64_t left_ms = (until - clock_boottime_ns()) / MS;
+        ssize_t n;
+
+        if (left_ms <= 0 || (poll(&p, 1, (int)left_ms) < 0 && errno != EINTR))
+            return false;
+        if (!p.revents)
+            continue;
+        n = read(fd, text, sizeof text);
+        if (n <= 0)
+            return n == 0;
+        client_memory(buf_append(out, text, (size_t)n) ? NULL : out);
+    }
+}
+
+/* Runs a child that prints the report, or, with `failure`, only that sentence. Returns its pid, and
+ * in *from the pipe; -1: errno says why there is none. */
+static pid_t start_child(struct client *c, const char *failure, int *from)
+{
+    int ends[2];
+    pid_t child;
+    bool healthy = false;
+
+    if (pipe2(ends, O_CLOEXEC))
+        return -1;
+    child = fork();
+    if (child != 0) {
+        close(ends[1]);
+        *from = ends[0];
+        return child;
+    }
+    dup2(ends[1], STDOUT_FILENO);
+    close(ends[1]);
+    if (failure)
+        print_failure(c, failure);
+    else
+        healthy = print_report(c);
+    _exit(fflush(stdout) || !healthy);
+}
+
+/* Appends the report of one mount to `out`. True: it is healthy. */
+static bool look_at(struct client *c, const char *mount, struct buf *out)
+{
+    const size_t before = out->len;
+    const char *failure = NULL;
+
+    c->mount = mount;
+    c->control = client_format(c, "%s/.quorum", mount);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        int from = -1, status = 1;
+        const pid_t child = start_child(c, failure, &from);
+        const bool answered = child > 0 && collect(from, out);
+
+        if (child < 0)
+            client_explain(c, "cannot start a process: %s", strerror(errno));
+        if (from >= 0)
+            close(from);
+        if (child < 0 || answered)
+            return answered && waitpid(child, &status, 0) == child && status == 0;
+        kill(child, SIGKILL); /* it may end later, and nobody waits for that */
+        out->len = before;
+        failure = "does not answer: its process is stopped or stuck";
+    }
+    return false;
+}
+
+struct found { /* each tree once, however often it is bound to another place */
+    struct client *c;
+    const char *points[MOUNTS_MAX];
+    unsigned minors[MOUNTS_MAX];
+    size_t n;
+};
+
+static bool note_mount(void *data, const struct mount_line *m)
+{
+    struct found *f = data;
+
+    if (strcmp(m->type, MOUNTS_OUR_TYPE) != 0 || strcmp(m->root, "/") != 0)
+        return false;
+    for (size_t i = 0; i < f->n; i++)
+        if (f->minors[i] == m->minor)
+            return false;
+    f->points[f->n] = client_format(f->c, "%s", m->point);
+    f->minors[f->n] = m->minor;
+    return ++f->n == MOUNTS_MAX;
+}
+
+/* A path inside a tree means that tree. Only its text counts here, since the mount may be stuck. */
+static const char *mount_meant(struct client *c, const char *typed)
+{
+    const char *absolute = place_absolute(c, typed);
+    const char *mount = absolute ? place_mount_of(c, absolute) : NULL;
+
+    return mount && strcmp(mount, absolute) != 0 ? mount : typed;
+}
+
+static bool look_at_all(struct client *c, struct buf *out)
+{
+    struct found f = {.c = c};
+    bool healthy = true;
+
+    if (c->words[0])
+        return look_at(c, mount_meant(c, c->words[0]), out);
+    if (mounts_each(note_mount, &f))
+        client_explain(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
+    else if (f.n == 0)
+        client_explain(c, "no quorumfs is mounted on this machine");
+    for (size_t i = 0; i < f.n; i++) {
+        if (i > 0 && !c->option[CLIENT_JSON])
+            buf_printf(out, "\n");
+        healthy &= look_at(c, f.points[i], out);
+    }
+    return healthy && f.n > 0;
+}
+
+int client_status(struct client *c)
+{
+    int64_t timeout_ns = INT64_MAX / 2, until;
+    struct buf out = {0};
+    bool healthy;
+
+    if (c->option[CLIENT_TIMEOUT] && !c->option[CLIENT_WAIT])
+        return client_usage(c, "--timeout needs --wait");
+    if (client_time(c, CLIENT_TIMEOUT, &timeout_ns))
+        return OPTS_EXIT_USAGE;
+    until = c->option[CLIENT_WAIT] ? clock_boottime_ns() + timeout_ns : 0;
+    while (!(healthy = look_at_all(c, &out)) && clock_boottime_ns() < until) {
+        buf_clear(&out);
+        buf_clear(c->why);
+        client_release(c, 0);
+        poll(NULL, 0, LOOK_AGAIN_MS);
+    }
+    fputs(buf_cstr(&out), stdout);
+    buf_fini(&out);
+    return healthy ? 0 : OPTS_EXIT_FAILED;
+}

@@ -1,0 +1,54 @@
+/* `quorumfs stop`. On SIGTERM a member hands over what it has, detaches its mount and ends. Unlike
+ * umount(8), that works while programs use the tree. */
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/mounts.h"
+
+enum { LOOK_MS = 20 };
+
+/* Before Linux 5.3 there is no pidfd. Then the process counts as ended when it has been reaped. */
+static int end_process(struct client *c, pid_t pid)
+{
+    const int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    const int error = kill(pid, SIGTERM) && errno != ESRCH ? errno : 0;
+
+    while (!error && poll(&(struct pollfd){fd, POLLIN, 0}, 1, fd < 0 ? LOOK_MS : -1) <= 0 &&
+           kill(pid, 0) == 0)
+        ;
+    if (fd >= 0)
+        close(fd);
+    if (!error)
+        return 0;
+    return client_fail(c, "cannot stop the member at %s: %s", c->mount,
+                       error == EPERM ? "only root, or the user who has mounted, may"
+                                      : strerror(error));
+}
+
+int client_stop(struct client *c)
+{
+    int64_t pid = 0, namespace = 0;
+    int status = place_find_mount(c, c->words[0]);
+
+    if (status)
+        return status;
+    if (!place_read(c, c->control, "status") && errno == ENOTCONN) {
+        printf("the member at %s has ended already; umount takes its mount away\n", c->mount);
+        return 0;
+    }
+    status = place_status(c, "pid", &pid);
+    if (!status)
+        status = place_status(c, "pid_namespace", &namespace);
+    if (status)
+        return status;
+    if (pid < 1 || namespace == 0 || namespace != mounts_pid_namespace())
+        return client_fail(c, "the member at %s runs in another container: stop it there",
+                           c->mount);
+    return end_process(c, (pid_t)pid);
+}

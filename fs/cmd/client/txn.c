@@ -1,0 +1,208 @@
+/* The member unpacks an archive much quicker than it takes single files. It also leaves a file
+ * alone if its content is the same. */
+#include "fs/cmd/client/txn.h"
+
+#include <archive.h>
+#include <archive_entry.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/cleanup.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/revision.h"
+#include "fs/settings/value.h"
+
+enum { BLOCK_BYTES = 128 << 10 };
+
+int client_txn_begin(struct client *c, struct client_txn *t)
+{
+    char *dir = client_format(c, "%s/txn/%s-XXXXXX", c->control, c->command->name);
+
+    *t = (struct client_txn){.c = c, .dir = dir, .tree = {.root = -1, .top = ""}};
+    if (!mkdtemp(dir))
+        return client_fail(c, "cannot begin a transaction in %s/txn: %s", c->control,
+                           errno == EMFILE ? "too many are open; rmdir ends one"
+                                           : client_strerror(errno));
+    cleanup_note(CLEANUP_CONTROL, dir);
+    t->tree.root = open(client_format(c, "%s/tree", dir), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (t->tree.root < 0)
+        return client_fail(c, "cannot open %s/tree: %s", dir, client_strerror(errno));
+    return place_status(c, "revision", &t->seen);
+}
+
+void client_txn_end(struct client_txn *t)
+{
+    side_close(&t->tree);
+    cleanup_remove(CLEANUP_CONTROL);
+}
+
+int client_txn_fail(struct client_txn *t, const char *doing, const char *path, int error)
+{
+    return client_fail(t->c, "nothing was changed: cannot %s \"%s\": %s", doing, path,
+                       error == E2BIG ? "a transaction has room for 16384 changes and 64 MiB"
+                                      : client_strerror(error));
+}
+
+/* Explains a failure with the file `status`. */
+static int refused(struct client_txn *t, int error)
+{
+    static const char conflict[] = "conflict ", failed[] = "failed ", archive[] = "tree.tar: ";
+    struct client *c = t->c;
+    const char *said = place_read(c, t->dir, "status");
+
+    if (said && !strncmp(said, conflict, strlen(conflict)))
+        return client_fail(c, "nothing was changed: \"%s\" has changed meanwhile; try again",
+                           said + strlen(conflict));
+    if (said && !strncmp(said, failed, strlen(failed))) {
+        said += strlen(failed);
+        said += strncmp(said, archive, strlen(archive)) ? 0 : strlen(archive);
+        return client_fail(c, "nothing was changed: %s", said);
+    }
+    return client_fail(c, "nothing was changed: %s", client_strerror(error));
+}
+
+int client_txn_commit(struct client_txn *t, int64_t *rev)
+{
+    static const char committed[] = "committed ";
+    const int error = place_write(t->c, t->dir, "commit", "");
+    const char *said = place_read(t->c, t->dir, "status");
+
+    if (said && !strncmp(said, committed, strlen(committed))) {
+        *rev = strtoll(said + strlen(committed), NULL, 10);
+        return 0;
+    }
+    if (said && strcmp(said, "unknown") != 0)
+        return refused(t, error);
+    return client_fail(t->c, "%s: all of it may be committed, or nothing; quorumfs log will tell",
+                       client_strerror(error ? error : errno));
+}
+
+/* ---- The archive ---- */
+
+struct packing {
+    struct client_txn *t;
+    struct comparison *k;
+    struct archive *archive;
+    struct archive_entry *entry;
+    int64_t max_value;
+    struct buf content, xattrs;
+};
+
+static void describe(struct packing *p, const char *path, const struct stat *st)
+{
+    struct side_xattr x;
+
+    archive_entry_clear(p->entry);
+    archive_entry_copy_pathname(p->entry, path);
+    archive_entry_set_mode(p->entry, st->st_mode);
+    archive_entry_set_uid(p->entry, st->st_uid);
+    archive_entry_set_gid(p->entry, st->st_gid);
+    archive_entry_set_mtime(p->entry, st->st_mtim.tv_sec, st->st_mtim.tv_nsec);
+    archive_entry_set_size(p->entry, S_ISREG(st->st_mode) ? (la_int64_t)p->content.len : 0);
+    if (S_ISLNK(st->st_mode))
+        archive_entry_copy_symlink(p->entry, buf_cstr(&p->content));
+    for (size_t at = 0; side_next_xattr(&p->xattrs, &at, &x);)
+        archive_entry_xattr_add_entry(p->entry, x.name, x.value, x.len);
+}
+
+static int pack_one(struct packing *p, const struct change *x)
+{
+    struct side_entry e;
+    struct stat st;
+    int error = side_stat(p->k->new, x->path, &e, &st);
+
+    if (!error && (st.st_mode & S_IFMT) != x->type)
+        return client_fail(p->t->c, "nothing was changed: the source of \"%s\" has just changed",
+                           x->path);
+    if (!error && S_ISREG(st.st_mode) && st.st_size > p->max_value)
+        return client_fail(p->t->c,
+                           "nothing was changed: \"%s\" has %" PRId64
+                           " bytes, and the setting max-value allows %" PRId64,
+                           x->path, (int64_t)st.st_size, p->max_value);
+    if (!error && !S_ISDIR(st.st_mode))
+        error = side_content(&e, st.st_mode, &p->content);
+    if (!error)
+        error = side_xattrs(&e, st.st_mode, &p->xattrs);
+    if (error)
+        return compare_unreadable(p->k, p->k->new, x->path, error);
+    describe(p, x->path, &st);
+    if (archive_write_header(p->archive, p->entry) < ARCHIVE_WARN ||
+        (S_ISREG(st.st_mode) && p->content.len > 0 &&
+         archive_write_data(p->archive, p->content.data, p->content.len) < 0))
+        return refused(p->t, archive_errno(p->archive));
+    return 0;
+}
+
+/* An archive cannot change the root. */
+static bool is_packed(const struct change *x)
+{
+    return x->kind != CHANGE_REMOVED && *x->path;
+}
+
+static int pack_all(struct packing *p, int fd)
+{
+    const struct changes *changes = &p->k->changes;
+    int status = 0;
+
+    if (archive_write_set_format_pax(p->archive) ||
+        archive_write_set_options(p->archive, "hdrcharset=BINARY,xattrheader=LIBARCHIVE") ||
+        archive_write_set_bytes_per_block(p->archive, BLOCK_BYTES) ||
+        archive_write_set_bytes_in_last_block(p->archive, 1) ||
+        archive_write_open_fd(p->archive, fd))
+        return client_fail(p->t->c, "cannot begin an archive: %s",
+                           archive_error_string(p->archive));
+    for (size_t i = 0; !status && i < changes->n; i++) {
+        status = is_packed(&changes->list[i]) ? pack_one(p, &changes->list[i]) : 0;
+        p->k->progress->done = (int64_t)i + 1;
+    }
+    if (!status && archive_write_close(p->archive))
+        status = refused(p->t, archive_errno(p->archive));
+    return status;
+}
+
+static int send_archive(struct client_txn *t, struct comparison *k)
+{
+    struct packing p = {.t = t, .k = k};
+    const char *max_value = place_read(t->c, t->c->control, "config/max-value");
+    int fd, status;
+
+    if (!max_value || !value_size(max_value, &p.max_value))
+        return client_fail(t->c, "cannot read the setting max-value: %s", client_strerror(errno));
+    fd = open(client_format(t->c, "%s/tree.tar", t->dir), O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return refused(t, errno);
+    p.archive = client_memory(archive_write_new());
+    p.entry = client_memory(archive_entry_new());
+    status = pack_all(&p, fd);
+    archive_entry_free(p.entry);
+    archive_write_free(p.archive); /* after a failure the transaction is not committed */
+    buf_fini(&p.content);
+    buf_fini(&p.xattrs);
+    if (close(fd) && !status)
+        status = refused(t, errno);
+    return status;
+}
+
+int client_txn_stage(struct client_txn *t, struct comparison *k)
+{
+    bool sends = false;
+
+    for (size_t i = k->changes.n; i-- > 0;) {
+        const struct change *x = &k->changes.list[i];
+        struct side_entry e;
+        int error;
+
+        sends = sends || is_packed(x);
+        if (x->kind != CHANGE_REMOVED)
+            continue;
+        error = side_find(&t->tree, x->path, &e);
+        if (error || unlinkat(e.dir, e.name, x->type == S_IFDIR ? AT_REMOVEDIR : 0))
+            return client_txn_fail(t, "remove", x->path, error ? error : errno);
+    }
+    side_forget(&t->tree);
+    return sends ? send_archive(t, k) : 0;
+}

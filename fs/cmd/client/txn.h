@@ -1,0 +1,25 @@
+/* A transaction of .quorum/txn that makes a list of changes. All functions return 0 or an exit
+ * status. */
+#ifndef QFS_FS_CLIENT_TXN_H
+#define QFS_FS_CLIENT_TXN_H
+
+#include "fs/cmd/client/compare.h"
+
+struct client_txn {
+    struct client *c;
+    const char *dir;  /* .quorum/txn/NAME */
+    struct side tree; /* its view */
+    int64_t seen;     /* a revision that is not before the one at which it began */
+};
+
+int client_txn_begin(struct client *c, struct client_txn *t);
+/* Removes what is to be removed, and sends the rest from k->new as one archive. */
+int client_txn_stage(struct client_txn *t, struct comparison *k);
+/* `rev` gets the revision of the commit. If nothing has changed, it is an older one. */
+int client_txn_commit(struct client_txn *t, int64_t *rev);
+/* Says that a step with a path of the tree has failed. */
+int client_txn_fail(struct client_txn *t, const char *doing, const char *path, int error);
+/* Abandons the transaction, or forgets a finished one. */
+void client_txn_end(struct client_txn *t);
+
+#endif

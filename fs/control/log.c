@@ -1,0 +1,241 @@
+/* A worker reads blocks of events as the feed does, and shows what a stream would show. A line has
+ * these columns, with tabs between them; a column that is not known is empty:
+ *
+ *     revision, time, event, path, old path, member, uid, pid, command, cause
+ *
+ * One open looks at a bounded number of events. So the last line is "end" and the revision up to
+ * which the file is complete. */
+#include "fs/control/log.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/control/tree.h"
+#include "fs/stream/feed.h"
+#include "fs/wait/work.h"
+
+enum {
+    EVENTS_MAX = 4096,   /* that one open looks at, and then the rest of the block */
+    BYTES_MAX = 1 << 20, /* likewise, of lines */
+    REV_DIGITS_MAX = 18,
+    NS_PER_S = 1000000000,
+};
+
+struct log_job {
+    struct fuse_file_info fi;
+    struct log_range range;
+    struct feed_filter filter;
+    struct feed_sight sight;
+    struct store_reader *reader; /* the worker's */
+    int64_t timed_rev, time_ns; /* the revision that was looked at last, and its time; 0: unknown */
+    struct buf lines;
+};
+
+static const char *take_revision(const char *text, int64_t *out)
+{
+    size_t len = strspn(text, "0123456789");
+
+    if (len == 0 || len > REV_DIGITS_MAX)
+        return NULL;
+    *out = strtoll(text, NULL, 10);
+    return text + len;
+}
+
+bool log_range_parse(const char *name, struct log_range *out)
+{
+    const char *rest = take_revision(name, &out->after);
+
+    if (!rest || strncmp(rest, "..", 2) != 0)
+        return false;
+    rest = take_revision(rest + 2, &out->last);
+    return rest && !*rest && out->after <= out->last;
+}
+
+/* ---- On a worker's thread ---- */
+
+/* The first time at which the revision was there, to a tenth of a second. 0: unknown. */
+static int64_t search_time(struct store_reader *reader, int64_t rev)
+{
+    int64_t before = 0, at = INT64_MAX;
+
+    while (at - before > NS_PER_S / 1000) {
+        const int64_t middle = before + (at - before) / 2;
+        int64_t then = 0;
+        const int err = store_rev_at(reader, middle, &then);
+
+        if (err && err != QE_NOENT && err != QE_STALE)
+            return 0;
+        if (!err && then >= rev)
+            at = middle;
+        else
+            before = middle;
+    }
+    return at;
+}
+
+/* The time of a revision is the ctime of what it changed. A removed directory has none. */
+static int64_t time_of(struct log_job *job, const struct feed_block *b, const struct feed_event *e)
+{
+    const char *path = (const char *)b->text.data + e->now.path;
+    struct store_version end;
+    struct store_attr attr;
+
+    if (job->timed_rev == e->rev)
+        return job->time_ns;
+    job->timed_rev = e->rev;
+    if (!store_getattr(job->reader, e->rev, e->ino, &attr))
+        job->time_ns = attr.ctime_ns;
+    else if (e->now.len <= FEED_PATH_MAX &&
+             !store_version(job->reader, path, e->now.len, e->rev, true, &end))
+        job->time_ns = end.attr.ctime_ns;
+    else
+        job->time_ns = search_time(job->reader, e->rev);
+    return job->time_ns;
+}
+
+/* The store keeps who wrote a content, but not who removed or renamed it, or changed its
+ * attributes. A renamed file is shown with the writer of its content, since editors save so.
+ * As with user.quorum.writer, the reader needs the permission to read the file. */
+static bool find_writer(struct log_job *job, const struct feed_event *e, enum feed_seen seen,
+                        struct store_writer *out)
+{
+    const bool made = e->op == STORE_EV_PUT || e->op == STORE_EV_MKDIR || e->op == STORE_EV_SYMLINK;
+    const bool moved = e->op == STORE_EV_RENAME && e->kind != STORE_DIR && seen & FEED_NEW;
+    struct store_attr a;
+
+    if (!made && !moved)
+        return false;
+    if (job->filter.who.uid != 0 &&
+        (store_getattr(job->reader, e->rev, e->ino, &a) ||
+         !perm_allows(&job->filter.who, a.mode, a.uid, a.gid, PERM_READ)))
+        return false;
+    return store_writer(job->reader, e->rev, e->ino, out) == 0;
+}
+
+static int append_writer(struct log_job *job, const struct feed_event *e, enum feed_seen seen)
+{
+    struct store_writer w;
+    int err;
+
+    if (!find_writer(job, e, seen, &w))
+        return buf_printf(&job->lines, "\t\t\t\t");
+    err = buf_printf(&job->lines, "\t%" PRIu32 "\t%" PRIu32 "\t%" PRId32 "\t", w.member, w.uid,
+                     w.pid);
+    return err ? err : feed_append_name(w.comm, strnlen(w.comm, sizeof w.comm), &job->lines);
+}
+
+static int append_line(struct log_job *job, const struct feed_block *b, size_t i,
+                       enum feed_seen seen)
+{
+    const struct feed_event *e = &b->events[i];
+    const int64_t ns = time_of(job, b, e);
+    struct buf *out = &job->lines;
+    int err = buf_printf(out, "%" PRId64 "\t", e->rev);
+
+    if (!err && ns > 0)
+        err = buf_printf(out, "%" PRId64 ".%09" PRId64, ns / NS_PER_S, ns % NS_PER_S);
+    if (!err)
+        err = buf_printf(out, "\t%s", feed_word(b, i, seen));
+    if (!err)
+        err = feed_append_path(b, seen & FEED_NEW ? &e->now : &e->was, out);
+    if (!err)
+        err = seen == FEED_BOTH ? feed_append_path(b, &e->was, out) : buf_printf(out, "\t");
+    if (!err)
+        err = append_writer(job, e, seen);
+    if (!err)
+        err = buf_printf(out, "\t%.*s\n", (int)e->cause_len, (const char *)b->text.data + e->cause);
+    return err;
+}
+
+/* One transaction for many lines is quicker than one for each question. A revision may be large,
+ * and a transaction has to be short. */
+static int append_block(struct log_job *job, const struct feed_block *b)
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < b->n_events && b->events[i].rev <= job->range.last;) {
+        const size_t end = i + FEED_PAGE < b->n_events ? i + FEED_PAGE : b->n_events;
+
+        err = store_read_begin(job->reader, NULL);
+        if (err)
+            break;
+        for (; !err && i < end && b->events[i].rev <= job->range.last; i++) {
+            enum feed_seen seen = feed_sees(&job->filter, b, i, &job->sight);
+
+            err = seen ? append_line(job, b, i, seen) : 0;
+        }
+        store_read_end(job->reader);
+    }
+    return err;
+}
+
+static int log_run(struct fs *fs, struct store_reader *reader, void *data)
+{
+    struct log_job *job = data;
+    struct feed_cache cache = {0};
+    int64_t at = job->range.after;
+    size_t looked_at = 0;
+    int err = 0;
+
+    job->reader = reader;
+    while (!err && at < job->range.last && looked_at < EVENTS_MAX && job->lines.len < BYTES_MAX) {
+        struct feed_block *b = NULL;
+
+        err = work_stopping(fs) ? QE_SHUTDOWN : feed_block_read(reader, at, &cache, &b);
+        if (err)
+            break;
+        err = b->last > at ? append_block(job, b) : QE_RANGE;
+        at = b->last < job->range.last ? b->last : job->range.last;
+        looked_at += b->n_events;
+        feed_block_free(b);
+    }
+    feed_cache_clear(&cache);
+    feed_sight_clear(&job->sight);
+    return err ? err : buf_printf(&job->lines, "end\t%" PRId64 "\n", at);
+}
+
+/* ---- On the loop ---- */
+
+static void log_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                       void *data)
+{
+    struct log_job *job = data;
+
+    (void)fs, (void)rev, (void)ino;
+    if (req && err)
+        fuse_reply_err(req, fs_errno(err));
+    else if (req)
+        control__reply_open(req, &job->fi, &job->lines);
+    buf_fini(&job->lines);
+    perm_fini(&job->filter.who);
+    free(job->filter.path);
+    free(job);
+}
+
+void log_file_open(fuse_req_t req, const struct fuse_file_info *fi, const char *range, char *path)
+{
+    struct fs *fs = fs_of(req);
+    struct log_job *job = calloc(1, sizeof *job);
+    struct store_glance g;
+    int err;
+
+    if (!job) {
+        free(path);
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    job->fi = *fi;
+    job->fi.nonseekable = 1; /* stat(2) cannot tell its size, by which tail(1) would seek */
+    job->filter = (struct feed_filter){.path = path, .len = strlen(path)};
+    replica_glance(fs->replica, &g);
+    if (!log_range_parse(range, &job->range))
+        err = QE_NOENT;
+    else
+        err = job->range.last > g.rev ? QE_RANGE : perm_of(req, &job->filter.who);
+    if (err)
+        log_settle(fs, req, err, 0, 0, job);
+    else
+        work_start(fs, log_run, req, log_settle, job);
+}

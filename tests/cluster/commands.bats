@@ -1,0 +1,52 @@
+#!/usr/bin/env bats
+# The everyday commands on three members. The last test takes members out.
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+setup_file() { cluster_file 3; }
+teardown_file() { cluster_file_end; }
+setup() { enter_cluster_test; }
+teardown() { leave_cluster_test; }
+
+@test "what one member publishes, the second shows and the third undoes, while it holds a lock" {
+    mkdir "$QFS_ROOT/src" && cd "$QFS_ROOT"
+    echo 1 >src/f && quorumfs publish src "$M1/$T"
+    echo 2 >src/f && quorumfs publish src "$M1/$T"
+    quorumfs diff head-1 "$M2/$T" | grep -qx +2
+    same writer "$(quorumfs log --json --last 1 "$M2/$T" | json 'j["writer"]["member"], j["writer"]["host"]')" \
+        "1 $HOSTNAME"
+    quorumfs rollback "$M3/$T" head-1
+    everywhere "$T/f" 1
+    ends_with 75 'held by another' quorumfs lock --mount "$M1" db -- \
+        "$QUORUMFS" lock --mount "$M2" db --timeout 0 -- true
+    same announced "$(quorumfs announce "$M2/$T/up" here -- cat "$M3/$T/up")" here
+    absent "$M1/$T/up"
+}
+
+@test "remove takes a dead member by its address, and refuses what would cost the majority" {
+    local address
+    quorumfs status --wait "$M1"
+    same releases "$(quorumfs status --json "$M1" | json '*[m["release"] for m in j["members"]]')" \
+        "$(said_by 1 version) $(said_by 1 version) $(said_by 1 version)"
+    cd "$M1"
+    address=$(cat .quorum/members/3/address)
+    hand_over 1
+    quorumfs stop "$M3"
+    on 3 daemon_gone 0
+    becomes state unreachable cat .quorum/members/3/state
+    ends_with 1 'may be member 1 or 2' quorumfs remove "$HOSTNAME"
+    ends_with 1 'there is no member "127"' quorumfs remove 127
+    ends_with 1 "$address) does not answer" quorumfs remove 2
+    ends_with 1 'only root' as_user remove 3
+    ends_with 0 'would remove member 3' quorumfs remove -n "$address"
+    same members "$(said_by 1 members)" 3
+    allow_log '2 voters|removed'
+    ends_with 0 'removed member 3' quorumfs remove "$address"
+    cd /
+    ends_with 0 '1 voter is left' quorumfs remove --mount "$M2" 2
+    on 2 daemon_gone 3
+    ends_with 0 'has ended already' quorumfs stop "$M2"
+    umount -l "$M2"
+    ends_with 1 'the last voter' quorumfs remove 1
+    write_on 1 "$T" alone
+}

@@ -1,0 +1,101 @@
+#!/usr/bin/env bats
+# quorumfs backup, check FILE, status, stop, and an invitation that comes from a file.
+load ../lib/harness
+load ../lib/cluster
+load ../lib/alone
+load ../lib/commands
+
+@test "backup and check tell revision and date, and check finds damage" {
+    local began=$EPOCHSECONDS time said
+    daemon_start
+    save "$MNT/f" 'a content to look for'
+    said=$(quorumfs backup b.db)
+    [[ $said =~ ^$S/b.db:\ revision\ $(rev)\ of\ (.*),\ 1\ file$ ]] || fail "$said"
+    time=$(date -d "${BASH_REMATCH[1]}" +%s)
+    ((began <= time && time <= EPOCHSECONDS))
+    same mode "$(stat -c %a b.db)" 600
+    mkdir tmp && cp b.db before.db
+    same check "$(TMPDIR=$S/tmp quorumfs check b.db)" "\"b.db\" is a sound backup:${said#*:}"
+    cmp b.db before.db
+    LC_ALL=C sed 's/content to look/CONTENT to look/' b.db >changed.db
+    TMPDIR=$S/tmp ends_with 1 '"changed.db" is damaged' quorumfs check changed.db
+    { cat b.db && sha256sum b.db | cut -c-64 | tr a-f A-F | basenc -d --base16; } >etcdctl.db
+    ends_with 0 'is a sound backup' quorumfs check etcdctl.db
+    head -c 8192 b.db >cut.db
+    ends_with 1 truncated quorumfs check cut.db
+    ends_with 1 'not a snapshot of quorumfs' quorumfs check /etc/passwd
+    quorumfs announce "$MNT/leased" v -- "$QUORUMFS" backup --json "$MNT" tmp >said
+    same "with a lease" "$(json 'j["revision"], j["files"]' <said)" "$(($(rev) - 1)) 1"
+    [[ $(ls -A tmp) == quorumfs-*Z-r$(($(rev) - 1)).db ]]
+}
+
+@test "backup replaces only a backup, and leaves nothing when it fails" {
+    daemon_start
+    mkdir -m 777 to && echo mine >to/notes
+    ends_with 1 'is no backup' quorumfs backup to/notes
+    ends_with 2 'name a FILE outside' quorumfs backup "$MNT"
+    ends_with 1 'No such file' quorumfs backup to/none/b.db
+    ends_with 1 'only root' as_user backup to/b.db
+    same left "$(ls -A to)" notes
+    mount -t tmpfs -o size=1m none to
+    quorumfs backup to/b.db
+    cp to/b.db old.db
+    head -c 1000000 /dev/urandom >"$MNT/large"
+    ends_with 1 'No space left' quorumfs backup to/b.db
+    cmp to/b.db old.db
+    same left "$(ls -A to)" b.db
+    umount to
+}
+
+@test "status --wait waits for the mount; stop ends a member that is in use, and returns after it" {
+    local waiter reader
+    ends_with 1 'no quorumfs is mounted there' quorumfs status --wait --timeout 300ms "$MNT"
+    same JSON "$(quorumfs status --json "$MNT" | json 'j["healthy"], j["problems"]')" \
+        "False ['no quorumfs is mounted there']"
+    quorumfs status --wait --json >said &
+    waiter=$!
+    daemon_start
+    wait "$waiter"
+    same JSON "$(json 'j["healthy"], j["closed"], j["members"][0]["host"]' <said)" "True no $HOSTNAME"
+    exec {reader}<"$MNT/.quorum/watch/.events"
+    ends_with 1 'only root' as_user stop
+    ends_with 1 'another container' unshare --pid --fork --mount-proc "$QUORUMFS" stop "$MNT"
+    quorumfs stop
+    flock -n "$DIR/lock" true
+    ! mounted || false
+    exec {reader}<&-
+    daemon_gone 0
+}
+
+@test "an invitation comes from a file as editors save it, or from standard input" {
+    local port
+    port=$(next_ports)
+    allow_coming_and_going
+    quorumfs init "$DIR" --listen "127.0.0.1:$port" --closed yes
+    daemon_start
+    quorumfs invite | fold -w 60 | sed 's/$/\r/' | iconv -t UTF-16 >line
+    quorumfs init second --join-file line --listen "127.0.0.1:$((port + 1))"
+    quorumfs invite | quorumfs init third --join - --listen "127.0.0.1:$((port + 2))"
+    same members "$(setting_of "$MNT/.quorum/status" members)" 3
+    ends_with 1 'standard input has no invitation' quorumfs init fourth --join - </dev/null
+    fails_with 'join' quorumfs mount fourth "$MNT.4"
+    ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
+}
+
+@test "long work shows its progress on a terminal only" {
+    local port pid
+    port=$(next_ports)
+    quorumfs init "$DIR" --listen "127.0.0.1:$port"
+    daemon_start
+    allow_coming_and_going
+    kill -STOP "$(daemon_pid)"
+    on_terminal "'$QUORUMFS' init second --join 127.0.0.1:$port --listen 127.0.0.1:$((port + 1))" >seen &
+    pid=$!
+    quorumfs init third --join "127.0.0.1:$port" --listen "127.0.0.1:$((port + 2))" >/dev/null 2>plain &
+    wait_until 10 grep -aq 'joining: 1 s' seen || true
+    kill -CONT "$(daemon_pid)"
+    wait "$pid"
+    wait_until 10 test -e third/CURRENT
+    grep -aq $'joining: 1 s.*\e\\[Kjoined the cluster' seen
+    ! grep -a joining: plain || false
+}

@@ -1,0 +1,161 @@
+#!/usr/bin/env bats
+# quorumfs log and quorumfs diff, and .quorum/log, which they read.
+# shellcheck disable=SC2030,SC2031 # setup gives each test its own $r
+load ../lib/harness
+load ../lib/commands
+setup_file() { mount_file; }
+teardown_file() { unmount_file; }
+setup() {
+    enter_test
+    t=${T#"$MNT/"}
+    r=$(rev)
+}
+teardown() { leave_test; }
+
+revisions() { quorumfs log "$@" | sed -n 's/^revision \([0-9]*\).*/\1/p' | xargs; }
+
+@test "log says who changed what and when, newest first, also of what is gone" {
+    local began=$EPOCHSECONDS time
+    mkdir d
+    printf 1 | dd of=$'d/-a b\n' status=none
+    mv d/-* d/b
+    touch other
+    rm -r d
+    quorumfs log d >"$S/out"
+    same log "$(sed -E 's/  20[^ ]*/ TIME/; s/\[[0-9]+\]//' "$S/out")" "revision $(rev) TIME
+    rmdir    $t/d
+revision $(($(rev) - 1)) TIME
+    delete   $t/d/b
+revision $((r + 3)) TIME
+    rename   \"$t/d/-a b\\n\" -> $t/d/b, written by root on $HOSTNAME (member 1), dd
+revision $((r + 2)) TIME  root on $HOSTNAME (member 1), dd
+    put      \"$t/d/-a b\\n\"
+revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
+    mkdir    $t/d"
+    for time in $(quorumfs log --json d | json 'j["time"]'); do
+        time=$(date -d "$time" +%s)
+        ((began <= time && time <= EPOCHSECONDS)) || fail "time $time, and it began at $began"
+    done
+    same JSON "$(quorumfs log --json d | json 'j.get("writer", {}).get("command"), j["events"][0]["event"]' | xargs)" \
+        'None rmdir None delete None rename dd put mkdir mkdir'
+    same --last "$(revisions d --last 1)" "$(rev)"
+    same --since "$(revisions d/b --since $((r + 3)))" $(($(rev) - 1))
+    ends_with 1 'is not in the tree' quorumfs log mistyped
+}
+
+@test "log -f shows the last revisions, oldest first, and then new ones" {
+    local pid
+    for i in 1 2 3; do echo $i >f; done
+    "$QUORUMFS" log -f -p --last 2 f >"$S/out" 3>&- &
+    pid=$!
+    wait_until 10 grep -qx +3 "$S/out"
+    echo 1 >other && echo 4 >f
+    wait_until 10 grep -qx +4 "$S/out"
+    kill "$pid"
+    same lines "$(grep -E '^[-+][0-9]' "$S/out" | xargs)" '-1 +2 -2 +3 -3 +4'
+}
+
+@test "a name .events has a log, too" {
+    mkdir d && echo 1 >d/.events && echo 1 >d/other
+    same revisions "$(revisions d/.events)" $((r + 2))
+}
+
+@test "a user sees no names, writers and contents that are not for that user" {
+    mkdir -m 700 shut
+    echo secret >shut/name
+    (umask 077 && echo secret >private)
+    echo open >public
+    as_user log -p --since "$r" . >"$S/out" 2>"$S/err" || true
+    ! grep -E 'secret|shut/name' "$S/out" "$S/err" || false
+    same writers "$(grep -c 'root on' "$S/out")" 1
+    grep -qx +open "$S/out"
+    fails_with "cannot read \"$t/private\": Permission denied" as_user diff "$r"
+    as_user diff "$r" 2>&1 | grep -qx +open
+}
+
+@test "patch makes the new tree of the old one with the output of diff, and back" {
+    local old
+    mkdir moved was-dir
+    seq 30 | tee -- lines gone moved/f was-dir/f mode $'-a b\n"' undone >/dev/null
+    touch empty && ln -s a link
+    old=$(rev)
+    cp -a . "$S/old" && cp -a . "$S/work"
+    sed -i 15d lines && printf 'no newline' >$'-a b\n"' && chmod 755 mode && ln -sfn b link
+    rm -r gone empty was-dir && mv moved 'new place' && touch new-empty
+    echo 1 >undone && seq 30 >undone
+    quorumfs diff "$old" . >"$S/patch"
+    ! grep undone "$S/patch" || false
+    patch -s -d "$S/work" -p2 <"$S/patch"
+    diff -r --no-dereference . "$S/work"
+    same mode "$(stat -c %a "$S/work/mode")" 755
+    quorumfs diff "head..$old" | patch -s -d "$S/work" -p2
+    diff -r --no-dereference "$S/old" "$S/work"
+    same "below a renamed directory" \
+        "$(quorumfs diff --json "$old" moved/f | json 'j["changes"]')" \
+        "[{'change': 'removed', 'path': '$t/moved/f', 'type': 'file'}]"
+}
+
+@test "diff tells of binary files, owners and attributes, and sends no escapes to a terminal" {
+    printf 'a\0' >binary && touch owner xattr && mkdir d
+    r=$(rev)
+    printf 'b\0' >binary && chown 1:2 owner && setfattr -n user.a -v b xattr && chmod 700 d
+    same diff "$(quorumfs diff "$r")" "diff --git a/$t/binary b/$t/binary
+Binary files a/$t/binary and b/$t/binary differ
+# $t/d/: mode 0755 -> 0700
+# $t/owner: owner 0:0 -> 1:2
+# $t/xattr: extended attributes differ"
+    printf '\e[2J\n' >escape
+    on_terminal "'$QUORUMFS' diff head-1" | grep -qF '+\033[2J'
+    quorumfs diff head-1 | grep -qF $'+\e[2J'
+}
+
+@test "a revision is a number, or a time as people write it" {
+    local now text
+    from() { quorumfs diff --json "$1" | json 'j["from_revision"]'; }
+    echo 1 >f
+    r=$(rev)
+    now=$((EPOCHSECONDS + 1))
+    wait_until 5 eval "((\$(date +%s%N) > ${now}200000000))"
+    echo 2 >f
+    export TZ=XXX-5:30
+    for text in "$r" head-1 HEAD~1 "$(date -Is -d "@$now")" "$(TZ=XXX+8 date -Ins -d "@$now")" \
+        "$(date -u -d "@$now" +%FT%TZ)" "$(date -d "@$now" '+%F %T')"; do
+        same "$text" "$(from "$text")" "$r"
+    done
+    for text in '10m ago' '2 days ago' yesterday 2001-02-03; do same "$text" "$(from "$text")" 1; done
+    for text in '10 ago' 2026-02-30 '2026-01-01 25:00' -1x ''; do
+        ends_with 2 'bad revision' quorumfs diff -- "$text"
+    done
+    ends_with 1 'out of range' quorumfs diff 2199-01-01
+}
+
+# bats test_tags=long
+@test "one file of .quorum/log is bounded and says where to go on; log shows all of it" {
+    local i
+    mkdir "$S/src" && (cd "$S/src" && seq 1500 | xargs touch)
+    for i in 1 2 3 4; do quorumfs publish "$S/src" "d$i" >/dev/null; done
+    same "last line" "$(tail -1 "$MNT/.quorum/log/$r..$(rev)/$t/d4/.events")" $'end\t'$((r + 3))
+    same puts "$(quorumfs log . | grep -c '^    put')" 6000
+    same revisions "$(revisions d1)" $((r + 1))
+    fails_with 'out of range' cat "$MNT/.quorum/log/1..99999999/.events"
+    absent "$MNT/.quorum/log/2..1"
+    mkdir "$S/empty" && quorumfs publish "$S/empty" . >/dev/null
+}
+
+@test "log and diff go over the gap of a restore, and stop where history is compacted" {
+    local before
+    echo 1 >f && echo 2 >f
+    before=$(rev)
+    quorumfs backup "$S/b.db"
+    quorumfs init "$S/data" --from "$S/b.db"
+    DIR=$S/data MNT=$S/new daemon_start
+    cd "$S/new/$t"
+    echo 3 >f
+    same revisions "$(revisions f)" "$((before + 1000000001)) $before $((before - 1))"
+    same lines "$(quorumfs log -p --last 3 | grep -E '^[-+][0-9]' | xargs)" '-2 +3 -1 +2'
+    same lines "$(quorumfs diff $((before - 1)) | grep -E '^[-+][0-9]' | xargs)" '-1 +3'
+    echo "$before" >"$S/new/.quorum/compact"
+    quorumfs log f 2>&1 | tail -1 | grep -q "up to revision $before has been compacted"
+    ends_with 1 compacted quorumfs diff $((before - 1))
+    MNT=$S/new daemon_stop
+}

@@ -1,0 +1,186 @@
+#!/usr/bin/env bats
+# quorumfs publish and quorumfs rollback, and how commands find their mount.
+load ../lib/harness
+load ../lib/commands
+setup_file() { mount_file; }
+teardown_file() { unmount_file; }
+setup() {
+    enter_test
+    t=${T#"$MNT/"}
+    mkdir "$S/src"
+}
+teardown() {
+    same "transactions left" "$(ls "$MNT/.quorum/txn")" '' && leave_test
+}
+
+@test "publish makes a copy in one revision and says what it did, as -n said before" {
+    local before said
+    (cd "$S/src" && mkdir gone was-dir && touch same content mode gone/f was-dir/f && ln -s a link)
+    quorumfs publish "$S/src" deep/app
+    (cd "$S/src" && rm -r gone was-dir && echo 2 | tee content new was-dir && chmod 600 mode &&
+        ln -sfn b link && touch -d 2020-01-01 same)
+    before=$(rev)
+    said=$(printf "%-8s $t/deep/app/%s\n" changed content removed gone/ removed gone/f changed link \
+        changed mode added new removed was-dir/ removed was-dir/f added was-dir)
+    same "the dry run" "$(quorumfs publish -n "$S/src" deep/app)" \
+        "$said"$'\ndry run: 2 to add, 3 to change, 4 to remove'
+    same "revision" "$(rev)" "$before"
+    same "the report" "$(quorumfs publish "$S/src" deep/app)" "$said
+revision $((before + 1)): 2 added, 3 changed, 4 removed
+to undo this: quorumfs rollback $T/deep/app $before"
+    diff -r --no-dereference "$S/src" deep/app
+    same "again" "$(quorumfs publish "$S/src" deep/app)" "nothing differs at revision $((before + 1))"
+    same "the same file" "$(fact deep/app/same version)" 1
+}
+
+@test "odd names are copied, stay text in the output, and the line that undoes it can be pasted" {
+    local odd=$'-a b\n\e[2J\'\xff' long
+    long=$(printf 'é%.0s' {1..120})
+    mkdir "$S/src/$odd"
+    echo 1 | tee "$S/src/$odd/$odd" "$S/src/$long"
+    ln -s -- "$odd" "$S/src/link"
+    setfattr -n 'user.a b=é' -v 0x00ff "$S/src/$long"
+    quorumfs publish -- "$S/src" "$odd" >"$S/out"
+    diff -r --no-dereference -- "$S/src" "$odd"
+    same attribute "$(getfattr -e hex -n 'user.a b=é' -- "$odd/$long" | grep -o '0x.*')" 0x00ff
+    same "first line" "$(head -1 "$S/out")" "added    \"$t/-a b\\n\\033[2J'\\377/\""
+    same lines "$(wc -l <"$S/out")" 6
+    mkdir "$S/empty"
+    same "the bytes in JSON" \
+        "$(quorumfs publish -n --json -- "$S/empty" "$odd" | json 'j["changes"][0]["path_hex"]')" \
+        "$(printf %s "$t/$odd/$odd" | od -An -v -tx1 | tr -d ' \n')"
+    eval "$(quorumfs publish -- "$S/empty" "$odd" | sed -n 's/^to undo this: //p')"
+    diff -r --no-dereference -- "$S/src" "$odd"
+}
+
+@test "what cannot be published changes nothing, and is named" {
+    local before
+    echo 1 >"$S/src/f"
+    mkdir app && echo old >app/old && touch file
+    before=$(rev)
+    ends_with 1 'No such file' quorumfs publish "$S/none" app
+    ends_with 1 'is a directory: name the file' quorumfs publish "$S/src/f" app
+    ends_with 1 'is not: remove that first' quorumfs publish "$S/src" file
+    ends_with 1 "\"$t/file\" is not a directory" quorumfs publish "$S/src" file/below
+    ends_with 1 'not on a quorumfs' quorumfs publish "$S/src" "$S/elsewhere"
+    ends_with 1 'no part of the tree' quorumfs publish "$S/src" "$MNT/.quorum/config"
+    ends_with 2 'empty word' quorumfs publish "$S/src" ''
+    ends_with 1 'Permission denied' as_user publish "$S/src" app
+    mkfifo "$S/src/pipe"
+    ends_with 1 "\"$S/src/pipe\" is no file" quorumfs publish "$S/src" app
+    rm "$S/src/pipe" && truncate -s 20M "$S/src/large"
+    ends_with 1 'max-value allows' quorumfs publish "$S/src" app
+    rm "$S/src/large" && chmod 600 "$S/src/f" && chmod 777 .
+    ends_with 1 "cannot read \"$S/src/f\": Permission denied" as_user publish "$S/src" his
+    same revisions "$(rev)" $((before + 1))
+}
+
+# paused_before_commit ARGUMENT...: strace stops the command when it reads the source file z.
+paused_before_commit() {
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 strace -o "$S/calls" -P "$S/src/z" -e trace=read \
+        -e inject=read:signal=STOP:when=1 "$QUORUMFS" "$@" >"$S/out" 2>&1 3>&- &
+    tracer=$!
+    wait_until 10 grep -q 'stopped by SIGSTOP' "$S/calls"
+    command=$(pgrep -P "$tracer")
+}
+
+@test "publish changes nothing if another process changes DEST meanwhile, or if it is interrupted" {
+    local status=0
+    echo 1 >"$S/src/z"
+    mkdir app
+    paused_before_commit publish "$S/src" app
+    echo other >app/other
+    kill -CONT "$command"
+    wait "$tracer" || status=$?
+    same status "$status" 1
+    grep -q 'has changed meanwhile' "$S/out"
+    rm "$S/calls"
+    paused_before_commit publish "$S/src" app
+    kill -TERM "$command" && kill -CONT "$command"
+    wait "$tracer" || true
+    same "the directory" "$(ls app)" other
+}
+
+@test "rollback brings back what rm -r took, with the directories above, and a single file" {
+    local good
+    mkdir -m 750 a && mkdir a/b && echo 1 >a/b/f && ln -s f a/b/link && chown 7:8 a a/b/f
+    good=$(rev)
+    rm -r a
+    quorumfs rollback -n a/b "$good" | grep -qx 'dry run: 4 to add, 0 to change, 0 to remove'
+    absent a
+    expect_revisions 1 "'$QUORUMFS' rollback a/b $good"
+    same differences "$(rsync -aXcniO --modify-window=-1 --delete "$MNT/.quorum/at/$good/$t/" .)" ''
+    echo 2 | tee a/b/f a/b/later
+    setfattr -n user.later -v yes a/b/f
+    same changes "$(quorumfs rollback --json a/b/f head-3 | json 'j["changes"]')" \
+        "[{'change': 'changed', 'path': '$t/a/b/f', 'type': 'file'}]"
+    holds a/b/f '1\n'
+    holds a/b/later '2\n'
+    same attributes "$(getfattr -d a/b/f)" ''
+    ends_with 1 "did not exist at $good: rm removes it" quorumfs rollback a/b/later "$good"
+    ends_with 1 'out of range' quorumfs rollback a 99999999
+    ends_with 1 'before the tree was made' quorumfs rollback "$MNT" 2001-01-01
+    ends_with 2 'bad revision "a"' quorumfs rollback "$good" a
+}
+
+@test "rollback follows no link of an old revision out of the tree" {
+    local before
+    echo secret >"$S/src/f"
+    ln -s "$S/src" dir
+    before=$(rev)
+    rm dir && mkdir dir
+    ends_with 1 'did not exist' quorumfs rollback dir/f "$before"
+}
+
+@test "a command finds the mount by a bind mount, or takes the only one, or asks which" {
+    echo 1 >"$S/src/f"
+    mkdir part "$S/bound"
+    mount --bind part "$S/bound"
+    quorumfs publish "$S/src/f" "$S/bound/f"
+    umount "$S/bound"
+    cd "$S"
+    quorumfs publish src/f "$t/part/g"
+    ends_with 1 'not on a quorumfs' quorumfs publish src/f ./g
+    DIR=$S/data MNT=$S/other daemon_start
+    ends_with 2 'name one with --mount' quorumfs publish src/f h
+    quorumfs publish --mount "$MNT" src/f "$t/part/h"
+    ends_with 1 'is not in the tree at' quorumfs publish --mount "$MNT" src/f "$S/other/h"
+    MNT=$S/other daemon_stop
+    same files "$(cd "$T/part" && echo ./*)" './f ./g ./h'
+}
+
+@test "each command has help, and refuses wrong arguments with one line" {
+    local name
+    for name in status publish log diff rollback lock announce backup remove stop; do
+        [[ $(quorumfs "$name" --help) == "usage: quorumfs $name "* ]]
+        ends_with 2 "$name takes no option \"--nonsense\"" quorumfs "$name" --nonsense
+    done
+    same help "$(quorumfs help log)" "$(quorumfs log -h)"
+    ends_with 2 'DEST is missing' quorumfs publish a
+    ends_with 2 'one argument too many: "c\n"' quorumfs publish a b $'c\n'
+    ends_with 2 'log takes no option "-n"' quorumfs log -n 5
+    ends_with 2 '"--last" needs a value' quorumfs log --last
+    ends_with 2 'COMMAND is missing' quorumfs lock db
+    ends_with 2 'NAME is missing' quorumfs lock -- sleep 1
+    ends_with 2 'VALUE is missing' quorumfs announce f -- sleep 1
+}
+
+# bats test_tags=long
+@test "10,000 files with odd names are published, removed and brought back, each in one revision" {
+    local before
+    python3 -c 'import os, sys
+for i in range(10000):
+    os.makedirs(f"{sys.argv[1]}/d {i % 100}", exist_ok=True)
+    open(f"{sys.argv[1]}/d {i % 100}/-f\n{i}", "w").write(str(i))' "$S/src"
+    before=$(rev)
+    same report "$(quorumfs publish "$S/src" app | tail -1)" \
+        "revision $((before + 1)): 10101 added, 0 changed, 0 removed"
+    echo 2 >"$S/src/d 7/-f"$'\n7'
+    same "lines" "$(quorumfs publish "$S/src" app | wc -l)" 2
+    mkdir "$S/empty"
+    quorumfs publish "$S/empty" app >/dev/null
+    on_terminal "'$QUORUMFS' rollback app $((before + 2))" | grep -aq 'sending: [0-9]* of 10100 files'
+    same revisions "$(rev)" $((before + 4))
+    diff -r "$S/src" app
+    quorumfs publish "$S/empty" app >/dev/null
+}

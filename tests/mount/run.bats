@@ -1,0 +1,109 @@
+#!/usr/bin/env bats
+# The commands that run a COMMAND: quorumfs lock and quorumfs announce. tests/examples has more.
+# shellcheck disable=SC2016 # the inner shells expand it
+load ../lib/harness
+load ../lib/commands
+setup_file() { mount_file; }
+teardown_file() { unmount_file; }
+setup() {
+    enter_test
+    name=l$BATS_TEST_NUMBER
+    lock=$MNT/.quorum/locks/$name
+    cd "$S" || return 1
+}
+teardown() { touch "$S/end" && leave_test; }
+
+# background ARGUMENT...: $job is the process of quorumfs.
+background() {
+    "$QUORUMFS" "$@" >"$S/out" 2>&1 3>&- </dev/null &
+    job=$!
+}
+waits_for_end=(sh -c 'echo $$ >>begun; until [ -e end ]; do sleep 0.05; done')
+
+job_ends_with() {
+    local status=0
+    wait_until 10 eval "! process_runs $job"
+    wait "$job" || status=$?
+    same "exit status" "$status" "$1"
+}
+
+@test "lock gives its command the token, and gives back its status" {
+    local before
+    before=$(rev)
+    same token "$(quorumfs lock "$name" -- printenv QUORUMFS_TOKEN)" $((before + 1))
+    same "input, value and options" \
+        "$(echo in | as_user lock --value v "$lock" sh -c 'cat - "$0"; echo "$1"' "$lock" -h | xargs)" 'in v -h'
+    ends_with 7 '' quorumfs lock "$name" -- sh -c 'exit 7'
+    ends_with 137 '' quorumfs lock "$name" -- sh -c 'kill -9 $$'
+    ends_with 127 'cannot run "nonesuch"' quorumfs lock "$name" -- nonesuch
+    ends_with 2 'bad name "app/db"' quorumfs lock app/db -- true
+    ends_with 2 'bad name ".db"' quorumfs lock .db -- true
+    ends_with 2 'bad value "0" for --limit' quorumfs lock db --limit 0 -- true
+}
+
+@test "lock excludes others, gives up after --timeout, and passes a signal on" {
+    background lock "$name" -- "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    ! flock -n "$lock" true || false
+    ends_with 75 'held by another' quorumfs lock "$name" --timeout 0 -- touch ran
+    ends_with 75 'held by another' quorumfs lock "$name" --timeout 100ms -- touch ran
+    absent ran
+    kill -TERM "$job"
+    job_ends_with 143
+    quorumfs lock "$name" --timeout 0 -- true
+}
+
+@test "lock --limit has so many places" {
+    background lock "$name" --limit 2 -- "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    ends_with 75 'held by another' quorumfs lock "$name" --limit 2 -- \
+        "$QUORUMFS" lock "$name" --limit 2 --timeout 100ms -- true
+    quorumfs lock "$name" --limit 2 --timeout 0 -- true
+    touch end
+    job_ends_with 0
+}
+
+@test "a lost lock ends the command and all that it started, also what ignores SIGTERM" {
+    background lock "$name" -- sh -c '(trap "" TERM; exec setsid "$@") & "$@"; true' - "${waits_for_end[@]}"
+    wait_until 10 eval '[ "$(wc -l <begun)" = 2 ]'
+    daemon_kill
+    job_ends_with 1
+    grep -q "the lock \"$name\" is lost" "$S/out"
+    while read -r pid; do ! process_runs "$pid" || fail "process $pid runs on"; done <"$S/begun"
+    daemon_start
+}
+
+# bats test_tags=long
+@test "a member that is stopped cannot say that the lock is lost: the command is ended all the same" {
+    echo 4s >"$MNT/.quorum/config/session-ttl"
+    allow_log 'was not kept alive'
+    background lock "$name" -- "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    kill -STOP "$(daemon_pid)"
+    wait_until 10 eval "! process_runs $(cat begun)" || true
+    kill -CONT "$(daemon_pid)"
+    job_ends_with 1
+    grep -q 'the member does not answer' "$S/out"
+    echo 10s >"$MNT/.quorum/config/session-ttl"
+}
+
+@test "announce keeps a file while its command runs, also over a restart of the member" {
+    background announce --ttl 1h -- "$T/a/-b c" -1 -- "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    same value "$(cat "$T/a/-b c")" -1
+    daemon_end
+    wait_until 10 grep -q 'is not announced for now' "$S/out"
+    same "below the mount point" "$(ls -A "$MNT")" ''
+    daemon_start
+    wait_until 10 grep -q 'is announced again' "$S/out"
+    touch "$S/end"
+    job_ends_with 0
+    absent "$T/a/-b c"
+}
+
+@test "announce runs nothing if the file cannot be made" {
+    ends_with 1 'cannot be announced: Permission denied' as_user announce "$T/f" v -- touch ran
+    ends_with 1 'cannot be announced: Is a directory' quorumfs announce "$T" v -- touch ran
+    ends_with 2 'for --ttl' quorumfs announce "$T/f" v --ttl 1ms -- touch ran
+    absent ran
+}
