@@ -58,11 +58,15 @@ token_of() { post auth/authenticate "{\"name\":\"$1\",\"password\":\"$2\"}" | se
     ETCD=unix://$QFS_ROOT/socket ctl alarm list
 }
 
+all_threads_are_stopped() { ! grep -h ^State "/proc/$(daemon_pid)"/task/*/status | grep -v stopped; }
+
 @test "a client that has closed its socket is not taken for root" {
     local failed
     failed=$(door_metric refused_total)
+    cd / && unset OLDPWD # a shell looks at both directories, and would wait for the stopped daemon
     kill -STOP "$(daemon_pid)"
-    setpriv --reuid=1234 bash -c \
+    wait_until 5 all_threads_are_stopped
+    within 30 setpriv --reuid=1234 bash -c \
         "printf 'POST /v3/maintenance/alarm HTTP/1.1\r\n\r\n' >/dev/tcp/${ETCD/://}" || true
     kill -CONT "$(daemon_pid)"
     becomes refusals $((failed + 1)) door_metric refused_total
