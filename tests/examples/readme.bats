@@ -166,6 +166,8 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     blocks_of "$README" "$QFS_ROOT/readme"
     rm "$QFS_ROOT/readme"/*'A cluster in five commands'
     (($(cat "$QFS_ROOT/readme"/* | wc -l) >= 12))
+    mounted_at 1 yes
+    type_line 1 'mkdir /mnt/q/conf; echo old > /mnt/q/conf/site.conf' # something to roll back to
     type_blocks "$QFS_ROOT/readme"
 }
 
