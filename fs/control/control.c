@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "fs/control/state.h"
 #include "fs/control/text.h"
@@ -128,6 +129,7 @@ void control__snapshot_drop(struct fs *fs, uid_t uid, size_t bytes)
 static void control_file_free(struct fs *fs, struct control_file *f)
 {
     control__snapshot_drop(fs, f->uid, f->content.cap);
+    DL_DELETE(fs->control->files, f);
     buf_fini(&f->content);
     free(f);
 }
@@ -145,6 +147,7 @@ static void reply_open(fuse_req_t req, fuse_ino_t text, struct fuse_file_info *f
         fuse_reply_err(req, ENOMEM);
         return;
     }
+    DL_APPEND(fs->control->files, f);
     f->uid = uid;
     f->writable = (fi->flags & O_ACCMODE) != O_RDONLY;
     buf_move(&f->content, content);
@@ -338,6 +341,8 @@ void control_end(struct fs *fs)
 
     assert(!c->streams.all && !c->claims.all); /* watch_close, claim_close */
     assert(!c->txns.all && !c->alive.leases);  /* txn_close, leases_close */
+    while (c->files)
+        control_file_free(fs, c->files);
     for (size_t i = 0; i < sizeof nodes / sizeof *nodes; i++)
         nodes_fini(nodes[i]);
     control__forget_refusals(c);

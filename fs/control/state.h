@@ -67,6 +67,7 @@ struct txns { /* txn.c */
 struct control {
     struct usage *unpackers;     /* txn/txn_tar.c: archives that each user writes */
     struct usage *users;         /* control.c: bytes of open files and listings of each user */
+    struct control_file *files;  /* control.c: those that are open; owned */
     size_t open_bytes;           /* control.c: the same of all users */
     int64_t born_ns;             /* rows.c: the time of all files: when .quorum was first shown */
     struct text_node *texts;     /* text.c: small files that are open, by node */

@@ -141,6 +141,7 @@ struct control_file {
     struct buf content; /* does not change */
     uid_t uid;          /* of the process that opened the file */
     bool writable;
+    struct control_file *prev, *next; /* in control.files */
 };
 /* Counts memory of such files, and of listings, for a user. QE_NOMEM: all users together would have
  * more than 1 GiB, or a user other than root more than is then still free. */

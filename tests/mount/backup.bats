@@ -48,7 +48,7 @@ load ../lib/commands
 }
 
 @test "status --wait waits for the mount; stop ends a member that is in use, and returns after it" {
-    local waiter reader
+    local waiter reader status
     ends_with 1 'no quorumfs is mounted there' quorumfs status --wait --timeout 300ms "$MNT"
     same JSON "$(quorumfs status --json "$MNT" | json 'j["healthy"], j["problems"]')" \
         "False ['no quorumfs is mounted there']"
@@ -57,13 +57,13 @@ load ../lib/commands
     daemon_start
     wait "$waiter"
     same JSON "$(json 'j["healthy"], j["closed"], j["members"][0]["host"]' <said)" "True no $HOSTNAME"
-    exec {reader}<"$MNT/.quorum/watch/.events"
+    exec {reader}<"$MNT/.quorum/watch/.events" {status}<"$MNT/.quorum/status"
     ends_with 1 'only root' as_user stop
     ends_with 1 'another container' unshare --pid --fork --mount-proc "$QUORUMFS" stop "$MNT"
     quorumfs stop
     flock -n "$DIR/lock" true
     ! mounted || false
-    exec {reader}<&-
+    exec {reader}<&- {status}<&-
     daemon_gone 0
 }
 
@@ -82,6 +82,7 @@ load ../lib/commands
     ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
 }
 
+# bats test_tags=long
 @test "long work shows its progress on a terminal only" {
     local port pid
     port=$(next_ports)
