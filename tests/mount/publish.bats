@@ -64,6 +64,7 @@ to undo this: quorumfs rollback $T/deep/app $before"
     ends_with 1 "\"$t/file\" is not a directory" quorumfs publish "$S/src" file/below
     ends_with 1 'not on a quorumfs' quorumfs publish "$S/src" "$S/elsewhere"
     ends_with 1 'no part of the tree' quorumfs publish "$S/src" "$MNT/.quorum/config"
+    ends_with 2 'would replace the whole tree' quorumfs publish "$S/src" "$MNT"
     ends_with 2 'empty word' quorumfs publish "$S/src" ''
     ends_with 1 'Permission denied' as_user publish "$S/src" app
     mkfifo "$S/src/pipe"
@@ -160,6 +161,9 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     ends_with 2 'name one with --mount' quorumfs publish src/f h
     quorumfs publish --mount "$MNT" src/f "$t/part/h"
     ends_with 1 'is not in the tree at' quorumfs publish --mount "$MNT" src/f "$S/other/h"
+    touch other/old
+    quorumfs publish src other/.
+    same "a whole tree" "$(ls other)" f
     MNT=$S/other daemon_stop
     same files "$(cd "$T/part" && echo ./*)" './f ./g ./h'
 }

@@ -270,6 +270,22 @@ static int stage_and_commit(struct copy *p)
     return status;
 }
 
+/* `publish conf /mnt/q` looks like cp(1), but would remove all else from the tree. */
+static int check_whole_tree(struct copy *p)
+{
+    const char *dest = p->c->words[1];
+
+    if (p->source_rev || *p->path || dest[strlen(dest) - 1] == '.')
+        return 0;
+    for (size_t i = 0; i < p->k.changes.n; i++)
+        if (p->k.changes.list[i].kind == CHANGE_REMOVED)
+            return client_usage(p->c,
+                                "this would replace the whole tree and remove \"%s\": name a "
+                                "directory in it as DEST, or write %s/. if you mean that",
+                                p->k.changes.list[i].path, p->c->mount);
+    return 0;
+}
+
 static int copy_really(struct copy *p)
 {
     int status = client_txn_begin(p->c, &p->txn);
@@ -278,6 +294,8 @@ static int copy_really(struct copy *p)
     p->rev = p->txn.seen;
     if (!status)
         status = find_changes(p, &p->txn.tree);
+    if (!status)
+        status = check_whole_tree(p);
     if (!status && p->k.changes.n > 0)
         status = stage_and_commit(p);
     client_txn_end(&p->txn);
