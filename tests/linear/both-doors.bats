@@ -55,6 +55,7 @@ all_are_sound() {
     wait_until 30 test -s "$QFS_ROOT/$T.50" -a -s "$QFS_ROOT/$T.0"
     kill -9 "$(on "$old" daemon_pid)"
     on "$old" daemon_gone 137
+    new_leader "$old"
     members_start "$old"
     wait "$load"
     decide "$T" 8
