@@ -7,48 +7,48 @@ add_custom_command(OUTPUT ${REPLICA_GEN}/peer.pb-c.c ${REPLICA_GEN}/peer.pb-c.h
 set_source_files_properties(${REPLICA_GEN}/peer.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
 
 add_library(qfs_replica STATIC
-    admit.c
-    applier.c
-    authority.c
-    barrier.c
-    change.c
-    closing.c
-    copy.c
-    disk.c
-    export.c
-    fetch.c
-    forward.c
-    fresh.c
-    fsm.c
-    heap.c
-    hist.c
-    inbox.c
-    init.c
-    ino.c
-    install.c
-    invite.c
-    join.c
-    join_mark.c
-    keepalive.c
-    lessor.c
+    join/admit.c
+    apply/applier.c
+    join/authority.c
+    client/barrier.c
+    quorum/change.c
+    join/closing.c
+    apply/copy.c
+    apply/disk.c
+    apply/export.c
+    apply/fetch.c
+    client/forward.c
+    quorum/fresh.c
+    quorum/fsm.c
+    common/heap.c
+    common/hist.c
+    quorum/inbox.c
+    join/init.c
+    client/ino.c
+    apply/install.c
+    join/invite.c
+    join/join.c
+    join/join_mark.c
+    client/keepalive.c
+    common/lessor.c
     loop.c
-    member_table.c
+    common/member_table.c
     message.c
     network.c
-    own_key.c
-    propose.c
-    raise.c
-    reach.c
-    request.c
-    rounds.c
-    serve.c
-    standing.c
+    join/own_key.c
+    quorum/propose.c
+    quorum/raise.c
+    join/reach.c
+    common/request.c
+    quorum/rounds.c
+    client/serve.c
+    quorum/standing.c
     start.c
     status.c
-    steady.c
-    submit.c
-    tenure.c
-    transfer.c
+    common/steady.c
+    client/submit.c
+    quorum/tenure.c
+    quorum/transfer.c
     dir/check.c
     dir/dir.c
     dir/examine.c

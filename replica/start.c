@@ -13,7 +13,7 @@
 #include "replica/dir/segment.h"
 #include "replica/dir/transport.h"
 #include "replica/member.h"
-#include "replica/reach.h"
+#include "replica/join/reach.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
 

@@ -14,7 +14,7 @@
  * | | | The store's time may go back, when the leader's clock was wrong (apply.c). |
  * | | | meta.tree: the hash of the tree alone (hash.c). |
  * | | | Members have keys, and come with invitations (member.c, invitation.c). |
- * | 3 | 5 | Nothing in the store: all members promise for longer, for read leases (replica/fresh.h). |
+ * | 3 | 5 | Nothing in the store: all members promise for longer, for read leases (replica/quorum/fresh.h). |
  * | 4 | 6 | etcd's keys: their tables, STORE_OP_KEYS, STORE_OP_KV, leases by number (doc/keys.md). |
  *
  * A new level needs: its row here, its step in level.c, golden logs (tests/golden/record.sh). */

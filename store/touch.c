@@ -1,4 +1,4 @@
-/* What an entry of the log will change in the tree, before it is applied: for readers that need not wait for others (replica/fresh.h). */
+/* What an entry of the log will change in the tree, before it is applied: for readers that need not wait for others (replica/quorum/fresh.h). */
 #include "store/internal.h"
 
 enum { LARGE = 256 << 10 }; /* looking into more takes longer than waiting for it */

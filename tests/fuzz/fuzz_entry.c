@@ -163,7 +163,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         open_store();
     store_entry_check(data, size, cluster_id, &crc);
     if (!store_command_look(data, size, &head) && head.member != 1)
-        return 0; /* the leader refuses commands of others than the session's member (replica/inbox.c) */
+        return 0; /* the leader refuses commands of others than the session's member (replica/quorum/inbox.c) */
     store_glance(store, &before);
     err = apply_command(data, size);
     store_glance(store, &after);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replica/invite.h"
+#include "replica/join/invite.h"
 #include "replica/net/pki.h"
 #include "replica/net/trust.h"
 #include "tests/fuzz/fuzz.h"

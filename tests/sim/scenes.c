@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "replica/fresh.h"
+#include "replica/quorum/fresh.h"
 #include "replica/member.h"
 #include "sim.h"
 

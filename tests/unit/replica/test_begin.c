@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "replica/dir/dir.h"
-#include "replica/member_table.h"
+#include "replica/common/member_table.h"
 #include "store/base/err.h"
 #include "tests/unit/replica/member_fixture.h"
 

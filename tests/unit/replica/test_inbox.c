@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replica/inbox.h"
+#include "replica/quorum/inbox.h"
 #include "store/base/buf.h"
 #include "store/store.h"
 

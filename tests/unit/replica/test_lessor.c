@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replica/lessor.h"
+#include "replica/common/lessor.h"
 #include "store/base/err.h"
 
 #define SEC INT64_C(1000000000)

@@ -1,5 +1,5 @@
 /* The wall clock as a leader uses it: jumps count only when they last. */
-#include "replica/steady.h"
+#include "replica/common/steady.h"
 
 #include "store/base/clock.h"
 #include "tests/unit/replica/member_fixture.h"

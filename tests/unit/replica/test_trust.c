@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replica/invite.h"
+#include "replica/join/invite.h"
 #include "replica/net/tls.h"
 #include "store/base/err.h"
 #include "tests/unit/replica/member_fixture.h"

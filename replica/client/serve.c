@@ -1,0 +1,150 @@
+/* serve: gets a session and the first inode numbers. serve_begin submits the command for the
+ * session; its answer asks for numbers; when those have come, the member is ready to write. */
+#include "replica/client/serve.h"
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/log.h"
+
+enum { AGAIN_MS = 1000 }; /* between two tries, when the leader has no room */
+
+static const struct store_op session_op = {.kind = STORE_OP_SESSION};
+static const struct store_command open_session = {.comm = "quorumfs", .ops = &session_op, .n_ops = 1};
+
+void serve_init(struct replica *r)
+{
+    pthread_mutex_init(&r->serve.lock, NULL);
+    cond_init(&r->serve.changed);
+}
+
+void serve_fini(struct replica *r)
+{
+    pthread_cond_destroy(&r->serve.changed);
+    pthread_mutex_destroy(&r->serve.lock);
+}
+
+void serve_note(struct replica *r, int err)
+{
+    struct serve *s = &r->serve;
+    bool first;
+
+    pthread_mutex_lock(&s->lock);
+    first = !s->ready && !err;
+    s->ready = s->ready || !err;
+    s->err = s->err ? s->err : err; /* numbers can come after the member has failed */
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    if (first)
+        loop_wake(r); /* for serve_step */
+}
+
+bool serve_is_ready(struct replica *r)
+{
+    bool ready;
+
+    pthread_mutex_lock(&r->serve.lock);
+    ready = r->serve.ready;
+    pthread_mutex_unlock(&r->serve.lock);
+    return ready;
+}
+
+/* Returns whether that is news. */
+static bool note_room(struct serve *s, bool none)
+{
+    bool news;
+
+    pthread_mutex_lock(&s->lock);
+    news = atomic_exchange(&s->no_room, none) != none;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    return news;
+}
+
+/* A refusal of the leader (its disk is full) is no reason to give up, also if it is QE_TIMEDOUT
+ * because the command had been sent before; nor is a nonce below the last one, which tells of
+ * numbers of starts that were lost. */
+static void session_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    struct replica *r = req->data;
+    bool raise = err == QE_STALE && ino != 0; /* 0: the member was removed */
+    bool later = err == QE_DISKFULL || err == QE_NOMEM || err == QE_TIMEDOUT;
+    bool news = note_room(&r->serve, err == QE_DISKFULL);
+
+    (void)rev;
+    if (err == 0) {
+        keepalive_session(r, ino, req->priv.submitted_ns);
+        ino_want(r);
+        return;
+    }
+    if (raise || err == QE_NOMEM || (err == QE_DISKFULL && news)) /* QE_TIMEDOUT is also what a member hears that stops without a quorum */
+        log_warn("replica", "there is no session yet: %s", qfs_strerror(err));
+    if (raise) {
+        submit_raise_nonce(r, ino);
+        serve_begin(r);
+    } else if (later) {
+        atomic_store(&r->serve.refused, true);
+    } else {
+        serve_note(r, err);
+    }
+}
+
+void serve_tick(struct replica *r, int64_t now_ns)
+{
+    struct serve *s = &r->serve;
+
+    if (!atomic_load(&s->refused) || now_ns - s->asked_ns < AGAIN_MS * INT64_C(1000000))
+        return;
+    s->asked_ns = now_ns;
+    atomic_store(&s->refused, false);
+    serve_begin(r);
+}
+
+void serve_step(struct replica *r, int64_t now_ns)
+{
+    struct serve *s = &r->serve;
+
+    if (s->introduced) {
+        closing_step(r, now_ns); /* if it has failed */
+        return;
+    }
+    if (!serve_is_ready(r))
+        return;
+    if (!s->introducing) {
+        s->introducing = true;
+        change_step_address(r, now_ns);
+        own_key_step(r, now_ns);
+    }
+    if (atomic_load(&r->change.moving) || atomic_load(&r->own_key.telling))
+        return;
+    closing_step(r, now_ns);
+    if (atomic_load(&r->closing.busy))
+        return;
+    pthread_mutex_lock(&s->lock);
+    s->introduced = true;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+}
+
+void serve_begin(struct replica *r)
+{
+    r->serve.request.data = r;
+    r->serve.request.cb = session_cb;
+    submit_internal(r, &r->serve.request, &open_session);
+}
+
+int serve_wait(struct replica *r, int64_t until_ns)
+{
+    struct serve *s = &r->serve;
+    int err;
+
+    pthread_mutex_lock(&s->lock);
+    while (!s->introduced && !s->err && !atomic_load(&s->no_room)) {
+        if (until_ns == 0)
+            pthread_cond_wait(&s->changed, &s->lock);
+        else if (!cond_wait_until(&s->changed, &s->lock, until_ns))
+            break;
+    }
+    err = s->ready ? 0 : s->err ? s->err : atomic_load(&s->no_room) ? QE_DISKFULL : QE_TIMEDOUT;
+    pthread_mutex_unlock(&s->lock);
+    return err;
+}

@@ -1,0 +1,414 @@
+/* submit: the requests of this member's callers, from replica_submit to the answer. submit.h
+ * tells the way of a command; here are the two lists in which it waits, who may put it there,
+ * and who answers it. */
+#include "replica/client/submit.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replica/member.h"
+#include "replica/net/frame.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+#include "store/base/log.h"
+
+_Static_assert(SUBMIT_COMMAND_BYTES + 128 == FRAME_PAYLOAD_MAX, "a command must fit into a frame");
+
+void submit_init(struct replica *r)
+{
+    pthread_mutex_init(&r->submit.lock, NULL);
+    cond_init(&r->submit.empty);
+}
+
+void submit_number(struct replica *r, uint64_t incarnation, uint64_t run)
+{
+    uint64_t first = (incarnation & INT32_MAX) << 32 | (run & INT32_MAX) | 1; /* below 2^63; half of a start's numbers lie above it */
+
+    r->submit.nonce = r->submit.stream = first;
+}
+
+void submit_fini(struct replica *r)
+{
+    inbox_reset(&r->submit.inboxes, 0);
+    pthread_cond_destroy(&r->submit.empty);
+    pthread_mutex_destroy(&r->submit.lock);
+}
+
+/* Calls back. The caller may reuse or free the request in its callback, so nothing is touched afterwards. */
+static void answer(struct replica *r, struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    hist_add(&r->commit_time, clock_boottime_ns() - req->priv.submitted_ns);
+    buf_fini(&req->priv.command.bytes);
+    req->cb(req, err, rev, ino);
+}
+
+/* What was ever sent may be in a log, so "it will not take effect" is no answer to it. */
+void submit_end(struct replica *r, struct request_list *l, int err)
+{
+    struct replica_request *req;
+
+    while ((req = request_pop(l)) != NULL)
+        answer(r, req, req->priv.command.flags & SUBMIT_SENT ? QE_TIMEDOUT : err, 0, 0);
+}
+
+void submit_leave(struct submit *s)
+{
+    assert(s->n_waiting > 0);
+    if (--s->n_waiting == 0)
+        pthread_cond_broadcast(&s->empty);
+}
+
+/* ---- Submitting (any thread) --------------------------------------------------------------------------------------------- */
+
+/* 0, or why nothing is taken now. Under the lock. */
+static int refusal(struct replica *r, unsigned flags)
+{
+    const struct submit *s = &r->submit;
+
+    if (s->refuse && !(s->refuse == QE_SHUTDOWN && flags & SUBMIT_FINAL))
+        return s->refuse;
+    if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->standing.refuse))
+        return QE_IO; /* nobody knows whose state is right */
+    if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->dir_removed))
+        return QE_IO;
+    if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && (atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room)))
+        return QE_DISKFULL;
+    if (s->session == 0 && !(flags & SUBMIT_SESSION))
+        return QE_TIMEDOUT; /* it cannot be numbered: there was no quorum yet */
+    if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && atomic_load(&s->leaderless))
+        return QE_TIMEDOUT;
+    return s->waiting_bytes > MEMBER_WAITING_BYTES ? QE_NOMEM : 0;
+}
+
+/* Stamps, encodes and queues a command. Under the lock, so that the queue is in the order of the numbers. */
+static int enqueue(struct replica *r, struct replica_request *req, const struct store_command *cmd)
+{
+    struct submit *s = &r->submit;
+    struct store_command c = *cmd;
+    const struct replica_request *oldest = s->proposed.head ? s->proposed.head : s->waiting.head;
+    bool session = req->priv.command.flags & SUBMIT_SESSION;
+    struct buf *bytes = &req->priv.command.bytes;
+    int err = refusal(r, req->priv.command.flags);
+
+    if (err)
+        return err;
+    c.seq = req->priv.command.seq = session ? s->nonce : s->next_seq + 1;
+    c.session = session ? 0 : s->session;
+    c.acked = session ? 0 : (oldest ? oldest->priv.command.seq : c.seq) - 1;
+    c.member = r->id.member_id;
+    c.time_ns = cmd->time_ns ? cmd->time_ns : clock_realtime_ns();
+    err = store_command_encode(&c, bytes);
+    if (!err && bytes->len > SUBMIT_COMMAND_BYTES)
+        err = QE_FBIG; /* it could not be sent, and nothing after it */
+    if (err)
+        return err;
+    if (!session)
+        s->next_seq = c.seq;
+    request_push(&s->waiting, req);
+    s->waiting_bytes += bytes->len;
+    s->n_waiting++;
+    return 0;
+}
+
+static void submit_flags(struct replica *r, struct replica_request *req, const struct store_command *cmd, unsigned flags)
+{
+    struct submit *s = &r->submit;
+    bool wake;
+    int err;
+
+    request_begin(req, flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) ? 0 : r->opt.timeout_ms);
+    if (cmd->n_ops == 1 && store_op_traits(cmd->ops[0].kind) & STORE_OP_FREES)
+        flags |= SUBMIT_FREES;
+    req->priv.command.flags = flags;
+    pthread_mutex_lock(&s->lock);
+    err = enqueue(r, req, cmd);
+    wake = !err && !s->busy;
+    pthread_mutex_unlock(&s->lock);
+    if (err)
+        answer(r, req, err, 0, 0);
+    else if (wake)
+        loop_wake(r);
+}
+
+void submit_internal(struct replica *r, struct replica_request *req, const struct store_command *cmd)
+{
+    unsigned flags = SUBMIT_INTERNAL;
+
+    if (cmd->ops[0].kind == STORE_OP_SESSION)
+        flags |= SUBMIT_SESSION;
+    if (cmd->ops[0].kind == STORE_OP_SESSION_END)
+        flags |= SUBMIT_FINAL;
+    submit_flags(r, req, cmd, flags);
+}
+
+void replica_submit(struct replica *r, struct replica_request *req, const struct store_command *cmd)
+{
+    submit_flags(r, req, cmd, 0);
+}
+
+void replica_submit_patiently(struct replica *r, struct replica_request *req, const struct store_command *cmd)
+{
+    submit_flags(r, req, cmd, SUBMIT_PATIENT);
+}
+
+/* Another leader's disk is not known here: it will say so itself. */
+int replica_writable(struct replica *r)
+{
+    bool leads = atomic_load(&r->role) == RAFT_LEADER;
+
+    if (member_failed(r) || atomic_load(&r->standing.refuse) || atomic_load(&r->dir_removed))
+        return QE_IO;
+    if (atomic_load(&r->stopping))
+        return QE_SHUTDOWN;
+    if ((leads && atomic_load(&r->disk_full)) || atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
+        return QE_DISKFULL;
+    return atomic_load(&r->submit.leaderless) || !submit_in_session(r) ? QE_TIMEDOUT : 0;
+}
+
+/* The new nonce is for the next command that makes a session. Streams and questions, which began
+ * with the old one, go on. */
+void submit_raise_nonce(struct replica *r, uint64_t above)
+{
+    pthread_mutex_lock(&r->submit.lock);
+    if (r->submit.nonce <= above)
+        r->submit.nonce = above + 1;
+    pthread_mutex_unlock(&r->submit.lock);
+}
+
+/* ---- Between the lists (raft loop) --------------------------------------------------------------------------------------- */
+
+/* All that is proposed has a lower number than what waits. Only the command that makes the
+ * session has none. */
+__attribute__((unused)) /* by asserts only */
+static bool in_order(const struct request_list *first, const struct request_list *then)
+{
+    const struct replica_request *last = first->head ? first->head->priv.prev : NULL; /* utlist.h: `prev` of the first is the last */
+
+    return !last || !then->head || last->priv.command.flags & SUBMIT_SESSION || last->priv.command.seq < then->head->priv.command.seq;
+}
+
+struct replica_request *submit_take(struct submit *s)
+{
+    struct replica_request *req = request_pop(&s->waiting);
+
+    if (req) {
+        assert(s->waiting_bytes >= req->priv.command.bytes.len);
+        s->waiting_bytes -= req->priv.command.bytes.len;
+    }
+    return req;
+}
+
+void submit_note_proposed(struct submit *s, struct request_list *taken)
+{
+    assert(in_order(&s->proposed, taken) && in_order(taken, &s->waiting));
+    for (const struct replica_request *q = taken->head; q; q = q->priv.next)
+        s->proposed_bytes += q->priv.command.bytes.len;
+    request_join(&s->proposed, taken);
+}
+
+void submit_take_back(struct replica *r, bool sent)
+{
+    struct submit *s = &r->submit;
+
+    pthread_mutex_lock(&s->lock);
+    assert(in_order(&s->proposed, &s->waiting));
+    for (struct replica_request *q = s->proposed.head; sent && q; q = q->priv.next)
+        q->priv.command.flags |= SUBMIT_SENT;
+    s->waiting_bytes += s->proposed_bytes;
+    s->proposed_bytes = 0;
+    request_join(&s->proposed, &s->waiting);
+    s->waiting = s->proposed;
+    s->proposed.head = NULL;
+    s->busy = false;
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* ---- Answering ----------------------------------------------------------------------------------------------------------- */
+
+static bool matches(const struct submit *s, const struct replica_request *req, const struct store_result *result)
+{
+    if (req->priv.command.flags & SUBMIT_SESSION)
+        return result->session == 0 && result->seq == s->nonce;
+    return result->session == s->session && s->session != 0 && req->priv.command.seq == result->seq;
+}
+
+/* The request that a result answers; NULL: none of this run. A request that is to be sent again
+ * may be applied by what was sent before, so both lists are looked through. Both are in order. */
+static struct replica_request *find(struct submit *s, const struct store_result *result, struct request_list **where)
+{
+    struct request_list *lists[] = {&s->proposed, &s->waiting};
+
+    if (result->session != 0 && result->session != s->session)
+        return NULL;
+    for (int i = 0; i < 2; i++) {
+        *where = lists[i];
+        for (struct replica_request *req = lists[i]->head; req; req = req->priv.next) {
+            if (matches(s, req, result))
+                return req;
+            if (!(req->priv.command.flags & SUBMIT_SESSION) && req->priv.command.seq > result->seq)
+                return NULL;
+        }
+    }
+    return NULL;
+}
+
+void submit_drop(struct submit *s, struct request_list *list, struct replica_request *req)
+{
+    size_t *bytes = list == &s->waiting ? &s->waiting_bytes : &s->proposed_bytes;
+
+    assert(list == &s->waiting || list == &s->proposed);
+    assert(*bytes >= req->priv.command.bytes.len);
+    request_unlink(list, req);
+    *bytes -= req->priv.command.bytes.len;
+    submit_leave(s);
+}
+
+/* Results come in the order of the log. Those of other members, and of earlier runs of this one,
+ * are among them. */
+void submit_result(struct replica *r, const struct store_result *result)
+{
+    struct submit *s = &r->submit;
+    struct request_list *where;
+    struct replica_request *req;
+    bool wake = false;
+
+    pthread_mutex_lock(&s->lock);
+    req = find(s, result, &where);
+    if (req) {
+        if (req->priv.command.flags & SUBMIT_SESSION && !result->err)
+            s->session = result->ino;
+        submit_drop(s, where, req);
+        s->progress_ns = clock_boottime_ns();
+        wake = s->shut && s->waiting.head;
+        s->shut = s->shut && !wake;
+    }
+    pthread_mutex_unlock(&s->lock);
+    if (req)
+        answer(r, req, result->err, result->rev, result->ino);
+    if (wake)
+        loop_wake(r);
+}
+
+void submit_expire(struct replica *r, int64_t now_ns, bool all)
+{
+    struct submit *s = &r->submit;
+    struct request_list late = {0}, *lists[] = {&s->proposed, &s->waiting};
+
+    pthread_mutex_lock(&s->lock);
+    for (int i = 0; i < 2; i++) {
+        for (struct replica_request *req = lists[i]->head, *next; req; req = next) {
+            next = req->priv.next;
+            if (!request_is_late(req, now_ns) && (!all || req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)))
+                continue;
+            submit_drop(s, lists[i], req);
+            request_push(&late, req);
+        }
+    }
+    pthread_mutex_unlock(&s->lock);
+    submit_end(r, &late, QE_TIMEDOUT);
+}
+
+void submit_refuse(struct replica *r, int err, bool all)
+{
+    struct submit *s = &r->submit;
+    struct request_list waiting = {0}, proposed = {0};
+
+    pthread_mutex_lock(&s->lock);
+    s->refuse = err;
+    if (all) {
+        request_join(&waiting, &s->waiting);
+        request_join(&proposed, &s->proposed);
+        s->waiting_bytes = s->proposed_bytes = 0;
+        s->n_waiting = 0;
+        pthread_cond_broadcast(&s->empty);
+    }
+    pthread_mutex_unlock(&s->lock);
+    submit_end(r, &proposed, QE_TIMEDOUT);
+    submit_end(r, &waiting, err);
+}
+
+uint64_t replica_session(struct replica *r)
+{
+    uint64_t session;
+
+    pthread_mutex_lock(&r->submit.lock);
+    session = r->submit.session;
+    pthread_mutex_unlock(&r->submit.lock);
+    return session;
+}
+
+bool submit_in_session(struct replica *r)
+{
+    return replica_session(r) != 0;
+}
+
+uint64_t submit_count(struct replica *r)
+{
+    uint64_t n;
+
+    pthread_mutex_lock(&r->submit.lock);
+    n = r->submit.n_waiting;
+    pthread_mutex_unlock(&r->submit.lock);
+    return n;
+}
+
+bool submit_drain(struct replica *r, int64_t until_ns)
+{
+    struct submit *s = &r->submit;
+    bool empty;
+
+    pthread_mutex_lock(&s->lock);
+    while (s->n_waiting > 0 && cond_wait_until(&s->empty, &s->lock, until_ns))
+        ;
+    empty = s->n_waiting == 0;
+    pthread_mutex_unlock(&s->lock);
+    return empty;
+}
+
+/* ---- Waiting for an answer (start and stop) ------------------------------------------------------------------------------ */
+
+struct waiter {
+    pthread_mutex_t lock;
+    pthread_cond_t done;
+    bool is_done; /* under lock */
+    int err;
+    int64_t rev;
+    uint64_t ino;
+};
+
+static void waiter_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    struct waiter *w = req->data;
+
+    pthread_mutex_lock(&w->lock);
+    w->err = err;
+    w->rev = rev;
+    w->ino = ino;
+    w->is_done = true;
+    pthread_cond_signal(&w->done);
+    pthread_mutex_unlock(&w->lock);
+}
+
+int submit_wait(struct replica *r, const struct store_command *cmd, int64_t *rev, uint64_t *ino)
+{
+    struct waiter w = {.lock = PTHREAD_MUTEX_INITIALIZER, .done = PTHREAD_COND_INITIALIZER};
+    struct replica_request req = {.data = &w, .cb = waiter_cb};
+
+    if (cmd)
+        submit_internal(r, &req, cmd);
+    else
+        replica_barrier(r, &req);
+    pthread_mutex_lock(&w.lock);
+    while (!w.is_done)
+        pthread_cond_wait(&w.done, &w.lock);
+    pthread_mutex_unlock(&w.lock);
+    if (rev)
+        *rev = w.rev;
+    if (ino)
+        *ino = w.ino;
+    pthread_mutex_destroy(&w.lock);
+    pthread_cond_destroy(&w.done);
+    return w.err;
+}

@@ -1,0 +1,181 @@
+/* admit: takes guests into the cluster. A guest says what address it listens on; this member writes
+ * it into the table of members with a command, and answers with the id that the store gave it.
+ * admit_step, on the raft loop, sends the answers that have come. */
+#include "replica/join/admit.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replica/member.h"
+#include "replica/net/address.h"
+#include "store/base/clock.h"
+#include "store/base/err.h"
+#include "store/base/log.h"
+
+static void answer(struct peer_guest *g, int err, uint32_t id, const char *text, const struct buf *chain)
+{
+    Qfs__JoinAnswer join = QFS__JOIN_ANSWER__INIT;
+
+    if (chain)
+        join.chain = (ProtobufCBinaryData){chain->len, chain->data};
+    join.err = err;
+    join.id = id;
+    join.text = (char *)(uintptr_t)text;
+    (void)peer_guest_send(g, MESSAGE(JOIN_ANSWER, join_answer, &join), NULL, 0); /* lost: it asks again */
+}
+
+/* Any thread. */
+static void added_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    struct admission *a = req->data;
+
+    (void)rev;
+    a->err = err;
+    a->id = (uint32_t)ino;
+    atomic_store(&a->done, true);
+    loop_wake(a->r);
+}
+
+/* A member that waits on all interfaces of its machine, and was the first of its cluster, had
+ * nobody to find its own address by: a guest has found it. One that was found from this machine
+ * alone (loopback) may be found from another one later. */
+static void learn_own_address(struct replica *r, const struct peer_guest *g)
+{
+    char found[PEER_ADDRESS_SIZE];
+    struct sockaddr_storage sa;
+    struct member_row own;
+    struct address a;
+
+    peer_guest_found(g, found, sizeof found);
+    if (!store_address_ok(found) || !member_table_get(&r->members, r->id.member_id, &own) || !strcmp(own.address, found))
+        return;
+    if (*own.address && (address_parse(own.address, &a) || !address_literal(&a, &sa) || !address_is_loopback((struct sockaddr *)&sa)))
+        return;
+    (void)change_tell_address(r, found); /* if it cannot be told now, the guest is refused for that */
+}
+
+/* Why the guest cannot be let in, or "". */
+static void find_obstacle(struct replica *r, const Qfs__JoinRequest *m, char *text, size_t size)
+{
+    struct member_row *rows;
+    int64_t next;
+    size_t n;
+
+    *text = '\0';
+    if (!store_address_ok(m->address) || !*member_address(m->address, NULL)) {
+        snprintf(text, size, "\"%.100s\" is no address that the members can reach", m->address);
+        return;
+    }
+    if (member_table_copy(&r->members, &rows, &n, &next)) {
+        snprintf(text, size, "out of memory");
+        return;
+    }
+    for (size_t i = 0; i < n && !*text; i++) {
+        struct standing_member s = {.heard_ns = 0};
+        bool there = standing_get(r, rows[i].id, &s) && clock_boottime_ns() - s.heard_ns < STANDING_SILENT_MS * INT64_C(1000000);
+
+        if (!*rows[i].address && !(rows[i].id == r->id.member_id && atomic_load(&r->change.moving)))
+            snprintf(text, size, "member %" PRIu32 " has no address that others can reach: start it with the setting listen, or advertise, first", rows[i].id);
+        else if (!strcmp(rows[i].address, m->address) && there && rows[i].nonce != m->nonce)
+            snprintf(text, size, "member %" PRIu32 " is at the address %s", rows[i].id, rows[i].address);
+    }
+    free(rows);
+}
+
+/* The key of a guest of a closed cluster, and the invitation with which it comes. */
+static bool take_keys(const struct tls *t, uint8_t out[2 * STORE_KEY_SIZE])
+{
+    struct trust_cert chain[KEYS_CHAIN_MAX];
+
+    if (tls_chain(t, chain) < 2)
+        return false;
+    memcpy(out, chain[0].key, STORE_KEY_SIZE);
+    memcpy(out + STORE_KEY_SIZE, chain[1].key, STORE_KEY_SIZE);
+    return true;
+}
+
+static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinRequest *m)
+{
+    struct store_op op = {.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_ADD, .name = {m->address, strlen(m->address)},
+                          .mode = STORE_MEMBER_VOTER, .new_ino = m->nonce};
+    struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
+    const struct tls *t = peer_guest_tls(g);
+    uint8_t keys[2 * STORE_KEY_SIZE];
+    struct store_glance glance;
+    struct admission *a = NULL;
+    char text[300], why[160];
+
+    for (int i = 0; i < PEER_GUESTS_MAX; i++) {
+        if (r->admit.list[i].busy && r->admit.list[i].guest == g)
+            return; /* asked again */
+        if (!r->admit.list[i].busy)
+            a = &r->admit.list[i];
+    }
+    learn_own_address(r, g);
+    find_obstacle(r, m, text, sizeof text);
+    if (!*text && peer_guest_tls(g) && !authority_accepts(r->authority.pki, peer_guest_tls(g), m->address, why, sizeof why))
+        snprintf(text, sizeof text, "member %" PRIu32 " refuses: %s", r->id.member_id, why);
+    store_glance(r->store, &glance);
+    if (glance.closed && t && take_keys(t, keys))
+        op.bytes = (struct store_bytes){keys, sizeof keys};
+    if (*text || !a) {
+        answer(g, *text ? QE_INVAL : QE_BUSY, 0, *text ? text : "too many others are joining", NULL);
+        return;
+    }
+    a->r = r;
+    a->guest = g;
+    a->busy = true;
+    atomic_store(&a->done, false);
+    a->req = (struct replica_request){.data = a, .cb = added_cb};
+    submit_internal(r, &a->req, &cmd);
+}
+
+bool admit_message(struct replica *r, struct peer_guest *g, const Qfs__PeerMessage *m)
+{
+    if (m->kind_case != QFS__PEER_MESSAGE__KIND_JOIN_REQUEST)
+        return false;
+    begin(r, g, m->join_request);
+    return true;
+}
+
+void admit_guest_gone(struct replica *r, const struct peer_guest *g)
+{
+    for (int i = 0; i < PEER_GUESTS_MAX; i++)
+        if (r->admit.list[i].guest == g)
+            r->admit.list[i].guest = NULL;
+}
+
+/* The new member is told its id, and we vouch for it. */
+static void welcome(struct replica *r, const struct admission *a)
+{
+    const struct tls *t = peer_guest_tls(a->guest);
+    struct keys_name name = {.member = a->id};
+    struct buf chain = {0};
+    int err = 0;
+
+    memcpy(name.cluster, r->id.cluster_id, sizeof name.cluster);
+    if (t)
+        err = keys_vouch(&r->own_key.keys, &name, tls_peer_key(t), &chain);
+    answer(a->guest, err, a->id, err ? qfs_strerror(err) : "", &chain);
+    buf_fini(&chain);
+}
+
+void admit_step(struct replica *r)
+{
+    for (int i = 0; i < PEER_GUESTS_MAX; i++) {
+        struct admission *a = &r->admit.list[i];
+
+        if (!a->busy || !atomic_load(&a->done))
+            continue;
+        a->busy = false;
+        if (!a->err)
+            log_info("replica", "member %" PRIu32 " joins", a->id);
+        if (a->guest && !a->err)
+            welcome(r, a);
+        else if (a->guest)
+            answer(a->guest, a->err, 0, a->err == QE_STALE ? "the invitation was used, or has ended" : qfs_strerror(a->err), NULL);
+        a->guest = NULL;
+    }
+}

@@ -1,0 +1,200 @@
+#include "replica/join/authority.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replica/member.h"
+#include "replica/net/address.h"
+#include "replica/net/peer.h"
+#include "store/base/err.h"
+#include "store/base/log.h"
+
+static const int64_t READ_EVERY_NS = INT64_C(10) * 1000000000;
+static const int64_t JUDGE_EVERY_NS = INT64_C(60) * 1000000000; /* a connection ends that much after its certificate */
+
+static const int64_t AUTHORITY_WARN_S = 30 * 86400;
+
+static const char *copy_path(const char *path)
+{
+    return path && *path ? strdup(path) : NULL;
+}
+
+static void say(struct replica *r);
+
+int authority_open(struct replica *r, struct buf *why)
+{
+    struct authority *a = &r->authority;
+    int err;
+
+    a->files = (struct replica_tls){copy_path(r->opt.tls.ca), copy_path(r->opt.tls.cert), copy_path(r->opt.tls.key)};
+    err = pki_read(&a->files, &a->pki, why);
+    r->opt.tls = (struct replica_tls){.ca = NULL}; /* the caller's */
+    if (a->pki)
+        say(r);
+    return err;
+}
+
+void authority_fini(struct replica *r)
+{
+    struct authority *a = &r->authority;
+
+    pki_free(a->pki);
+    pki_free(a->read);
+    buf_fini(&a->why);
+    free((char *)(uintptr_t)a->files.ca);
+    free((char *)(uintptr_t)a->files.cert);
+    free((char *)(uintptr_t)a->files.key);
+}
+
+int replica_tls_ok(const struct replica_tls *files, struct buf *why)
+{
+    struct pki *p;
+    int err = pki_read(files, &p, why);
+
+    pki_free(p);
+    return err;
+}
+
+bool authority_accepts(const struct pki *p, const struct tls *t, const char *address, char *text, size_t size)
+{
+    X509 *shown[PKI_SHOWN_MAX];
+    struct address a;
+
+    return !pki_asks(p) || pki_judge(p, shown, t ? tls_shown(t, shown) : 0, *address && !address_parse(address, &a) ? a.host : NULL, text, size);
+}
+
+/* ---- Reading them again ---------------------------------------------------------------------------------------------------- */
+
+/* The others would refuse a certificate that has not begun, so it has to wait in its file. */
+static void read_again(uv_work_t *work)
+{
+    struct authority *a = work->data;
+    struct pki_dates dates;
+
+    if (pki_read(&a->files, &a->read, &a->why))
+        return;
+    pki_dates(a->read, &dates);
+    for (size_t i = 0; i < dates.n && !a->why.len; i++)
+        if (dates.chain[i].from > time(NULL))
+            buf_printf(&a->why, "the certificate \"%s\" has not begun by the clock of this machine", dates.chain[i].subject);
+}
+
+/* The files are written one after the other, so they may not fit for a moment: that is said when it is still so at the next look. */
+static void doubt(struct authority *a, const char *why)
+{
+    a->doubts = *why ? a->doubts + 1 : 0;
+    snprintf(a->doubt, sizeof a->doubt, "%.*s", (int)sizeof a->doubt - 1, why);
+    if (a->doubts == 2)
+        log_warn("replica", "the certificates that were read before stay in use: %s", why);
+}
+
+static void have_read(uv_work_t *work, int status)
+{
+    struct authority *a = work->data;
+    struct replica *r = (struct replica *)((char *)a - offsetof(struct replica, authority));
+
+    (void)status;
+    a->reading = false;
+    doubt(a, a->why.len ? buf_cstr(&a->why) : "");
+    if (!a->why.len && !pki_same(a->read, a->pki)) {
+        struct pki *old = a->pki;
+
+        a->pki = a->read;
+        a->read = old;
+        if (own_key_show(r)) { /* without memory for it the old one goes on, and the next look tries again */
+            a->read = a->pki;
+            a->pki = old;
+        } else {
+            log_info("replica", "the certificates of tls-ca and tls-cert are new");
+            a->judged_ns = 0;
+        }
+    }
+    pki_free(a->read);
+    a->read = NULL;
+    buf_clear(&a->why);
+}
+
+/* ---- What is said about them ------------------------------------------------------------------------------------------------ */
+
+/* With a tenth of its time left, whoever renews a certificate has not done so. Those of authorities
+ * last for years, and a month is enough. Returns the one that ends first among such, or -1. */
+static int find_ending(const struct pki_dates *d, int64_t now)
+{
+    int found = -1;
+
+    for (int i = 0; i < (int)d->n; i++) {
+        int64_t tenth = (d->chain[i].until - d->chain[i].from) / 10, ahead = i > 0 && tenth > AUTHORITY_WARN_S ? AUTHORITY_WARN_S : tenth;
+
+        if (now >= d->chain[i].until - ahead && (found < 0 || d->chain[i].until < d->chain[found].until))
+            found = i;
+    }
+    return found;
+}
+
+static void say_dates(const struct authority *a, const struct pki_dates *d, char *text, size_t size)
+{
+    const int64_t now = time(NULL);
+    const int i = find_ending(d, now);
+    char which[200];
+
+    for (size_t k = 0; k < d->n; k++)
+        if (d->chain[k].from > now)
+            snprintf(text, size, "the certificate \"%s\" has not begun by the clock of this machine", d->chain[k].subject);
+    if (i < 0)
+        return;
+    if (i == 0)
+        snprintf(which, sizeof which, "the certificate in \"%.100s\"", a->files.cert);
+    else
+        snprintf(which, sizeof which, "the certificate \"%s\", above that in \"%.100s\",", d->chain[i].subject, a->files.cert);
+    if (now >= d->chain[i].until)
+        snprintf(text, size, "%s has ended", which);
+    else
+        snprintf(text, size, "%s ends in %" PRId64 " hours", which, (d->chain[i].until - now) / 3600);
+}
+
+/* For health and metrics. */
+static void say(struct replica *r)
+{
+    struct authority *a = &r->authority;
+    char text[sizeof a->said] = "";
+    struct pki_dates dates;
+    struct store_glance g;
+    int64_t end = 0;
+
+    store_glance(r->store, &g);
+    pki_dates(a->pki, &dates);
+    for (size_t i = 0; i < dates.n; i++)
+        end = i == 0 || dates.chain[i].until < end ? dates.chain[i].until : end;
+    atomic_store(&a->end_s, end);
+    if (!g.closed && !r->closing.wanted)
+        snprintf(text, sizeof text, "tls-ca and tls-cert have no effect, since the cluster is open: write yes to .quorum/config/closed");
+    else if (a->doubts > 1)
+        snprintf(text, sizeof text, "%s", a->doubt);
+    else if (dates.fault)
+        snprintf(text, sizeof text, "the certificate in \"%.100s\" is not of an authority in tls-ca: %s", a->files.cert, dates.fault);
+    else
+        say_dates(a, &dates, text, sizeof text);
+    pthread_mutex_lock(&r->lock);
+    memcpy(a->said, text, sizeof a->said);
+    pthread_mutex_unlock(&r->lock);
+}
+
+void authority_tick(struct replica *r, int64_t now_ns)
+{
+    struct authority *a = &r->authority;
+
+    if (!a->pki || a->reading)
+        return;
+    if (now_ns - a->read_ns >= READ_EVERY_NS) {
+        a->read_ns = now_ns;
+        a->work.data = a;
+        a->reading = uv_queue_work(&r->loop.uv, &a->work, read_again, have_read) == 0;
+        say(r);
+    }
+    if (pki_asks(a->pki) && now_ns - a->judged_ns >= JUDGE_EVERY_NS) {
+        a->judged_ns = now_ns;
+        network_judge_again(r);
+    }
+}

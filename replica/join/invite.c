@@ -1,0 +1,153 @@
+#include "replica/join/invite.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "replica/join/init.h"
+#include "store/base/crc32c.h"
+#include "store/base/err.h"
+#include "store/base/le.h"
+
+static const char prefix[] = "qfs1"; /* the version */
+static const char digits[] = "abcdefghijklmnopqrstuvwxyz234567";
+
+enum { HOST_NAME_LONG = 31 }; /* one that begins as an invitation does, and has no dot, is shorter */
+enum { BYTES_MAX = KEYS_SECRET_SIZE + 1 + INVITE_MEMBERS_MAX * (INVITE_KEY_SIZE + 1 + STORE_ADDRESS_MAX) + 4 };
+
+bool replica_is_invitation(const char *text)
+{
+    while (*text && !isalnum((unsigned char)*text))
+        text++;
+    return !strncmp(text, prefix, sizeof prefix - 1) && !strpbrk(text, ":.") && strlen(text) > HOST_NAME_LONG;
+}
+
+/* ---- Base32 (RFC 4648) in small letters ---------------------------------------------------------------------------------- */
+
+static int put_text(const uint8_t *bytes, size_t n, struct buf *out)
+{
+    uint32_t bits = 0;
+    unsigned have = 0;
+    int err = 0;
+
+    for (size_t i = 0; !err && i < n; i++) {
+        bits = bits << 8 | bytes[i];
+        have += 8;
+        for (; !err && have >= 5; have -= 5)
+            err = buf_append(out, &digits[bits >> (have - 5) & 31], 1);
+    }
+    return err || !have ? err : buf_append(out, &digits[bits << (5 - have) & 31], 1);
+}
+
+/* The number of bytes; 0: there is a letter in it that cannot be, or too many. */
+static size_t take_text(const char *text, uint8_t out[BYTES_MAX])
+{
+    uint32_t bits = 0;
+    unsigned have = 0;
+    size_t n = 0;
+
+    for (; *text; text++) {
+        const char *digit = isalnum((unsigned char)*text) ? strchr(digits, tolower((unsigned char)*text)) : NULL;
+
+        if (!isalnum((unsigned char)*text))
+            continue;
+        if (!digit || n == BYTES_MAX)
+            return 0;
+        bits = bits << 5 | (uint32_t)(digit - digits);
+        have += 5;
+        if (have >= 8) {
+            have -= 8;
+            out[n++] = (uint8_t)(bits >> have);
+        }
+    }
+    return n;
+}
+
+/* ---- The line ------------------------------------------------------------------------------------------------------------- */
+
+static int take_members(struct invite *out, const uint8_t *at, const uint8_t *end)
+{
+    for (out->n = 0; at < end; out->n++) {
+        struct invite_member *m = &out->members[out->n];
+        size_t len = at + INVITE_KEY_SIZE < end ? at[INVITE_KEY_SIZE] : 0;
+
+        if (out->n == INVITE_MEMBERS_MAX || len == 0 || len > STORE_ADDRESS_MAX || len > (size_t)(end - at) - INVITE_KEY_SIZE - 1)
+            return QE_INVAL;
+        memcpy(m->key, at, INVITE_KEY_SIZE);
+        memcpy(m->address, at + INVITE_KEY_SIZE + 1, len);
+        m->address[len] = 0;
+        if (!store_address_ok(m->address))
+            return QE_INVAL;
+        at += INVITE_KEY_SIZE + 1 + len;
+    }
+    return out->n ? 0 : QE_INVAL;
+}
+
+int invite_read(const char *line, struct invite *out, struct buf *why)
+{
+    uint8_t bytes[BYTES_MAX];
+    const char *text = strstr(line, prefix);
+    size_t n = text ? take_text(text + sizeof prefix - 1, bytes) : 0;
+    int err = n < KEYS_SECRET_SIZE + 4 || crc32c(0, bytes, n - 4) != le32_get(bytes + n - 4) ? QE_INVAL : 0;
+
+    if (!err) {
+        memcpy(out->secret, bytes, KEYS_SECRET_SIZE);
+        err = take_members(out, bytes + KEYS_SECRET_SIZE, bytes + n - 4);
+    }
+    OPENSSL_cleanse(bytes, sizeof bytes);
+    if (err)
+        buf_printf(why, "this is not a whole invitation: copy all of the line that \"quorumfs invite\" has printed, from qfs1 on");
+    return err;
+}
+
+int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+{
+    uint8_t secret[KEYS_SECRET_SIZE], crc[4];
+    struct buf bytes = {0};
+    struct keys k;
+    int err = init_random(secret, sizeof secret);
+
+    if (err)
+        return err;
+    err = keys_of_secret(&k, secret);
+    if (!err)
+        err = keys_print(k.key, id);
+    keys_fini(&k);
+    if (!err)
+        err = buf_append(&bytes, secret, sizeof secret);
+    for (size_t i = 0; !err && i < n && i < INVITE_MEMBERS_MAX; i++) {
+        const uint8_t len = (uint8_t)strlen(members[i].address);
+
+        err = buf_append(&bytes, members[i].key, INVITE_KEY_SIZE);
+        if (!err)
+            err = buf_append(&bytes, &len, 1);
+        if (!err)
+            err = buf_append(&bytes, members[i].address, len);
+    }
+    le32_put(crc, crc32c(0, bytes.data, bytes.len));
+    if (!err)
+        err = buf_append(&bytes, crc, sizeof crc);
+    if (!err)
+        err = buf_printf(line, "%s", prefix);
+    if (!err)
+        err = put_text(bytes.data, bytes.len, line);
+    if (bytes.data)
+        OPENSSL_cleanse(bytes.data, bytes.len);
+    OPENSSL_cleanse(secret, sizeof secret);
+    buf_fini(&bytes);
+    return err;
+}
+
+int replica_join_address(const char *member, char *out, size_t size, struct buf *why)
+{
+    struct invite i;
+    int err = 0;
+
+    if (!replica_is_invitation(member))
+        return (size_t)snprintf(out, size, "%s", member) < size ? 0 : QE_RANGE;
+    err = invite_read(member, &i, why);
+    if (!err)
+        snprintf(out, size, "%s", i.members[0].address);
+    OPENSSL_cleanse(&i, sizeof i);
+    return err;
+}

@@ -1,0 +1,179 @@
+#include "replica/join/own_key.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replica/join/init.h"
+#include "replica/member.h"
+#include "store/base/err.h"
+#include "store/base/log.h"
+
+enum { AGAIN_MS = 500 };
+
+static int read_file(struct replica *r, struct keys *k)
+{
+    struct buf text = {0};
+    int err = dir_read_file(r->dir.path, DIR_KEYS, DIR_KEYS_MAX, &text);
+
+    if (!err)
+        err = keys_read(k, text.data, text.len);
+    if (text.data)
+        OPENSSL_cleanse(text.data, text.len);
+    buf_fini(&text);
+    return err;
+}
+
+static int use(struct replica *r)
+{
+    struct own_key *o = &r->own_key;
+    int err = keys_print(o->keys.key, o->print);
+
+    return err ? err : tls_side_new(&o->keys, r->authority.pki, &o->side);
+}
+
+int own_key_open(struct replica *r, struct buf *why)
+{
+    struct store_glance g;
+    int err = read_file(r, &r->own_key.keys);
+
+    store_glance(r->store, &g);
+    if (err == QE_NOENT && !g.closed)
+        return 0;
+    if (!err)
+        err = use(r);
+    if (err)
+        buf_printf(why, "the key of this member cannot be read from \"%s/" DIR_KEYS "\", and the others let it in by that alone: %s", r->dir.path,
+                   err == QE_NOENT ? "the file is missing" : qfs_strerror(err));
+    return err;
+}
+
+void own_key_fini(struct replica *r)
+{
+    tls_side_free(r->own_key.side);
+    keys_fini(&r->own_key.keys);
+}
+
+static bool is_known_to_all(struct replica *r)
+{
+    struct member_row *rows;
+    int64_t next;
+    size_t n;
+    bool known = r->own_key.known_index > 0;
+
+    if (!known || member_table_copy(&r->members, &rows, &n, &next))
+        return false;
+    for (size_t i = 0; i < n && known; i++) {
+        struct standing_member s = {.applied = 0};
+
+        known = rows[i].id == r->id.member_id || (standing_get(r, rows[i].id, &s) && s.applied >= r->own_key.known_index);
+    }
+    free(rows);
+    return known;
+}
+
+/* A new key, for which the old one vouches, if there is one. What vouched for that is needed only by members that have not heard of it. */
+static void make(struct replica *r)
+{
+    struct keys_name name = {.member = r->id.member_id};
+    struct own_key *o = &r->own_key;
+    struct keys old = o->keys, by = old;
+    struct tls_side *old_side = o->side;
+    struct buf why = {0};
+    int err;
+
+    if (atomic_load(&o->settled))
+        by.n = 1;
+    memcpy(name.cluster, r->id.cluster_id, sizeof name.cluster);
+    err = keys_make(&o->keys);
+    if (!err)
+        err = keys_certify(&o->keys, &name, old.key ? &by : NULL);
+    if (!err)
+        err = init_save_keys(&r->dir, &o->keys, &why);
+    if (!err)
+        err = use(r);
+    if (err) {
+        pin_translate(&r->dir, &why);
+        log_warn("replica", "this member has no new key: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
+        keys_fini(&o->keys);
+        o->keys = old;
+        o->side = old_side;
+    } else {
+        log_info("replica", "this member has a new key");
+        network_has_key(r);
+        tls_side_free(old_side);
+        keys_fini(&old);
+        o->known_index = 0;
+        atomic_store(&o->settled, false);
+    }
+    buf_fini(&why);
+}
+
+/* Any thread. */
+static void told_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    struct replica *r = req->data;
+
+    (void)err; /* told again while it is not in the table */
+    (void)rev;
+    (void)ino;
+    atomic_store(&r->own_key.telling, false);
+    loop_wake(r); /* serve_step may wait for this */
+}
+
+static void tell(struct replica *r)
+{
+    struct own_key *o = &r->own_key;
+    struct store_op op = {.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_KEY, .ino = r->id.member_id, .bytes = {o->print, sizeof o->print}};
+    struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
+
+    atomic_store(&o->telling, true);
+    o->req = (struct replica_request){.data = r, .cb = told_cb};
+    replica_submit(r, &o->req, &cmd); /* its time may run out: it is told again */
+}
+
+void own_key_step(struct replica *r, int64_t now_ns)
+{
+    struct own_key *o = &r->own_key;
+    struct store_glance g;
+    struct member_row own;
+
+    if (now_ns - o->told_ns < AGAIN_MS * INT64_C(1000000) || atomic_load(&o->telling) || atomic_load(&r->stopping))
+        return;
+    store_glance(r->store, &g);
+    if (g.level < 2 || !submit_in_session(r) || !member_table_get(&r->members, r->id.member_id, &own))
+        return;
+    o->told_ns = now_ns;
+    /* The table has to have the old one, or nobody would trust what it vouches for. */
+    if (!o->keys.key || (own.has_key && !memcmp(own.key, o->print, sizeof own.key) && atomic_exchange(&o->replace, false)))
+        make(r);
+    if (o->keys.key && (!own.has_key || memcmp(own.key, o->print, sizeof own.key) != 0))
+        tell(r);
+    else if (!o->known_index)
+        o->known_index = atomic_load(&r->applier.applied);
+    atomic_store(&o->n_chain, o->keys.n);
+    atomic_store(&o->settled, is_known_to_all(r));
+}
+
+int own_key_show(struct replica *r)
+{
+    struct own_key *o = &r->own_key;
+    struct tls_side *old = o->side;
+    int err = o->keys.key ? tls_side_new(&o->keys, r->authority.pki, &o->side) : 0;
+
+    if (err || !o->keys.key)
+        return err;
+    network_has_key(r);
+    tls_side_free(old);
+    return 0;
+}
+
+/* A chain that is full would lose its end, by which a member that has been away for long knows us. */
+int replica_new_key(struct replica *r)
+{
+    if (atomic_load(&r->own_key.n_chain) >= KEYS_CHAIN_MAX && !atomic_load(&r->own_key.settled))
+        return QE_BUSY;
+    atomic_store(&r->own_key.replace, true);
+    loop_wake(r);
+    return 0;
+}

@@ -1,0 +1,146 @@
+/* reach: at which address the others find this machine, where its settings do not say so.
+ * Everything here waits for the resolver, and sends nothing. */
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "replica/join/reach.h"
+#include "replica/member.h"
+#include "replica/net/address.h"
+#include "store/base/err.h"
+#include "store/base/log.h"
+
+static socklen_t size_of(const struct sockaddr_storage *sa)
+{
+    return sa->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
+}
+
+/* ---- A name that only this machine takes for itself -------------------------------------------------------------------------- */
+
+bool replica_listen_wider(const char *listen, char *out, size_t size)
+{
+    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
+    struct addrinfo *list = NULL;
+    struct sockaddr_storage sa;
+    struct address a;
+    bool wider;
+
+    if (address_parse(listen, &a) || address_literal(&a, &sa) || !strcmp(a.host, "localhost") || getaddrinfo(a.host, a.port, &hints, &list))
+        return false;
+    wider = address_is_loopback(list->ai_addr);
+    if (wider)
+        snprintf(out, size, "%s:%s", list->ai_family == AF_INET6 ? "[::]" : "0.0.0.0", a.port);
+    freeaddrinfo(list);
+    return wider;
+}
+
+/* ---- The address from which another machine is reached ----------------------------------------------------------------------- */
+
+/* A datagram socket that is connected has chosen its own address by the routes; no packet leaves. */
+static int own_end(const struct sockaddr *other, socklen_t len, struct sockaddr_storage *own)
+{
+    int fd = socket(other->sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0), err = 0;
+    socklen_t own_len = sizeof *own;
+
+    if (fd < 0 || connect(fd, other, len) || getsockname(fd, (struct sockaddr *)own, &own_len))
+        err = errno;
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+static void set_port(struct sockaddr_storage *sa, const char *port)
+{
+    in_port_t number = htons((in_port_t)atoi(port));
+
+    if (sa->ss_family == AF_INET6)
+        ((struct sockaddr_in6 *)sa)->sin6_port = number;
+    else
+        ((struct sockaddr_in *)sa)->sin_port = number;
+}
+
+int replica_own_address(const char *other, const char *listen, char *out, size_t size, struct buf *why)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICSERV}, *list = NULL;
+    struct sockaddr_storage own;
+    struct address to, at;
+    int rv, err = ENOENT;
+
+    if (address_parse(other, &to) || address_parse(listen, &at)) {
+        buf_printf(why, "\"%s\" is not HOST:PORT", address_parse(other, &to) ? other : listen);
+        return QE_INVAL;
+    }
+    hints.ai_family = strcmp(at.host, "0.0.0.0") ? AF_UNSPEC : AF_INET; /* nobody gets to it by IPv6 */
+    rv = getaddrinfo(to.host, to.port, &hints, &list);
+    for (struct addrinfo *a = list; !rv && err && a; a = a->ai_next)
+        err = own_end(a->ai_addr, a->ai_addrlen, &own);
+    if (list)
+        freeaddrinfo(list);
+    if (rv || err) {
+        buf_printf(why, "cannot find out from which address this machine reaches \"%s\": %s", other, rv ? gai_strerror(rv) : strerror(err));
+        return QE_INVAL;
+    }
+    set_port(&own, at.port);
+    address_text((struct sockaddr *)&own, out, size);
+    return 0;
+}
+
+/* ---- At a start -------------------------------------------------------------------------------------------------------------- */
+
+/* An address in digits that is no address of this machine any more: it has got another one. */
+static bool is_past(const char *address)
+{
+    struct sockaddr_storage sa;
+    struct address a;
+    bool past;
+    int fd;
+
+    if (address_parse(address, &a) || !address_literal(&a, &sa))
+        return false;
+    memcpy(a.port, "0", 2);
+    (void)address_literal(&a, &sa);
+    fd = socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    past = fd >= 0 && bind(fd, (struct sockaddr *)&sa, size_of(&sa)) && errno == EADDRNOTAVAIL;
+    if (fd >= 0)
+        close(fd);
+    return past;
+}
+
+void reach_name(struct replica *r, char *wider, size_t size)
+{
+    struct member_row row;
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    if (!r->opt.listen || !*r->opt.listen || !(r->opt.insecure || g.closed || closing_is_possible(r)) || !r->opt.listen_wider ||
+        (r->opt.advertise && *r->opt.advertise) ||
+        !member_table_get(&r->members, r->id.member_id, &row) || !strcmp(row.address, r->opt.listen) ||
+        !replica_listen_wider(r->opt.listen, wider, size) || !r->opt.listen_wider(r->opt.data, r->opt.listen, wider))
+        return;
+    r->opt.advertise = r->opt.listen;
+    r->opt.listen = wider;
+}
+
+void reach_find(struct replica *r, char *out, size_t size)
+{
+    struct member_row own, *rows = NULL;
+    struct buf why = {0};
+    int64_t next;
+    size_t n = 0;
+
+    if (!r->opt.listen || !*r->opt.listen || !member_table_get(&r->members, r->id.member_id, &own) || (*own.address && !is_past(own.address)) ||
+        member_table_copy(&r->members, &rows, &n, &next))
+        return;
+    for (size_t i = 0; i < n && !*out && !why.len; i++) /* a resolver that does not answer is asked once */
+        if (rows[i].id != r->id.member_id && *rows[i].address)
+            (void)replica_own_address(rows[i].address, r->opt.listen, out, size, &why);
+    if (why.len)
+        log_warn("replica", "%s: the others are not told where this member is; the setting advertise does", buf_cstr(&why));
+    free(rows);
+    buf_fini(&why);
+}

@@ -1,0 +1,406 @@
+/* standing: compares the members' states. Each member tells the others the hashes of its state at
+ * some indexes of the log. compare looks for one that differs from that of a majority. */
+#include "replica/quorum/standing.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/utsname.h>
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/err.h"
+#include "store/base/failpoint.h"
+#include "store/base/log.h"
+
+#define MS INT64_C(1000000)
+
+void standing_init(struct replica *r)
+{
+    pthread_mutex_init(&r->standing.lock, NULL);
+}
+
+void standing_fini(struct replica *r)
+{
+    pthread_mutex_destroy(&r->standing.lock);
+}
+
+/* ---- Points -------------------------------------------------------------------------------------------------------------- */
+
+static const struct standing_point *find_point(const struct standing_points *p, uint64_t index)
+{
+    for (unsigned i = 0; i < p->n; i++)
+        if (p->list[i].index == index)
+            return &p->list[i];
+    return NULL;
+}
+
+static void add_point(struct standing_points *p, const struct standing_point *point)
+{
+    if (find_point(p, point->index))
+        return;
+    p->list[p->next] = *point;
+    p->next = (p->next + 1) % STANDING_POINTS;
+    if (p->n < STANDING_POINTS)
+        p->n++;
+}
+
+void standing_point(struct replica *r, uint64_t index, int64_t rev, uint64_t hash)
+{
+    struct standing_point point = {index, rev, hash};
+
+    pthread_mutex_lock(&r->standing.lock);
+    add_point(&r->standing.own, &point);
+    pthread_mutex_unlock(&r->standing.lock);
+}
+
+/* ---- Members (under the lock) -------------------------------------------------------------------------------------------- */
+
+static struct standing_member *find(struct standing *s, uint32_t id)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->members[i].id == id)
+            return &s->members[i];
+    return NULL;
+}
+
+static struct standing_member *find_or_add(struct standing *s, uint32_t id)
+{
+    struct standing_member *m = find(s, id);
+
+    if (m || s->n == GUARD_MEMBERS_MAX)
+        return m;
+    s->members[s->n] = (struct standing_member){.id = id, .role = -1};
+    return &s->members[s->n++];
+}
+
+/* Who is not in the configuration any more is forgotten once it is silent. */
+static void take_configuration(struct replica *r, int64_t now_ns)
+{
+    struct standing *s = &r->standing;
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    unsigned n = guard_configuration(&r->guard, servers), kept = 0;
+
+    for (unsigned i = 0; i < s->n; i++)
+        s->members[i].role = -1;
+    for (unsigned i = 0; i < n; i++) {
+        struct standing_member *m = find_or_add(s, servers[i].id);
+
+        if (m) {
+            m->role = servers[i].role;
+            m->match = servers[i].match;
+        }
+    }
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->members[i].role >= 0 || now_ns - s->members[i].heard_ns < STANDING_SILENT_MS * MS)
+            s->members[kept++] = s->members[i];
+    s->n = kept;
+}
+
+static void take_connections(struct replica *r)
+{
+    struct standing *s = &r->standing;
+    struct peer_state p;
+
+    for (unsigned i = 0; r->network.peers && i < s->n; i++) {
+        peer_state(r->network.peers, s->members[i].id, &p);
+        s->members[i].refused = p.refusal != PEER_WELCOME;
+        s->members[i].reached = p.up;
+        s->members[i].calls = p.heard;
+        s->members[i].can = p.can;
+        snprintf(s->members[i].said, sizeof s->members[i].said, "%s", p.said);
+    }
+}
+
+/* The text goes to terminals. What does not fit is cut, and still ends its line. */
+static void take_warnings(struct standing_member *m, const Qfs__Standing *said)
+{
+    size_t len = said->warnings.len < sizeof m->warnings ? said->warnings.len : sizeof m->warnings - 1;
+
+    for (size_t i = 0; i < len; i++) {
+        uint8_t c = said->warnings.data[i];
+
+        m->warnings[i] = (char)(c == '\n' || i == len - 1 ? '\n' : c < ' ' || c == 127 ? '?' : c);
+    }
+    m->warnings[len] = 0;
+    for (m->n_unreached = 0; m->n_unreached < said->n_unreached && m->n_unreached < GUARD_MEMBERS_MAX; m->n_unreached++)
+        m->unreached[m->n_unreached] = said->unreached[m->n_unreached];
+}
+
+/* A list that is too long would be wrong if it was cut. */
+static void take_urls(struct standing_member *m, const Qfs__Standing *said)
+{
+    const size_t len = said->urls.len < sizeof m->urls ? said->urls.len : 0;
+
+    for (size_t i = 0; i < len; i++)
+        m->urls[i] = (char)(said->urls.data[i] < ' ' || said->urls.data[i] > '~' ? '?' : said->urls.data[i]);
+    m->urls[len] = 0;
+}
+
+int replica_tell_urls(struct replica *r, const char *urls)
+{
+    if (strlen(urls) >= sizeof r->standing.urls)
+        return QE_RANGE;
+    pthread_mutex_lock(&r->standing.lock);
+    strcpy(r->standing.urls, urls);
+    pthread_mutex_unlock(&r->standing.lock);
+    atomic_store(&r->standing.news, true);
+    return 0;
+}
+
+void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE])
+{
+    pthread_mutex_lock(&r->standing.lock);
+    strcpy(out, r->standing.urls);
+    pthread_mutex_unlock(&r->standing.lock);
+}
+
+/* The word goes to terminals, and into columns. */
+static void take_word(char *to, size_t size, const char *word)
+{
+    snprintf(to, size, "%s", word);
+    for (; *to; to++)
+        if (*to <= ' ' || *to > '~')
+            *to = '?';
+}
+
+static void take_about(struct replica_about *about, const char *host, const char *release)
+{
+    take_word(about->host, sizeof about->host, host);
+    take_word(about->release, sizeof about->release, release);
+}
+
+static void own_about(struct replica_about *about)
+{
+    struct utsname machine;
+
+    take_about(about, uname(&machine) ? "" : machine.nodename, QFS_VERSION);
+}
+
+/* The member is at `applied` now. */
+static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
+{
+    const uint64_t commit = atomic_load(&r->commit);
+
+    m->applied = applied;
+    m->lacked = commit > applied ? commit - applied : 0;
+    m->heard_ns = clock_boottime_ns();
+}
+
+bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
+{
+    struct standing_member *m;
+
+    pthread_mutex_lock(&r->standing.lock);
+    m = find(&r->standing, id);
+    if (m)
+        *out = *m;
+    pthread_mutex_unlock(&r->standing.lock);
+    if (m && id == r->id.member_id) {
+        hear(r, out, replica_reached(r));
+        own_about(&out->about);
+    }
+    return m != NULL;
+}
+
+/* ---- Comparing ----------------------------------------------------------------------------------------------------------- */
+
+enum verdict { AGREED, WE_ARE_ODD, UNDECIDED };
+
+/* Whether a majority of the voters has one hash at an index, and if it is ours. */
+static enum verdict judge(const struct replica *r, const struct standing_point *own)
+{
+    const struct standing *s = &r->standing;
+    const struct standing_point *said[GUARD_MEMBERS_MAX];
+    unsigned voters = 0, n = 0, most = 0;
+    const struct standing_point *right = NULL;
+    bool differ = false;
+
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct standing_member *m = &s->members[i];
+        const struct standing_point *p = m->id == r->id.member_id ? own : find_point(&m->points, own->index);
+
+        differ = differ || (p && (p->hash != own->hash || p->rev != own->rev));
+        if (m->role != RAFT_VOTER)
+            continue;
+        voters++;
+        if (p)
+            said[n++] = p;
+    }
+    if (!differ)
+        return AGREED;
+    for (unsigned i = 0; i < n; i++) {
+        unsigned same = 0;
+
+        for (unsigned k = 0; k < n; k++)
+            same += said[k]->hash == said[i]->hash && said[k]->rev == said[i]->rev;
+        if (same > most) {
+            most = same;
+            right = said[i];
+        }
+    }
+    if (!right || most * 2 <= voters)
+        return UNDECIDED;
+    return right->hash == own->hash && right->rev == own->rev ? AGREED : WE_ARE_ODD;
+}
+
+/* Under the lock. Returns the index at which we are odd, 0: none. */
+static uint64_t compare(struct replica *r)
+{
+    struct standing *s = &r->standing;
+    uint64_t undecided = 0;
+
+    for (unsigned i = 0; i < s->own.n; i++) {
+        enum verdict v = judge(r, &s->own.list[i]);
+
+        if (v == WE_ARE_ODD)
+            return s->own.list[i].index;
+        if (v == UNDECIDED)
+            undecided = s->own.list[i].index;
+    }
+    if (undecided && !s->diverged[0]) {
+        snprintf(s->diverged, sizeof s->diverged, "the members have different states at log index %" PRIu64 " and no majority has one: "
+                 "nobody knows which is right", undecided);
+        log_error("replica", "writes are refused: %s", s->diverged);
+    } else if (!undecided && s->diverged[0]) {
+        s->diverged[0] = 0;
+        log_info("replica", "a majority of the members has one state again");
+    }
+    atomic_store(&s->refuse, undecided != 0);
+    return 0;
+}
+
+static void stop_as_odd(struct replica *r, uint64_t index)
+{
+    member_fail(r, "the state of this member differs from that of the majority at log index %" PRIu64 ": it must not serve; remove this member "
+                "and join it anew", index);
+}
+
+bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *message)
+{
+    const Qfs__Standing *m = message->standing;
+    struct standing *s = &r->standing;
+    struct standing_member *member;
+    uint64_t odd = 0;
+
+    if (message->kind_case != QFS__PEER_MESSAGE__KIND_STANDING)
+        return false;
+    pthread_mutex_lock(&s->lock);
+    member = find_or_add(s, from);
+    if (member) {
+        hear(r, member, m->applied);
+        member->installing = m->installing;
+        take_warnings(member, m);
+        take_urls(member, m);
+        take_about(&member->about, m->host, m->release);
+        take_connections(r);
+        for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
+            add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
+        odd = compare(r);
+    }
+    pthread_mutex_unlock(&s->lock);
+    if (odd)
+        stop_as_odd(r, odd);
+    return true;
+}
+
+/* ---- Telling ------------------------------------------------------------------------------------------------------------- */
+
+static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
+{
+    Qfs__StatePoint points[STANDING_POINTS], *list[STANDING_POINTS];
+    Qfs__Standing standing = QFS__STANDING__INIT;
+    struct standing *s = &r->standing;
+    uint32_t unreached[GUARD_MEMBERS_MAX];
+    char urls[REPLICA_URLS_SIZE];
+    struct buf warnings = {0};
+    struct replica_about about;
+
+    standing_own_urls(r, urls);
+    standing.urls = (ProtobufCBinaryData){strlen(urls), (uint8_t *)urls};
+    own_about(&about);
+    standing.host = about.host;
+    standing.release = about.release;
+    (void)replica_warnings(r, &warnings);
+    standing.warnings = (ProtobufCBinaryData){warnings.len, warnings.data};
+    standing.unreached = unreached;
+    standing.applied = replica_reached(r);
+    standing.installing = r->install.at != INSTALL_IDLE;
+    standing.points = list;
+    pthread_mutex_lock(&s->lock);
+    for (unsigned i = 0; i < s->own.n; i++) {
+        const struct standing_point *p = &s->own.list[i];
+
+        qfs__state_point__init(&points[i]);
+        points[i].index = p->index;
+        points[i].rev = p->rev;
+        points[i].hash = p->hash;
+        list[standing.n_points++] = &points[i];
+    }
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->members[i].id != r->id.member_id && !s->members[i].reached)
+            unreached[standing.n_unreached++] = s->members[i].id;
+    pthread_mutex_unlock(&s->lock);
+    for (unsigned i = 0; i < n_ids; i++)
+        (void)member_send(r, ids[i], MESSAGE(STANDING, standing, &standing), NULL, 0); /* who is not connected is told by standing_up */
+    buf_fini(&warnings);
+}
+
+/* `also`: one that may not be known here yet, or 0. */
+static void tell_all(struct replica *r, uint32_t also)
+{
+    struct standing *s = &r->standing;
+    uint32_t ids[GUARD_MEMBERS_MAX + 1] = {also};
+    unsigned n = also != 0;
+
+    pthread_mutex_lock(&s->lock);
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->members[i].id != r->id.member_id && s->members[i].id != also)
+            ids[n++] = s->members[i].id;
+    pthread_mutex_unlock(&s->lock);
+    tell(r, ids, n);
+}
+
+void standing_step(struct replica *r)
+{
+    struct standing *s = &r->standing;
+
+    if (s->configuration == guard_configuration_index(&r->guard) + 1)
+        return;
+    s->configuration = guard_configuration_index(&r->guard) + 1; /* 0: never looked */
+    pthread_mutex_lock(&s->lock);
+    take_configuration(r, clock_boottime_ns());
+    pthread_mutex_unlock(&s->lock);
+}
+
+void standing_up(struct replica *r, uint32_t id)
+{
+    pthread_mutex_lock(&r->standing.lock);
+    take_connections(r);
+    pthread_mutex_unlock(&r->standing.lock);
+    tell_all(r, id);
+}
+
+void standing_down(struct replica *r)
+{
+    r->standing.told_ns = 0; /* the next tick looks, and tells */
+}
+
+void standing_tick(struct replica *r, int64_t now_ns)
+{
+    struct standing *s = &r->standing;
+    uint64_t odd;
+
+    if (!atomic_exchange(&s->news, false) && now_ns - s->told_ns < STANDING_PERIOD_MS * MS)
+        return;
+    s->told_ns = now_ns;
+    pthread_mutex_lock(&s->lock);
+    take_configuration(r, now_ns);
+    take_connections(r);
+    odd = compare(r); /* who counts may have changed */
+    pthread_mutex_unlock(&s->lock);
+    if (odd)
+        stop_as_odd(r, odd);
+    else if (!FAILPOINT("replica.standing.period"))
+        tell_all(r, 0);
+}

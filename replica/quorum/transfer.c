@@ -1,0 +1,91 @@
+/* transfer: hands the leadership over. The thread that wants it sets `wanted` and waits; the raft
+ * loop tries, again and again, until another member leads or the time is over. */
+#include "replica/quorum/transfer.h"
+
+#include <stdlib.h>
+
+#include <utlist.h>
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/log.h"
+
+void transfer_init(struct replica *r)
+{
+    pthread_mutex_init(&r->transfer.lock, NULL);
+    cond_init(&r->transfer.changed);
+}
+
+void transfer_fini(struct replica *r)
+{
+    struct transfer *t = &r->transfer;
+    struct transfer_try *try, *next;
+
+    LL_FOREACH_SAFE(t->tries, try, next)
+        free(try);
+    pthread_cond_destroy(&t->changed);
+    pthread_mutex_destroy(&t->lock);
+}
+
+static void tried_cb(struct raft_transfer *request)
+{
+    (void)request; /* it says nothing; the next step looks who leads */
+}
+
+/* The tries are few: libraft ends one after an election timeout, and only then is there another. */
+bool transfer_try(struct replica *r, uint32_t to)
+{
+    struct transfer_try *try = rounds_free(r) ? calloc(1, sizeof *try) : NULL; /* else the chosen one would get no votes yet */
+    int rv;
+
+    if (!try || guard_changing(&r->guard)) { /* libraft gets confused by both at a time */
+        free(try);
+        return false;
+    }
+    rv = raft_transfer(&r->raft, &try->request, to, tried_cb);
+    if (rv) { /* nobody is fit just now */
+        free(try);
+        return false;
+    }
+    LL_PREPEND(r->transfer.tries, try);
+    return true;
+}
+
+void transfer_step(struct replica *r)
+{
+    struct transfer *t = &r->transfer;
+    raft_id voters[2];
+    bool leads = raft_state(&r->raft) == RAFT_LEADER, wanted;
+    uint32_t to;
+
+    pthread_mutex_lock(&t->lock);
+    wanted = t->wanted && !t->over;
+    to = t->to;
+    if (wanted && (!leads || guard_voters(&r->guard, voters, 2) < 2 || clock_boottime_ns() > t->until_ns)) {
+        t->over = true;
+        wanted = false;
+        pthread_cond_broadcast(&t->changed);
+    }
+    pthread_mutex_unlock(&t->lock);
+    if (wanted && !guard_transferring(&r->guard) && guard_settled(&r->guard)) /* libraft's own choice may be one that is away */
+        transfer_try(r, to ? to : change_successor(r));
+}
+
+int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns)
+{
+    struct transfer *t = &r->transfer;
+
+    pthread_mutex_lock(&t->lock);
+    t->wanted = true;
+    t->over = false;
+    t->to = to;
+    t->until_ns = until_ns;
+    pthread_mutex_unlock(&t->lock);
+    loop_wake(r);
+    pthread_mutex_lock(&t->lock);
+    while (!t->over && cond_wait_until(&t->changed, &t->lock, until_ns))
+        ;
+    t->wanted = false;
+    pthread_mutex_unlock(&t->lock);
+    return atomic_load(&r->role) == RAFT_LEADER ? QE_TIMEDOUT : 0;
+}
