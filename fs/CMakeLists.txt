@@ -71,6 +71,7 @@ add_library(qfs_fs STATIC
     control/nodes.c
     control/past.c
     control/readme.c
+    control/reply.c
     control/rows.c
     control/snapshot.c
     control/status.c

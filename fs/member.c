@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/signalfd.h>
 
 #include "fs/control/majority.h"
@@ -87,9 +86,7 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     return opts_settle_id(opt, status.member, why);
 }
 
-/* Replica gives the reason of a failure as a sentence only. */
-int member_exit_status(int err, const char *why)
+int member_exit_status(int err)
 {
-    return err == QE_STALE || strstr(why, "was removed from the cluster") ? OPTS_EXIT_UNFIT
-                                                                          : OPTS_EXIT_FAILED;
+    return err == QE_STALE ? OPTS_EXIT_UNFIT : OPTS_EXIT_FAILED;
 }

@@ -12,7 +12,7 @@ int member_signals(void);
  * Tells the user if it has no majority or no network. `*out` may be set after an error, too. */
 int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,
                  struct buf *why);
-/* The exit status of a member that could not start, or has failed while it ran (`err` 0). */
-int member_exit_status(int err, const char *why);
+/* The exit status of a member that could not start, or has failed while it ran. */
+int member_exit_status(int err);
 
 #endif

@@ -65,6 +65,7 @@ struct mount {
     int signals;             /* signalfd */
     int fatal;               /* eventfd: the member has to stop */
     char why_fatal[512];     /* set before `fatal` is written */
+    int err_fatal;           /* likewise */
     int64_t stop_deadline_ns; /* while stopping */
     int64_t stop_reads_ns;   /* while stopping: until when readers of streams are waited for */
     int64_t served_ns;       /* when the newest request was served */
@@ -78,10 +79,11 @@ static struct mount *mount_of(struct fs *fs)
 }
 
 /* Replica's thread. */
-static void mount_on_fatal(void *data, const char *why)
+static void mount_on_fatal(void *data, int err, const char *why)
 {
     struct mount *m = data;
 
+    m->err_fatal = err;
     snprintf(m->why_fatal, sizeof m->why_fatal, "%s", why);
     eventfd_write(m->fatal, 1);
 }
@@ -543,7 +545,7 @@ static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
             return 1;
         if (fds[3].revents) {
             log_error("mount", "the member stops: %s", m->why_fatal);
-            return member_exit_status(0, m->why_fatal); /* the mount stays, dead: without it programs would write into the directory below */
+            return member_exit_status(m->err_fatal); /* the mount stays, dead: without it programs would write into the directory below */
         }
         if (fds[1].revents) {
             pending_woken(fs);
@@ -577,7 +579,7 @@ int mount_run(struct fs_options *opt, void (*ready)(void *data), void *data, str
     if (err) {
         if (!why->len)
             buf_printf(why, "%s", qfs_strerror(err));
-        return member_exit_status(err, buf_cstr(why));
+        return member_exit_status(err);
     }
     log_info("mount", "mounted dir=\"%s\" on=\"%s\"", opt->dir, opt->mountpoint);
     status = mount_loop(m, ready, data);

@@ -21,6 +21,7 @@ struct server {
     int signals;         /* signalfd */
     int fatal;           /* eventfd: the member has to stop */
     char why_fatal[512]; /* set before `fatal` is written */
+    int err_fatal;           /* likewise */
 };
 
 static void on_changed(void *data, const struct store_change *changes, size_t n)
@@ -35,10 +36,11 @@ static void on_installed(void *data, int64_t rev)
     door_changed(((struct server *)data)->door);
 }
 
-static void on_fatal(void *data, const char *why)
+static void on_fatal(void *data, int err, const char *why)
 {
     struct server *server = data;
 
+    server->err_fatal = err;
     snprintf(server->why_fatal, sizeof server->why_fatal, "%s", why);
     eventfd_write(server->fatal, 1);
 }
@@ -90,7 +92,7 @@ static void wait_for_end(struct server *server)
     if (!fds[1].revents)
         return;
     log_error("serve", "the member stops: %s", server->why_fatal);
-    _exit(member_exit_status(0, server->why_fatal)); /* its threads may be stuck */
+    _exit(member_exit_status(server->err_fatal)); /* its threads may be stuck */
 }
 
 int serve_run(struct fs_options *opt, void (*ready)(void *data), void *data, struct buf *why)
@@ -107,7 +109,7 @@ int serve_run(struct fs_options *opt, void (*ready)(void *data), void *data, str
     }
     stop(&server);
     if (err)
-        return member_exit_status(err, buf_cstr(why));
+        return member_exit_status(err);
     log_info("serve", "stopped");
     return 0;
 }

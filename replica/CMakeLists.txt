@@ -7,48 +7,31 @@ add_custom_command(OUTPUT ${REPLICA_GEN}/peer.pb-c.c ${REPLICA_GEN}/peer.pb-c.h
 set_source_files_properties(${REPLICA_GEN}/peer.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
 
 add_library(qfs_replica STATIC
-    join/admit.c
+    loop.c
+    message.c
+    network.c
+    start.c
+    status.c
     apply/applier.c
-    join/authority.c
-    client/barrier.c
-    quorum/change.c
-    join/closing.c
     apply/copy.c
     apply/disk.c
     apply/export.c
     apply/fetch.c
+    apply/install.c
+    client/barrier.c
     client/forward.c
-    quorum/fresh.c
-    quorum/fsm.c
+    client/ino.c
+    client/keepalive.c
+    client/serve.c
+    client/submit.c
+    common/fail.c
     common/heap.c
     common/hist.c
-    quorum/inbox.c
-    join/init.c
-    client/ino.c
-    apply/install.c
-    join/invite.c
-    join/join.c
-    join/join_mark.c
-    client/keepalive.c
     common/lessor.c
-    loop.c
+    common/mailbox.c
     common/member_table.c
-    message.c
-    network.c
-    join/own_key.c
-    quorum/propose.c
-    quorum/raise.c
-    join/reach.c
     common/request.c
-    quorum/rounds.c
-    client/serve.c
-    quorum/standing.c
-    start.c
-    status.c
     common/steady.c
-    client/submit.c
-    quorum/tenure.c
-    quorum/transfer.c
     dir/check.c
     dir/dir.c
     dir/examine.c
@@ -63,6 +46,16 @@ add_library(qfs_replica STATIC
     guard/guard_elect.c
     guard/guard_glance.c
     guard/guard_peer.c
+    join/admit.c
+    join/authority.c
+    join/closing.c
+    join/init.c
+    join/introduce.c
+    join/invite.c
+    join/join.c
+    join/join_mark.c
+    join/own_key.c
+    join/reach.c
     net/address.c
     net/frame.c
     net/link.c
@@ -77,6 +70,22 @@ add_library(qfs_replica STATIC
     net/trust.c
     net/versions.c
     net/wire.c
+    quorum/change.c
+    quorum/fresh.c
+    quorum/fsm.c
+    quorum/inbox.c
+    quorum/intake.c
+    quorum/propose.c
+    quorum/publish.c
+    quorum/raise.c
+    quorum/read_index.c
+    quorum/room.c
+    quorum/rounds.c
+    quorum/standing.c
+    quorum/tenure.c
+    quorum/timers.c
+    quorum/transfer.c
+    quorum/upstream.c
     ${REPLICA_GEN}/peer.pb-c.c
     ${REPLICA_GEN}/peer.pb-c.h)
 target_include_directories(qfs_replica PUBLIC ${PROJECT_BINARY_DIR})

@@ -28,42 +28,6 @@ const char *__tsan_default_suppressions(void)
 }
 #endif
 
-/* Logs each new leader, so that the log tells who led when. */
-static void note_leader(struct replica *r)
-{
-    uint64_t term = guard_term(&r->guard);
-    const char *address;
-    raft_id leader;
-
-    raft_leader(&r->raft, &leader, &address);
-    if (leader == 0 || (leader == r->loop.led_by && term == r->loop.led_term))
-        return;
-    if (leader != r->id.member_id && term != r->loop.heard_term) /* in a new term libraft names the old leader until it hears the new one */
-        return;
-    r->loop.led_by = leader;
-    r->loop.led_term = term;
-    log_info("replica", "member %" PRIu64 " leads term=%" PRIu64, (uint64_t)leader, term);
-}
-
-void loop_publish(struct replica *r)
-{
-    unsigned voters, members = guard_servers(&r->guard, &voters);
-
-    note_leader(r);
-    atomic_store_explicit(&r->role, raft_state(&r->raft), memory_order_relaxed);
-    atomic_store_explicit(&r->leader, r->submit.leader, memory_order_relaxed);
-    atomic_store_explicit(&r->term, guard_term(&r->guard), memory_order_relaxed);
-    atomic_store_explicit(&r->commit, guard_commit(&r->guard), memory_order_relaxed);
-    atomic_store_explicit(&r->last_index, raft_last_index(&r->raft), memory_order_relaxed);
-    atomic_store_explicit(&r->raft_applied, raft_last_applied(&r->raft), memory_order_relaxed);
-    atomic_store_explicit(&r->snapshot_index, guard_snapshot_index(&r->guard), memory_order_relaxed);
-    atomic_store_explicit(&r->log_bytes, r->guard.log_bytes, memory_order_relaxed);
-    atomic_store_explicit(&r->n_voters, voters, memory_order_relaxed);
-    atomic_store_explicit(&r->votes, guard_votes(&r->guard), memory_order_relaxed);
-    if (atomic_exchange_explicit(&r->n_members, members, memory_order_relaxed) != members && r->opt.membership)
-        r->opt.membership(r->opt.data);
-}
-
 static void closed_cb(struct raft *raft)
 {
     (void)raft;
@@ -187,9 +151,9 @@ void loop_step(struct replica *r)
     transfer_step(r);
     standing_step(r);
     change_step(r, clock_boottime_ns());
-    serve_step(r, clock_boottime_ns());
+    introduce_step(r, clock_boottime_ns());
     admit_step(r);
-    submit_pump(r);
+    propose_pump(r);
     step_lives(r);
     barrier_step(r);
     loop_publish(r);
@@ -256,7 +220,7 @@ void loop_tick(struct replica *r)
         submit_refuse(r, QE_SHUTDOWN, true); /* also the member's own: nobody is there to take them */
     dir_look(r);
     if (!atomic_load(&r->dir_removed))
-        disk_look(r);
+        room_tick(r);
     damage_look(r);
     steady_look(&r->steady);
     r->guard.hurry = disk_low(r);
@@ -292,40 +256,6 @@ static void *loop_main(void *arg)
 static void beat_cb(uv_timer_t *beat)
 {
     loop_beat(beat->data);
-}
-
-static void late_cb(uv_timer_t *late)
-{
-    struct replica *r = late->data;
-
-    rounds_late(r);
-    barrier_step(r);
-}
-
-void loop_call_late(struct replica *r)
-{
-    uv_timer_start(&r->loop.late, late_cb, ROUNDS_LATE_MS, 0);
-}
-
-static void fresh_cb(uv_timer_t *timer)
-{
-    struct replica *r = timer->data;
-    int again;
-
-    if (r->loop.stop_deadline_ns || r->loop.closing || member_failed(r))
-        return;
-    again = fresh_beat(r);
-    if (again)
-        loop_call_fresh(r, again);
-    barrier_step(r);
-}
-
-void loop_call_fresh(struct replica *r, int ms)
-{
-    uv_timer_t *timer = &r->loop.fresh;
-
-    if (!uv_is_closing((uv_handle_t *)timer) && (!uv_is_active((uv_handle_t *)timer) || (int64_t)uv_timer_get_due_in(timer) > ms))
-        uv_timer_start(timer, fresh_cb, (uint64_t)(ms > 0 ? ms : 1), 0);
 }
 
 int loop_init(struct replica *r, struct buf *why)
@@ -364,47 +294,6 @@ int loop_start(struct replica *r, struct buf *why)
     return 0;
 }
 
-/* Of this thread: whether what it submits waits for replica_release, and whether anything does. */
-static _Thread_local struct {
-    bool held, wanted;
-} hold;
-
-/* Under the lock. */
-static void wake_locked(struct replica *r)
-{
-    if (hold.held)
-        hold.wanted = true;
-    else if (r->loop.wakeable)
-        uv_async_send(&r->loop.wake);
-}
-
-void loop_wake(struct replica *r)
-{
-    pthread_mutex_lock(&r->loop.lock);
-    wake_locked(r);
-    pthread_mutex_unlock(&r->loop.lock);
-}
-
-void replica_hold(void)
-{
-    hold.held = true;
-}
-
-void replica_release(struct replica *r)
-{
-    bool wanted = hold.wanted;
-
-    hold.held = hold.wanted = false;
-    if (wanted)
-        loop_wake(r);
-}
-
-void loop_members_changed(struct replica *r)
-{
-    atomic_store(&r->members_changed, true);
-    loop_wake(r);
-}
-
 /* Without a thread the caller is the loop: a start that failed half way closes libraft here. */
 void loop_stop(struct replica *r)
 {
@@ -436,25 +325,6 @@ void loop_stop(struct replica *r)
 void loop_fini(struct replica *r)
 {
     pthread_mutex_destroy(&r->loop.lock);
-}
-
-void replica_barrier(struct replica *r, struct replica_request *req)
-{
-    int err = 0;
-
-    request_begin(req, r->opt.timeout_ms);
-    pthread_mutex_lock(&r->loop.lock);
-    if (!r->loop.open || r->loop.stop) {
-        err = QE_SHUTDOWN;
-    } else if (atomic_load(&r->submit.leaderless)) {
-        err = QE_TIMEDOUT;
-    } else {
-        request_push(&r->loop.barriers, req);
-        wake_locked(r);
-    }
-    pthread_mutex_unlock(&r->loop.lock);
-    if (err)
-        req->cb(req, err == QE_SHUTDOWN && member_failed(r) ? QE_IO : err, 0, 0);
 }
 
 /* A member that is alone commits only by itself. Beside others that do not vote it commits by

@@ -13,32 +13,37 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "replica/join/admit.h"
 #include "replica/apply/applier.h"
-#include "replica/join/authority.h"
-#include "replica/client/barrier.h"
-#include "replica/quorum/change.h"
-#include "replica/join/closing.h"
 #include "replica/apply/copy.h"
+#include "replica/apply/install.h"
+#include "replica/client/barrier.h"
+#include "replica/client/ino.h"
+#include "replica/client/keepalive.h"
+#include "replica/client/serve.h"
+#include "replica/client/submit.h"
+#include "replica/common/hooks.h"
+#include "replica/common/member_table.h"
+#include "replica/common/steady.h"
+#include "replica/common/upstream.h"
 #include "replica/dir/dir.h"
 #include "replica/dir/pin.h"
 #include "replica/dir/starts.h"
-#include "replica/quorum/fresh.h"
 #include "replica/guard/guard.h"
-#include "replica/client/ino.h"
-#include "replica/apply/install.h"
-#include "replica/client/keepalive.h"
-#include "replica/common/member_table.h"
-#include "replica/network.h"
+#include "replica/join/admit.h"
+#include "replica/join/authority.h"
+#include "replica/join/closing.h"
 #include "replica/join/own_key.h"
-#include "replica/replica.h"
+#include "replica/network.h"
+#include "replica/quorum/change.h"
+#include "replica/quorum/fresh.h"
+#include "replica/quorum/intake.h"
+#include "replica/quorum/read_index.h"
+#include "replica/quorum/room.h"
 #include "replica/quorum/rounds.h"
-#include "replica/client/serve.h"
 #include "replica/quorum/standing.h"
-#include "replica/common/steady.h"
-#include "replica/client/submit.h"
 #include "replica/quorum/tenure.h"
 #include "replica/quorum/transfer.h"
+#include "replica/replica.h"
 
 enum {
     MEMBER_SEGMENT_BYTES = 8 << 20,   /* of one raft log segment: small by default */
@@ -92,6 +97,8 @@ struct replica {
     struct replica_options opt;   /* `dir` is not used; see `dir.path` */
     struct dir dir;               /* the data directory, locked */
     struct dir_identity id;       /* who we are: cluster, member, epoch */
+    const struct upstream *up;    /* whom client/ and apply/ ask */
+    const struct member_hooks *hooks; /* whom they tell */
     struct store *store;          /* owned; applying belongs to the store thread */
 
     /* Raft loop only, once it runs. */
@@ -110,16 +117,17 @@ struct replica {
     struct replica *kept_before;  /* of members that could not be freed: a checker of leaks finds them by this list */
     bool raft_inited;             /* raft_init succeeded: raft_close is due */
     struct raft_apply apply;      /* the one entry in flight */
-    struct replica_request shorten; /* under way while `shortening` */
-    _Atomic bool shortening;
-    int64_t shortened_ns;         /* when it was last sent */
     int64_t disk_checked_ns;      /* when free space was last looked at */
     int64_t election_ns, heartbeat_ns; /* the cluster settings, as of the start */
 
     /* Each has its own rules. */
     struct submit submit;         /* from replica_submit to the answer */
     struct rounds rounds;         /* confirmations that we lead */
-    struct barrier barrier;       /* read barriers, of ours and of others */
+    struct barrier barrier;       /* our read barriers */
+    struct read_index read_index; /* as leader: those of all members */
+    struct inboxes inboxes;       /* as leader: commands that others sent */
+    struct room room;             /* as leader: what keeps the disks from filling up */
+    struct lessor lessor;         /* all leases and sessions; raft loop */
     struct fresh fresh;           /* read leases */
     struct keepalive keepalive;   /* our session, and the leases that we renew */
     struct tenure tenure;         /* as leader: how long leases and sessions live */
@@ -139,6 +147,7 @@ struct replica {
     /* Under `lock`. */
     pthread_mutex_t lock;
     bool failed;                  /* fail-stop has begun */
+    int failure_code;             /* as for `fatal` of replica_options */
     char failure[512];            /* the sentence that says why */
 
     /* Any thread. */
@@ -157,6 +166,7 @@ struct replica {
     _Atomic bool disk_full;       /* writes are refused until there is room */
     _Atomic bool disk_paused;     /* entries of the leader are not taken until there is room */
     _Atomic bool dir_removed;     /* the log is in no directory any more: writes are refused for good */
+    _Atomic bool diverged;        /* the states of the members differ, and none has a majority: writes are refused */
     bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
     const char *_Atomic owner_warnings[REPLICA_OWNER_WARNINGS]; /* replica_warn; NULL: none */
@@ -167,33 +177,48 @@ struct replica {
 /* loop.c */
 int loop_init(struct replica *r, struct buf *why);      /* the libuv loop, its mailbox */
 int loop_start(struct replica *r, struct buf *why);     /* the thread; raft must have been started */
-void loop_wake(struct replica *r);                      /* any thread: look at the mailbox and at what waits */
-void loop_members_changed(struct replica *r);           /* any thread: look at the table of members */
-void loop_call_late(struct replica *r);                 /* raft loop: rounds_late in ROUNDS_LATE_MS */
-void loop_call_fresh(struct replica *r, int ms);        /* raft loop: fresh_beat in that time, or earlier if it is to come already */
 void loop_stop(struct replica *r);                      /* ends the thread, or undoes loop_init */
 void loop_fini(struct replica *r);                      /* when no other thread is left that could wake it */
 void loop_tick(struct replica *r);                      /* the loop's: time passed (guard's tick) */
 void loop_step(struct replica *r);                      /* the loop's: libraft has done something (guard's step) */
-void loop_publish(struct replica *r);                   /* the loop's: copies raft's state for other threads */
 
-/* fsm.c */
+/* common/mailbox.c; any thread. */
+void loop_wake(struct replica *r);                      /* look at the mailbox and at what waits */
+void loop_members_changed(struct replica *r);           /* look at the table of members */
+
+/* quorum/timers.c, publish.c, upstream.c; raft loop. */
+void loop_call_late(struct replica *r);                 /* rounds_late in ROUNDS_LATE_MS */
+void loop_call_fresh(struct replica *r, int ms);        /* fresh_beat in that time, or earlier if it is to come already */
+void loop_publish(struct replica *r);                   /* copies raft's state for other threads */
+extern const struct upstream quorum_upstream;
+
+/* join/introduce.c; raft loop. */
+void introduce_step(struct replica *r, int64_t now_ns);
+
+/* quorum/fsm.c */
 void fsm_init(struct replica *r);
 uint64_t fsm_marker_bytes(void);                        /* MEMBER_MARKER_BYTES, or a test's */
 
+/* As peer_send; raft loop. */
+static inline int member_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len)
+{
+    return r->up->send(r, to, m, payload, len);
+}
+
 /* message.c (raft loop). */
-int member_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len); /* as peer_send */
 void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len);
 
-/* start.c: fail-stop. The first call answers all waiting requests and tells the owner; later
+/* common/fail.c: fail-stop. The first call answers all waiting requests and tells the owner; later
  * ones do nothing. Any thread, with no lock held. */
 void member_fail(struct replica *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void member_fail_removed(struct replica *r, uint32_t by, const char *said); /* member `by` says that the cluster has removed us */
 bool member_failed(struct replica *r);
 
-/* disk.c: free space and the ballast. */
+/* apply/disk.c: free space and the ballast. */
 void disk_prepare(struct replica *r);                   /* at start, before anything is written */
 bool disk_admits(struct replica *r, bool internal);     /* the loop's: is there room to propose another entry? */
-bool disk_follows(struct replica *r);                   /* the loop's: is there room for more entries of the leader? */
+bool disk_lets_start(struct replica *r);                /* the loop's: is there room for a session and the first inode numbers? */
+bool disk_follows(struct replica *r, size_t unwritten); /* the loop's: is there room for more entries, beside so many bytes that were taken? */
 void disk_look(struct replica *r);                      /* the loop's: notices room that came back */
 bool disk_low(struct replica *r);                       /* any thread: the log has to be short */
 bool disk_takes_marker(struct replica *r);              /* any thread: is there room to write a marker? */

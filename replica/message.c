@@ -5,16 +5,12 @@
 #include "replica/member.h"
 #include "replica/net/peer.h"
 
-int member_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len)
-{
-    return r->network.peers ? peer_send(r->network.peers, to, m, payload, len) : QE_AGAIN;
-}
-
 void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len)
 {
-    if (forward_message(r, from, m, payload, len) || change_message(r, from, m) || standing_message(r, from, m) ||
+    if (forward_message(r, from, m) || intake_message(r, from, m, payload, len) ||
+        change_message(r, from, m) || standing_message(r, from, m) ||
         copy_message(r, &(struct copy_asker){.member = from}, m) || install_message(r, from, m, payload, len))
         return;
-    if (!keepalive_message(r, from, m) && !rounds_message(r, from, m) && !fresh_message(r, from, m))
-        barrier_message(r, from, m);
+    if (!keepalive_message(r, m) && !tenure_message(r, from, m) && !rounds_message(r, from, m) && !fresh_message(r, from, m))
+        read_index_message(r, from, m);
 }

@@ -152,6 +152,7 @@ static void hook_up(void *data, uint32_t id)
     standing_up(r, id);
     guard_member_up(&r->guard, id);
     forward_up(r, id);
+    intake_up(r, id);
 }
 
 static void hook_down(void *data, uint32_t id)
@@ -175,7 +176,9 @@ static void hook_refused(void *data, uint32_t id, enum peer_refusal why, const c
 
     if (why == PEER_REFUSED_INCARNATION && starts_unfit(&r->starts, &r->dir, text))
         log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
-    if (why == PEER_REFUSED_REMOVED || why == PEER_REFUSED_INCARNATION)
+    if (why == PEER_REFUSED_REMOVED)
+        member_fail_removed(r, id, text);
+    else if (why == PEER_REFUSED_INCARNATION)
         member_fail(data, "member %u says: %s", id, text);
 }
 
@@ -195,11 +198,7 @@ static int hook_saw(void *data, uint32_t id, uint64_t incarnation, uint64_t run)
 
 static bool hook_closed(void *data)
 {
-    const struct replica *r = data;
-    struct store_glance g;
-
-    store_glance(r->store, &g);
-    return g.closed || r->closing.wanted;
+    return closing_is_closed(data);
 }
 
 static int hook_level(void *data)
@@ -237,18 +236,6 @@ void network_abandon(struct replica *r)
     if (r->network.peers)
         peer_close(r->network.peers, NULL, NULL);
     r->network.peers = NULL;
-}
-
-void network_has_key(struct replica *r)
-{
-    if (r->network.peers)
-        peer_has_key(r->network.peers, r->own_key.side);
-}
-
-void network_judge_again(struct replica *r)
-{
-    if (r->network.peers && hook_closed(r))
-        peer_judge_again(r->network.peers);
 }
 
 void network_tick(struct replica *r)

@@ -26,8 +26,6 @@ int network_open(struct replica *r, struct buf *why);    /* after raft_start, be
 void network_members_changed(struct replica *r);         /* raft loop: the table of members changed */
 void network_abandon(struct replica *r);                 /* raft loop, fail-stop: closes the sockets */
 
-void network_has_key(struct replica *r); /* own_key has one now */
-void network_judge_again(struct replica *r); /* what `authority` asks for may be there no more */
 void network_tick(struct replica *r);    /* once the cluster is closed, what is in the clear ends */
 
 #endif

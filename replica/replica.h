@@ -148,8 +148,9 @@ struct replica_options {
      * once. May be NULL. */
     void (*lapsed)(void *data);
     /* The member must stop (fail-stop): all waiting requests have been answered. Any thread;
-     * called once; must not call back. */
-    void (*fatal)(void *data, const char *why);
+     * called once; must not call back. `err` is QE_STALE if the cluster has removed this member,
+     * else QE_IO. */
+    void (*fatal)(void *data, int err, const char *why);
 };
 
 /* Takes DIR/lock (waits up to `lock_wait_ms` for an old process to let go of it), compares

@@ -5,7 +5,6 @@
  *   applied -> session -> inode numbers -> serving */
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,47 +21,25 @@ enum {
     HANDOVER_ELECTIONS = 2,   /* so many election timeouts are given to a transfer of the leadership */
 };
 
-/* ---- Fail-stop ----------------------------------------------------------------------------------------------------------- */
+/* ---- What the lower folders tell ----------------------------------------------------------------------------------------- */
 
-bool member_failed(struct replica *r)
+static void answer_all(struct replica *r)
 {
-    bool failed;
-
-    pthread_mutex_lock(&r->lock);
-    failed = r->failed;
-    pthread_mutex_unlock(&r->lock);
-    return failed;
-}
-
-void member_fail(struct replica *r, const char *fmt, ...)
-{
-    char text[sizeof r->failure];
-    struct buf shown = {0};
-    bool first;
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
-    if (!buf_printf(&shown, "%s", text))
-        pin_translate(&r->dir, &shown);
-    pthread_mutex_lock(&r->lock);
-    first = !r->failed;
-    r->failed = true;
-    if (first)
-        snprintf(r->failure, sizeof r->failure, "%s", shown.len ? buf_cstr(&shown) : text);
-    pthread_mutex_unlock(&r->lock);
-    buf_fini(&shown);
-    if (!first)
-        return;
-    log_error("replica", "the member stops: %s", r->failure);
     applier_kill(r);
     submit_refuse(r, QE_IO, true);
     serve_note(r, QE_IO); /* its session may have been refused, to be asked for again */
-    loop_wake(r);
-    if (r->opt.fatal)
-        r->opt.fatal(r->opt.data, r->failure);
 }
+
+static const struct member_hooks member_hooks = {
+    .result = submit_result,
+    .lives = tenure_feed,
+    .lives_anew = tenure_feed_anew,
+    .state = standing_point,
+    .compact = room_compact,
+    .session = replica_session,
+    .warnings = replica_warnings,
+    .failed = answer_all,
+};
 
 /* ---- The guard's hooks --------------------------------------------------------------------------------------------------- */
 
@@ -83,7 +60,9 @@ static void hook_install(void *data, raft_id leader, const struct raft_install_s
 
 static bool hook_full(void *data)
 {
-    return !disk_follows(data) || applier_behind(data);
+    struct replica *r = data;
+
+    return !disk_follows(r, guard_unwritten_bytes(&r->guard)) || applier_behind(r);
 }
 
 /* A file that ends behind the index of the truncation is one that should have gone: what was
@@ -325,9 +304,11 @@ static int begin_serving(struct replica *r, struct buf *why)
         log_warn("replica", "serving \"%s\" without a quorum: what needs one has to wait", r->dir.pin.name);
         return 0;
     }
-    if (err && member_failed(r))
+    if (err && member_failed(r)) {
         buf_printf(why, "%s", r->failure);
-    else if (err)
+        return r->failure_code == QE_STALE ? QE_STALE : err;
+    }
+    if (err)
         buf_printf(why, "cannot begin to serve \"%s\": %s", r->dir.path, qfs_strerror(err));
     return err;
 }
@@ -339,6 +320,8 @@ static struct replica *member_new(const struct replica_options *options)
     if (!r)
         return NULL;
     r->opt = *options;
+    r->up = &quorum_upstream;
+    r->hooks = &member_hooks;
     pthread_mutex_init(&r->lock, NULL);
     pthread_mutex_init(&r->loop.lock, NULL); /* there before the loop is: whoever fails wakes it */
     submit_init(r);
@@ -395,6 +378,7 @@ static void member_close(struct replica *r, bool loop_made)
     authority_fini(r);
     standing_fini(r);
     install_fini(r);
+    inbox_reset(&r->inboxes, 0);
     submit_fini(r);
     loop_fini(r);
     pthread_mutex_destroy(&r->lock);

@@ -103,7 +103,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->leases_renewed = atomic_load(&r->tenure.n_renewed);
     out->leases_expired = atomic_load(&r->tenure.n_expired);
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
-    out->damaged = store_damage(r->store) != STORE_SOUND || atomic_load(&r->standing.refuse);
+    out->damaged = store_damage(r->store) != STORE_SOUND || atomic_load(&r->diverged);
     find_alarm(r, out->alarm, sizeof out->alarm);
     out->certificate_end_s = atomic_load(&r->authority.end_s);
     hist_copy(&r->commit_time, &out->commit_time);
@@ -133,7 +133,7 @@ static const char *state_of(struct replica *r, const struct member_row *row, con
         return "leaving";
     if (!is_connected(r, row->id))
         return "unreachable";
-    return m->installing ? "installing" : m->lacked > STANDING_STRIDE ? "behind" : "ok";
+    return m->installing ? "installing" : m->lacked > APPLIER_STRIDE ? "behind" : "ok";
 }
 
 /* A newcomer has no configuration of raft until the leader reaches it: it goes by the table. */
@@ -215,11 +215,6 @@ int replica_member_address(struct replica *r, uint32_t id, char *out, size_t siz
     if (!member_table_get(&r->members, id, &row))
         return QE_NOENT;
     return (size_t)snprintf(out, size, "%s", row.address) < size ? 0 : QE_RANGE;
-}
-
-bool replica_alone(struct replica *r)
-{
-    return atomic_load_explicit(&r->n_members, memory_order_relaxed) <= 1;
 }
 
 int replica_reader(struct replica *r, struct store_reader **out)

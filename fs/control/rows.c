@@ -10,11 +10,6 @@
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
 #include "fs/host/view.h"
-#include "store/base/clock.h"
-
-/* For how long the kernel may cache names and directories, which never change. It may not cache the
- * attributes of files, since their sizes change. */
-static const double LONG_TIMEOUT_S = 3600;
 
 /* ---- Attributes ---- */
 
@@ -23,26 +18,6 @@ static int read_ref(fuse_req_t req, const struct control_ref *ref, struct buf *o
     if (ref->row && ref->row->read_own)
         return ref->row->read_own(fs_of(req), fuse_req_ctx(req)->uid, out);
     return ref->row && ref->row->read ? ref->row->read(fs_of(req), ref->child, out) : 0;
-}
-
-void control__entry_of(struct fs *fs, fuse_ino_t node, mode_t mode, struct fuse_entry_param *e)
-{
-    struct stat *st = &e->attr;
-
-    memset(e, 0, sizeof *e);
-    e->ino = node;
-    e->entry_timeout = LONG_TIMEOUT_S;
-    e->attr_timeout = S_ISDIR(mode) ? LONG_TIMEOUT_S : 0;
-    st->st_ino = node;
-    st->st_mode = mode;
-    st->st_nlink = 1; /* of a directory: "not counted", so that find looks into all of it */
-    st->st_uid = fs->owner_uid;
-    st->st_gid = fs->owner_gid;
-    st->st_blksize = 4096;
-    if (!fs->control->born_ns)
-        fs->control->born_ns = clock_realtime_ns();
-    view_time(fs->control->born_ns, &st->st_mtim);
-    st->st_atim = st->st_ctim = st->st_mtim;
 }
 
 /* The entry of a node of the table. Makes the file's content to know its size. */

@@ -167,5 +167,6 @@ void control__change(struct fs *fs, enum replica_change_kind kind, uint32_t id, 
 /* rows.c: fills in an entry as those of the table have it: owner and times of the mount, long
  * timeouts, size 0. */
 void control__entry_of(struct fs *fs, fuse_ino_t node, mode_t mode, struct fuse_entry_param *e);
+void control__free_files(struct fs *fs); /* those that are still open when the mount ends */
 
 #endif

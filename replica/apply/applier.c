@@ -30,7 +30,6 @@ enum {
 static const int64_t IDLE_NS = 300 * MS;              /* without work: time for a checkpoint */
 static const int64_t COMPACT_BUSY_NS = 1000 * MS;     /* how often compaction is looked at under load */
 static const int64_t COMPACT_SHORT_NS = 50 * MS;      /* while the disk fills up */
-static const int64_t SHORT_LOG_NS = 60 * 1000 * MS;   /* how often that is told */
 static const int64_t COMPACT_IDLE_NS = 60 * 1000 * MS; /* and when only time passes */
 static const int64_t NO_ROOM_NS = 200 * MS;           /* between two tries to write to a full disk */
 static const int64_t CHECKPOINT_NS = 1 * MS;          /* upkeep that takes longer than this has written the database */
@@ -214,7 +213,9 @@ static void discard(struct replica *r)
 
 static void result_cb(void *data, const struct store_result *result)
 {
-    submit_result(data, result);
+    struct replica *r = data;
+
+    r->hooks->result(r, result);
 }
 
 static void changed_cb(void *data, const struct store_change *changes, size_t n)
@@ -235,7 +236,7 @@ static void locks_cb(void *data, const struct store_lock_event *events, size_t n
     struct replica *r = data;
 
     if (r->opt.locks)
-        r->opt.locks(r->opt.data, events, n, replica_session(r));
+        r->opt.locks(r->opt.data, events, n, r->hooks->session(r));
 }
 
 enum { GONE_AT_ONCE = 64 };
@@ -259,7 +260,7 @@ static void lives_cb(void *data, const struct store_life_event *events, size_t n
 {
     struct replica *r = data;
 
-    tenure_feed(r, events, n);
+    r->hooks->lives(r, events, n);
     if (r->opt.leases_gone)
         tell_gone(r, events, n);
 }
@@ -396,7 +397,7 @@ static void note_state(struct replica *r)
     if (r->applier.last_entry == 0)
         return;
     store_state(r->store, &rev, &hash);
-    standing_point(r, r->applier.last_entry, rev, hash);
+    r->hooks->state(r, r->applier.last_entry, rev, hash);
 }
 
 /* What is queued behind a switch to another member's database may be in that one already: then
@@ -427,7 +428,7 @@ static void apply_batch(struct replica *r, const struct applier_item *items, siz
         return;
     atomic_store(&r->applier.applied, items[n - 1].index);
     r->applier.last_entry = items[n - 1].index;
-    if (items[n - 1].index % STANDING_STRIDE == 0)
+    if (items[n - 1].index % APPLIER_STRIDE == 0)
         note_state(r);
     if (FAILPOINT("replica.applied"))
         member_fail(r, "failpoint after applying entry %" PRIu64, items[n - 1].index);
@@ -447,7 +448,7 @@ void applier_installed(struct replica *r, uint64_t index)
     atomic_store(&r->applier.applied, index);
     members_cb(r);
     if (r->applier.reader)
-        tenure_feed_anew(r, r->applier.reader);
+        r->hooks->lives_anew(r, r->applier.reader);
 }
 
 /* The mark of an install goes when raft's log has come to it: then the database is an ordinary one again. */
@@ -520,55 +521,11 @@ static void work(struct replica *r, struct applier_item *items, size_t n)
 
 /* ---- Upkeep (store thread) ----------------------------------------------------------------------------------------------- */
 
-static void compacted_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+static void look_at_history(struct replica *r)
 {
-    struct replica *r = req->data;
-
-    (void)rev;
-    (void)ino;
-    if (err && err != QE_SHUTDOWN && err != QE_STALE) /* another leader has done it, or somebody by hand */
-        log_warn("replica", "compaction was not done: %s", qfs_strerror(err));
-    atomic_store(&r->applier.compacting, false);
-}
-
-/* History that goes because the leader's disk fills up; 0: none. */
-static int64_t make_room(struct replica *r)
-{
-    struct applier *a = &r->applier;
-    int64_t passed = 0, rev = disk_short(r, atomic_load(&r->reusable_bytes)) ? store_compact_half(r->store, &passed) : 0;
-
-    if (rev && a->compact_asked_ns - a->short_logged_ns > SHORT_LOG_NS) {
-        a->short_logged_ns = a->compact_asked_ns;
-        log_warn("replica", "the disk of \"%s\" is filling up: history before revision %" PRId64 " makes room free=%" PRId64 " bookmarks_passed=%" PRId64,
-                 r->dir.pin.name, rev, atomic_load(&r->free_bytes), passed);
-    }
-    return rev;
-}
-
-/* The leader proposes what `retain` asks for; every member then forgets the same. */
-static void propose_compaction(struct replica *r)
-{
-    struct applier *a = &r->applier;
-    struct store_op op = {.kind = STORE_OP_COMPACT};
-    struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
-    int64_t passed = 0;
-
-    a->compact_asked_ns = clock_boottime_ns();
+    r->applier.compact_asked_ns = clock_boottime_ns();
     atomic_store(&r->reusable_bytes, disk_short(r, 0) ? store_reusable_bytes(r->store) : 0);
-    if (atomic_load(&r->role) != RAFT_LEADER || atomic_load(&a->compacting) || atomic_load(&r->stopping) ||
-        !submit_in_session(r))
-        return;
-    op.rev = store_compact_wanted(r->store, steady_is_calm(&r->steady) ? steady_time_ns(&r->steady) : 0, &passed);
-    if (op.rev && passed)
-        log_warn("replica", "compaction up to revision %" PRId64 " passes %" PRId64 " bookmarks: twice what `retain` keeps is enough", op.rev, passed);
-    if (!op.rev)
-        op.rev = make_room(r);
-    if (!op.rev)
-        return;
-    atomic_store(&a->compacting, true);
-    a->compact.data = r;
-    a->compact.cb = compacted_cb;
-    submit_internal(r, &a->compact, &cmd);
+    r->hooks->compact(r);
 }
 
 /* Waits until there is work, or until `until_ns`. Takes items for one call of work(); 0: it was
@@ -586,7 +543,7 @@ static size_t take(struct replica *r, struct applier_item *out, int64_t until_ns
         const struct applier_item *item = &a->items[(a->head + n) % a->cap];
 
         if (n > 0 && (item->kind != APPLIER_ENTRY || out[0].kind != APPLIER_ENTRY || bytes + item->data.len > BATCH_BYTES ||
-                      out[n - 1].index % STANDING_STRIDE == 0))
+                      out[n - 1].index % APPLIER_STRIDE == 0))
             break;
         bytes += item->data.len;
         out[n++] = *item;
@@ -666,7 +623,7 @@ static void *applier_main(void *arg)
         }
         if (now - a->compact_asked_ns >= (n == 0 ? COMPACT_IDLE_NS : disk_short(r, 0) ? COMPACT_SHORT_NS : COMPACT_BUSY_NS) ||
             (idle && a->compact_asked_ns < worked))
-            propose_compaction(r);
+            look_at_history(r);
     }
     discard(r);
     if (!member_failed(r)) /* leave a database without a WAL behind */

@@ -14,6 +14,8 @@
 
 #include "replica/common/request.h"
 
+enum { APPLIER_STRIDE = 1024 }; /* the state is told at each multiple of so many entries */
+
 enum applier_kind { APPLIER_ENTRY, APPLIER_BARRIER, APPLIER_SYNC, APPLIER_EXPORT, APPLIER_EXPORT_END,
                     APPLIER_SWITCH /* to the database that was fetched */ };
 
@@ -41,10 +43,7 @@ struct applier {
     size_t behind_bytes;             /* MEMBER_BEHIND_BYTES, or a test's; set once */
     uint64_t last_entry;             /* store thread only: index of the newest entry that it applied in this run */
     struct store_reader *reader;     /* store thread only: for the hash of a marker */
-    int64_t compact_asked_ns;        /* store thread only: when compaction was last looked at, */
-    int64_t short_logged_ns;         /* and when it was last told that the disk fills up */
-    struct replica_request compact;  /* our own proposal to compact */
-    _Atomic bool compacting;         /* it is under way */
+    int64_t compact_asked_ns;        /* store thread only: when compaction was last looked at */
     _Atomic bool needs_room;         /* the thread waits for room on the disk */
 
     /* Under `lock`. */

@@ -16,7 +16,7 @@
  *
  * The log itself goes by markers (fsm.c), which come more often on a low disk. libraft begins
  * one when an entry is applied; while writes are refused none is, so the leader then appends one
- * of its own. And deletions are let through like the member's own commands, or a full disk would
+ * of its own (quorum/room.c). And deletions are let through like the member's own commands, or a full disk would
  * stay full.
  *
  * A follower cannot refuse what the leader has accepted. When its next segments do not fit it takes
@@ -49,7 +49,6 @@ static const int64_t LOW_BYTES = SHORT_BYTES + 8 * SEGMENT; /* free, or the log 
 static const int64_t NEW_BYTES = 14 * SEGMENT;      /* free for a new member: one segment for what it will hold */
 static const size_t UNWRITTEN_MAX = 2 << 20;        /* of entries that a follower with a low disk has taken: free space does not show them yet */
 static const int64_t MARKER_BYTES = 256 << 10;      /* free for the files of a marker */
-static const int64_t SHORTEN_EVERY_NS = 1000000000;
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
 
 /* For what users write; negative: not even for what the member itself needs. */
@@ -108,10 +107,15 @@ bool disk_admits(struct replica *r, bool internal)
     fits = (internal || room(r) >= 0) && next_fits(r);
     if (!fits && !internal && !atomic_exchange(&r->disk_full, true))
         log_error("replica", "the disk of \"%s\" is nearly full: writes are refused free=%" PRId64, r->dir.pin.name, free_bytes);
-    return fits || (internal && !serve_is_ready(r) && atomic_load(&r->free_bytes) >= START_BYTES);
+    return fits;
 }
 
-bool disk_follows(struct replica *r)
+bool disk_lets_start(struct replica *r)
+{
+    return atomic_load(&r->free_bytes) >= START_BYTES;
+}
+
+bool disk_follows(struct replica *r, size_t unwritten)
 {
     int64_t now = clock_boottime_ns();
     bool fits;
@@ -120,37 +124,12 @@ bool disk_follows(struct replica *r)
         look(r, now);
     fits = !atomic_load(&r->applier.needs_room) && (atomic_load(&r->free_bytes) < 0 || next_fits(r));
     if (atomic_exchange(&r->disk_paused, !fits) == !fits)
-        return fits && !(disk_low(r) && guard_unwritten_bytes(&r->guard) > UNWRITTEN_MAX);
+        return fits && !(disk_low(r) && unwritten > UNWRITTEN_MAX);
     if (fits)
         log_info("replica", "there is room on the disk of \"%s\" again: this member catches up", r->dir.pin.name);
     else
         log_error("replica", "the disk of \"%s\" is full: this member takes no changes until there is room", r->dir.pin.name);
     return fits;
-}
-
-/* Any thread. */
-static void shortened_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
-{
-    struct replica *r = req->data;
-
-    (void)err; /* tried again while it is needed */
-    (void)rev;
-    (void)ino;
-    atomic_store(&r->shortening, false);
-}
-
-/* An entry that changes next to nothing, so that a marker begins when it is applied. */
-static void shorten_log(struct replica *r, int64_t now)
-{
-    const struct store_op op = {.kind = STORE_OP_RESERVE};
-    const struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
-
-    if (atomic_load(&r->role) != RAFT_LEADER || !guard_marker_is_due(&r->guard) || now - r->shortened_ns < SHORTEN_EVERY_NS || !submit_in_session(r) ||
-        atomic_load(&r->stopping) || atomic_exchange(&r->shortening, true))
-        return;
-    r->shortened_ns = now;
-    r->shorten = (struct replica_request){.data = r, .cb = shortened_cb};
-    submit_internal(r, &r->shorten, &cmd);
 }
 
 void disk_look(struct replica *r)
@@ -163,13 +142,9 @@ void disk_look(struct replica *r)
             dir_ballast_make(&r->dir);
     }
     if (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room))
-        (void)disk_follows(r);
-    if (!atomic_load(&r->disk_full))
+        (void)disk_follows(r, 0);
+    if (!atomic_load(&r->disk_full) || room(r) < 0 || !next_fits(r))
         return;
-    if (room(r) < 0 || !next_fits(r)) {
-        shorten_log(r, now);
-        return;
-    }
     atomic_store(&r->disk_full, false);
     log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
 }

@@ -197,7 +197,7 @@ static int switch_store(struct replica *r, struct buf *why)
         return err;
     applier_installed(r, in->fetch.what.applied);
     if (r->opt.locks)
-        r->opt.locks(r->opt.data, NULL, 0, replica_session(r));
+        r->opt.locks(r->opt.data, NULL, 0, r->hooks->session(r));
     if (r->opt.leases_gone)
         r->opt.leases_gone(r->opt.data, NULL, 0);
     err = tell_difference(r, before.rev);
@@ -299,23 +299,22 @@ void install_tick(struct replica *r, int64_t now_ns)
     bool late = now_ns - in->asked_ns > INSTALL_AGAIN_MS * MS;
     uint32_t leader = atomic_load(&r->leader);
 
-    if (in->at == INSTALL_IDLE && r->guard.holding && late && leader && leader != r->id.member_id)
+    if (in->at == INSTALL_IDLE && r->up->needs_copy(r) && late && leader && leader != r->id.member_id)
         install_wanted(r, leader, in->needed);
     else if ((in->at == INSTALL_ASKING || in->at == INSTALL_FETCHING) && late)
         ask_again(r);
     if (in->at == INSTALL_SWITCHING && atomic_load(&in->switched) && !member_failed(r)) {
-        r->guard.store.applied = in->fetch.what.applied; /* entries up to there are in the database */
+        r->up->has_copy(r, in->fetch.what.applied);
         fetch_fini(&in->fetch, true);
         in->at = INSTALL_RELEASING;
     }
-    if (in->at == INSTALL_RELEASING && r->guard.holding && in->needed > atomic_load(&r->applier.applied))
+    if (in->at == INSTALL_RELEASING && r->up->needs_copy(r) && in->needed > atomic_load(&r->applier.applied))
         in->at = INSTALL_IDLE; /* a newer message took the place of the one that this database was for */
-    if (in->at == INSTALL_RELEASING && guard_install_release(&r->guard)) {
+    if (in->at == INSTALL_RELEASING && r->up->resume(r)) {
         in->at = INSTALL_IDLE;
         in->asked_ns = now_ns;
         if (FAILPOINT("replica.install.released"))
             member_fail(r, "failpoint after an install");
-        forward_again(r); /* what we proposed may have been applied in the part that we did not see: its results are kept */
     }
 }
 

@@ -24,14 +24,11 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
-#include "store/base/failpoint.h"
 
 void barrier_init(struct replica *r)
 {
     r->barrier.last_id = r->barrier.answered_id = r->submit.nonce;
 }
-
-/* ---- The asker ----------------------------------------------------------------------------------------------------------- */
 
 /* Takes the requests of which the question, or the index, is not above `limit`. Both only grow
  * along a list. */
@@ -51,7 +48,7 @@ static void release(struct replica *r)
 {
     struct applier_item item = {.kind = APPLIER_BARRIER};
 
-    item.barriers = take_up_to(&r->barrier.known, raft_last_applied(&r->raft), true);
+    item.barriers = take_up_to(&r->barrier.known, r->up->reached(r), true);
     if (!item.barriers.head)
         return;
     if (applier_idle(r))
@@ -60,7 +57,7 @@ static void release(struct replica *r)
         request_answer_all(&item.barriers, member_failed(r) ? QE_IO : QE_NOMEM);
 }
 
-static void answered(struct replica *r, uint64_t id, uint64_t index)
+void barrier_answered(struct replica *r, uint64_t id, uint64_t index)
 {
     struct barrier *b = &r->barrier;
     struct request_list covered;
@@ -78,8 +75,6 @@ static void answered(struct replica *r, uint64_t id, uint64_t index)
     request_join(&b->known, &covered);
 }
 
-static void read_add(struct replica *r, uint32_t from, const Qfs__BarrierAsk *ask, bool vouched);
-
 static void ask(struct replica *r)
 {
     struct barrier *b = &r->barrier;
@@ -91,14 +86,15 @@ static void ask(struct replica *r)
         req->priv.read.question = b->last_id;
     request_join(&b->asked, &b->fresh);
     ask.id = b->last_id;
-    ask.term = guard_term(&r->guard);
-    fresh_ask(r, &ask);
-    if (rounds_lead(r)) {
-        read_add(r, r->id.member_id, &ask, true);
-        return;
-    }
-    if (!FAILPOINT("replica.barrier.lost"))
-        member_send(r, r->submit.leader, MESSAGE(BARRIER_ASK, barrier_ask, &ask), NULL, 0); /* lost: the next tick asks again */
+    ask.term = r->up->term(r);
+    r->up->ask_read(r, &ask);
+}
+
+int64_t barrier_sent_ns(const struct replica *r, uint64_t id)
+{
+    const struct barrier *b = &r->barrier;
+
+    return id <= b->last_id && id + BARRIER_SENT > b->last_id ? b->sent_ns[id % BARRIER_SENT] : 0;
 }
 
 void barrier_ask(struct replica *r)
@@ -117,115 +113,15 @@ void barrier_add(struct replica *r, struct request_list *fresh)
         request_join(&r->barrier.fresh, fresh);
 }
 
-/* ---- The leader ---------------------------------------------------------------------------------------------------------- */
-
-/* 0: we may not know of all that earlier leaders have committed. A sole voter has committed all
- * that it has. */
-static uint64_t read_index(struct replica *r)
-{
-    raft_id voters[2];
-
-    return guard_settled(&r->guard) || guard_voters(&r->guard, voters, 2) == 1 ? guard_commit(&r->guard) : 0;
-}
-
-static void read_add(struct replica *r, uint32_t from, const Qfs__BarrierAsk *ask, bool vouched)
-{
-    struct barrier *b = &r->barrier;
-
-    if (!rounds_lead(r) || b->n_reads == BARRIER_READS)
-        return;
-    b->reads[b->n_reads++] = (struct barrier_read){.question = {.from = from, .vouched = vouched}, .id = ask->id, .index = read_index(r), .lease = ask->lease};
-}
-
-static void tell(struct replica *r, const struct barrier_read *read)
-{
-    Qfs__BarrierAnswer answer = QFS__BARRIER_ANSWER__INIT;
-
-    answer.index = read->index;
-    if (read->lease)
-        fresh_grant(r, read->question.from, &answer);
-    if (read->question.from == r->id.member_id) {
-        answered(r, read->id, read->index);
-        return;
-    }
-    answer.id = read->id;
-    member_send(r, read->question.from, MESSAGE(BARRIER_ANSWER, barrier_answer, &answer), NULL, 0); /* lost: the asker asks again */
-}
-
-void barrier_drop(struct replica *r)
-{
-    r->barrier.n_reads = 0;
-}
-
-bool barrier_has_questions(const struct replica *r)
-{
-    return r->barrier.n_reads > 0;
-}
-
-/* Answers what has its majority; the rest stays, in order. */
-void barrier_confirm(struct replica *r)
-{
-    struct barrier *b = &r->barrier;
-    unsigned kept = 0;
-
-    for (unsigned i = 0; i < b->n_reads; i++) {
-        struct barrier_read *read = &b->reads[i];
-
-        if (read->lease)
-            rounds_keep(r);
-        if (read->index == 0)
-            read->index = read_index(r);
-        if (read->index != 0 && rounds_confirmed(r, &read->question)) {
-            tell(r, read);
-            continue;
-        }
-        if (read->index != 0)
-            rounds_wait(r, &read->question);
-        b->reads[kept++] = *read;
-    }
-    b->n_reads = kept;
-}
-
-void barrier_join(struct replica *r, uint64_t round)
-{
-    struct barrier *b = &r->barrier;
-
-    for (unsigned i = 0; i < b->n_reads; i++)
-        if (b->reads[i].index != 0 && b->reads[i].question.round == 0)
-            b->reads[i].question.round = round;
-}
-
-/* ---- Both ---------------------------------------------------------------------------------------------------------------- */
-
 void barrier_step(struct replica *r)
 {
     struct barrier *b = &r->barrier;
 
-    rounds_renew(r);
+    r->up->before_questions(r);
     if (b->fresh.head && r->submit.leader != 0 && b->last_id - b->answered_id < BARRIER_QUESTIONS)
         ask(r);
-    rounds_step(r);
+    r->up->after_questions(r);
     release(r);
-}
-
-bool barrier_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
-{
-    rounds_renew(r);
-    switch (m->kind_case) {
-    case QFS__PEER_MESSAGE__KIND_BARRIER_ASK:
-        fresh_asked(r, from, m->barrier_ask);
-        read_add(r, from, m->barrier_ask, m->barrier_ask->term == guard_term(&r->guard));
-        break;
-    case QFS__PEER_MESSAGE__KIND_BARRIER_ANSWER:
-        if (m->barrier_answer->id + BARRIER_SENT > r->barrier.last_id && m->barrier_answer->id <= r->barrier.last_id)
-            fresh_take(r, m->barrier_answer, r->barrier.sent_ns[m->barrier_answer->id % BARRIER_SENT]);
-        answered(r, m->barrier_answer->id, m->barrier_answer->index);
-        break;
-    default:
-        return false;
-    }
-    barrier_step(r);
-    return true;
 }
 
 /* One question more covers all that are open, on both sides. */

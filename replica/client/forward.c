@@ -1,4 +1,4 @@
-/* forward: the way of commands from a member to the leader, and what the leader answers. Raft loop only.
+/* forward: the way of commands from a member to the leader; quorum/intake.c is the other end. Raft loop only.
  *
  * The good path, on the member: forward_pump takes what waits, in order, into frames of a stream {term, stream, position}; it is
  * `proposed` now. On the leader: the inbox takes each frame that continues the stream, propose.c puts its commands into an entry. Back
@@ -26,27 +26,14 @@ enum { SILENCE_ELECTIONS = 2 }; /* so many election timeouts without progress: s
 
 /* ---- Aiming -------------------------------------------------------------------------------------------------------------- */
 
-static uint32_t who_leads(struct replica *r)
-{
-    const char *address;
-    raft_id id = 0;
-
-    if (raft_state(&r->raft) == RAFT_LEADER)
-        return r->id.member_id;
-    raft_leader(&r->raft, &id, &address);
-    return id == r->id.member_id ? 0 : (uint32_t)id;
-}
-
 /* Looks who leads. If that has changed, a new stream begins with everything that is unanswered.
  * Our own entry in flight is not disturbed: if we lose the leadership, libraft ends it first. */
 void forward_aim(struct replica *r)
 {
     struct submit *s = &r->submit;
-    uint32_t leader = who_leads(r);
-    uint64_t term = guard_term(&r->guard), inbox_term = leader == r->id.member_id ? term : 0;
+    uint32_t leader = r->up->leader(r);
+    uint64_t term = r->up->term(r);
 
-    if (s->inboxes.term != inbox_term)
-        inbox_reset(&s->inboxes, inbox_term);
     if (leader == s->leader && (term == s->term || leader == 0) && !s->broken)
         return;
     s->leader = leader;
@@ -67,23 +54,13 @@ void forward_again(struct replica *r)
     if (r->submit.leader == r->id.member_id)
         return; /* what we lead is in our own log */
     r->submit.broken = true;
-    submit_pump(r);
+    r->up->pump(r);
 }
 
 void forward_up(struct replica *r, uint32_t member)
 {
-    struct inboxes *in = &r->submit.inboxes;
-    Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
-
     if (member == r->submit.leader)
         forward_again(r);
-    for (unsigned i = 0; i < in->n; i++) { /* what we had to say to it, a refusal perhaps, may be lost */
-        if (in->list[i].member != member || in->term == 0)
-            continue;
-        restart.term = in->term;
-        restart.stream = in->list[i].stream;
-        member_send(r, member, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0);
-    }
 }
 
 /* If nothing of ours was applied for a while, something may have been lost, and everything is
@@ -192,34 +169,6 @@ void forward_pump(struct replica *r)
 
 /* ---- Receiving ----------------------------------------------------------------------------------------------------------- */
 
-static void say_restart(struct replica *r, uint32_t to, uint64_t term, uint64_t stream)
-{
-    Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
-
-    if (FAILPOINT("replica.forward.mute"))
-        return;
-    restart.term = term;
-    restart.stream = stream;
-    member_send(r, to, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0); /* lost: the other side notices the silence */
-}
-
-static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f, const uint8_t *payload, size_t len)
-{
-    switch (inbox_take(&r->submit.inboxes, from, f, payload, len)) {
-    case INBOX_TAKEN:
-        submit_pump(r);
-        break;
-    case INBOX_RESTART:
-        say_restart(r, from, f->term, f->stream);
-        break;
-    case INBOX_MALFORMED:
-        log_warn("replica", "member %" PRIu32 " sent commands that cannot be understood", from);
-        break;
-    case INBOX_OLD:
-        break;
-    }
-}
-
 static void on_refused(struct replica *r, const Qfs__ForwardRefused *f)
 {
     struct submit *s = &r->submit;
@@ -239,15 +188,12 @@ static void on_refused(struct replica *r, const Qfs__ForwardRefused *f)
     }
     pthread_mutex_unlock(&s->lock);
     submit_end(r, &refused, f->disk_full ? QE_DISKFULL : QE_NOMEM);
-    submit_pump(r);
+    r->up->pump(r);
 }
 
-bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len)
+bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
 {
     switch (m->kind_case) {
-    case QFS__PEER_MESSAGE__KIND_FORWARD:
-        on_forward(r, from, m->forward, payload, len);
-        return true;
     case QFS__PEER_MESSAGE__KIND_FORWARD_REFUSED:
         if (from == r->submit.leader)
             on_refused(r, m->forward_refused);
@@ -258,41 +204,5 @@ bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m
         return true;
     default:
         return false;
-    }
-}
-
-/* ---- For propose.c ------------------------------------------------------------------------------------------------------- */
-
-static struct inbox *inbox_of(struct replica *r, uint32_t member)
-{
-    struct inboxes *in = &r->submit.inboxes;
-
-    for (unsigned i = 0; i < in->n; i++)
-        if (in->list[i].member == member)
-            return &in->list[i];
-    return NULL;
-}
-
-void forward_refuse(struct replica *r, const struct inbox_command *c, int err)
-{
-    const struct inbox *in = inbox_of(r, c->member);
-    Qfs__ForwardRefused refused = QFS__FORWARD_REFUSED__INIT;
-
-    if (!in)
-        return;
-    refused.term = r->submit.inboxes.term;
-    refused.stream = in->stream;
-    refused.seq = c->seq;
-    refused.disk_full = err == QE_DISKFULL;
-    member_send(r, c->member, MESSAGE(FORWARD_REFUSED, forward_refused, &refused), NULL, 0); /* lost with the connection: forward_up makes the member send again */
-}
-
-void forward_lose_all(struct replica *r)
-{
-    struct inboxes *in = &r->submit.inboxes;
-
-    for (unsigned i = 0; i < in->n; i++) {
-        inbox_lose(&in->list[i]);
-        say_restart(r, in->list[i].member, in->term, in->list[i].stream);
     }
 }

@@ -12,7 +12,6 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
-#include "store/base/failpoint.h"
 #include "store/base/log.h"
 
 #define MS INT64_C(1000000)
@@ -341,7 +340,7 @@ static void session_answered(struct replica *r, const Qfs__KeepAliveAnswer *a, i
 
 static int64_t again_ns(struct replica *r, const struct kept *e)
 {
-    const struct life *life = lessor_lease(&r->tenure.lessor, e->lease);
+    const struct life *life = lessor_lease(&r->lessor, e->lease);
 
     if (e->renew.head || e->ask.head || !life)
         return AGAIN_NS;
@@ -366,7 +365,7 @@ static void gather(struct replica *r, Qfs__KeepAlive *m, int64_t now_ns, struct 
 
     m->renew = k->renew;
     m->ask = k->ask;
-    while (m->n_renew + m->n_ask + 2 <= TENURE_IDS && (first = heap_first(&k->heap)) != NULL && first->key <= now_ns) {
+    while (m->n_renew + m->n_ask + 2 <= KEEPALIVE_IDS && (first = heap_first(&k->heap)) != NULL && first->key <= now_ns) {
         struct kept *e = kept_of(first);
 
         settle_late(&e->renew, now_ns, done);
@@ -380,38 +379,20 @@ static void gather(struct replica *r, Qfs__KeepAlive *m, int64_t now_ns, struct 
     }
 }
 
-/* Tests: of one of several members in this process. */
-static bool is_lost(struct replica *r)
-{
-#ifdef QFS_FAILPOINTS
-    char name[40];
-
-    snprintf(name, sizeof name, "replica.keepalive.lost.%" PRIu32, r->id.member_id);
-    return FAILPOINT(name);
-#else
-    (void)r;
-    return false;
-#endif
-}
-
 static void send_question(struct replica *r, Qfs__KeepAlive *m, int64_t now_ns)
 {
     struct keepalive *k = &r->keepalive;
 
-    m->term = guard_term(&r->guard);
+    m->term = r->up->term(r);
     m->session = atomic_load(&k->session);
-    m->ttl_ns = (uint64_t)r->tenure.lessor.session_ttl_ns;
+    m->ttl_ns = (uint64_t)r->lessor.session_ttl_ns;
     m->applied = atomic_load(&r->applier.applying);
     k->last_id = m->id;
     k->asked_ns = now_ns;
     k->hurry_ns = 0;
     k->asked = r->submit.leader;
-    k->sent[m->id % KEEPALIVE_SENT] = (struct keepalive_sent){m->id, now_ns, r->tenure.lessor.session_ttl_ns};
-    if (rounds_lead(r)) {
-        tenure_ask(r, r->id.member_id, m);
-        return;
-    }
-    if (is_lost(r) || member_send(r, r->submit.leader, MESSAGE(KEEP_ALIVE, keep_alive, m), NULL, 0))
+    k->sent[m->id % KEEPALIVE_SENT] = (struct keepalive_sent){m->id, now_ns, r->lessor.session_ttl_ns};
+    if (!r->up->keep_alive(r, m))
         k->hurry_ns = now_ns + AGAIN_NS;
 }
 
@@ -419,7 +400,7 @@ static void send_question(struct replica *r, Qfs__KeepAlive *m, int64_t now_ns)
  * and the first question of the longer may be lost. */
 static int64_t session_ttl(const struct replica *r)
 {
-    int64_t ttl = r->tenure.lessor.session_ttl_ns, acked = atomic_load(&r->keepalive.acked_ttl_ns);
+    int64_t ttl = r->lessor.session_ttl_ns, acked = atomic_load(&r->keepalive.acked_ttl_ns);
 
     return acked != 0 && acked < ttl ? acked : ttl;
 }
@@ -446,7 +427,7 @@ static void ask(struct replica *r, int64_t now_ns)
         pthread_mutex_lock(&k->lock);
         gather(r, &m, now_ns, &done);
         pthread_mutex_unlock(&k->lock);
-        more = m.n_renew + m.n_ask + 2 > TENURE_IDS;
+        more = m.n_renew + m.n_ask + 2 > KEEPALIVE_IDS;
         if (r->submit.leader != 0 && (due || m.n_renew + m.n_ask > 0))
             send_question(r, &m, now_ns);
         due = false;
@@ -459,7 +440,7 @@ static void ask(struct replica *r, int64_t now_ns)
 static void renewed(struct replica *r, uint64_t id, uint64_t lease, int64_t now_ns, struct request_list *done)
 {
     struct keepalive *k = &r->keepalive;
-    const struct life *life = lessor_lease(&r->tenure.lessor, lease);
+    const struct life *life = lessor_lease(&r->lessor, lease);
     struct kept *e = find(k, lease);
     int64_t next;
 
@@ -483,7 +464,7 @@ static void gone(struct replica *r, uint64_t id, uint64_t lease, struct request_
         return;
     settle(&e->renew, id, false, QE_NOENT, 0, done);
     settle(&e->ask, id, false, QE_NOENT, 0, done);
-    if (!lessor_lease(&r->tenure.lessor, lease))
+    if (!lessor_lease(&r->lessor, lease))
         e->keeps = 0;
     drop_unless_wanted(k, e);
 }
@@ -521,21 +502,12 @@ void keepalive_answered(struct replica *r, const Qfs__KeepAliveAnswer *a)
     tell(&done);
 }
 
-bool keepalive_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
+bool keepalive_message(struct replica *r, const Qfs__PeerMessage *m)
 {
-    switch (m->kind_case) {
-    case QFS__PEER_MESSAGE__KIND_KEEP_ALIVE:
-        if (FAILPOINT("replica.keepalive.mute"))
-            return true;
-        tenure_ask(r, from, m->keep_alive);
-        barrier_step(r);
-        return true;
-    case QFS__PEER_MESSAGE__KIND_KEEP_ALIVE_ANSWER:
-        keepalive_answered(r, m->keep_alive_answer);
-        return true;
-    default:
+    if (m->kind_case != QFS__PEER_MESSAGE__KIND_KEEP_ALIVE_ANSWER)
         return false;
-    }
+    keepalive_answered(r, m->keep_alive_answer);
+    return true;
 }
 
 /* ---- What happens -------------------------------------------------------------------------------------------------------- */
@@ -605,8 +577,8 @@ int keepalive_open(struct replica *r)
     struct keepalive *k = &r->keepalive;
 
     k->last_id = k->answered_id = r->submit.nonce;
-    k->renew = calloc(TENURE_IDS, sizeof *k->renew);
-    k->ask = calloc(TENURE_IDS, sizeof *k->ask);
+    k->renew = calloc(KEEPALIVE_IDS, sizeof *k->renew);
+    k->ask = calloc(KEEPALIVE_IDS, sizeof *k->ask);
     return k->renew && k->ask ? 0 : QE_NOMEM;
 }
 

@@ -37,6 +37,7 @@
 #include "replica/common/request.h"
 
 enum {
+    KEEPALIVE_IDS = 3000,    /* leases in one question: they fit into the head of a frame */
     KEEPALIVE_QUESTIONS = 4, /* sent and unanswered: more wait for the next beat */
     KEEPALIVE_SENT = 32,     /* questions whose time is remembered */
 };
@@ -81,7 +82,7 @@ struct keepalive {
     struct keepalive_sent sent[KEEPALIVE_SENT]; /* by id % KEEPALIVE_SENT */
     int64_t back_until_ns;   /* LAPSED: acknowledged until then, 0: not yet */
     uint64_t back_index;     /* and valid when this is applied */
-    uint64_t *renew, *ask;   /* of the question in the making: TENURE_IDS each; owned */
+    uint64_t *renew, *ask;   /* of the question in the making: KEEPALIVE_IDS each; owned */
 };
 
 int keepalive_open(struct replica *r);               /* after submit_number; 0 or QE_NOMEM */
@@ -92,7 +93,7 @@ void keepalive_news(struct replica *r, const struct store_life_event *e);
 void keepalive_step(struct replica *r, int64_t now_ns);
 void keepalive_beat(struct replica *r, int64_t now_ns);
 void keepalive_answered(struct replica *r, const Qfs__KeepAliveAnswer *a);
-bool keepalive_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* false: not ours */
+bool keepalive_message(struct replica *r, const Qfs__PeerMessage *m); /* false: not ours */
 void keepalive_refuse(struct replica *r, int err);   /* answers all, and whatever comes */
 
 #endif

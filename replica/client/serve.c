@@ -35,7 +35,7 @@ void serve_note(struct replica *r, int err)
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
     if (first)
-        loop_wake(r); /* for serve_step */
+        loop_wake(r); /* for introduce_step */
 }
 
 bool serve_is_ready(struct replica *r)
@@ -97,32 +97,6 @@ void serve_tick(struct replica *r, int64_t now_ns)
     s->asked_ns = now_ns;
     atomic_store(&s->refused, false);
     serve_begin(r);
-}
-
-void serve_step(struct replica *r, int64_t now_ns)
-{
-    struct serve *s = &r->serve;
-
-    if (s->introduced) {
-        closing_step(r, now_ns); /* if it has failed */
-        return;
-    }
-    if (!serve_is_ready(r))
-        return;
-    if (!s->introducing) {
-        s->introducing = true;
-        change_step_address(r, now_ns);
-        own_key_step(r, now_ns);
-    }
-    if (atomic_load(&r->change.moving) || atomic_load(&r->own_key.telling))
-        return;
-    closing_step(r, now_ns);
-    if (atomic_load(&r->closing.busy))
-        return;
-    pthread_mutex_lock(&s->lock);
-    s->introduced = true;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->lock);
 }
 
 void serve_begin(struct replica *r)

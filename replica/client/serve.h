@@ -32,7 +32,6 @@ void serve_init(struct replica *r);
 void serve_fini(struct replica *r);
 void serve_begin(struct replica *r);             /* asks; any thread */
 void serve_tick(struct replica *r, int64_t now_ns); /* raft loop: what was refused is asked again */
-void serve_step(struct replica *r, int64_t now_ns); /* raft loop: introduces the member */
 void serve_note(struct replica *r, int err);     /* ino.c: numbers have come, or will not */
 bool serve_is_ready(struct replica *r);          /* any thread */
 /* Waits until `introduced`, until an error or `no_room`, or until clock_boottime_ns() is until_ns

@@ -31,7 +31,6 @@ void submit_number(struct replica *r, uint64_t incarnation, uint64_t run)
 
 void submit_fini(struct replica *r)
 {
-    inbox_reset(&r->submit.inboxes, 0);
     pthread_cond_destroy(&r->submit.empty);
     pthread_mutex_destroy(&r->submit.lock);
 }
@@ -69,7 +68,7 @@ static int refusal(struct replica *r, unsigned flags)
 
     if (s->refuse && !(s->refuse == QE_SHUTDOWN && flags & SUBMIT_FINAL))
         return s->refuse;
-    if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->standing.refuse))
+    if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->diverged))
         return QE_IO; /* nobody knows whose state is right */
     if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->dir_removed))
         return QE_IO;
@@ -158,7 +157,7 @@ int replica_writable(struct replica *r)
 {
     bool leads = atomic_load(&r->role) == RAFT_LEADER;
 
-    if (member_failed(r) || atomic_load(&r->standing.refuse) || atomic_load(&r->dir_removed))
+    if (member_failed(r) || atomic_load(&r->diverged) || atomic_load(&r->dir_removed))
         return QE_IO;
     if (atomic_load(&r->stopping))
         return QE_SHUTDOWN;

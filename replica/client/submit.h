@@ -1,7 +1,7 @@
 /* submit: the way of a command from replica_submit to its answer.
  *
  *   waiting   stamped, encoded; nobody else knows of it (unless it was sent before: SUBMIT_SENT)
- *      |  on the leader: submit_pump puts what waits into an entry, one entry in flight (propose.c)
+ *      |  on the leader: propose_pump puts what waits into an entry, one entry in flight (propose.c)
  *      |  elsewhere: forward_pump sends it to the leader, in a stream (forward.c)
  *      v
  *   proposed  in the log, or on its way there: it may take effect whatever we answer
@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "replica/quorum/inbox.h"
+#include "replica/net/peer.pb-c.h"
 #include "replica/replica.h"
 #include "replica/common/request.h"
 
@@ -63,7 +63,6 @@ struct submit {
     uint64_t stream;             /* number of the stream to it; begins at `nonce` */
     uint64_t position;           /* commands sent in it */
     bool broken;                 /* a new stream is due */
-    struct inboxes inboxes;      /* as leader: what others sent */
 
     _Atomic bool leaderless;     /* no leader was heard of for two election timeouts; any thread */
 };
@@ -97,19 +96,13 @@ void submit_note_proposed(struct submit *s, struct request_list *taken); /* they
 /* What is proposed goes back in front of what waits. `sent`: it may be in a log. Takes the lock. */
 void submit_take_back(struct replica *r, bool sent);
 
-/* propose.c (raft loop): the leader's next entry, or what is to be sent to the leader. Call
- * after anything that may have changed. */
-void submit_pump(struct replica *r);
-
 /* forward.c (raft loop). */
 void forward_aim(struct replica *r);                    /* looks who leads; after a change everything is sent again */
 void forward_again(struct replica *r);                  /* everything unanswered is sent again, as after a change */
 void forward_pump(struct replica *r);
 void forward_tick(struct replica *r, int64_t now_ns);
 void forward_up(struct replica *r, uint32_t member);    /* our connection to it can be used again */
-bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len); /* false: not ours */
-void forward_refuse(struct replica *r, const struct inbox_command *c, int err); /* tells its member */
-void forward_lose_all(struct replica *r);               /* the inboxes are dropped; their members are told to send again */
+bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* false: not ours */
 
 /* Submits and waits; for start and stop, never on the loop or the store thread. */
 int submit_wait(struct replica *r, const struct store_command *cmd, int64_t *rev, uint64_t *ino);

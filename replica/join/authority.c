@@ -11,6 +11,13 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
+/* Ends the connections whose other side would not be let in now. */
+static void judge_again(struct replica *r)
+{
+    if (r->network.peers && closing_is_closed(r))
+        peer_judge_again(r->network.peers);
+}
+
 static const int64_t READ_EVERY_NS = INT64_C(10) * 1000000000;
 static const int64_t JUDGE_EVERY_NS = INT64_C(60) * 1000000000; /* a connection ends that much after its certificate */
 
@@ -195,6 +202,6 @@ void authority_tick(struct replica *r, int64_t now_ns)
     }
     if (pki_asks(a->pki) && now_ns - a->judged_ns >= JUDGE_EVERY_NS) {
         a->judged_ns = now_ns;
-        network_judge_again(r);
+        judge_again(r);
     }
 }

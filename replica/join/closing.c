@@ -84,3 +84,11 @@ void closing_step(struct replica *r, int64_t now_ns)
     c->req = (struct replica_request){.data = r, .cb = closed_cb};
     submit_internal(r, &c->req, &cmd);
 }
+
+bool closing_is_closed(const struct replica *r)
+{
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    return g.closed || r->closing.wanted;
+}

@@ -24,5 +24,6 @@ bool closing_is_possible(struct replica *r);
 int closing_decide(struct replica *r, struct buf *why);
 /* Submits the command when the member has told its key, and again until it has taken effect. */
 void closing_step(struct replica *r, int64_t now_ns);
+bool closing_is_closed(const struct replica *r); /* the cluster is closed, or is about to be */
 
 #endif

@@ -11,6 +11,13 @@
 
 enum { AGAIN_MS = 500 };
 
+/* New connections use the key that we have now. */
+static void announce(struct replica *r)
+{
+    if (r->network.peers)
+        peer_has_key(r->network.peers, r->own_key.side);
+}
+
 static int read_file(struct replica *r, struct keys *k)
 {
     struct buf text = {0};
@@ -100,7 +107,7 @@ static void make(struct replica *r)
         o->side = old_side;
     } else {
         log_info("replica", "this member has a new key");
-        network_has_key(r);
+        announce(r);
         tls_side_free(old_side);
         keys_fini(&old);
         o->known_index = 0;
@@ -163,7 +170,7 @@ int own_key_show(struct replica *r)
 
     if (err || !o->keys.key)
         return err;
-    network_has_key(r);
+    announce(r);
     tls_side_free(old);
     return 0;
 }

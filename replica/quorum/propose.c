@@ -45,7 +45,7 @@ static bool take_own(struct replica *r, struct batch *b)
         return false;
     }
     submit_take(s);
-    if (!disk_admits(r, flags & SUBMIT_FREES || (flags & SUBMIT_INTERNAL && !(flags & SUBMIT_FINAL)))) { /* no ballast for the end of a session */
+    if (!room_admits(r, flags & SUBMIT_FREES || (flags & SUBMIT_INTERNAL && !(flags & SUBMIT_FINAL)))) { /* no ballast for the end of a session */
         submit_leave(s);
         request_push(&b->refused, req);
         return true;
@@ -66,7 +66,7 @@ static bool take_of(struct replica *r, struct batch *b, struct inbox *in)
         return false;
     }
     inbox_pop(in);
-    if (!disk_admits(r, c->internal)) {
+    if (!room_admits(r, c->internal)) {
         c->next = b->refused_of;
         b->refused_of = c;
         return true;
@@ -81,7 +81,7 @@ static bool take_of(struct replica *r, struct batch *b, struct inbox *in)
  * the others. A command that does not fit begins the next entry. */
 static void take_turns(struct replica *r, struct batch *b)
 {
-    struct inboxes *in = &r->submit.inboxes;
+    struct inboxes *in = &r->inboxes;
     unsigned idle = 0;
 
     while (idle <= in->n && !b->closed && b->n < MEMBER_BATCH_COMMANDS) {
@@ -125,7 +125,7 @@ static void refuse(struct replica *r, struct batch *b, int err)
     submit_end(r, &b->refused, err);
     for (struct inbox_command *c; (c = b->refused_of) != NULL;) {
         b->refused_of = c->next;
-        forward_refuse(r, c, err);
+        intake_refuse(r, c, err);
         free(c);
     }
 }
@@ -143,7 +143,7 @@ static void applied_cb(struct raft_apply *apply, int status, void *result)
     r->submit.busy = false;
     pthread_mutex_unlock(&r->submit.lock);
     loop_publish(r);
-    submit_pump(r);
+    propose_pump(r);
 }
 
 /* Hands the entry to libraft, which takes its memory on success. False: it is not in the log. */
@@ -185,7 +185,7 @@ static void lead(struct replica *r)
     pthread_mutex_unlock(&s->lock);
     if (err == 0 && !propose(r, &entry)) { /* a transfer of the leadership is under way, or it is gone: nothing of it is in the log */
         submit_take_back(r, false);
-        forward_lose_all(r);
+        intake_lose_all(r);
     }
     for (struct inbox_command *c; (c = b.taken) != NULL;) {
         b.taken = c->next;
@@ -195,10 +195,15 @@ static void lead(struct replica *r)
     buf_fini(&entry);
 }
 
-void submit_pump(struct replica *r)
+void propose_pump(struct replica *r)
 {
+    uint64_t inbox_term;
+
     if (member_failed(r) || r->loop.stop_deadline_ns)
         return; /* libraft is closed between two writes: there must be an end to them */
+    inbox_term = raft_state(&r->raft) == RAFT_LEADER ? guard_term(&r->guard) : 0;
+    if (r->inboxes.term != inbox_term)
+        inbox_reset(&r->inboxes, inbox_term);
     forward_aim(r);
     if (r->submit.leader == r->id.member_id && guard_transferring(&r->guard))
         return; /* all waits until it is known who leads next; the entry in flight is libraft's */

@@ -23,7 +23,7 @@ void rounds_renew(struct replica *r)
 
     if (rounds_lead(r) && s->term == guard_term(&r->guard))
         return;
-    barrier_drop(r);
+    read_index_drop(r);
     tenure_drop(r);
     s->n_confirmed = 0;
     s->term = guard_term(&r->guard);
@@ -201,12 +201,12 @@ static bool answer(struct replica *r)
     struct rounds *s = &r->rounds;
 
     rounds_renew(r);
-    if (!rounds_lead(r) || (!barrier_has_questions(r) && !tenure_has_questions(r)))
+    if (!rounds_lead(r) || (!read_index_has_questions(r) && !tenure_has_questions(r)))
         return false;
     s->n_voters = guard_voters(&r->guard, s->voters, GUARD_MEMBERS_MAX);
     s->without = s->promise = s->lasting = s->ageing = false;
     s->oldest = 0;
-    barrier_confirm(r);
+    read_index_confirm(r);
     tenure_confirm(r);
     return s->without || s->ageing || s->oldest != 0;
 }
@@ -219,7 +219,7 @@ void rounds_step(struct replica *r)
         return;
     if (s->promise || s->round - s->all >= ROUNDS_ALL_EVERY || !ask_quick(r)) /* who has not promised would stand too early, and in vain */
         ask_all(r);
-    barrier_join(r, s->round);
+    read_index_join(r, s->round);
     tenure_join(r, s->round);
 }
 

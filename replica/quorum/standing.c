@@ -266,7 +266,7 @@ static uint64_t compare(struct replica *r)
         s->diverged[0] = 0;
         log_info("replica", "a majority of the members has one state again");
     }
-    atomic_store(&s->refuse, undecided != 0);
+    atomic_store(&r->diverged, undecided != 0);
     return 0;
 }
 
@@ -321,7 +321,7 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     own_about(&about);
     standing.host = about.host;
     standing.release = about.release;
-    (void)replica_warnings(r, &warnings);
+    (void)r->hooks->warnings(r, &warnings);
     standing.warnings = (ProtobufCBinaryData){warnings.len, warnings.data};
     standing.unreached = unreached;
     standing.applied = replica_reached(r);

@@ -4,7 +4,7 @@
  * Members tell each other how far they are when a connection comes or goes, and once a second. They
  * add their warnings and whom they do not reach, so that each member knows what is wrong
  * anywhere. And they add the
- * state hash at some indexes of the log: every STANDING_STRIDE entries, and where they became
+ * state hash at some indexes of the log: every APPLIER_STRIDE entries, and where they became
  * idle. Who finds that a majority of the voters has another hash than its own at the same index
  * stops: its state is wrong, whatever made it so. Where no hash has a majority, nobody knows whose
  * is right, and all refuse to write. */
@@ -23,7 +23,6 @@
 struct replica;
 
 enum {
-    STANDING_STRIDE = 1024,   /* entries between two points of comparison */
     STANDING_POINTS = 16,     /* kept of each member: those of the last minutes, or of the last few thousand entries */
     STANDING_PERIOD_MS = 1000,
     STANDING_SILENT_MS = 3500, /* after that a member counts as not reachable */
@@ -73,7 +72,6 @@ struct standing {
     int64_t told_ns;         /* when we last told the others */
     uint64_t configuration;  /* 1 + index of the configuration that `members` shows */
     _Atomic bool news;       /* the next tick tells the others. Any thread. */
-    _Atomic bool refuse;     /* writes are refused: the members disagree. Any thread. */
 };
 
 void standing_init(struct replica *r);

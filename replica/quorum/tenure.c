@@ -4,6 +4,7 @@
 #include "replica/quorum/tenure.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -135,12 +136,12 @@ static void take_news(struct replica *r, int64_t now_ns)
     int err = 0;
 
     store_glance(r->store, &glance);
-    if (glance.session_ttl_ns != t->lessor.session_ttl_ns)
-        lessor_set_session_ttl(&t->lessor, glance.session_ttl_ns, now_ns);
+    if (glance.session_ttl_ns != r->lessor.session_ttl_ns)
+        lessor_set_session_ttl(&r->lessor, glance.session_ttl_ns, now_ns);
     if (anew)
-        lessor_forget(&t->lessor);
+        lessor_forget(&r->lessor);
     for (size_t i = 0; i < n && !err; i++) {
-        err = lessor_take(&t->lessor, &t->feed.out[i], now_ns);
+        err = lessor_take(&r->lessor, &t->feed.out[i], now_ns);
         keepalive_news(r, &t->feed.out[i]);
     }
     if (err)
@@ -163,7 +164,7 @@ int tenure_open(struct replica *r)
 void tenure_fini(struct replica *r)
 {
     tenure_drop(r);
-    lessor_fini(&r->tenure.lessor);
+    lessor_fini(&r->lessor);
     free(r->tenure.feed.list);
     free(r->tenure.feed.out);
     pthread_mutex_destroy(&r->tenure.feed.lock);
@@ -171,14 +172,14 @@ void tenure_fini(struct replica *r)
 
 /* ---- Keepalives ---------------------------------------------------------------------------------------------------------- */
 
-void tenure_ask(struct replica *r, uint32_t from, const Qfs__KeepAlive *m)
+static void tenure_ask(struct replica *r, uint32_t from, const Qfs__KeepAlive *m)
 {
     struct tenure *t = &r->tenure;
     struct tenure_ask *ask = &t->asks[t->n_asks];
     uint64_t *leases = NULL;
 
     rounds_renew(r);
-    if (!rounds_lead(r) || t->n_asks == TENURE_ASKS || m->n_renew > TENURE_IDS || m->n_ask > TENURE_IDS - m->n_renew)
+    if (!rounds_lead(r) || t->n_asks == TENURE_ASKS || m->n_renew > KEEPALIVE_IDS || m->n_ask > KEEPALIVE_IDS - m->n_renew)
         return; /* it is asked again */
     if (m->n_renew + m->n_ask > 0 && !(leases = malloc((m->n_renew + m->n_ask) * sizeof *leases)))
         return;
@@ -192,41 +193,74 @@ void tenure_ask(struct replica *r, uint32_t from, const Qfs__KeepAlive *m)
     t->n_asks++;
 }
 
-/* Of what the asker knows from an entry that is not applied here yet, nothing can be said. */
-static bool is_gone(const struct tenure *t, const struct tenure_ask *ask, uint64_t lease)
+/* Tests: of one of several members in this process. */
+static bool is_lost(struct replica *r)
 {
-    return lessor_lease(&t->lessor, lease) != NULL || t->seen >= ask->applied;
+#ifdef QFS_FAILPOINTS
+    char name[40];
+
+    snprintf(name, sizeof name, "replica.keepalive.lost.%" PRIu32, r->id.member_id);
+    return FAILPOINT(name);
+#else
+    (void)r;
+    return false;
+#endif
 }
 
-static void renew_leases(struct tenure *t, const struct tenure_ask *ask, Qfs__KeepAliveAnswer *a, int64_t now_ns)
+bool tenure_keep_alive(struct replica *r, Qfs__KeepAlive *m)
+{
+    if (!rounds_lead(r))
+        return !is_lost(r) && !member_send(r, r->submit.leader, MESSAGE(KEEP_ALIVE, keep_alive, m), NULL, 0);
+    tenure_ask(r, r->id.member_id, m);
+    return true;
+}
+
+bool tenure_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
+{
+    if (m->kind_case != QFS__PEER_MESSAGE__KIND_KEEP_ALIVE)
+        return false;
+    if (FAILPOINT("replica.keepalive.mute"))
+        return true;
+    tenure_ask(r, from, m->keep_alive);
+    barrier_step(r);
+    return true;
+}
+
+/* Of what the asker knows from an entry that is not applied here yet, nothing can be said. */
+static bool is_gone(const struct replica *r, const struct tenure_ask *ask, uint64_t lease)
+{
+    return lessor_lease(&r->lessor, lease) != NULL || r->tenure.seen >= ask->applied;
+}
+
+static void renew_leases(struct replica *r, const struct tenure_ask *ask, Qfs__KeepAliveAnswer *a, int64_t now_ns)
 {
     for (size_t i = 0; i < ask->n_renew; i++) {
         uint64_t lease = ask->leases[i];
 
-        switch (lessor_renew(&t->lessor, lease, now_ns)) {
+        switch (lessor_renew(&r->lessor, lease, now_ns)) {
         case LESSOR_RENEWED:
             a->renewed[a->n_renewed++] = lease;
             break;
         case LESSOR_GONE:
-            if (is_gone(t, ask, lease))
+            if (is_gone(r, ask, lease))
                 a->gone[a->n_gone++] = lease;
             break;
         case LESSOR_LATER:
             break;
         }
     }
-    atomic_fetch_add_explicit(&t->n_renewed, a->n_renewed, memory_order_relaxed);
+    atomic_fetch_add_explicit(&r->tenure.n_renewed, a->n_renewed, memory_order_relaxed);
 }
 
-static void tell_leases(struct tenure *t, const struct tenure_ask *ask, Qfs__KeepAliveAnswer *a, int64_t now_ns)
+static void tell_leases(struct replica *r, const struct tenure_ask *ask, Qfs__KeepAliveAnswer *a, int64_t now_ns)
 {
     for (size_t i = ask->n_renew; i < ask->n_renew + ask->n_ask; i++) {
-        int64_t left = lessor_left(&t->lessor, ask->leases[i], now_ns);
+        int64_t left = lessor_left(&r->lessor, ask->leases[i], now_ns);
 
         if (left >= 0) {
             a->asked[a->n_asked++] = ask->leases[i];
             a->left_ns[a->n_left_ns++] = (uint64_t)left;
-        } else if (is_gone(t, ask, ask->leases[i])) {
+        } else if (is_gone(r, ask, ask->leases[i])) {
             a->gone[a->n_gone++] = ask->leases[i];
         }
     }
@@ -244,10 +278,10 @@ static void answer(struct replica *r, const struct tenure_ask *ask)
     a.gone = t->gone;
     a.asked = t->asked;
     a.left_ns = t->left_ns;
-    a.session = ask->session != 0 && lessor_session(&t->lessor, ask->session, ask->ttl_ns, now);
+    a.session = ask->session != 0 && lessor_session(&r->lessor, ask->session, ask->ttl_ns, now);
     a.applied = atomic_load(&r->applier.applying);
-    renew_leases(t, ask, &a, now);
-    tell_leases(t, ask, &a, now);
+    renew_leases(r, ask, &a, now);
+    tell_leases(r, ask, &a, now);
     if (ask->question.from == r->id.member_id) {
         keepalive_answered(r, &a);
         return;
@@ -261,16 +295,16 @@ static void answer(struct replica *r, const struct tenure_ask *ask)
 
 bool tenure_has_questions(const struct replica *r)
 {
-    return r->tenure.n_asks > 0 && r->tenure.lessor.counts;
+    return r->tenure.n_asks > 0 && r->lessor.counts;
 }
 
 void tenure_confirm(struct replica *r)
 {
     struct tenure *t = &r->tenure;
-    bool promised = t->lessor.counts && t->n_asks > 0 && rounds_promised(r);
+    bool promised = r->lessor.counts && t->n_asks > 0 && rounds_promised(r);
     unsigned kept = 0;
 
-    for (unsigned i = 0; t->lessor.counts && i < t->n_asks; i++) {
+    for (unsigned i = 0; r->lessor.counts && i < t->n_asks; i++) {
         struct tenure_ask ask = t->asks[i];
 
         if (promised || rounds_confirmed(r, &ask.question)) {
@@ -281,7 +315,7 @@ void tenure_confirm(struct replica *r)
         rounds_wait(r, &ask.question);
         t->asks[kept++] = ask;
     }
-    if (t->lessor.counts)
+    if (r->lessor.counts)
         t->n_asks = kept;
 }
 
@@ -289,7 +323,7 @@ void tenure_join(struct replica *r, uint64_t round)
 {
     struct tenure *t = &r->tenure;
 
-    for (unsigned i = 0; t->lessor.counts && i < t->n_asks; i++)
+    for (unsigned i = 0; r->lessor.counts && i < t->n_asks; i++)
         if (t->asks[i].question.round == 0)
             t->asks[i].question.round = round;
 }
@@ -357,7 +391,7 @@ static void propose_end(struct replica *r, struct tenure_end *end, struct life *
     if (life->session)
         log_info("replica", "member %" PRIu32 " was not heard of for longer than session-ttl: whatever its session %" PRIu64 " holds is lost",
                  life->member, life->id);
-    lessor_proposed(&r->tenure.lessor, life);
+    lessor_proposed(&r->lessor, life);
     propose(r, end, &op);
 }
 
@@ -368,19 +402,19 @@ static void propose_end(struct replica *r, struct tenure_end *end, struct life *
 static void propose_ends(struct replica *r, int64_t now_ns)
 {
     struct tenure *t = &r->tenure;
-    struct life *life = is_any_under_way(t) ? NULL : lessor_due(&t->lessor, now_ns);
+    struct life *life = is_any_under_way(t) ? NULL : lessor_due(&r->lessor, now_ns);
     unsigned most = !life || now_ns - life->deadline_ns < LATE_NS ? TENURE_GROUP : TENURE_ENDS;
     struct tenure_end *end;
 
     for (unsigned n = 0; life && n < most && (end = free_end(t)) != NULL; n++) {
         propose_end(r, end, life);
-        life = lessor_due(&t->lessor, now_ns);
+        life = lessor_due(&r->lessor, now_ns);
     }
 }
 
 static void propose_points(struct replica *r, int64_t now_ns)
 {
-    struct lessor *l = &r->tenure.lessor;
+    struct lessor *l = &r->lessor;
     struct store_op op = {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_CHECKPOINT};
     size_t n = r->tenure.points.used ? 0 : lessor_points(l, now_ns);
     uint8_t *bytes = n ? malloc(n * 16) : NULL;
@@ -423,14 +457,14 @@ static void collect(struct replica *r, int64_t now_ns)
         if (!end->err && !end->more)
             atomic_fetch_add(end->session ? &t->n_lapsed : &t->n_expired, 1);
         if (end->number == t->number)
-            lessor_over(&t->lessor, end->session, end->id, how_it_ended(end), now_ns);
+            lessor_over(&r->lessor, end->session, end->id, how_it_ended(end), now_ns);
     }
     if (!t->points.used || !atomic_load(&t->points.done))
         return;
     t->points.used = false;
     t->n_under_way--;
     if (t->points.number == t->number)
-        lessor_points_over(&t->lessor);
+        lessor_points_over(&r->lessor);
 }
 
 /* ---- Terms --------------------------------------------------------------------------------------------------------------- */
@@ -451,22 +485,22 @@ static void look_at_term(struct replica *r, int64_t now_ns)
     bool leads = rounds_lead(r);
 
     if (leads != t->leads || (leads && term != t->term)) {
-        if (t->lessor.counts)
-            lessor_stop(&t->lessor);
+        if (r->lessor.counts)
+            lessor_stop(&r->lessor);
         t->leads = leads;
         t->term = term;
         t->settled = t->needed = 0;
         t->number++;
     }
-    if (!leads || t->lessor.counts)
+    if (!leads || r->lessor.counts)
         return;
     if (t->settled == 0 && settled(r))
         t->settled = guard_commit(&r->guard);
     if (t->settled != 0 && t->needed == 0 && raft_last_applied(&r->raft) >= t->settled)
         t->needed = atomic_load(&r->applier.pushed); /* the last entry up to there that has commands, or a later one */
     if (t->needed != 0 && t->seen >= t->needed) {
-        lessor_begin(&t->lessor, now_ns);
-        log_info("replica", "counts leases and sessions term=%" PRIu64 " lives=%zu", t->term, lessor_count(&t->lessor));
+        lessor_begin(&r->lessor, now_ns);
+        log_info("replica", "counts leases and sessions term=%" PRIu64 " lives=%zu", t->term, lessor_count(&r->lessor));
     }
 }
 
@@ -489,7 +523,7 @@ void tenure_step(struct replica *r, int64_t now_ns)
     take_news(r, now_ns);
     look_at_term(r, now_ns);
     collect(r, now_ns);
-    if (!t->lessor.counts || is_listening(t, now_ns) || atomic_load(&r->stopping))
+    if (!r->lessor.counts || is_listening(t, now_ns) || atomic_load(&r->stopping))
         return;
     propose_ends(r, now_ns);
     propose_points(r, now_ns);

@@ -15,13 +15,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replica/client/keepalive.h"
 #include "replica/common/lessor.h"
 #include "replica/net/peer.pb-c.h"
 #include "replica/replica.h"
 #include "replica/quorum/rounds.h"
 
 enum {
-    TENURE_IDS = 3000,      /* leases in one keepalive: head of a frame */
     TENURE_ASKS = 256,      /* keepalives that wait for their confirmation; what is above it is asked again */
     TENURE_ENDS = 64,       /* EXPIRE and LAPSE under way, */
     TENURE_GROUP = 16,      /* in one entry, unless they are late */
@@ -58,7 +58,6 @@ struct tenure_end { /* a command under way */
 
 struct tenure {
     struct feed feed;
-    struct lessor lessor;
     bool leads;             /* as of the last step, in */
     uint64_t term;          /* that term */
     uint64_t settled;       /* the commit index at which all of earlier terms was known; 0: not yet */
@@ -73,7 +72,7 @@ struct tenure {
     struct tenure_end ends[TENURE_ENDS];
     struct tenure_end points; /* the checkpoint */
     unsigned n_under_way;     /* used ones of both */
-    uint64_t renewed[TENURE_IDS], gone[TENURE_IDS], asked[TENURE_IDS], left_ns[TENURE_IDS]; /* of the answer in the making */
+    uint64_t renewed[KEEPALIVE_IDS], gone[KEEPALIVE_IDS], asked[KEEPALIVE_IDS], left_ns[KEEPALIVE_IDS]; /* of the answer in the making */
 
     _Atomic uint64_t n_expired, n_lapsed, n_renewed; /* by this member, since its start; any thread */
 };
@@ -82,8 +81,8 @@ int tenure_open(struct replica *r);                     /* before the threads st
 void tenure_fini(struct replica *r);
 void tenure_step(struct replica *r, int64_t now_ns);
 void tenure_beat(struct replica *r, int64_t now_ns);
-/* A keepalive of a member (or of this one): its leases are copied. */
-void tenure_ask(struct replica *r, uint32_t from, const Qfs__KeepAlive *m);
+bool tenure_keep_alive(struct replica *r, Qfs__KeepAlive *m); /* a question of this member. False: it could not be sent */
+bool tenure_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* false: not ours */
 
 /* The store thread. */
 void tenure_feed(struct replica *r, const struct store_life_event *e, size_t n);

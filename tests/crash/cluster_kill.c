@@ -143,9 +143,10 @@ static void *writer_main(void *arg)
     return NULL;
 }
 
-static void fatal_cb(void *data, const char *why)
+static void fatal_cb(void *data, int err, const char *why)
 {
     (void)data;
+    (void)err;
     fprintf(stderr, "cluster_kill: a member stopped: %s\n", why);
     _exit(3);
 }

@@ -64,8 +64,34 @@ order() {
         [[ $below == *" $(basename "$folder") "* ]] || { echo "$folder has no place in the order of folders"; bad=1; }
     done
 }
-order replica 'replica.h' dir guard net
+order replica 'replica.h member.h' dir guard net common apply client quorum join
 order fs 'fs.h hash.h' settings cmd host etcd wait file inotify stream commit tree fresh control
+
+# replica/member.h declares all of a member, so the includes do not show who uses what. The names do.
+[ ! -d replica/dir ] || forbid replica/dir 'replica/member\.h' 'replica/dir knows no member'
+[ ! -d replica/net ] || forbid replica/net 'replica/member\.h' 'replica/net knows no member'
+[ ! -d replica/guard ] || forbid replica/guard 'replica/member\.h' 'replica/guard knows no member'
+
+# forbid_code FOLDER PATTERN WHY: no line of its sources matches, but for comments
+forbid_code() {
+    local hits
+    [ -d "$1" ] || return 0
+    hits=$(grep -rnE --include='*.c' "$2" "$1" | sed -E 's|/\*.*||; s|^([^:]*:[0-9]+:) +\* .*|\1|' | grep -E "$2" || true)
+    [ -z "$hits" ] || { echo "$hits" | sed "s|\$|: $3|"; bad=1; }
+}
+
+shopt -s nullglob
+later=(replica/*.c)
+for folder in join quorum client apply common; do
+    names=$(sed -nE '/^static/d; s/^[a-z][a-z0-9_ *]*[ *]([a-z0-9_]+)\(.*/\1/p' "${later[@]}" /dev/null | paste -sd '|')
+    [ -z "$names" ] || forbid_code "replica/$folder" "(^|[^>.a-z_])($names)\(" 'this is defined in a later folder: use common/upstream.h or hooks.h'
+    later+=("replica/$folder"/*.c)
+done
+shopt -u nullglob
+for folder in common apply client; do
+    forbid_code "replica/$folder" '\b(raft|guard)_[a-z_]+\(|r->(raft|guard|rounds|read_index|inboxes|room|fresh|tenure|transfer|change|standing)\b' \
+        'who decides is behind common/upstream.h'
+done
 
 # forbid_text PATTERN FILES... WHY: no source of fs matches but for those files (an extended regular expression)
 forbid_text() {

@@ -150,8 +150,8 @@ static void read_letter(struct member *m, void *arg)
     msg = qfs__peer_message__unpack(NULL, in->len, in->bytes);
     if (!msg)
         abort();
-    if (!rounds_message(&l->r, in->from, msg) && !keepalive_message(&l->r, in->from, msg) && !fresh_message(&l->r, in->from, msg) &&
-        !barrier_message(&l->r, in->from, msg))
+    if (!rounds_message(&l->r, in->from, msg) && !keepalive_message(&l->r, msg) && !tenure_message(&l->r, in->from, msg) &&
+        !fresh_message(&l->r, in->from, msg) && !read_index_message(&l->r, in->from, msg))
         world_fail(m, "simulator: a message that nobody takes");
     qfs__peer_message__free_unpacked(msg, NULL);
     step(l);
@@ -166,7 +166,7 @@ static void *fresh(size_t n)
     return p;
 }
 
-int member_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len)
+static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len)
 {
     struct lives *l = lives_of(r);
     struct letter *out = fresh(sizeof *out);
@@ -179,6 +179,20 @@ int member_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const
     qfs__peer_message__pack(m, out->bytes);
     return net_post(l->m, to - 1, read_letter, out) ? 0 : QE_AGAIN;
 }
+
+static uint64_t term_of(struct replica *r)
+{
+    return guard_term(&r->guard);
+}
+
+static uint64_t reached(struct replica *r)
+{
+    return raft_last_applied(&r->raft);
+}
+
+/* A member's, but for commands and copies. */
+static const struct upstream upstream = {.term = term_of, .reached = reached, .send = send_letter, .ask_read = read_index_ask,
+                                         .keep_alive = tenure_keep_alive, .before_questions = rounds_renew, .after_questions = rounds_step};
 
 /* ---- Commands ------------------------------------------------------------------------------------------------------------ */
 
@@ -765,6 +779,7 @@ void lives_open(struct member *m)
     m->raft = &l->r.raft;
     m->guard = &l->r.guard;
     l->m = m;
+    l->r.up = &upstream;
     l->r.id.member_id = (uint32_t)m->id;
     l->r.rounds.eager = true; /* users renew too seldom */
     l->r.store = m->fsm.store;

@@ -113,9 +113,10 @@ pid_t cluster_serve(struct cluster *c, uint32_t id, const char *failpoints)
     return pid;
 }
 
-static void serve_fatal_cb(void *data, const char *why)
+static void serve_fatal_cb(void *data, int err, const char *why)
 {
     (void)data;
+    (void)err;
     _exit(strstr(why, "differs from that of the majority") ? CLUSTER_SERVE_ODD : CLUSTER_SERVE_STOPPED);
 }
 

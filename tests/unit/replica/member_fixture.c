@@ -43,10 +43,11 @@ int member_init(struct member *m, struct buf *why)
     return replica_init(&init, why);
 }
 
-static void fatal_cb(void *data, const char *why)
+static void fatal_cb(void *data, int err, const char *why)
 {
     struct member *m = data;
 
+    m->fatal_err = err;
     if (atomic_load(&m->fatals) == 0)
         snprintf(m->fatal, sizeof m->fatal, "%s", why);
     atomic_fetch_add(&m->fatals, 1); /* last: who sees it reads what was said */

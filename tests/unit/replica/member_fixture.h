@@ -27,6 +27,7 @@ struct member {
     void (*leases_gone)(void *data, const uint64_t *ids, size_t n); /* hook; NULL: none. `data` is this member */
     _Atomic int fatals;  /* how often the fatal hook ran */
     char fatal[256];     /* what it said first; it is there when that is not 0 */
+    int fatal_err;
 };
 
 /* Fixture. member_make gives a directory that does not exist yet. */

@@ -257,7 +257,7 @@ static void a_removed_member_is_told_and_stops(void **state)
     assert_int_equal(change(p.at, REPLICA_CHANGE_REMOVE, p.id, 0), 0);
     wait_until(!strcmp(role_of(p.at, p.id), "none"));
     wait_until(c.m[p.id].fatals == 1);
-    if (!strstr(c.m[p.id].fatal, "removed"))
+    if (c.m[p.id].fatal_err != QE_STALE || !strstr(c.m[p.id].fatal, "removed"))
         fail_msg("%s", c.m[p.id].fatal);
     writes_went_well();
     assert_int_equal(change(p.at, REPLICA_CHANGE_REMOVE, p.id, 0), 0); /* asked for again: it is out */
@@ -276,7 +276,7 @@ static void a_member_that_was_removed_while_it_was_away_does_not_serve(void **st
     assert_int_equal(change(p.at, REPLICA_CHANGE_REMOVE, p.id, 0), 0);
     if (!member_start(&c.m[p.id], &why))
         wait_until(c.m[p.id].fatals == 1);
-    if (!strstr(c.m[p.id].fatal, "removed"))
+    if (c.m[p.id].fatal_err != QE_STALE || !strstr(c.m[p.id].fatal, "removed"))
         fail_msg("%s", c.m[p.id].fatal);
     buf_fini(&why);
 }

@@ -273,7 +273,7 @@ static int fatal_body(void *arg)
     CHECK(replica_writable(sh->m.r) == QE_IO, "writable: %s", qfs_strerror(replica_writable(sh->m.r)));
     CHECK(strstr(status_of().alarm, "stopped"), "alarm: %s", status_of().alarm);
     member_down(&sh->m);
-    CHECK(sh->m.fatals == 1 && strlen(sh->m.fatal) > 10, "%d times fatal: %s", sh->m.fatals, sh->m.fatal);
+    CHECK(sh->m.fatals == 1 && sh->m.fatal_err == QE_IO && strlen(sh->m.fatal) > 10, "%d times fatal: %s", sh->m.fatals, sh->m.fatal);
     unsetenv("QUORUMFS_FAILPOINTS"); /* the point has been hit: it acts once */
     if ((err = up()) != 0)
         return err;

@@ -1,0 +1,27 @@
+/* hooks: what the lower folders tell the higher ones. start.c sets the table before any thread
+ * starts. No function is called under a lock. */
+#ifndef QFS_REPLICA_HOOKS_H
+#define QFS_REPLICA_HOOKS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "store/store.h"
+
+struct replica;
+
+struct member_hooks {
+    /* On the store thread. */
+    void (*result)(struct replica *r, const struct store_result *result);
+    void (*lives)(struct replica *r, const struct store_life_event *events, size_t n);
+    void (*lives_anew)(struct replica *r, struct store_reader *reader); /* after an install */
+    void (*state)(struct replica *r, uint64_t index, int64_t rev, uint64_t hash);
+    void (*compact)(struct replica *r); /* it is time to look at how much history there is */
+
+    /* On any thread. */
+    uint64_t (*session)(struct replica *r);              /* as replica_session */
+    int (*warnings)(struct replica *r, struct buf *out); /* as replica_warnings */
+    void (*failed)(struct replica *r);                   /* once: answers all that waits */
+};
+
+#endif

@@ -1,0 +1,96 @@
+#include "replica/quorum/intake.h"
+
+#include <inttypes.h>
+
+#include "replica/member.h"
+#include "store/base/failpoint.h"
+#include "store/base/log.h"
+
+static void say_restart(struct replica *r, uint32_t to, uint64_t term, uint64_t stream)
+{
+    Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
+
+    if (FAILPOINT("replica.forward.mute"))
+        return;
+    restart.term = term;
+    restart.stream = stream;
+    member_send(r, to, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL,
+                0); /* lost: the other side notices the silence */
+}
+
+static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
+                       const uint8_t *payload, size_t len)
+{
+    switch (inbox_take(&r->inboxes, from, f, payload, len)) {
+    case INBOX_TAKEN:
+        propose_pump(r);
+        break;
+    case INBOX_RESTART:
+        say_restart(r, from, f->term, f->stream);
+        break;
+    case INBOX_MALFORMED:
+        log_warn("replica", "member %" PRIu32 " sent commands that cannot be understood", from);
+        break;
+    case INBOX_OLD:
+        break;
+    }
+}
+
+bool intake_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
+                    const uint8_t *payload, size_t len)
+{
+    if (m->kind_case != QFS__PEER_MESSAGE__KIND_FORWARD)
+        return false;
+    on_forward(r, from, m->forward, payload, len);
+    return true;
+}
+
+void intake_up(struct replica *r, uint32_t member)
+{
+    struct inboxes *in = &r->inboxes;
+    Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
+
+    for (unsigned i = 0; i < in->n;
+         i++) { /* what we had to say to it, a refusal perhaps, may be lost */
+        if (in->list[i].member != member || in->term == 0)
+            continue;
+        restart.term = in->term;
+        restart.stream = in->list[i].stream;
+        member_send(r, member, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0);
+    }
+}
+
+static struct inbox *inbox_of(struct replica *r, uint32_t member)
+{
+    struct inboxes *in = &r->inboxes;
+
+    for (unsigned i = 0; i < in->n; i++)
+        if (in->list[i].member == member)
+            return &in->list[i];
+    return NULL;
+}
+
+void intake_refuse(struct replica *r, const struct inbox_command *c, int err)
+{
+    const struct inbox *in = inbox_of(r, c->member);
+    Qfs__ForwardRefused refused = QFS__FORWARD_REFUSED__INIT;
+
+    if (!in)
+        return;
+    refused.term = r->inboxes.term;
+    refused.stream = in->stream;
+    refused.seq = c->seq;
+    refused.disk_full = err == QE_DISKFULL;
+    member_send(r, c->member, MESSAGE(FORWARD_REFUSED, forward_refused, &refused), NULL,
+                0); /* lost with the connection: intake_up makes the member send again */
+}
+
+void intake_lose_all(struct replica *r)
+{
+    struct inboxes *in = &r->inboxes;
+
+    for (unsigned i = 0; i < in->n; i++) {
+        inbox_lose(&in->list[i]);
+        say_restart(r, in->list[i].member, in->term, in->list[i].stream);
+    }
+}

@@ -1,0 +1,64 @@
+/* A member's side of the seam (common/upstream.h): libraft and the files of this folder decide. */
+#include "replica/member.h"
+
+static uint32_t who_leads(struct replica *r)
+{
+    const char *address;
+    raft_id id = 0;
+
+    if (raft_state(&r->raft) == RAFT_LEADER)
+        return r->id.member_id;
+    raft_leader(&r->raft, &id, &address);
+    return id == r->id.member_id ? 0 : (uint32_t)id;
+}
+
+static uint64_t term(struct replica *r)
+{
+    return guard_term(&r->guard);
+}
+
+static uint64_t reached(struct replica *r)
+{
+    return raft_last_applied(&r->raft);
+}
+
+static int send_to_member(struct replica *r, uint32_t to, const Qfs__PeerMessage *m,
+                          const void *payload, size_t len)
+{
+    return r->network.peers ? peer_send(r->network.peers, to, m, payload, len) : QE_AGAIN;
+}
+
+static bool needs_copy(struct replica *r)
+{
+    return r->guard.holding;
+}
+
+static void has_copy(struct replica *r, uint64_t index)
+{
+    r->guard.store.applied = index;
+}
+
+/* What we proposed may have been applied in the part of the log that we did not see. Its results
+ * are kept, so it is sent again. */
+static bool resume(struct replica *r)
+{
+    if (!guard_install_release(&r->guard))
+        return false;
+    forward_again(r);
+    return true;
+}
+
+const struct upstream quorum_upstream = {
+    .leader = who_leads,
+    .term = term,
+    .reached = reached,
+    .send = send_to_member,
+    .pump = propose_pump,
+    .ask_read = read_index_ask,
+    .keep_alive = tenure_keep_alive,
+    .before_questions = rounds_renew,
+    .after_questions = rounds_step,
+    .needs_copy = needs_copy,
+    .has_copy = has_copy,
+    .resume = resume,
+};
