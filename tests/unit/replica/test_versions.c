@@ -99,12 +99,14 @@ static void a_member_that_is_behind_is_let_in(void **state)
 
 static void later_releases_speak_what_both_know(void **state)
 {
-    const struct versions own = versions_own(2), later = versions_heard(7, 9, 15, 4, 2), above = versions_heard(7, 9, 15, 5, 4),
+    const struct versions own = versions_own(2), later = versions_heard(7, 9, 15, 4, 2), above = versions_heard(7, 9, 15, 100, 99),
                           far = versions_heard(8, 9, 15, 4, 2), raft = versions_heard(7, 7, 22, 2, 2);
+    char too_old[100];
 
     (void)state;
+    snprintf(too_old, sizeof too_old, "this release is too old: it knows level %d, and the cluster is at level 99", STORE_LEVEL);
     assert_judged(&own, &later, PEER_WELCOME, "");
-    assert_judged(&own, &above, PEER_REFUSED_VERSION, "this release is too old: it knows level 3, and the cluster is at level 4");
+    assert_judged(&own, &above, PEER_REFUSED_VERSION, too_old);
     assert_judged(&own, &far, PEER_REFUSED_VERSION, "it speaks version 8 of the protocol of members, this one speaks 7 to 7");
     assert_judged(&own, &raft, PEER_REFUSED_RAFT, "libraft 0.22");
 }
