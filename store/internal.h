@@ -17,7 +17,9 @@ enum {
     STORE_EDITS_MAX = 1 << 20,      /* edits of an operation */
     STORE_ENTRY_MAX = 64 << 20,     /* bytes of a log entry */
     STORE_VER_COST = 64,            /* what a version counts in hist_bytes besides name, content, xattrs */
-    STORE_CHECKPOINT_FRAMES = 2000, /* WAL frames at which a checkpoint pays */
+    STORE_CHECKPOINT_FRAMES = 1000, /* WAL frames at which a checkpoint pays; writers wait for it */
+    STORE_WRITE_OUT_FRAMES = 128,   /* so many new ones are sent on their way to the disk */
+    WAL_FRAME_SIZE = 4096 + 24,
     STORE_EXPORT_WAL_FACTOR = 8,    /* how much longer than its limit the WAL may become while a copy is made */
     STORE_BUSY_MS = 20,             /* how long a checkpoint waits for readers of old frames */
     STORE_TIME_STEP_NS = 100000000, /* rows of table time are this far apart */
@@ -127,6 +129,7 @@ struct store {
     struct arena *arena;         /* owned; decoded command */
     struct arena *part_arena;    /* owned; decoded part of a staged transaction */
     int wal_frames;              /* frames in the WAL since it was last reset */
+    int written_out;             /* of those frames, how many the kernel was told to write */
     int checkpoint_retry;        /* no checkpoint below this many frames: a reader was in the way */
     bool members_changed;        /* by the batch under way */
     bool level_raised;           /* likewise */

@@ -4,7 +4,10 @@
  * not PASSIVE: it waits the moment until readers have moved to the newest frames, so that the
  * next commit starts the WAL over; PASSIVE beside busy readers almost never gets that far and
  * the WAL only grows. */
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -37,9 +40,27 @@ static int checkpoint(struct store *s)
     }
     if (rc)
         return conn_error(&s->conn, rc);
-    s->wal_frames = 0;
+    s->wal_frames = s->written_out = 0;
     s->checkpoint_retry = 0;
     return 0;
+}
+
+/* Has the kernel begin to write the new frames, and does not wait for that. The fsync of the next
+ * checkpoint then has little left to do. Only that fsync makes them durable, and it reports the errors.
+ * SQLite has no locks on the WAL, so closing this descriptor drops none. */
+static void write_out(struct store *s)
+{
+    const int64_t page = sysconf(_SC_PAGESIZE), from = (int64_t)s->written_out * WAL_FRAME_SIZE / page * page;
+    const int64_t to = (int64_t)s->wal_frames * WAL_FRAME_SIZE / page * page; /* the next commit writes to the page there */
+    char *path = wal_path(s->path);
+    const int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+
+    if (fd >= 0) {
+        (void)sync_file_range(fd, from, to - from, SYNC_FILE_RANGE_WRITE);
+        close(fd);
+    }
+    free(path);
+    s->written_out = s->wal_frames;
 }
 
 /* While a copy is made the WAL may be longer. */
@@ -57,6 +78,8 @@ int store_maintain(struct store *s, int budget_ms, bool idle, bool *more)
     if (checkpoint_due(s, idle)) { /* which takes what it takes: never both in one call */
         err = checkpoint(s);
         *more = !err && compact_pending(s);
+    } else if (s->wal_frames >= s->written_out + STORE_WRITE_OUT_FRAMES) {
+        write_out(s);
     }
     while (!err && !*more && budget_ms >= 0 && compact_pending(s) && !store_wal_full(s)) {
         err = compact_slice(s, until);

@@ -9,8 +9,6 @@
 
 #include "store/level.h"
 
-enum { WAL_FRAME_SIZE = 4096 + 24 };
-
 /* ---- The row meta -------------------------------------------------------------------------------------------------------- */
 
 /* The columns of table meta, in order; those of higher levels come last. */
@@ -235,6 +233,8 @@ static int on_commit(void *data, sqlite3 *db, const char *name, int frames)
 
     (void)db;
     (void)name;
+    if (frames < s->written_out) /* the WAL has begun anew */
+        s->written_out = 0;
     s->wal_frames = frames;
     return SQLITE_OK;
 }

@@ -76,7 +76,7 @@ static void a_copy_is_one_revision_while_writers_go_on(void **state)
     assert_int_equal(store_export_begin(k->s, &x), 0);
     assert_true(x.rev == rev);
     assert_true(x.position.applied == k->index);
-    for (int i = 0; i < 3000; i++) /* upkeep would make a checkpoint at 2000 frames */
+    for (int i = 0; i < 3000; i++) /* upkeep would make a checkpoint at 1000 frames */
         assert_int_equal(kit_put(k, ROOT, "f", "new"), 0);
     assert_int_equal(store_maintain(k->s, 100, true, &more), 0);
     assert_int_equal(copy_to(k, &x, path), 0);
