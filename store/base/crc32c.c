@@ -1,5 +1,7 @@
-/* CRC32C (Castagnoli, reflected polynomial 0x82f63b78), eight bytes a step from eight tables. */
+/* CRC32C (Castagnoli, reflected polynomial 0x82f63b78), eight bytes a step: by the processor's
+ * instruction where there is one, else from eight tables. */
 #include <pthread.h>
+#include <string.h>
 
 #include "store/base/crc32c.h"
 
@@ -20,10 +22,27 @@ static void fill(void)
             table[k][i] = table[k - 1][i] >> 8 ^ table[0][table[k - 1][i] & 0xff];
 }
 
+#ifdef __x86_64__
+__attribute__((target("sse4.2"))) static uint32_t by_instruction(uint32_t crc, const uint8_t *p, size_t len)
+{
+    for (uint64_t word; len >= 8; len -= 8, p += 8) {
+        memcpy(&word, p, 8);
+        crc = (uint32_t)__builtin_ia32_crc32di(crc, word);
+    }
+    for (; len > 0; len--, p++)
+        crc = __builtin_ia32_crc32qi(crc, *p);
+    return crc;
+}
+#endif
+
 uint32_t crc32c(uint32_t crc, const void *data, size_t len)
 {
     const uint8_t *p = data;
 
+#ifdef __x86_64__
+    if (len >= 64 && __builtin_cpu_supports("sse4.2")) /* short ones keep the tables in use, and so under test */
+        return ~by_instruction(~crc, p, len);
+#endif
     pthread_once(&once, fill);
     crc = ~crc;
     for (; len >= 8; len -= 8, p += 8) {
