@@ -152,13 +152,23 @@ static bool needs_savepoint(const struct store *s, const struct store_command *c
     return cmd->ops[0].kind == STORE_OP_STAGED || (cmd->ops[0].kind == STORE_OP_RENAME && s->st.kv_from);
 }
 
+int savepoint_take(struct store *s, struct txn *t)
+{
+    if (t->has_savepoint)
+        return 0;
+    t->has_savepoint = true;
+    return conn_do(&s->conn, STMT_SAVEPOINT);
+}
+
 /* Runs a command within a savepoint, so that what its first operation did is undone when the
- * second one fails. */
+ * second one fails. A savepoint copies each page that changes, so STORE_OP_KV takes it only when it
+ * needs it. */
 static int run_group(struct store *s, struct txn *t, uint64_t *ino, uint64_t *at)
 {
     struct state before = s->st;
     size_t n_changes = s->changes.n, names_len = s->changes.names.len;
-    int err = conn_do(&s->conn, STMT_SAVEPOINT), answer;
+    const int rows_written = sqlite3_total_changes(s->conn.db);
+    int err = t->cmd->n_ops && t->cmd->ops[0].kind == STORE_OP_KV ? 0 : savepoint_take(s, t), answer;
 
     if (err)
         return err;
@@ -168,12 +178,13 @@ static int run_group(struct store *s, struct txn *t, uint64_t *ino, uint64_t *at
     if (err_is_fatal(answer))
         return answer;
     if (answer) {
-        err = conn_do(&s->conn, STMT_ROLLBACK_TO);
+        invariant(t->has_savepoint || sqlite3_total_changes(s->conn.db) == rows_written);
+        err = t->has_savepoint ? conn_do(&s->conn, STMT_ROLLBACK_TO) : 0;
         s->st = before;
         s->changes.n = n_changes;
         s->changes.names.len = names_len;
     }
-    if (!err)
+    if (!err && t->has_savepoint)
         err = conn_do(&s->conn, STMT_RELEASE);
     return err ? err : answer;
 }

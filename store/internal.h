@@ -186,6 +186,7 @@ struct txn {
     bool fenced;       /* it commits under a lock */
     uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */
     int64_t key_events, key_bytes; /* rows of kv_log in its revision; the bytes of their keys */
+    bool has_savepoint;
 };
 
 void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
@@ -250,6 +251,7 @@ int lease_check(struct store *s, const struct txn *t, const struct store_op *op)
 
 /* Several operations in order; `at` counts those begun (apply.c). */
 int run_ops(struct store *s, struct txn *t, const struct store_op *list, size_t n, uint64_t *ino, uint64_t *at);
+int savepoint_take(struct store *s, struct txn *t); /* unless the command has one */
 
 /* 0, QE_CANCELED, or what aborts the batch; `at` goes up by each one looked at (condition.c). */
 int conditions_check(struct store *s, const struct store_command *cmd, uint64_t *at);

@@ -1,9 +1,10 @@
-/* A transaction on keys, STORE_OP_KV. It runs in a savepoint, in three passes:
+/* A transaction on keys, STORE_OP_KV. It runs in three passes:
  *
  * 1. All compares are decided on the state before, nested ones too. That chooses the steps.
  * 2. The chosen steps are checked in order, on the state before: revisions, leases, the keys whose
  *    value or lease is kept, and the right to read what the answer will show.
- * 3. The puts and deletes run in order (kv_write.c).
+ * 3. The puts and deletes run in order (kv_write.c), in a savepoint. A lone put of a key that is
+ *    there needs none, since it is refused before it writes.
  *
  * The store makes no answer. The member that was asked reads it afterwards, from the history. */
 #include <stdlib.h>
@@ -147,6 +148,18 @@ static int check_step(struct kv_command *c, struct chosen *chosen)
 
 /* ---- The whole ---- */
 
+static bool is_one_put_at_most(const struct transaction *x)
+{
+    size_t n_puts = 0;
+
+    for (size_t i = 0; i < x->n_chosen; i++) {
+        if (x->chosen[i].step.kind == STORE_STEP_DELETE)
+            return false;
+        n_puts += x->chosen[i].step.kind == STORE_STEP_PUT;
+    }
+    return n_puts <= 1;
+}
+
 static int run(struct transaction *x)
 {
     struct kv_command *c = &x->command;
@@ -160,6 +173,8 @@ static int run(struct transaction *x)
         err = QE_INVAL;
     for (size_t i = 0; !err && i < x->n_chosen; i++)
         err = check_step(c, &x->chosen[i]);
+    if (!err && !is_one_put_at_most(x))
+        err = savepoint_take(c->s, c->t);
     for (size_t i = 0; !err && i < x->n_chosen; i++) {
         const struct chosen *chosen = &x->chosen[i];
 

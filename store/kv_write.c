@@ -252,6 +252,8 @@ int kv_put(struct kv_command *c, const struct store_step *step, uint64_t lease)
     struct kv_row was;
     int err = kv_get(&c->s->conn, key, &was);
 
+    if (!err && !was.seq)
+        err = savepoint_take(c->s, c->t);
     if (!err && was.seq)
         err = find_file(c, step, was.seq, lease != 0, &op);
     else if (!err && !(err = kv_path_of(key, &path)))
