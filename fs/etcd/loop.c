@@ -12,7 +12,7 @@
 #include "store/base/err.h"
 
 #define MS INT64_C(1000000)
-enum { EVENTS_MAX = 128 };
+enum { EVENTS_MAX = 128, PATIENCE_MS = 1 };
 
 struct door_loop {
     int epoll;
@@ -20,6 +20,9 @@ struct door_loop {
     atomic_bool rung;               /* the loop will look at the mail without another ring */
     struct door_mail *_Atomic mail; /* newest first */
     struct door_timer timers;       /* its child is the root of the heap */
+    atomic_size_t n_expected;
+    atomic_bool patient; /* `patience` runs, so expected mail need not ring */
+    struct door_timer patience;
     int64_t now_ns;
     int n_events;
     struct epoll_event events[EVENTS_MAX];
@@ -116,18 +119,41 @@ void door_loop_wake(struct door_loop *loop)
         eventfd_write(loop->bell.fd, 1);
 }
 
-void door_loop_post(struct door_loop *loop, struct door_mail *mail)
+static void add_mail(struct door_loop *loop, struct door_mail *mail)
 {
     mail->next = atomic_load(&loop->mail);
     while (!atomic_compare_exchange_weak(&loop->mail, &mail->next, mail))
         ;
+}
+
+void door_loop_post(struct door_loop *loop, struct door_mail *mail)
+{
+    add_mail(loop, mail);
     door_loop_wake(loop);
+}
+
+void door_loop_expect(struct door_loop *loop)
+{
+    atomic_fetch_add(&loop->n_expected, 1);
+    if (!atomic_exchange(&loop->patient, true))
+        door_timer_start(loop, &loop->patience, PATIENCE_MS);
+}
+
+void door_loop_post_expected(struct door_loop *loop, struct door_mail *mail)
+{
+    add_mail(loop, mail);
+    if (atomic_fetch_sub(&loop->n_expected, 1) == 1 || !atomic_load(&loop->patient))
+        door_loop_wake(loop);
 }
 
 static void run_mail(struct door_loop *loop)
 {
     struct door_mail *oldest = NULL, *next;
 
+    if (!atomic_load(&loop->n_expected) || loop->patience.due_ns <= loop->now_ns) {
+        door_timer_stop(loop, &loop->patience); /* so it only ends the wait, and never fires */
+        atomic_store(&loop->patient, false);
+    }
     atomic_store(&loop->rung, false);
     for (struct door_mail *mail = atomic_exchange(&loop->mail, NULL); mail; mail = next) {
         next = mail->next;

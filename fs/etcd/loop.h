@@ -40,6 +40,11 @@ struct door_mail {
 };
 /* Mail runs in the order in which it was posted. Any thread. */
 void door_loop_post(struct door_loop *loop, struct door_mail *mail);
+/* For answers that come in bursts, a moment after their questions: the loop wakes once, at the last
+ * of them, or else a millisecond after the first question. Each door_loop_expect, on the loop's
+ * thread, is followed by one door_loop_post_expected, on any thread. */
+void door_loop_expect(struct door_loop *loop);
+void door_loop_post_expected(struct door_loop *loop, struct door_mail *mail);
 /* Makes the loop take a turn soon. Any thread. */
 void door_loop_wake(struct door_loop *loop);
 

@@ -86,7 +86,7 @@ static int renew(struct renewal *r)
     if (!lease_is_of(&lease, door_client(r->stream->call)))
         return QE_ACCES;
     r->ttl_s = lease.ttl_ns / SECOND_NS;
-    replica_lease_renew(task->door->replica, task_request(task, renewed), lease.id);
+    replica_lease_renew(task->door->replica, task_quick_request(task, renewed), lease.id);
     return 0;
 }
 

@@ -78,6 +78,8 @@ void task_reply_header(struct task *task);
 void task_resume(struct task *task, int err, task_cb then);
 /* The request for a function of replica.h. */
 struct replica_request *task_request(struct task *task, task_cb then);
+/* The same for one that the member answers at once as a rule, many in a row (door_loop_expect). */
+struct replica_request *task_quick_request(struct task *task, task_cb then);
 /* A command of the call's client; task_submit submits such a one. */
 struct store_command task_command(const struct task *task, const struct store_op *op);
 void task_submit(struct task *task, const struct store_op *op, task_cb then);

@@ -45,14 +45,28 @@ static void resume(struct door_mail *mail)
     task->then(task);
 }
 
-static void answered(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+static struct task *note_result(struct replica_request *request, int err, int64_t rev, uint64_t ino)
 {
     struct task *task = request->data;
 
     task->err = err;
     task->rev = rev;
     task->ino = ino;
+    return task;
+}
+
+static void answered(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    struct task *task = note_result(request, err, rev, ino);
+
     door_loop_post(task->door->loop, &task->mail);
+}
+
+static void answered_soon(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    struct task *task = note_result(request, err, rev, ino);
+
+    door_loop_post_expected(task->door->loop, &task->mail);
 }
 
 struct replica_request *task_request(struct task *task, task_cb then)
@@ -61,6 +75,13 @@ struct replica_request *task_request(struct task *task, task_cb then)
     task->then = then;
     task->mail = (struct door_mail){.run = resume};
     task->request = (struct replica_request){.data = task, .cb = answered};
+    return &task->request;
+}
+
+struct replica_request *task_quick_request(struct task *task, task_cb then)
+{
+    task_request(task, then)->cb = answered_soon;
+    door_loop_expect(task->door->loop);
     return &task->request;
 }
 
