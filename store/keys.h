@@ -96,12 +96,16 @@ struct store_kv_view {
     int64_t changes;               /* and after so many changes of the next one */
     const struct store_user *user; /* QE_ACCES for what it may not read; NULL: all may be read */
     int64_t rows_left;             /* QE_2BIG when so many rows were looked at */
+    bool with_values;              /* all values of the range will be asked for: see `value` */
 };
 
 struct store_kv {
     struct store_bytes key; /* borrowed during a callback */
     int64_t create_rev, mod_rev, version, lease;
     int64_t seq; /* names the value; 0: the key is not there */
+    /* With `with_values`: the value, if it was cheap to read it along; borrowed like the key. If it
+     * is empty here, store_kv_value has it. */
+    struct store_bytes value;
 };
 /* The callback returns 0 to go on, STORE_KV_STOP, or an error, which the function returns. It may
  * read values. */

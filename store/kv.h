@@ -91,6 +91,7 @@ struct kv_scan {
     unsigned want;    /* of each file */
     int64_t position; /* events from here on have not happened */
     bool counts_dead; /* rows of deleted keys count as well: not for a command */
+    bool with_values; /* as in store_kv_view */
     int64_t *rows_left;
 };
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,

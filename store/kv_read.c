@@ -56,6 +56,7 @@ static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view
                             .want = KV_READ,
                             .position = seq_of(view->rev + 1, view->changes),
                             .counts_dead = true,
+                            .with_values = view->with_values,
                             .rows_left = &view->rows_left};
 }
 

@@ -59,9 +59,20 @@ static int undo_event(struct conn *c, struct kv_row *row)
     return row->id < id ? 0 : QE_CORRUPT;
 }
 
+/* A value that is long, missing or damaged is left to kv_value. */
+static struct store_bytes joined_value(sqlite3_stmt *q)
+{
+    const struct store_bytes value = col_b(q, 8);
+    const bool is_sound = value.len && value.len == (size_t)col_i(q, 6) &&
+                          hash_content(value.data, value.len) == col_u(q, 7);
+
+    return is_sound ? value : KV_TEXT("");
+}
+
 static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void *data)
 {
     struct kv_row row = kv_row_at(q, 1);
+    const bool is_newest = row.id < scan->position;
     struct store_kv kv;
     int err = 0;
 
@@ -76,20 +87,23 @@ static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void 
         return err;
     err = kv_guard_key(&scan->guard, row.seq, scan->want);
     kv = kv_shown(col_b(q, 0), &row);
+    if (!err && scan->with_values && is_newest)
+        kv.value = joined_value(q);
     return err || !cb ? err : cb(data, &kv);
 }
 
-static sqlite3_stmt *select_rows(struct conn *c, const struct store_range *range,
+static sqlite3_stmt *select_rows(const struct kv_scan *scan, const struct store_range *range,
                                  struct store_bytes from)
 {
+    struct conn *c = scan->guard.conn;
     sqlite3_stmt *q;
 
     if (range->end.len == 0) {
         q = conn_stmt(c, STMT_KV_GET);
     } else if (!store_bytes_compare(range->end, KV_TEXT("\0"))) {
-        q = conn_stmt(c, STMT_KV_FROM);
+        q = conn_stmt(c, scan->with_values ? STMT_KV_FROM_VALUES : STMT_KV_FROM);
     } else {
-        q = conn_stmt(c, STMT_KV_BETWEEN);
+        q = conn_stmt(c, scan->with_values ? STMT_KV_BETWEEN_VALUES : STMT_KV_BETWEEN);
         bind_b(q, 2, range->end.data, range->end.len);
     }
     bind_b(q, 1, from.data, from.len);
@@ -106,7 +120,8 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
 
     if (err)
         return err;
-    q = select_rows(scan->guard.conn, range, from.len ? from : range->key);
+    scan->with_values = scan->with_values && range->end.len;
+    q = select_rows(scan, range, from.len ? from : range->key);
     while (!err && !(err = conn_row(scan->guard.conn, q, &found)) && found)
         err = scan_row(scan, q, cb, data);
     conn_reset(q);

@@ -17,6 +17,7 @@
 #define LEASE_COLUMNS "id, name, owner, ttl, remaining, renewed"
 #define LOCK_COLUMNS "id, session, owner, request, exclusive, first, last, token, member, uid, pid, comm, vhash"
 #define KV_COLUMNS "key, id, seq, create_rev, version, lease"
+#define KV_WITH_VALUES "SELECT key, id, k.seq, k.create_rev, k.version, k.lease, size, chash, value FROM kv k LEFT JOIN ver v ON v.seq = k.seq "
 #define KV_WAS_COLUMNS "was_id, was_seq, was_create, was_version, was_lease"
 
 enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4 };
@@ -186,6 +187,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_KV_GET] = {"SELECT " KV_COLUMNS " FROM kv WHERE key = ?1", READ | LEVEL_4},
     [STMT_KV_FROM] = {"SELECT " KV_COLUMNS " FROM kv WHERE key >= ?1 ORDER BY key", READ | LEVEL_4},
     [STMT_KV_BETWEEN] = {"SELECT " KV_COLUMNS " FROM kv WHERE key >= ?1 AND key < ?2 ORDER BY key", READ | LEVEL_4},
+    [STMT_KV_FROM_VALUES] = {KV_WITH_VALUES "WHERE key >= ?1 ORDER BY key", READ | LEVEL_4},
+    [STMT_KV_BETWEEN_VALUES] = {KV_WITH_VALUES "WHERE key >= ?1 AND key < ?2 ORDER BY key", READ | LEVEL_4},
     [STMT_KV_SET] = {"INSERT INTO kv(" KV_COLUMNS ") VALUES(?1, ?2, ?3, ?4, ?5, ?6) "
                      "ON CONFLICT(key) DO UPDATE SET id = ?2, seq = ?3, create_rev = ?4, version = ?5, lease = ?6", WRITE | LEVEL_4},
     /* Both are about the ?2 oldest events below ?1. */

@@ -42,7 +42,7 @@ int answer_pause(struct answer *a)
 
 static struct store_kv_view view_at(const struct answer *a, int64_t rev, int64_t changes)
 {
-    return (struct store_kv_view){rev, changes, a->user, a->rows_left};
+    return (struct store_kv_view){rev, changes, a->user, a->rows_left, a->with_values};
 }
 
 /* The rows that are left count for the whole answer. */

@@ -24,6 +24,7 @@ struct answer {
     int64_t changes; /* by the steps so far */
     int64_t oldest;  /* revision that the answer reads */
     int64_t rows_left;
+    bool with_values; /* of the scan under way, as in store_kv_view */
     size_t rows_since_pause, bytes_at_pause;
 };
 

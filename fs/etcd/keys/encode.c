@@ -104,7 +104,9 @@ void encode_kv(struct encoder *e, unsigned field, const struct store_kv *kv,
     encode_number(e, 2, kv->create_rev);
     encode_number(e, 3, kv->mod_rev);
     encode_number(e, 4, kv->version);
-    if (reader && kv->seq)
+    if (reader && kv->value.len)
+        encode_bytes(e, 5, kv->value);
+    else if (reader && kv->seq)
         encode_value(e, kv->seq, reader);
     encode_number(e, 6, kv->lease);
     encode_close(e, opened);

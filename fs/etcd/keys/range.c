@@ -86,7 +86,10 @@ static int list_in_order(struct listing *l, const struct store_range *range, int
     int err;
 
     l->count_is_known = known >= 0;
+    a->with_values = (l->limit == INT64_MAX || l->count_is_known) && !has_filters(l->request) &&
+                     !l->request->count_only && !l->request->keys_only;
     err = answer_scan(a, range, rev, list_key, l);
+    a->with_values = false;
     if (l->count_is_known)
         l->count = l->n_passed = known;
     if (err && l->count_is_known) /* a worker may try again */
