@@ -45,6 +45,20 @@ lines_of() { paste -sd' ' "$1"; }
         lines_of "$S/keys"
 }
 
+@test "a range has empty, short and long values, also of an old revision" {
+    local long old
+    long=$(printf %05000d 7)
+    ctl put "$K/a" one
+    : >b
+    ctl put "$K/c" "$long"
+    old=$(rev)
+    ctl put "$K/a" two
+    chmod 600 a c
+    same now "$(ctl get --prefix "$K/" --print-value-only | lines_of -)" "two  $long"
+    same before "$(ctl get --prefix "$K/" --print-value-only --rev "$old" | lines_of -)" "one  $long"
+    same "from a key" "$(ctl get --from-key "$K/a" --print-value-only | sed -n 1p)" two
+}
+
 @test "leases are listed in the order of their grants, and take their files with them" {
     local id ids=(7000000000000003 7000000000000001 7000000000000002)
     for id in "${ids[@]}"; do post lease/grant "{\"ID\":\"$((16#$id))\",\"TTL\":3600}"; done

@@ -6,6 +6,8 @@ function(qfs_fs_unit name)
     set_tests_properties(unit/fs/${name} PROPERTIES LABELS unit TIMEOUT 600)
 endfunction()
 
+qfs_fs_unit(door_loop)
+target_link_options(unit_fs_door_loop PRIVATE LINKER:--wrap=eventfd_write)
 qfs_fs_unit(edits)
 qfs_fs_unit(feed)
 foreach(function replica_reader replica_glance feed_line perm_allows)
