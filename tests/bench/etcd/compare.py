@@ -40,6 +40,7 @@ class Case:
     rows: list[Row]
     members: int = 3
     files: str = ""  # arguments of treeload, if quorumfs is used through the mount
+    directory: str = "written"  # of those files; no other member looks into this one
 
 
 def writing_cases(members: int) -> list[Case]:
@@ -61,11 +62,18 @@ def writing_cases(members: int) -> list[Case]:
 CASES = [
     Case("get", "get", [Row("one linearizable reader, p50", "p50", 0.2)]),
     Case("get64", "get -n 64 -c 2", [Row("64 readers, rate", "rate", 4)]),
-    Case("mount-get", "get", [Row("one reader, p50", "p50")], files="get"),
+    Case("mount-get", "get", [Row("one reader, p50", "p50")], files="get", directory="read"),
     Case("range", "range", [Row("a range of 10,000 keys, p50", "p50", 0.8)]),
     Case("watch", "watch -n 500 -c 500", [Row("a put until 500 watchers have it", "p50", 0.7)]),
     Case("keepalive", "keepalive -n 64 -c 2", [Row("keepalives of 64 clients, rate", "rate", 1.0)]),
     *writing_cases(3),
+    Case(
+        "mount-put64-shared",
+        "put -n 64 -c 64 -k 64",
+        [Row("the same, in a directory that all members use, rate", "rate")],
+        files="own -n 64",
+        directory=".",
+    ),
     Case("txn", "txn", [Row("a Txn of 100 puts, p50", "p50", 1.0)]),
     Case("memory", "fill -n 64 -c 2 -k 100000", [Row("memory with 100,000 keys", "mib", 0.6)]),
     Case("failover", "", [Row("the leader is killed, until a put succeeds", "outage")]),
@@ -93,16 +101,17 @@ class Bench:
         if any(len(each.members) != members for each in self.clusters.values()):
             self.remove_clusters()
         if kind not in self.clusters:
-            self.load(self.start(kind, members), "fill -n 64")
+            self.load(self.start(kind, members), "fill -n 64", "read")
         return self.clusters[kind]
 
-    def load(self, cluster: Cluster, arguments: str) -> Figures:
+    def load(self, cluster: Cluster, arguments: str, directory: str = ".") -> Figures:
         """Reads and watches go to a follower, the rest to the leader."""
         leader, follower = cluster.leader_and_follower()
         words = arguments.split() + ["-d", str(self.options.seconds)]
         member = follower if words[0] in ("get", "range") else leader
         if type(cluster) is Mount:
-            program, target = "treeload", [str(cluster.mount(member))]
+            (cluster.mount(member) / directory).mkdir(exist_ok=True)
+            program, target = "treeload", [str(cluster.mount(member) / directory)]
         else:
             program, target = "etcdload", ["-w", cluster.clients[follower], cluster.clients[member]]
         pids = ",".join(str(each.pid) for each in cluster.processes.values())
@@ -139,7 +148,8 @@ class Bench:
         for turn in range(self.options.runs):
             for cluster in (etcd, ours) if turn % 2 else (ours, etcd):
                 load = case.files if cluster is ours and case.files else case.load
-                runs[cluster].append(self.load(cluster, load) if load else fail_over(cluster))
+                figures = self.load(cluster, load, case.directory) if load else fail_over(cluster)
+                runs[cluster].append(figures)
         return list(runs.values())
 
 
@@ -183,7 +193,8 @@ def table_rows(case: Case, runs: list[list[Figures]]) -> Iterator[str]:
             met = ratio >= row.goal if row.figure == "rate" else ratio <= row.goal
             goal = f"{row.goal}: {'met' if met else 'missed'}"
         figures = [shown(row.figure, each[row.figure]) for each in (ours, etcd)]
-        cells = [case.name, row.text, *figures, f"{ratio:.2f}{' ~' * busy}", goal, cpu]
+        job = f"{'mount' if case.files else 'API'}, {case.members}: {row.text}"
+        cells = [case.name, job, *figures, f"{ratio:.2f}{' ~' * busy}", goal, cpu]
         yield f"| {' | '.join(cells)} |"
 
 
@@ -198,7 +209,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--build", type=Path, default=build, help="a release build with tests")
     parser.add_argument("--dir", type=Path, default="/var/tmp", help="on the disk to be used")
     parser.add_argument("--runs", type=int, default=5, help="of each system in each case")
-    parser.add_argument("--seconds", type=float, default=1.5, help="of a run")
+    parser.add_argument("--seconds", type=float, default=1.25, help="of a run")
     options = parser.parse_args()
     for pattern in options.cases:
         if not fnmatch.filter(names, pattern):
@@ -225,7 +236,9 @@ def compare(options: argparse.Namespace) -> None:
     ours = first_line(options.build / "fs/quorumfs", "--version")
     print(f"{ours}; {first_line(options.etcd, '--version')}; {os.cpu_count()} cores; {disk};")
     print(f"medians of {options.runs} runs of {options.seconds} s.\n")
-    print("| case | job | quorumfs | etcd | ratio | goal | ratio of processor time |")
+    print(
+        "| case | way in, members: job | quorumfs | etcd | ratio | goal | ratio of processor time |"
+    )
     print("| --- " * 7 + "|", flush=True)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory("", "quorumfs-", options.dir))
