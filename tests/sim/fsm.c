@@ -31,7 +31,7 @@ static void result_cb(void *data, const struct store_result *r)
     struct member *m = data;
 
     if (m->lives) {
-        lives_result(m, r);
+        commands_result(m, r);
         return;
     }
     if (r->err == 0 && !r->kept && r->session) /* a SESSION has a nonce for its number */

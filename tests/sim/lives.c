@@ -1,6 +1,5 @@
 /* Leases, sessions and named locks of simulated members (sim -l). lessor, tenure, keepalive and rounds are the real ones, with libraft, the
- * guard and the store around them; what they use of the rest of a member is below: the clock, messages, and commands, which go to the leader
- * again and again until the own store has applied them.
+ * guard and the store around them. commands.c carries their commands and messages.
  *
  * Users of all members grant leases, renew them, change their TTL, attach files and let them run out; they take locks, hold them, and give them
  * back. Checked when an entry is applied for the first time anywhere: no lease ends before its TTL since its last acknowledged renewal was
@@ -16,15 +15,9 @@
 #include "store/base/clock.h"
 #include "store/base/log.h"
 
-enum { LEASES = 4096 /* in a history */, AT_ONCE = 12, LOCKS = 2, QUEUE = 256, BEAT_MS = 100, AGAIN_MS = 200, TTL_MIN_MS = 1000, TTL_MAX_MS = 4000 };
+enum { LEASES = 4096 /* in a history */, AT_ONCE = 12, LOCKS = 2, UNANSWERED = 128 /* commands, above which users wait */, BEAT_MS = 100, TTL_MIN_MS = 1000, TTL_MAX_MS = 4000 };
 #define NS_OF(us) ((int64_t)(us) * 1000)
 #define NOW_NS NS_OF(world.now) /* as users see it, whose clocks are right */
-
-struct pending { /* a command until its result is known */
-    struct replica_request *req;
-    uint64_t seq;
-    struct buf bytes;
-};
 
 struct held { /* what a user knows of a lock */
     struct replica_request req;
@@ -35,30 +28,14 @@ struct held { /* what a user knows of a lock */
     int64_t token;        /* 0: does not have it, as far as he knows */
 };
 
-struct letter {
-    uint32_t from;
-    size_t len;           /* of a message; 0: commands */
-    uint8_t *bytes;
-    struct buf *cmds;
-    unsigned n_cmds;
-};
-
 struct lives { /* of one life of a member */
     struct replica r;
     struct member *m;
     bool waking;
-    struct pending queue[QUEUE];
-    unsigned n;
-    uint64_t seq, sent_at;
-    uint32_t sent_to;
-    uint64_t session, nonce;
-    int64_t session_asked_ns;
+    uint64_t session;
     struct held holds[LOCKS];
     uint64_t requests;
     uint64_t first_n, used; /* numbers of inodes; first_n 0: none yet */
-    struct letter inbox[MEMBERS_MAX]; /* as the leader: to be proposed, */
-    unsigned n_inbox;
-    bool proposing;          /* when the entry in flight is committed */
 };
 
 /* What users know of a lease, all of them together. */
@@ -133,28 +110,9 @@ uint64_t lives_newest(void)
     return news_index;
 }
 
-/* ---- Messages ------------------------------------------------------------------------------------------------------------ */
-
-static void propose(struct lives *l, const struct letter *in);
-
-static void read_letter(struct member *m, void *arg)
+void lives_step(struct member *m)
 {
-    const struct letter *in = arg;
-    struct lives *l = m->lives;
-    Qfs__PeerMessage *msg;
-
-    if (in->n_cmds) {
-        propose(l, in);
-        return;
-    }
-    msg = qfs__peer_message__unpack(NULL, in->len, in->bytes);
-    if (!msg)
-        abort();
-    if (!rounds_message(&l->r, in->from, msg) && !keepalive_message(&l->r, msg) && !tenure_message(&l->r, in->from, msg) &&
-        !fresh_message(&l->r, in->from, msg) && !read_index_message(&l->r, in->from, msg))
-        world_fail(m, "simulator: a message that nobody takes");
-    qfs__peer_message__free_unpacked(msg, NULL);
-    step(l);
+    step(m->lives);
 }
 
 static void *fresh(size_t n)
@@ -166,146 +124,7 @@ static void *fresh(size_t n)
     return p;
 }
 
-static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len)
-{
-    struct lives *l = lives_of(r);
-    struct letter *out = fresh(sizeof *out);
-
-    (void)payload;
-    (void)len;
-    out->from = (uint32_t)l->m->id;
-    out->len = qfs__peer_message__get_packed_size(m);
-    out->bytes = fresh(out->len + 1);
-    qfs__peer_message__pack(m, out->bytes);
-    return net_post(l->m, to - 1, read_letter, out) ? 0 : QE_AGAIN;
-}
-
-static uint64_t term_of(struct replica *r)
-{
-    return guard_term(&r->guard);
-}
-
-static uint64_t reached(struct replica *r)
-{
-    return raft_last_applied(&r->raft);
-}
-
-/* A member's, but for commands and copies. */
-static const struct upstream upstream = {.term = term_of, .reached = reached, .send = send_letter, .ask_read = read_index_ask,
-                                         .keep_alive = tenure_keep_alive, .before_questions = rounds_renew, .after_questions = rounds_step};
-
-/* ---- Commands ------------------------------------------------------------------------------------------------------------ */
-
-struct proposal {
-    struct raft_apply req;
-    struct lives *l;
-};
-
-static void proposed_cb(struct raft_apply *req, int status, void *result)
-{
-    struct proposal *p = req->data;
-
-    (void)result;
-    if (!status)
-        world.count.acked++;
-    p->l->proposing = false;
-    loop_wake(&p->l->r);
-    free(p);
-}
-
-/* Like a real leader: one entry at a time, each with the commands of one letter. */
-static void pump(struct lives *l)
-{
-    struct store_bytes list[QUEUE];
-    struct raft_buffer payload;
-    struct proposal *p;
-    struct letter in;
-    struct buf entry = {0};
-
-    if (l->proposing || l->n_inbox == 0)
-        return;
-    in = l->inbox[0];
-    memmove(l->inbox, l->inbox + 1, --l->n_inbox * sizeof in);
-    if (raft_state(l->m->raft) != RAFT_LEADER)
-        return;
-    for (unsigned i = 0; i < in.n_cmds; i++)
-        list[i] = (struct store_bytes){in.cmds[i].data, in.cmds[i].len};
-    if (store_entry_build(sim_cluster_id, guard_term(l->m->guard), (int64_t)world.now, list, in.n_cmds, &entry))
-        abort();
-    payload = (struct raft_buffer){entry.data, entry.len};
-    p = fresh(sizeof *p);
-    *p = (struct proposal){.req = {.data = p}, .l = l};
-    world.count.commands++;
-    l->proposing = true;
-    if (raft_apply(l->m->raft, &p->req, &payload, 1, proposed_cb)) {
-        l->proposing = false;
-        buf_fini(&entry);
-        free(p);
-    }
-}
-
-/* A newer letter of a member has all that an older one had, unless that has taken effect. */
-static void propose(struct lives *l, const struct letter *in)
-{
-    unsigned i = 0;
-
-    while (i < l->n_inbox && l->inbox[i].from != in->from)
-        i++;
-    l->inbox[i] = *in;
-    l->n_inbox += i == l->n_inbox;
-    pump(l);
-}
-
-/* All that has no result yet, from the first: what was overtaken would never take effect. */
-static void send_commands(struct lives *l)
-{
-    uint32_t leader = l->r.submit.leader;
-    struct letter *out;
-
-    if (l->n == 0 || leader == 0 || (l->sent_to == leader && world.now - l->sent_at < AGAIN_MS * MS))
-        return;
-    l->sent_to = leader;
-    l->sent_at = world.now;
-    out = fresh(sizeof *out);
-    out->from = (uint32_t)l->m->id;
-    out->n_cmds = l->n;
-    out->cmds = fresh(l->n * sizeof *out->cmds);
-    for (unsigned i = 0; i < l->n; i++)
-        if (buf_append(&out->cmds[i], l->queue[i].bytes.data, l->queue[i].bytes.len))
-            abort();
-    if (leader == l->m->id)
-        propose(l, out);
-    else
-        net_post(l->m, leader - 1, read_letter, out);
-}
-
-static void queue(struct lives *l, struct replica_request *req, const struct store_command *cmd, uint64_t session, uint64_t seq)
-{
-    struct store_command c = *cmd;
-    struct pending *p = &l->queue[l->n];
-
-    if (l->n == QUEUE)
-        world_fail(l->m, "simulator: too many commands");
-    c.session = session;
-    c.seq = seq;
-    c.acked = session && l->n == 0 ? seq - 1 : 0;
-    c.member = (uint32_t)l->m->id;
-    c.time_ns = NS_OF(world.now);
-    c.comm = "sim";
-    *p = (struct pending){.req = req, .seq = seq};
-    if (store_command_encode(&c, &p->bytes))
-        abort();
-    l->n++;
-    l->sent_at = 0; /* at once */
-    loop_wake(&l->r);
-}
-
-void submit_internal(struct replica *r, struct replica_request *req, const struct store_command *cmd)
-{
-    struct lives *l = lives_of(r);
-
-    queue(l, req, cmd, l->session, ++l->seq);
-}
+/* ---- The session --------------------------------------------------------------------------------------------------------- */
 
 static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
 {
@@ -335,7 +154,7 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
     if (err)
         world_fail(l->m, "no session: %s", qfs_strerror(err));
     l->session = ino;
-    keepalive_session(&l->r, ino, l->session_asked_ns);
+    keepalive_session(&l->r, ino, req->priv.submitted_ns);
     reserve(l);
     free(req);
 }
@@ -348,8 +167,7 @@ static void ask_for_session(struct member *m, void *arg)
 
     (void)m;
     *req = (struct replica_request){.data = l, .cb = session_cb};
-    l->session_asked_ns = clock_boottime_ns();
-    queue(l, req, &(struct store_command){.ops = &op, .n_ops = 1}, 0, l->nonce);
+    submit_internal(&l->r, req, &(struct store_command){.ops = &op, .n_ops = 1});
 }
 
 /* ---- What users know ----------------------------------------------------------------------------------------------------- */
@@ -563,10 +381,10 @@ static void users_turn(struct member *m, void *arg)
     struct lease *lease = some_lease(true);
 
     world_after(world_exp(world.knobs.client * 4), m, users_turn, l);
-    if (l->session == 0 || l->n > QUEUE / 2)
+    if (l->session == 0 || submit_count(&l->r) > UNANSWERED)
         return;
     if (world.healed) { /* leases run out; that commands are acknowledged shows progress */
-        if (l->n == 0)
+        if (submit_count(&l->r) == 0)
             user_of_lock(l, (unsigned)world_random(LOCKS));
         return;
     }
@@ -677,22 +495,6 @@ void lives_locks(void *data, const struct store_lock_event *e, size_t n)
 
 /* ---- A member's part ----------------------------------------------------------------------------------------------------- */
 
-void lives_result(struct member *m, const struct store_result *res)
-{
-    struct lives *l = m->lives;
-    struct pending p;
-
-    if (l->n == 0 || res->seq != l->queue[0].seq || res->session != (l->queue[0].seq == l->nonce ? 0 : l->session))
-        return;
-    p = l->queue[0];
-    l->n--;
-    memmove(l->queue, l->queue + 1, l->n * sizeof *l->queue);
-    buf_fini(&p.bytes);
-    if (world.healed)
-        chaos_acked(raft_last_applied(m->raft) + 1);
-    p.req->cb(p.req, res->err, res->rev, res->ino);
-}
-
 void lives_applied(struct member *m, uint64_t index)
 {
     reads_applied(m, index, m->lives->session == 0);
@@ -723,6 +525,7 @@ void lives_installed(struct member *m)
     m->lives->r.store = m->fsm.store;
     tenure_feed_anew(&m->lives->r, m->fsm.reader);
     lives_applied(m, m->fsm.applied);
+    forward_again(&m->lives->r); /* results may have been in what it did not see */
 }
 
 static void look_at_leader(struct lives *l)
@@ -731,7 +534,6 @@ static void look_at_leader(struct lives *l)
     const char *address;
 
     raft_leader(l->m->raft, &id, &address);
-    l->r.submit.leader = (uint32_t)id;
     atomic_store(&l->r.submit.leaderless, id == 0);
 }
 
@@ -742,17 +544,17 @@ static void step(struct lives *l)
     look_at_leader(l);
     atomic_store(&l->r.raft_applied, raft_last_applied(l->m->raft));
     fresh_step(&l->r);
+    propose_pump(&l->r);
     tenure_step(&l->r, now);
     keepalive_step(&l->r, now);
     barrier_step(&l->r);
-    pump(l);
-    send_commands(l);
 }
 
 void lives_tick(struct member *m)
 {
     reads_look(m);
     look_at_leader(m->lives);
+    forward_tick(&m->lives->r, clock_boottime_ns());
     fresh_tick(&m->lives->r);
     rounds_tick(&m->lives->r);
     barrier_tick(&m->lives->r, clock_boottime_ns());
@@ -779,16 +581,15 @@ void lives_open(struct member *m)
     m->raft = &l->r.raft;
     m->guard = &l->r.guard;
     l->m = m;
-    l->r.up = &upstream;
     l->r.id.member_id = (uint32_t)m->id;
     l->r.rounds.eager = true; /* users renew too seldom */
     l->r.store = m->fsm.store;
     l->r.opt.timeout_ms = 1500;
     l->r.opt.data = l;
     l->r.opt.lapsed = lapsed;
-    l->nonce = (uint64_t)m->life << 40 | m->id;
-    l->r.submit.nonce = l->nonce;
+    commands_open(m);
     l->r.heartbeat_ns = 100 * MS * INT64_C(1000);
+    l->r.election_ns = ELECTION_MS * MS * INT64_C(1000);
     l->r.fresh.off = world.opt.fresh_off;
     barrier_init(&l->r);
     lives_applied(m, m->fsm.applied);

@@ -6,7 +6,7 @@
 
 #include "sim.h"
 
-enum { ELECTION_MS = 100, HEARTBEAT_MS = 10, INSTALL_MS = 1500 };
+enum { HEARTBEAT_MS = 10, INSTALL_MS = 1500 };
 
 struct member members[MEMBERS_MAX];
 

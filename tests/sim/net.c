@@ -214,6 +214,8 @@ void net_break(unsigned from, unsigned to)
     l->epoch++;
     l->up_at = world.now + world_between(1 * MS, 60 * MS);
     l->last = 0;
+    if (world.opt.lives && members[from].alive)
+        world_after(l->up_at - world.now, &members[from], commands_link_up, (void *)(uintptr_t)(to + 1));
 }
 
 void net_cut(unsigned from, unsigned to, bool cut)

@@ -42,10 +42,19 @@ static void end(struct member *m, void *arg)
     member_crash(m, "ends");
 }
 
+void replica_barrier(struct replica *r, struct replica_request *req)
+{
+    struct request_list one = {0};
+
+    request_begin(req, r->opt.timeout_ms);
+    request_push(&one, req);
+    barrier_add(r, &one);
+    barrier_step(r);
+}
+
 static void read_turn(struct member *m, void *arg)
 {
     struct replica *r = lives_replica(m);
-    struct request_list one = {0};
     struct reader *reader;
 
     world_after(world_exp(20 * MS), m, read_turn, arg);
@@ -61,10 +70,7 @@ static void read_turn(struct member *m, void *arg)
     if (!reader)
         abort();
     *reader = (struct reader){.req = {.data = reader, .cb = answered}, .m = m, .floor = lives_newest()};
-    request_begin(&reader->req, r->opt.timeout_ms);
-    request_push(&one, &reader->req);
-    barrier_add(r, &one);
-    barrier_step(r);
+    replica_barrier(r, &reader->req);
 }
 
 void reads_start(struct member *m)
@@ -124,13 +130,15 @@ void reads_hook(struct guard_hooks *h)
 
 /* ---- What fresh and barrier use of the rest of a member --------------------------------------------------------------------- */
 
+static struct { uint64_t life, due; } beats[MEMBERS_MAX]; /* due 0: none is to come */
+
 static void beat(struct member *m, void *arg)
 {
     struct replica *r = lives_replica(m);
     int again;
 
     (void)arg;
-    r->loop.stop_deadline_ns = 0;
+    beats[m->i].due = 0;
     again = fresh_beat(r);
     if (again)
         loop_call_fresh(r, again);
@@ -140,10 +148,14 @@ static void beat(struct member *m, void *arg)
 /* Too often does no harm. */
 void loop_call_fresh(struct replica *r, int ms)
 {
-    if (r->loop.stop_deadline_ns && r->loop.stop_deadline_ns <= (int64_t)world.now + ms * MS)
+    struct member *m = &members[r->id.member_id - 1];
+    const uint64_t due = world.now + (uint64_t)(ms > 0 ? ms : 0) * MS;
+
+    if (beats[m->i].life == m->life && beats[m->i].due && beats[m->i].due <= due)
         return;
-    r->loop.stop_deadline_ns = (int64_t)world.now + ms * MS;
-    world_after((uint64_t)(ms > 0 ? ms : 1) * MS, &members[r->id.member_id - 1], beat, NULL);
+    beats[m->i].life = m->life;
+    beats[m->i].due = due;
+    world_after((uint64_t)(ms > 0 ? ms : 1) * MS, m, beat, NULL);
 }
 
 static void show(struct member *m, void *arg)

@@ -58,7 +58,7 @@ void reads_hook(struct guard_hooks *h) { (void)h; }
 void lives_tick(struct member *member) { (void)member; }
 void lives_told(void *member, const struct store_life_event *e, size_t n) { (void)member; (void)e; (void)n; }
 void lives_locks(void *member, const struct store_lock_event *e, size_t n) { (void)member; (void)e; (void)n; }
-void lives_result(struct member *member, const struct store_result *r) { (void)member; (void)r; }
+void commands_result(struct member *member, const struct store_result *r) { (void)member; (void)r; }
 void lives_applied(struct member *member, uint64_t index) { (void)member; (void)index; }
 void lives_installed(struct member *member) { (void)member; }
 bool lives_counts_on_promises(struct member *member) { (void)member; return false; }

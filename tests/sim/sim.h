@@ -12,6 +12,7 @@
 #include "replica/guard/guard.h"
 #include "store/store.h"
 
+enum { ELECTION_MS = 100 };
 enum { MEMBERS_MAX = 24, INDEX_MAX = 1 << 16, TERM_MAX_SIM = 1 << 14, MS = 1000 /* virtual microseconds */ };
 
 /* ---- World: world.c ------------------------------------------------------------------------------------------------------ */
@@ -203,7 +204,7 @@ void lives_start(struct member *m);     /* raft has started */
 void lives_tick(struct member *m);
 void lives_told(void *m, const struct store_life_event *e, size_t n);  /* of a struct store_sink */
 void lives_locks(void *m, const struct store_lock_event *e, size_t n); /* likewise */
-void lives_result(struct member *m, const struct store_result *r);
+void lives_step(struct member *m);      /* one turn of its loop */
 void lives_applied(struct member *m, uint64_t index);
 void lives_installed(struct member *m); /* another database is in its place */
 bool lives_counts_on_promises(struct member *m); /* of a majority of the voters, at this moment */
@@ -212,5 +213,10 @@ bool lives_over(void);                  /* they have gone */
 struct replica *lives_replica(struct member *m);
 uint64_t lives_newest(void);            /* index of the newest command that any member has applied */
 void lives_describe(void);              /* on standard output: those that have not */
+
+/* commands.c: the commands and messages of these members. */
+void commands_open(struct member *m);
+void commands_result(struct member *m, const struct store_result *r); /* its store has applied one */
+void commands_link_up(struct member *m, void *to); /* its connection to the member with that id can be used again */
 
 #endif

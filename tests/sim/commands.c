@@ -1,0 +1,147 @@
+/* The commands and messages of simulated members (sim -l). submit, forward, intake, inbox and
+ * propose are the real ones, behind a member's own table of the seam. Only sending is replaced.
+ *
+ * These members never give a command up. So the commands of a session must take effect one after
+ * the other: none is left out, none overtakes another, and none takes effect twice. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "replica/member.h"
+#include "sim.h"
+
+struct letter {
+    uint32_t from;
+    struct buf head, payload;
+};
+
+static struct session {
+    uint64_t id;
+    uint64_t seq; /* of its newest command that any member has applied */
+    UT_hash_handle hh;
+} * sessions;
+
+static void read_letter(struct member *m, void *arg)
+{
+    const struct letter *in = arg;
+    struct replica *r = lives_replica(m);
+    Qfs__PeerMessage *msg = qfs__peer_message__unpack(NULL, in->head.len, in->head.data);
+
+    if (!msg)
+        abort();
+    if (!forward_message(r, in->from, msg) &&
+        !intake_message(r, in->from, msg, in->payload.data, in->payload.len) &&
+        !keepalive_message(r, msg) && !tenure_message(r, in->from, msg) &&
+        !rounds_message(r, in->from, msg) && !fresh_message(r, in->from, msg) &&
+        !read_index_message(r, in->from, msg))
+        world_fail(m, "simulator: a message that nobody takes");
+    qfs__peer_message__free_unpacked(msg, NULL);
+    lives_step(m);
+}
+
+/* In each fourth history frames of commands also get lost while their connection holds. */
+static bool is_lost(const Qfs__PeerMessage *m)
+{
+    return m->kind_case == QFS__PEER_MESSAGE__KIND_FORWARD && world.opt.seed % 4 == 0 &&
+           !world.healed && world_chance(50);
+}
+
+static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m,
+                       const void *payload, size_t len)
+{
+    struct letter *out;
+
+    if (is_lost(m))
+        return 0;
+    out = calloc(1, sizeof *out);
+    if (!out || buf_reserve(&out->head, qfs__peer_message__get_packed_size(m)) ||
+        (len && buf_append(&out->payload, payload, len)))
+        abort();
+    out->from = r->id.member_id;
+    out->head.len = qfs__peer_message__pack(m, out->head.data);
+    return net_post(&members[out->from - 1], to - 1, read_letter, out) ? 0 : QE_AGAIN;
+}
+
+void commands_open(struct member *m)
+{
+    static struct upstream upstream;
+    struct replica *r = lives_replica(m);
+
+    upstream = quorum_upstream;
+    upstream.send = send_letter;
+    r->up = &upstream;
+    memcpy(r->id.cluster_id, sim_cluster_id, sizeof r->id.cluster_id);
+    submit_init(r);
+    submit_number(r, m->life, m->id << 1);
+}
+
+void commands_link_up(struct member *m, void *to)
+{
+    forward_up(lives_replica(m), (uint32_t)(uintptr_t)to);
+    intake_up(lives_replica(m), (uint32_t)(uintptr_t)to);
+}
+
+static void check_order(struct member *m, const struct store_result *result)
+{
+    struct session *s;
+
+    HASH_FIND(hh, sessions, &result->session, sizeof s->id, s);
+    if (!s) {
+        s = calloc(1, sizeof *s);
+        if (!s)
+            abort();
+        s->id = result->session;
+        HASH_ADD(hh, sessions, id, sizeof s->id, s);
+    }
+    world.count.commands++;
+    if (result->seq <= s->seq && (result->kept || result->err == QE_STALE))
+        return; /* a repetition, which the store has recognized */
+    if (result->seq != s->seq + 1)
+        world_fail(m, "command %" PRIu64 " of session %" PRIu64 " takes effect after %" PRIu64,
+                   result->seq, s->id, s->seq);
+    s->seq = result->seq;
+    world.count.acked++;
+}
+
+void commands_result(struct member *m, const struct store_result *result)
+{
+    struct replica *r = lives_replica(m);
+    const uint64_t index = raft_last_applied(m->raft) + 1;
+
+    if (result->session && index > lives_newest())
+        check_order(m, result);
+    if (world.healed && result->session && result->session == replica_session(r))
+        chaos_acked(index);
+    submit_result(r, result);
+}
+
+/* ---- What propose.c uses of the rest of a member ---- */
+
+bool room_admits(struct replica *r, bool internal)
+{
+    (void)r, (void)internal;
+    return true;
+}
+
+bool applier_full(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
+void loop_publish(struct replica *r)
+{
+    loop_wake(r);
+}
+
+void steady_look(struct steady *s)
+{
+    (void)s;
+}
+
+int64_t steady_time_ns(const struct steady *s)
+{
+    (void)s;
+    return (int64_t)world.now;
+}
