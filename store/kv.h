@@ -73,6 +73,9 @@ enum { KV_SEARCH = 1, KV_WRITE = 2, KV_READ = 4 };
 bool kv_allows(const struct store_user *user, const struct store_attr *attr, unsigned want);
 bool kv_may_remove(const struct store_user *user, const struct store_attr *dir, uint32_t owner);
 
+/* The path that leads to all keys of a range. `path` is empty at first. */
+int kv_common_path(const struct store_range *range, struct buf *path);
+
 struct kv_guard { /* checks the keys of one range */
     struct conn *conn;
     const struct store_user *user; /* NULL: all is allowed */

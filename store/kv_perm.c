@@ -59,8 +59,7 @@ static bool all_are_bare(const struct store_range *range)
            (!endless && store_bytes_compare(range->end, KV_TEXT("/")) <= 0);
 }
 
-/* The path that leads to all keys of a range. `path` is empty at first. */
-static int common_path(const struct store_range *range, struct buf *path)
+int kv_common_path(const struct store_range *range, struct buf *path)
 {
     size_t len;
 
@@ -109,7 +108,7 @@ int kv_guard_range(struct kv_guard *g, const struct store_range *range)
         return 0;
     g->want = range->end.len ? KV_READ | KV_SEARCH : KV_SEARCH;
     g->passed = 0;
-    err = common_path(range, &path);
+    err = kv_common_path(range, &path);
     if (!err)
         err = descend(g, kv_bytes(&path));
     buf_fini(&path);

@@ -315,7 +315,11 @@ int store_entry_build(const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t 
 int store_entry_check(const void *data, size_t len, const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint32_t *crc);
 /* What an entry changes, as at most `max` keys. Of each inode that it changes the number is among
  * them, or store_name_hash of its name; so is the hash of each name that it binds or ends. False: more,
- * or perhaps anything in the tree. Any thread. */
+ * or perhaps anything in the tree. Any thread.
+ *
+ * A transaction on etcd's keys may change anything below a name in the root. It has that name's hash,
+ * and STORE_TOUCHES_BELOW. A rename has STORE_TOUCHES_MOVED, since it may bring a file there. */
+enum { STORE_TOUCHES_BELOW = 3, STORE_TOUCHES_MOVED = 7 }; /* no inode has these numbers */
 bool store_entry_touches(const void *data, size_t len, uint64_t *keys, size_t max, size_t *n);
 
 /* ---- Cluster settings ---------------------------------------------------------------------------------------------------- */

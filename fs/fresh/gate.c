@@ -25,6 +25,7 @@
 /* A thread sleeps so soon after its request, also on a busy machine. */
 #define AWAKE_NS INT64_C(500000000)
 #define LEAVING_NS INT64_C(5000000000) /* a walk that leaves a directory has come to the root by then */
+enum { TOP_DEPTH_MAX = 32 }; /* a file that is deeper is not worth the walk to the root */
 
 enum read_kind {
     READ_LOOKUP, READ_GETATTR, READ_OPEN, READ_CREATE, READ_READDIR, READ_READLINK, READ_GETXATTR,
@@ -90,15 +91,40 @@ static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
     return !err;
 }
 
+/* The key of the name in the root below which the request's file is. False: it is not known. */
+static bool top_key_of(struct fs *fs, const struct read *r, uint64_t *key)
+{
+    uint64_t ino = inode_ino(fs, r->node);
+    struct buf name = {0};
+    int err = 0;
+
+    if (ino == STORE_ROOT_INO) /* the keys of keys_of say it all */
+        return true;
+    for (int depth = 0; !err && ino != STORE_ROOT_INO; depth++) {
+        buf_clear(&name);
+        err = depth < TOP_DEPTH_MAX ? store_name(fs->reader, ino, &ino, &name) : QE_LOOP;
+    }
+    *key = store_name_hash(STORE_ROOT_INO, name.data, name.len);
+    buf_fini(&name);
+    return !err;
+}
+
 /* Whether the store has all that was committed about what the request shows. */
 static bool is_fresh(struct fs *fs, const struct read *r)
 {
     const uint64_t reached = replica_reached(fs->replica); /* before the store is read */
-    uint64_t keys[2];
+    uint64_t keys[4] = {0, 0, STORE_TOUCHES_BELOW, STORE_TOUCHES_MOVED};
 
     if (replica_fresh(fs->replica))
         return true;
-    return !fs_is_control(r->node) && keys_of(fs, r, keys) && replica_fresh_for(fs->replica, reached, keys, 2);
+    if (fs_is_control(r->node) || !keys_of(fs, r, keys))
+        return false;
+    if (replica_fresh_for(fs->replica, reached, keys, 3))
+        return true;
+    /* Perhaps only etcd's clients write, and elsewhere in the tree. */
+    keys[2] = keys[0];
+    return replica_fresh_for(fs->replica, reached, keys, 4) && top_key_of(fs, r, &keys[2]) &&
+           replica_fresh_for(fs->replica, reached, keys, 4);
 }
 
 /* ---- By a barrier ---- */

@@ -92,8 +92,29 @@ static void open_store(void)
 }
 
 /* One valid command of each kind. */
+/* A transaction on keys with a step of each kind. */
+static struct buf seed_steps(void)
+{
+    static const struct store_step list[] = {
+        {.kind = STORE_STEP_TXN, .n_compares = 1, .n_then = 3, .n_else = 1},
+        {.kind = STORE_STEP_COMPARE, .target = STORE_TARGET_VERSION, .compare = STORE_LT, .range.key = {"/f", 2}, .number = 9},
+        {.kind = STORE_STEP_PUT, .flags = STORE_STEP_SHOWS_OLD, .range.key = {"/f/~", 4}, .value = {"v", 1}, .number = 7},
+        {.kind = STORE_STEP_RANGE, .range = {{"/", 1}, {"0", 1}}, .number = 2},
+        {.kind = STORE_STEP_TXN},
+        {.kind = STORE_STEP_DELETE, .range = {{"/", 1}, {"", 1}}},
+    };
+    static struct buf steps;
+
+    buf_clear(&steps);
+    for (size_t i = 0; i < sizeof list / sizeof *list; i++)
+        if (store_step_encode(&list[i], &steps))
+            abort();
+    return steps;
+}
+
 size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
 {
+    const struct buf steps = seed_steps();
     static const struct store_edit edits[] = {{STORE_EDIT_TRUNCATE, 0, {0}}, {STORE_EDIT_WRITE, 3, {"abc", 3}}, {STORE_EDIT_APPEND, 0, {"d", 1}}};
     static const struct store_xattr xattr = {{"user.a", 6}, {"b", 1}};
     const struct store_op ops[] = {
@@ -134,6 +155,10 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
         {.kind = STORE_OP_COMMIT, .parent = 1, .name = {"f", 1}, .new_ino = 16, .edits = edits, .n_edits = 3, .valid = STORE_ATTR_LEASE, .lease = 2},
         {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_EXPIRE, .ino = 2, .rev = 1, .first = 99},
         {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_REVOKE, .ino = 2},
+        {.kind = STORE_OP_KEYS, .flags = 1},
+        {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_GRANT_NUMBERED, .name = {"0000000000000007", 16}, .rev = 60000000000},
+        {.kind = STORE_OP_KV, .bytes = {steps.data, steps.len}, .name2 = {"\5\0\0\0", 4}},
+        {.kind = STORE_OP_KV_DELETE, .bytes = {steps.data, steps.len}},
     };
     struct store_command cmd = {.session = SESSION, .seq = i + 1, .member = 1, .time_ns = 1, .pid = 1, .comm = "fuzz", .n_ops = 1};
     struct buf bytes = {0};

@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <inttypes.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -369,6 +370,20 @@ int kit_set(struct kit *k, const char *name, const char *value)
 int kit_compact(struct kit *k, int64_t rev)
 {
     return kit_op(k, &(struct store_op){.kind = STORE_OP_COMPACT, .rev = rev});
+}
+
+void kit_copy_out(struct kit *k, char path[80])
+{
+    struct store_export x;
+    int fd;
+
+    snprintf(path, 80, "%s/copy.db", k->dir);
+    fd = open(path, O_RDWR | O_CREAT | O_TRUNC, 0600);
+    assert_true(fd >= 0);
+    assert_int_equal(store_export_begin(k->s, &x), 0);
+    assert_int_equal(store_export_copy(k->s, &x, fd, NULL, NULL), 0);
+    store_export_end(k->s, &x);
+    close(fd);
 }
 
 void kit_compact_all(struct kit *k)

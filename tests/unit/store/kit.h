@@ -75,6 +75,7 @@ int kit_setxattr(struct kit *k, uint64_t ino, const char *name, const char *valu
 int kit_set(struct kit *k, const char *name, const char *value);
 int kit_compact(struct kit *k, int64_t rev);
 void kit_compact_all(struct kit *k); /* store_maintain until there is nothing left to do */
+void kit_copy_out(struct kit *k, char path[80]); /* a copy of the database, in the kit's directory */
 
 /* Reading. */
 uint64_t kit_lookup(struct kit *k, int64_t at, uint64_t parent, const char *name);    /* 0: not there */

@@ -17,20 +17,6 @@
 
 /* ---- Helpers ------------------------------------------------------------------------------------------------------------- */
 
-static void copy_out(struct kit *k, char path[80])
-{
-    struct store_export x;
-    int fd;
-
-    snprintf(path, 80, "%s/copy.db", k->dir);
-    fd = open(path, O_RDWR | O_CREAT | O_TRUNC, 0600);
-    assert_true(fd >= 0);
-    assert_int_equal(store_export_begin(k->s, &x), 0);
-    assert_int_equal(store_export_copy(k->s, &x, fd, NULL, NULL), 0);
-    store_export_end(k->s, &x);
-    close(fd);
-}
-
 static void sql(const char *path, const char *text)
 {
     sqlite3 *db;
@@ -88,7 +74,7 @@ static void tree_history_and_settings_are_those_of_the_copy(void **state)
     assert_int_equal(kit_put(k, dir, "f", "2"), 0);
     assert_int_equal(kit_set(k, "quota", "3G"), 0);
     rev = k->res.rev;
-    copy_out(k, path);
+    kit_copy_out(k, path);
     assert_int_equal(restored(&n, path, given, 1, &why), 0);
     kit_check(&n);
     kit_assert_content(&n, STORE_HEAD, kit_lookup(&n, STORE_HEAD, kit_lookup(&n, STORE_HEAD, ROOT, "d"), "f"), "2");
@@ -117,7 +103,7 @@ static void nothing_of_the_old_life_is_left(void **state)
     char path[80];
 
     assert_int_equal(kit_put(k, ROOT, "f", "1"), 0);
-    copy_out(k, path);
+    kit_copy_out(k, path);
     assert_int_equal(restored(&n, path, NULL, 0, &why), 0);
     store_position(n.s, &pos);
     assert_true(pos.applied == 0 && pos.term == 0 && pos.epoch == 77);
@@ -156,7 +142,7 @@ static void files_of_a_lease_go_in_the_first_revision(void **state)
     attach(k, kit_lookup(k, STORE_HEAD, ROOT, "b"), lease);
     assert_int_equal(kit_op(k, &(struct store_op){.kind = STORE_OP_LOCK, .flags = STORE_LOCK_NAMED, .name = B("n"), .owner = 1, .request = 1}), 0);
     rev = k->res.rev;
-    copy_out(k, path);
+    kit_copy_out(k, path);
     assert_int_equal(restored(&n, path, NULL, 0, &why), 0);
     kit_check(&n);
     assert_true(kit_glance(&n).rev == rev + 1);
@@ -176,7 +162,7 @@ static void other_files_are_refused(void **state)
     char path[80], other[80];
     FILE *f;
 
-    copy_out(k, path);
+    kit_copy_out(k, path);
     snprintf(other, sizeof other, "%s/none.db", k->dir);
     assert_refused(other, QE_NOENT, "none.db");
     f = fopen(other, "w");
@@ -190,13 +176,13 @@ static void other_files_are_refused(void **state)
     assert_refused(other, QE_FORMAT, "not a snapshot");
     assert_int_equal(truncate(path, 20000), 0);
     assert_refused(path, QE_CORRUPT, "truncated");
-    copy_out(k, path);
+    kit_copy_out(k, path);
     sql(path, "CREATE TRIGGER t AFTER INSERT ON session BEGIN SELECT 1; END");
     assert_refused(path, QE_FORMAT, "tables");
-    copy_out(k, path);
+    kit_copy_out(k, path);
     sql(path, "UPDATE meta SET format = 999");
     assert_refused(path, QE_FORMAT, "999");
-    copy_out(k, path);
+    kit_copy_out(k, path);
     sql(path, "DROP TABLE bookmark");
     assert_refused(path, QE_FORMAT, "tables");
 }
@@ -211,7 +197,7 @@ static void damage_is_found(void **state)
 
     assert_int_equal(kit_put(k, ROOT, "f", "1"), 0);
     for (size_t i = 0; i < sizeof damages / sizeof *damages; i++) {
-        copy_out(k, path);
+        kit_copy_out(k, path);
         sql(path, damages[i]);
         assert_refused(path, QE_CORRUPT, "damaged");
     }
