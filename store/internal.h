@@ -11,12 +11,14 @@
 #include <stdatomic.h>
 
 #include "store/db.h"
+#include "store/keys.h"
 #include "store/recent.h"
 
 enum {
     STORE_EDITS_MAX = 1 << 20,      /* edits of an operation */
     STORE_ENTRY_MAX = 64 << 20,     /* bytes of a log entry */
     STORE_VER_COST = 64,            /* what a version counts in hist_bytes besides name, content, xattrs */
+    ACTOR_NUMBERS = 12, ACTOR_MAX = ACTOR_NUMBERS + 15, /* bytes of the column ver.actor */
     STORE_CHECKPOINT_FRAMES = 1000, /* WAL frames at which a checkpoint pays; writers wait for it */
     STORE_WRITE_OUT_FRAMES = 128,   /* so many new ones are sent on their way to the disk */
     WAL_FRAME_SIZE = 4096 + 24,

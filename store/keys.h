@@ -1,9 +1,11 @@
-/* The tree as etcd's keys (level 4). It is a part of store.h; doc/keys.md has the rules.
+/* The tree as etcd's keys (level 4). doc/keys.md has the rules.
  *
  * A regular file is a key if some key leads to its path. While keys are on, the store keeps a table
  * of them and a log of their changes, in the same transaction as the tree. */
 #ifndef QFS_STORE_KEYS_H
 #define QFS_STORE_KEYS_H
+
+#include "store/store.h"
 
 enum {
     STORE_KEYS_LEVEL = 4,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/le.h"
 #include "store/reader.h"
 
 enum { REMEMBERED = 256 }; /* inodes, unless a reader asks for more */
@@ -515,6 +516,45 @@ int store_writer(struct store_reader *r, int64_t at, uint64_t ino, struct store_
     err = attr_at(&r->conn, at, ino, &attr, &where);
     if (!err)
         err = writer_of(&r->conn, where.seq, out);
+    reader_close_at(r);
+    return err;
+}
+
+static int actor_of(struct conn *c, int64_t seq, struct store_writer *out)
+{
+    sqlite3_stmt *q = conn_stmt(c, STMT_VER_ACTOR);
+    struct store_bytes actor;
+    const uint8_t *bytes;
+    int err;
+
+    bind_i(q, 1, seq);
+    err = conn_get(c, q, QE_CORRUPT);
+    if (err)
+        return err;
+    actor = col_b(q, 0);
+    bytes = actor.data;
+    if (actor.len < ACTOR_NUMBERS || actor.len > ACTOR_MAX) {
+        err = QE_NOENT;
+    } else {
+        *out = (struct store_writer){.member = le32_get(bytes), .uid = le32_get(bytes + 4), .pid = (int32_t)le32_get(bytes + 8)};
+        memcpy(out->comm, bytes + ACTOR_NUMBERS, actor.len - ACTOR_NUMBERS);
+    }
+    conn_reset(q);
+    return err;
+}
+
+int store_actor(struct store_reader *r, int64_t rev, int32_t sub, enum store_event_op op, struct store_writer *out)
+{
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    if (rev <= r->compacted)
+        err = QE_STALE;
+    else if (op != STORE_EV_RENAME && op != STORE_EV_ATTRIB)
+        err = writer_of(&r->conn, seq_of(rev, sub), out);
+    else
+        err = r->conn.level < 4 ? QE_NOENT : actor_of(&r->conn, seq_of(rev, sub), out);
     reader_close_at(r);
     return err;
 }

@@ -66,12 +66,15 @@ const struct stmt_def stmt_defs[STMT_N] = {
     /* The new row keeps content and writer of the row before. */
     [STMT_VER_CARRY] = {"INSERT INTO ver(" VER_COLUMNS ") SELECT " VER_VALUES ", w_member, w_uid, w_pid, w_comm, value FROM ver "
                         "WHERE seq = ?4", WRITE},
+    [STMT_VER_CARRY_4] = {"INSERT INTO ver(" VER_COLUMNS ", actor) SELECT " VER_VALUES ", w_member, w_uid, w_pid, w_comm, value, ?25 FROM ver "
+                          "WHERE seq = ?4", WRITE | LEVEL_4},
     [STMT_VER_LINKS] = {"SELECT prev, jump, jver FROM ver WHERE seq = ?1", READ},
     [STMT_VER_ATTR] = {"SELECT " ATTR_COLUMNS ", op FROM ver WHERE seq = ?1", READ},
     [STMT_VER_DIR] = {"SELECT parent, name, mode, uid, gid FROM ver WHERE seq = ?1", READ},
     [STMT_VER_VALUE] = {"SELECT value FROM ver WHERE seq = ?1", READ},
     [STMT_VER_XATTR] = {"SELECT xattr FROM ver WHERE seq = ?1", READ},
     [STMT_VER_WRITER] = {"SELECT w_member, w_uid, w_pid, w_comm FROM ver WHERE seq = ?1", READ},
+    [STMT_VER_ACTOR] = {"SELECT actor FROM ver WHERE seq = ?1", READ | LEVEL_4},
     [STMT_VER_HIST] = {"SELECT seq, hist FROM ver WHERE seq < ?1 ORDER BY seq DESC LIMIT 1", READ},
     [STMT_VER_NEXT] = {"SELECT seq, cause FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ},
     [STMT_VER_SCAN] = {"SELECT seq, ino, op, prev, vseq, size, parent, name, old_parent, old_name FROM ver WHERE seq >= ?1 AND seq < ?2 "

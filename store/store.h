@@ -690,6 +690,8 @@ struct store_event {
  * rest of that revision. STALE: compacted. */
 typedef bool (*store_event_cb)(void *data, const struct store_event *e);
 int store_events(struct store_reader *r, int64_t after, store_event_cb cb, void *data);
+/* Who caused an event. NOENT: a rename or a change of attributes below level 4. STALE: compacted. */
+int store_actor(struct store_reader *r, int64_t rev, int32_t sub, enum store_event_op op, struct store_writer *out);
 /* A directory's place and permissions just after an event, for paths and for who may see them.
  * NOENT: it was not there. */
 struct store_dir_at {
@@ -773,8 +775,6 @@ int store_invitations(struct store_reader *r, store_invitation_cb cb, void *data
 int store_hash(struct store_reader *r, int64_t *rev, uint64_t *hash);
 /* A hash for people: members at the same revision have the same. At level 1 it is the state's, which changes without a revision, too. */
 int store_shown_hash(struct store_reader *r, int64_t *rev, uint64_t *hash);
-
-#include "store/keys.h"
 
 /* ---- Offline ------------------------------------------------------------------------------------------------------------- */
 

@@ -3,6 +3,7 @@
 
 #include "fs/control/tree.h"
 #include "fs/settings/value.h"
+#include "store/keys.h"
 
 #define NEEDS_LEVEL \
     "etcd's keys need level 4: upgrade all members, then write 4 to .quorum/config/level"

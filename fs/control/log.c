@@ -95,31 +95,25 @@ static int64_t time_of(struct log_job *job, const struct feed_block *b, const st
     return job->time_ns;
 }
 
-/* The store keeps who wrote a content, but not who removed or renamed it, or changed its
- * attributes. A renamed file is shown with the writer of its content, since editors save so.
- * As with user.quorum.writer, the reader needs the permission to read the file. */
-static bool find_writer(struct log_job *job, const struct feed_event *e, enum feed_seen seen,
-                        struct store_writer *out)
+/* As with user.quorum.writer, the reader needs the permission to read the file. */
+static bool find_writer(struct log_job *job, const struct feed_event *e, struct store_writer *out)
 {
-    const bool made = e->op == STORE_EV_PUT || e->op == STORE_EV_MKDIR || e->op == STORE_EV_SYMLINK;
-    const bool moved = e->op == STORE_EV_RENAME && e->kind != STORE_DIR && seen & FEED_NEW;
+    const bool removed = e->op == STORE_EV_DELETE || e->op == STORE_EV_RMDIR;
     struct store_attr a;
 
-    if (!made && !moved)
-        return false;
     if (job->filter.who.uid != 0 &&
-        (store_getattr(job->reader, e->rev, e->ino, &a) ||
+        (store_getattr(job->reader, e->rev - removed, e->ino, &a) ||
          !perm_allows(&job->filter.who, a.mode, a.uid, a.gid, PERM_READ)))
         return false;
-    return store_writer(job->reader, e->rev, e->ino, out) == 0;
+    return store_actor(job->reader, e->rev, e->sub, e->op, out) == 0;
 }
 
-static int append_writer(struct log_job *job, const struct feed_event *e, enum feed_seen seen)
+static int append_writer(struct log_job *job, const struct feed_event *e)
 {
     struct store_writer w;
     int err;
 
-    if (!find_writer(job, e, seen, &w))
+    if (!find_writer(job, e, &w))
         return buf_printf(&job->lines, "\t\t\t\t");
     err = buf_printf(&job->lines, "\t%" PRIu32 "\t%" PRIu32 "\t%" PRId32 "\t", w.member, w.uid,
                      w.pid);
@@ -143,7 +137,7 @@ static int append_line(struct log_job *job, const struct feed_block *b, size_t i
     if (!err)
         err = seen == FEED_BOTH ? feed_append_path(b, &e->was, out) : buf_printf(out, "\t");
     if (!err)
-        err = append_writer(job, e, seen);
+        err = append_writer(job, e);
     if (!err)
         err = buf_printf(out, "\t%.*s\n", (int)e->cause_len, (const char *)b->text.data + e->cause);
     return err;

@@ -3,6 +3,7 @@ set(pages
     tree.md:quorumfs.5
     guide.md:quorumfs.7
     command.md:quorumfs.8
+    etcd.md:quorumfs-etcd.7
 )
 
 find_program(LOWDOWN lowdown)

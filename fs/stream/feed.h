@@ -50,6 +50,7 @@ struct feed_place {
 
 struct feed_event {
     int64_t rev;
+    int32_t sub;
     enum store_event_op op;
     enum store_kind kind;
     uint64_t ino;

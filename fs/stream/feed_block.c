@@ -224,7 +224,7 @@ static int add_event(struct page *p, const struct store_event *e)
             p->cache->generation++; /* and so has the block, with all directories below it */
     }
     to = &b->events[b->n_events];
-    *to = (struct feed_event){.rev = e->rev, .op = e->op, .kind = store_ino_kind(e->ino), .ino = e->ino, .cause = b->text.len, .cause_len = e->cause.len};
+    *to = (struct feed_event){.rev = e->rev, .sub = e->sub, .op = e->op, .kind = store_ino_kind(e->ino), .ino = e->ino, .cause = b->text.len, .cause_len = e->cause.len};
     err = buf_append(&b->text, e->cause.data, e->cause.len);
     if (!err)
         err = place(p, e, e->parent, e->name, &to->now);

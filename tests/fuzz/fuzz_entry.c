@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "store/keys.h"
 #include "store/store.h"
 #include "tests/fuzz/fuzz.h"
 

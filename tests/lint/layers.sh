@@ -24,7 +24,7 @@ forbid store 'replica/.*|fs/.*' 'store knows neither replica nor fs'
 forbid store/base '(store/[^/]+|sqlite3)\.h' 'store/base knows nothing of the store'
 forbid replica 'fs/.*' 'replica does not know fs'
 forbid replica 'store/[^/]+\.h' 'replica sees store/store.h only' 'store/store\.h'
-forbid fs 'store/[^/]+\.h' 'fs sees store/store.h only' 'store/store\.h'
+forbid fs 'store/[^/]+\.h' 'fs sees store/store.h and store/keys.h only' 'store/(store|keys)\.h'
 forbid fs 'replica/.*' 'fs sees replica/replica.h only' 'replica/replica\.h'
 
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'

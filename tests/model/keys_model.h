@@ -2,7 +2,7 @@
 #ifndef QFS_TESTS_MODEL_KEYS_MODEL_H
 #define QFS_TESTS_MODEL_KEYS_MODEL_H
 
-#include "store/store.h"
+#include "store/keys.h"
 
 enum { MODEL_KEY_MAX = 2048, MODEL_KEYS = 200, MODEL_EVENTS = 2 * MODEL_KEYS };
 

@@ -22,12 +22,12 @@ revisions() { quorumfs log "$@" | sed -n 's/^revision \([0-9]*\).*/\1/p' | xargs
     touch other
     rm -r d
     quorumfs log d >"$S/out"
-    same log "$(sed -E 's/  20[^ ]*/ TIME/; s/\[[0-9]+\]//' "$S/out")" "revision $(rev) TIME
+    same log "$(sed -E 's/  20[^ ]*/ TIME/; s/\[[0-9]+\]//' "$S/out")" "revision $(rev) TIME  root on $HOSTNAME (member 1), rm
     rmdir    $t/d
-revision $(($(rev) - 1)) TIME
+revision $(($(rev) - 1)) TIME  root on $HOSTNAME (member 1), rm
     delete   $t/d/b
-revision $((r + 3)) TIME
-    rename   \"$t/d/-a b\\n\" -> $t/d/b, written by root on $HOSTNAME (member 1), dd
+revision $((r + 3)) TIME  root on $HOSTNAME (member 1), mv
+    rename   \"$t/d/-a b\\n\" -> $t/d/b
 revision $((r + 2)) TIME  root on $HOSTNAME (member 1), dd
     put      \"$t/d/-a b\\n\"
 revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
@@ -37,7 +37,7 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
         ((began <= time && time <= EPOCHSECONDS)) || fail "time $time, and it began at $began"
     done
     same JSON "$(quorumfs log --json d | json 'j.get("writer", {}).get("command"), j["events"][0]["event"]' | xargs)" \
-        'None rmdir None delete None rename dd put mkdir mkdir'
+        'rm rmdir rm delete mv rename dd put mkdir mkdir'
     same --last "$(revisions d --last 1)" "$(rev)"
     same --since "$(revisions d/b --since $((r + 3)))" $(($(rev) - 1))
     ends_with 1 'is not in the tree' quorumfs log mistyped

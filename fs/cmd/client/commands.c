@@ -44,7 +44,7 @@ static const struct client_command commands[] = {
          TAKES(MOUNT) | TAKES(JSON) | TAKES(FOLLOW) | TAKES(PATCH) | TAKES(LAST) | TAKES(SINCE),
      .usage = "[PATH] [-f] [-p] [--last N] [--since REV] [--json]",
      .summary = "Shows who changed what and when, newest first.",
-     .text = "Without PATH: in the whole tree. Who removed or renamed something is not recorded.\n"
+     .text = "Without PATH: in the whole tree.\n"
              "  -f, --follow    shows the last 10 revisions, oldest first, and then each new one\n"
              "  -p, --patch     shows the differences, too\n"
              "  --last N        shows N revisions at most\n"

@@ -75,7 +75,7 @@ static void print_writer(struct log *l, const struct event *e)
     printf("[%" PRId64 "]", e->pid);
 }
 
-static void print_event(struct log *l, const struct event *e)
+static void print_event(const struct event *e)
 {
     printf("    %-8s ", e->what);
     if (e->old_path) {
@@ -83,18 +83,14 @@ static void print_event(struct log *l, const struct event *e)
         printf(" -> ");
     }
     show_name("", *e->path ? e->path : ".", "");
-    if (e->old_path && e->has_writer) {
-        printf(", written by ");
-        print_writer(l, e);
-    }
     putchar('\n');
 }
 
-/* All events of a revision come from one command. A rename names the writer of an older one. */
+/* All events of a revision come from one command. */
 static const struct event *writer_among(const struct event *events, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (events[i].has_writer && !events[i].old_path)
+        if (events[i].has_writer)
             return &events[i];
     return NULL;
 }
@@ -127,7 +123,7 @@ static void print_text(struct log *l, const struct event *events, size_t n)
     }
     putchar('\n');
     for (size_t i = 0; i < n; i++)
-        print_event(l, &events[i]);
+        print_event(&events[i]);
 }
 
 static struct json_object *writer_json(struct log *l, const struct event *e)
@@ -164,8 +160,6 @@ static void print_json(struct log *l, const struct event *events, size_t n)
         show_json_text(one, "path", *e->path ? e->path : ".");
         if (e->old_path)
             show_json_text(one, "old_path", e->old_path);
-        if (e->old_path && e->has_writer)
-            show_json_set(one, "written_by", writer_json(l, e));
         show_json_append(changes, one);
     }
     show_json_set(all, "events", changes);

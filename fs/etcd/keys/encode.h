@@ -4,6 +4,7 @@
 #define QFS_FS_ETCD_KEYS_ENCODE_H
 
 #include "fs/etcd/door_parts.h"
+#include "store/keys.h"
 
 struct encoder { /* all zeros at first */
     struct buf bytes;

@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #include "fs/etcd/door_parts.h"
+#include "store/keys.h"
 
 /* The request and the response of a method. */
 #define MESSAGES(name) \

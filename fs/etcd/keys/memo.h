@@ -6,7 +6,7 @@
 #ifndef QFS_FS_ETCD_KEYS_MEMO_H
 #define QFS_FS_ETCD_KEYS_MEMO_H
 
-#include "store/store.h"
+#include "store/keys.h"
 
 struct list_memo;
 

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "store/base/le.h"
+#include "store/keys.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
