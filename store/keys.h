@@ -83,9 +83,6 @@ struct store_kv_span {
     int64_t kept;  /* this member can still read the keys as of this revision, and later ones */
 };
 int store_kv_span(struct store_reader *r, struct store_kv_span *out);
-/* From now on this member keeps the keys as of `rev`, if it still has them, also when the cluster
- * compacts. INT64_MAX: nothing is kept. Any thread. */
-void store_keep(struct store *s, int64_t rev);
 
 struct store_user {
     uint32_t uid, gid;

@@ -500,6 +500,10 @@ int store_maintain(struct store *s, int budget_ms, bool idle, bool *more);
 /* True when the WAL is above its hard limit: apply no more until store_maintain has brought it down. */
 bool store_wal_full(const struct store *s);
 
+/* From now on this member keeps the rows of revision `rev`, if it still has them, also when the
+ * cluster compacts: for readers of keys (keys.h). INT64_MAX: nothing is kept. Any thread. */
+void store_keep(struct store *s, int64_t rev);
+
 /* The revision up to which `retain` wants compaction by a STORE_OP_COMPACT, 0 for none now.
  * `time_ns`: wall clock; 0: nothing goes for its age. Bookmarks hold it back until there is twice as much history as `retain`
  * says; then it passes them: `passed` (may be NULL) says of how many. */
