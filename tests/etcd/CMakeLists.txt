@@ -3,6 +3,7 @@ set(QFS_ETCD_TESTS
     clients
     door
     gateway
+    keys
     members
     rude
     users

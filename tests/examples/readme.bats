@@ -179,6 +179,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
         for id in $(grep -o 'host[0-9]' <<<"${line#*# on }" | tr -d host); do
             type_line "$id" "$line" "s/LINE/$invitation/" >"$QFS_ROOT/said"
         done
+        [[ $line != *' --join '* ]] || at 2 sh -c 'echo etcd = http://127.0.0.1:2379 >>/var/lib/quorumfs/q/quorumfs.conf'
         [[ $line != *' invite '* ]] || invitation=$(cat "$QFS_ROOT/said")
     done 4< <(cat "$QFS_ROOT/five"/*'A cluster in five commands')
     for id in 2 3; do becomes "role of host$id" voter role_of "$id"; done

@@ -1,0 +1,47 @@
+#!/usr/bin/env bats
+# What watchers and long lists promise (keys.py), and what becomes of empty directories.
+
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+
+setup_file() { door_file; }
+teardown_file() { unmount_file; }
+setup() { enter_test; }
+teardown() { leave_test; }
+
+keys() { K=${T#"$MNT"} within 200 "$DEBIAN_PYTHON" -B "$BATS_TEST_DIRNAME/keys.py" "$1" 3>&-; }
+entries() { find . -mindepth 1 | wc -l; }
+
+@test "a watcher that is slow, or begins in the past, gets each event once" { keys slow; }
+
+@test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
+
+@test "progress comes after the events, and counts revisions without any" { keys progress; }
+
+@test "a watcher hears when its events are gone, also when the keys are turned off" {
+    keys compacted
+}
+
+@test "a watch ends at a key that its user may not read" {
+    chmod 755 .
+    keys unreadable
+}
+
+# bats test_tags=long
+@test "pages are of one revision, and have exact counts" { keys pages; }
+
+# bats test_tags=long
+@test "many empty directories of keys are swept, but not one that was touched" {
+    needs_failpoints
+    keys empty_dirs
+    same "directories after the delete" "$(entries)" 1100
+    touch 7
+    mkdir own
+    cd /
+    daemon_stop
+    QUORUMFS_FAILPOINTS=etcd.sweep.now=error daemon_start
+    cd "$T"
+    becomes "directories after the sweep" 2 entries
+    [ -d 7 ] && [ -d own ]
+}

@@ -1,0 +1,177 @@
+"""keys.py CASE: what watchers and long lists promise, by JSON. ETCD, MNT and K say where."""
+
+import base64
+import fcntl
+import http.client
+import json
+import os
+import sys
+from typing import Any
+
+Message = dict[str, Any]
+PREFIX = os.environ["K"] + "/"
+MOUNT = os.environ["MNT"]
+
+
+def expect(what: str, seen: object, wanted: object) -> None:
+    if seen != wanted:
+        sys.exit(f"{what}: expected {wanted!r:.300}, seen {seen!r:.300}")
+
+
+def b64(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def name_of(kv: Message) -> str:
+    return base64.b64decode(kv["key"]).decode().removeprefix(PREFIX)
+
+
+ALL = {"key": b64(PREFIX), "range_end": b64(PREFIX[:-1] + "0")}
+
+
+def send(path: str, *messages: Message) -> http.client.HTTPResponse:
+    connection = http.client.HTTPConnection(os.environ["ETCD"], timeout=100)
+    connection.request("POST", "/v3/" + path, "".join(map(json.dumps, messages)))
+    return connection.getresponse()
+
+
+def call(path: str, message: Message) -> Message:
+    answer: Message = json.load(send(path, message))
+    expect(f"the error of {path}", answer.get("error"), None)
+    return answer
+
+
+def revision(answer: Message) -> int:
+    return int(answer["header"]["revision"])
+
+
+def put(names: list[str], value: str = "v") -> int:
+    steps = [{"request_put": {"key": b64(PREFIX + name), "value": b64(value)}} for name in names]
+    return revision(call("kv/txn", {"success": steps}))
+
+
+def put_many(n: int, form: str = "{:05}") -> list[str]:
+    names = [form.format(i) for i in range(n)]
+    for first in range(0, n, 128):
+        put(names[first : first + 128])
+    return names
+
+
+def control(name: str, line: object) -> None:
+    with open(f"{MOUNT}/.quorum/{name}", "w") as file:
+        print(line, file=file)
+
+
+class Watch:
+    def __init__(self, *more: Message, **options: object) -> None:
+        self.lines = send("watch", {"create_request": {**ALL, **options}}, *more)
+        expect("created", self.next().get("created"), True)
+
+    def next(self) -> Message:
+        result: Message = json.loads(self.lines.readline())["result"]
+        return result
+
+    def events(self, n: int) -> list[tuple[int, str, str]]:
+        """Checks that each response has whole revisions, and that its header covers them."""
+        seen: list[tuple[int, str, str]] = []
+        covered = 0
+        while len(seen) < n:
+            response = self.next()
+            for event in response["events"]:
+                rev = int(event["kv"]["mod_revision"])
+                expect(f"{rev} is within its response", covered < rev <= revision(response), True)
+                seen.append((rev, event.get("type", "PUT"), name_of(event["kv"])))
+            covered = revision(response)
+        return seen
+
+
+def slow() -> None:
+    """More than the sockets hold, then a revision that is too large to be shared."""
+    late, past = Watch(prev_kv=True), revision(call("kv/range", ALL)) + 1
+    wanted = [(put(["large"], str(i) * 200_000), "PUT", "large") for i in range(10, 40)]
+    names = put_many(1100)
+    wanted += [(wanted[-1][0] + 1 + i // 128, "PUT", name) for i, name in enumerate(names)]
+    current = Watch()
+    deletion = revision(call("kv/deleterange", ALL))
+    deleted = [(deletion, "DELETE", name) for name in names + ["large"]]
+    deleted.append((put(["last"]), "PUT", "last"))
+    expect("a watcher that keeps up", current.events(len(deleted)), deleted)
+    for what, watch in ("that reads late", late), ("of the past", Watch(start_revision=past)):
+        expect(f"a watcher {what}", watch.events(len(wanted + deleted)), wanted + deleted)
+
+
+def fragments() -> None:
+    put(["a"], "x" * 600_000)
+    put(["b"], "x" * 600_000)
+    watch = Watch(fragment=True, prev_kv=True)
+    call("kv/deleterange", ALL)
+    seen = [(r.get("fragment"), len(r["events"])) for r in (watch.next(), watch.next())]
+    expect("fragments", seen, [(True, 1), (None, 1)])
+
+
+def progress() -> None:
+    """A lock takes a revision, and changes nothing."""
+    first = put(["a"])
+    with open(MOUNT + PREFIX + "a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+    watch = Watch({"progress_request": {}}, start_revision=first)
+    expect("the event comes first", watch.events(1), [(first, "PUT", "a")])
+    report = watch.next()
+    expect("progress", (report["watch_id"], revision(report)), ("-1", first + 1))
+
+
+def compacted() -> None:
+    first, second = put(["a"]), put(["a"])
+    control("compact", second)
+    expect("the newest revision", Watch(start_revision=second).events(1), [(second, "PUT", "a")])
+    expect("the floor", Watch(start_revision=first).next()["compact_revision"], str(second))
+    watch = Watch()
+    control("config/etcd-keys", "off")
+    expect("with the keys off", "compact_revision" in watch.next(), True)
+    expect("the reason", b"keys are off" in send("kv/range", ALL).read(), True)
+    with open(f"{MOUNT}/.quorum/health") as health:
+        expect("health", "write on to .quorum/config/etcd-keys" in health.read(), True)
+    os.rename(MOUNT + PREFIX + "a", MOUNT + PREFIX + "b")
+    control("config/etcd-keys", "on")
+    expect("the keys", [name_of(kv) for kv in call("kv/range", ALL)["kvs"]], ["b"])
+    expect("the past", Watch(start_revision=second + 1).next().get("canceled"), True)
+
+
+def pages() -> None:
+    """As Kubernetes lists, while the keys change. 9,000 take a worker several transactions."""
+    names = put_many(9000)
+    request: Message = {**ALL, "limit": 2000}
+    seen: list[str] = []
+    while len(seen) < len(names):
+        page = call("kv/range", request)
+        expect("the count", int(page["count"]), len(names) - len(seen))
+        seen += map(name_of, page["kvs"])
+        expect("more", page.get("more", False), len(seen) < len(names))
+        request.setdefault("revision", revision(page))
+        request["key"] = b64(PREFIX + seen[-1] + "\0")
+        put([names[-1], seen[-1] + "new"])
+    expect("the keys", seen, names)
+    newest = call("kv/range", {**ALL, "sort_target": "MOD", "sort_order": "DESCEND", "limit": 2})
+    expect("the newest", [name_of(kv) for kv in newest["kvs"]], [names[-1], names[-1] + "new"])
+
+
+def unreadable() -> None:
+    put(["open"])
+    os.seteuid(65534)
+    watch = Watch()
+    os.seteuid(0)
+    rev = put(["open"])
+    expect("a readable key", watch.events(1), [(rev, "PUT", "open")])
+    os.chmod(MOUNT + PREFIX + "open", 0o600)
+    put(["open"], "secret")
+    response = watch.next()
+    expect("canceled", (response.get("canceled"), response.get("events")), (True, None))
+
+
+def empty_dirs() -> None:
+    put_many(1100, "{}/key")
+    call("kv/deleterange", ALL)
+
+
+if __name__ == "__main__":
+    globals()[sys.argv[1]]()
