@@ -96,6 +96,14 @@ static void mount_on_membership(void *data)
     sharing_hook(&m->fs);
 }
 
+/* The raft loop. */
+static bool mount_may_admit(void *data)
+{
+    struct mount *m = data;
+
+    return recall_all(&m->fs);
+}
+
 static void __attribute__((format(printf, 2, 0))) mount_fuse_log(enum fuse_log_level level, const char *fmt, va_list ap)
 {
     char line[512];
@@ -264,7 +272,7 @@ static int member_open(struct fs *fs)
         .listen_wider = mount_on_listen_wider, .data = m,
         .changed = mount_on_changed, .installed = mount_on_installed, .membership = mount_on_membership,
         .leases_gone = mount_on_leases_gone, .locks = mount_on_locks, .lapsed = mount_on_lapsed,
-        .fatal = mount_on_fatal};
+        .may_admit = mount_may_admit, .fatal = mount_on_fatal};
     int err = member_start(fs->opt, &options, &fs->replica, m->why);
 
     fs->member = fs->opt->id;

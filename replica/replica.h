@@ -132,6 +132,9 @@ struct replica_options {
     void (*changed)(void *data, const struct store_change *changes, size_t n);
     /* On the raft loop, when the number of members has changed; must return at once. May be NULL. */
     void (*membership)(void *data);
+    /* On the raft loop, before a guest is added as a member; must return at once. False: the guest
+     * has to wait, and this is asked again. May be NULL. */
+    bool (*may_admit)(void *data);
     /* On the store thread: another member's database has taken the place of ours, and what lies
      * between is not known in full (else `changed` tells it): anything may have changed up to
      * this revision. May be NULL. */

@@ -81,6 +81,7 @@ struct inode_table {
     struct dirty_count *dirty;     /* by uid */
     _Atomic int64_t content_bytes; /* content.c: contents of open files, shared by version */
     atomic_bool recalls;           /* sharing.c: the kernel can be told to forget all names, and is */
+    _Atomic int64_t no_names_ns;   /* until then the kernel keeps no name, since a member joins: tree/recall.h */
     bool settling;                 /* sharing.c: the other members are gone, what they did is being applied */
 };
 

@@ -1,6 +1,7 @@
 /* A second member joins: the raft loop hears of it (sharing_hook) before that member can commit
  * anything, since it has to get the log first. It wakes the FUSE loop, which makes the kernel drop
- * all names and attributes. A kernel that is too old for that is never allowed to keep any.
+ * all attributes. The names were recalled before the member was added (recall_all in tree/recall.h).
+ * If not, the kernel has to drop them all. One that is too old for that is never allowed to keep any.
  *
  * The other members leave: what they committed before may still have to be applied here. So a
  * barrier is passed first. */
@@ -11,6 +12,7 @@
 #include "fs/file/inode.h"
 #include "fs/host/kernel.h"
 #include "fs/wait/pending.h"
+#include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
 enum {
@@ -101,7 +103,7 @@ static void set_cache(struct fs *fs)
 
 static void sharing_grown(struct fs *fs)
 {
-    if (fs->cache_s > 0)
+    if (fs->cache_s > 0 && clock_boottime_ns() >= atomic_load(&fs->inodes->no_names_ns))
         sharing_forget_names(fs, "a second member joins");
     fs->shared = true;
     set_cache(fs);

@@ -22,8 +22,10 @@
 #include "fs/inotify/replay.h"
 #include "fs/inotify/replayer.h"
 #include "fs/wait/work.h"
+#include "store/base/clock.h"
 
-enum { TRIES_MAX = 3 };
+enum { TRIES_MAX = 3, ALL_MAX = 20000 /* more names would take longer than a guest waits */ };
+#define JOIN_NS INT64_C(30000000000) /* a member is added in less than half of this */
 
 struct batch {
     uint64_t *inos;
@@ -41,6 +43,7 @@ struct recall {
     struct batch running; /* a worker thread reads its inodes */
     int tries;            /* of `running`; 0: no worker runs */
     int holds;
+    atomic_bool recalls_all; /* recall_all has begun, and is not done */
 };
 
 static void batch_end(struct batch *b)
@@ -74,7 +77,8 @@ double recall_grant(struct fs *fs, struct inode *in, const struct store_attr *at
 {
     const struct recall *r = fs->recall;
 
-    in->name_kept = keep_s > 0 && !attr->lease && !r->holds && !r->tries && !replay_is_behind(fs);
+    in->name_kept = keep_s > 0 && !attr->lease && !r->holds && !r->tries && !replay_is_behind(fs) &&
+                    clock_boottime_ns() >= atomic_load(&fs->inodes->no_names_ns);
     return in->name_kept ? keep_s : 0;
 }
 
@@ -232,6 +236,49 @@ void recall_finish(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void
         free(w);
     }
     start(fs);
+}
+
+/* ---- A member joins ---- */
+
+static void on_all_recalled(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                            void *data)
+{
+    (void)req, (void)rev, (void)ino, (void)data;
+    if (err && fs->stage != FS_STOPPED)
+        sharing_forget_names(fs, qfs_strerror(err));
+    atomic_store(&fs->inodes->no_names_ns, clock_boottime_ns() + JOIN_NS);
+    recall_hold(fs, -1);
+    atomic_store(&fs->recall->recalls_all, false);
+}
+
+static void on_joining(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                       void *data)
+{
+    size_t n = 0;
+
+    (void)req, (void)err, (void)rev, (void)ino, (void)data;
+    if (fs->stage != FS_SERVING)
+        return;
+    recall_hold(fs, 1);
+    for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        n += is_kept(fs, in->node);
+    if (n > ALL_MAX || (n && fs->opt->read_only)) { /* a read-only mount has no replayer */
+        sharing_forget_names(fs, "a second member joins");
+    } else {
+        for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+            recall_name(fs, in->node);
+    }
+    recall_finish(fs, NULL, on_all_recalled, NULL);
+}
+
+bool recall_all(struct fs *fs)
+{
+    if (!atomic_load(&fs->inodes->recalls) || !replica_alone(fs->replica) ||
+        clock_boottime_ns() + JOIN_NS / 2 < atomic_load(&fs->inodes->no_names_ns))
+        return true;
+    if (!atomic_exchange(&fs->recall->recalls_all, true) && pending_post(fs, on_joining, NULL))
+        atomic_store(&fs->recall->recalls_all, false);
+    return false;
 }
 
 /* ---- Files that are attached to a lease ---- */

@@ -5,6 +5,7 @@
  *   - A transaction recalls the names that it removes or moves before it is submitted. The kernel
  *     keeps no further name until the result is known.
  *   - The name of a file that is attached to a lease is never kept. Attaching recalls it.
+ *   - All names are recalled before a second member is added.
  *
  * A recalled name stays valid, and so do mounts, working directories and open files below it. The
  * kernel only asks for the name again at its next use.
@@ -29,6 +30,10 @@ void recall_name(struct fs *fs, uint64_t ino);
 /* Calls `settle` when all names that were noted so far are recalled, perhaps at once. pending.h
  * tells about the last three arguments. */
 void recall_finish(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data);
+
+/* Replica's hook `may_admit`, on any thread: whether the kernel keeps no name now, and will keep
+ * none for some seconds. If not, all names are recalled, and a later call returns true. */
+bool recall_all(struct fs *fs);
 
 /* Replica's hook `changed`, on the store thread: recalls the names of attached files. */
 void recall_changed(struct fs *fs, const struct store_change *changes, size_t n);

@@ -96,13 +96,28 @@ static bool take_keys(const struct tls *t, uint8_t out[2 * STORE_KEY_SIZE])
     return true;
 }
 
+/* Submits the command that adds the guest, if this member is ready for it. */
+static void add(struct replica *r, struct admission *a)
+{
+    struct store_op op = {.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_ADD, .name = {a->address, strlen(a->address)},
+                          .mode = STORE_MEMBER_VOTER, .new_ino = a->nonce};
+    struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
+
+    if (!a->guest) {
+        a->busy = a->waits = false;
+        return;
+    }
+    a->waits = r->opt.may_admit && !r->opt.may_admit(r->opt.data);
+    if (a->waits)
+        return;
+    if (a->has_keys)
+        op.bytes = (struct store_bytes){a->keys, sizeof a->keys};
+    submit_internal(r, &a->req, &cmd);
+}
+
 static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinRequest *m)
 {
-    struct store_op op = {.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_ADD, .name = {m->address, strlen(m->address)},
-                          .mode = STORE_MEMBER_VOTER, .new_ino = m->nonce};
-    struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
     const struct tls *t = peer_guest_tls(g);
-    uint8_t keys[2 * STORE_KEY_SIZE];
     struct store_glance glance;
     struct admission *a = NULL;
     char text[300], why[160];
@@ -117,9 +132,6 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     find_obstacle(r, m, text, sizeof text);
     if (!*text && peer_guest_tls(g) && !authority_accepts(r->authority.pki, peer_guest_tls(g), m->address, why, sizeof why))
         snprintf(text, sizeof text, "member %" PRIu32 " refuses: %s", r->id.member_id, why);
-    store_glance(r->store, &glance);
-    if (glance.closed && t && take_keys(t, keys))
-        op.bytes = (struct store_bytes){keys, sizeof keys};
     if (*text || !a) {
         answer(g, *text ? QE_INVAL : QE_BUSY, 0, *text ? text : "too many others are joining", NULL);
         return;
@@ -129,7 +141,11 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     a->busy = true;
     atomic_store(&a->done, false);
     a->req = (struct replica_request){.data = a, .cb = added_cb};
-    submit_internal(r, &a->req, &cmd);
+    store_glance(r->store, &glance);
+    a->has_keys = glance.closed && t && take_keys(t, a->keys);
+    a->nonce = m->nonce;
+    snprintf(a->address, sizeof a->address, "%s", m->address);
+    add(r, a);
 }
 
 bool admit_message(struct replica *r, struct peer_guest *g, const Qfs__PeerMessage *m)
@@ -167,6 +183,8 @@ void admit_step(struct replica *r)
     for (int i = 0; i < PEER_GUESTS_MAX; i++) {
         struct admission *a = &r->admit.list[i];
 
+        if (a->waits)
+            add(r, a);
         if (!a->busy || !atomic_load(&a->done))
             continue;
         a->busy = false;

@@ -14,8 +14,13 @@
 struct admission { /* a guest that waits for its id */
     struct replica *r;
     struct peer_guest *guest;    /* NULL: it is gone */
-    struct replica_request req;  /* under way while `busy` */
+    struct replica_request req;  /* under way while `busy`, unless it `waits` */
     bool busy;
+    bool waits;                  /* for the hook may_admit */
+    char address[STORE_ADDRESS_MAX + 1];
+    uint64_t nonce;
+    uint8_t keys[2 * STORE_KEY_SIZE];
+    bool has_keys;
     _Atomic bool done;           /* answered; err and id may be read */
     int err;
     uint32_t id;

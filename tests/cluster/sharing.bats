@@ -8,6 +8,7 @@ setup() { enter_cluster_test; }
 teardown() {
     actors_end
     exec 8<&-
+    ! mounted "$M1/e/inside" || umount "$M1/e/inside"
     leave_cluster_test
 }
 
@@ -35,12 +36,20 @@ stat_asks() { # the kernel asks something to answer a stat
     A open 3 "$M1/locked" w
     A flock 3 x
     exec 8<"$M1/d"
+    mkdir -p "$M1/e/inside"
+    mount -t tmpfs none "$M1/e/inside"
+    echo kept >"$M1/e/inside/f"
+    write_on 1 gone x
+    stat "$M1/gone" >/dev/null
     # The second member.
     timeout 60 "$QUORUMFS" init "$QFS_ROOT/d2" --join "$("$QUORUMFS" invite "$M1")" --listen "127.0.0.1:$port" >/dev/null
     CLUSTER_SIZE=2 M2=$QFS_ROOT/m2
     members_start 2
     on 2 wait_until 10 file_is 2 f old
     grep -q 'there are other members' "$M1.log" || fail "the first member does not know that it is not alone"
+    rm "$M2/gone"
+    absent "$M1/gone"
+    holds "$M1/e/inside/f" 'kept\n'
     stat_asks "$M1/f" || fail "the kernel still keeps what it was told before"
     within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M2" "$M1" "$T" 10
     within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M1" "$M2" "$T.2" 10
