@@ -9,10 +9,12 @@
 
 enum {
     STORE_KEYS_LEVEL = 4,
-    STORE_KV_KEY_MAX = 16 << 10,   /* bytes of a key */
-    STORE_KV_DEPTH_MAX = 16,       /* transactions within each other, the outermost one counted */
-    STORE_KV_STEPS_MAX = 65536,    /* of a command, in all branches */
-    STORE_KV_ROWS_MAX = 1000000,   /* keys that a command changes; keys that it looks at */
+    STORE_KV_KEY_MAX = 16 << 10, /* bytes of a key */
+    STORE_KV_DEPTH_MAX = 16,     /* transactions within each other, the outermost one counted */
+    STORE_KV_STEPS_MAX = 65536,  /* of a command, in all branches */
+    STORE_KV_RANGES_MAX =
+        3 * 128,                 /* of those steps, with an end: each may pass many deleted keys */
+    STORE_KV_ROWS_MAX = 1000000, /* keys that a command changes; rows that it looks at (kv.h) */
     STORE_KV_BYTES_MAX = 128 << 20 /* of the keys that a command changes, without their values */
 };
 

@@ -83,7 +83,11 @@ struct kv_guard { /* checks the keys of one range */
     uint64_t top;                  /* the deepest directory that has the whole range */
     unsigned want;                 /* of the directories from there on */
     uint64_t passed;               /* the directory of the last key */
+    int64_t *rows_left;            /* NULL: no limit */
 };
+/* Counts work against the limit: a row for a key or a directory, and one for each 4 KiB of keys and
+ * values. QE_2BIG beyond it. */
+int kv_spend(const struct kv_guard *g, int64_t rows, size_t bytes);
 int kv_guard_range(struct kv_guard *g, const struct store_range *range); /* first; QE_ACCES */
 int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want);        /* `want`: of the file */
 
@@ -95,7 +99,6 @@ struct kv_scan {
     int64_t position; /* events from here on have not happened */
     bool counts_dead; /* rows of deleted keys count as well: not for a command */
     bool with_values; /* as in store_kv_view */
-    int64_t *rows_left;
 };
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,
             store_kv_cb cb, void *data);

@@ -22,7 +22,7 @@ struct transaction {
     struct kv_command command;
     bool may_put;
     struct store_bytes unread; /* of the steps */
-    size_t n_read;
+    size_t n_read, n_ranges;
     struct chosen *chosen; /* owned */
     size_t n_chosen, cap_chosen;
 };
@@ -31,7 +31,9 @@ struct transaction {
 
 static int next_step(struct transaction *x, struct store_step *out)
 {
-    return x->n_read++ < STORE_KV_STEPS_MAX ? kv_step_next(&x->unread, out) : QE_2BIG;
+    int err = x->n_read++ < STORE_KV_STEPS_MAX ? kv_step_next(&x->unread, out) : QE_2BIG;
+
+    return !err && out->range.end.len && x->n_ranges++ == STORE_KV_RANGES_MAX ? QE_2BIG : err;
 }
 
 static int choose_txn(struct transaction *x, const struct store_step *txn, bool taken, int depth);

@@ -71,12 +71,22 @@ int kv_common_path(const struct store_range *range, struct buf *path)
     return len == 0 && all_are_bare(range) ? buf_append(path, KV_BARE, 1) : 0;
 }
 
+int kv_spend(const struct kv_guard *g, int64_t rows, size_t bytes)
+{
+    if (!g->rows_left)
+        return 0;
+    *g->rows_left -= rows + (int64_t)(bytes / 4096);
+    return *g->rows_left < 0 ? QE_2BIG : 0;
+}
+
 static int check(const struct kv_guard *g, uint64_t ino, unsigned want, uint64_t *parent)
 {
     struct store_attr attr;
     struct content_at where;
-    int err = attr_at(g->conn, g->at, ino, &attr, &where);
+    int err = kv_spend(g, 1, 0);
 
+    if (!err)
+        err = attr_at(g->conn, g->at, ino, &attr, &where);
     if (err)
         return err == QE_NOENT ? QE_CORRUPT : err;
     *parent = attr.parent;

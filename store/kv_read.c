@@ -50,14 +50,16 @@ static struct kv_guard guard_at(struct store_reader *r, const struct store_user 
 
 static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view)
 {
+    struct kv_guard guard = guard_at(r, view->user, view->rev);
+
     assert(view->rev <= r->rev);
     assert(!view->changes || !view->user); /* the store has checked what a command shows */
-    return (struct kv_scan){.guard = guard_at(r, view->user, view->rev),
+    guard.rows_left = &view->rows_left;
+    return (struct kv_scan){.guard = guard,
                             .want = KV_READ,
                             .position = seq_of(view->rev + 1, view->changes),
                             .counts_dead = true,
-                            .with_values = view->with_values,
-                            .rows_left = &view->rows_left};
+                            .with_values = view->with_values};
 }
 
 int store_kv_range(struct store_reader *r, struct store_kv_view *view,
@@ -122,8 +124,11 @@ int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
 
     if (!e)
         return may_read(guard_at(r, user, r->rev), range, 0);
-    if (e->was.seq && e->was.mod_rev < e->now.mod_rev) /* else an earlier event has shown it */
-        err = may_read(guard_at(r, user, e->now.mod_rev - 1), range, e->was.seq);
+    if (e->was.seq) { /* an earlier step of the same transaction may have put it */
+        const int64_t rev = e->now.mod_rev - (e->was.mod_rev < e->now.mod_rev);
+
+        err = may_read(guard_at(r, user, rev), range, e->was.seq);
+    }
     if (!err && e->now.seq)
         err = may_read(guard_at(r, user, e->now.mod_rev), range, e->now.seq);
     return err;

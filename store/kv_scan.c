@@ -76,13 +76,11 @@ static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void 
     struct store_kv kv;
     int err = 0;
 
-    while (!err && row.id >= scan->position) {
-        *scan->rows_left -= scan->counts_dead;
-        err = scan->counts_dead && *scan->rows_left < 0 ? QE_2BIG
-                                                        : undo_event(scan->guard.conn, &row);
-    }
-    if (!err && (row.seq || scan->counts_dead) && --*scan->rows_left < 0)
-        err = QE_2BIG;
+    while (!err && row.id >= scan->position &&
+           !(err = kv_spend(&scan->guard, scan->counts_dead, 0)))
+        err = undo_event(scan->guard.conn, &row);
+    if (!err && (row.seq || scan->counts_dead))
+        err = kv_spend(&scan->guard, 1, (size_t)sqlite3_column_bytes(q, 0));
     if (err || row.seq == 0)
         return err;
     err = kv_guard_key(&scan->guard, row.seq, scan->want);
@@ -131,7 +129,7 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
 /* ---- Compares ---- */
 
 struct comparing {
-    struct conn *conn;
+    const struct kv_guard *guard;
     const struct store_step *step;
     struct buf value;
     bool any, holds;
@@ -172,7 +170,9 @@ static int compare_key(void *data, const struct store_kv *kv)
         int err;
 
         buf_clear(&c->value);
-        err = kv_value(c->conn, kv->seq, &c->value);
+        err = kv_value(c->guard->conn, kv->seq, &c->value);
+        if (!err)
+            err = kv_spend(c->guard, 0, c->value.len);
         if (err)
             return err;
         c->holds =
@@ -186,7 +186,7 @@ static int compare_key(void *data, const struct store_kv *kv)
 /* Each key of the range must hold. A missing key has zeros, but no value. */
 int kv_holds(struct kv_scan *scan, const struct store_step *compare, bool *holds)
 {
-    struct comparing c = {.conn = scan->guard.conn, .step = compare};
+    struct comparing c = {.guard = &scan->guard, .step = compare};
     int err = kv_scan(scan, &compare->range, KV_TEXT(""), compare_key, &c);
 
     buf_fini(&c.value);

@@ -10,10 +10,10 @@
 
 struct kv_scan kv_command_scan(struct kv_command *c, unsigned want)
 {
-    return (struct kv_scan){.guard = {.conn = &c->s->conn, .user = c->user, .at = STORE_HEAD},
-                            .want = want,
-                            .position = INT64_MAX,
-                            .rows_left = &c->rows_left};
+    const struct kv_guard guard = {
+        .conn = &c->s->conn, .user = c->user, .at = STORE_HEAD, .rows_left = &c->rows_left};
+
+    return (struct kv_scan){.guard = guard, .want = want, .position = INT64_MAX};
 }
 
 static int attr_of(struct kv_command *c, uint64_t ino, struct store_attr *out)
@@ -71,6 +71,11 @@ struct place {
     bool is_top; /* `dir` is the root, or has the keys without a leading slash */
 };
 
+static bool is_everybodys(const struct place *p)
+{
+    return p->is_top || p->dir.mode & S_ISVTX;
+}
+
 /* What a put makes is like its directory. Where that belongs to everybody, it is the client's. */
 static struct store_op making(struct kv_command *c, const struct place *p, struct store_bytes name,
                               enum store_kind kind)
@@ -85,7 +90,7 @@ static struct store_op making(struct kv_command *c, const struct place *p, struc
     const bool is_bare =
         p->dir.ino == STORE_ROOT_INO && !store_bytes_compare(name, KV_TEXT(KV_BARE));
 
-    if (!is_bare && (p->is_top || p->dir.mode & S_ISVTX)) {
+    if (!is_bare && is_everybodys(p)) {
         op.mode = 0700;
         op.uid = c->t->cmd->uid;
         op.gid = c->t->cmd->gid;
@@ -123,9 +128,12 @@ static int step_aside(struct kv_command *c, const struct place *p, struct store_
         err = check_removal(c, &file);
     if (err)
         return err;
-    mkdir.mode = (file.mode & 0666) | (file.mode & 0444) >> 2;
-    mkdir.uid = file.uid;
-    mkdir.gid = file.gid;
+    /* Those who could read the file still can, and no group gets the right to remove it. */
+    if (is_everybodys(p)) {
+        mkdir.mode = 0700 | (file.mode & 0044) | (file.mode & 0044) >> 2;
+        mkdir.uid = file.uid;
+        mkdir.gid = file.gid;
+    }
     *ino = mkdir.new_ino;
     err = make_dir(c, &mkdir);
     if (!err)
@@ -159,7 +167,7 @@ static int enter(struct kv_command *c, struct place *p, struct store_bytes name,
 
     p->is_top = ino == STORE_ROOT_INO ||
                 (p->dir.ino == STORE_ROOT_INO && !store_bytes_compare(name, KV_TEXT(KV_BARE)));
-    err = attr_of(c, ino, &p->dir);
+    err = --c->rows_left < 0 ? QE_2BIG : attr_of(c, ino, &p->dir);
     return err || kv_allows(c->user, &p->dir, KV_SEARCH) ? err : QE_ACCES;
 }
 

@@ -215,6 +215,21 @@ static void a_file_steps_aside_with_its_inode(void **state)
     assert_owned(k, "a/b", ALICE, 0640);
 }
 
+static void stepping_aside_gives_no_right_to_remove(void **state)
+{
+    struct kit *k = *state;
+
+    assert_int_equal(put(k, "/etc/conf") || put(k, "/top"), 0);
+    give(k, "etc", 0, 0, 0755);
+    give(k, "etc/conf", 0, STAFF, 0664);
+    give(k, "top", 0, STAFF, 0666);
+    assert_int_equal(put(k, "/etc/conf/x") || put(k, "/top/x"), 0);
+    be(k, BOB);
+    assert_int_equal(put(k, "/etc/conf") || put(k, "/top"), 0);
+    assert_int_equal(on_range(k, STORE_STEP_DELETE, "/etc/conf", ""), QE_ACCES);
+    assert_int_equal(on_range(k, STORE_STEP_DELETE, "/top", ""), QE_ACCES);
+}
+
 static void leases_have_numbers(void **state)
 {
     struct kit *k = *state;
@@ -337,7 +352,75 @@ static void a_range_is_whole_or_denied(void **state)
     assert_int_equal(count(k, ALICE, "/other/", "/other0", 0), 0);
 }
 
+static int see_deletion(void *data, const struct store_kv_event *e)
+{
+    const struct store_range range = {B("/d/"), B("/d0")};
+
+    return e->now.seq ? 0 : store_kv_may_watch(data, &(struct store_user){ALICE}, &range, e);
+}
+
+static void a_watcher_of_deletions_sees_no_secret_that_was_put_just_before(void **state)
+{
+    const struct store_step steps[] = {{.kind = STORE_STEP_PUT, .range.key = B("/d/secret")},
+                                       {.kind = STORE_STEP_DELETE, .range.key = B("/d/secret")}};
+    struct kit *k = *state;
+
+    assert_int_equal(put(k, "/d/secret"), 0);
+    give(k, "d", 0, 0, 0755);
+    assert_int_equal(run(k, steps, 2), 0);
+    assert_int_equal(store_read_begin(k->r, NULL), 0);
+    assert_int_equal(store_kv_events(k->r, store_kv_position(k->res.rev), see_deletion, k->r),
+                     QE_ACCES);
+    store_read_end(k->r);
+}
+
 /* ---- Limits ---- */
+
+/* A transaction with one compare, or one other step, so many times. */
+static int repeat(struct kit *k, struct store_step step, uint32_t n)
+{
+    struct store_step txn = {.kind = STORE_STEP_TXN};
+    struct buf bytes = {0};
+    int err;
+
+    *(step.kind == STORE_STEP_COMPARE ? &txn.n_compares : &txn.n_then) = n;
+    assert_int_equal(store_step_encode(&txn, &bytes), 0);
+    for (uint32_t i = 0; i < n; i++)
+        assert_int_equal(store_step_encode(&step, &bytes), 0);
+    err = kit_op(k, &(struct store_op){.kind = STORE_OP_KV, .bytes = {bytes.data, bytes.len}});
+    buf_fini(&bytes);
+    return err;
+}
+
+static void the_work_of_a_command_is_bounded(void **state)
+{
+    const struct store_step range = {.kind = STORE_STEP_RANGE, .range = {B("/"), B("0")}};
+    const struct store_step compare = {.kind = STORE_STEP_COMPARE,
+                                       .target = STORE_TARGET_VALUE,
+                                       .compare = STORE_NE,
+                                       .range.key = B("/a/b/large")};
+    static char large[1 << 20];
+    struct kit *k = *state;
+    const struct store_user user = {ALICE};
+    struct store_kv_view view = {.rows_left = 200};
+    bool holds;
+
+    assert_int_equal(repeat(k, range, STORE_KV_RANGES_MAX), 0);
+    assert_int_equal(repeat(k, range, STORE_KV_RANGES_MAX + 1), QE_2BIG);
+    assert_int_equal(run(k,
+                         &(struct store_step){.kind = STORE_STEP_PUT,
+                                              .range = compare.range,
+                                              .value = {large, sizeof large}},
+                         1),
+                     0);
+    give(k, "a", 0, 0, 0755);
+    assert_int_equal(store_read_begin(k->r, &view.rev), 0);
+    assert_int_equal(store_kv_holds(k->r, &view, &compare, &holds), QE_2BIG); /* by its bytes */
+    view = (struct store_kv_view){.rev = view.rev, .user = &user, .rows_left = 2};
+    assert_int_equal(store_kv_holds(k->r, &view, &compare, &holds),
+                     QE_2BIG); /* by its directories */
+    store_read_end(k->r);
+}
 
 static void malformed_steps_change_nothing(void **state)
 {
@@ -533,12 +616,15 @@ int main(void)
         KEYS_TEST(each_key_has_its_path),
         KEYS_TEST(what_no_key_leads_to_is_none),
         KEYS_TEST(a_file_steps_aside_with_its_inode),
+        KEYS_TEST(stepping_aside_gives_no_right_to_remove),
         KEYS_TEST(leases_have_numbers),
         KIT_TEST_AT_1(level_3_knows_none_of_it),
         KEYS_TEST(what_a_put_makes_is_like_its_directory),
         KEYS_TEST(writing_needs_what_it_needs_on_the_mount),
         KEYS_TEST(a_command_shows_nothing_that_may_not_be_read),
         KEYS_TEST(a_range_is_whole_or_denied),
+        KEYS_TEST(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
+        KEYS_TEST(the_work_of_a_command_is_bounded),
         KEYS_TEST(malformed_steps_change_nothing),
         KEYS_TEST(a_key_has_16_KiB),
         KEYS_TEST(the_quota_counts_the_keys),
