@@ -21,7 +21,7 @@ struct server {
     int signals;         /* signalfd */
     int fatal;           /* eventfd: the member has to stop */
     char why_fatal[512]; /* set before `fatal` is written */
-    int err_fatal;           /* likewise */
+    int err_fatal;       /* likewise */
 };
 
 static void on_changed(void *data, const struct store_change *changes, size_t n)

@@ -18,6 +18,7 @@ fs/host/proc_kept.c: static pthread_mutex_t kept_lock =
 fs/host/proc_table.c: static struct known_mount known[KNOWN_MOUNTS];
 fs/host/proc_table.c: static pthread_mutex_t known_lock =
 a replayer is a process of its own
+fs/inotify/replayer.c: static int kept_root =
 fs/inotify/replayer_root.c: static struct {
 fs/inotify/replayer.c: static char message[REPLAYER_ORDER_MAX];
 a number that no block has had
