@@ -551,7 +551,7 @@ static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
 
         if (poll(fds, 5, fs->stage == FS_STOPPING ? STOP_LOOK_MS : wait_ms) < 0 && errno != EINTR)
             return 1;
-        if (fds[3].revents) {
+        if (fds[3].revents && !eventfd_read(m->fatal, &(eventfd_t){0})) { /* the read orders this behind the writes of the reason */
             log_error("mount", "the member stops: %s", m->why_fatal);
             return member_exit_status(m->err_fatal); /* the mount stays, dead: without it programs would write into the directory below */
         }

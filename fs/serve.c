@@ -89,7 +89,8 @@ static void wait_for_end(struct server *server)
 
     while (poll(fds, 2, -1) < 0 && errno == EINTR)
         ;
-    if (!fds[1].revents)
+    if (eventfd_read(server->fatal,
+                     &(eventfd_t){0})) /* the read comes behind the reason's writes */
         return;
     log_error("serve", "the member stops: %s", server->why_fatal);
     _exit(member_exit_status(server->err_fatal)); /* its threads may be stuck */

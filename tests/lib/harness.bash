@@ -216,6 +216,7 @@ daemon_launch() {
     (
         set +e
         umask 022
+        [ "${QFS_FAILPOINTS:-1}" = 1 ] || unset QUORUMFS_FAILPOINTS # such a build would warn of the name
         # A background process of a script ignores Ctrl-C unless it is told not to.
         ${QFS_IN:+nsenter --net="$QFS_IN"} env --default-signal=INT,QUIT \
             "$QUORUMFS" mount "$DIR" "$MNT" -f "$@" </dev/null >>"$MNT.log" 2>&1 &

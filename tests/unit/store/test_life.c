@@ -303,7 +303,7 @@ static void check_finds_damage_and_names_it(void **state)
     assert_found("UPDATE ver SET hist = 0 WHERE hist > 9000", "goes back");
     assert_found("UPDATE meta SET hist_total = hist_total + 1", "superseded bytes");
     assert_found("INSERT INTO ver SELECT seq + 1, 44, op, 0, 0, 0, parent, name, old_parent, old_name, mode, uid, gid, mtime, ctime, 0, create_rev, "
-                 "version, lease, vseq, chash, hist, w_member, w_uid, w_pid, w_comm, cause, xattr, NULL FROM ver ORDER BY seq DESC LIMIT 1", "belong to no inode");
+                 "version, lease, vseq, chash, hist, w_member, w_uid, w_pid, w_comm, cause, xattr, NULL, NULL FROM ver ORDER BY seq DESC LIMIT 1", "belong to no inode");
     assert_found("UPDATE name_h SET to_rev = 99", "said to have lasted");
     assert_found("DELETE FROM name_h", "is missing or has not its time");
     assert_found("UPDATE name_h SET from_rev = from_rev - 1", "has not its time");
