@@ -578,7 +578,7 @@ void flock_get_range(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi,
     set_range(l, want);
     handle_ref(l->h);
     if (l->fs->shared)
-        pending_barrier(l->fs, req, get_settle, l);
+        pending_newest(l->fs, req, get_settle, l);
     else
         get_settle(l->fs, req, 0, 0, 0, l);
 }

@@ -13,7 +13,7 @@ void at_rev_wait(fuse_req_t req, enum at_kind kind, int64_t value, pending_settl
     if (kind == AT_NOTHING || (kind == AT_REVISION && value <= g.rev) || !replica_barrier_needed(fs->replica) || fs->opt->reads_local)
         settle(fs, req, 0, 0, 0, data);
     else
-        pending_barrier(fs, req, settle, data);
+        pending_newest(fs, req, settle, data);
 }
 
 int at_rev(struct fs *fs, enum at_kind kind, int64_t value, int64_t *rev)

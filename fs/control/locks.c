@@ -295,7 +295,7 @@ static void view_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, siz
     strcpy(a->name, lock);
     strcpy(a->fact, fact);
     if (replica_barrier_needed(fs->replica))
-        pending_barrier(fs, req, fact_settle, a);
+        pending_newest(fs, req, fact_settle, a);
     else
         fact_settle(fs, req, 0, 0, 0, a);
 }

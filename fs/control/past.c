@@ -323,7 +323,7 @@ static void past_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     }
     a->parent = parent;
     memcpy(a->name, name, strlen(name) + 1);
-    pending_barrier(fs, req, past_asked, a);
+    pending_newest(fs, req, past_asked, a);
 }
 
 static void past_lookup_now(fuse_req_t req, fuse_ino_t parent, const char *name)

@@ -129,7 +129,7 @@ static void find_after_barrier(fuse_req_t req, fuse_ino_t node, const char *name
     a->flags = flags;
     a->then = then;
     memcpy(a->name, name, strlen(name));
-    pending_barrier(fs_of(req), req, found, a);
+    pending_newest(fs_of(req), req, found, a);
 }
 
 void attach_find(fuse_req_t req, fuse_ino_t node, const char *value, size_t size, uint32_t flags, attach_then_cb then)

@@ -425,6 +425,17 @@ void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, vo
     pending_barrier_late(fs, req, settle, NULL, data);
 }
 
+void pending_newest(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    if (fs->opt->reads_leased && replica_fresh(fs->replica)) {
+        atomic_fetch_add(&fs->n_fresh, 1);
+        settle(fs, req, 0, 0, 0, data);
+        return;
+    }
+    atomic_fetch_add(&fs->n_barriers, 1);
+    pending_barrier(fs, req, settle, data);
+}
+
 void pending_barrier_late(struct fs *fs, fuse_req_t req, pending_settle_cb settle, pending_late_cb late, void *data)
 {
     struct pending *p = pending_wait_replica(fs, &(struct pending_call){.req = req, .settle = settle, .data = data});

@@ -72,9 +72,12 @@ void pending_done_err(fuse_req_t req, int err, uint64_t ino, uint64_t arg);
 void pending_done_write(fuse_req_t req, int err, uint64_t ino, uint64_t arg);
 
 /* Waits until this member has all that was committed before this call; QE_TIMEDOUT after the
- * setting `timeout`. FUSE loop, as the next two. */
+ * setting `timeout`. FUSE loop, as the next three. */
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data);
-/* The same, but when the time is up `late` may reply, and says whether it has. `settle` follows without a request. */
+/* The same, but under a read lease `settle` may run before this returns. For all that only has to
+ * show the newest state. */
+void pending_newest(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data);
+/* As pending_barrier, but when the time is up `late` may reply, and says whether it has. `settle` follows without a request. */
 typedef bool (*pending_late_cb)(fuse_req_t req, void *data);
 void pending_barrier_late(struct fs *fs, fuse_req_t req, pending_settle_cb settle, pending_late_cb late, void *data);
 /* Renews a lease once. */

@@ -108,6 +108,18 @@ END
 }
 
 # bats test_tags=long
+# needs_no_barrier N: what these control files ask for is answered by the read lease, if the member has one.
+needs_no_barrier() {
+    local q=$QFS_ROOT/m$1/.quorum before
+    before=$(grep '^quorumfs_barriers_total ' "$q/metrics") && timeout 30 ls "$q/leases" "$q/history/" >/dev/null &&
+        timeout 30 mkdir "$q/txn/$T" && timeout 30 rmdir "$q/txn/$T" &&
+        [ "$(grep '^quorumfs_barriers_total ' "$q/metrics")" = "$before" ]
+}
+
+@test "control files use the read lease, too" {
+    wait_until 30 needs_no_barrier "$(others "$(wait_leader)" | head -1)"
+}
+
 @test "a member reads its own writes" {
     local id
     for id in $(members); do reads "$id" "$id" "$T.$id" 5; done

@@ -103,8 +103,7 @@ void leases__newest(fuse_req_t req, fuse_ino_t node, const char *name, leases_th
     n->node = node;
     n->then = then;
     memcpy(n->name, name, size);
-    atomic_fetch_add(&fs->n_barriers, 1);
-    pending_barrier(fs, req, newest_settle, n);
+    pending_newest(fs, req, newest_settle, n);
 }
 
 /* ---- Attributes and names ---- */

@@ -400,7 +400,7 @@ static int admit(const struct fs *fs, uid_t uid, const char *name)
 }
 
 /* Makes the transaction and replies to mkdir. Its picture is the newest revision of this member.
- * The caller has waited for a barrier, so no older commit of another member is missing. */
+ * The caller has waited for the newest state, so no older commit of another member is missing. */
 static void begin(fuse_req_t req, const char *name)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -431,31 +431,18 @@ static void begin(fuse_req_t req, const char *name)
     reply_entry(req, t, FILE_DIR);
 }
 
-struct beginning { /* a mkdir that waits for the barrier */
-    struct replica_request barrier;
-    struct pending *pending;
-    char name[TXN_NAME_MAX + 1];
-};
-
-static void on_barrier(struct replica_request *r, int err, int64_t rev, uint64_t ino)
-{
-    struct beginning *b = r->data;
-
-    pending_finish(b->pending, err, rev, ino);
-}
-
 static void on_begun(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
-    struct beginning *b = data;
+    char *name = data;
 
     (void)rev, (void)ino;
     if (req && !err)
-        err = admit(fs, fuse_req_ctx(req)->uid, b->name); /* others may have begun meanwhile */
+        err = admit(fs, fuse_req_ctx(req)->uid, name); /* others may have begun meanwhile */
     if (req && err)
         fuse_reply_err(req, fs_errno(err));
     else if (req)
-        begin(req, b->name);
-    free(b);
+        begin(req, name);
+    free(name);
 }
 
 /* Replies: the entry of the new transaction. Errors: EEXIST; EINVAL: the name has other characters
@@ -464,7 +451,7 @@ static void on_begun(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64
 static void txn_view_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
 {
     struct fs *fs = fs_of(req);
-    struct beginning *b;
+    char *copy;
     int err = fs_number_of(parent) == VIEW_ROOT ? name_check(name) : QE_PERM;
 
     (void)mode; /* always 0700 */
@@ -480,17 +467,11 @@ static void txn_view_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, 
         begin(req, name);
         return;
     }
-    b = calloc(1, sizeof *b);
-    if (!b) {
+    copy = strdup(name);
+    if (copy)
+        pending_newest(fs, req, on_begun, copy);
+    else
         fuse_reply_err(req, ENOMEM);
-        return;
-    }
-    strcpy(b->name, name);
-    b->barrier.data = b;
-    b->barrier.cb = on_barrier;
-    b->pending = pending_wait(fs, &(struct pending_call){.req = req, .settle = on_begun, .data = b});
-    if (b->pending)
-        replica_barrier(fs->replica, &b->barrier);
 }
 
 /* Replies: 0; ENOENT; EPERM: the caller is neither its owner nor root. If its commit has begun, the
