@@ -4,6 +4,9 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/alone
 
+# A member that has failed exits without joining its threads, since they may be stuck.
+export TSAN_OPTIONS=report_thread_leaks=0
+
 health_says() { grep -q "$1" "$MNT/.quorum/health"; }
 
 # begin_closed: a cluster of one on loopback that takes in who is invited; $port is free.
