@@ -107,7 +107,6 @@ END
     done
 }
 
-# bats test_tags=long
 # needs_no_barrier N: what these control files ask for is answered by the read lease, if the member has one.
 needs_no_barrier() {
     local q=$QFS_ROOT/m$1/.quorum before
@@ -120,6 +119,7 @@ needs_no_barrier() {
     wait_until 30 needs_no_barrier "$(others "$(wait_leader)" | head -1)"
 }
 
+# bats test_tags=long
 @test "a member reads its own writes" {
     local id
     for id in $(members); do reads "$id" "$id" "$T.$id" 5; done
