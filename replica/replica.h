@@ -98,6 +98,9 @@ struct replica_invite { /* a member, for those who are invited */
 /* Makes an invitation: the line that a newcomer gets, and the id for STORE_OP_INVITE. It counts
  * from that command on. Any thread. */
 int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line);
+/* The same for readers. replica_join with such a line makes the directory of a reader. */
+int replica_invite_readers(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line);
+bool replica_invites_readers(const char *text); /* it is such a line */
 bool replica_is_invitation(const char *text); /* and no address */
 /* Where a member is: the first that an invitation names, or the address itself. */
 int replica_join_address(const char *member, char *out, size_t size, struct buf *why);
@@ -114,6 +117,8 @@ enum replica_dir_state replica_dir_state(const char *dir, struct buf *what);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
+enum { REPLICA_FEEDS_NONE = -1, REPLICA_FEEDS_MAX = 256 };
+
 struct replica_options {
     const char *dir;
     int timeout_ms;          /* member setting `timeout`: how long a request waits for a quorum */
@@ -122,6 +127,8 @@ struct replica_options {
     bool insecure;           /* addresses other than loopback are allowed, although there is no TLS */
     struct replica_tls tls;  /* borrowed for replica_start; read again while it runs */
     bool asks;               /* this member takes no read leases: each read asks the leader */
+    int feeds;               /* how many readers this one feeds; 0: 64 on a member, 16 on a reader; REPLICA_FEEDS_NONE */
+    int behind_ms;           /* a reader: how old the state may be that replica_recent accepts; 0: it never does */
     void *data;              /* handed to the hooks */
     /* While it starts: `listen` is a name that the cluster has not heard of yet, and
      * replica_listen_wider says `wider`. True: it shall wait there and be told to the others by
@@ -202,7 +209,7 @@ void replica_submit(struct replica *r, struct replica_request *req, const struct
 void replica_submit_patiently(struct replica *r, struct replica_request *req, const struct store_command *cmd);
 
 /* 0, or why a write is known to fail now: QE_TIMEDOUT no leader heard of, QE_DISKFULL,
- * QE_SHUTDOWN, QE_IO. Any thread, cheap. */
+ * QE_SHUTDOWN, QE_IO, QE_ROFS a reader that may only read. Any thread, cheap. */
 int replica_writable(struct replica *r);
 
 /* How much more the disk of DIR takes: INT64_MAX when that is not known. Any thread, cheap. */
@@ -237,7 +244,10 @@ bool replica_barrier_needed(struct replica *r);
 /* Whether the store has everything that was committed before this call: then a linearizable read
  * needs no barrier. False also if that is not known without asking. Any thread, cheap. */
 bool replica_fresh(struct replica *r);
-/* The same for some inodes and names, which may be true while others are written. `keys` are as those of
+/* Whether a plain read of the tree needs no barrier: on a member as replica_fresh; on a reader, whether the store has everything
+ * that was committed `behind_ms` ago. replica_fresh is never true on a reader. Any thread, cheap. */
+bool replica_recent(struct replica *r);
+/* As replica_fresh, for some inodes and names, which may be true while others are written. `keys` are as those of
  * store_entry_touches. `reached` is what replica_reached said before the keys were looked up. */
 uint64_t replica_reached(struct replica *r); /* index up to which everything is in the store, entries without commands counted */
 bool replica_fresh_for(struct replica *r, uint64_t reached, const uint64_t *keys, size_t n);
@@ -285,7 +295,7 @@ void replica_hist_add(struct replica_hist *h, int64_t ns); /* for who counts on 
 
 struct replica_status {
     uint32_t member, leader; /* leader 0: none known */
-    const char *role;        /* "leader" "follower" "candidate" "standby" "stopped" */
+    const char *role;        /* "leader" "follower" "candidate" "standby" "reader" "stopped" */
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     uint64_t term, commit, applied, last_index, snapshot_index;
     uint32_t n_members, n_voters;
@@ -360,6 +370,51 @@ void replica_change(struct replica *r, struct replica_request *req, enum replica
 /* This member gets another key, by which the others know it from then on. QE_BUSY: it has had many since a member went away, which has to come
  * back first, or be removed. Any thread. */
 int replica_new_key(struct replica *r);
+
+/* ---- Readers: mounts outside raft's configuration (relay/README.md) ------------------------------------------------------- */
+
+/* On a reader the functions above work as on a member, with these differences. replica_status has its id as `member`, the leader and
+ * term that its parent last told, and n_members and n_voters by the table of members. replica_members has that table, with the state
+ * "unknown". replica_change and replica_new_key are QE_PERM, as are commands that only members may give (store/fleet.h). It has no
+ * session and no inode numbers until it first needs them. */
+bool replica_is_reader(struct replica *r); /* any thread, cheap */
+
+struct replica_fleet {
+    uint32_t known;    /* readers that the store has a row for */
+    uint32_t children; /* that this machine feeds itself */
+    /* Of all readers that are fed: by any member, or, on a reader, below it. As they said within the last seconds. */
+    uint32_t fed;
+    uint32_t depth;    /* the most hops to one of them */
+    uint64_t lag;      /* the most entries that one of them lacks */
+    int can;           /* the lowest level of the store that the release of one of them knows; 0: none is fed */
+    struct replica_place { /* of a reader itself */
+        uint32_t parent;   /* the member or reader that feeds it; 0: none */
+        char address[STORE_ADDRESS_MAX + 1]; /* of the parent */
+        uint32_t depth;    /* hops from a member; 0: it has no way to one */
+        uint64_t lag;      /* committed entries that it lacks, as far as it has heard */
+        unsigned kind;     /* enum store_invite_kind */
+    } own;
+};
+void replica_fleet(struct replica *r, struct replica_fleet *out); /* any thread */
+
+struct replica_presence { /* a reader, and what it has answered to a roll call */
+    uint32_t id;
+    unsigned kind;        /* enum store_invite_kind */
+    char name[STORE_FLEET_NAME_MAX + 1]; /* of its machine, when it joined */
+    bool present;         /* it has answered; else the rest is 0 or "" */
+    uint32_t parent, depth;
+    uint64_t lag;
+    char release[32];
+    char warning[160];    /* the first of its replica_warnings, printable; "" */
+};
+struct replica_roll {
+    struct replica_request req;    /* `data` and `cb` are the caller's */
+    struct replica_presence *list; /* after the callback with 0: all readers, ascending by id; free with free() */
+    size_t n;
+};
+/* Asks all readers how they are, and calls back when all have answered, or after a second. QE_PERM on a reader; QE_NOMEM,
+ * QE_SHUTDOWN. Any thread. */
+void replica_roll_call(struct replica *r, struct replica_roll *roll);
 
 /* ---- Offline ------------------------------------------------------------------------------------------------------------- */
 

@@ -21,6 +21,7 @@
 #include "store/base/buf.h"
 #include "store/base/err.h"
 #include "store/constants.h"
+#include "store/fleet.h"
 
 struct store;
 struct store_reader;

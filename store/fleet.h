@@ -1,0 +1,64 @@
+/* The fleet: the readers of a cluster (level 5). It is a part of store.h.
+ *
+ * A reader is a machine that applies the log without being a member. It has a row with its key,
+ * by which the others let it in. Readers and members take their ids from one counter, so an id
+ * names one machine for ever. An id below that counter without a row was removed.
+ *
+ * STORE_OP_FLEET has `flags` of enum store_fleet_change, and takes no revision.
+ *   ADD     `bytes` are the reader's key and the id of its invitation, `name` is the name of its
+ *           machine. result.ino is its id. A key that has a row gets the id of that row, and uses
+ *           no invitation. PERM: there is no such invitation, or it is for members. STALE: it has
+ *           ended, or is used up. NOSPC: STORE_FLEET_MAX.
+ *   REMOVE  `ino` is the id. Its session ends as that of a removed member does. PERM: the user is
+ *           not root. NOENT: no reader has that id.
+ *
+ * STORE_OP_INVITE with STORE_INVITE_READER in `flags` makes an invitation for readers, with up to
+ * STORE_FLEET_MAX uses. STORE_OP_MEMBER refuses such an invitation with PERM.
+ *
+ * A reader's commands may change the tree, locks, leases and history, and turn etcd's keys on.
+ * They may not change who belongs to the cluster, its settings or its level. They may not do what
+ * is the leader's, nor use or end the session of another machine. All of that is PERM. */
+#ifndef QFS_STORE_FLEET_H
+#define QFS_STORE_FLEET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "store/base/buf.h"
+#include "store/constants.h"
+
+struct store_reader;
+
+enum {
+    STORE_FLEET_LEVEL = 5,
+    STORE_FLEET_MAX = 100000,
+    STORE_FLEET_NAME_MAX = 64, /* bytes: printable ASCII without blanks */
+};
+
+enum store_fleet_change { STORE_FLEET_ADD = 1, STORE_FLEET_REMOVE };
+
+/* What an invitation is for; 0: members. A reader keeps the kind of its invitation. */
+enum store_invite_kind {
+    STORE_INVITE_READER = 1,
+    STORE_INVITE_LEAF = 2,      /* the reader may not feed others */
+    STORE_INVITE_READ_ONLY = 4, /* the reader gets no session: PERM */
+};
+
+struct store_fleet_row {
+    uint32_t id;
+    unsigned kind; /* enum store_invite_kind */
+    uint8_t key[STORE_KEY_SIZE];
+    char name[STORE_FLEET_NAME_MAX + 1];
+};
+
+/* All readers, ascending by id. The callback returns false to stop. None below level 5. */
+typedef bool (*store_fleet_cb)(void *data, const struct store_fleet_row *row);
+int store_fleet(struct store_reader *r, store_fleet_cb cb, void *data);
+int store_fleet_get(struct store_reader *r, uint32_t id, struct store_fleet_row *out); /* NOENT */
+
+/* Gives a session to a command that was encoded without one. It appends at most so many bytes. 0
+ * or QE_NOMEM. Any thread. */
+enum { STORE_SESSION_BYTES = 11 };
+int store_command_set_session(struct buf *encoded, uint64_t session);
+
+#endif
