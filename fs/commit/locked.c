@@ -86,15 +86,26 @@ bool locked_before_cut(struct inode *in, pid_t tid)
     return holder_writer(in) && holder_is_thread(in, tid, true) && commit_others(in, NULL);
 }
 
+/* Whether a holder can seek on the node although the kernel has not seen the edits there. */
+static bool seeks_past_writer(const struct inode *in, const struct handle *writer)
+{
+    for (const struct handle *h = in != writer->in ? in->handles : NULL; h; h = h->next)
+        if (!h->released && holder_lock_of(h))
+            return true;
+    return false;
+}
+
 /* Whether the thread can be told a size while the edits of the only writer stay private. A new
- * content always does: nobody must see it empty, or a part of it, because somebody has looked. */
-static bool stays_private(struct handle *writer, pid_t tid, const struct handle *asked)
+ * content does: nobody must see it empty, or a part of it, because somebody has looked. But such a
+ * look voids the answer for an lseek, so the size that the kernel has must be right. */
+static bool stays_private(const struct inode *in, struct handle *writer, pid_t tid,
+                          const struct handle *asked)
 {
     if (writer->in_flight)
         return false;
     return handle_catch_up(writer) || writer->size == writer->store_size ||
-           edits_are_whole(&writer->edits) || (asked && holder_lock_of(asked)) ||
-           proc_is_in(tid, writer->tgid);
+           (edits_are_whole(&writer->edits) && !seeks_past_writer(in, writer)) ||
+           (asked && holder_lock_of(asked)) || proc_is_in(tid, writer->tgid);
 }
 
 bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
@@ -108,7 +119,7 @@ bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
             return commit_others(in, NULL);
         writer = h;
     }
-    return writer && !stays_private(writer, tid, asked) && commit_others(in, NULL);
+    return writer && !stays_private(in, writer, tid, asked) && commit_others(in, NULL);
 }
 
 /* ---- The end of a lock ---- */

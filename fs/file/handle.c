@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "fs/file/holder.h"
+#include "fs/file/size.h"
 #include "fs/host/proc.h"
 #include "store/base/clock.h"
 
@@ -473,6 +474,8 @@ int handle_write(struct handle *h, const void *data, size_t size, off_t off, boo
     if (h->has_view && (append ? buf_append(&h->view, data, size) : buf_write_at(&h->view, (size_t)off, data, size)))
         h->has_view = false; /* out of memory: it is made again when it is needed */
     count_view(h);
+    if (end != h->size)
+        size_changed(h->fs, h->in);
     h->size = end;
     h->kills_priv = h->uid != 0;
     if (!paged || !h->dirty) /* a page was written to earlier than the kernel tells: a time that utimens has set since stays */
@@ -506,6 +509,7 @@ int handle_truncate(struct handle *h, int64_t size)
         h->has_view = false;
     }
     count_view(h);
+    size_changed(h->fs, h->in);
     h->size = size;
     h->dirty = true;
     h->truncates = false;

@@ -47,6 +47,7 @@ struct inode {
     unsigned unseen_doubles;      /* how often such callers have found it by another name since */
     uint64_t doubled;             /* of a directory: the node that was found in it so */
     int64_t granted_size;         /* of the file when the last lock was granted: flock.c */
+    bool size_told;               /* an answer with its size may be on its way to the kernel: size.c */
     size_t n_late;                /* commits on their way for which no close waits: late.c */
     struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */

@@ -2,6 +2,7 @@
 
 #include "fs/file/holder.h"
 #include "fs/file/program.h"
+#include "fs/host/kernel.h"
 
 static bool has_written(const struct handle *h)
 {
@@ -31,7 +32,7 @@ static int64_t keeping_pages(const struct inode *in, int64_t size)
 /* Under a lock only the holder's size counts. Without a lock the replayer must not undo what the
  * kernel has learnt from the last write: a program that is alone with its file would find a wrong
  * end. */
-int64_t size_to_tell(const struct inode *in, int64_t size, enum size_for whom)
+int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
 {
     const struct handle *writer;
 
@@ -39,5 +40,24 @@ int64_t size_to_tell(const struct inode *in, int64_t size, enum size_for whom)
         size = handle_newest_size(writer);
     else if (whom == SIZE_FOR_REPLAYER && !holder_locks(in) && (writer = last_writer(in)))
         size = writer->size;
+    if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
+        in->size_told = true;
     return keeping_pages(in, size);
+}
+
+/* The kernel takes an answer only when its caller runs again. By then the size may be old, and it
+ * would displace the answer for an lseek. The kernel voids such answers by itself, but only for the
+ * node through which the size changes. A node that was told nothing is left alone, because a drop
+ * would also void the answer for an lseek of another thread. */
+void size_changed(struct fs *fs, struct inode *in)
+{
+    struct inode *real = in->real ? in->real : in;
+
+    if (!real->locks || !real->next_alias)
+        return;
+    for (struct inode *node = real; node; node = node->next_alias) {
+        if (node->size_told)
+            kernel_drop_attributes(fs, node->node);
+        node->size_told = false;
+    }
 }

@@ -61,7 +61,7 @@ static uint32_t type_of(uint64_t ino)
  * more, only root may use it. */
 static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t ino, struct store_attr *out)
 {
-    const struct inode *in = inode_find(fs, ino);
+    struct inode *in = inode_find(fs, ino);
     struct store_attr heir;
     int err = store_getattr(fs->reader, STORE_HEAD, ino, out);
 

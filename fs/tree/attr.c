@@ -96,12 +96,12 @@ int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *as
  * must differ from what a caller is told. The size is that of a lock's holder, whose lseek(2) to the end
  * goes by it. A deleted file has a link until inotify has been told, which tells when the last one goes.
  * Puts these into `attr`, and says whether that has changed anything. */
-static bool attr_for_kernel(struct fs *fs, const struct inode *in, uint64_t ino, struct store_attr *attr)
+static bool attr_for_kernel(struct fs *fs, struct inode *in, uint64_t ino, enum size_for whom, struct store_attr *attr)
 {
     const struct store_attr told = *attr;
 
     if (in && attr->nlink)
-        attr->size = size_to_tell(in, attr->size, SIZE_FOR_KERNEL);
+        attr->size = size_to_tell(in, attr->size, whom);
     if (!attr->nlink && replay_will_delete(fs, ino))
         attr->nlink = 1;
     return attr->size != told.size || attr->nlink != told.nlink;
@@ -111,7 +111,7 @@ static bool attr_for_kernel(struct fs *fs, const struct inode *in, uint64_t ino,
 static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *asked, bool shown, double keep_s)
 {
     struct fs *fs = fs_of(req);
-    const struct inode *in = inode_find(fs, node);
+    struct inode *in = inode_find(fs, node);
     const pid_t tid = fuse_req_ctx(req)->pid;
     struct store_attr attr, kernel;
     struct stat st;
@@ -126,7 +126,7 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *ask
         return;
     }
     kernel = attr;
-    if (attr_for_kernel(fs, in, inode_ino(fs, node), &kernel) && shown)
+    if (attr_for_kernel(fs, in, inode_ino(fs, node), shown ? SIZE_FOR_KERNEL : SIZE_FOR_SEEK, &kernel) && shown)
         kernel_drop_attributes(fs, node); /* the kernel hands this answer to the program, and keeps nothing of it */
     view_stat(shown ? &attr : &kernel, in && !in->lease ? handle_number(in, tid) : attr.ino, &st);
     cache_s = in ? inode_cache_s(fs, in, &attr) : 0;
@@ -159,8 +159,11 @@ bool attr_is_gone(struct fs *fs, uint64_t ino)
 static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
     uint64_t *node = data;
+    struct inode *in = inode_find(fs, *node);
 
     (void)rev, (void)ino;
+    if (req && in) /* it may have been a truncation */
+        size_changed(fs, in);
     /* The file was deleted meanwhile, and what was set with it: on a disk that is no error. */
     if (req && err == QE_STALE && attr_is_gone(fs, inode_ino(fs, *node)))
         err = 0;

@@ -15,6 +15,8 @@
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
 #include "fs/wait/pending.h"
+#include "fs/wait/work.h"
+#include "store/base/failpoint.h"
 
 int name_refused(fuse_ino_t parent, const char *name)
 {
@@ -48,11 +50,29 @@ int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_p
     return 0;
 }
 
+/* Tests hold the answer to a LOOKUP back, as if its caller had to wait for a processor. */
+static int entry_hold(struct fs *fs, struct store_reader *reader, void *data)
+{
+    (void)fs, (void)reader, (void)data;
+    (void)FAILPOINT("fs.entry.hold");
+    return 0;
+}
+
+static void entry_send_late(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct fuse_entry_param *e = data;
+
+    (void)err, (void)rev, (void)ino;
+    if (!req || fuse_reply_entry(req, e) == -ENOENT)
+        inode_forget(fs, e->ino, 1);
+    free(e);
+}
+
 void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr_s)
 {
     struct fs *fs = fs_of(req);
     struct inode *in = inode_add(fs, attr->ino);
-    struct fuse_entry_param e;
+    struct fuse_entry_param e, *late;
 
     if (!in) {
         fuse_reply_err(req, ENOMEM);
@@ -62,7 +82,10 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr
     entry_for(fs, program_node(fs, in), attr, &e);
     if (attr_s > e.attr_timeout)
         e.attr_timeout = attr_s;
-    if (fuse_reply_entry(req, &e) == -ENOENT)
+    late = FAILPOINT("fs.entry.late") ? malloc(sizeof e) : NULL;
+    if (late)
+        work_start(fs, entry_hold, req, entry_send_late, memcpy(late, &e, sizeof e));
+    else if (fuse_reply_entry(req, &e) == -ENOENT)
         inode_forget(fs, e.ino, 1);
 }
 

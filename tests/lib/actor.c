@@ -3,7 +3,7 @@
  * Commands are lines on standard input, words separated by tabs (in a word \n, \t, \\ and \xHH stand for bytes). Each is answered by
  * one line on standard output: `ok [VALUE]` or the name of the errno. actor.bash has the other half.
  *
- *   open FD PATH FLAGS [MODE]  r w + | c create t trunc x excl a append s sync d dsync n nonblock N nofollow D directory T tmpfile
+ *   open FD PATH FLAGS [MODE]  r w + | c create t trunc x excl a append s sync d dsync n nonblock N nofollow D directory T tmpfile P path
  *   write FD TEXT | pwrite FD OFF TEXT | fill FD CHAR COUNT | read FD COUNT | pread FD OFF COUNT | seek FD OFF
  *   ftruncate FD SIZE | fsync FD | fdatasync FD | close FD | dup FD NEWFD | size FD | nlink FD | fchmod FD MODE | futimens FD SEC
  *   end FD                                     lseek to the end: the offset; append FD TEXT: that, and a write
@@ -59,7 +59,7 @@ static int flags_of(const char *s)
         char c;
         int flag;
     } map[] = {{'r', O_RDONLY}, {'w', O_WRONLY}, {'+', O_RDWR}, {'c', O_CREAT}, {'t', O_TRUNC}, {'x', O_EXCL}, {'a', O_APPEND}, {'s', O_SYNC},
-               {'d', O_DSYNC}, {'n', O_NONBLOCK}, {'N', O_NOFOLLOW}, {'D', O_DIRECTORY}, {'T', O_TMPFILE}};
+               {'d', O_DSYNC}, {'n', O_NONBLOCK}, {'N', O_NOFOLLOW}, {'D', O_DIRECTORY}, {'T', O_TMPFILE}, {'P', O_PATH}};
     int flags = 0;
 
     for (; *s; s++) {

@@ -3,12 +3,16 @@
 # shellcheck disable=SC2016 # texts for other shells
 load ../lib/harness
 setup_file() {
-    root_file && QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail" daemon_start
+    root_file || return
+    local points="fs.commit.fail=while:$QFS_ROOT/fail,store.commit=hold:$QFS_ROOT/commits"
+    points+=",fs.entry.late=while:$QFS_ROOT/lookups,fs.entry.hold=hold:$QFS_ROOT/lookups"
+    QUORUMFS_FAILPOINTS=$points daemon_start
 }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
-    rm -f "$QFS_ROOT/fail"
+    rm -f "$QFS_ROOT/fail" "$QFS_ROOT/commits" "$QFS_ROOT/lookups"
+    [ "$QFS_TEST_ON" = tmpfs ] || kill -CONT "$(daemon_pid)"
     leave_test
 }
 
@@ -85,6 +89,53 @@ for i in range(30):
         assert end == size, (i, size, end)
     os.close(second)
     os.close(lost)'
+}
+
+# A has locked f, and has it open by two nodes: 3 is of an alias, and 4 is of the real one.
+two_nodes() {
+    needs_quorumfs
+    actor_start A
+    actor_start B setsid
+    A open 3 f +c
+    B open 3 f wcx
+    B close 3
+    A flock 3 x
+    A open 4 f +
+}
+
+@test "so it does when the answer to an earlier lookup reaches the kernel late" {
+    needs_failpoints
+    two_nodes
+    A pwrite 4 100 x
+    touch "$QFS_ROOT/lookups" "$QFS_ROOT/commits"
+    actor_begin B open 3 f P
+    wait_until 10 eval 'grep -q nanosleep /proc/"$(daemon_pid)"/task/*/wchan' # the answer says 101
+    A ftruncate 3 5
+    actor_begin A end 4
+    waits "${ACTOR_PID[A]}" # for the commits
+    rm "$QFS_ROOT/lookups"
+    actor_end B
+    rm "$QFS_ROOT/commits"
+    actor_end A
+    same end "$(said)" 5
+}
+
+@test "so it does in a new content, when a bystander asks for the size just before" {
+    two_nodes
+    A pwrite 4 100 x
+    A fsync 4
+    B open 3 f P
+    A ftruncate 3 0
+    A pwrite 3 0 new
+    kill -STOP "$(daemon_pid)"
+    actor_begin B size 3
+    waits "${ACTOR_PID[B]}"
+    actor_begin A end 4
+    waits "${ACTOR_PID[A]}"
+    kill -CONT "$(daemon_pid)"
+    actor_end B
+    actor_end A
+    same end "$(said)" 3
 }
 
 @test "a writer that was opened before others appended finds the end under its lock" {
