@@ -42,6 +42,7 @@ add_library(qfs_store STATIC
     entry.c
     events.c
     export.c
+    fleet.c
     hash.c
     history.c
     install.c

@@ -51,6 +51,7 @@ static const struct op_def ops[] = {
     [STORE_OP_KEYS] = {op_keys, STORE_OP_ALONE},
     [STORE_OP_KV] = {op_kv, STORE_OP_ALONE},
     [STORE_OP_KV_DELETE] = {op_kv, STORE_OP_ALONE | STORE_OP_FREES},
+    [STORE_OP_FLEET] = {op_fleet, STORE_OP_ALONE},
 };
 _Static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation has a row");
 
@@ -117,7 +118,7 @@ int run_ops(struct store *s, struct txn *t, const struct store_op *list, size_t 
 
     for (size_t i = 0; !err && i < n; i++) {
         ++*at;
-        err = ops[list[i].kind].run(s, t, &list[i], ino);
+        err = t->by_reader && !fleet_allows(t->cmd, &list[i]) ? QE_PERM : ops[list[i].kind].run(s, t, &list[i], ino);
     }
     return err;
 }
@@ -234,8 +235,10 @@ static int apply_command(struct store *s, uint64_t index, uint64_t term, const s
                     .unasked = cmd->cause && !strcmp(cmd->cause, STORE_CAUSE_KEY)};
     struct store_result r;
     uint64_t ino = 0;
-    int err;
+    int err = session_admits(s, cmd, &t.by_reader);
 
+    if (err) /* the result names no session, since it is no answer for that session's owner */
+        return err_is_fatal(err) ? err : result_add(s, &(struct store_result){.err = err, .rev = s->st.rev, .member = cmd->member});
     if (session_answers(s, cmd, &r))
         return result_add(s, &r);
     r.err = well_formed(cmd) ? run_command(s, &t, &ino) : QE_INVAL;

@@ -100,7 +100,7 @@ static int check_sessions(struct check *k)
     int err = sessions_load(k->s);
 
     if (err == QE_CORRUPT) {
-        check_damage(k, "a kept result or a staged part has no session");
+        check_damage(k, "a kept result or a staged part has no session, or the row of a session's owner is damaged");
         return 0;
     }
     for (size_t i = 0; !err && i < k->s->sessions.n; i++) {
@@ -130,13 +130,27 @@ static void check_member(void *data, const struct store_member *m)
     k->found.hash += hash_member(m);
 }
 
-static void check_invitation(void *data, const uint8_t id[STORE_KEY_SIZE], int64_t uses, int64_t ends)
+static void check_invitation(void *data, const struct invitation_row *i)
 {
     struct check *k = data;
 
-    if (uses < 0 || ends < 0)
-        check_damage(k, "an invitation for %" PRId64 " members cannot be", uses);
-    k->found.hash += hash_invitation(id, uses, ends);
+    if (i->uses < 0 || i->ends < 0)
+        check_damage(k, "an invitation for %" PRId64 " members cannot be", i->uses);
+    if (i->kind && !fleet_kind_ok(i->kind))
+        check_damage(k, "an invitation has the unknown kind %u", i->kind);
+    k->found.hash += hash_invitation(i);
+}
+
+static bool check_reader(void *data, const struct store_fleet_row *row)
+{
+    struct check *k = data;
+
+    if (row->id >= k->s->st.next_member)
+        check_damage(k, "there is a reader %" PRIu32 ", but the next id is %" PRId64, row->id, k->s->st.next_member);
+    if (member_find(k->s, row->id) == 0)
+        check_damage(k, "reader %" PRIu32 " is a member, too", row->id);
+    k->found.hash += hash_reader(row);
+    return true;
 }
 
 /* Parts of staged transactions: of a session, from 0 on without gaps, whole. */
@@ -235,6 +249,8 @@ static int check_tables(struct check *k)
         err = members_each(&k->s->conn, check_member, k);
     if (!err)
         err = invitations_each(&k->s->conn, check_invitation, k);
+    if (!err)
+        err = fleet_each(&k->s->conn, check_reader, k);
     if (!err)
         err = check_stages(k);
     if (!err)

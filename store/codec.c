@@ -356,6 +356,19 @@ static int encode_with(struct arena *a, const struct store_command *cmd, struct 
     return err;
 }
 
+/* Of a field that comes twice, protobuf takes the last. */
+int store_command_set_session(struct buf *encoded, uint64_t session)
+{
+    Qfs__Command c = QFS__COMMAND__INIT;
+    int err = buf_reserve(encoded, STORE_SESSION_BYTES);
+
+    c.session = session;
+    invariant(qfs__command__get_packed_size(&c) <= STORE_SESSION_BYTES);
+    if (!err)
+        encoded->len += qfs__command__pack(&c, encoded->data + encoded->len);
+    return err;
+}
+
 int store_command_encode(const struct store_command *cmd, struct buf *out)
 {
     struct arena *a = arena_new();

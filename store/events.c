@@ -1,4 +1,4 @@
-/* What the batch under way did to locks, leases and sessions, until its sink is told. */
+/* What the batch under way did to locks, leases, sessions and readers, until its sink is told. */
 #include <stdlib.h>
 
 #include "store/internal.h"
@@ -28,9 +28,19 @@ int event_life(struct store *s, const struct store_life_event *e)
     return err;
 }
 
+int event_fleet(struct store *s, uint32_t id)
+{
+    struct events *ev = &s->events;
+    int err = ARRAY_RESERVE(ev->fleet, ev->cap_fleet, ev->n_fleet + 1);
+
+    if (!err)
+        ev->fleet[ev->n_fleet++] = id;
+    return err;
+}
+
 void events_clear(struct events *e)
 {
-    e->n_locks = e->n_lives = e->names.len = 0;
+    e->n_locks = e->n_lives = e->n_fleet = e->names.len = 0;
 }
 
 void events_tell(struct events *e, const struct store_sink *sink)
@@ -39,6 +49,8 @@ void events_tell(struct events *e, const struct store_sink *sink)
 
     for (size_t i = 0; i < e->n_locks; i++)
         e->locks[i].name.data = names + (uintptr_t)e->locks[i].name.data;
+    for (size_t i = 0; sink->fleet && i < e->n_fleet; i++)
+        sink->fleet(sink->data, e->fleet[i]);
     if (sink->locks && e->n_locks)
         sink->locks(sink->data, e->locks, e->n_locks);
     if (sink->lives && e->n_lives)
@@ -49,6 +61,7 @@ void events_fini(struct events *e)
 {
     free(e->locks);
     free(e->lives);
+    free(e->fleet);
     buf_fini(&e->names);
     *e = (struct events){0};
 }

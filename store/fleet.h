@@ -13,11 +13,17 @@
  *           not root. NOENT: no reader has that id.
  *
  * STORE_OP_INVITE with STORE_INVITE_READER in `flags` makes an invitation for readers, with up to
- * STORE_FLEET_MAX uses. STORE_OP_MEMBER refuses such an invitation with PERM.
+ * STORE_FLEET_MAX uses. STORE_OP_MEMBER refuses such an invitation with PERM. INVAL: LEAF or
+ * READ_ONLY without READER. Below level 5 `flags` is ignored, and the invitation is for members.
  *
  * A reader's commands may change the tree, locks, leases and history, and turn etcd's keys on.
  * They may not change who belongs to the cluster, its settings or its level. They may not do what
- * is the leader's, nor use or end the session of another machine. All of that is PERM. */
+ * is the leader's, nor use or end the session of another machine. All of that is PERM.
+ *
+ * Nobody else may use a reader's session, and a removed machine may use no other's. A command that
+ * is refused for its session leaves no trace in it. Its result has session 0 and seq 0, so that
+ * the owner of the session does not take it for an answer. A staged part of a reader that cannot
+ * be decoded is INVAL. */
 #ifndef QFS_STORE_FLEET_H
 #define QFS_STORE_FLEET_H
 
@@ -32,7 +38,7 @@ struct store_reader;
 enum {
     STORE_FLEET_LEVEL = 5,
     STORE_FLEET_MAX = 100000,
-    STORE_FLEET_NAME_MAX = 64, /* bytes: printable ASCII without blanks */
+    STORE_FLEET_NAME_MAX = 64, /* bytes: printable ASCII without blanks; it may be empty */
 };
 
 enum store_fleet_change { STORE_FLEET_ADD = 1, STORE_FLEET_REMOVE };

@@ -123,14 +123,27 @@ uint64_t hash_member(const struct store_member *m)
     return XXH3_64bits_withSeed(m->address, strlen(m->address), XXH3_64bits(p.bytes, p.len));
 }
 
-uint64_t hash_invitation(const uint8_t id[STORE_KEY_SIZE], int64_t uses, int64_t ends)
+uint64_t hash_reader(const struct store_fleet_row *row)
+{
+    struct pack p = {.len = 0};
+
+    pack_u(&p, 'F');
+    pack_u(&p, row->id);
+    pack_u(&p, row->kind);
+    memcpy(p.bytes + p.len, row->key, STORE_KEY_SIZE);
+    return XXH3_64bits_withSeed(row->name, strlen(row->name), XXH3_64bits(p.bytes, p.len + STORE_KEY_SIZE));
+}
+
+uint64_t hash_invitation(const struct invitation_row *i)
 {
     struct pack p = {.len = 0};
 
     pack_u(&p, 'I');
-    pack_i(&p, uses);
-    pack_i(&p, ends);
-    memcpy(p.bytes + p.len, id, STORE_KEY_SIZE);
+    pack_i(&p, i->uses);
+    pack_i(&p, i->ends);
+    if (i->kind) /* else as it was before there were readers */
+        pack_u(&p, i->kind);
+    memcpy(p.bytes + p.len, i->id, STORE_KEY_SIZE);
     return XXH3_64bits(p.bytes, p.len + STORE_KEY_SIZE);
 }
 

@@ -50,6 +50,7 @@ struct state {
     int64_t last_time, last_time_rev;    /* newest row of table time */
     int64_t quota, max_value;            /* settings that decide results */
     int64_t n_leases, n_locks, n_held;   /* rows of lease and lock; those of lock that are held */
+    int64_t n_readers;                   /* rows of fleet */
     int64_t session_ttl_ns;              /* a setting that others want to know */
 };
 
@@ -73,13 +74,23 @@ struct session {
     int64_t stage_parts, stage_bytes; /* how much of it */
     bool ended;                  /* goes at the end of the transaction */
     bool isnew;                  /* came in this transaction */
+    bool changed;                /* in this transaction: the table's list `changed` has it */
+    bool reader;                 /* it is a reader's. This does not count once it has `left` */
     bool left;                   /* its member was removed: it takes no command any more, and ends when it lapses */
     bool idle;                   /* the lessor may not count it: it has lapsed, or was read from the table, and has asked for no lock since */
+};
+
+struct invitation_row {
+    uint8_t id[STORE_KEY_SIZE];
+    int64_t uses, ends; /* so many may still come; until when, in the store's time */
+    unsigned kind;      /* enum store_invite_kind; 0: for members */
 };
 
 struct session_table {
     struct session *list; /* owned; ascending by id */
     size_t n, cap;
+    uint64_t *changed;    /* owned; ids of those that sessions_flush has to write. It has room for all */
+    size_t n_changed, cap_changed;
 };
 
 struct owner_table { /* users who have leases or locks */
@@ -93,16 +104,19 @@ struct changes {
     struct buf names;          /* the names of the list */
 };
 
-struct events { /* of locks, leases and sessions */
+struct events { /* of locks, leases, sessions and readers */
     struct store_lock_event *locks; /* owned; name.data is an offset into `names` until events_seal */
     size_t n_locks, cap_locks;
     struct store_life_event *lives; /* owned */
     size_t n_lives, cap_lives;
+    uint32_t *fleet;                /* owned; ids of readers whose rows came or went */
+    size_t n_fleet, cap_fleet;
     struct buf names;
 };
 
 struct store_glance_atomics {
     _Atomic int64_t rev, compacted, live_bytes, quota, max_value, session_ttl_ns, hist_bytes, n_files, n_dirs, n_symlinks, n_leases, n_locks, level, closed, keys;
+    _Atomic int64_t n_readers;
 };
 
 struct store {
@@ -185,6 +199,7 @@ struct txn {
     int64_t token;     /* the revision that answers, when it is not the current one; else 0 */
     bool stands;       /* what it did stays although its answer is an error: a lock that is waited for */
     bool unasked;      /* no call of a mount has asked for what it does */
+    bool by_reader;    /* a reader sent it: fleet_allows decides about each operation */
     bool fenced;       /* it commits under a lock */
     uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */
     int64_t key_events, key_bytes; /* rows of kv_log in its revision; the bytes of their keys */
@@ -244,6 +259,7 @@ int op_proclaim(struct store *s, struct txn *t, const struct store_op *op, uint6
 int op_lapse(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);        /* lock.c */
 int op_lease(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);        /* lease.c */
 int op_invite(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);       /* invitation.c */
+int op_fleet(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);        /* fleet.c */
 int op_level(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);        /* level.c */
 int op_keys(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);         /* kv_table.c */
 int op_kv(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);           /* kv_op.c: KV KV_DELETE */
@@ -284,7 +300,8 @@ uint64_t hash_stage(uint64_t session, uint64_t id, int64_t part, uint64_t data);
 uint64_t hash_setting(const char *name, const char *value);
 uint64_t hash_bookmark(struct store_bytes name, const struct store_bookmark *b);
 uint64_t hash_member(const struct store_member *m);
-uint64_t hash_invitation(const uint8_t id[STORE_KEY_SIZE], int64_t uses, int64_t ends);
+uint64_t hash_reader(const struct store_fleet_row *row);
+uint64_t hash_invitation(const struct invitation_row *i);
 uint64_t hash_lease(const struct store_lease *l);
 uint64_t hash_content(const void *data, size_t len);
 uint64_t hash_state(const struct state *st); /* the row hashes together with the counters that are replicated */
@@ -295,11 +312,14 @@ uint64_t hash_shown(const struct state *st); /* for people: the same whenever th
 int sessions_load(struct store *s);
 void sessions_fini(struct session_table *t);
 struct session *session_find(struct session_table *t, uint64_t id);
+/* QE_PERM: the sender may not use the session that the command names. Else `by_reader` says whether that is a reader's. */
+int session_admits(struct store *s, const struct store_command *cmd, bool *by_reader);
 /* True: the command is not to be applied, `r` is its answer. */
 bool session_answers(struct store *s, const struct store_command *cmd, struct store_result *r);
 int session_keep(struct store *s, const struct store_command *cmd, const struct store_result *r);
 int session_end(struct store *s, struct txn *t, struct session *ss);
-int sessions_leave(struct store *s, struct txn *t, uint32_t member); /* the member is removed */
+int session_end_of(struct store *s, struct txn *t, uint32_t member); /* if it has one */
+int sessions_leave(struct store *s, struct txn *t, uint32_t member); /* the member or reader is removed */
 int sessions_flush(struct store *s); /* into the tables, before COMMIT */
 
 /* ---- Leases and locks (lease.c, lock.c) ---------------------------------------------------------------------------------- */
@@ -325,6 +345,7 @@ void lock_forget(struct store *s); /* what is kept in memory may not be what the
 /* Told after COMMIT (events.c). */
 int event_lock(struct store *s, const struct store_lock_event *e); /* copies the name */
 int event_life(struct store *s, const struct store_life_event *e);
+int event_fleet(struct store *s, uint32_t id);
 void events_clear(struct events *e);
 void events_tell(struct events *e, const struct store_sink *sink);
 void events_fini(struct events *e);
@@ -347,12 +368,21 @@ int members_each(struct conn *c, store_member_cb cb, void *data);
 
 /* ---- Invitations (invitation.c) ------------------------------------------------------------------------------------------- */
 
-typedef void (*invitation_cb)(void *data, const uint8_t id[STORE_KEY_SIZE], int64_t uses, int64_t ends);
+typedef void (*invitation_cb)(void *data, const struct invitation_row *i);
 int invitations_each(struct conn *c, invitation_cb cb, void *data); /* none at level 1 */
-int invitation_use(struct store *s, struct store_bytes id); /* 0, QE_PERM, QE_STALE */
+/* For a reader, whose kind is told; `reader_kind` NULL: for a member. 0, QE_PERM, QE_STALE. */
+int invitation_use(struct store *s, struct store_bytes id, unsigned *reader_kind);
 int member_find(struct store *s, uint32_t id); /* 0, QE_NOENT */
 /* QE_CORRUPT: a row that no command can have made. */
 int member_check(const struct store_member *m, int64_t next_member);
+
+/* ---- Readers (fleet.c) --------------------------------------------------------------------------------------------------- */
+
+int fleet_load(struct store *s); /* counts the rows */
+int fleet_by_id(struct conn *c, uint64_t id, struct store_fleet_row *out); /* QE_NOENT */
+int fleet_each(struct conn *c, store_fleet_cb cb, void *data);
+bool fleet_kind_ok(uint64_t kind); /* for a reader */
+bool fleet_allows(const struct store_command *cmd, const struct store_op *op); /* in a reader's session */
 
 /* ---- State, changes, meta (apply.c, open.c) --------------------------------------------------------------------------------- */
 

@@ -54,6 +54,14 @@ static const char *const steps[STORE_LEVEL + 1] = {
           "was_id INTEGER NOT NULL,"     /* the row of kv before; local if the key was not there */
           "was_seq INTEGER NOT NULL, was_create INTEGER NOT NULL, was_version INTEGER NOT NULL, was_lease INTEGER NOT NULL"
           ") STRICT",
+    [5] = "ALTER TABLE invitation ADD COLUMN kind INTEGER NOT NULL DEFAULT 0;" /* replicated: enum store_invite_kind; 0: for members */
+          "CREATE TABLE fleet("     /* the readers */
+          "id INTEGER PRIMARY KEY," /* replicated: from meta.next_member */
+          "kind INTEGER NOT NULL,"  /* replicated: that of its invitation */
+          "key BLOB NOT NULL,"      /* replicated: SHA-256 of its public key */
+          "name TEXT NOT NULL"      /* replicated: of its machine */
+          ") STRICT;"
+          "CREATE UNIQUE INDEX fleet_key ON fleet(key)",
 };
 
 int level_tables(sqlite3 *db, int level)

@@ -17,6 +17,8 @@
  * | 3 | 5 | Nothing in the store: all members promise for longer, for read leases (replica/quorum/fresh.h). |
  * | 4 | 6 | etcd's keys: their tables, STORE_OP_KEYS, STORE_OP_KV, leases by number (doc/keys.md). |
  * | | | ver.actor: who renamed an inode, or changed its attributes (node.c). |
+ * | 5 | 7 | Readers: table fleet, STORE_OP_FLEET, invitation.kind, and what their commands may do (fleet.h). |
+ * | | | A removed member cannot use the session of another machine (session.c). |
  *
  * A new level needs: its row here, its step in level.c, golden logs (tests/golden/record.sh). */
 #ifndef QFS_STORE_LEVEL_H

@@ -196,7 +196,7 @@ static int let_in(struct store *s, const struct store_op *op, const uint8_t **ke
     if (op->bytes.len != 2 * STORE_KEY_SIZE)
         return QE_PERM;
     *key = op->bytes.data;
-    return invitation_use(s, (struct store_bytes){*key + STORE_KEY_SIZE, STORE_KEY_SIZE});
+    return invitation_use(s, (struct store_bytes){*key + STORE_KEY_SIZE, STORE_KEY_SIZE}, NULL);
 }
 
 static int add(struct store *s, const struct store_op *op, uint64_t *id)

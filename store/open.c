@@ -78,7 +78,7 @@ int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER
 
 int meta_save(struct store *s)
 {
-    static const enum stmt of_level[STORE_LEVEL + 1] = {[1] = STMT_META_SET, STMT_META_SET_2, STMT_META_SET_2, STMT_META_SET_4};
+    static const enum stmt of_level[STORE_LEVEL + 1] = {[1] = STMT_META_SET, STMT_META_SET_2, STMT_META_SET_2, STMT_META_SET_4, STMT_META_SET_4};
     sqlite3_stmt *q = conn_stmt(&s->conn, of_level[s->st.level]);
     const struct state *st = &s->st;
     int err;
@@ -163,6 +163,7 @@ void glance_publish(struct store *s)
     atomic_store_explicit(&g->n_symlinks, st->n_symlinks, memory_order_relaxed);
     atomic_store_explicit(&g->n_leases, st->n_leases, memory_order_relaxed);
     atomic_store_explicit(&g->n_locks, st->n_held, memory_order_relaxed);
+    atomic_store_explicit(&g->n_readers, st->n_readers, memory_order_relaxed);
     atomic_store_explicit(&g->compacted, st->compacted, memory_order_relaxed);
     atomic_store_explicit(&g->level, st->level, memory_order_relaxed);
     atomic_store_explicit(&g->closed, st->closed, memory_order_relaxed);
@@ -188,6 +189,7 @@ void store_glance(const struct store *s, struct store_glance *out)
     out->n_dirs = atomic_load_explicit(&g->n_dirs, memory_order_relaxed);
     out->n_symlinks = atomic_load_explicit(&g->n_symlinks, memory_order_relaxed);
     out->n_leases = atomic_load_explicit(&g->n_leases, memory_order_relaxed);
+    out->n_readers = atomic_load_explicit(&g->n_readers, memory_order_relaxed);
     out->n_locks = atomic_load_explicit(&g->n_locks, memory_order_relaxed);
 }
 
@@ -223,6 +225,8 @@ int store_reload(struct store *s)
         err = sessions_load(s);
     if (!err)
         err = lives_load(s);
+    if (!err)
+        err = fleet_load(s);
     s->broken = err != 0;
     return err;
 }

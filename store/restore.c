@@ -2,8 +2,8 @@
  *
  * The copy is foreign until it has been looked at: its header, its size, which tables there are,
  * then every invariant (check.c), all on our own copy of it. What belonged to the old life is
- * forgotten in one transaction: its place in the log, its sessions, members and staged
- * transactions, leases and locks. Files that were attached to a lease are deleted in one
+ * forgotten in one transaction: its place in the log, its sessions, members, readers,
+ * staged transactions, leases and locks. Files that were attached to a lease are deleted in one
  * revision, the first of the new life. Revisions go on above the old ones (skip.h), and history stays.
  * Nothing depends on this machine or on the time, so members that are made from the same file
  * begin with the same state. */
@@ -302,7 +302,7 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
 
     if (!err)
         err = conn_exec(&s->conn, "DELETE FROM session; DELETE FROM result; DELETE FROM stage; DELETE FROM member; DELETE FROM lease; "
-                                  "DELETE FROM lock; DELETE FROM invitation;");
+                                  "DELETE FROM lock; DELETE FROM invitation; DELETE FROM fleet;");
     if (!err)
         err = new_identity(s, initial);
     if (!err)

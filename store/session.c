@@ -4,9 +4,9 @@
  * and nonce. A member has one session: the newest. Nonces of a member grow from run to run, so
  * that a SESSION which was on its way while the member started again comes too late.
  *
- * All sessions are in memory and written through at the end of each transaction. The table has a
- * session's last_seq and acked in its newest result, which is always kept: so a command costs
- * one row there, not two. */
+ * All sessions are in memory. Those that changed are written at the end of each transaction. The
+ * table has a session's last_seq and acked in its newest result, which is always kept: so a
+ * command costs one row there, not two. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,12 +54,21 @@ static struct session *insert(struct session_table *t, uint64_t id, uint32_t mem
 {
     size_t i = lower_bound(t, id);
 
-    if (ARRAY_RESERVE(t->list, t->cap, t->n + 1))
+    if (ARRAY_RESERVE(t->list, t->cap, t->n + 1) || ARRAY_RESERVE(t->changed, t->cap_changed, t->n + 1))
         return NULL;
     memmove(&t->list[i + 1], &t->list[i], (t->n - i) * sizeof *t->list);
     t->n++;
     t->list[i] = (struct session){.id = id, .member = member, .nonce = nonce};
     return &t->list[i];
+}
+
+static void mark_changed(struct session_table *t, struct session *ss)
+{
+    if (ss->changed)
+        return;
+    assert(t->n_changed < t->cap_changed);
+    t->changed[t->n_changed++] = ss->id;
+    ss->changed = true;
 }
 
 static int push_result(struct session *ss, const struct kept_result *r)
@@ -76,6 +85,7 @@ void sessions_fini(struct session_table *t)
     for (size_t i = 0; i < t->n; i++)
         free(t->list[i].results);
     free(t->list);
+    free(t->changed);
     *t = (struct session_table){0};
 }
 
@@ -102,11 +112,19 @@ static int load_results(struct store *s)
     return err;
 }
 
-static int is_removed(struct store *s, uint32_t member, bool *yes)
-{
-    int err = member_find(s, member);
+struct standing { /* of an id. Neither is set for a member, nor for an id that is not given out yet */
+    unsigned reader; /* its kind */
+    bool removed;
+};
 
-    *yes = err == QE_NOENT && (int64_t)member < s->st.next_member;
+static int standing_of(struct store *s, uint32_t id, struct standing *out)
+{
+    struct store_fleet_row row = {0};
+    int err = member_find(s, id);
+
+    if (err == QE_NOENT)
+        err = fleet_by_id(&s->conn, id, &row);
+    *out = (struct standing){.reader = row.kind, .removed = err == QE_NOENT && (int64_t)id < s->st.next_member};
     return err == QE_NOENT ? 0 : err;
 }
 
@@ -119,12 +137,15 @@ int sessions_load(struct store *s)
     sessions_fini(&s->sessions);
     while (!(err = conn_row(&s->conn, q, &found)) && found) {
         struct session *ss = insert(&s->sessions, col_u(q, 0), (uint32_t)col_i(q, 1), col_u(q, 2));
+        struct standing owner;
 
-        err = ss ? is_removed(s, ss->member, &ss->left) : QE_NOMEM;
+        err = ss ? standing_of(s, ss->member, &owner) : QE_NOMEM;
         if (err) {
             conn_reset(q);
             return err;
         }
+        ss->left = owner.removed;
+        ss->reader = owner.reader != 0;
         ss->idle = true;
     }
     if (!err)
@@ -133,6 +154,22 @@ int sessions_load(struct store *s)
 }
 
 /* ---- Exactly once -------------------------------------------------------------------------------------------------------- */
+
+int session_admits(struct store *s, const struct store_command *cmd, bool *by_reader)
+{
+    const struct session *ss = session_find(&s->sessions, cmd->session);
+    struct standing sender;
+    int err;
+
+    *by_reader = false;
+    if (s->st.level < STORE_FLEET_LEVEL || !ss || ss->left) /* session_answers refuses what has no session to run in */
+        return 0;
+    *by_reader = ss->reader;
+    if (ss->member == cmd->member)
+        return 0;
+    err = standing_of(s, cmd->member, &sender);
+    return !err && (ss->reader || sender.reader || sender.removed) ? QE_PERM : err; /* a removed one may have been a reader */
+}
 
 /* A SESSION: repeated, too late, of another session, or new. */
 static bool answers_session(struct store *s, const struct store_command *cmd, struct store_result *r)
@@ -156,7 +193,7 @@ bool session_answers(struct store *s, const struct store_command *cmd, struct st
     struct session *ss;
     size_t lo = 0, hi;
 
-    *r = (struct store_result){.session = cmd->session, .seq = cmd->seq, .rev = s->st.rev};
+    *r = (struct store_result){.session = cmd->session, .seq = cmd->seq, .rev = s->st.rev, .member = cmd->member};
     if (cmd->n_ops == 1 && cmd->ops[0].kind == STORE_OP_SESSION)
         return answers_session(s, cmd, r);
     r->err = cmd->seq > INT64_MAX ? QE_INVAL : QE_STALE; /* the table would sort it before all others */
@@ -210,6 +247,7 @@ int session_keep(struct store *s, const struct store_command *cmd, const struct 
     err = push_result(ss, &k);
     if (err)
         return err;
+    mark_changed(&s->sessions, ss);
     ss->n_fresh++;
     s->st.hash -= hash_session(ss);
     ss->last_seq = r->seq;
@@ -284,28 +322,42 @@ static int flush_one(struct store *s, struct session *ss)
     return err;
 }
 
+/* Takes the ended sessions out of the list. None of them is before `first`. */
+static void drop_ended(struct session_table *t, size_t first)
+{
+    size_t kept = first;
+
+    for (size_t i = first; i < t->n; i++) {
+        if (t->list[i].ended)
+            free(t->list[i].results);
+        else
+            t->list[kept++] = t->list[i];
+    }
+    t->n = kept;
+}
+
+/* After an error the caller loads the sessions again. */
 int sessions_flush(struct store *s)
 {
-    size_t kept = 0;
+    struct session_table *t = &s->sessions;
+    size_t first_ended = t->n;
 
-    for (size_t i = 0; i < s->sessions.n; i++) {
-        int err = flush_one(s, &s->sessions.list[i]);
+    for (size_t k = 0; k < t->n_changed; k++) {
+        const size_t i = lower_bound(t, t->changed[k]);
+        struct session *ss = &t->list[i];
+        int err;
 
+        assert(is_at(t, i, t->changed[k]));
+        err = flush_one(s, ss);
         if (err)
             return err;
-    }
-    for (size_t i = 0; i < s->sessions.n; i++) {
-        struct session *ss = &s->sessions.list[i];
-
-        if (ss->ended) {
-            free(ss->results);
-            continue;
-        }
-        ss->isnew = ss->pruned = false;
+        ss->changed = ss->isnew = ss->pruned = false;
         ss->n_fresh = 0;
-        s->sessions.list[kept++] = *ss;
+        if (ss->ended && i < first_ended)
+            first_ended = i;
     }
-    s->sessions.n = kept;
+    t->n_changed = 0;
+    drop_ended(t, first_ended);
     return 0;
 }
 
@@ -326,7 +378,15 @@ int session_end(struct store *s, struct txn *t, struct session *ss)
         s->st.hash -= hash_result(ss->id, &ss->results[i]);
     s->st.hash -= hash_session(ss);
     ss->ended = true;
+    mark_changed(&s->sessions, ss);
     return 0;
+}
+
+int session_end_of(struct store *s, struct txn *t, uint32_t member)
+{
+    struct session *ss = of_member(&s->sessions, member);
+
+    return ss ? session_end(s, t, ss) : 0;
 }
 
 /* The member's older session ends. It belongs to a process that is gone, and commands that this
@@ -334,7 +394,7 @@ int session_end(struct store *s, struct txn *t, struct session *ss)
 int op_session(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
     struct session *ss;
-    bool removed;
+    struct standing sender;
     int err;
 
     (void)op;
@@ -342,11 +402,12 @@ int op_session(struct store *s, struct txn *t, const struct store_op *op, uint64
         return QE_INVAL;
     if (is_at(&s->sessions, lower_bound(&s->sessions, t->index), t->index))
         return QE_BUSY; /* the second one of an entry: ids are indexes, also of one that has ended since */
-    err = is_removed(s, t->cmd->member, &removed);
-    if (err || removed)
+    err = standing_of(s, t->cmd->member, &sender);
+    if (err || sender.removed)
         return err ? err : QE_STALE;
-    ss = of_member(&s->sessions, t->cmd->member);
-    err = ss ? session_end(s, t, ss) : 0;
+    if (sender.reader & STORE_INVITE_READ_ONLY)
+        return QE_PERM;
+    err = session_end_of(s, t, t->cmd->member);
     if (!err)
         err = event_life(s, &(struct store_life_event){.kind = STORE_LIFE_SESSION, .id = t->index, .member = t->cmd->member});
     if (err)
@@ -355,6 +416,8 @@ int op_session(struct store *s, struct txn *t, const struct store_op *op, uint64
     if (!ss)
         return QE_NOMEM;
     ss->isnew = true;
+    ss->reader = sender.reader != 0;
+    mark_changed(&s->sessions, ss);
     s->st.hash += hash_session(ss);
     *ino = t->index;
     return 0;

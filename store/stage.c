@@ -106,7 +106,7 @@ static int get_part(struct store *s, const struct session *ss, int64_t i, struct
     return err;
 }
 
-static int check_parts(struct store *s, const struct session *ss, uint64_t *at)
+static int check_parts(struct store *s, const struct txn *t, const struct session *ss, uint64_t *at)
 {
     size_t n_ops = 0;
     int err = 0;
@@ -115,6 +115,8 @@ static int check_parts(struct store *s, const struct session *ss, uint64_t *at)
         struct store_command part;
 
         err = get_part(s, ss, i, &part);
+        if (err == QE_FORMAT && t->by_reader) /* the leader does not look into parts, and a reader must not stop the members */
+            err = QE_INVAL;
         for (size_t k = 0; !err && k < part.n_ops; k++)
             if (store_op_traits(part.ops[k].kind) & STORE_OP_ALONE)
                 err = QE_INVAL;
@@ -135,7 +137,7 @@ int stage_run(struct store *s, struct txn *t, const struct store_op *op, uint64_
 
     if (!ss || ss->stage_id != op->ino || ss->stage_parts == 0 || ss->stage_parts != op->rev)
         return QE_STALE;
-    err = check_parts(s, ss, at);
+    err = check_parts(s, t, ss, at);
     if (!err)
         *at = 0;
     for (int64_t i = 0; !err && i < ss->stage_parts; i++) {

@@ -20,7 +20,7 @@
 #define KV_WITH_VALUES "SELECT key, id, k.seq, k.create_rev, k.version, k.lease, size, chash, value FROM kv k LEFT JOIN ver v ON v.seq = k.seq "
 #define KV_WAS_COLUMNS "was_id, was_seq, was_create, was_version, was_lease"
 
-enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4 };
+enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4, LEVEL_5 = STMT_LEVEL_5 };
 
 const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_BEGIN_WRITE] = {"BEGIN IMMEDIATE", WRITE},
@@ -131,11 +131,19 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_MEMBER_COUNT] = {"SELECT count(*), count(*) FILTER (WHERE role = ?1) FROM member", WRITE},
     [STMT_MEMBER_SET] = {"INSERT OR REPLACE INTO member(id, address, role, nonce) VALUES(?1, ?2, ?3, ?4)", WRITE},
     [STMT_MEMBER_SET_2] = {"INSERT OR REPLACE INTO member(id, address, role, nonce, key) VALUES(?1, ?2, ?3, ?4, ?5)", WRITE | LEVEL_2},
-    [STMT_INVITATION_ALL] = {"SELECT id, uses, ends FROM invitation ORDER BY id", READ | LEVEL_2},
-    [STMT_INVITATION_GET] = {"SELECT id, uses, ends FROM invitation WHERE id = ?1", WRITE | LEVEL_2},
+    [STMT_INVITATION_ALL] = {"SELECT * FROM invitation ORDER BY id", READ | LEVEL_2},
+    [STMT_INVITATION_GET] = {"SELECT * FROM invitation WHERE id = ?1", WRITE | LEVEL_2},
     [STMT_INVITATION_SET] = {"INSERT OR REPLACE INTO invitation(id, uses, ends) VALUES(?1, ?2, ?3)", WRITE | LEVEL_2},
+    [STMT_INVITATION_SET_5] = {"INSERT OR REPLACE INTO invitation(id, uses, ends, kind) VALUES(?1, ?2, ?3, ?4)", WRITE | LEVEL_5},
     [STMT_INVITATION_DELETE] = {"DELETE FROM invitation WHERE id = ?1", WRITE | LEVEL_2},
     [STMT_MEMBER_DELETE] = {"DELETE FROM member WHERE id = ?1", WRITE},
+
+    [STMT_FLEET_ALL] = {"SELECT id, kind, key, name FROM fleet ORDER BY id", READ | LEVEL_5},
+    [STMT_FLEET_GET] = {"SELECT id, kind, key, name FROM fleet WHERE id = ?1", READ | LEVEL_5},
+    [STMT_FLEET_BY_KEY] = {"SELECT id, kind, key, name FROM fleet WHERE key = ?1", WRITE | LEVEL_5},
+    [STMT_FLEET_COUNT] = {"SELECT count(*) FROM fleet", WRITE | LEVEL_5},
+    [STMT_FLEET_INSERT] = {"INSERT INTO fleet(id, kind, key, name) VALUES(?1, ?2, ?3, ?4)", WRITE | LEVEL_5},
+    [STMT_FLEET_DELETE] = {"DELETE FROM fleet WHERE id = ?1", WRITE | LEVEL_5},
 
     [STMT_BOOKMARK_ALL] = {"SELECT name, owner, rev FROM bookmark ORDER BY name", READ},
     [STMT_BOOKMARK_GET] = {"SELECT owner, rev FROM bookmark WHERE name = ?1", READ},

@@ -85,8 +85,15 @@ enum stmt {
     STMT_INVITATION_ALL,
     STMT_INVITATION_GET,
     STMT_INVITATION_SET,
+    STMT_INVITATION_SET_5,
     STMT_INVITATION_DELETE,
     STMT_MEMBER_DELETE,
+    STMT_FLEET_ALL,
+    STMT_FLEET_GET,
+    STMT_FLEET_BY_KEY,
+    STMT_FLEET_COUNT,
+    STMT_FLEET_INSERT,
+    STMT_FLEET_DELETE,
     STMT_BOOKMARK_ALL,
     STMT_BOOKMARK_GET,
     STMT_BOOKMARK_SET,
@@ -145,6 +152,7 @@ enum stmt_trait {
     STMT_WRITER = 1,  /* readers do not prepare it */
     STMT_LEVEL_2 = 2, /* lower levels lack what it names */
     STMT_LEVEL_4 = 4,
+    STMT_LEVEL_5 = 8,
 };
 
 struct stmt_def {

@@ -95,6 +95,7 @@ enum store_op_kind {
     STORE_OP_KEYS,         /* turns etcd's keys on or off: keys.h, as the next two */
     STORE_OP_KV,           /* a transaction on keys */
     STORE_OP_KV_DELETE,
+    STORE_OP_FLEET,        /* a reader comes or goes: fleet.h */
     STORE_OP_N,            /* not a kind: one above the last */
 };
 /* SESSION makes a session for the command's member and ends its older one. The id is the index
@@ -186,7 +187,8 @@ enum store_member_change { STORE_MEMBER_ADD = 1, STORE_MEMBER_ADDRESS, STORE_MEM
  *   are missing, or there is no such invitation; STALE: it has ended, or was used.
  *
  * INVITE: `bytes` is the id of an invitation, `mode` how many may come with it (0: it is revoked),
- *   `rev` for how long, in ns of the store's time. PERM: by root only. NOSPC. No revision. */
+ *   `rev` for how long, in ns of the store's time. PERM: by root only. NOSPC. No revision.
+ *   From level 5 on `flags` is 0 or of enum store_invite_kind (fleet.h). Lower levels ignore it. */
 
 enum { STORE_BOOKMARK_MAKE = 1, STORE_BOOKMARK_SET, STORE_BOOKMARK_REMOVE };
 enum { STORE_RENAME_NOREPLACE = 1, STORE_RENAME_EXCHANGE = 2 };
@@ -292,6 +294,7 @@ struct store_result {
     int64_t rev;  /* the revision it took; the current one if it took none */
     uint64_t ino; /* of what was created or committed to; session id; first number of a reserved block; see above for failures */
     bool kept;    /* this was answered from the kept results, or from the sessions: a repetition */
+    uint32_t member; /* who sent the command */
 };
 
 /* Appends the encoded command to `out`. 0 or QE_NOMEM. Any thread. */
@@ -478,6 +481,7 @@ struct store_sink {
     void (*members)(void *data); /* after COMMIT, before the results: the table of members has changed; may be NULL */
     void (*locks)(void *data, const struct store_lock_event *e, size_t n); /* after COMMIT, before the results; may be NULL */
     void (*lives)(void *data, const struct store_life_event *e, size_t n); /* likewise */
+    void (*fleet)(void *data, uint32_t id); /* after `members`, before the results: once for each reader whose row came or went; may be NULL */
 };
 
 /* Applies entries, oldest first, in one SQLite transaction, together with the position. Entries
@@ -575,6 +579,7 @@ struct store_glance {
     int64_t level;                       /* what commands do: STORE_LEVEL */
     int64_t closed;                      /* 1: members speak TLS, and come by invitation */
     int64_t keys;                        /* 1: etcd's keys are on */
+    int64_t n_readers;                   /* rows of the fleet */
 };
 void store_glance(const struct store *s, struct store_glance *out);
 /* What readers have met since the store was opened. Any thread. */
@@ -773,6 +778,7 @@ struct store_invitation {
     uint8_t id[STORE_KEY_SIZE];
     int64_t uses; /* so many may still come */
     int64_t left_ns; /* 0: it has ended */
+    unsigned kind;   /* enum store_invite_kind; 0: it is for members */
 };
 typedef void (*store_invitation_cb)(void *data, const struct store_invitation *i);
 int store_invitations(struct store_reader *r, store_invitation_cb cb, void *data);

@@ -80,11 +80,19 @@ static void sum_member(void *data, const struct store_member *m)
     *sum += hash_member(m);
 }
 
-static void sum_invitation(void *data, const uint8_t id[STORE_KEY_SIZE], int64_t uses, int64_t ends)
+static void sum_invitation(void *data, const struct invitation_row *i)
 {
     uint64_t *sum = data;
 
-    *sum += hash_invitation(id, uses, ends);
+    *sum += hash_invitation(i);
+}
+
+static bool sum_reader(void *data, const struct store_fleet_row *row)
+{
+    uint64_t *sum = data;
+
+    *sum += hash_reader(row);
+    return true;
 }
 
 static int sum_stages(struct store *s, uint64_t *sum)
@@ -147,6 +155,8 @@ int verify_sum_others(struct store *s, uint64_t *out)
         err = members_each(&s->conn, sum_member, &sum);
     if (!err)
         err = invitations_each(&s->conn, sum_invitation, &sum);
+    if (!err)
+        err = fleet_each(&s->conn, sum_reader, &sum);
     if (!err)
         err = sum_stages(s, &sum);
     if (!err)

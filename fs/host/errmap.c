@@ -37,6 +37,7 @@ int fs_errno(int err)
     case QE_DISKFULL: return ENOSPC;
     case QE_INTR: return EINTR;
     case QE_MFILE: return EMFILE;
+    case QE_ROFS: return EROFS;
     default: return EIO;
     }
 }

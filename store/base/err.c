@@ -52,6 +52,7 @@ const char *qfs_strerror(int err)
     case QE_NOCLUSTER: return "no cluster in the data directory";
     case QE_LOCKED: return "another process uses the data directory";
     case QE_MFILE: return "too many uncommitted open files of this user";
+    case QE_ROFS: return "this reader may only read";
     default: return "unknown error";
     }
 }

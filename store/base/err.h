@@ -49,6 +49,7 @@ enum qfs_err {
     QE_NOCLUSTER = -73,   /* DIR holds no cluster */
     QE_LOCKED = -74,      /* another process has DIR */
     QE_MFILE = -75,       /* too many uncommitted open files of one user */
+    QE_ROFS = -76,        /* this reader may only read */
 };
 
 /* As assert, but in a release build, too: for what must be true lest this member's state become

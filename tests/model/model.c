@@ -857,6 +857,7 @@ static int do_op(struct model *m, struct step *t, uint64_t index, const struct s
     case STORE_OP_UNLOCK:
     case STORE_OP_PROCLAIM:
     case STORE_OP_LAPSE: /* check_locks has a model of its own */
+    case STORE_OP_FLEET: /* check_fleet.c */
     case STORE_OP_INVITE: /* tests/unit/store/test_invitation.c */
     case STORE_OP_KEYS: case STORE_OP_KV: case STORE_OP_KV_DELETE: /* check_keys.c has these */
     case STORE_OP_N: break;
