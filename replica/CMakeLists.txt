@@ -19,12 +19,15 @@ add_library(qfs_replica STATIC
     apply/fetch.c
     apply/install.c
     client/barrier.c
+    client/bound.c
     client/forward.c
     client/ino.c
     client/keepalive.c
+    client/lives.c
     client/serve.c
     client/submit.c
     common/fail.c
+    common/fleet_table.c
     common/heap.c
     common/hist.c
     common/lessor.c
@@ -42,6 +45,15 @@ add_library(qfs_replica STATIC
     dir/segment.c
     dir/starts.c
     dir/transport.c
+    fleet/fleet.c
+    fleet/last_parent.c
+    fleet/post.c
+    fleet/reader.c
+    fleet/reader_life.c
+    fleet/recent.c
+    fleet/roll.c
+    fleet/sockets.c
+    fleet/top.c
     guard/guard.c
     guard/guard_elect.c
     guard/guard_glance.c
@@ -86,6 +98,13 @@ add_library(qfs_replica STATIC
     quorum/timers.c
     quorum/transfer.c
     quorum/upstream.c
+    relay/children.c
+    relay/mail.c
+    relay/parent.c
+    relay/questions.c
+    relay/relay.c
+    relay/search.c
+    relay/stream.c
     ${REPLICA_GEN}/peer.pb-c.c
     ${REPLICA_GEN}/peer.pb-c.h)
 target_include_directories(qfs_replica PUBLIC ${PROJECT_BINARY_DIR})

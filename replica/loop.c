@@ -48,7 +48,11 @@ static void close_raft(struct replica *r)
     pthread_mutex_lock(&r->loop.lock);
     r->loop.open = r->loop.wakeable = false;
     pthread_mutex_unlock(&r->loop.lock);
-    raft_close(&r->raft, closed_cb);
+    fleet_close(r);
+    if (r->id.is_reader)
+        network_abandon(r);
+    else
+        raft_close(&r->raft, closed_cb);
     uv_close((uv_handle_t *)&r->loop.beat, NULL);
     uv_close((uv_handle_t *)&r->loop.late, NULL);
     uv_close((uv_handle_t *)&r->loop.fresh, NULL);
@@ -59,22 +63,36 @@ static void close_raft(struct replica *r)
 static void try_close(struct replica *r)
 {
     struct loop *l = &r->loop;
+    const bool busy = !r->id.is_reader && !l->closing && !member_failed(r) && guard_busy(&r->guard);
 
     if (l->closing)
         return;
     copy_stop(r);
-    if (member_failed(r) || (guard_busy(&r->guard) && clock_boottime_ns() > l->stop_deadline_ns)) {
+    if (member_failed(r) || (busy && clock_boottime_ns() > l->stop_deadline_ns)) {
         l->closing = true;
         l->abandoned = true;
         network_abandon(r); /* the others must not wait for one that does not answer */
         uv_stop(&l->uv);
         return;
     }
-    if (guard_busy(&r->guard))
+    if (busy)
         return; /* the next tick looks again */
     l->closing = true;
-    loop_publish(r);
+    if (!r->id.is_reader)
+        loop_publish(r);
     close_raft(r);
+}
+
+static void members_changed(struct replica *r)
+{
+    const bool has_readers = atomic_load(&r->readers.count) > 0;
+
+    if (r->id.is_reader)
+        fleet_reader_members_changed(r);
+    network_members_changed(r);
+    if (has_readers != r->loop.had_readers && r->opt.membership)
+        r->opt.membership(r->opt.data);
+    r->loop.had_readers = has_readers;
 }
 
 static void wake_cb(uv_async_t *wake)
@@ -103,10 +121,13 @@ static void wake_cb(uv_async_t *wake)
         return;
     }
     if (atomic_exchange(&r->members_changed, false))
-        network_members_changed(r);
+        members_changed(r);
     if (r->install.at == INSTALL_RELEASING)
         install_tick(r, clock_boottime_ns());
-    loop_step(r);
+    if (r->id.is_reader)
+        fleet_reader_step(r);
+    else
+        loop_step(r);
 }
 
 /* No leader was heard of for an election timeout. Raft's are chosen at random, between the
@@ -157,6 +178,7 @@ void loop_step(struct replica *r)
     step_lives(r);
     barrier_step(r);
     loop_publish(r);
+    top_step(r);
 }
 
 /* A tenth of a second has passed. */
@@ -172,6 +194,7 @@ static void loop_beat(struct replica *r)
     step_lives(r);
     keepalive_beat(r, now);
     barrier_step(r);
+    top_beat(r, now);
 }
 
 /* What can be read of a damaged database goes on being served; without its root nothing can. */
@@ -194,7 +217,9 @@ static void dir_look(struct replica *r)
         return;
     if (pin_is_taken(&r->dir))
         member_fail(r, "another process has taken the data directory \"%s\"", r->dir.pin.name);
-    else if (!replica_alone(r))
+    else if (r->id.is_reader)
+        member_fail(r, "the data directory \"%s\" is deleted: remove this reader, and let the machine join anew", r->dir.pin.name);
+    else if (atomic_load(&r->n_members) > 1)
         member_fail(r, "the data directory \"%s\" is deleted: remove this member, and let the machine join anew", r->dir.pin.name);
     else if (!atomic_exchange(&r->dir_removed, true))
         log_error("replica", "the data directory \"%s\" is deleted: writes are refused; copy the files out of the mount now", r->dir.pin.name);
@@ -240,6 +265,32 @@ void loop_tick(struct replica *r)
     loop_step(r);
 }
 
+/* A reader has no libraft to tick for it. What is seldom needed is looked at once a second, for most readers are idle. */
+static void reader_tick(struct replica *r)
+{
+    const int64_t now = clock_boottime_ns();
+    const bool leaderless = atomic_load(&r->submit.leaderless);
+
+    if (r->loop.stop_deadline_ns || member_failed(r))
+        return;
+    fleet_reader_beat(r, now);
+    submit_expire(r, now, leaderless);
+    ino_expire(r, now);
+    if (leaderless && atomic_load(&r->stopping))
+        submit_refuse(r, QE_SHUTDOWN, true);
+    serve_tick(r, now);
+    forward_tick(r, now);
+    keepalive_beat(r, now);
+    barrier_tick(r, now);
+    install_tick(r, now);
+    if (++r->loop.beats % (1000 / BEAT_MS))
+        return;
+    dir_look(r);
+    disk_measure(r, now);
+    damage_look(r);
+    authority_tick(r, now);
+}
+
 static void *loop_main(void *arg)
 {
     struct replica *r = arg;
@@ -255,7 +306,12 @@ static void *loop_main(void *arg)
 
 static void beat_cb(uv_timer_t *beat)
 {
-    loop_beat(beat->data);
+    struct replica *r = beat->data;
+
+    if (r->id.is_reader)
+        reader_tick(r);
+    else
+        loop_beat(r);
 }
 
 int loop_init(struct replica *r, struct buf *why)
@@ -307,7 +363,7 @@ void loop_stop(struct replica *r)
     if (l->started) {
         pthread_join(l->thread, NULL);
         l->started = false;
-    } else if (r->raft_inited) {
+    } else if (r->raft_inited || r->id.is_reader) {
         l->closing = true;
         close_raft(r);
         uv_run(&l->uv, UV_RUN_DEFAULT);

@@ -1,5 +1,5 @@
 /* The member: what the files of this room share. One `struct replica` is one member of a cluster
- * and its data directory.
+ * and its data directory, or one reader (`id.is_reader`), which has no libraft and uses nothing of quorum/.
  *
  * Threads: callers (any), the raft loop, the store thread, and libuv's workers (marker snapshots
  * only). Each module's struct says who may touch which field. Lock order: `loop.lock`, then
@@ -17,10 +17,13 @@
 #include "replica/apply/copy.h"
 #include "replica/apply/install.h"
 #include "replica/client/barrier.h"
+#include "replica/client/bound.h"
 #include "replica/client/ino.h"
 #include "replica/client/keepalive.h"
+#include "replica/client/lives.h"
 #include "replica/client/serve.h"
 #include "replica/client/submit.h"
+#include "replica/common/fleet_table.h"
 #include "replica/common/hooks.h"
 #include "replica/common/member_table.h"
 #include "replica/common/steady.h"
@@ -28,6 +31,7 @@
 #include "replica/dir/dir.h"
 #include "replica/dir/pin.h"
 #include "replica/dir/starts.h"
+#include "replica/fleet/fleet.h"
 #include "replica/guard/guard.h"
 #include "replica/join/admit.h"
 #include "replica/join/authority.h"
@@ -85,6 +89,8 @@ struct loop {
     struct request_list changes;  /* wishes about the membership, likewise */
 
     /* The loop's thread only. */
+    unsigned beats;               /* of a reader, since the start */
+    bool had_readers;             /* when the owner was last told */
     bool closing;                 /* raft_close was called, or was given up */
     uint64_t led_by, led_term;    /* the leader that the log was last told of */
     uint64_t heard_term;          /* of the newest AppendEntries */
@@ -129,6 +135,8 @@ struct replica {
     struct room room;             /* as leader: what keeps the disks from filling up */
     struct lessor lessor;         /* all leases and sessions; raft loop */
     struct fresh fresh;           /* read leases */
+    struct bound bound;           /* a reader: how old its reads may be */
+    struct lives lives;           /* what the store tells of leases and sessions */
     struct keepalive keepalive;   /* our session, and the leases that we renew */
     struct tenure tenure;         /* as leader: how long leases and sessions live */
     struct applier applier;       /* the store thread and its queue */
@@ -136,6 +144,8 @@ struct replica {
     struct transfer transfer;     /* of the leadership to another member */
     struct serve serve;           /* our session and inode numbers: whether we have them */
     struct member_table members;  /* who belongs to the cluster */
+    struct fleet_table readers;   /* who may read */
+    struct fleet fleet;           /* the readers that we feed; of a reader also its parent */
     struct change change;         /* of that, and of the roles */
     struct standing standing;     /* how each member is */
     struct steady steady;         /* the wall clock, as it counts */
@@ -211,7 +221,7 @@ void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
 /* common/fail.c: fail-stop. The first call answers all waiting requests and tells the owner; later
  * ones do nothing. Any thread, with no lock held. */
 void member_fail(struct replica *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-void member_fail_removed(struct replica *r, uint32_t by, const char *said); /* member `by` says that the cluster has removed us */
+void member_fail_removed(struct replica *r, uint32_t by, const char *said); /* member `by` (0: our store) says that the cluster has removed us */
 bool member_failed(struct replica *r);
 
 /* apply/disk.c: free space and the ballast. */
@@ -219,6 +229,7 @@ void disk_prepare(struct replica *r);                   /* at start, before anyt
 bool disk_admits(struct replica *r, bool internal);     /* the loop's: is there room to propose another entry? */
 bool disk_lets_start(struct replica *r);                /* the loop's: is there room for a session and the first inode numbers? */
 bool disk_follows(struct replica *r, size_t unwritten); /* the loop's: is there room for more entries, beside so many bytes that were taken? */
+void disk_measure(struct replica *r, int64_t now_ns);   /* a reader's loop: only looks how much is free */
 void disk_look(struct replica *r);                      /* the loop's: notices room that came back */
 bool disk_low(struct replica *r);                       /* any thread: the log has to be short */
 bool disk_takes_marker(struct replica *r);              /* any thread: is there room to write a marker? */

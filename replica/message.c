@@ -9,7 +9,8 @@ void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
 {
     if (forward_message(r, from, m) || intake_message(r, from, m, payload, len) ||
         change_message(r, from, m) || standing_message(r, from, m) ||
-        copy_message(r, &(struct copy_asker){.member = from}, m) || install_message(r, from, m, payload, len))
+        copy_message(r, &(struct copy_asker){.member = from}, m) || install_message(r, from, m, payload, len) ||
+        top_message(r, from, m, payload, len))
         return;
     if (!keepalive_message(r, m) && !tenure_message(r, from, m) && !rounds_message(r, from, m) && !fresh_message(r, from, m))
         read_index_message(r, from, m);

@@ -115,6 +115,8 @@ static enum trust hook_trust(void *data, const struct tls *t, const struct trust
     enum trust trust = member_table_judge(&r->members, r->id.cluster_id, chain, n, text, size);
     char address[STORE_ADDRESS_MAX + 1] = "";
 
+    if (trust == TRUST_NONE && n > 0 && !chain->name.member && fleet_table_has_key(&r->readers, chain->key))
+        trust = TRUST_GUEST; /* a reader that goes on with its join */
     if (trust < TRUST_GUEST)
         return trust;
     if (trust == TRUST_MEMBER)
@@ -122,13 +124,14 @@ static enum trust hook_trust(void *data, const struct tls *t, const struct trust
     return authority_accepts(r->authority.pki, t, address, text, size) ? trust : TRUST_NONE;
 }
 
-/* Of a closed cluster the database is for members, and for guests that have become one. */
+/* Of a closed cluster the database is for members, and for guests that have become one, or a reader. */
 static bool may_copy(struct replica *r, const struct peer_guest *g)
 {
     const struct tls *t = peer_guest_tls(g);
     uint8_t key[STORE_KEY_SIZE];
 
-    return !t || (tls_peer_key(t) && !keys_print(tls_peer_key(t), key) && member_table_has_key(&r->members, key));
+    return !t || (tls_peer_key(t) && !keys_print(tls_peer_key(t), key) &&
+                  (member_table_has_key(&r->members, key) || fleet_table_has_key(&r->readers, key)));
 }
 
 static void hook_guest(void *data, struct peer_guest *g, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len)
@@ -217,7 +220,8 @@ int network_open(struct replica *r, struct buf *why)
     const struct peer_hooks hooks = {.data = r, .address = hook_address, .members = hook_members, .raft = hook_raft, .message = hook_message,
                                      .guest = hook_guest, .guest_gone = hook_guest_gone,
                                      .up = hook_up, .down = hook_down, .gone = hook_gone, .refused = hook_refused, .seen = hook_seen, .saw = hook_saw,
-                                     .trust = hook_trust, .closed = hook_closed, .level = hook_level};
+                                     .trust = hook_trust, .closed = hook_closed, .level = hook_level,
+                                     .judge_reader = sockets_judge, .reader = sockets_accept};
     struct peer_config config = {.member_id = r->id.member_id, .incarnation = r->starts.incarnation, .run = r->starts.run,
                                  .listen = r->opt.listen, .advertise = r->opt.advertise, .insecure = r->opt.insecure, .side = r->own_key.side};
 
@@ -229,10 +233,12 @@ void network_members_changed(struct replica *r)
 {
     if (r->network.peers)
         peer_members_changed(r->network.peers);
+    sockets_cut_removed(r);
 }
 
 void network_abandon(struct replica *r)
 {
+    fleet_close(r);
     if (r->network.peers)
         peer_close(r->network.peers, NULL, NULL);
     r->network.peers = NULL;

@@ -24,7 +24,7 @@ struct network {
 void network_install(struct replica *r);                 /* after raft_uv_init, before guard_install */
 int network_open(struct replica *r, struct buf *why);    /* after raft_start, before the loop runs; errors as peer_open's */
 void network_members_changed(struct replica *r);         /* raft loop: the table of members changed */
-void network_abandon(struct replica *r);                 /* raft loop, fail-stop: closes the sockets */
+void network_abandon(struct replica *r);                 /* raft loop, fail-stop or the end of a reader: closes the sockets */
 
 void network_tick(struct replica *r);    /* once the cluster is closed, what is in the clear ends */
 

@@ -137,7 +137,7 @@ struct replica_options {
     /* On the store thread, after commit, before results are completed and before readers are
      * told of the revision. May be NULL. */
     void (*changed)(void *data, const struct store_change *changes, size_t n);
-    /* On the raft loop, when the number of members has changed; must return at once. May be NULL. */
+    /* On the raft loop, when the number of members has changed, or the first reader has come, or the last has gone; must return at once. May be NULL. */
     void (*membership)(void *data);
     /* On the raft loop, before a guest is added as a member; must return at once. False: the guest
      * has to wait, and this is asked again. May be NULL. */
@@ -231,7 +231,7 @@ void replica_await_ino(struct replica *r, struct replica_request *req);
 
 /* ---- Reading ------------------------------------------------------------------------------------------------------------- */
 
-/* There is no other member, voter or standby: whatever changes the tree is submitted here. Any
+/* There is no other member, voter or standby, and no reader: whatever changes the tree is submitted here. Any
  * thread, cheap. */
 bool replica_alone(struct replica *r);
 /* From replica_hold on, what this thread submits and asks for is kept until replica_release, so

@@ -2,7 +2,9 @@
  *
  *   lock -> identity -> number of this start -> database -> are they one? -> log examined ->
  *   libraft loads the log, the guard compares it with the database -> everything committed is
- *   applied -> session -> inode numbers -> serving */
+ *   applied -> session -> inode numbers -> serving
+ *
+ * A reader has no log: after the database it finds a parent, catches up, and serves. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,6 +20,7 @@
 
 enum {
     STOP_PATIENCE_MS = 10000, /* for requests to be answered, when there is no timeout to go by */
+    READER_CACHE_BYTES = 4 << 20, /* of the store's writer: a reader runs beside the programs that its machine is for */
     HANDOVER_ELECTIONS = 2,   /* so many election timeouts are given to a transfer of the leadership */
 };
 
@@ -32,10 +35,27 @@ static void answer_all(struct replica *r)
 
 static const struct member_hooks member_hooks = {
     .result = submit_result,
-    .lives = tenure_feed,
-    .lives_anew = tenure_feed_anew,
+    .lives = lives_feed,
+    .lives_anew = lives_feed_anew,
     .state = standing_point,
     .compact = room_compact,
+    .send = post_send,
+    .session = replica_session,
+    .warnings = replica_warnings,
+    .failed = answer_all,
+};
+
+static void leave_history(struct replica *r)
+{
+    (void)r; /* the leader decides what goes */
+}
+
+static const struct member_hooks reader_hooks = {
+    .result = submit_result,
+    .lives = lives_feed,
+    .lives_anew = lives_feed_anew,
+    .state = fleet_reader_point,
+    .compact = leave_history,
     .session = replica_session,
     .warnings = replica_warnings,
     .failed = answer_all,
@@ -143,7 +163,8 @@ static int open_dir(struct replica *r, int lock_wait_ms, struct buf *why)
 
 static int open_store(struct replica *r, struct buf *why)
 {
-    struct store_options options = {.dir = r->dir.path};
+    struct store_options options = {.dir = r->dir.path, .cache_bytes = r->id.is_reader ? READER_CACHE_BYTES : 0,
+                                    .reader_cache_bytes = r->id.is_reader ? READER_CACHE_BYTES / 4 : 0};
     struct store_position *pos = &r->guard.store;
     struct store_glance g;
     int err = store_open(&options, &r->store, why);
@@ -162,7 +183,7 @@ static int open_store(struct replica *r, struct buf *why)
     atomic_store(&r->applier.pushed, pos->applied);
     store_glance(r->store, &g);
     steady_init(&r->steady, g.rev > 1 ? store_time(r->store) : clock_realtime_ns()); /* a new tree has a time that its members share */
-    err = tenure_open(r);
+    err = lives_open(r);
     if (err)
         buf_printf(why, "the leases cannot be read: %s", qfs_strerror(err));
     return err;
@@ -212,6 +233,11 @@ static int read_settings(struct replica *r, unsigned *election_ms, unsigned *hea
     }
     if (!err && (err = member_table_load(&r->members, reader)) != 0)
         buf_printf(why, "the table of members cannot be read: %s", qfs_strerror(err));
+    if (!err && (err = fleet_table_load(&r->readers, reader)) != 0)
+        buf_printf(why, "the table of readers cannot be read: %s", qfs_strerror(err));
+    r->loop.had_readers = atomic_load(&r->readers.count) > 0;
+    r->election_ns = err ? 0 : (int64_t)*election_ms * 1000000;
+    r->heartbeat_ns = err ? 0 : (int64_t)*heartbeat_ms * 1000000;
     store_reader_close(reader);
     return err;
 }
@@ -259,8 +285,6 @@ static int start_raft(struct replica *r, struct buf *why)
         return raft_error(r, rv, why);
     r->raft_inited = true;
     guard_configure(&r->guard, election_ms, heartbeat_ms);
-    r->election_ns = (int64_t)election_ms * 1000000;
-    r->heartbeat_ns = (int64_t)heartbeat_ms * 1000000;
     r->guard.heard_ns = clock_boottime_ns(); /* a leader has an election timeout to show itself */
     rv = raft_start(&r->raft);
     if (rv)
@@ -278,8 +302,42 @@ static int start_raft(struct replica *r, struct buf *why)
         err = own_key_open(r, why);
     if (!err)
         err = network_open(r, why);
+    if (!err)
+        top_open(r);
     r->opt.listen = r->opt.advertise = NULL; /* the caller's */
     return err;
+}
+
+static int start_reader(struct replica *r, struct buf *why)
+{
+    unsigned election_ms, heartbeat_ms;
+    int err = read_settings(r, &election_ms, &heartbeat_ms, why);
+
+    atomic_store(&r->role, RAFT_FOLLOWER);
+    if (!err)
+        err = authority_open(r, why);
+    if (!err)
+        err = own_key_open(r, why);
+    if (!err)
+        err = fleet_reader_open(r, &r->guard.store, why);
+    r->opt.listen = r->opt.advertise = NULL; /* the caller's */
+    return err;
+}
+
+/* A reader waits for as long as a request would, until it has a parent and has caught up. */
+static int begin_reading(struct replica *r, struct buf *why)
+{
+    const int timeout_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS;
+    struct replica_fleet fleet;
+
+    (void)serve_wait(r, clock_boottime_ns() + (int64_t)timeout_ms * 1000000);
+    replica_fleet(r, &fleet);
+    if ((fleet.own.depth == 0 || (r->opt.timeout_ms > 0 && submit_wait(r, NULL, NULL, NULL))) && !member_failed(r))
+        log_warn("replica", "serving \"%s\" before it has caught up with the members: reads have to wait", r->dir.pin.name);
+    if (!member_failed(r))
+        return 0;
+    buf_printf(why, "%s", r->failure);
+    return r->failure_code;
 }
 
 /* A member that is alone waits until everything is there: nobody else can keep it waiting,
@@ -328,7 +386,9 @@ static struct replica *member_new(const struct replica_options *options)
     ino_init(r);
     serve_init(r);
     transfer_init(r);
-    pthread_mutex_init(&r->tenure.feed.lock, NULL);
+    pthread_mutex_init(&r->lives.lock, NULL);
+    fleet_init(r);
+    fleet_table_init(&r->readers);
     pthread_mutex_init(&r->keepalive.lock, NULL);
     member_table_init(&r->members);
     change_init(r);
@@ -372,7 +432,10 @@ static void member_close(struct replica *r, bool loop_made)
     serve_fini(r);
     transfer_fini(r);
     keepalive_fini(r);
-    tenure_fini(r);
+    tenure_drop(r);
+    lives_fini(r);
+    fleet_fini(r);
+    fleet_table_fini(&r->readers);
     member_table_fini(&r->members);
     own_key_fini(r);
     authority_fini(r);
@@ -396,16 +459,21 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         return QE_NOMEM;
     }
     err = open_dir(r, lock_wait_ms, why);
-    if (!err) {
+    if (!err && r->id.is_reader) {
+        r->up = &fleet_reader_upstream;
+        r->hooks = &reader_hooks;
+        disk_measure(r, clock_boottime_ns());
+    } else if (!err) {
         disk_prepare(r);
-        err = starts_begin(&r->starts, &r->dir, why);
     }
+    if (!err)
+        err = starts_begin(&r->starts, &r->dir, why);
     if (!err) {
         submit_number(r, r->starts.incarnation, r->starts.run);
         barrier_init(r);
         err = keepalive_open(r);
     }
-    if (!err)
+    if (!err && !r->id.is_reader)
         err = segment_examine(r->dir.raft, r->id.cluster_id, why);
     if (!err)
         err = open_store(r, why);
@@ -416,11 +484,11 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
     if (!err && (err = applier_start(r)) != 0)
         buf_printf(why, "cannot start a thread");
     if (!err)
-        err = start_raft(r, why);
+        err = r->id.is_reader ? start_reader(r, why) : start_raft(r, why);
     if (!err)
         err = loop_start(r, why);
     if (!err)
-        err = begin_serving(r, why);
+        err = r->id.is_reader ? begin_reading(r, why) : begin_serving(r, why);
     if (err) {
         if (why->len == 0)
             buf_printf(why, "cannot start: %s", qfs_strerror(err));
@@ -429,8 +497,8 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         member_close(r, loop_made);
         return err;
     }
-    log_info("replica", "serving \"%s\" member=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.pin.name, r->id.member_id,
-             atomic_load(&r->term), atomic_load(&r->applier.applied));
+    log_info("replica", "serving \"%s\" %s=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.pin.name, r->id.is_reader ? "reader" : "member",
+             r->id.member_id, atomic_load(&r->term), atomic_load(&r->applier.applied));
     *out = r;
     return 0;
 }

@@ -11,6 +11,8 @@ enum { DISK_WARN_BYTES = 256 << 20 }; /* writes are refused much later */
 
 static const char *role_name(const struct replica *r)
 {
+    if (r->id.is_reader)
+        return "reader";
     switch (atomic_load(&r->role)) {
     case RAFT_LEADER: return "leader";
     case RAFT_CANDIDATE: return "candidate";
@@ -63,6 +65,10 @@ int replica_warnings(struct replica *r, struct buf *out)
     pthread_mutex_unlock(&r->lock);
     if (!err)
         err = put_line(out, text);
+    pthread_mutex_lock(&r->fleet.lock);
+    if (!err)
+        err = put_line(out, r->fleet.warning);
+    pthread_mutex_unlock(&r->fleet.lock);
     for (unsigned i = 0; !err && i < REPLICA_OWNER_WARNINGS; i++)
         err = put_line(out, atomic_load(&r->owner_warnings[i]));
     if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)
@@ -74,6 +80,11 @@ int replica_warnings(struct replica *r, struct buf *out)
 void replica_warn(struct replica *r, unsigned i, const char *sentence)
 {
     atomic_store_explicit(&r->owner_warnings[i], sentence, memory_order_relaxed);
+}
+
+bool replica_recent(struct replica *r)
+{
+    return r->id.is_reader ? bound_holds(r) : replica_fresh(r);
 }
 
 uint64_t replica_term(struct replica *r)
@@ -129,6 +140,8 @@ static bool is_connected(struct replica *r, uint32_t id)
 /* What was committed since a member's last report does not count against it. */
 static const char *state_of(struct replica *r, const struct member_row *row, const struct standing_member *m)
 {
+    if (r->id.is_reader)
+        return "unknown";
     if (row->role == STORE_MEMBER_LEAVING)
         return "leaving";
     if (!is_connected(r, row->id))
@@ -139,7 +152,7 @@ static const char *state_of(struct replica *r, const struct member_row *row, con
 /* A newcomer has no configuration of raft until the leader reaches it: it goes by the table. */
 static const char *role_of(struct replica *r, const struct member_row *row, const struct standing_member *m)
 {
-    if (atomic_load(&r->n_members) == 0 && row->id != r->id.member_id)
+    if ((atomic_load(&r->n_members) == 0 || r->id.is_reader) && row->id != r->id.member_id)
         return row->role == STORE_MEMBER_VOTER ? "voter" : "standby";
     return m->role == RAFT_VOTER ? "voter" : m->role == RAFT_STANDBY ? "standby" : "joining";
 }
@@ -189,7 +202,7 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         snprintf(all[i].address, sizeof all[i].address, "%s", rows[i].address);
         all[i].role = role_of(r, &rows[i], &m);
         all[i].applied = m.applied;
-        all[i].lag = commit > m.applied ? commit - m.applied : 0;
+        all[i].lag = commit > m.applied && !r->id.is_reader ? commit - m.applied : 0;
         all[i].refused = m.refused;
         if (rows[i].id == r->id.member_id)
             standing_own_urls(r, m.urls);

@@ -202,6 +202,8 @@ static void discard(struct replica *r)
             a->n--;
         }
         pthread_mutex_unlock(&a->lock);
+        if (any)
+            free(item.owned);
         if (any && item.kind == APPLIER_BARRIER)
             request_answer_all(&item.barriers, QE_IO);
         if (any && (item.kind == APPLIER_SYNC || item.kind == APPLIER_EXPORT))
@@ -276,6 +278,20 @@ static void members_cb(void *data)
         err = member_table_load(&r->members, r->applier.reader);
     if (err)
         member_fail(r, "cannot read the table of members: %s", qfs_strerror(err));
+    else
+        loop_members_changed(r);
+}
+
+/* The row of one reader has come or gone. Id 0: any may have. */
+static void fleet_cb(void *data, uint32_t id)
+{
+    struct replica *r = data;
+    int err = open_reader(r);
+
+    if (!err)
+        err = id ? fleet_table_update(&r->readers, r->applier.reader, id) : fleet_table_load(&r->readers, r->applier.reader);
+    if (err)
+        member_fail(r, "cannot read the table of readers: %s", qfs_strerror(err));
     else
         loop_members_changed(r);
 }
@@ -373,7 +389,7 @@ static void shorten_wal(struct replica *r)
 static int apply_entries(struct replica *r, const struct store_entry *entries, size_t n)
 {
     struct store_sink sink = {.data = r, .result = result_cb, .changed = changed_cb, .members = members_cb,
-                              .locks = locks_cb, .lives = lives_cb};
+                              .locks = locks_cb, .lives = lives_cb, .fleet = fleet_cb};
     char doing[48];
     int err;
 
@@ -447,6 +463,7 @@ void applier_installed(struct replica *r, uint64_t index)
     atomic_store(&r->applier.applying, index);
     atomic_store(&r->applier.applied, index);
     members_cb(r);
+    fleet_cb(r, 0);
     if (r->applier.reader)
         r->hooks->lives_anew(r, r->applier.reader);
 }
@@ -563,8 +580,10 @@ static void finish(struct replica *r, const struct applier_item *items, size_t n
     size_t bytes = 0;
     bool was_full;
 
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         bytes += items[i].data.len;
+        free(items[i].owned);
+    }
     pthread_mutex_lock(&a->lock);
     was_full = a->bytes > MEMBER_APPLY_QUEUE_BYTES;
     a->bytes -= bytes;

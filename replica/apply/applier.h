@@ -32,6 +32,7 @@ struct applier_item {
     enum applier_kind kind;
     uint64_t index, term;            /* ENTRY, SYNC */
     struct store_bytes data;         /* ENTRY: libraft's memory, which lives until a marker above it is durable */
+    void *owned;                     /* ENTRY: a reader has `data` here, which the store thread frees; else NULL */
     int64_t queued_ns;               /* ENTRY: when it was committed */
     struct request_list barriers;    /* BARRIER */
     struct applier_sync *sync;       /* SYNC, EXPORT */

@@ -132,6 +132,12 @@ bool disk_follows(struct replica *r, size_t unwritten)
     return fits;
 }
 
+void disk_measure(struct replica *r, int64_t now_ns)
+{
+    if (now_ns - r->disk_checked_ns >= LOOK_EVERY_NS * 50 || r->disk_checked_ns == 0)
+        look(r, now_ns);
+}
+
 void disk_look(struct replica *r)
 {
     int64_t now = clock_boottime_ns();

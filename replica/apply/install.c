@@ -33,6 +33,8 @@ static void ask_for_copy(struct replica *r)
     Qfs__CopyBegin begin = QFS__COPY_BEGIN__INIT;
 
     begin.ticket = r->install.fetch.ticket;
+    begin.shares = r->id.is_reader && !r->install.replaces;
+    begin.at_least = r->install.needed;
     r->install.asked_ns = clock_boottime_ns();
     (void)member_send(r, r->install.from, MESSAGE(COPY_BEGIN, copy_begin, &begin), NULL, 0);
 }
@@ -79,7 +81,7 @@ void install_wanted(struct replica *r, uint32_t leader, uint64_t index)
     struct install *in = &r->install;
 
     in->needed = index;
-    if (in->at == INSTALL_IDLE && atomic_load(&r->applier.applied) >= index) {
+    if (in->at == INSTALL_IDLE && atomic_load(&r->applier.applied) >= index && !in->replaces) {
         in->at = INSTALL_RELEASING;
         loop_wake(r); /* libraft cannot be called from within the guard's hook */
     } else if (in->at == INSTALL_IDLE) {
@@ -180,7 +182,7 @@ static int switch_store(struct replica *r, struct buf *why)
     int err;
 
     store_position(r->store, &pos);
-    if (pos.applied >= in->fetch.what.applied) {
+    if (pos.applied >= in->fetch.what.applied && !in->replaces) {
         store_stage_drop(r->dir.path, in->fetch.name);
         return 0; /* the log brought us farther meanwhile */
     }
@@ -189,6 +191,8 @@ static int switch_store(struct replica *r, struct buf *why)
           store_stage_commit(r->dir.path, in->fetch.name, in->fetch.what.applied, r->id.epoch, why);
     if (!err && FAILPOINT("replica.install.committed"))
         err = QE_IO;
+    if (!err && (in->fetch.what.applied < pos.applied || in->fetch.what.rev < before.rev)) /* open files and watchers cannot go back */
+        err = buf_printf(why, "the cluster is at an earlier revision than this reader was: mount again, and it serves that one") ? QE_NOMEM : QE_STALE;
     if (!err)
         err = store_switch(r->store, why);
     if (!err && FAILPOINT("replica.install.switched"))
@@ -200,7 +204,7 @@ static int switch_store(struct replica *r, struct buf *why)
         r->opt.locks(r->opt.data, NULL, 0, r->hooks->session(r));
     if (r->opt.leases_gone)
         r->opt.leases_gone(r->opt.data, NULL, 0);
-    err = tell_difference(r, before.rev);
+    err = in->replaces ? QE_STALE : tell_difference(r, before.rev);
     if (err == QE_STALE && r->opt.installed)
         r->opt.installed(r->opt.data, in->fetch.what.rev);
     else if (err && err != QE_STALE)
@@ -297,10 +301,10 @@ void install_tick(struct replica *r, int64_t now_ns)
 {
     struct install *in = &r->install;
     bool late = now_ns - in->asked_ns > INSTALL_AGAIN_MS * MS;
-    uint32_t leader = atomic_load(&r->leader);
+    uint32_t donor = r->up->donor(r);
 
-    if (in->at == INSTALL_IDLE && r->up->needs_copy(r) && late && leader && leader != r->id.member_id)
-        install_wanted(r, leader, in->needed);
+    if (in->at == INSTALL_IDLE && r->up->needs_copy(r) && late && donor)
+        install_wanted(r, donor, in->needed);
     else if ((in->at == INSTALL_ASKING || in->at == INSTALL_FETCHING) && late)
         ask_again(r);
     if (in->at == INSTALL_SWITCHING && atomic_load(&in->switched) && !member_failed(r)) {

@@ -27,6 +27,7 @@ enum { INSTALL_AGAIN_MS = 3000 /* nothing came for so long: ask again */, INSTAL
 struct install {
     enum install_at { INSTALL_IDLE, INSTALL_ASKING, INSTALL_FETCHING, INSTALL_VERIFYING, INSTALL_SWITCHING, INSTALL_RELEASING } at;
     uint64_t needed;        /* the index that the held message stands for */
+    bool replaces;          /* a reader's database is wrong: the copy takes its place, however far both are */
     uint32_t from;          /* whose database */
     struct fetch fetch;     /* from ASKING to SWITCHING */
     uint64_t tickets;       /* given out */

@@ -92,6 +92,8 @@ static bool window_has_room(const struct submit *s, const struct frame_in_making
     const struct replica_request *oldest = s->proposed.head ? s->proposed.head : f->taken.head;
     size_t sent = s->proposed_bytes + f->payload.len;
 
+    if (req->priv.command.flags & SUBMIT_EARLY)
+        return false;
     if (!oldest)
         return true;
     return sent + req->priv.command.bytes.len <= SUBMIT_WINDOW_BYTES && req->priv.command.seq - oldest->priv.command.seq < SUBMIT_WINDOW_COMMANDS;

@@ -214,6 +214,10 @@ void keepalive_session(struct replica *r, uint64_t session, int64_t asked_ns)
     struct store_glance glance;
     int none = HOLD_NONE;
 
+    if (r->id.is_reader) {
+        loop_wake(r); /* keepalive_step takes it when it is needed */
+        return;
+    }
     store_glance(r->store, &glance);
     if (asked_ns + glance.session_ttl_ns > clock_boottime_ns()) {
         atomic_store(&k->until_ns, asked_ns + glance.session_ttl_ns);
@@ -552,6 +556,10 @@ void keepalive_step(struct replica *r, int64_t now_ns)
 {
     struct keepalive *k = &r->keepalive;
 
+    if (atomic_load(&k->locks) && atomic_load(&k->session) == 0) {
+        atomic_store(&k->session, replica_session(r));
+        k->hurry_ns = now_ns;
+    }
     watch(r, now_ns);
     if (r->submit.leader != 0 && k->last_id - k->answered_id < KEEPALIVE_QUESTIONS)
         ask(r, now_ns);

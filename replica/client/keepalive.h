@@ -21,6 +21,8 @@
  * to be kept is in each question that is sent when a third of its TTL has passed. Questions are not repeated as they were; what has no answer is
  * part of a later one. An answer names each lease, so that it may be lost, late or doubled.
  *
+ * A session has nothing to lose before it asks for a lock. So a reader stays in NONE until then, and the leader does not hear from it.
+ *
  * `lock` is never held together with another one, nor in a callback. */
 #ifndef QFS_REPLICA_KEEPALIVE_H
 #define QFS_REPLICA_KEEPALIVE_H
@@ -70,6 +72,7 @@ struct keepalive {
     _Atomic int64_t acked_ttl_ns; /* what the last acknowledged keepalive promised, or else the new session; 0: neither */
     _Atomic bool late;       /* somebody saw that it had passed */
     _Atomic uint64_t session; /* 0: none yet */
+    _Atomic bool locks;      /* a reader has asked for a lock */
     _Atomic int lapsed_err;  /* LOST: 1: under way; else the answer to LAPSE */
 
     /* Raft loop. */

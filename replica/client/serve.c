@@ -106,6 +106,22 @@ void serve_begin(struct replica *r)
     submit_internal(r, &r->serve.request, &open_session);
 }
 
+void serve_on_demand(struct replica *r, bool locks)
+{
+    if (locks && !atomic_exchange(&r->keepalive.locks, true))
+        loop_wake(r);
+    if (!atomic_exchange(&r->serve.begun, true))
+        serve_begin(r);
+}
+
+void serve_introduced(struct replica *r)
+{
+    pthread_mutex_lock(&r->serve.lock);
+    r->serve.introduced = true;
+    pthread_cond_broadcast(&r->serve.changed);
+    pthread_mutex_unlock(&r->serve.lock);
+}
+
 int serve_wait(struct replica *r, int64_t until_ns)
 {
     struct serve *s = &r->serve;

@@ -4,7 +4,9 @@
  *
  * Then the member introduces itself: it tries once to write its address and its key into the table
  * of members, if these are new, and to close the cluster if it has to (closing.h). A start waits
- * for that, so that others can be invited and join as soon as it has returned. */
+ * for that, so that others can be invited and join as soon as it has returned.
+ *
+ * A reader asks for its session with its first command, which waits for that. */
 #ifndef QFS_REPLICA_SERVE_H
 #define QFS_REPLICA_SERVE_H
 
@@ -23,6 +25,7 @@ struct serve {
     bool introduced;                /* they have been answered; the raft loop writes it under `lock` */
     int err;                        /* under `lock`: asking was given up */
     struct replica_request request; /* for the session; under way until `ready` or `err`, but while `refused` */
+    _Atomic bool begun;             /* a reader has asked for it */
     _Atomic bool refused;           /* the leader has no room for it just now: it is asked again after a while */
     _Atomic bool no_room;           /* that was the last answer; set under `lock` */
     int64_t asked_ns;               /* raft loop: when it last was */
@@ -31,6 +34,8 @@ struct serve {
 void serve_init(struct replica *r);
 void serve_fini(struct replica *r);
 void serve_begin(struct replica *r);             /* asks; any thread */
+void serve_on_demand(struct replica *r, bool locks); /* a reader has queued a command, perhaps for a lock; any thread */
+void serve_introduced(struct replica *r);        /* the loop: the start need not wait any longer */
 void serve_tick(struct replica *r, int64_t now_ns); /* raft loop: what was refused is asked again */
 void serve_note(struct replica *r, int err);     /* ino.c: numbers have come, or will not */
 bool serve_is_ready(struct replica *r);          /* any thread */

@@ -74,7 +74,9 @@ static int refusal(struct replica *r, unsigned flags)
         return QE_IO;
     if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && (atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room)))
         return QE_DISKFULL;
-    if (s->session == 0 && !(flags & SUBMIT_SESSION))
+    if (s->read_only)
+        return QE_ROFS;
+    if (s->session == 0 && !(flags & SUBMIT_SESSION) && !r->id.is_reader)
         return QE_TIMEDOUT; /* it cannot be numbered: there was no quorum yet */
     if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && atomic_load(&s->leaderless))
         return QE_TIMEDOUT;
@@ -95,17 +97,24 @@ static int enqueue(struct replica *r, struct replica_request *req, const struct 
         return err;
     c.seq = req->priv.command.seq = session ? s->nonce : s->next_seq + 1;
     c.session = session ? 0 : s->session;
-    c.acked = session ? 0 : (oldest ? oldest->priv.command.seq : c.seq) - 1;
+    c.acked = session || !s->session ? 0 : (oldest ? oldest->priv.command.seq : c.seq) - 1;
     c.member = r->id.member_id;
     c.time_ns = cmd->time_ns ? cmd->time_ns : clock_realtime_ns();
     err = store_command_encode(&c, bytes);
+    if (!err && !session && !s->session) {
+        req->priv.command.flags |= SUBMIT_EARLY;
+        err = buf_reserve(bytes, STORE_SESSION_BYTES);
+    }
     if (!err && bytes->len > SUBMIT_COMMAND_BYTES)
         err = QE_FBIG; /* it could not be sent, and nothing after it */
     if (err)
         return err;
     if (!session)
         s->next_seq = c.seq;
-    request_push(&s->waiting, req);
+    if (session)
+        request_push_front(&s->waiting, req);
+    else
+        request_push(&s->waiting, req);
     s->waiting_bytes += bytes->len;
     s->n_waiting++;
     return 0;
@@ -114,6 +123,7 @@ static int enqueue(struct replica *r, struct replica_request *req, const struct 
 static void submit_flags(struct replica *r, struct replica_request *req, const struct store_command *cmd, unsigned flags)
 {
     struct submit *s = &r->submit;
+    const bool locks = cmd->n_ops == 1 && cmd->ops[0].kind == STORE_OP_LOCK;
     bool wake;
     int err;
 
@@ -129,6 +139,8 @@ static void submit_flags(struct replica *r, struct replica_request *req, const s
         answer(r, req, err, 0, 0);
     else if (wake)
         loop_wake(r);
+    if (!err && r->id.is_reader)
+        serve_on_demand(r, locks);
 }
 
 void submit_internal(struct replica *r, struct replica_request *req, const struct store_command *cmd)
@@ -161,9 +173,11 @@ int replica_writable(struct replica *r)
         return QE_IO;
     if (atomic_load(&r->stopping))
         return QE_SHUTDOWN;
+    if (r->submit.read_only)
+        return QE_ROFS;
     if ((leads && atomic_load(&r->disk_full)) || atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
         return QE_DISKFULL;
-    return atomic_load(&r->submit.leaderless) || !submit_in_session(r) ? QE_TIMEDOUT : 0;
+    return atomic_load(&r->submit.leaderless) || (!r->id.is_reader && !submit_in_session(r)) ? QE_TIMEDOUT : 0;
 }
 
 /* The new nonce is for the next command that makes a session. Streams and questions, which began
@@ -264,6 +278,22 @@ void submit_drop(struct submit *s, struct request_list *list, struct replica_req
     submit_leave(s);
 }
 
+/* The commands that have waited for the session get it. Each has room for that. */
+static void take_session(struct submit *s, uint64_t session)
+{
+    s->session = session;
+    for (struct replica_request *req = s->waiting.head; req; req = req->priv.next) {
+        struct buf *bytes = &req->priv.command.bytes;
+
+        if (!(req->priv.command.flags & SUBMIT_EARLY))
+            continue;
+        req->priv.command.flags &= ~(unsigned)SUBMIT_EARLY;
+        s->waiting_bytes -= bytes->len;
+        invariant(store_command_set_session(bytes, session) == 0);
+        s->waiting_bytes += bytes->len;
+    }
+}
+
 /* Results come in the order of the log. Those of other members, and of earlier runs of this one,
  * are among them. */
 void submit_result(struct replica *r, const struct store_result *result)
@@ -277,7 +307,7 @@ void submit_result(struct replica *r, const struct store_result *result)
     req = find(s, result, &where);
     if (req) {
         if (req->priv.command.flags & SUBMIT_SESSION && !result->err)
-            s->session = result->ino;
+            take_session(s, result->ino);
         submit_drop(s, where, req);
         s->progress_ns = clock_boottime_ns();
         wake = s->shut && s->waiting.head;

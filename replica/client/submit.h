@@ -38,6 +38,7 @@ enum { /* bits of priv.command.flags */
     SUBMIT_SENT = 8,     /* it was proposed or sent once, so it may take effect whatever comes */
     SUBMIT_PATIENT = 16, /* no timeout */
     SUBMIT_FREES = 32,   /* a deletion: passes while the disk is nearly full */
+    SUBMIT_EARLY = 64,   /* a reader's, from before it had a session: it is not sent until that is in its bytes */
 };
 
 struct submit {
@@ -64,6 +65,7 @@ struct submit {
     uint64_t position;           /* commands sent in it */
     bool broken;                 /* a new stream is due */
 
+    bool read_only;              /* a reader that may not write; set once */
     _Atomic bool leaderless;     /* no leader was heard of for two election timeouts; any thread */
 };
 

@@ -56,5 +56,5 @@ void member_fail_removed(struct replica *r, uint32_t by, const char *said)
     char text[sizeof r->failure];
 
     snprintf(text, sizeof text, "member %u says: %s", by, said);
-    fail(r, QE_STALE, text);
+    fail(r, QE_STALE, by ? text : said);
 }

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "replica/net/peer.pb-c.h"
 #include "store/store.h"
 
 struct replica;
@@ -17,6 +18,10 @@ struct member_hooks {
     void (*lives_anew)(struct replica *r, struct store_reader *reader); /* after an install */
     void (*state)(struct replica *r, uint64_t index, int64_t rev, uint64_t hash);
     void (*compact)(struct replica *r); /* it is time to look at how much history there is */
+
+    /* On the loop of a member. As peer_send, to a member or to a reader. */
+    int (*send)(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
+                size_t len);
 
     /* On any thread. */
     uint64_t (*session)(struct replica *r);              /* as replica_session */

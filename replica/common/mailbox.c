@@ -63,5 +63,6 @@ void replica_barrier(struct replica *r, struct replica_request *req)
 
 bool replica_alone(struct replica *r)
 {
-    return atomic_load_explicit(&r->n_members, memory_order_relaxed) <= 1;
+    return atomic_load_explicit(&r->n_members, memory_order_relaxed) <= 1 &&
+           atomic_load_explicit(&r->readers.count, memory_order_relaxed) == 0 && !r->id.is_reader;
 }

@@ -27,6 +27,11 @@ void request_push(struct request_list *l, struct replica_request *req)
     DL_APPEND2(l->head, req, priv.prev, priv.next);
 }
 
+void request_push_front(struct request_list *l, struct replica_request *req)
+{
+    DL_PREPEND2(l->head, req, priv.prev, priv.next);
+}
+
 void request_unlink(struct request_list *l, struct replica_request *req)
 {
     DL_DELETE2(l->head, req, priv.prev, priv.next);

@@ -19,6 +19,7 @@ void request_begin(struct replica_request *req, int timeout_ms);
 bool request_is_late(const struct replica_request *req, int64_t now_ns);
 
 void request_push(struct request_list *l, struct replica_request *req);   /* at the end */
+void request_push_front(struct request_list *l, struct replica_request *req);
 void request_unlink(struct request_list *l, struct replica_request *req); /* it must be in this list */
 struct replica_request *request_pop(struct request_list *l);              /* the first one; NULL: none */
 void request_join(struct request_list *to, struct request_list *from);    /* all of `from`, behind those of `to` */

@@ -3,7 +3,7 @@
  * The files of client/ and apply/ ask for something: that a command is committed, how far a read
  * has to wait, that a session lives on. They do not know who decides. They reach that side only
  * through this table. A member's table leads to quorum/: the member decides itself while it leads,
- * and else sends to the leader.
+ * and else sends to the leader. A reader's table leads to its parent (fleet/reader.c).
  *
  * All functions run on the loop's thread. */
 #ifndef QFS_REPLICA_UPSTREAM_H
@@ -35,6 +35,7 @@ struct upstream {
     void (*after_questions)(struct replica *r);  /* answers those that can be answered now */
 
     /* For install.c. */
+    uint32_t (*donor)(struct replica *r);                /* whom to ask for a copy; 0: nobody */
     bool (*needs_copy)(struct replica *r);               /* the log alone cannot bring us up */
     void (*has_copy)(struct replica *r, uint64_t index); /* the store has all up to there now */
     bool (*resume)(struct replica *r);                   /* entries may follow. False: not yet */

@@ -68,7 +68,7 @@ static void check_identity(struct report *r, struct buf *why)
         return;
     r->id_known = true;
     hex_put(r->id.cluster_id, STORE_CLUSTER_ID_SIZE, hex);
-    say(r, "cluster %s member %" PRIu32 " epoch %" PRIu64, hex, r->id.member_id, r->id.epoch);
+    say(r, "cluster %s %s %" PRIu32 " epoch %" PRIu64, hex, r->id.is_reader ? "reader" : "member", r->id.member_id, r->id.epoch);
 }
 
 static void check_metadata(struct report *r, struct buf *why)
@@ -203,6 +203,10 @@ static void check_fit(struct report *r, const struct store_summary *s)
         say(r, "the database and raft/epoch do not belong together");
         fits = false;
     }
+    if (r->id.is_reader) {
+        r->damaged = r->damaged || !fits;
+        return;
+    }
     if (p->applied < r->snapshot_index) {
         say(r, "the database is at index %" PRIu64 ", but the log was cut at %" PRIu64, p->applied, r->snapshot_index);
         fits = false;
@@ -233,9 +237,11 @@ static int check_all(struct report *r)
     int err;
 
     check_identity(r, &why);
-    check_metadata(r, &why);
-    (void)store_check_position(r->dir.path, &r->pos); /* why not, if not, is said below */
-    check_log(r, &why);
+    if (!r->id.is_reader) { /* a reader has no log */
+        check_metadata(r, &why);
+        (void)store_check_position(r->dir.path, &r->pos); /* why not, if not, is said below */
+        check_log(r, &why);
+    }
     err = store_check(r->dir.path, r->say, r->data, &summary);
     if (err == QE_CORRUPT)
         r->damaged = true;

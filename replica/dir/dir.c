@@ -20,7 +20,7 @@
 #include "store/base/err.h"
 #include "store/base/hex.h"
 
-enum { LOCK_POLL_MS = 20, IDENTITY_MAX = 512, IDENTITY_FORMAT = 1 };
+enum { LOCK_POLL_MS = 20, IDENTITY_MAX = 512, IDENTITY_MEMBER = 1, IDENTITY_READER = 2 /* the formats: a release without readers refuses theirs */ };
 enum {
     UNMOUNTED_MS = 5000, /* a member goes on for a moment after its umount, before it is leaving */
     LEAVING_MS = 60000,
@@ -380,7 +380,8 @@ static bool is_ours(const char *name)
         return !name[consumed] || !strcmp(name + consumed, "-wal") || !strcmp(name + consumed, "-shm") ||
                !strcmp(name + consumed, "-journal") || !strcmp(name + consumed, ".tmp");
     return !strcmp(name, "raft") || !strcmp(name, DIR_OLD_LOG) || !strcmp(name, "CURRENT") || !strcmp(name, "CURRENT.tmp") || !strcmp(name, "ballast") ||
-           !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp");
+           !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp") ||
+           !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT);
 }
 
 enum replica_dir_state dir_state(const char *path, struct buf *what)
@@ -511,7 +512,7 @@ int dir_identity_write(const struct dir *d, const struct dir_identity *id, struc
     int err;
 
     hex_put(id->cluster_id, STORE_CLUSTER_ID_SIZE, cluster);
-    err = buf_printf(&text, "quorumfs %d\ncluster %s\nepoch %" PRIu64 "\nmember %" PRIu32 "\n", IDENTITY_FORMAT, cluster, id->epoch, id->member_id);
+    err = buf_printf(&text, "quorumfs %d\ncluster %s\nepoch %" PRIu64 "\nmember %" PRIu32 "\n", id->is_reader ? IDENTITY_READER : IDENTITY_MEMBER, cluster, id->epoch, id->member_id);
     if (!err)
         err = buf_printf(&text, "crc %08" PRIx32 "\n", segment_crc32(text.data, text.len, 0));
     if (!err)
@@ -526,12 +527,13 @@ static int parse_identity(const char *text, size_t len, struct dir_identity *id)
     uint32_t crc;
     int format, body = 0, end = 0;
 
-    if (sscanf(text, "quorumfs %d", &format) == 1 && format > IDENTITY_FORMAT)
+    if (sscanf(text, "quorumfs %d", &format) == 1 && format > IDENTITY_READER)
         return QE_FORMAT;
     if (sscanf(text, "quorumfs %d\ncluster %32[0-9a-f]\nepoch %" SCNu64 "\nmember %" SCNu32 "\n%ncrc %8" SCNx32 "\n%n", &format, hex,
                &id->epoch, &id->member_id, &body, &crc, &end) != 5 ||
         (size_t)end != len || !hex_take(hex, id->cluster_id, STORE_CLUSTER_ID_SIZE) || crc != segment_crc32(text, (size_t)body, 0))
         return QE_CORRUPT;
+    id->is_reader = format == IDENTITY_READER;
     return 0;
 }
 

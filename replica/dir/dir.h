@@ -6,6 +6,8 @@
  *   CURRENT         the database in use (store's)
  *   state-N.db      the database (store's), with -wal and -shm
  *   member.pem      the key of this member, and the certificates of it (keys.h)
+ *   recent.0, .1    a reader's newest entries (fleet/recent.h). A reader has no log and no ballast
+ *   parent          who has fed a reader last (fleet/last_parent.h)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
@@ -34,6 +36,8 @@
 #define DIR_OLD_LOG "raft.old"
 #define DIR_KEYS "member.pem"
 #define DIR_JOIN "join"
+#define DIR_RECENT "recent."
+#define DIR_PARENT "parent"
 enum { DIR_KEYS_MAX = 64 << 10 };
 enum { DIR_BALLAST_BYTES = 32 << 20 }; /* not below the WAL's hard limit: a checkpoint must fit into it */
 
@@ -77,7 +81,8 @@ int dir_mark_init(const struct dir *d, bool on, struct buf *why);
 struct dir_identity {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE]; /* the cluster of this DIR */
     uint64_t epoch;                            /* joins raft/ and the database: neither may be swapped alone */
-    uint32_t member_id;                        /* which member of the cluster */
+    uint32_t member_id;                        /* which member of the cluster, */
+    bool is_reader;                            /* or which reader */
 };
 int dir_identity_write(const struct dir *d, const struct dir_identity *id, struct buf *why);
 int dir_identity_read(const struct dir *d, struct dir_identity *id, struct buf *why);

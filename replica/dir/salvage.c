@@ -241,15 +241,16 @@ static int read_log(struct reading *r, const char *copy)
     return err;
 }
 
-static int belongs(const struct salvage *v, const struct store_position *pos, struct buf *why)
+static int belongs(const struct salvage *v, const struct store_position *pos, bool *is_reader, struct buf *why)
 {
-    struct dir_identity id;
+    struct dir_identity id = {.is_reader = false};
     int err = dir_identity_read(v->source, &id, why);
 
     if (err == QE_CORRUPT)
         return refuse(why, "\"%s/epoch\" is missing or damaged, which says whose log this is", v->source->raft);
     if (!err && (id.epoch != pos->epoch || memcmp(id.cluster_id, pos->cluster_id, sizeof id.cluster_id) != 0))
         return refuse(why, "the database in \"%s\" and its \"raft\" directory do not belong together", v->source->path);
+    *is_reader = id.is_reader;
     return err;
 }
 
@@ -258,6 +259,7 @@ int salvage_apply(void *data, struct store *s, struct buf *why)
     const struct salvage *v = data;
     struct reading r = {.s = s, .raft = v->source->raft, .why = why};
     char *copy = dir_join(v->into->path, DIR_OLD_LOG);
+    bool is_reader = false;
     struct stat st;
     int err;
 
@@ -269,7 +271,12 @@ int salvage_apply(void *data, struct store *s, struct buf *why)
         free(copy);
         return 0;
     }
-    err = belongs(v, &r.pos, why);
+    err = belongs(v, &r.pos, &is_reader, why);
+    if (!err && is_reader) {
+        log_warn("init", "\"%s\" is a reader's: what had not come to it is not in the new cluster", v->source->path);
+        free(copy);
+        return 0;
+    }
     if (!err)
         err = copy_log(v, copy, why);
     if (!err && FAILPOINT("replica.init.salvage"))

@@ -632,7 +632,7 @@ void guard_marker_begun(struct guard *g)
         const uint64_t keep = index > present_have ? g->keep_bytes : index >= all_have ? g->away_bytes : 0;
 
         bytes += e->buf.len;
-        if (bytes > few && bytes > keep)
+        if (bytes > few && bytes > keep && bytes > g->readers_bytes)
             break;
     }
     raft_set_snapshot_trailing(g->raft, n < TRAILING_MIN ? TRAILING_MIN : n);

@@ -138,6 +138,7 @@ struct guard {
     bool hurry;                        /* the disk is low: above half of it */
     uint64_t keep_bytes;               /* leader: so much of the log may be kept for members that lack it */
     uint64_t away_bytes;               /* and so much for those of them that do not answer */
+    uint64_t readers_bytes;            /* so much is kept in any case, for readers that are behind */
     struct buf why;                    /* the sentence of a refused start */
 };
 
@@ -147,6 +148,8 @@ void guard_install(struct guard *g, struct raft *raft, struct raft_io *io, const
 void guard_configure(struct guard *g, unsigned election_ms, unsigned heartbeat_ms);
 void guard_fini(struct guard *g);
 
+const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index); /* NULL: not in the log */
+uint64_t guard_log_offset(const struct guard *g);                /* the log has all entries after this index */
 uint64_t guard_term_of(const struct guard *g, uint64_t index);   /* 0: not in the log */
 uint64_t guard_commit(const struct guard *g);
 uint64_t guard_snapshot_index(const struct guard *g);

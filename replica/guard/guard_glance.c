@@ -16,6 +16,11 @@ const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index)
     return &log->entries[(log->front + (size_t)(index - 1 - log->offset)) % log->size];
 }
 
+uint64_t guard_log_offset(const struct guard *g)
+{
+    return g->raft->log.offset;
+}
+
 uint64_t guard_term_of(const struct guard *g, uint64_t index)
 {
     const struct raft_entry *e = guard_entry_at(g, index);

@@ -44,7 +44,6 @@ void guard_elect_tick(struct guard *g);
 void guard_elect_step(struct guard *g);
 
 /* guard_glance.c */
-const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index); /* NULL: not in the log */
 bool guard_sole_voter(const struct guard *g);
 bool guard_install_busy(const struct guard *g);                   /* libraft is replacing its log by a snapshot */
 /* The configuration that an entry at or below `index` made. The caller closes it. */

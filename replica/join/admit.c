@@ -14,14 +14,11 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
-static void answer(struct peer_guest *g, int err, uint32_t id, const char *text, const struct buf *chain)
+static void refuse(struct peer_guest *g, int err, const char *text)
 {
     Qfs__JoinAnswer join = QFS__JOIN_ANSWER__INIT;
 
-    if (chain)
-        join.chain = (ProtobufCBinaryData){chain->len, chain->data};
     join.err = err;
-    join.id = id;
     join.text = (char *)(uintptr_t)text;
     (void)peer_guest_send(g, MESSAGE(JOIN_ANSWER, join_answer, &join), NULL, 0); /* lost: it asks again */
 }
@@ -64,6 +61,8 @@ static void find_obstacle(struct replica *r, const Qfs__JoinRequest *m, char *te
     size_t n;
 
     *text = '\0';
+    if (*m->reader)
+        return; /* no member calls it */
     if (!store_address_ok(m->address) || !*member_address(m->address, NULL)) {
         snprintf(text, size, "\"%.100s\" is no address that the members can reach", m->address);
         return;
@@ -110,6 +109,8 @@ static void add(struct replica *r, struct admission *a)
     a->waits = r->opt.may_admit && !r->opt.may_admit(r->opt.data);
     if (a->waits)
         return;
+    if (a->is_reader)
+        op = (struct store_op){.kind = STORE_OP_FLEET, .flags = STORE_FLEET_ADD, .name = op.name};
     if (a->has_keys)
         op.bytes = (struct store_bytes){a->keys, sizeof a->keys};
     submit_internal(r, &a->req, &cmd);
@@ -130,10 +131,13 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     }
     learn_own_address(r, g);
     find_obstacle(r, m, text, sizeof text);
+    store_glance(r->store, &glance);
+    if (*m->reader && glance.level < STORE_FLEET_LEVEL)
+        snprintf(text, sizeof text, "readers need level %d, and the cluster is at level %d", STORE_FLEET_LEVEL, (int)glance.level);
     if (!*text && peer_guest_tls(g) && !authority_accepts(r->authority.pki, peer_guest_tls(g), m->address, why, sizeof why))
         snprintf(text, sizeof text, "member %" PRIu32 " refuses: %s", r->id.member_id, why);
     if (*text || !a) {
-        answer(g, *text ? QE_INVAL : QE_BUSY, 0, *text ? text : "too many others are joining", NULL);
+        refuse(g, *text ? QE_INVAL : QE_BUSY, *text ? text : "too many others are joining");
         return;
     }
     a->r = r;
@@ -141,10 +145,10 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     a->busy = true;
     atomic_store(&a->done, false);
     a->req = (struct replica_request){.data = a, .cb = added_cb};
-    store_glance(r->store, &glance);
-    a->has_keys = glance.closed && t && take_keys(t, a->keys);
+    a->is_reader = *m->reader;
+    a->has_keys = (glance.closed || a->is_reader) && t && take_keys(t, a->keys);
     a->nonce = m->nonce;
-    snprintf(a->address, sizeof a->address, "%s", m->address);
+    snprintf(a->address, sizeof a->address, "%s", a->is_reader ? m->reader : m->address);
     add(r, a);
 }
 
@@ -163,19 +167,33 @@ void admit_guest_gone(struct replica *r, const struct peer_guest *g)
             r->admit.list[i].guest = NULL;
 }
 
-/* The new member is told its id, and we vouch for it. */
+/* The newcomer is told its id. We vouch for a member; a reader is known by its row alone. */
 static void welcome(struct replica *r, const struct admission *a)
 {
     const struct tls *t = peer_guest_tls(a->guest);
+    Qfs__JoinAnswer join = QFS__JOIN_ANSWER__INIT;
     struct keys_name name = {.member = a->id};
     struct buf chain = {0};
     int err = 0;
 
     memcpy(name.cluster, r->id.cluster_id, sizeof name.cluster);
-    if (t)
+    if (t && !a->is_reader)
         err = keys_vouch(&r->own_key.keys, &name, tls_peer_key(t), &chain);
-    answer(a->guest, err, a->id, err ? qfs_strerror(err) : "", &chain);
+    join.id = a->id;
+    join.chain = (ProtobufCBinaryData){chain.len, chain.data};
+    join.index = atomic_load(&r->applier.applying);
+    if (err)
+        refuse(a->guest, err, qfs_strerror(err));
+    else
+        (void)peer_guest_send(a->guest, MESSAGE(JOIN_ANSWER, join_answer, &join), NULL, 0); /* lost: it asks again */
     buf_fini(&chain);
+}
+
+static const char *why_not(const struct admission *a)
+{
+    if (a->err == QE_PERM && a->has_keys)
+        return a->is_reader ? "this is no invitation for readers" : "this is no invitation for members";
+    return a->err == QE_STALE ? "the invitation was used, or has ended" : qfs_strerror(a->err);
 }
 
 void admit_step(struct replica *r)
@@ -189,11 +207,11 @@ void admit_step(struct replica *r)
             continue;
         a->busy = false;
         if (!a->err)
-            log_info("replica", "member %" PRIu32 " joins", a->id);
+            log_info("replica", "%s %" PRIu32 " joins", a->is_reader ? "reader" : "member", a->id);
         if (a->guest && !a->err)
             welcome(r, a);
         else if (a->guest)
-            answer(a->guest, a->err, 0, a->err == QE_STALE ? "the invitation was used, or has ended" : qfs_strerror(a->err), NULL);
+            refuse(a->guest, a->err, why_not(a));
         a->guest = NULL;
     }
 }

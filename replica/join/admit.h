@@ -17,7 +17,8 @@ struct admission { /* a guest that waits for its id */
     struct replica_request req;  /* under way while `busy`, unless it `waits` */
     bool busy;
     bool waits;                  /* for the hook may_admit */
-    char address[STORE_ADDRESS_MAX + 1];
+    bool is_reader;
+    char address[STORE_ADDRESS_MAX + 1]; /* of a reader: the name of its machine */
     uint64_t nonce;
     uint8_t keys[2 * STORE_KEY_SIZE];
     bool has_keys;

@@ -133,7 +133,7 @@ int init_raft(const struct dir *d, const struct dir_identity *id, const struct s
         buf_printf(why, "cannot make \"%s\": %s", d->raft, strerror(errno));
         return QE_IO;
     }
-    err = bootstrap(d->raft, id->member_id, initial, term, why);
+    err = id->is_reader ? 0 : bootstrap(d->raft, id->member_id, initial, term, why);
     if (!err)
         err = dir_identity_write(d, id, why);
     if (!err && dir_sync(d->path)) {

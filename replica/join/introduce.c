@@ -22,8 +22,5 @@ void introduce_step(struct replica *r, int64_t now_ns)
     closing_step(r, now_ns);
     if (atomic_load(&r->closing.busy))
         return;
-    pthread_mutex_lock(&s->lock);
-    s->introduced = true;
-    pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->lock);
+    serve_introduced(r);
 }

@@ -9,17 +9,27 @@
 #include "store/base/err.h"
 #include "store/base/le.h"
 
-static const char prefix[] = "qfs1"; /* the version */
+static const char prefix[] = "qfs1", prefix_of_readers[] = "qfr1"; /* the kind and the version */
 static const char digits[] = "abcdefghijklmnopqrstuvwxyz234567";
 
 enum { HOST_NAME_LONG = 31 }; /* one that begins as an invitation does, and has no dot, is shorter */
 enum { BYTES_MAX = KEYS_SECRET_SIZE + 1 + INVITE_MEMBERS_MAX * (INVITE_KEY_SIZE + 1 + STORE_ADDRESS_MAX) + 4 };
 
-bool replica_is_invitation(const char *text)
+static bool begins_with(const char *text, const char *begin)
 {
     while (*text && !isalnum((unsigned char)*text))
         text++;
-    return !strncmp(text, prefix, sizeof prefix - 1) && !strpbrk(text, ":.") && strlen(text) > HOST_NAME_LONG;
+    return !strncmp(text, begin, sizeof prefix - 1) && !strpbrk(text, ":.") && strlen(text) > HOST_NAME_LONG;
+}
+
+bool replica_invites_readers(const char *text)
+{
+    return begins_with(text, prefix_of_readers);
+}
+
+bool replica_is_invitation(const char *text)
+{
+    return begins_with(text, prefix) || replica_invites_readers(text);
 }
 
 /* ---- Base32 (RFC 4648) in small letters ---------------------------------------------------------------------------------- */
@@ -86,7 +96,7 @@ static int take_members(struct invite *out, const uint8_t *at, const uint8_t *en
 int invite_read(const char *line, struct invite *out, struct buf *why)
 {
     uint8_t bytes[BYTES_MAX];
-    const char *text = strstr(line, prefix);
+    const char *begin = replica_invites_readers(line) ? prefix_of_readers : prefix, *text = strstr(line, begin);
     size_t n = text ? take_text(text + sizeof prefix - 1, bytes) : 0;
     int err = n < KEYS_SECRET_SIZE + 4 || crc32c(0, bytes, n - 4) != le32_get(bytes + n - 4) ? QE_INVAL : 0;
 
@@ -96,11 +106,11 @@ int invite_read(const char *line, struct invite *out, struct buf *why)
     }
     OPENSSL_cleanse(bytes, sizeof bytes);
     if (err)
-        buf_printf(why, "this is not a whole invitation: copy all of the line that \"quorumfs invite\" has printed, from qfs1 on");
+        buf_printf(why, "this is not a whole invitation: copy all of the line that \"quorumfs invite\" has printed, from %s on", begin);
     return err;
 }
 
-int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+static int make_line(const char *begin, const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
 {
     uint8_t secret[KEYS_SECRET_SIZE], crc[4];
     struct buf bytes = {0};
@@ -128,7 +138,7 @@ int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[ST
     if (!err)
         err = buf_append(&bytes, crc, sizeof crc);
     if (!err)
-        err = buf_printf(line, "%s", prefix);
+        err = buf_printf(line, "%s", begin);
     if (!err)
         err = put_text(bytes.data, bytes.len, line);
     if (bytes.data)
@@ -136,6 +146,16 @@ int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[ST
     OPENSSL_cleanse(secret, sizeof secret);
     buf_fini(&bytes);
     return err;
+}
+
+int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+{
+    return make_line(prefix, members, n, id, line);
+}
+
+int replica_invite_readers(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+{
+    return make_line(prefix_of_readers, members, n, id, line);
 }
 
 int replica_join_address(const char *member, char *out, size_t size, struct buf *why)

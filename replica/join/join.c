@@ -2,11 +2,16 @@
  * greets it, asks to be added, fetches a copy of the database, and makes a directory of it: the
  * database with the index at which it was installed, a log without entries, an identity.
  * Started, the member gets the log from the leader, or a marker that its database will do for;
- * when it has caught up the leader makes it a voter. One thread, a loop of its own. */
+ * when it has caught up the leader makes it a voter. One thread, a loop of its own.
+ *
+ * A reader joins in the same way, and gets no log. Many may come at once, so it tries again while
+ * the members are busy. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
+#include <time.h>
 
 #include "replica/apply/fetch.h"
 #include "replica/join/init.h"
@@ -22,6 +27,7 @@
 #include "store/base/log.h"
 
 enum { LOOK_MS = 50, SILENCE_MS = 15000 /* nothing came for so long: given up */, AGAIN_MS = 1000 /* to the next question */, BUSY_TRIES = 30 };
+enum { CROWD_MS = 300000 /* for so long a reader tries again, */, CROWD_PAUSE_MS = 8000 /* with pauses up to this */ };
 #define MS INT64_C(1000000)
 
 struct join {
@@ -38,7 +44,9 @@ struct join {
     unsigned tries;
     uint32_t refusal;        /* enum peer_refusal: the last answer to our hello */
     uint64_t nonce;          /* of our request */
-    char address[PEER_ADDRESS_SIZE]; /* where the others will reach this member */
+    char address[PEER_ADDRESS_SIZE]; /* where the others will reach this member; of a reader the name of its machine */
+    uint64_t index;          /* a reader: its database has to have applied this */
+    bool crowded;            /* a member was there, and had no time */
     struct dir_identity id;
     struct invite invite;    /* a closed cluster: with what we come, */
     struct keys keys;        /* and our key; else none */
@@ -117,7 +125,7 @@ static void ask_for_id(struct join *j)
 {
     Qfs__JoinRequest request = QFS__JOIN_REQUEST__INIT;
 
-    request.address = j->address;
+    *(j->id.is_reader ? &request.reader : &request.address) = j->address;
     request.nonce = j->nonce;
     send_message(j, MESSAGE(JOIN_REQUEST, join_request, &request));
 }
@@ -128,6 +136,8 @@ static void ask_for_copy(struct join *j)
 
     j->again_ns = clock_boottime_ns() + AGAIN_MS * MS;
     begin.ticket = j->fetch.ticket;
+    begin.shares = j->id.is_reader;
+    begin.at_least = j->index;
     send_message(j, MESSAGE(COPY_BEGIN, copy_begin, &begin));
 }
 
@@ -147,6 +157,8 @@ static void take_welcome(struct join *j, const Qfs__Welcome *w)
     j->refusal = w->refusal;
     if (w->refusal) {
         end(j, QE_INVAL, "the member refused", w->text);
+    } else if (j->id.is_reader && w->can < STORE_FLEET_LEVEL) {
+        end(j, QE_INVAL, "its release knows no readers", NULL);
     } else if (w->cluster_id.len != sizeof j->id.cluster_id) {
         end(j, QE_CORRUPT, "the member did not say which cluster it is of", NULL);
     } else {
@@ -165,7 +177,8 @@ static void take_id(struct join *j, const Qfs__JoinAnswer *m)
         return;
     }
     j->id.member_id = m->id;
-    if (j->side && keys_take(&j->keys, m->chain.data, m->chain.len)) {
+    j->index = m->index;
+    if (j->side && !j->id.is_reader && keys_take(&j->keys, m->chain.data, m->chain.len)) {
         end(j, QE_CORRUPT, "the cluster has sent no certificate for this member", NULL);
         return;
     }
@@ -251,7 +264,10 @@ static void frame_arrived(void *data, struct frame *f)
 
 static void down_cb(void *data, const char *what)
 {
-    end(data, QE_IO, what, NULL);
+    struct join *j = data;
+
+    j->crowded = j->crowded || wire_was_made(link_wire(j->link));
+    end(j, QE_IO, what, NULL);
 }
 
 static int64_t silence_ms(void)
@@ -317,6 +333,7 @@ static int ask_member(struct join *j, const char *member)
         err = j->err;
     }
     uv_loop_close(&j->uv);
+    j->crowded = j->crowded || j->refusal == PEER_REFUSED_FULL || err == QE_BUSY;
     if (err) {
         buf_printf(&what, "cannot join through the member at %s: %s", member, j->why->len ? buf_cstr(j->why) : qfs_strerror(err));
         if (j->refusal == PEER_REFUSED_KEY && j->invite.n)
@@ -326,22 +343,50 @@ static int ask_member(struct join *j, const char *member)
     return err;
 }
 
-/* Of an invitation, the first that answers. */
-static int ask_cluster(struct join *j)
+/* Of an invitation, the first that answers. Readers spread over the members, and may go on with another one. */
+static int ask_invited(struct join *j)
 {
+    const unsigned begin = j->id.is_reader ? (unsigned)(j->nonce >> 8) : 0;
     int err = 0;
 
-    if (!j->invite.n)
-        return ask_member(j, j->opt->member);
     for (unsigned i = 0; i < j->invite.n; i++) {
+        if (j->fetching)
+            fetch_fini(&j->fetch, false);
         buf_clear(j->why);
-        j->over = false;
+        j->over = j->fetching = false;
         j->err = 0;
-        err = ask_member(j, j->invite.members[i].address);
-        if (!err || j->id.member_id)
+        j->again_ns = j->tries = j->refusal = 0;
+        err = ask_member(j, j->invite.members[(begin + i) % j->invite.n].address);
+        if (!err || (j->id.member_id && !j->id.is_reader))
             break;
     }
     return err;
+}
+
+static void pause_by_chance(unsigned most_ms)
+{
+    unsigned ms = most_ms;
+
+    (void)init_random(&ms, sizeof ms);
+    ms %= most_ms;
+    nanosleep(&(struct timespec){ms / 1000, ms % 1000 * MS}, NULL);
+}
+
+static int ask_cluster(struct join *j)
+{
+    const int64_t until_ns = clock_boottime_ns() + CROWD_MS * MS;
+
+    if (!j->invite.n)
+        return ask_member(j, j->opt->member);
+    for (unsigned pause_ms = CROWD_PAUSE_MS / 32;; pause_ms *= pause_ms < CROWD_PAUSE_MS ? 2 : 1) {
+        int err;
+
+        j->crowded = false;
+        err = ask_invited(j);
+        if (!err || !j->id.is_reader || !j->crowded || clock_boottime_ns() > until_ns)
+            return err;
+        pause_by_chance(pause_ms);
+    }
 }
 
 /* Nonce and key: those of an earlier try, or new ones. They are on the disk before the cluster hears of them. */
@@ -359,6 +404,17 @@ static int take_identity(struct join *j, const struct dir *d)
     return err ? err : join_mark_write(d, j->address, j->nonce, keys, j->why);
 }
 
+/* A reader's key signs its own certificate: the others know it by its row. */
+static int save_keys(struct join *j, const struct dir *d)
+{
+    struct keys_name name = {.member = j->id.member_id};
+    int err;
+
+    memcpy(name.cluster, j->id.cluster_id, sizeof name.cluster);
+    err = j->id.is_reader ? keys_certify(&j->keys, &name, NULL) : 0;
+    return err ? err : init_save_keys(d, &j->keys, j->why);
+}
+
 static int make_all(struct join *j, struct dir *d)
 {
     int err = take_identity(j, d);
@@ -367,21 +423,21 @@ static int make_all(struct join *j, struct dir *d)
         err = dir_mark_init(d, true, j->why);
     if (!err)
         err = dir_wipe(d, j->why);
-    if (!err)
+    if (!err && !j->id.is_reader)
         err = disk_suffices(d->path, j->why);
     if (!err)
         err = ask_cluster(j);
     if (!err && FAILPOINT("replica.join.fetched"))
         err = QE_IO;
     if (!err && j->side)
-        err = init_save_keys(d, &j->keys, j->why);
+        err = save_keys(j, d);
     if (!err)
         err = fetch_verify(&j->fetch, j->id.epoch, j->why);
     if (!err)
         err = init_raft(d, &j->id, NULL, j->fetch.what.term, j->why);
     if (!err && FAILPOINT("replica.join.raft"))
         err = QE_IO;
-    if (!err && dir_ballast_make(d))
+    if (!err && !j->id.is_reader && dir_ballast_make(d))
         log_warn("replica", "no room for the ballast in \"%s\"", d->path);
     if (!err)
         err = store_stage_commit(d->path, j->fetch.name, j->fetch.what.applied, j->id.epoch, j->why);
@@ -391,6 +447,32 @@ static int make_all(struct join *j, struct dir *d)
         err = dir_mark_init(d, false, j->why);
     if (!err)
         join_mark_remove(d);
+    return err;
+}
+
+static void name_machine(char *out)
+{
+    struct utsname machine;
+
+    snprintf(out, STORE_FLEET_NAME_MAX + 1, "%s", uname(&machine) || !*machine.nodename ? "?" : machine.nodename);
+    for (; *out; out++)
+        if (*out <= ' ' || *out > '~')
+            *out = '?';
+}
+
+/* A member that cannot start would have to be removed again. A reader need not listen at all. */
+static int find_address(struct join *j)
+{
+    const struct replica_join *opt = j->opt;
+    const bool listens = !j->id.is_reader || (opt->listen && *opt->listen);
+    int err = listens ? replica_may_listen(opt->listen, opt->insecure || j->invite.n, j->why) : 0;
+
+    if (j->id.is_reader)
+        name_machine(j->address);
+    else
+        snprintf(j->address, sizeof j->address, "%s", member_address(opt->listen, opt->advertise));
+    if (!err && !*j->address) /* on all interfaces: the others take the one that leads to them */
+        err = replica_own_address(j->invite.n ? j->invite.members[0].address : opt->member, opt->listen, j->address, sizeof j->address, j->why);
     return err;
 }
 
@@ -407,13 +489,11 @@ static int join_into(struct join *j, struct dir *d)
     buf_fini(&what);
     if (!err && replica_is_invitation(j->opt->member))
         err = invite_read(j->opt->member, &j->invite, j->why);
-    if (!err) /* a member that cannot start would have to be removed again */
-        err = replica_may_listen(j->opt->listen, j->opt->insecure || j->invite.n, j->why);
+    j->id.is_reader = replica_invites_readers(j->opt->member);
+    if (!err)
+        err = find_address(j);
     if (!err)
         err = pki_read(&j->opt->tls, &j->pki, j->why);
-    snprintf(j->address, sizeof j->address, "%s", member_address(j->opt->listen, j->opt->advertise));
-    if (!err && !*j->address) /* on all interfaces: the others take the one that leads to them */
-        err = replica_own_address(j->invite.n ? j->invite.members[0].address : j->opt->member, j->opt->listen, j->address, sizeof j->address, j->why);
     if (!err)
         err = dir_make(j->opt->dir, j->why);
     if (!err)
@@ -436,11 +516,12 @@ int replica_join(const struct replica_join *opt, uint32_t *id, struct buf *why)
     struct join j = {.opt = opt, .why = why, .fetch.fd = -1};
     struct dir d = {.lock_fd = -1};
     int err = join_into(&j, &d);
+    const char *kind = j.id.is_reader ? "reader" : "member";
 
     if (err && why->len == 0)
         buf_printf(why, "cannot make \"%s\": %s", opt->dir, qfs_strerror(err));
     if (err && j.id.member_id)
-        buf_printf(why, "; the cluster counts it as member %" PRIu32 ": repeat the same command, or remove that member", j.id.member_id);
+        buf_printf(why, "; the cluster counts it as %s %" PRIu32 ": repeat the same command, or remove that %s", kind, j.id.member_id, kind);
     if (j.fetching)
         fetch_fini(&j.fetch, err == 0);
     if (err && j.empty)

@@ -45,7 +45,7 @@ int own_key_open(struct replica *r, struct buf *why)
     int err = read_file(r, &r->own_key.keys);
 
     store_glance(r->store, &g);
-    if (err == QE_NOENT && !g.closed)
+    if (err == QE_NOENT && !g.closed && !r->id.is_reader)
         return 0;
     if (!err)
         err = use(r);
@@ -178,6 +178,8 @@ int own_key_show(struct replica *r)
 /* A chain that is full would lose its end, by which a member that has been away for long knows us. */
 int replica_new_key(struct replica *r)
 {
+    if (r->id.is_reader)
+        return QE_PERM;
     if (atomic_load(&r->own_key.n_chain) >= KEYS_CHAIN_MAX && !atomic_load(&r->own_key.settled))
         return QE_BUSY;
     atomic_store(&r->own_key.replace, true);

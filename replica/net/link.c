@@ -123,6 +123,11 @@ int link_accept(struct wire *c, const struct link_hooks *hooks, unsigned types, 
     return 0;
 }
 
+void link_hand_over(struct link *l, const struct link_hooks *hooks)
+{
+    l->hooks = *hooks;
+}
+
 void link_trust(struct link *l, unsigned types)
 {
     l->reader.types = types;

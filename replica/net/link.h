@@ -21,6 +21,7 @@ int link_connect(uv_loop_t *loop, const char *address, bool insecure, const stru
                  struct link **out);
 /* Takes the wire, also on failure. */
 int link_accept(struct wire *c, const struct link_hooks *hooks, unsigned types, struct link **out);
+void link_hand_over(struct link *l, const struct link_hooks *hooks); /* from the next frame on, these are called */
 void link_trust(struct link *l, unsigned types); /* from the next frame on: full size, and of these types */
 
 enum link_payload { LINK_COPY, LINK_LEND /* the pieces stay where they are until `done` */ };

@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "replica/net/peer.pb-c.h"
+#include "replica/net/message.h"
 #include "replica/net/tls.h"
 #include "replica/replica.h"
 #include "store/base/buf.h"
@@ -30,11 +30,6 @@ enum {
     PEER_GUESTS_MAX = 8,                /* of these, guests */
     PEER_QUEUE_BYTES = 64 << 20,        /* not yet taken by the network, to one member: more is not accepted */
 };
-
-/* A message for peer_send and the like, as MESSAGE(COPY_END, copy_end, &end). */
-#define MESSAGE(KIND, field, body)                                                   \
-    (&(Qfs__PeerMessage){PROTOBUF_C_MESSAGE_INIT(&qfs__peer_message__descriptor), \
-                         QFS__PEER_MESSAGE__KIND_##KIND, {.field = (body)}})
 
 enum peer_refusal { /* on the wire: numbers stay */
     PEER_WELCOME = 0,
@@ -52,6 +47,7 @@ enum peer_refusal { /* on the wire: numbers stay */
 
 enum peer_standing { PEER_UNKNOWN, PEER_MEMBER, PEER_REMOVED };
 
+struct link;
 struct peers;
 struct peer_guest; /* one connection of somebody who is no member */
 
@@ -91,6 +87,9 @@ struct peer_hooks { /* on the raft loop; none of them may call peer_close */
     bool (*closed)(void *data); /* NULL: no */
     /* The level of our store. NULL: 1. */
     int (*level)(void *data);
+    /* Whether who has shown these certificates is that reader; else `text` says why not. NULL: readers are refused. */
+    enum peer_refusal (*judge_reader)(void *data, const struct tls *t, uint32_t id, char *text, size_t size);
+    void (*reader)(void *data, struct link *link, uint32_t id); /* it was welcomed: the connection is the callee's from now on */
 };
 
 struct peer_config {

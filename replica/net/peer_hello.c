@@ -166,6 +166,24 @@ enum peer_refusal peer__judge_hello(struct peers *p, const Qfs__Hello *hello, ch
     return is_outdated(p, peer, hello->incarnation, hello->run, text, size) ? PEER_REFUSED_INCARNATION : PEER_WELCOME;
 }
 
+enum peer_refusal peer__judge_reader(struct peers *p, const struct tls *t, const Qfs__Hello *hello, char *text, size_t size)
+{
+    const struct versions own = own_versions(p), other = versions_heard(hello->version, hello->newest, hello->raft, hello->can, hello->level);
+    const enum peer_refusal refusal = versions_judge(&own, &other, text, size);
+
+    if (refusal)
+        return refusal;
+    if (!our_cluster(p, &hello->cluster_id)) {
+        snprintf(text, size, "reader %" PRIu32 " belongs to another cluster", hello->reader);
+        return PEER_REFUSED_CLUSTER;
+    }
+    if (!t || !p->hooks.judge_reader) {
+        snprintf(text, size, t ? "no readers are fed here" : "a reader has to speak TLS");
+        return t ? PEER_REFUSED_GUESTS : PEER_REFUSED_CLEAR;
+    }
+    return p->hooks.judge_reader(p->hooks.data, t, hello->reader, text, size);
+}
+
 enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, char *text, size_t size)
 {
     struct peers *p = peer->peers;

@@ -135,6 +135,32 @@ static void welcome(struct incoming *in, const Qfs__Hello *hello)
         learn(in, hello);
 }
 
+/* A reader's connection is none of ours after the Welcome: its parent may have many. */
+static void welcome_reader(struct incoming *in, const Qfs__Hello *hello)
+{
+    struct peers *p = in->peers;
+    struct link *link = in->link;
+    char text[160];
+    const enum peer_refusal refusal = peer__judge_reader(p, link_tls(link), hello, text, sizeof text);
+    Qfs__Welcome w;
+
+    if (refusal) {
+        peer__complain(p, "a connection from %s is refused: %s", in->text, text);
+        peer__incoming_refuse(in, refusal, text);
+        return;
+    }
+    peer__welcome(p, PEER_WELCOME, "", &w);
+    if (link_send(link, FRAME_WELCOME, &w.base, NULL, 0, LINK_COPY, NULL, NULL)) {
+        end(in, "out of memory");
+        return;
+    }
+    link_trust(link, 1u << FRAME_PEER);
+    DL_DELETE(p->incoming, in);
+    p->n_incoming--;
+    link_closed(in);
+    p->hooks.reader(p->hooks.data, link, hello->reader);
+}
+
 static void on_hello(struct incoming *in, const struct frame *f)
 {
     Qfs__Hello *hello = qfs__hello__unpack(NULL, f->head_len, f->head);
@@ -144,6 +170,11 @@ static void on_hello(struct incoming *in, const struct frame *f)
 
     if (!hello) {
         end(in, "a hello that cannot be read");
+        return;
+    }
+    if (hello->reader) {
+        welcome_reader(in, hello);
+        qfs__hello__free_unpacked(hello, NULL);
         return;
     }
     trust = peer__trust(in->peers, link_tls(in->link), hello->from, text, sizeof text);

@@ -114,6 +114,7 @@ bool peer__closed(const struct peers *p);              /* only TLS, and only who
 enum trust peer__trust(struct peers *p, const struct tls *t, uint32_t id, char *text, size_t size);
 /* What to answer to a hello; `text` gets the sentence for a refusal. */
 enum peer_refusal peer__judge_hello(struct peers *p, const Qfs__Hello *hello, char *text, size_t size);
+enum peer_refusal peer__judge_reader(struct peers *p, const struct tls *t, const Qfs__Hello *hello, char *text, size_t size);
 /* What to make of an answer. PEER_WELCOME: go on. */
 enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, char *text, size_t size);
 

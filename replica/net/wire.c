@@ -40,6 +40,7 @@ struct wire {
     bool is_up, is_down;           /* hooks called */
     bool closing;                  /* wire_close was called */
     char error[128];               /* of the last attempt */
+    bool was_made;                 /* TCP has connected */
     bool refused;                  /* it was refused */
     void (*closed)(void *data);    /* wire_close's */
     void *closed_data;
@@ -340,6 +341,11 @@ size_t wire_queued(const struct wire *c)
     return c->is_up && c->open ? uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp) : 0;
 }
 
+bool wire_was_made(const struct wire *c)
+{
+    return c->was_made;
+}
+
 bool wire_refused(const struct wire *c)
 {
     return c->refused && !c->is_up;
@@ -387,6 +393,7 @@ static void connect_cb(uv_connect_t *req, int status)
         return;
     }
     tune(c);
+    c->was_made = true;
     if (c->tls) { /* it is up after the handshake */
         if (send_sealed(c, NULL))
             go_down(c, "out of memory");

@@ -45,6 +45,7 @@ void wire_close(struct wire *c, void (*closed)(void *data), void *data);
 
 const struct tls *wire_tls(const struct wire *c); /* NULL: in the clear */
 bool wire_refused(const struct wire *c); /* it went down because the other machine is there and nobody listens */
+bool wire_was_made(const struct wire *c); /* somebody listened there, whatever came of it */
 void wire_peer_text(const struct wire *c, char *out, size_t size); /* the other end's address */
 void wire_own_text(const struct wire *c, char *out, size_t size);  /* this end's; "?" for both: it is not connected */
 

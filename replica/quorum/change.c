@@ -611,7 +611,9 @@ void replica_change(struct replica *r, struct replica_request *req, enum replica
     req->priv.change.id = id;
     req->priv.change.role = to;
     pthread_mutex_lock(&r->loop.lock);
-    if (!r->loop.open || r->loop.stop) {
+    if (r->id.is_reader) {
+        err = QE_PERM;
+    } else if (!r->loop.open || r->loop.stop) {
         err = QE_SHUTDOWN;
     } else {
         request_push(&r->loop.changes, req);

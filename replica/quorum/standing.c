@@ -244,6 +244,34 @@ static enum verdict judge(const struct replica *r, const struct standing_point *
     return right->hash == own->hash && right->rev == own->rev ? AGREED : WE_ARE_ODD;
 }
 
+static bool has_majority(const struct replica *r, const struct standing_point *own)
+{
+    const struct standing *s = &r->standing;
+    unsigned voters = 0, same = 0;
+
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct standing_member *m = &s->members[i];
+        const struct standing_point *p = m->id == r->id.member_id ? own : find_point(&m->points, own->index);
+
+        voters += m->role == RAFT_VOTER;
+        same += m->role == RAFT_VOTER && p && p->hash == own->hash && p->rev == own->rev;
+    }
+    return same * 2 > voters;
+}
+
+bool standing_agreed(struct replica *r, struct standing_point *out)
+{
+    struct standing *s = &r->standing;
+
+    out->index = 0;
+    pthread_mutex_lock(&s->lock);
+    for (unsigned i = 0; i < s->own.n; i++)
+        if (s->own.list[i].index > out->index && has_majority(r, &s->own.list[i]))
+            *out = s->own.list[i];
+    pthread_mutex_unlock(&s->lock);
+    return out->index != 0;
+}
+
 /* Under the lock. Returns the index at which we are odd, 0: none. */
 static uint64_t compare(struct replica *r)
 {

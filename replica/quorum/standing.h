@@ -84,6 +84,7 @@ void standing_tick(struct replica *r, int64_t now_ns);  /* raft loop */
 void standing_up(struct replica *r, uint32_t id);       /* raft loop: there is a new connection to that member */
 void standing_down(struct replica *r);                  /* raft loop: a connection has broken */
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* raft loop; false: it is of another kind */
+bool standing_agreed(struct replica *r, struct standing_point *out); /* the newest state that a majority of the voters has too. Any thread */
 void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE]); /* any thread */
 /* A copy of one member's. False: nothing is known of it. Any thread. */
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out);

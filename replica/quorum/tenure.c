@@ -1,5 +1,5 @@
-/* tenure: the leader's side of leases and sessions. The store thread feeds in what the log does to
- * them; tenure_step passes that to the lessor, answers keepalives, and proposes the end of what has
+/* tenure: the leader's side of leases and sessions. tenure_step passes what the log does to them
+ * to the lessor (client/lives.h), answers keepalives, and proposes the end of what has
  * not been renewed in time. */
 #include "replica/quorum/tenure.h"
 
@@ -22,153 +22,6 @@ static const int64_t STILL_NS = 1000 * MS;         /* a loop that did nothing fo
 static const int64_t LISTEN_NS = 500 * MS;         /* which it gets so much time for, */
 static const int64_t LISTEN_AGAIN_NS = 10000 * MS; /* and not again before this has passed */
 static const int64_t LATE_NS = 200 * MS;           /* what ends so late ends in large groups */
-
-/* ---- The feed (store thread) --------------------------------------------------------------------------------------------- */
-
-static int feed_add(struct feed *f, const struct store_life_event *e, size_t n)
-{
-    if (ARRAY_RESERVE(f->list, f->cap, f->n + n))
-        return QE_NOMEM;
-    memcpy(f->list + f->n, e, n * sizeof *e);
-    f->n += n;
-    return 0;
-}
-
-void tenure_feed(struct replica *r, const struct store_life_event *e, size_t n)
-{
-    struct feed *f = &r->tenure.feed;
-    int err;
-
-    pthread_mutex_lock(&f->lock);
-    err = feed_add(f, e, n);
-    pthread_mutex_unlock(&f->lock);
-    if (err)
-        member_fail(r, "out of memory: what became of leases is not known any more");
-    loop_wake(r);
-}
-
-struct loading { /* all lives of a database */
-    struct feed *feed;
-    int err;
-};
-
-static bool load_lease(void *data, const struct store_lease *l)
-{
-    struct loading *in = data;
-    struct store_life_event e = {.kind = STORE_LIFE_LEASE, .id = l->id, .ttl_ns = l->ttl_ns, .left_ns = l->left_ns};
-
-    in->err = feed_add(in->feed, &e, 1);
-    return !in->err;
-}
-
-static bool load_session(void *data, uint64_t id, uint32_t member)
-{
-    struct loading *in = data;
-    struct store_life_event e = {.kind = STORE_LIFE_SESSION, .id = id, .member = member};
-
-    in->err = feed_add(in->feed, &e, 1);
-    return !in->err;
-}
-
-static int load(struct feed *f, struct store_reader *reader)
-{
-    struct loading in = {.feed = f};
-    int err = store_read_begin(reader, NULL);
-
-    if (err)
-        return err;
-    err = store_leases(reader, "", load_lease, &in);
-    if (!err)
-        err = store_sessions(reader, load_session, &in);
-    store_read_end(reader);
-    return err ? err : in.err;
-}
-
-void tenure_feed_anew(struct replica *r, struct store_reader *reader)
-{
-    struct feed *f = &r->tenure.feed, all = {0}, old;
-    int err = load(&all, reader);
-
-    pthread_mutex_lock(&f->lock);
-    old = *f;
-    f->list = all.list;
-    f->n = all.n;
-    f->cap = all.cap;
-    f->anew = true;
-    pthread_mutex_unlock(&f->lock);
-    free(old.list);
-    if (err)
-        member_fail(r, "cannot read the leases of the database that was fetched: %s", qfs_strerror(err));
-    loop_wake(r);
-}
-
-/* ---- The feed (raft loop) ------------------------------------------------------------------------------------------------ */
-
-/* The two arrays change places, so that nothing is allocated in the long run. */
-static size_t feed_take(struct feed *f, bool *anew)
-{
-    struct store_life_event *list;
-    size_t n, cap;
-
-    pthread_mutex_lock(&f->lock);
-    list = f->list;
-    cap = f->cap;
-    n = f->n;
-    *anew = f->anew;
-    f->list = f->out;
-    f->cap = f->out_cap;
-    f->n = 0;
-    f->anew = false;
-    pthread_mutex_unlock(&f->lock);
-    f->out = list;
-    f->out_cap = cap;
-    return n;
-}
-
-/* All entries up to the index that is looked at first have told what they did by then. */
-static void take_news(struct replica *r, int64_t now_ns)
-{
-    struct tenure *t = &r->tenure;
-    uint64_t applied = atomic_load(&r->applier.applied);
-    struct store_glance glance;
-    bool anew;
-    size_t n = feed_take(&t->feed, &anew);
-    int err = 0;
-
-    store_glance(r->store, &glance);
-    if (glance.session_ttl_ns != r->lessor.session_ttl_ns)
-        lessor_set_session_ttl(&r->lessor, glance.session_ttl_ns, now_ns);
-    if (anew)
-        lessor_forget(&r->lessor);
-    for (size_t i = 0; i < n && !err; i++) {
-        err = lessor_take(&r->lessor, &t->feed.out[i], now_ns);
-        keepalive_news(r, &t->feed.out[i]);
-    }
-    if (err)
-        member_fail(r, "out of memory: what became of leases is not known any more");
-    t->seen = applied;
-}
-
-int tenure_open(struct replica *r)
-{
-    struct store_reader *reader;
-    int err = store_reader_open(r->store, &reader);
-
-    if (err)
-        return err;
-    err = load(&r->tenure.feed, reader);
-    store_reader_close(reader);
-    return err;
-}
-
-void tenure_fini(struct replica *r)
-{
-    tenure_drop(r);
-    lessor_fini(&r->lessor);
-    free(r->tenure.feed.list);
-    free(r->tenure.feed.out);
-    pthread_mutex_destroy(&r->tenure.feed.lock);
-}
 
 /* ---- Keepalives ---------------------------------------------------------------------------------------------------------- */
 
@@ -229,7 +82,7 @@ bool tenure_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
 /* Of what the asker knows from an entry that is not applied here yet, nothing can be said. */
 static bool is_gone(const struct replica *r, const struct tenure_ask *ask, uint64_t lease)
 {
-    return lessor_lease(&r->lessor, lease) != NULL || r->tenure.seen >= ask->applied;
+    return lessor_lease(&r->lessor, lease) != NULL || r->lives.seen >= ask->applied;
 }
 
 static void renew_leases(struct replica *r, const struct tenure_ask *ask, Qfs__KeepAliveAnswer *a, int64_t now_ns)
@@ -356,7 +209,7 @@ static void propose(struct replica *r, struct tenure_end *end, struct store_op *
     struct store_command cmd = {.comm = "quorumfs", .ops = op, .n_ops = 1};
 
     op->rev = (int64_t)r->tenure.term;
-    op->first = (int64_t)r->tenure.seen;
+    op->first = (int64_t)r->lives.seen;
     end->r = r;
     end->used = true;
     r->tenure.n_under_way++;
@@ -385,10 +238,11 @@ static bool is_any_under_way(const struct tenure *t)
 static void propose_end(struct replica *r, struct tenure_end *end, struct life *life)
 {
     struct store_op op = {.kind = life->session ? STORE_OP_LAPSE : STORE_OP_LEASE, .ino = life->id, .flags = life->session ? 0 : STORE_LEASE_EXPIRE};
+    struct store_fleet_row reader;
 
     end->session = life->session;
     end->id = life->id;
-    if (life->session)
+    if (life->session && !fleet_table_get(&r->readers, life->member, &reader)) /* a reader keeps its session alive only for locks */
         log_info("replica", "member %" PRIu32 " was not heard of for longer than session-ttl: whatever its session %" PRIu64 " holds is lost",
                  life->member, life->id);
     lessor_proposed(&r->lessor, life);
@@ -498,7 +352,7 @@ static void look_at_term(struct replica *r, int64_t now_ns)
         t->settled = guard_commit(&r->guard);
     if (t->settled != 0 && t->needed == 0 && raft_last_applied(&r->raft) >= t->settled)
         t->needed = atomic_load(&r->applier.pushed); /* the last entry up to there that has commands, or a later one */
-    if (t->needed != 0 && t->seen >= t->needed) {
+    if (t->needed != 0 && r->lives.seen >= t->needed) {
         lessor_begin(&r->lessor, now_ns);
         log_info("replica", "counts leases and sessions term=%" PRIu64 " lives=%zu", t->term, lessor_count(&r->lessor));
     }
@@ -520,7 +374,7 @@ void tenure_step(struct replica *r, int64_t now_ns)
 {
     struct tenure *t = &r->tenure;
 
-    take_news(r, now_ns);
+    lives_take(r, now_ns);
     look_at_term(r, now_ns);
     collect(r, now_ns);
     if (!r->lessor.counts || is_listening(t, now_ns) || atomic_load(&r->stopping))

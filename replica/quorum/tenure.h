@@ -6,7 +6,7 @@
  * known then. The store refuses them in another term, or if the log changed the lease after that
  * index. So a decision of an old leader does nothing when it is committed late.
  *
- * Everything here belongs to the raft loop, but for the feed. */
+ * Everything here belongs to the raft loop. */
 #ifndef QFS_REPLICA_TENURE_H
 #define QFS_REPLICA_TENURE_H
 
@@ -25,16 +25,6 @@ enum {
     TENURE_ASKS = 256,      /* keepalives that wait for their confirmation; what is above it is asked again */
     TENURE_ENDS = 64,       /* EXPIRE and LAPSE under way, */
     TENURE_GROUP = 16,      /* in one entry, unless they are late */
-};
-
-/* The feed: what the store thread tells of lives, on its way to the loop. */
-struct feed {
-    pthread_mutex_t lock;
-    struct store_life_event *list; /* under lock; owned */
-    size_t n, cap;                 /* under lock */
-    bool anew;                     /* under lock: another database; `list` is all that it holds */
-    struct store_life_event *out;  /* the loop's; owned */
-    size_t out_cap;
 };
 
 struct tenure_ask { /* a keepalive that waits */
@@ -57,13 +47,11 @@ struct tenure_end { /* a command under way */
 };
 
 struct tenure {
-    struct feed feed;
     bool leads;             /* as of the last step, in */
     uint64_t term;          /* that term */
     uint64_t settled;       /* the commit index at which all of earlier terms was known; 0: not yet */
     uint64_t needed;        /* the last entry up to there that the store thread was handed, or a later one; 0: not yet */
     uint64_t number;        /* of tenures of this member: changes with each term that it leads in */
-    uint64_t seen;          /* index of the log that the lessor knows */
     int64_t beat_ns;        /* the last beat */
     int64_t listens_ns;     /* nothing is ended before this time */
 
@@ -77,16 +65,10 @@ struct tenure {
     _Atomic uint64_t n_expired, n_lapsed, n_renewed; /* by this member, since its start; any thread */
 };
 
-int tenure_open(struct replica *r);                     /* before the threads start: loads all lives from the store */
-void tenure_fini(struct replica *r);
 void tenure_step(struct replica *r, int64_t now_ns);
 void tenure_beat(struct replica *r, int64_t now_ns);
 bool tenure_keep_alive(struct replica *r, Qfs__KeepAlive *m); /* a question of this member. False: it could not be sent */
 bool tenure_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* false: not ours */
-
-/* The store thread. */
-void tenure_feed(struct replica *r, const struct store_life_event *e, size_t n);
-void tenure_feed_anew(struct replica *r, struct store_reader *reader); /* after an install */
 
 /* For rounds.c: the leader's questions. */
 bool tenure_has_questions(const struct replica *r);

@@ -22,10 +22,17 @@ static uint64_t reached(struct replica *r)
     return raft_last_applied(&r->raft);
 }
 
-static int send_to_member(struct replica *r, uint32_t to, const Qfs__PeerMessage *m,
-                          const void *payload, size_t len)
+static int send_on(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
+                   size_t len)
 {
-    return r->network.peers ? peer_send(r->network.peers, to, m, payload, len) : QE_AGAIN;
+    return r->hooks->send(r, to, m, payload, len);
+}
+
+static uint32_t donor(struct replica *r)
+{
+    const uint32_t leader = atomic_load(&r->leader);
+
+    return leader == r->id.member_id ? 0 : leader;
 }
 
 static bool needs_copy(struct replica *r)
@@ -52,12 +59,13 @@ const struct upstream quorum_upstream = {
     .leader = who_leads,
     .term = term,
     .reached = reached,
-    .send = send_to_member,
+    .send = send_on,
     .pump = propose_pump,
     .ask_read = read_index_ask,
     .keep_alive = tenure_keep_alive,
     .before_questions = rounds_renew,
     .after_questions = rounds_step,
+    .donor = donor,
     .needs_copy = needs_copy,
     .has_copy = has_copy,
     .resume = resume,

@@ -64,12 +64,13 @@ order() {
         [[ $below == *" $(basename "$folder") "* ]] || { echo "$folder has no place in the order of folders"; bad=1; }
     done
 }
-order replica 'replica.h member.h' dir guard net common apply client quorum join
+order replica 'replica.h member.h' dir guard net relay common apply client quorum join fleet
 order fs 'fs.h hash.h' settings cmd host etcd wait file inotify stream commit tree fresh control
 
 # replica/member.h declares all of a member, so the includes do not show who uses what. The names do.
 [ ! -d replica/dir ] || forbid replica/dir 'replica/member\.h' 'replica/dir knows no member'
 [ ! -d replica/net ] || forbid replica/net 'replica/member\.h' 'replica/net knows no member'
+[ ! -d replica/relay ] || forbid replica/relay 'replica/member\.h|uv\.h' 'replica/relay knows no member and no sockets'
 [ ! -d replica/guard ] || forbid replica/guard 'replica/member\.h' 'replica/guard knows no member'
 
 # forbid_code FOLDER PATTERN WHY: no line of its sources matches, but for comments
@@ -82,7 +83,7 @@ forbid_code() {
 
 shopt -s nullglob
 later=(replica/*.c)
-for folder in join quorum client apply common; do
+for folder in fleet join quorum client apply common; do
     names=$(sed -nE '/^static/d; s/^[a-z][a-z0-9_ *]*[ *]([a-z0-9_]+)\(.*/\1/p' "${later[@]}" /dev/null | paste -sd '|')
     [ -z "$names" ] || forbid_code "replica/$folder" "(^|[^>.a-z_])($names)\(" 'this is defined in a later folder: use common/upstream.h or hooks.h'
     later+=("replica/$folder"/*.c)

@@ -66,7 +66,7 @@ for line in 'fs/wait/w.c:fs/file/inode.h' 'fs/wait/w.c:fs/mount.h' 'fs/tree/t.c:
     printf '#include "%s"\n' "${line#*:}" >"$tree/${line%%:*}"
     finds layers.sh "$line"
 done
-for line in 'int n = guard_term(0);' 'int n = r->tenure.seen;' 'int n = decide(0);'; do
+for line in 'int n = guard_term(0);' 'int n = r->tenure.term;' 'int n = decide(0);'; do
     mkdir -p "$tree/replica/client" "$tree/replica/quorum"
     echo 'int decide(int n)' >"$tree/replica/quorum/q.c"
     echo "$line" >"$tree/replica/client/c.c"

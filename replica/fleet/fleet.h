@@ -1,0 +1,147 @@
+/* fleet: joins a node of the relay (relay/relay.h) with the rest of a member, or of a reader.
+ *
+ *   sockets.c      connections between a parent and its children, and who is let in
+ *   top.c          a member: entries from libraft's log, answers from its read barrier
+ *   post.c         a member: mail of readers to the leader, and the way back
+ *   roll.c         a member: asks all readers how they are
+ *   reader.c       a reader: entries go to its store, and its side of common/upstream.h
+ *   reader_life.c  a reader: its start, its timers, its status
+ *   recent.c       a reader: the newest entries, for its children
+ *   last_parent.c  a reader: whom it calls first after a start
+ *
+ * All belongs to the loop, unless a field says otherwise. */
+#ifndef QFS_REPLICA_FLEET_H
+#define QFS_REPLICA_FLEET_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <uv.h>
+
+#include "replica/common/request.h"
+#include "replica/common/upstream.h"
+#include "replica/fleet/recent.h"
+#include "replica/net/link.h"
+#include "replica/net/peer.h"
+#include "replica/relay/relay.h"
+
+enum { FLEET_POINTS = 16 };
+
+struct fleet_top {
+    struct replica_request barrier; /* for the questions of readers */
+    uint64_t serves;                /* the question that it is under way for; 0: it is not */
+    uint64_t wanted;                /* the newest question */
+    _Atomic int result;             /* of the barrier; 1: none yet */
+    struct relay_point agreed;
+    unsigned places;   /* for children, while it does not lead others */
+    uint32_t told_fed; /* what the other members were last told, */
+    int64_t told_ns;   /* and when */
+    struct fleet_told {
+        uint32_t id;
+        struct relay_sum sum;
+        int64_t heard_ns;
+    } others[STORE_MEMBERS_MAX];
+    struct route *routes; /* to the readers that have sent mail; owned */
+};
+
+struct fleet_roll {
+    struct request_list waiting;   /* under fleet.lock: for the next call */
+    _Atomic bool wanted;           /* there is one in that list */
+    struct request_list served;    /* by the call under way */
+    struct replica_presence *list; /* of that call; owned. NULL: there is none */
+    size_t n, n_present;
+    uint64_t number;
+    int64_t until_ns;
+};
+
+struct fleet_reader {
+    struct recent recent;                    /* open if it feeds others */
+    int64_t way_ns;                          /* when it last had a way to a leader */
+    int64_t no_room_ns;                      /* when an entry last could not be kept */
+    bool had_way;                            /* since the start */
+    uint64_t copied;                         /* the index of the last copy that was installed */
+    uint32_t saved;                          /* the parent in DIR/parent */
+    unsigned port;                           /* at which it listens; 0: none */
+    char address[PEER_ADDRESS_SIZE];         /* where others find it; "": each connection tells */
+    struct relay_point points[FLEET_POINTS]; /* under fleet.lock: its own, as a ring */
+    unsigned next_point;
+};
+
+struct fleet {
+    bool open;
+    struct relay relay;
+    struct relay_link *links; /* owned */
+    uv_timer_t feed;          /* calls relay_feed */
+    int64_t rested_ns;        /* not before this time */
+    int64_t judged_ns;        /* when all keys were last looked at */
+    char said[200];           /* why the last connection to a parent failed */
+    struct fleet_top top;
+    struct fleet_roll roll;
+    struct fleet_reader reader;
+
+    pthread_mutex_t lock; /* for these: */
+    struct replica_fleet shown;
+    char warning[320]; /* of a reader; "" */
+    bool closed;
+};
+
+/* ---- fleet.c ---- */
+
+void fleet_init(struct replica *r);
+void fleet_open(struct replica *r, const struct relay_host *host, unsigned places);
+void fleet_close(struct replica *r); /* before the loop ends */
+void fleet_fini(struct replica *r);
+void fleet_feed_soon(struct replica *r);
+void fleet_show(struct replica *r, const struct relay_sum *sum, const struct replica_place *own);
+/* Packs a message for a Mail. `letter` has to be freed. */
+int fleet_pack(const Qfs__PeerMessage *m, struct buf *letter, Qfs__Mail *mail);
+
+/* ---- sockets.c ---- */
+
+/* For struct peer_hooks. */
+enum peer_refusal sockets_judge(void *data, const struct tls *t, uint32_t id, char *text,
+                                size_t size);
+void sockets_accept(void *data, struct link *link, uint32_t id);
+/* For struct relay_host. */
+void sockets_send(void *data, struct relay_link *l, const Qfs__PeerMessage *m, const void *payload,
+                  size_t len);
+size_t sockets_queued(void *data, struct relay_link *l);
+void sockets_close(void *data, struct relay_link *l);
+struct relay_link *sockets_connect(void *data, const struct relay_peer *to);
+void sockets_address(void *data, struct relay_link *l, char *out, size_t size);
+
+void sockets_tick(struct replica *r, int64_t now_ns);
+void sockets_cut_removed(struct replica *r);
+
+/* ---- top.c, post.c, roll.c ---- */
+
+void top_open(struct replica *r);
+void top_step(struct replica *r);
+void top_beat(struct replica *r, int64_t now_ns);
+bool top_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
+                 const uint8_t *payload, size_t len); /* of a member. False: not ours */
+void top_tell_members(struct replica *r, const Qfs__PeerMessage *m);
+
+void post_of_child(void *data, const Qfs__Mail *mail, const void *payload, size_t len);
+void post_of_member(struct replica *r, uint32_t from, const Qfs__Mail *mail, const void *payload,
+                    size_t len);
+/* As peer_send, to a member or to a reader that has sent mail. */
+int post_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
+              size_t len);
+void post_fini(struct replica *r);
+
+void roll_step(struct replica *r, int64_t now_ns);
+void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
+void roll_close(struct replica *r);
+
+/* ---- reader.c, reader_life.c ---- */
+
+extern const struct relay_host fleet_reader_host;
+extern const struct upstream fleet_reader_upstream;
+/* Listens if it may feed, and begins to look for a parent. A sentence in `why`. */
+int fleet_reader_open(struct replica *r, const struct store_position *at, struct buf *why);
+void fleet_reader_step(struct replica *r);
+void fleet_reader_beat(struct replica *r, int64_t now_ns);
+void fleet_reader_members_changed(struct replica *r);
+void fleet_reader_point(struct replica *r, uint64_t index, int64_t rev, uint64_t hash); /* store thread */
+
+#endif

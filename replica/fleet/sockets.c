@@ -1,0 +1,330 @@
+/* The connections of the relay. A child calls its parent at the port where members call each other.
+ * Both always speak TLS, and each looks the other's key up in its own tables. After Hello and
+ * Welcome the connection carries messages in both directions. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <utlist.h>
+
+#include "replica/fleet/fleet.h"
+#include "replica/member.h"
+#include "replica/net/versions.h"
+#include "store/base/clock.h"
+#include "store/base/log.h"
+
+static const int64_t JUDGE_EVERY_NS = INT64_C(60) * 1000000000; /* certificates end */
+
+struct relay_link {
+    struct relay_link *next, *prev;
+    struct replica *r;
+    struct link *link;
+    struct relay_peer peer; /* with an address if we have called it */
+    bool greeted;
+    bool failed; /* a message could not be sent, so no later one is */
+};
+
+/* ---- Keys ---- */
+
+static enum peer_refusal judge_reader(struct replica *r, const struct tls *t, uint32_t id,
+                                      char *text, size_t size)
+{
+    struct trust_cert chain[KEYS_CHAIN_MAX];
+    struct store_fleet_row row;
+
+    if (fleet_table_removed(&r->readers, id)) {
+        snprintf(text, size, "reader %" PRIu32 " was removed from the cluster", id);
+        return PEER_REFUSED_REMOVED;
+    }
+    if (!fleet_table_get(&r->readers, id, &row)) {
+        snprintf(text, size, "reader %" PRIu32 " is not known here yet", id);
+        return PEER_REFUSED_KEY;
+    }
+    if (tls_chain(t, chain) == 0 || memcmp(chain[0].key, row.key, sizeof row.key) != 0) {
+        snprintf(text, size, "its key is not that of reader %" PRIu32, id);
+        return PEER_REFUSED_KEY;
+    }
+    return authority_accepts(r->authority.pki, t, "", text, size) ? PEER_WELCOME : PEER_REFUSED_KEY;
+}
+
+enum peer_refusal sockets_judge(void *data, const struct tls *t, uint32_t id, char *text,
+                                size_t size)
+{
+    struct replica *r = data;
+
+    if (r->fleet.open)
+        return judge_reader(r, t, id, text, size);
+    snprintf(text, size, "it is stopping");
+    return PEER_REFUSED_FULL;
+}
+
+static bool is_member(struct replica *r, uint32_t id)
+{
+    struct member_row row;
+
+    return member_table_get(&r->members, id, &row);
+}
+
+/* Whether the other side is who it should be. */
+static bool is_trusted(const struct relay_link *l, char *text, size_t size)
+{
+    const struct tls *t = link_tls(l->link);
+    struct trust_cert chain[KEYS_CHAIN_MAX];
+    struct replica *r = l->r;
+    size_t n;
+
+    if (!is_member(r, l->peer.id))
+        return judge_reader(r, t, l->peer.id, text, size) == PEER_WELCOME;
+    n = tls_chain(t, chain);
+    snprintf(text, size, "another one answers there");
+    return member_table_judge(&r->members, r->id.cluster_id, chain, n, text, size) ==
+               TRUST_MEMBER &&
+           chain[0].name.member == l->peer.id &&
+           authority_accepts(r->authority.pki, t, l->peer.address, text, size);
+}
+
+/* ---- The end of a connection ---- */
+
+void sockets_close(void *data, struct relay_link *l)
+{
+    struct replica *r = data;
+
+    DL_DELETE(r->fleet.links, l);
+    link_close(l->link, free, l);
+}
+
+/* What the other side has said goes to logs and terminals. */
+static void note_failure(const struct relay_link *l, const char *why)
+{
+    struct fleet *f = &l->r->fleet;
+
+    snprintf(f->said, sizeof f->said, "%s %" PRIu32 " at \"%.60s\": %.100s",
+             is_member(l->r, l->peer.id) ? "member" : "reader", l->peer.id, l->peer.address, why);
+    for (char *c = f->said; *c; c++)
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+    if (l == f->relay.parent.link)
+        log_warn("relay", "the parent is lost: %s", f->said);
+}
+
+static void end(struct relay_link *l, const char *why)
+{
+    struct replica *r = l->r;
+
+    if (*l->peer.address)
+        note_failure(l, why);
+    relay_closed(&r->fleet.relay, l);
+    sockets_close(r, l);
+    loop_wake(r);
+}
+
+static void on_down(void *data, const char *why)
+{
+    end(data, why);
+}
+
+/* The end of one connection may close and open others, so the list is searched anew after each. */
+static void end_all(struct replica *r, bool (*is_over)(const struct relay_link *, char *, size_t))
+{
+    char text[160];
+
+    for (struct relay_link *l = r->fleet.links; l;) {
+        if (!is_over(l, text, sizeof text)) {
+            l = l->next;
+            continue;
+        }
+        end(l, text);
+        l = r->fleet.links;
+    }
+}
+
+static bool has_failed(const struct relay_link *l, char *text, size_t size)
+{
+    if (l->failed)
+        snprintf(text, size, "out of memory");
+    return l->failed;
+}
+
+static bool is_removed(const struct relay_link *l, char *text, size_t size)
+{
+    struct store_fleet_row row;
+
+    snprintf(text, size, "it was removed from the cluster");
+    return !fleet_table_get(&l->r->readers, l->peer.id, &row) && !is_member(l->r, l->peer.id);
+}
+
+static bool is_distrusted(const struct relay_link *l, char *text, size_t size)
+{
+    return l->greeted && !is_trusted(l, text, size);
+}
+
+void sockets_cut_removed(struct replica *r)
+{
+    end_all(r, is_removed);
+}
+
+void sockets_tick(struct replica *r, int64_t now_ns)
+{
+    end_all(r, has_failed);
+    if (!r->authority.pki || now_ns - r->fleet.judged_ns < JUDGE_EVERY_NS)
+        return;
+    r->fleet.judged_ns = now_ns;
+    end_all(r, is_distrusted);
+}
+
+/* ---- Messages ---- */
+
+static void sent_cb(void *data, int err)
+{
+    struct relay_link *l = data;
+
+    if (!err && l->r->fleet.relay.feeds_more)
+        fleet_feed_soon(l->r);
+}
+
+void sockets_send(void *data, struct relay_link *l, const Qfs__PeerMessage *m, const void *payload,
+                  size_t len)
+{
+    const uv_buf_t buf = uv_buf_init((char *)(uintptr_t)payload, (unsigned)len);
+
+    (void)data;
+    l->failed =
+        l->failed || link_send(l->link, FRAME_PEER, &m->base, &buf, 1, LINK_COPY, sent_cb, l);
+}
+
+size_t sockets_queued(void *data, struct relay_link *l)
+{
+    (void)data;
+    return link_queued(l->link);
+}
+
+static struct versions own_versions(struct replica *r)
+{
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    return versions_own((int)g.level);
+}
+
+/* Only a member's word makes a reader stop. */
+static void take_welcome(struct relay_link *l, const Qfs__Welcome *w)
+{
+    struct replica *r = l->r;
+
+    if (w->refusal == PEER_REFUSED_REMOVED && is_member(r, l->peer.id))
+        member_fail_removed(r, l->peer.id, "this reader was removed from the cluster");
+    if (w->refusal) {
+        end(l, w->text);
+        return;
+    }
+    l->greeted = true;
+    link_trust(l->link, 1u << FRAME_PEER);
+    relay_connected(&r->fleet.relay, l);
+}
+
+static void on_frame(void *data, struct frame *f)
+{
+    struct relay_link *l = data;
+    struct replica *r = l->r;
+    ProtobufCMessage *m = protobuf_c_message_unpack(l->greeted ? &qfs__peer_message__descriptor
+                                                               : &qfs__welcome__descriptor,
+                                                    NULL, f->head_len, f->head);
+
+    if (!m) {
+        end(l, "it has sent a message that cannot be read");
+        return;
+    }
+    if (l->greeted)
+        relay_message(&r->fleet.relay, l, (Qfs__PeerMessage *)m, f->payload, f->payload_len);
+    else
+        take_welcome(l, (Qfs__Welcome *)m);
+    protobuf_c_message_free_unpacked(m, NULL);
+    if (r->id.is_reader)
+        fleet_reader_step(r);
+}
+
+/* ---- New connections ---- */
+
+static void on_up(void *data)
+{
+    struct relay_link *l = data;
+    struct replica *r = l->r;
+    const struct versions own = own_versions(r);
+    Qfs__Hello hello = QFS__HELLO__INIT;
+    char text[160];
+
+    if (!is_trusted(l, text, sizeof text)) {
+        end(l, text);
+        return;
+    }
+    hello.version = own.lowest;
+    hello.newest = own.newest;
+    hello.raft = own.raft;
+    hello.can = own.can;
+    hello.level = own.level;
+    hello.cluster_id = (ProtobufCBinaryData){sizeof r->id.cluster_id, r->id.cluster_id};
+    hello.reader = r->id.member_id;
+    l->failed = link_send(l->link, FRAME_HELLO, &hello.base, NULL, 0, LINK_COPY, NULL, NULL) != 0;
+}
+
+static bool may_be_parent(struct replica *r, uint32_t id)
+{
+    struct store_fleet_row row;
+
+    if (!fleet_table_get(&r->readers, id, &row))
+        return is_member(r, id);
+    return !(row.kind & STORE_INVITE_LEAF) && relay_may_feed(row.kind, r->fleet.relay.kind);
+}
+
+struct relay_link *sockets_connect(void *data, const struct relay_peer *to)
+{
+    struct replica *r = data;
+    struct relay_link *l = may_be_parent(r, to->id) ? calloc(1, sizeof *l) : NULL;
+    const struct link_hooks hooks = {l, on_up, on_frame, on_down};
+
+    if (!l)
+        return NULL;
+    l->r = r;
+    l->peer = *to;
+    if (link_connect(&r->loop.uv, to->address, false, r->own_key.side, &hooks, 1u << FRAME_WELCOME,
+                     &l->link)) {
+        free(l);
+        return NULL;
+    }
+    DL_APPEND(r->fleet.links, l);
+    return l;
+}
+
+void sockets_accept(void *data, struct link *link, uint32_t id)
+{
+    struct replica *r = data;
+    struct store_fleet_row row;
+    struct relay_link *l = fleet_table_get(&r->readers, id, &row) ? calloc(1, sizeof *l) : NULL;
+
+    if (!l) {
+        link_close(link, NULL, NULL);
+        return;
+    }
+    *l = (struct relay_link){.r = r, .link = link, .peer.id = id, .greeted = true};
+    link_hand_over(link, &(struct link_hooks){l, NULL, on_frame, on_down});
+    DL_APPEND(r->fleet.links, l);
+    if (!relay_accepted(&r->fleet.relay, l, id, row.kind))
+        sockets_close(r, l);
+}
+
+/* A reader that listens on all interfaces is found at the address from which it calls. */
+void sockets_address(void *data, struct relay_link *l, char *out, size_t size)
+{
+    const struct fleet_reader *reader = &((struct replica *)data)->fleet.reader;
+    char *port;
+
+    if (*reader->address) {
+        snprintf(out, size, "%s", reader->address);
+        return;
+    }
+    link_own_text(l->link, out, size);
+    port = strrchr(out, ':');
+    if (port)
+        snprintf(port, size - (size_t)(port - out), ":%u", reader->port);
+}

@@ -1,0 +1,248 @@
+/* How a reader finds a parent. It asks one candidate after the other, and each that has no place
+ * names some of its children. A round that finds nothing is repeated after a pause. A reader that
+ * still has a parent keeps it until another one has taken it. */
+#include <stdlib.h>
+
+#include "replica/relay/parts.h"
+
+enum {
+    ATTEMPT_MS = 2000,    /* to connect and get an answer */
+    PATIENCE_MS = 3000,   /* with a parent that has no way to a leader */
+    LAG_MS = 1000,        /* entries or answers that take so long: the parent lags */
+    LAG_AGAIN_MS = 30000, /* between two searches for that reason */
+    INSIST_ROUNDS = 2,    /* that have found nothing: then members are asked for a spare place */
+    REFERRED_MAX = 16,    /* readers that are asked in one round */
+};
+
+enum { RANK_NEAR, RANK_MEMBER }; /* whom those name comes after the members */
+
+/* ---- Whether to search ---- */
+
+/* Only the first reader on a broken way should move, and the others with it. So those farther down
+ * wait longer. If the top is a member without a leader, they wait for ever. */
+static bool has_waited(const struct relay *n, int64_t now_ms)
+{
+    const struct relay_parent *p = &n->parent;
+
+    if (!relay__rule(n, RELAY_PATIENCE))
+        return true;
+    return (p->is_member || !p->rooted) && now_ms - p->way_ms > (int64_t)PATIENCE_MS * p->n_way;
+}
+
+static bool parent_lags(const struct relay *n, int64_t now_ms)
+{
+    const struct relay_search *s = &n->search;
+
+    if (!relay__rule(n, RELAY_QUICKER) || n->stream != RELAY_FOLLOWS)
+        return false;
+    if (s->reason == RELAY_LAGS && s->list)
+        return true; /* the round goes on to its end */
+    return (!s->lagged_ms || now_ms - s->lagged_ms > LAG_AGAIN_MS) &&
+           (now_ms - n->parent.mark_ms > LAG_MS || relay__questions_age_ms(n, now_ms) > LAG_MS);
+}
+
+static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
+{
+    const bool has_parent = relay__parent_speaks(n);
+
+    if (now_ms < n->search.returns_until_ms ||
+        (n->search.reason == RELAY_RETURNS && n->search.link))
+        return RELAY_RETURNS;
+    if (n->stream == RELAY_NEEDS_MEMBER || (n->stream == RELAY_COPIES && !has_parent))
+        return RELAY_BEHIND;
+    if (!has_parent)
+        return RELAY_LOST;
+    if (!relay_has_way(n))
+        return has_waited(n, now_ms) ? RELAY_WAYLESS : RELAY_CONTENT;
+    if (n->parent.advises && n->stream == RELAY_FOLLOWS && n->parent.is_up_to_it)
+        return RELAY_ADVISED;
+    return parent_lags(n, now_ms) ? RELAY_LAGS : RELAY_CONTENT;
+}
+
+static bool insists(const struct relay_search *s)
+{
+    return s->reason == RELAY_BEHIND ||
+           ((s->reason == RELAY_LOST || s->reason == RELAY_WAYLESS) && s->rounds >= INSIST_ROUNDS);
+}
+
+/* ---- A round ---- */
+
+/* A parent that advises to go is asked as well: it names its children. */
+static void add(struct relay *n, const struct relay_peer *peer, unsigned rank)
+{
+    struct relay_search *s = &n->search;
+
+    if (!peer->id || !*peer->address || peer->id == n->id || s->n == RELAY_CANDIDATES)
+        return;
+    if (n->parent.link && peer->id == n->parent.peer.id && s->reason != RELAY_ADVISED)
+        return;
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->list[i].peer.id == peer->id)
+            return;
+    s->list[s->n++] = (struct relay_candidate){.peer = *peer, .rank = rank};
+}
+
+/* In an order by chance. The leader comes last of all: it feeds only if nobody else does. */
+static void add_members(struct relay *n)
+{
+    struct relay_peer members[STORE_MEMBERS_MAX];
+    size_t left = n->host->members(n->data, members, STORE_MEMBERS_MAX);
+
+    while (left > 0) {
+        struct relay_peer *pick = &members[relay__random(n, (unsigned)left)];
+
+        add(n, pick, pick->id == n->news.leader ? RELAY_WAY_MAX : RANK_MEMBER);
+        *pick = members[--left];
+    }
+}
+
+static void begin_round(struct relay *n)
+{
+    struct relay_search *s = &n->search;
+
+    s->list = malloc(RELAY_CANDIDATES * sizeof *s->list);
+    s->n = s->n_asked = 0;
+    if (!s->list)
+        return; /* the next tick tries again */
+    if (s->reason != RELAY_BEHIND)
+        add(n, &s->first, RANK_NEAR);
+    if (s->reason != RELAY_RETURNS)
+        add_members(n);
+}
+
+void relay__search_end(struct relay *n)
+{
+    struct relay_search *s = &n->search;
+
+    if (s->link)
+        n->host->close(n->data, s->link);
+    s->link = NULL;
+    free(s->list);
+    s->list = NULL;
+}
+
+/* Half of a pause is by chance, so that readers which lost one parent do not call in step. */
+static void end_round(struct relay *n, int64_t now_ms)
+{
+    struct relay_search *s = &n->search;
+    const bool has_parent = s->reason == RELAY_WAYLESS || s->reason == RELAY_ADVISED;
+    const unsigned least = has_parent ? 500 : 100, doublings = has_parent ? 6 : 4;
+    const unsigned pause = least << (s->rounds < doublings ? s->rounds : doublings);
+
+    relay__search_end(n);
+    s->rounds += s->reason != RELAY_RETURNS;
+    s->until_ms = now_ms + pause / 2 + relay__random(n, pause / 2);
+}
+
+/* False: nobody is left. */
+static bool pick(struct relay_search *s)
+{
+    const struct relay_candidate *best = NULL;
+
+    for (unsigned i = 0; i < s->n; i++) {
+        if (s->list[i].asked || (best && best->rank <= s->list[i].rank))
+            continue;
+        best = &s->list[i];
+        s->at = i;
+    }
+    return best != NULL;
+}
+
+static void ask_next(struct relay *n, int64_t now_ms)
+{
+    struct relay_search *s = &n->search;
+
+    while (!s->link && pick(s)) {
+        s->list[s->at].asked = true;
+        s->n_asked++;
+        s->link = n->host->connect(n->data, &s->list[s->at].peer);
+        s->until_ms = now_ms + ATTEMPT_MS;
+    }
+    if (!s->link)
+        end_round(n, now_ms);
+}
+
+void relay__search(struct relay *n)
+{
+    struct relay_search *s = &n->search;
+    const int64_t now = relay__now_ms();
+    const enum relay_reason reason = find_reason(n, now);
+
+    if (reason != s->reason) {
+        relay__search_end(n);
+        s->reason = reason;
+        s->rounds = 0;
+        s->until_ms = now;
+        s->lagged_ms = reason == RELAY_LAGS ? now : s->lagged_ms;
+    }
+    if (reason == RELAY_CONTENT || now < s->until_ms)
+        return;
+    if (s->link)
+        n->host->close(n->data, s->link);
+    s->link = NULL;
+    if (!s->list)
+        begin_round(n);
+    if (s->list)
+        ask_next(n, now);
+}
+
+/* ---- One attempt ---- */
+
+void relay_connected(struct relay *n, struct relay_link *link)
+{
+    Qfs__Seek seek = QFS__SEEK__INIT;
+    char address[STORE_ADDRESS_MAX + 1] = "";
+    Qfs__Report report;
+
+    if (link != n->search.link)
+        return;
+    if (n->places > 0)
+        n->host->address(n->data, link, address, sizeof address);
+    relay__make_report(n, &report);
+    seek.last = n->last;
+    seek.address = address;
+    seek.returns = n->search.reason == RELAY_RETURNS;
+    seek.insists = insists(&n->search);
+    seek.report = &report;
+    relay__send(n, link, MESSAGE(SEEK, seek, &seek));
+}
+
+void relay__search_failed(struct relay *n)
+{
+    n->search.link = NULL;
+    n->search.until_ms = 0;
+    relay__search(n);
+}
+
+static void take_referral(struct relay *n, const Qfs__Referral *m)
+{
+    struct relay_search *s = &n->search;
+    const unsigned rank = s->list[s->at].rank;
+    struct relay_peer peer;
+
+    for (size_t i = 0; i < m->n_id && i < m->n_address; i++) {
+        relay__take_peer(&peer, m->id[i], m->address[i]);
+        if (s->reason != RELAY_BEHIND && s->n_asked < REFERRED_MAX)
+            add(n, &peer, rank == RANK_NEAR && s->n_asked == 1 ? RANK_NEAR : rank + 2);
+    }
+    s->returns_until_ms = 0;
+    n->host->close(n->data, s->link);
+    relay__search_failed(n);
+}
+
+void relay__search_message(struct relay *n, const Qfs__PeerMessage *m)
+{
+    struct relay_search *s = &n->search;
+    struct relay_link *link = s->link;
+    struct relay_peer peer = s->list[s->at].peer;
+
+    if (m->kind_case == QFS__PEER_MESSAGE__KIND_REFERRAL)
+        take_referral(n, m->referral);
+    if (m->kind_case != QFS__PEER_MESSAGE__KIND_BEAT)
+        return;
+    s->link = NULL;
+    s->returns_until_ms = 0;
+    s->reason = RELAY_CONTENT;
+    relay__search_end(n);
+    relay__adopt(n, link, &peer, m->beat);
+}

@@ -1,0 +1,244 @@
+/* The stream of entries, at both of its ends. A parent sends each child what follows the last thing
+ * that it has sent. A child takes only what continues what it has. */
+#include <utlist.h>
+
+#include "replica/relay/parts.h"
+
+enum {
+    BATCH_BYTES = 256 << 10, /* of one message, unless a single entry is larger */
+    WINDOW_BYTES = 1 << 20,  /* wait to be sent to a child; then it gets no more for now */
+};
+
+/* ---- Sending ---- */
+
+struct batch { /* one message, for all children that are equally far */
+    bool made;
+    Qfs__Entries m;
+    uint64_t index[RELAY_BATCH_ENTRIES], term[RELAY_BATCH_ENTRIES];
+    uint32_t len[RELAY_BATCH_ENTRIES];
+    struct buf bytes;
+};
+
+/* False: the entries after `after` cannot be had here. */
+static bool make_batch(struct relay *n, struct batch *b, uint64_t after)
+{
+    struct relay_entry e = {.index = after};
+    size_t count = 0;
+    int err = after < n->host->first(n->data) ? QE_STALE : 0;
+
+    buf_clear(&b->bytes);
+    while (!err && count < RELAY_BATCH_ENTRIES && b->bytes.len < BATCH_BYTES) {
+        const size_t before = b->bytes.len;
+
+        err = n->host->next(n->data, e.index, &e, &b->bytes);
+        if (!err && count > 0 && b->bytes.len > BATCH_BYTES) {
+            b->bytes.len = before; /* a large entry fits into a frame only by itself */
+            break;
+        }
+        if (err)
+            break;
+        b->index[count] = e.index;
+        b->term[count] = e.term;
+        b->len[count++] = (uint32_t)(b->bytes.len - before);
+    }
+    qfs__entries__init(&b->m);
+    b->m.after = after;
+    b->m.upto = err == QE_NOENT ? n->upto : count ? b->index[count - 1] : after;
+    b->m.n_index = b->m.n_term = b->m.n_len = count;
+    b->m.index = b->index;
+    b->m.term = b->term;
+    b->m.len = b->len;
+    b->made = !err || err == QE_NOENT;
+    return b->made;
+}
+
+static void say_unfit(struct relay *n, struct relay_child *c, bool astray)
+{
+    Qfs__Unfit m = QFS__UNFIT__INIT;
+    const uint64_t first = n->host->first(n->data);
+
+    m.needed = first > c->sent ? first : c->sent + 1;
+    m.astray = astray;
+    c->follows = false;
+    relay__send(n, c->link, MESSAGE(UNFIT, unfit, &m));
+}
+
+/* Whether the last entry of a new child is another one than ours at that index. */
+static bool differs(struct relay *n, const struct relay_child *c)
+{
+    struct relay_entry e = {.index = 0};
+    struct buf bytes = {0};
+    uint32_t crc = 0;
+    int err;
+
+    if (!relay__rule(n, RELAY_COMPARE) || c->sent <= n->host->first(n->data))
+        return false;
+    err = n->host->next(n->data, c->sent - 1, &e, &bytes);
+    if (!err)
+        (void)store_entry_check(bytes.data, bytes.len, NULL, &crc);
+    buf_fini(&bytes);
+    return err == QE_NOENT || (!err && (e.index != c->sent || crc != c->crc));
+}
+
+static void feed(struct relay *n, struct relay_child *c, struct batch *b)
+{
+    if (c->follows && c->crc && c->sent <= n->upto) {
+        if (differs(n, c))
+            say_unfit(n, c, true);
+        c->crc = 0;
+    }
+    if (c->follows && c->sent < n->upto &&
+        (n->host->queued(n->data, c->link) < WINDOW_BYTES || !relay__rule(n, RELAY_WINDOW))) {
+        if ((!b->made || b->m.after != c->sent) && !make_batch(n, b, c->sent)) {
+            say_unfit(n, c, false);
+            return;
+        }
+        if (b->m.n_index > 0 || relay__rule(n, RELAY_UPTO))
+            n->host->send(n->data, c->link, MESSAGE(ENTRIES, entries, &b->m), b->bytes.data,
+                          b->bytes.len);
+        c->sent = b->m.upto;
+    }
+    n->feeds_more = n->feeds_more || (c->follows && c->sent < n->upto);
+}
+
+void relay_feed(struct relay *n)
+{
+    struct relay_child *c;
+    struct batch b;
+
+    n->feeds_more = b.made = false;
+    b.bytes = (struct buf){0};
+    DL_FOREACH(n->children, c)
+        feed(n, c, &b);
+    buf_fini(&b.bytes);
+}
+
+void relay__take_follow(struct relay *n, struct relay_child *c, const Qfs__Follow *follow)
+{
+    c->follows = !follow->pauses;
+    c->sent = follow->last;
+    c->crc = follow->crc;
+    relay_feed(n);
+}
+
+/* ---- Receiving ---- */
+
+static void say_follow(struct relay *n)
+{
+    Qfs__Follow m = QFS__FOLLOW__INIT;
+
+    m.last = n->last;
+    m.crc = n->crc;
+    m.pauses = n->stream != RELAY_FOLLOWS;
+    if (n->parent.link)
+        relay__send(n, n->parent.link, MESSAGE(FOLLOW, follow, &m));
+}
+
+static void set_stream(struct relay *n, enum relay_stream to)
+{
+    n->stream = to;
+    say_follow(n);
+    relay__beat(n);
+}
+
+/* Cuts the payload into entries, without those that are here already. False: it is malformed. */
+static bool unpack(const struct relay *n, const Qfs__Entries *m, const uint8_t *payload, size_t len,
+                   struct relay_entry *out, size_t *count)
+{
+    uint64_t before = m->after;
+
+    *count = 0;
+    if (m->n_index > RELAY_BATCH_ENTRIES || m->n_term != m->n_index || m->n_len != m->n_index)
+        return false;
+    for (size_t i = 0; i < m->n_index; i++) {
+        if (m->index[i] <= before || m->len[i] == 0 || m->len[i] > len)
+            return false;
+        if (m->index[i] > n->upto || !relay__rule(n, RELAY_ONCE))
+            out[(*count)++] = (struct relay_entry){m->index[i], m->term[i], {payload, m->len[i]}};
+        before = m->index[i];
+        payload += m->len[i];
+        len -= m->len[i];
+    }
+    return len == 0 && m->upto >= before && m->upto <= INT64_MAX;
+}
+
+/* A gap comes after a pause, from what was on its way. The parent has been told where to go on. */
+void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *payload, size_t len)
+{
+    struct relay_entry entries[RELAY_BATCH_ENTRIES];
+    size_t count, taken = 0;
+    int err;
+
+    if (n->stream != RELAY_FOLLOWS || (m->after > n->upto && relay__rule(n, RELAY_CHAIN)))
+        return;
+    if (!unpack(n, m, payload, len, entries, &count))
+        err = QE_CORRUPT;
+    else if (!n->host->can_take(n->data))
+        err = QE_AGAIN;
+    else
+        err = n->host->take(n->data, entries, count, &taken, &n->crc);
+    if (taken > 0)
+        n->upto = n->last = entries[taken - 1].index;
+    if (!err && m->upto > n->upto)
+        n->upto = m->upto;
+    relay_feed(n);
+    relay__note_progress(n);
+    if (err == QE_CORRUPT)
+        relay__leave_parent(n, "it has sent damaged entries");
+    else if (err)
+        set_stream(n, RELAY_PAUSES);
+}
+
+static void need_copy(struct relay *n, uint64_t needed)
+{
+    set_stream(n, n->parent.link && n->parent.is_member ? RELAY_COPIES : RELAY_NEEDS_MEMBER);
+    if (n->stream == RELAY_COPIES)
+        n->host->needs_copy(n->data, needed, n->astray);
+}
+
+/* Two readers never judge each other: only a member's word makes a reader astray. */
+void relay__take_unfit(struct relay *n, const Qfs__Unfit *unfit)
+{
+    if (n->stream != RELAY_FOLLOWS)
+        return;
+    n->astray = unfit->astray && n->parent.is_member;
+    need_copy(n, unfit->needed);
+}
+
+void relay_go_astray(struct relay *n)
+{
+    if (n->astray || n->stream == RELAY_COPIES)
+        return;
+    n->astray = true;
+    need_copy(n, 0);
+}
+
+void relay__stream_resume(struct relay *n)
+{
+    if (n->stream == RELAY_NEEDS_MEMBER && n->astray) {
+        need_copy(n, 0);
+        return;
+    }
+    if (n->stream == RELAY_NEEDS_MEMBER)
+        n->stream = RELAY_FOLLOWS;
+    say_follow(n);
+}
+
+void relay__stream_tick(struct relay *n)
+{
+    if (n->stream == RELAY_PAUSES && n->host->can_take(n->data))
+        set_stream(n, RELAY_FOLLOWS);
+}
+
+void relay_installed(struct relay *n, uint64_t index)
+{
+    if (index > n->last || n->astray) {
+        n->upto = n->last = index;
+        n->crc = 0;
+    }
+    n->astray = false;
+    n->parent.is_up_to_it = false;
+    n->parent.mark_ms = relay__now_ms();
+    set_stream(n, RELAY_FOLLOWS);
+    relay_feed(n);
+}
