@@ -23,7 +23,7 @@ add_library(qfs_replica STATIC
     client/forward.c
     client/ino.c
     client/keepalive.c
-    client/lives.c
+    client/life_news.c
     client/serve.c
     client/submit.c
     common/fail.c

@@ -20,7 +20,7 @@
 #include "replica/client/bound.h"
 #include "replica/client/ino.h"
 #include "replica/client/keepalive.h"
-#include "replica/client/lives.h"
+#include "replica/client/life_news.h"
 #include "replica/client/serve.h"
 #include "replica/client/submit.h"
 #include "replica/common/fleet_table.h"
@@ -136,7 +136,7 @@ struct replica {
     struct lessor lessor;         /* all leases and sessions; raft loop */
     struct fresh fresh;           /* read leases */
     struct bound bound;           /* a reader: how old its reads may be */
-    struct lives lives;           /* what the store tells of leases and sessions */
+    struct life_news life_news;       /* what the store tells of leases and sessions */
     struct keepalive keepalive;   /* our session, and the leases that we renew */
     struct tenure tenure;         /* as leader: how long leases and sessions live */
     struct applier applier;       /* the store thread and its queue */

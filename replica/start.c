@@ -35,8 +35,8 @@ static void answer_all(struct replica *r)
 
 static const struct member_hooks member_hooks = {
     .result = submit_result,
-    .lives = lives_feed,
-    .lives_anew = lives_feed_anew,
+    .lives = life_news_feed,
+    .lives_anew = life_news_feed_anew,
     .state = standing_point,
     .compact = room_compact,
     .send = post_send,
@@ -52,8 +52,8 @@ static void leave_history(struct replica *r)
 
 static const struct member_hooks reader_hooks = {
     .result = submit_result,
-    .lives = lives_feed,
-    .lives_anew = lives_feed_anew,
+    .lives = life_news_feed,
+    .lives_anew = life_news_feed_anew,
     .state = fleet_reader_point,
     .compact = leave_history,
     .session = replica_session,
@@ -183,7 +183,7 @@ static int open_store(struct replica *r, struct buf *why)
     atomic_store(&r->applier.pushed, pos->applied);
     store_glance(r->store, &g);
     steady_init(&r->steady, g.rev > 1 ? store_time(r->store) : clock_realtime_ns()); /* a new tree has a time that its members share */
-    err = lives_open(r);
+    err = life_news_open(r);
     if (err)
         buf_printf(why, "the leases cannot be read: %s", qfs_strerror(err));
     return err;
@@ -386,7 +386,7 @@ static struct replica *member_new(const struct replica_options *options)
     ino_init(r);
     serve_init(r);
     transfer_init(r);
-    pthread_mutex_init(&r->lives.lock, NULL);
+    pthread_mutex_init(&r->life_news.lock, NULL);
     fleet_init(r);
     fleet_table_init(&r->readers);
     pthread_mutex_init(&r->keepalive.lock, NULL);
@@ -433,7 +433,7 @@ static void member_close(struct replica *r, bool loop_made)
     transfer_fini(r);
     keepalive_fini(r);
     tenure_drop(r);
-    lives_fini(r);
+    life_news_fini(r);
     fleet_fini(r);
     fleet_table_fini(&r->readers);
     member_table_fini(&r->members);

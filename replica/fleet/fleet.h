@@ -142,6 +142,7 @@ int fleet_reader_open(struct replica *r, const struct store_position *at, struct
 void fleet_reader_step(struct replica *r);
 void fleet_reader_beat(struct replica *r, int64_t now_ns);
 void fleet_reader_members_changed(struct replica *r);
-void fleet_reader_point(struct replica *r, uint64_t index, int64_t rev, uint64_t hash); /* store thread */
+void fleet_reader_point(struct replica *r, uint64_t index, int64_t rev,
+                        uint64_t hash); /* store thread */
 
 #endif

@@ -10,7 +10,7 @@
 #include "store/base/clock.h"
 #include "store/base/log.h"
 
-static const int64_t NO_ROOM_NS = 500000000;  /* between two tries to keep an entry */
+static const int64_t NO_ROOM_NS = 500000000; /* between two tries to keep an entry */
 
 /* ---- Entries ---- */
 
@@ -267,19 +267,21 @@ static size_t members(void *data, struct relay_peer *out, size_t max)
     return n;
 }
 
-const struct relay_host fleet_reader_host = {.send = sockets_send,
-                                           .queued = sockets_queued,
-                                           .close = sockets_close,
-                                           .first = first,
-                                           .next = next,
-                                           .mail = take_mail,
-                                           .members = members,
-                                           .connect = sockets_connect,
-                                           .address = sockets_address,
-                                           .can_take = can_take,
-                                           .take = take,
-                                           .applied = applied,
-                                           .answered = answered,
-                                           .moved = moved,
-                                           .needs_copy = fetch_copy,
-                                           .called = called,};
+const struct relay_host fleet_reader_host = {
+    .send = sockets_send,
+    .queued = sockets_queued,
+    .close = sockets_close,
+    .first = first,
+    .next = next,
+    .mail = take_mail,
+    .members = members,
+    .connect = sockets_connect,
+    .address = sockets_address,
+    .can_take = can_take,
+    .take = take,
+    .applied = applied,
+    .answered = answered,
+    .moved = moved,
+    .needs_copy = fetch_copy,
+    .called = called,
+};

@@ -122,7 +122,7 @@ void fleet_reader_step(struct replica *r)
     note_way(r, now);
     r->up->pump(r);
     publish(r);
-    lives_take(r, now);
+    life_news_take(r, now);
     keepalive_step(r, now);
     barrier_step(r);
 }

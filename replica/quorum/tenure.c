@@ -1,5 +1,5 @@
 /* tenure: the leader's side of leases and sessions. tenure_step passes what the log does to them
- * to the lessor (client/lives.h), answers keepalives, and proposes the end of what has
+ * to the lessor (client/life_news.h), answers keepalives, and proposes the end of what has
  * not been renewed in time. */
 #include "replica/quorum/tenure.h"
 
@@ -82,7 +82,7 @@ bool tenure_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
 /* Of what the asker knows from an entry that is not applied here yet, nothing can be said. */
 static bool is_gone(const struct replica *r, const struct tenure_ask *ask, uint64_t lease)
 {
-    return lessor_lease(&r->lessor, lease) != NULL || r->lives.seen >= ask->applied;
+    return lessor_lease(&r->lessor, lease) != NULL || r->life_news.seen >= ask->applied;
 }
 
 static void renew_leases(struct replica *r, const struct tenure_ask *ask, Qfs__KeepAliveAnswer *a, int64_t now_ns)
@@ -209,7 +209,7 @@ static void propose(struct replica *r, struct tenure_end *end, struct store_op *
     struct store_command cmd = {.comm = "quorumfs", .ops = op, .n_ops = 1};
 
     op->rev = (int64_t)r->tenure.term;
-    op->first = (int64_t)r->lives.seen;
+    op->first = (int64_t)r->life_news.seen;
     end->r = r;
     end->used = true;
     r->tenure.n_under_way++;
@@ -352,7 +352,7 @@ static void look_at_term(struct replica *r, int64_t now_ns)
         t->settled = guard_commit(&r->guard);
     if (t->settled != 0 && t->needed == 0 && raft_last_applied(&r->raft) >= t->settled)
         t->needed = atomic_load(&r->applier.pushed); /* the last entry up to there that has commands, or a later one */
-    if (t->needed != 0 && r->lives.seen >= t->needed) {
+    if (t->needed != 0 && r->life_news.seen >= t->needed) {
         lessor_begin(&r->lessor, now_ns);
         log_info("replica", "counts leases and sessions term=%" PRIu64 " lives=%zu", t->term, lessor_count(&r->lessor));
     }
@@ -374,7 +374,7 @@ void tenure_step(struct replica *r, int64_t now_ns)
 {
     struct tenure *t = &r->tenure;
 
-    lives_take(r, now_ns);
+    life_news_take(r, now_ns);
     look_at_term(r, now_ns);
     collect(r, now_ns);
     if (!r->lessor.counts || is_listening(t, now_ns) || atomic_load(&r->stopping))

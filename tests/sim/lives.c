@@ -470,7 +470,7 @@ void lives_told(void *data, const struct store_life_event *e, size_t n)
         else if (e[i].kind == STORE_LIFE_LEASE_GONE)
             lease_ends(m, e[i].id);
     }
-    lives_feed(&m->lives->r, e, n);
+    life_news_feed(&m->lives->r, e, n);
 }
 
 void lives_locks(void *data, const struct store_lock_event *e, size_t n)
@@ -523,7 +523,7 @@ void lives_installed(struct member *m)
     for (unsigned k = 0; k < LOCKS; k++)
         give_up(m->lives, k);
     m->lives->r.store = m->fsm.store;
-    lives_feed_anew(&m->lives->r, m->fsm.reader);
+    life_news_feed_anew(&m->lives->r, m->fsm.reader);
     lives_applied(m, m->fsm.applied);
     forward_again(&m->lives->r); /* results may have been in what it did not see */
 }
@@ -593,7 +593,7 @@ void lives_open(struct member *m)
     l->r.fresh.off = world.opt.fresh_off;
     barrier_init(&l->r);
     lives_applied(m, m->fsm.applied);
-    if (lives_open(&l->r) || keepalive_open(&l->r))
+    if (life_news_open(&l->r) || keepalive_open(&l->r))
         world_fail(m, "the lives cannot be read");
 }
 

@@ -1,4 +1,4 @@
-#include "replica/client/lives.h"
+#include "replica/client/life_news.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 
 /* ---- The store thread ---- */
 
-static int feed_add(struct lives *f, const struct store_life_event *e, size_t n)
+static int feed_add(struct life_news *f, const struct store_life_event *e, size_t n)
 {
     if (ARRAY_RESERVE(f->list, f->cap, f->n + n))
         return QE_NOMEM;
@@ -16,9 +16,9 @@ static int feed_add(struct lives *f, const struct store_life_event *e, size_t n)
     return 0;
 }
 
-void lives_feed(struct replica *r, const struct store_life_event *e, size_t n)
+void life_news_feed(struct replica *r, const struct store_life_event *e, size_t n)
 {
-    struct lives *f = &r->lives;
+    struct life_news *f = &r->life_news;
     int err;
 
     pthread_mutex_lock(&f->lock);
@@ -30,7 +30,7 @@ void lives_feed(struct replica *r, const struct store_life_event *e, size_t n)
 }
 
 struct loading { /* all lives of a database */
-    struct lives *feed;
+    struct life_news *feed;
     int err;
 };
 
@@ -53,7 +53,7 @@ static bool load_session(void *data, uint64_t id, uint32_t member)
     return !in->err;
 }
 
-static int load(struct lives *f, struct store_reader *reader)
+static int load(struct life_news *f, struct store_reader *reader)
 {
     struct loading in = {.feed = f};
     int err = store_read_begin(reader, NULL);
@@ -67,9 +67,9 @@ static int load(struct lives *f, struct store_reader *reader)
     return err ? err : in.err;
 }
 
-void lives_feed_anew(struct replica *r, struct store_reader *reader)
+void life_news_feed_anew(struct replica *r, struct store_reader *reader)
 {
-    struct lives *f = &r->lives, all = {0}, old;
+    struct life_news *f = &r->life_news, all = {0}, old;
     int err = load(&all, reader);
 
     pthread_mutex_lock(&f->lock);
@@ -89,7 +89,7 @@ void lives_feed_anew(struct replica *r, struct store_reader *reader)
 /* ---- The loop ---- */
 
 /* The two arrays change places, so that nothing is allocated in the long run. */
-static size_t feed_take(struct lives *f, bool *anew)
+static size_t feed_take(struct life_news *f, bool *anew)
 {
     struct store_life_event *list;
     size_t n, cap;
@@ -110,12 +110,12 @@ static size_t feed_take(struct lives *f, bool *anew)
 }
 
 /* All entries up to the index that is looked at first have told what they did by then. */
-void lives_take(struct replica *r, int64_t now_ns)
+void life_news_take(struct replica *r, int64_t now_ns)
 {
     uint64_t applied = atomic_load(&r->applier.applied);
     struct store_glance glance;
     bool anew;
-    size_t n = feed_take(&r->lives, &anew);
+    size_t n = feed_take(&r->life_news, &anew);
     int err = 0;
 
     store_glance(r->store, &glance);
@@ -124,30 +124,30 @@ void lives_take(struct replica *r, int64_t now_ns)
     if (anew)
         lessor_forget(&r->lessor);
     for (size_t i = 0; i < n && !err; i++) {
-        err = lessor_take(&r->lessor, &r->lives.out[i], now_ns);
-        keepalive_news(r, &r->lives.out[i]);
+        err = lessor_take(&r->lessor, &r->life_news.out[i], now_ns);
+        keepalive_news(r, &r->life_news.out[i]);
     }
     if (err)
         member_fail(r, "out of memory: what became of leases is not known any more");
-    r->lives.seen = applied;
+    r->life_news.seen = applied;
 }
 
-int lives_open(struct replica *r)
+int life_news_open(struct replica *r)
 {
     struct store_reader *reader;
     int err = store_reader_open(r->store, &reader);
 
     if (err)
         return err;
-    err = load(&r->lives, reader);
+    err = load(&r->life_news, reader);
     store_reader_close(reader);
     return err;
 }
 
-void lives_fini(struct replica *r)
+void life_news_fini(struct replica *r)
 {
     lessor_fini(&r->lessor);
-    free(r->lives.list);
-    free(r->lives.out);
-    pthread_mutex_destroy(&r->lives.lock);
+    free(r->life_news.list);
+    free(r->life_news.out);
+    pthread_mutex_destroy(&r->life_news.lock);
 }
