@@ -1,8 +1,9 @@
-/* copy: hands copies of our database to members that are too far behind for the log, and to guests.
- * A worker of libuv writes the copy to a file without a name; the asker then reads it piece by
- * piece. */
+/* copy: hands copies of our database to members that are too far behind for the log, to guests
+ * and to readers. A worker of libuv writes the copy to a file without a name; each of its askers
+ * then reads it piece by piece. */
 #include "replica/apply/copy.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -27,23 +28,188 @@ static bool same_asker(const struct copy_asker *a, const struct copy_asker *b)
     return a->guest == b->guest && a->member == b->member;
 }
 
+/* ---- Orders -------------------------------------------------------------------------------------------------------------- */
+
+static bool is_recent(const struct copy *c, int64_t now_ns)
+{
+    return now_ns - c->begun_ns <= COPY_SHARE_MS * MS && !atomic_load(&c->r->copies.stop);
+}
+
+static bool is_unused(const struct copy *c)
+{
+    return c->at == COPY_READY && c->users == 0;
+}
+
 static void let_go(struct copy *c)
 {
+    assert(is_unused(c));
     if (c->fd >= 0)
         close(c->fd);
     replica_passing(c->r, -c->x.bytes);
-    free(c->piece);
-    c->fd = -1;
-    c->piece = NULL;
-    c->at = COPY_FREE;
+    *c = (struct copy){.at = COPY_FREE};
 }
 
-/* What is under way ends first; then it is let go. */
-static void abandon(struct copy *c)
+/* Drops the copy if nobody uses it, and no reader is likely to. */
+static void tidy(struct copy *c, int64_t now_ns)
 {
-    c->orphan = true;
-    if (c->at == COPY_READY && !c->reading)
+    if (is_unused(c) && (c->err || !c->of_readers || !is_recent(c, now_ns)))
         let_go(c);
+}
+
+static void detach(struct copy_order *o)
+{
+    struct copy *c = o->copy;
+
+    o->copy = NULL;
+    if (!c)
+        return;
+    c->users--;
+    tidy(c, clock_boottime_ns());
+}
+
+/* A read that is under way ends first. */
+static void end_order(struct copy_order *o)
+{
+    o->at = o->piece ? COPY_ORDER_ENDING : COPY_ORDER_FREE;
+    if (!o->piece)
+        detach(o);
+}
+
+/* An asker has one order at most. */
+static struct copy_order *order_of(struct copies *all, const struct copy_asker *who)
+{
+    for (unsigned i = 0; i < all->n_orders; i++)
+        if (all->orders[i].at == COPY_ORDER_OPEN && same_asker(&all->orders[i].asker, who))
+            return &all->orders[i];
+    return NULL;
+}
+
+static struct copy_order *free_order(struct copies *all, bool reader)
+{
+    struct copy_order *found = NULL;
+    unsigned readers = 0;
+
+    for (unsigned i = 0; i < all->n_orders; i++) {
+        if (all->orders[i].at != COPY_ORDER_FREE)
+            readers += all->orders[i].reader;
+        else if (!found)
+            found = &all->orders[i];
+    }
+    if (reader && readers >= COPY_READERS_MAX)
+        return NULL;
+    return found || all->n_orders == COPY_ORDERS_MAX ? found : &all->orders[all->n_orders++];
+}
+
+/* `c`: a copy that is ready; NULL with an error. */
+static void tell_info(struct replica *r, const struct copy_asker *to, uint64_t ticket, int err, const struct copy *c)
+{
+    Qfs__CopyInfo info = QFS__COPY_INFO__INIT;
+
+    info.ticket = ticket;
+    info.err = err;
+    if (c) {
+        info.copy = c->id;
+        info.bytes = (uint64_t)c->x.bytes;
+        info.applied = c->x.position.applied;
+        info.term = c->x.position.term;
+        info.rev = c->x.rev;
+        info.hash = c->x.hash;
+    }
+    (void)send_to(r, to, MESSAGE(COPY_INFO, copy_info, &info), NULL, 0); /* lost: it asks again, or the copy is let go */
+}
+
+static void tell_ready(struct replica *r, struct copy_order *o)
+{
+    o->used_ns = clock_boottime_ns();
+    tell_info(r, &o->asker, o->ticket, 0, o->copy);
+}
+
+static void refuse(struct replica *r, struct copy_order *o, int err)
+{
+    end_order(o);
+    tell_info(r, &o->asker, o->ticket, err, NULL);
+}
+
+/* ---- Choosing a copy ----------------------------------------------------------------------------------------------------- */
+
+/* Of a copy that is being made this is not known yet. */
+static bool is_too_old(const struct copy *c, const struct copy_order *o)
+{
+    return c->at == COPY_READY && o->shares && c->id <= o->ids_before && c->x.position.applied < o->at_least;
+}
+
+/* Whether the order may use a copy that no reader has used yet. */
+static bool may_use_another(const struct copies *all, const struct copy_order *o)
+{
+    int held = 0;
+
+    for (int i = 0; i < COPIES_MAX; i++)
+        held += all->list[i].of_readers && !is_unused(&all->list[i]);
+    return !o->reader || held < COPIES_OF_READERS_MAX;
+}
+
+/* The newest that will do, so that the older ones come to an end. */
+static struct copy *find_shared(struct copies *all, const struct copy_order *o)
+{
+    const int64_t now_ns = clock_boottime_ns();
+    struct copy *best = NULL;
+
+    for (struct copy *c = all->list; c < all->list + COPIES_MAX; c++) {
+        if (c->at == COPY_FREE || !is_recent(c, now_ns) || is_too_old(c, o))
+            continue;
+        if (((c->of_readers && !is_unused(c)) || may_use_another(all, o)) && (!best || c->id > best->id))
+            best = c;
+    }
+    return best;
+}
+
+/* A copy that only waits for more readers gives way. */
+static struct copy *find_free(struct copies *all)
+{
+    struct copy *oldest = NULL;
+
+    for (struct copy *c = all->list; c < all->list + COPIES_MAX; c++) {
+        if (c->at == COPY_FREE)
+            return c;
+        if (is_unused(c) && (!oldest || c->id < oldest->id))
+            oldest = c;
+    }
+    if (oldest)
+        let_go(oldest);
+    return oldest;
+}
+
+static void make(uv_work_t *work);
+static void made(uv_work_t *work, int status);
+
+static struct copy *begin_copy(struct replica *r, const struct copy_order *o)
+{
+    struct copy *c = may_use_another(&r->copies, o) ? find_free(&r->copies) : NULL;
+
+    if (!c)
+        return NULL;
+    *c = (struct copy){.r = r, .at = COPY_MAKING, .id = ++r->copies.ids, .begun_ns = clock_boottime_ns(), .fd = -1, .work.data = c};
+    if (uv_queue_work(&r->loop.uv, &c->work, make, made) == 0)
+        return c;
+    c->at = COPY_FREE;
+    return NULL;
+}
+
+static void assign(struct replica *r, struct copy_order *o)
+{
+    struct copy *c = o->shares ? find_shared(&r->copies, o) : NULL;
+
+    if (!c)
+        c = begin_copy(r, o);
+    if (!c) {
+        refuse(r, o, QE_BUSY);
+        return;
+    }
+    o->copy = c;
+    c->of_readers = o->reader || (c->of_readers && !is_unused(c));
+    c->users++;
+    if (c->at == COPY_READY)
+        tell_ready(r, o);
 }
 
 /* ---- Making one ---------------------------------------------------------------------------------------------------------- */
@@ -65,83 +231,75 @@ static void make(uv_work_t *work)
         c->err = replica_export(c->r, c->fd, go_on, c, &c->x);
 }
 
-static void tell_info(struct copy *c)
-{
-    Qfs__CopyInfo info = QFS__COPY_INFO__INIT;
-
-    info.ticket = c->ticket;
-    info.err = c->err;
-    info.copy = c->id;
-    info.bytes = (uint64_t)c->x.bytes;
-    info.applied = c->x.position.applied;
-    info.term = c->x.position.term;
-    info.rev = c->x.rev;
-    info.hash = c->x.hash;
-    (void)send_to(c->r, &c->asker, MESSAGE(COPY_INFO, copy_info, &info), NULL, 0); /* lost: it asks again, or the copy is let go */
-}
-
 static void made(uv_work_t *work, int status)
 {
     struct copy *c = work->data;
+    struct replica *r = c->r;
+    struct copy_order *const orders = r->copies.orders, *const end = orders + r->copies.n_orders;
 
     (void)status;
     c->at = COPY_READY;
-    c->used_ns = clock_boottime_ns();
-    if (!c->err) {
-        c->piece = malloc(COPY_PIECE_BYTES);
-        c->err = c->piece ? 0 : QE_NOMEM;
-    }
     if (c->err)
         log_warn("replica", "a copy of the database could not be made: %s", qfs_strerror(c->err));
-    if (!c->orphan)
-        tell_info(c);
-    if (c->orphan || c->err)
-        let_go(c);
-}
-
-/* With the same ticket the answer was lost, or it does not wait in silence; with another one the
- * first copy is of no use to it. */
-static bool asked_again(struct copy *c, uint64_t ticket)
-{
-    struct copy being_made = {.r = c->r, .asker = c->asker, .ticket = ticket, .err = QE_AGAIN};
-    bool same = c->ticket == ticket;
-
-    c->ticket = ticket;
-    if (c->at == COPY_READY && same) {
-        c->used_ns = clock_boottime_ns();
-        tell_info(c);
-    }
-    if (c->at == COPY_MAKING)
-        tell_info(&being_made);
-    return same || c->at == COPY_MAKING;
-}
-
-/* An asker has one copy. */
-static void begin(struct replica *r, const struct copy_asker *from, uint64_t ticket)
-{
-    struct copy *c = NULL;
-
-    for (int i = 0; i < COPIES_MAX; i++) {
-        struct copy *have = &r->copies.list[i];
-
-        if (have->at == COPY_FREE || have->orphan || !same_asker(&have->asker, from))
+    c->users++; /* it stays until all have heard */
+    for (struct copy_order *o = orders; o < end; o++) {
+        if (o->copy != c)
             continue;
-        if (asked_again(have, ticket))
-            return;
-        abandon(have);
+        if (c->err)
+            refuse(r, o, c->err);
+        else if (is_too_old(c, o))
+            detach(o);
+        else
+            tell_ready(r, o);
     }
-    for (int i = 0; i < COPIES_MAX && !c; i++)
-        if (r->copies.list[i].at == COPY_FREE)
-            c = &r->copies.list[i];
-    if (!c) {
-        struct copy refused = {.r = r, .asker = *from, .ticket = ticket, .err = QE_BUSY};
+    c->users--;
+    tidy(c, clock_boottime_ns());
+    for (struct copy_order *o = orders; o < end; o++)
+        if (o->at == COPY_ORDER_OPEN && !o->copy)
+            assign(r, o);
+}
 
-        tell_info(&refused);
+static void note_question(struct copies *all, struct copy_order *o, const Qfs__CopyBegin *m)
+{
+    o->ticket = m->ticket;
+    o->shares = m->shares;
+    o->at_least = m->at_least;
+    o->ids_before = all->ids;
+}
+
+/* With the same ticket the answer was lost, or it does not wait in silence; with another one a
+ * copy that is ready is of no use to it. False: the order has ended. */
+static bool asked_again(struct replica *r, struct copy_order *o, const Qfs__CopyBegin *m)
+{
+    if (o->copy->at == COPY_MAKING) {
+        if (o->ticket != m->ticket)
+            note_question(&r->copies, o, m);
+        tell_info(r, &o->asker, o->ticket, QE_AGAIN, NULL);
+    } else if (o->ticket == m->ticket) {
+        tell_ready(r, o);
+    } else {
+        end_order(o);
+        return false;
+    }
+    return true;
+}
+
+static void begin(struct replica *r, const struct copy_asker *from, const Qfs__CopyBegin *m)
+{
+    struct member_row row;
+    const bool reader = from->guest ? m->shares : !member_table_get(&r->members, from->member, &row);
+    struct copy_order *o = order_of(&r->copies, from);
+
+    if (o && asked_again(r, o, m))
+        return;
+    o = free_order(&r->copies, reader);
+    if (!o) {
+        tell_info(r, from, m->ticket, QE_BUSY, NULL);
         return;
     }
-    *c = (struct copy){.r = r, .at = COPY_MAKING, .asker = *from, .ticket = ticket, .id = ++r->copies.ids, .fd = -1, .work.data = c};
-    if (uv_queue_work(&r->loop.uv, &c->work, make, made))
-        c->at = COPY_FREE;
+    *o = (struct copy_order){.at = COPY_ORDER_OPEN, .asker = *from, .reader = reader};
+    note_question(&r->copies, o, m);
+    assign(r, o);
 }
 
 /* ---- Reading ------------------------------------------------------------------------------------------------------------- */
@@ -158,39 +316,50 @@ static void tell_piece(struct replica *r, const struct copy_asker *to, uint64_t 
 
 static void read_cb(uv_fs_t *req)
 {
-    struct copy *c = req->data;
+    struct copy_order *o = req->data;
+    uint8_t *piece = o->piece;
     ssize_t n = req->result;
 
     uv_fs_req_cleanup(req);
-    c->reading = false;
+    o->piece = NULL;
     if (FAILPOINT("replica.copy.piece"))
         n = -EIO;
-    if (c->orphan) {
-        let_go(c);
-        return;
-    }
-    tell_piece(c->r, &c->asker, c->id, c->offset, n < 0 ? QE_IO : 0, c->piece, n < 0 ? 0 : (size_t)n);
+    if (o->at == COPY_ORDER_ENDING)
+        end_order(o);
+    else
+        tell_piece(o->copy->r, &o->asker, o->copy->id, o->offset, n < 0 ? QE_IO : 0, piece, n < 0 ? 0 : (size_t)n);
+    free(piece);
+}
+
+/* NULL: that copy is not the asker's, or not ready. */
+static struct copy_order *order_for(struct copies *all, const struct copy_asker *who, uint64_t copy)
+{
+    struct copy_order *o = order_of(all, who);
+
+    return o && o->copy->at == COPY_READY && o->copy->id == copy ? o : NULL;
 }
 
 static void read_piece(struct replica *r, const struct copy_asker *from, const Qfs__CopyRead *m)
 {
-    struct copy *c = NULL;
+    struct copy_order *o = order_for(&r->copies, from, m->copy);
     uv_buf_t buf;
 
-    for (int i = 0; i < COPIES_MAX; i++)
-        if (r->copies.list[i].at == COPY_READY && r->copies.list[i].id == m->copy && same_asker(&r->copies.list[i].asker, from))
-            c = &r->copies.list[i];
-    if (!c || c->orphan || m->offset > (uint64_t)c->x.bytes) {
+    if (!o || m->offset > (uint64_t)o->copy->x.bytes) {
         tell_piece(r, from, m->copy, m->offset, QE_NOENT, NULL, 0);
         return;
     }
-    c->used_ns = clock_boottime_ns();
-    if (c->reading)
+    o->used_ns = clock_boottime_ns();
+    if (o->piece)
         return; /* one at a time: it asks again when it waits for too long */
-    c->offset = m->offset;
-    c->read.data = c;
-    buf = uv_buf_init((char *)c->piece, COPY_PIECE_BYTES);
-    c->reading = uv_fs_read(&r->loop.uv, &c->read, c->fd, &buf, 1, (int64_t)c->offset, read_cb) == 0;
+    o->offset = m->offset;
+    o->read.data = o;
+    o->piece = malloc(COPY_PIECE_BYTES);
+    buf = uv_buf_init((char *)o->piece, COPY_PIECE_BYTES);
+    if (o->piece && uv_fs_read(&r->loop.uv, &o->read, o->copy->fd, &buf, 1, (int64_t)o->offset, read_cb) == 0)
+        return;
+    free(o->piece);
+    o->piece = NULL;
+    tell_piece(r, from, m->copy, m->offset, QE_NOMEM, NULL, 0);
 }
 
 /* ---- Messages and time --------------------------------------------------------------------------------------------------- */
@@ -199,33 +368,45 @@ bool copy_message(struct replica *r, const struct copy_asker *from, const Qfs__P
 {
     switch (m->kind_case) {
     case QFS__PEER_MESSAGE__KIND_COPY_BEGIN:
-        begin(r, from, m->copy_begin->ticket);
+        begin(r, from, m->copy_begin);
         return true;
     case QFS__PEER_MESSAGE__KIND_COPY_READ:
         read_piece(r, from, m->copy_read);
         return true;
     case QFS__PEER_MESSAGE__KIND_COPY_END:
-        for (int i = 0; i < COPIES_MAX; i++)
-            if (r->copies.list[i].id == m->copy_end->copy && same_asker(&r->copies.list[i].asker, from) && r->copies.list[i].at == COPY_READY)
-                abandon(&r->copies.list[i]);
+        if (order_for(&r->copies, from, m->copy_end->copy))
+            copy_asker_gone(r, from);
         return true;
     default:
         return false;
     }
 }
 
+void copy_asker_gone(struct replica *r, const struct copy_asker *who)
+{
+    struct copy_order *o = order_of(&r->copies, who);
+
+    if (o)
+        end_order(o);
+}
+
 void copy_guest_gone(struct replica *r, const struct peer_guest *g)
 {
-    for (int i = 0; i < COPIES_MAX; i++)
-        if (r->copies.list[i].at != COPY_FREE && r->copies.list[i].asker.guest == g)
-            abandon(&r->copies.list[i]);
+    for (unsigned i = 0; i < r->copies.n_orders; i++)
+        if (r->copies.orders[i].asker.guest == g)
+            end_order(&r->copies.orders[i]);
 }
 
 void copy_tick(struct replica *r, int64_t now_ns)
 {
+    for (unsigned i = 0; i < r->copies.n_orders; i++) {
+        struct copy_order *o = &r->copies.orders[i];
+
+        if (o->copy && o->copy->at == COPY_READY && now_ns - o->used_ns > COPY_IDLE_MS * MS)
+            end_order(o);
+    }
     for (int i = 0; i < COPIES_MAX; i++)
-        if (r->copies.list[i].at == COPY_READY && now_ns - r->copies.list[i].used_ns > COPY_IDLE_MS * MS)
-            abandon(&r->copies.list[i]);
+        tidy(&r->copies.list[i], now_ns);
 }
 
 bool copy_making(const struct replica *r)
@@ -240,7 +421,7 @@ bool copy_making(const struct replica *r)
 void copy_stop(struct replica *r)
 {
     atomic_store(&r->copies.stop, true);
-    for (int i = 0; i < COPIES_MAX; i++)
-        if (r->copies.list[i].at != COPY_FREE)
-            abandon(&r->copies.list[i]);
+    for (unsigned i = 0; i < r->copies.n_orders; i++)
+        end_order(&r->copies.orders[i]);
+    copy_tick(r, clock_boottime_ns());
 }

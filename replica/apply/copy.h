@@ -1,9 +1,16 @@
-/* copy: hands out copies of our database, to members that are far behind and to guests that
- * join. Raft loop only.
+/* copy: hands out copies of our database, to members that are far behind to guests that
+ * join, and to readers. Raft loop only.
  *
  * The other side asks for a copy (CopyBegin). A worker of libuv writes it to a file in DIR that
  * has no name, while this member goes on. The other side then asks for piece after piece. A copy
- * that nobody reads for a while is dropped. */
+ * that nobody reads for a while is dropped.
+ *
+ * An asker that says `shares` takes a copy that was begun in the last COPY_SHARE_MS, if its
+ * `applied` is high enough. Else a new one is made. A copy that was begun after the question is
+ * handed out whatever its `applied`, because we have nothing newer.
+ *
+ * Readers never use all copies or all places for askers, so they cannot keep a member waiting. An
+ * asker counts as a reader if its id is not a member's, or if it is a guest that shares. */
 #ifndef QFS_REPLICA_COPY_H
 #define QFS_REPLICA_COPY_H
 
@@ -17,40 +24,56 @@
 
 enum {
     COPIES_MAX = 3,              /* at once: each takes the room of the database on our disk */
+    COPIES_OF_READERS_MAX = COPIES_MAX - 1,
+    COPY_READERS_MAX = 256,      /* that fetch at once; the next hears QE_BUSY */
+    COPY_ORDERS_MAX = COPY_READERS_MAX + STORE_MEMBERS_MAX + PEER_GUESTS_MAX,
     COPY_PIECE_BYTES = 256 << 10,
     COPY_IDLE_MS = 30000,
+    COPY_SHARE_MS = 10000,
 };
 
-struct copy_asker { /* a member, or a guest */
-    uint32_t member;
-    struct peer_guest *guest; /* NULL: a member */
+struct copy_asker { /* a member, a reader, or a guest */
+    uint32_t member;          /* the id of a member or a reader */
+    struct peer_guest *guest; /* NULL: no guest */
 };
 
-struct copy {
+struct copy { /* a file */
     struct replica *r;
     enum { COPY_FREE, COPY_MAKING, COPY_READY } at;
-    struct copy_asker asker;
-    bool orphan;             /* the asker is gone */
-    uint64_t ticket, id;
+    uint64_t id;
+    int64_t begun_ns;
+    unsigned users;          /* orders that point here */
+    bool of_readers;         /* a reader has used it. Without users it stays while it may be shared */
     int fd;                  /* -1: none */
     int err;                 /* of making it */
     struct store_export x;
     uv_work_t work;
-    uv_fs_t read;            /* under way while `reading` */
-    bool reading;
+};
+
+struct copy_order { /* what one asker has asked for */
+    enum { COPY_ORDER_FREE, COPY_ORDER_OPEN, COPY_ORDER_ENDING /* when its read has ended */ } at;
+    struct copy_asker asker;
+    bool reader, shares;
+    uint64_t ticket, at_least;
+    uint64_t ids_before;     /* copies with higher ids were begun after the question */
+    struct copy *copy;       /* NULL only while one is looked for */
+    uv_fs_t read;
+    uint8_t *piece;          /* owned; COPY_PIECE_BYTES while `read` is under way, else NULL */
     uint64_t offset;         /* of that */
-    uint8_t *piece;          /* owned; COPY_PIECE_BYTES */
     int64_t used_ns;
 };
 
 struct copies {
     struct copy list[COPIES_MAX];
+    struct copy_order orders[COPY_ORDERS_MAX];
+    unsigned n_orders;       /* those from here on have never been used */
     uint64_t ids;            /* given out */
     _Atomic bool stop;       /* what is being made is given up; any thread */
 };
 
 /* False: the message is of another kind. */
 bool copy_message(struct replica *r, const struct copy_asker *from, const Qfs__PeerMessage *m);
+void copy_asker_gone(struct replica *r, const struct copy_asker *who); /* else its place is free after COPY_IDLE_MS */
 void copy_guest_gone(struct replica *r, const struct peer_guest *g);
 void copy_tick(struct replica *r, int64_t now_ns);
 bool copy_making(const struct replica *r); /* a worker is at it; also after the loop has ended */

@@ -1,76 +1,134 @@
-/* inbox: the commands that other members have sent to this one, the leader. inbox_take checks that
- * a frame continues its member's stream, and that every command in it can be understood; propose.c
+/* inbox: the commands that others have sent to this member, the leader. inbox_take checks that
+ * a frame continues its sender's stream, and that every command in it can be understood; propose.c
  * takes them out with inbox_pop. */
 #include "replica/quorum/inbox.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "replica/client/submit.h"
 #include "store/store.h"
 
-static void drop(struct inbox *in)
+static struct inbox_ring *ring_of(struct inboxes *in, const struct inbox *box)
 {
-    struct inbox_command *c;
-
-    while ((c = inbox_pop(in)) != NULL)
-        free(c);
+    return box->of_reader ? &in->readers : &in->members;
 }
 
-void inbox_lose(struct inbox *in)
+/* Each inbox is in one list, which follows from `head` and `of_reader`. Whoever changes those takes
+ * it out first. */
+static void leave_list(struct inboxes *in, struct inbox *box)
 {
-    drop(in);
-    in->lost = true;
+    struct inbox_ring *ring = ring_of(in, box);
+    struct inbox **list = box->head ? &ring->first : &in->empty;
+
+    DL_DELETE2(*list, box, before, after);
+    ring->n -= box->head != NULL;
+}
+
+static void join_list(struct inboxes *in, struct inbox *box)
+{
+    struct inbox_ring *ring = ring_of(in, box);
+    struct inbox **list = box->head ? &ring->first : &in->empty;
+
+    DL_APPEND2(*list, box, before, after);
+    ring->n += box->head != NULL;
+}
+
+static size_t cost_of(size_t len)
+{
+    return sizeof(struct inbox_command) + len;
+}
+
+static void push(struct inboxes *in, struct inbox *box, struct inbox_command *c)
+{
+    if (box->head) {
+        box->tail->next = c;
+    } else {
+        leave_list(in, box);
+        box->head = c;
+        join_list(in, box);
+    }
+    box->tail = c;
+    box->n++;
+    box->bytes += cost_of(c->len);
+    ring_of(in, box)->bytes += cost_of(c->len);
+}
+
+struct inbox_command *inbox_pop(struct inboxes *in, struct inbox *box)
+{
+    struct inbox_command *c = box->head;
+
+    if (!c)
+        return NULL;
+    leave_list(in, box);
+    box->head = c->next;
+    join_list(in, box);
+    assert(box->n > 0 && box->bytes >= cost_of(c->len));
+    box->n--;
+    box->bytes -= cost_of(c->len);
+    ring_of(in, box)->bytes -= cost_of(c->len);
+    return c;
+}
+
+static void drop(struct inboxes *in, struct inbox *box)
+{
+    while (box->head)
+        free(inbox_pop(in, box));
+}
+
+void inbox_lose(struct inboxes *in, struct inbox *box)
+{
+    drop(in, box);
+    box->lost = true;
+}
+
+static void destroy(struct inboxes *in, struct inbox *box)
+{
+    drop(in, box);
+    leave_list(in, box);
+    HASH_DEL(in->all, box);
+    free(box);
 }
 
 void inbox_reset(struct inboxes *in, uint64_t term)
 {
-    for (unsigned i = 0; i < in->n; i++)
-        drop(&in->list[i]);
-    in->n = in->turn = 0;
-    in->frames = 0;
-    in->term = term;
+    while (in->all)
+        destroy(in, in->all);
+    assert(in->members.bytes == 0 && in->readers.bytes == 0);
+    *in = (struct inboxes){.term = term};
 }
 
-struct inbox_command *inbox_pop(struct inbox *in)
-{
-    struct inbox_command *c = in->head;
-
-    if (!c)
-        return NULL;
-    in->head = c->next;
-    if (!in->head)
-        in->tail = NULL;
-    assert(in->n > 0 && in->bytes >= c->len);
-    in->bytes -= c->len;
-    in->n--;
-    return c;
-}
-
-/* Members come and go while one leads, so the place of the one that has been silent for longest
- * goes to the next. If that one does speak again, in the middle of its stream, it is told to
- * begin a new one. */
-static struct inbox *make_place(struct inboxes *in)
-{
-    struct inbox *oldest = NULL;
-
-    for (unsigned i = 0; i < in->n; i++)
-        if (!in->list[i].head && (!oldest || in->list[i].used < oldest->used))
-            oldest = &in->list[i];
-    return oldest;
-}
-
-static struct inbox *find(struct inboxes *in, uint32_t member)
+struct inbox *inbox_find(struct inboxes *in, uint32_t from)
 {
     struct inbox *box;
 
-    for (unsigned i = 0; i < in->n; i++)
-        if (in->list[i].member == member)
-            return &in->list[i];
-    box = in->n < INBOX_MEMBERS_MAX ? &in->list[in->n++] : make_place(in);
-    if (box)
-        *box = (struct inbox){.member = member};
+    HASH_FIND(hh, in->all, &from, sizeof from, box);
+    return box;
+}
+
+/* Senders come and go while one leads, so the place of the one that has been idle for longest goes
+ * to the next. If that one does speak again, in the middle of its stream, it is told to begin a new
+ * one. A member always gets a place. NULL: there is no place, or no memory. */
+static struct inbox *create(struct inboxes *in, uint32_t from, bool reader)
+{
+    struct inbox *box;
+
+    if (HASH_COUNT(in->all) >= INBOXES_MAX && in->empty)
+        destroy(in, in->empty);
+    else if (HASH_COUNT(in->all) >= INBOXES_MAX && reader)
+        return NULL;
+    box = calloc(1, sizeof *box);
+    if (!box)
+        return NULL;
+    box->member = from;
+    HASH_ADD(hh, in->all, member, sizeof box->member, box);
+    if (!box->hh.tbl) {
+        free(box);
+        return NULL;
+    }
+    join_list(in, box);
     return box;
 }
 
@@ -106,35 +164,37 @@ static bool sums_up(const Qfs__Forward *f, size_t len)
     return sum == len && f->n_len > 0 && f->first <= UINT64_MAX - f->n_len;
 }
 
-static enum inbox_verdict append(struct inbox *in, const Qfs__Forward *f, const uint8_t *payload, size_t skip)
+static bool has_room(const struct inboxes *in, const struct inbox *box, size_t len)
+{
+    const size_t bytes = box->bytes + cost_of(len);
+    const size_t budget = INBOX_READERS_BYTES - (bytes > INBOX_SMALL_BYTES ? INBOX_RESERVED_BYTES : 0);
+
+    return box->n < INBOX_COMMANDS && bytes <= INBOX_BYTES && (!box->of_reader || in->readers.bytes + cost_of(len) <= budget);
+}
+
+static enum inbox_verdict append(struct inboxes *in, struct inbox *box, const Qfs__Forward *f, const uint8_t *payload, size_t skip)
 {
     for (size_t i = 0; i < f->n_len; payload += f->len[i++]) {
         struct inbox_command *c;
 
         if (i < skip)
             continue;
-        if (in->n >= INBOX_COMMANDS || in->bytes + f->len[i] > INBOX_BYTES) {
-            inbox_lose(in);
+        if (!has_room(in, box, f->len[i])) {
+            inbox_lose(in, box);
             return INBOX_RESTART;
         }
-        c = command_new(in->member, payload, f->len[i]);
+        c = command_new(box->member, payload, f->len[i]);
         if (!c) { /* malformed, or no memory: in both cases the rest must not overtake it */
-            inbox_lose(in);
+            inbox_lose(in, box);
             return INBOX_MALFORMED;
         }
-        if (in->tail)
-            in->tail->next = c;
-        else
-            in->head = c;
-        in->tail = c;
-        in->bytes += c->len;
-        in->n++;
-        in->next++;
+        push(in, box, c);
+        box->next++;
     }
     return INBOX_TAKEN;
 }
 
-enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, const Qfs__Forward *f, const uint8_t *payload, size_t len)
+enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, const Qfs__Forward *f, const uint8_t *payload, size_t len)
 {
     struct inbox *box;
 
@@ -142,24 +202,32 @@ enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, const Qfs__Forw
         return INBOX_MALFORMED;
     if (f->term != in->term)
         return f->term < in->term ? INBOX_OLD : INBOX_RESTART;
-    box = find(in, from);
+    box = inbox_find(in, from);
+    if (!box)
+        box = create(in, from, reader);
     if (!box)
         return INBOX_RESTART;
-    box->used = ++in->frames;
     if (f->stream < box->stream)
         return INBOX_OLD;
     if (f->stream > box->stream) {
-        drop(box);
-        *box = (struct inbox){.member = from, .stream = f->stream, .used = box->used};
+        drop(in, box);
+        box->stream = f->stream;
+        box->next = 0;
+        box->lost = false;
+    }
+    if (!box->head) { /* it is the last of the empty ones to lose its place */
+        leave_list(in, box);
+        box->of_reader = reader;
+        join_list(in, box);
     }
     if (box->lost)
         return INBOX_RESTART;
     if (f->first > box->next) {
-        inbox_lose(box);
+        inbox_lose(in, box);
         return INBOX_RESTART;
     }
     if (f->first + f->n_len <= box->next)
         return INBOX_OLD;
     assert(f->first <= box->next && box->next < f->first + f->n_len); /* the frame continues the stream */
-    return append(box, f, payload, (size_t)(box->next - f->first));
+    return append(in, box, f, payload, (size_t)(box->next - f->first));
 }

@@ -1,10 +1,13 @@
-/* inbox: what other members have sent to this one, the leader, to be proposed.
+/* inbox: what other members, and readers, have sent to this one, the leader, to be proposed.
  *
  * A member sends its commands in a stream: numbered frames of commands, each once, in the order
  * of their sequence numbers. A stream ends when anything may have been lost (the connection, the
  * leader, its term), and the next one begins with all that is unanswered. So a leader takes a
  * frame only if it continues the newest stream of that member: nothing can overtake, nothing can
  * be left out. Stream numbers of a member grow, also over its restarts.
+ *
+ * A reader sends in the same way. There may be thousands, so no cost grows with the number of
+ * silent senders. Readers have a ring and a budget of their own, so they cannot crowd members out.
  *
  * Pure bookkeeping: no network, no libraft, no lock. The raft loop owns it. */
 #ifndef QFS_REPLICA_INBOX_H
@@ -13,13 +16,17 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <uthash.h>
 
 #include "replica/net/peer.pb-c.h"
 
 enum {
-    INBOX_MEMBERS_MAX = 64,
-    INBOX_BYTES = 32 << 20,    /* of one member: twice the largest command, or many times what it sends unasked (SUBMIT_WINDOW_BYTES) */
-    INBOX_COMMANDS = 8192,     /* of one member: more than it has unanswered */
+    INBOXES_MAX = 128 << 10,   /* more than there can be readers and members */
+    INBOX_BYTES = 32 << 20,    /* of one sender: twice the largest command, or many times what it sends unasked (SUBMIT_WINDOW_BYTES) */
+    INBOX_COMMANDS = 8192,     /* of one sender: more than it has unanswered */
+    INBOX_READERS_BYTES = 128 << 20, /* of all readers together */
+    INBOX_RESERVED_BYTES = 32 << 20, /* the last so many of those are for small inboxes, */
+    INBOX_SMALL_BYTES = 16 << 10,    /* which hold at most this */
 };
 
 struct inbox_command {
@@ -37,17 +44,29 @@ struct inbox {
     uint64_t stream;     /* the newest one */
     uint64_t next;       /* position in it of the next command to come */
     bool lost;           /* something of the stream is missing: nothing more is taken from it */
-    struct inbox_command *head, *tail; /* owned; in order */
-    size_t bytes, n;
-    uint64_t used;       /* inboxes.frames when it last sent something */
+    struct inbox_command *head, *tail; /* owned; in order. `tail` counts only with a `head` */
+    size_t bytes, n;     /* bytes: with the struct of each command */
+    bool of_reader;      /* it changes only while the inbox is empty */
+    struct inbox *before, *after; /* in the ring of its kind, or among the empty ones */
+    UT_hash_handle hh;
+};
+
+struct inbox_ring { /* inboxes that have commands */
+    struct inbox *first; /* it has the next turn */
+    size_t n, bytes;
 };
 
 struct inboxes {
     uint64_t term;       /* of our leadership; 0: we do not lead */
-    struct inbox list[INBOX_MEMBERS_MAX];
-    unsigned n;
-    uint64_t frames;     /* that came in this term */
-    unsigned turn;       /* propose.c: whose turn it is; 0 is our own, i + 1 is list[i] */
+    struct inbox *all;   /* owned; a hash by sender */
+    struct inbox_ring members, readers;
+    struct inbox *empty; /* the one that has been idle for longest comes first */
+    struct inbox_turns { /* propose.c */
+        enum { INBOX_TURN_OWN, INBOX_TURN_READERS, INBOX_TURN_MEMBERS } whose;
+        size_t members_left; /* so many members still have a turn in this round */
+        bool readers_owed;   /* a reader's command did not fit: it begins the next entry, */
+        bool readers_ahead;  /* and then they have had their next turn */
+    } turns;
 };
 
 enum inbox_verdict {
@@ -56,10 +75,13 @@ enum inbox_verdict {
     INBOX_RESTART,   /* the sender must begin a new stream */
     INBOX_MALFORMED, /* not something that a member sends */
 };
-enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, const Qfs__Forward *f, const uint8_t *payload, size_t len);
+/* The first frame of a sender makes its inbox. `reader`: the sender is no member. */
+enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, const Qfs__Forward *f, const uint8_t *payload, size_t len);
 
-struct inbox_command *inbox_pop(struct inbox *in);          /* ownership passes: free() */
-void inbox_lose(struct inbox *in);                          /* what is here is dropped; so is the rest of the stream */
+struct inbox *inbox_find(struct inboxes *in, uint32_t from); /* NULL: none. Valid until inbox_take or inbox_reset */
+/* The oldest command, which the caller frees; NULL: none. The inbox goes to the end of its ring. */
+struct inbox_command *inbox_pop(struct inboxes *in, struct inbox *box);
+void inbox_lose(struct inboxes *in, struct inbox *box);     /* what is here is dropped; so is the rest of the stream */
 void inbox_reset(struct inboxes *in, uint64_t term);        /* another term, or no leadership: everything is dropped */
 
 #endif

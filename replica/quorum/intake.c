@@ -18,10 +18,21 @@ static void say_restart(struct replica *r, uint32_t to, uint64_t term, uint64_t 
                 0); /* lost: the other side notices the silence */
 }
 
+static bool is_member(const struct replica *r, uint32_t id)
+{
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    const unsigned n = guard_configuration(&r->guard, servers);
+
+    for (unsigned i = 0; i < n; i++)
+        if (servers[i].id == id)
+            return true;
+    return false;
+}
+
 static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
                        const uint8_t *payload, size_t len)
 {
-    switch (inbox_take(&r->inboxes, from, f, payload, len)) {
+    switch (inbox_take(&r->inboxes, from, !is_member(r, from), f, payload, len)) {
     case INBOX_TAKEN:
         propose_pump(r);
         break;
@@ -45,34 +56,22 @@ bool intake_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
     return true;
 }
 
+/* What we had to say to it, a refusal perhaps, may be lost. */
 void intake_up(struct replica *r, uint32_t member)
 {
-    struct inboxes *in = &r->inboxes;
+    const struct inbox *box = inbox_find(&r->inboxes, member);
     Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
 
-    for (unsigned i = 0; i < in->n;
-         i++) { /* what we had to say to it, a refusal perhaps, may be lost */
-        if (in->list[i].member != member || in->term == 0)
-            continue;
-        restart.term = in->term;
-        restart.stream = in->list[i].stream;
-        member_send(r, member, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0);
-    }
-}
-
-static struct inbox *inbox_of(struct replica *r, uint32_t member)
-{
-    struct inboxes *in = &r->inboxes;
-
-    for (unsigned i = 0; i < in->n; i++)
-        if (in->list[i].member == member)
-            return &in->list[i];
-    return NULL;
+    if (!box || r->inboxes.term == 0)
+        return;
+    restart.term = r->inboxes.term;
+    restart.stream = box->stream;
+    member_send(r, member, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0);
 }
 
 void intake_refuse(struct replica *r, const struct inbox_command *c, int err)
 {
-    const struct inbox *in = inbox_of(r, c->member);
+    const struct inbox *in = inbox_find(&r->inboxes, c->member);
     Qfs__ForwardRefused refused = QFS__FORWARD_REFUSED__INIT;
 
     if (!in)
@@ -85,12 +84,24 @@ void intake_refuse(struct replica *r, const struct inbox_command *c, int err)
                 0); /* lost with the connection: intake_up makes the member send again */
 }
 
-void intake_lose_all(struct replica *r)
+static void lose(struct replica *r, struct inbox *box)
+{
+    inbox_lose(&r->inboxes, box);
+    say_restart(r, box->member, r->inboxes.term, box->stream);
+}
+
+void intake_lose_all(struct replica *r, const struct inbox_command *taken)
 {
     struct inboxes *in = &r->inboxes;
 
-    for (unsigned i = 0; i < in->n; i++) {
-        inbox_lose(&in->list[i]);
-        say_restart(r, in->list[i].member, in->term, in->list[i].stream);
+    while (in->members.first)
+        lose(r, in->members.first);
+    while (in->readers.first)
+        lose(r, in->readers.first);
+    for (const struct inbox_command *c = taken; c; c = c->next) {
+        struct inbox *box = inbox_find(in, c->member);
+
+        if (box && !box->lost)
+            lose(r, box);
     }
 }

@@ -1,5 +1,5 @@
-/* propose: the leader's entries. All that wait - our own commands and those that other members
- * sent - form one entry, fair by member, and one entry is in flight: the next one forms
+/* propose: the leader's entries. All that wait - our own commands and those that others
+ * sent - form one entry, fair by sender, and one entry is in flight: the next one forms
  * meanwhile (group commit). Raft loop only. */
 #include <stdlib.h>
 
@@ -55,17 +55,14 @@ static bool take_own(struct replica *r, struct batch *b)
     return true;
 }
 
-static bool take_of(struct replica *r, struct batch *b, struct inbox *in)
+/* Takes one command of the sender whose turn it is in the ring. False: it does not fit. */
+static bool take_of(struct replica *r, struct batch *b, struct inbox_ring *ring)
 {
-    struct inbox_command *c = in->head;
+    struct inbox_command *c = ring->first->head;
 
-    if (!c)
+    if (!fits(b, c->len, c->alone))
         return false;
-    if (!fits(b, c->len, c->alone)) {
-        b->closed = true;
-        return false;
-    }
-    inbox_pop(in);
+    inbox_pop(&r->inboxes, ring->first);
     if (!room_admits(r, c->internal)) {
         c->next = b->refused_of;
         b->refused_of = c;
@@ -77,21 +74,57 @@ static bool take_of(struct replica *r, struct batch *b, struct inbox *in)
     return true;
 }
 
+/* A reader's command that does not fit leaves the entry open for members. Else they would get one
+ * command into each entry while thousands of readers ask for their sessions. */
+static void take_of_readers(struct replica *r, struct batch *b)
+{
+    struct inboxes *in = &r->inboxes;
+
+    in->turns.readers_owed = in->readers.first && !take_of(r, b, &in->readers);
+}
+
+static void take_turn(struct replica *r, struct batch *b)
+{
+    struct inboxes *in = &r->inboxes;
+    struct inbox_turns *t = &in->turns;
+
+    switch (t->whose) {
+    case INBOX_TURN_OWN:
+        if (take_own(r, b) || !b->closed)
+            t->whose = INBOX_TURN_READERS;
+        break;
+    case INBOX_TURN_READERS:
+        if (!t->readers_ahead)
+            take_of_readers(r, b);
+        t->readers_ahead = false;
+        t->whose = INBOX_TURN_MEMBERS;
+        t->members_left = in->members.n;
+        break;
+    case INBOX_TURN_MEMBERS:
+        if (t->members_left == 0 || !in->members.first)
+            t->whose = INBOX_TURN_OWN;
+        else if (take_of(r, b, &in->members))
+            t->members_left--;
+        else
+            b->closed = true;
+        break;
+    }
+}
+
 /* Takes one command of each member in turn, so that a member with many commands does not hold up
- * the others. A command that does not fit begins the next entry. */
+ * the others. All readers together count as one member, and take turns among themselves. A command
+ * that does not fit begins the next entry. */
 static void take_turns(struct replica *r, struct batch *b)
 {
     struct inboxes *in = &r->inboxes;
-    unsigned idle = 0;
 
-    while (idle <= in->n && !b->closed && b->n < MEMBER_BATCH_COMMANDS) {
-        unsigned who = in->turn % (in->n + 1);
-        bool took = who == 0 ? take_own(r, b) : take_of(r, b, &in->list[who - 1]);
-
-        idle = took ? 0 : idle + 1;
-        if (took || !b->closed)
-            in->turn = (who + 1) % (in->n + 1);
+    if (in->turns.readers_owed) {
+        take_of_readers(r, b);
+        in->turns.readers_ahead = true;
     }
+    while (!b->closed && b->n < MEMBER_BATCH_COMMANDS &&
+           (r->submit.waiting.head || in->members.first || (in->readers.first && !in->turns.readers_owed)))
+        take_turn(r, b);
 }
 
 static int build(struct replica *r, struct batch *b, struct buf *entry)
@@ -185,7 +218,7 @@ static void lead(struct replica *r)
     pthread_mutex_unlock(&s->lock);
     if (err == 0 && !propose(r, &entry)) { /* a transfer of the leadership is under way, or it is gone: nothing of it is in the log */
         submit_take_back(r, false);
-        intake_lose_all(r);
+        intake_lose_all(r, b.taken);
     }
     for (struct inbox_command *c; (c = b.taken) != NULL;) {
         b.taken = c->next;

@@ -11,7 +11,7 @@
 #include "store/base/buf.h"
 #include "store/store.h"
 
-enum { TERM = 7, MEMBER = 2 };
+enum { TERM = 7, MEMBER = 2, READER = 100 /* and all higher ids */ };
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------- */
 
@@ -61,7 +61,7 @@ static enum inbox_verdict frame(uint64_t term, uint64_t stream, uint64_t first, 
     f.first = first;
     f.n_len = n;
     f.len = len;
-    verdict = inbox_take(&in, MEMBER, &f, payload.data, payload.len);
+    verdict = inbox_take(&in, MEMBER, false, &f, payload.data, payload.len);
     buf_fini(&payload);
     return verdict;
 }
@@ -78,7 +78,7 @@ static enum inbox_verdict single(uint32_t from, uint32_t says, enum store_op_kin
     f.first = first;
     f.n_len = 1;
     f.len = &len;
-    verdict = inbox_take(&in, from, &f, payload.data, payload.len);
+    verdict = inbox_take(&in, from, from >= READER, &f, payload.data, payload.len);
     buf_fini(&payload);
     return verdict;
 }
@@ -89,12 +89,12 @@ static void assert_holds(const char *seqs)
     struct buf text = {0};
     struct inbox_command *c;
 
-    while (in.n > 0 && (c = inbox_pop(&in.list[0])) != NULL) {
+    while (in.members.first && (c = inbox_pop(&in, in.members.first)) != NULL) {
         buf_printf(&text, "%s%d", text.len ? " " : "", (int)c->seq);
         free(c);
     }
     assert_string_equal(buf_cstr(&text), seqs);
-    assert_true(in.n == 0 || (in.list[0].bytes == 0 && in.list[0].n == 0));
+    assert_true(in.members.bytes == 0 && in.members.n == 0);
     buf_fini(&text);
 }
 
@@ -163,18 +163,62 @@ static void only_frames_of_our_term_are_taken(void **state)
     assert_holds("");
 }
 
-/* Members come and go while one leads: it takes what the newest one sends, however many there were before. */
-static void the_place_of_a_silent_member_goes_to_a_new_one(void **state)
+/* Senders come and go while one leads: it takes what the newest one sends, however many there were before. */
+static void the_place_of_a_silent_sender_goes_to_a_new_one(void **state)
 {
+    uint64_t sent = 0;
+
     (void)state;
-    for (uint32_t m = 1; m <= 3 * INBOX_MEMBERS_MAX; m++) {
+    for (uint32_t m = READER; m < READER + INBOXES_MAX + 10; m++) {
         assert_int_equal(single(m, m, STORE_OP_COMMIT, 1, 0), INBOX_TAKEN);
-        for (unsigned i = 0; i < in.n; i++)
-            free(inbox_pop(&in.list[i]));
-        if (m > MEMBER) /* one that goes on keeps its place */
-            assert_int_equal(frame(TERM, 1, m - MEMBER, m, 1), INBOX_TAKEN);
+        free(inbox_pop(&in, in.readers.first));
+        if (m % 1000 != READER)
+            continue;
+        assert_int_equal(frame(TERM, 1, sent++, 4, 1), INBOX_TAKEN); /* one that goes on keeps its place */
+        assert_holds("4");
     }
-    assert_int_equal(single(3, 3, STORE_OP_COMMIT, 1, 1), INBOX_RESTART); /* one that had lost its place begins anew */
+    assert_int_equal(HASH_COUNT(in.all), INBOXES_MAX);
+    assert_int_equal(frame(TERM, 1, sent, 4, 1), INBOX_TAKEN);
+    assert_int_equal(single(READER + 11, READER + 11, STORE_OP_COMMIT, 1, 1), INBOX_TAKEN);
+    assert_int_equal(single(READER + 10, READER + 10, STORE_OP_COMMIT, 1, 1), INBOX_RESTART); /* it had lost its place */
+}
+
+static void only_senders_with_commands_take_turns(void **state)
+{
+    static const uint32_t commands[] = {3, 1, 2}, order[] = {0, 1, 2, 0, 2, 0};
+
+    (void)state;
+    for (uint32_t m = 0; m < 3; m++)
+        for (uint32_t i = 0; i < commands[m]; i++)
+            assert_int_equal(single(READER + m, READER + m, STORE_OP_COMMIT, 1, i), INBOX_TAKEN);
+    assert_int_equal(in.readers.n, 3);
+    assert_null(in.members.first);
+    for (size_t i = 0; i < sizeof order / sizeof *order; i++) {
+        assert_int_equal(in.readers.first->member, READER + order[i]);
+        free(inbox_pop(&in, in.readers.first));
+    }
+    assert_true(!in.readers.first && in.readers.n == 0 && in.readers.bytes == 0);
+}
+
+/* A new member may send before raft's configuration has it. */
+static void a_sender_may_turn_out_to_be_a_member(void **state)
+{
+    Qfs__Forward f = QFS__FORWARD__INIT;
+    struct buf payload = {0};
+    uint32_t len = (uint32_t)encode(&payload, MEMBER, 1, STORE_OP_COMMIT, 1);
+
+    (void)state;
+    f.term = TERM;
+    f.stream = f.n_len = 1;
+    f.len = &len;
+    assert_int_equal(inbox_take(&in, MEMBER, true, &f, payload.data, payload.len), INBOX_TAKEN);
+    assert_int_equal(frame(TERM, 1, 1, 2, 1), INBOX_TAKEN);
+    free(inbox_pop(&in, in.readers.first));
+    free(inbox_pop(&in, in.readers.first));
+    assert_int_equal(in.readers.bytes, 0);
+    assert_int_equal(frame(TERM, 1, 2, 3, 1), INBOX_TAKEN);
+    assert_holds("3");
+    buf_fini(&payload);
 }
 
 static void sessions_stand_alone_and_own_needs_are_known(void **state)
@@ -186,7 +230,7 @@ static void sessions_stand_alone_and_own_needs_are_known(void **state)
     assert_int_equal(single(MEMBER, MEMBER, STORE_OP_RESERVE, 0, 1), INBOX_TAKEN);
     assert_int_equal(single(MEMBER, MEMBER, STORE_OP_COMMIT, 1, 2), INBOX_TAKEN);
     for (int i = 0; i < 3; i++) {
-        c = inbox_pop(&in.list[0]);
+        c = inbox_pop(&in, in.members.first);
         assert_int_equal(c->alone, i == 0);
         assert_int_equal(c->internal, i < 2);
         free(c);
@@ -205,7 +249,7 @@ static void too_much_ends_the_stream_and_is_dropped(void **state)
         verdict = single(MEMBER, MEMBER, STORE_OP_COMMIT, 1 << 20, n++);
     assert_int_equal(verdict, INBOX_RESTART);
     assert_true(n > 20);
-    assert_int_equal(in.list[0].bytes, 0);
+    assert_int_equal(inbox_find(&in, MEMBER)->bytes, 0);
     verdict = INBOX_TAKEN;
     for (n = 0; verdict == INBOX_TAKEN && n < 20000; n += 16)
         verdict = frame(TERM, 2, n, n + 1, 16);
@@ -222,23 +266,56 @@ static void what_no_member_would_send_is_refused(void **state)
     assert_int_equal(single(MEMBER, 3, STORE_OP_COMMIT, 1, 0), INBOX_MALFORMED); /* somebody else's */
     f.term = TERM;
     f.stream = 2;
-    assert_int_equal(inbox_take(&in, MEMBER, &f, (const uint8_t *)"", 0), INBOX_MALFORMED);
+    assert_int_equal(inbox_take(&in, MEMBER, false, &f, (const uint8_t *)"", 0), INBOX_MALFORMED);
     f.n_len = 2;
     f.len = len;
-    assert_int_equal(inbox_take(&in, MEMBER, &f, (const uint8_t *)"1234567", 7), INBOX_MALFORMED);
-    assert_int_equal(inbox_take(&in, MEMBER, &f, (const uint8_t *)"123456789", 9), INBOX_MALFORMED);
-    assert_int_equal(inbox_take(&in, MEMBER, &f, (const uint8_t *)"\xff\xff\xff\xff\xff\xff\xff\xff", 8), INBOX_MALFORMED);
+    assert_int_equal(inbox_take(&in, MEMBER, false, &f, (const uint8_t *)"1234567", 7), INBOX_MALFORMED);
+    assert_int_equal(inbox_take(&in, MEMBER, false, &f, (const uint8_t *)"123456789", 9), INBOX_MALFORMED);
+    assert_int_equal(inbox_take(&in, MEMBER, false, &f, (const uint8_t *)"\xff\xff\xff\xff\xff\xff\xff\xff", 8), INBOX_MALFORMED);
     f.first = UINT64_MAX;
-    assert_int_equal(inbox_take(&in, MEMBER, &f, (const uint8_t *)"12345678", 8), INBOX_MALFORMED);
+    assert_int_equal(inbox_take(&in, MEMBER, false, &f, (const uint8_t *)"12345678", 8), INBOX_MALFORMED);
     assert_holds("");
 }
 
-static void members_beyond_the_limit_are_not_served(void **state)
+static void readers_beyond_the_limit_are_not_served(void **state)
 {
     (void)state;
-    for (uint32_t m = 1; m <= INBOX_MEMBERS_MAX; m++)
+    for (uint32_t m = READER; m < READER + INBOXES_MAX; m++)
         assert_int_equal(single(m, m, STORE_OP_COMMIT, 1, 0), INBOX_TAKEN);
-    assert_int_equal(single(INBOX_MEMBERS_MAX + 1, INBOX_MEMBERS_MAX + 1, STORE_OP_COMMIT, 1, 0), INBOX_RESTART);
+    assert_int_equal(single(READER + INBOXES_MAX, READER + INBOXES_MAX, STORE_OP_COMMIT, 1, 0), INBOX_RESTART);
+    assert_int_equal(single(MEMBER, MEMBER, STORE_OP_COMMIT, 1, 0), INBOX_TAKEN);
+}
+
+/* Readers from `first` on send one command each. Returns the first that is told to restart. */
+static uint32_t fill(uint32_t first, size_t size)
+{
+    uint32_t m = first;
+
+    while (in.readers.bytes <= INBOX_READERS_BYTES && single(m, m, STORE_OP_COMMIT, size, 0) == INBOX_TAKEN)
+        m++;
+    assert_true(in.readers.bytes <= INBOX_READERS_BYTES);
+    return m;
+}
+
+static void large_commands_of_readers_leave_room_for_others(void **state)
+{
+    const uint32_t m = fill(fill(READER, 4 << 20) + 1, 64 << 10);
+
+    (void)state;
+    assert_true(m > READER + 20);
+    assert_int_equal(single(m + 1, m + 1, STORE_OP_COMMIT, 8 << 10, 0), INBOX_TAKEN);
+    assert_int_equal(single(MEMBER, MEMBER, STORE_OP_COMMIT, 4 << 20, 0), INBOX_TAKEN);
+    assert_int_equal(single(m + 2, m + 2, STORE_OP_COMMIT, 1 << 20, 0), INBOX_RESTART);
+    free(inbox_pop(&in, in.readers.first));
+    assert_int_equal(single(m + 3, m + 3, STORE_OP_COMMIT, 1 << 20, 0), INBOX_TAKEN);
+}
+
+static void small_commands_of_readers_have_a_limit_too(void **state)
+{
+    (void)state;
+    fill(fill(READER, 4 << 20) + 1, 15 << 10);
+    assert_true(in.readers.bytes > INBOX_READERS_BYTES - (16 << 10));
+    assert_int_equal(single(MEMBER, MEMBER, STORE_OP_COMMIT, 4 << 20, 0), INBOX_TAKEN);
 }
 
 int main(int argc, char **argv)
@@ -251,11 +328,15 @@ int main(int argc, char **argv)
         TEST(a_new_stream_replaces_what_waits_of_the_old_one),
         TEST(a_new_stream_must_come_from_its_beginning),
         TEST(only_frames_of_our_term_are_taken),
-        TEST(the_place_of_a_silent_member_goes_to_a_new_one),
+        TEST(the_place_of_a_silent_sender_goes_to_a_new_one),
+        TEST(only_senders_with_commands_take_turns),
+        TEST(a_sender_may_turn_out_to_be_a_member),
         TEST(sessions_stand_alone_and_own_needs_are_known),
         TEST(too_much_ends_the_stream_and_is_dropped),
         TEST(what_no_member_would_send_is_refused),
-        TEST(members_beyond_the_limit_are_not_served),
+        TEST(readers_beyond_the_limit_are_not_served),
+        TEST(large_commands_of_readers_leave_room_for_others),
+        TEST(small_commands_of_readers_have_a_limit_too),
     };
 
     if (argc > 1)
