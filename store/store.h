@@ -187,8 +187,7 @@ enum store_member_change { STORE_MEMBER_ADD = 1, STORE_MEMBER_ADDRESS, STORE_MEM
  *   are missing, or there is no such invitation; STALE: it has ended, or was used.
  *
  * INVITE: `bytes` is the id of an invitation, `mode` how many may come with it (0: it is revoked),
- *   `rev` for how long, in ns of the store's time. PERM: by root only. NOSPC. No revision.
- *   From level 5 on `flags` is 0 or of enum store_invite_kind (fleet.h). Lower levels ignore it. */
+ *   `rev` for how long, in ns of the store's time. PERM: by root only. NOSPC. No revision. `flags`: fleet.h. */
 
 enum { STORE_BOOKMARK_MAKE = 1, STORE_BOOKMARK_SET, STORE_BOOKMARK_REMOVE };
 enum { STORE_RENAME_NOREPLACE = 1, STORE_RENAME_EXCHANGE = 2 };

@@ -143,8 +143,8 @@ level_is() { # level_is N: on all members
     grep 'the release of member 3 does not know level 2: upgrade it first' "$q/why"
     [ "$(cat "$q/config/level")" = 1 ]
     replace 3 "$NEW"
-    wait_until 20 grep -q '^next_level: 4$' "$q/status"
-    for level in 2 3 4; do
+    wait_until 20 grep -q '^next_level: 5$' "$q/status"
+    for level in 2 3 4 5; do
         within 20 sh -c "echo $level >'$q/config/level'"
         wait_until 20 level_is $level
     done
@@ -157,6 +157,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 @test "etcd's clients are refused until the level is raised, and then find the old files as keys" {
     local id q=$M1/.quorum advice='write 4 to .quorum/config/level' doors=()
     [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
+    [ "$(cat "$q/config/level")" -lt 4 ] || skip "that release has etcd's keys"
     allow_log "$advice"
     load_begins
     for id in $(members); do
@@ -167,7 +168,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     fails_with "$advice" ctl put /new v
     fails_with "$advice" ctl get /old/app/conf
     has "$(cat "$q/health")" "$advice"
-    wait_until 20 grep -q '^next_level: 4$' "$q/status"
+    wait_until 20 grep -q '^next_level: 5$' "$q/status"
     within 20 sh -c "echo 4 >'$q/config/level'"
     for ETCD in "${doors[@]}"; do
         wait_until 20 door_has /old/app/conf two
@@ -183,11 +184,23 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     same "keys of the writers" "$(ctl get --prefix --keys-only /w | grep . | sort)" "$(cd "$M1" && find w? -type f ! -path '*/.*' -printf '/%p\n' | sort)"
 }
 
+@test "the newest level is reached from that of any release while programs write" {
+    local id q=$M1/.quorum
+    [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
+    load_begins
+    for id in $(members); do replace "$id" "$NEW"; done
+    wait_until 20 grep -q '^next_level: 5$' "$q/status"
+    within 20 sh -c "echo 5 >'$q/config/level'"
+    wait_until 20 level_is 5
+    replace 2 "$NEW"
+    load_ends
+}
+
 @test "the first release refuses what is above its level, and harms nothing" {
     only_from_first
     member_stop 3
     run within 20 "$OLD" mount "$QFS_ROOT/d3" "$QFS_ROOT/m3" -f
-    [[ $status = 1 && $output == *"its format is 6"* ]]
+    [[ $status = 1 && $output == *"its format is 7"* ]]
     members_start 3
     wait_all_follow
     wait_until 30 hashes_agree

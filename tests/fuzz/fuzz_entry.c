@@ -118,6 +118,7 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
     const struct buf steps = seed_steps();
     static const struct store_edit edits[] = {{STORE_EDIT_TRUNCATE, 0, {0}}, {STORE_EDIT_WRITE, 3, {"abc", 3}}, {STORE_EDIT_APPEND, 0, {"d", 1}}};
     static const struct store_xattr xattr = {{"user.a", 6}, {"b", 1}};
+    static const uint8_t keys[2 * STORE_KEY_SIZE];
     const struct store_op ops[] = {
         {.kind = STORE_OP_COMMIT, .parent = 1, .name = {"f", 1}, .new_ino = 16, .mode = 0644, .edits = edits, .n_edits = 3, .xattrs = &xattr, .n_xattrs = 1},
         {.kind = STORE_OP_COMMIT, .ino = 16, .edits = edits, .n_edits = 3, .valid = STORE_ATTR_MTIME, .mtime_ns = 5},
@@ -160,6 +161,9 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
         {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_GRANT_NUMBERED, .name = {"0000000000000007", 16}, .rev = 60000000000},
         {.kind = STORE_OP_KV, .bytes = {steps.data, steps.len}, .name2 = {"\5\0\0\0", 4}},
         {.kind = STORE_OP_KV_DELETE, .bytes = {steps.data, steps.len}},
+        {.kind = STORE_OP_INVITE, .flags = STORE_INVITE_READER, .bytes = {keys, STORE_KEY_SIZE}, .mode = 9, .rev = 60000000000},
+        {.kind = STORE_OP_FLEET, .flags = STORE_FLEET_ADD, .bytes = {keys, sizeof keys}, .name = {"web", 3}},
+        {.kind = STORE_OP_FLEET, .flags = STORE_FLEET_REMOVE, .ino = 2},
     };
     struct store_command cmd = {.session = SESSION, .seq = i + 1, .member = 1, .time_ns = 1, .pid = 1, .comm = "fuzz", .n_ops = 1};
     struct buf bytes = {0};
