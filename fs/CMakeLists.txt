@@ -113,6 +113,7 @@ add_library(qfs_fs STATIC
     fresh/moves.c
     fresh/walk.c
     host/device.c
+    host/drops.c
     host/errmap.c
     host/helper.c
     host/kernel.c

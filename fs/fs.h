@@ -47,6 +47,7 @@ struct lookers;
 struct workers;
 struct replay;
 struct walk;
+struct drops;
 struct pages;
 struct recall;
 
@@ -92,6 +93,7 @@ struct fs {
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
+    struct drops *drops;
     struct recall *recall;
     struct door *door;               /* etcd/door.h; NULL: etcd's API is not served */
     struct feed *_Atomic feed;       /* made with the first stream */

@@ -30,6 +30,7 @@
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
 #include "fs/host/device.h"
+#include "fs/host/drops.h"
 #include "fs/host/helper.h"
 #include "fs/host/kernel.h"
 #include "fs/inotify/replay.h"
@@ -350,6 +351,7 @@ static const struct part {
                                        * closed, since a replayer may wait for an answer */
     {replay_begin, replay_close},
     {session_open, session_close},    /* requests that end are answered through it */
+    {drops_open, drops_close},        /* its threads use the session */
     {NULL, handles_close},
     {NULL, flock_close},              /* locks point to open files */
     {queue_open, pending_close},      /* the member's threads leave word there */
@@ -438,7 +440,7 @@ static bool mount_may_end(struct mount *m)
 
     if (m->fs.stage != FS_STOPPING || (now < m->stop_reads_ns && watch_in_use(&m->fs)))
         return false;
-    return (pending_none(&m->fs) && look_none(&m->fs) && now - m->fs.left_ns > LEFT_NS) || now >= m->stop_deadline_ns;
+    return (pending_none(&m->fs) && look_none(&m->fs) && drops_none(&m->fs) && now - m->fs.left_ns > LEFT_NS) || now >= m->stop_deadline_ns;
 }
 
 enum served { SERVED_ONE, SERVED_NONE, SERVED_GONE /* the connection has ended */ };

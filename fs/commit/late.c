@@ -7,11 +7,13 @@
 
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
+#include "fs/host/drops.h"
 #include "fs/inotify/replay.h"
 
 struct late_request {
     struct late_request *next;
     struct fuse_buf buf; /* owns its memory */
+    struct drops_cut cut;
 };
 
 struct late {
@@ -84,6 +86,15 @@ static bool waits_to_use(uint64_t fh)
     return fh != REPLAY_FH && locked_before_use((struct handle *)(uintptr_t)fh);
 }
 
+/* A truncation only has to come behind the edits of the others. So it waits until they are sent,
+ * not until they are committed: the kernel writes no pages back until it is answered. */
+static bool waits_to_cut(struct inode *in, pid_t tid, const struct fuse_setattr_in *set)
+{
+    if (!(set->valid & FATTR_FH))
+        return locked_before_cut(in, tid) && locked_has_unsent(in, NULL);
+    return waits_to_use(set->fh) && locked_has_unsent(in, (struct handle *)(uintptr_t)set->fh);
+}
+
 /* Begins the commits that a request for a file of the live tree has to wait for under a lock. Pages
  * of mappings never wait: the store thread may be waiting for them (pages.c). One switch. */
 static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, const union arguments *a)
@@ -102,10 +113,8 @@ static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, cons
     case FUSE_GETATTR:
         return locked_before_size(in, (pid_t)h->pid,
                                   a->getattr.getattr_flags & FUSE_GETATTR_FH ? (struct handle *)(uintptr_t)a->getattr.fh : NULL);
-    case FUSE_SETATTR: /* it only has to come behind them; and the kernel writes no pages back until it is answered */
-        if (a->setattr.valid & FATTR_SIZE)
-            (void)(a->setattr.valid & FATTR_FH ? waits_to_use(a->setattr.fh) : locked_before_cut(in, (pid_t)h->pid));
-        return false;
+    case FUSE_SETATTR:
+        return (a->setattr.valid & FATTR_SIZE) && waits_to_cut(in, (pid_t)h->pid, &a->setattr);
     case FUSE_OPEN:
         return (a->open.flags & O_TRUNC) && locked_before_cut(in, (pid_t)h->pid);
     default:
@@ -132,6 +141,16 @@ static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
     return locks && waits_under_lock(fs, &h, &arguments);
 }
 
+/* Notes a request that is kept, if it is a truncation. */
+static void note_cut(struct fs *fs, struct late_request *r)
+{
+    const struct fuse_in_header *h = r->buf.mem;
+    const struct fuse_setattr_in *set = (const void *)(h + 1);
+
+    if (h->opcode == FUSE_SETATTR && r->buf.size >= sizeof *h + sizeof *set && (set->valid & FATTR_SIZE))
+        drops_cut_begin(fs, &r->cut, h->nodeid);
+}
+
 bool late_keep(struct fs *fs, const struct fuse_buf *request)
 {
     struct late_request *r;
@@ -146,6 +165,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
         return false; /* out of memory: its caller may see the old content */
     }
     memcpy(r->buf.mem, request->mem, request->size);
+    note_cut(fs, r);
     *fs->late->last = r;
     fs->late->last = &r->next;
     pending_awaited(fs, 1);
@@ -171,6 +191,7 @@ void late_serve(struct fs *fs)
             fs->late->last = &r->next;
         } else {
             pending_awaited(fs, -1);
+            drops_cut_end(fs, &r->cut);
             fuse_session_process_buf(fs->se, &r->buf);
             free(r->buf.mem);
             free(r);

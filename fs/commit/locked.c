@@ -76,6 +76,14 @@ static bool commit_others(const struct inode *in, const struct handle *but)
     return waits;
 }
 
+bool locked_has_unsent(const struct inode *in, const struct handle *but)
+{
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (h != but && h->dirty && holder_lock_of(h))
+            return true;
+    return false;
+}
+
 bool locked_before_use(struct handle *h)
 {
     return holder_lock_of(h) && commit_others(h->in, h);

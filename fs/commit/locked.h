@@ -34,5 +34,8 @@ bool locked_before_use(struct handle *h);            /* it reads or writes throu
 bool locked_before_cut(struct inode *in, pid_t tid); /* it truncates the file by name */
 bool locked_before_size(struct inode *in, pid_t tid,
                         const struct handle *asked); /* it asks for the size */
+/* Whether an open file other than `but` has edits under the lock that are not sent yet. After the
+ * calls above that is so if they wait for an earlier commit of the same open file. */
+bool locked_has_unsent(const struct inode *in, const struct handle *but);
 
 #endif

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/hash.h"
-#include "fs/host/kernel.h"
+#include "fs/host/drops.h"
 
 /* A file of which the kernel may have pages. */
 struct mapped {
@@ -123,7 +123,7 @@ static void pages_drop(struct fs *fs, uint64_t ino)
             node = m->nodes[--left];
         pthread_mutex_unlock(&c->lock);
         if (node)
-            kernel_drop_file(fs, node);
+            drops_file(fs, node);
     }
 }
 

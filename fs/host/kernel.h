@@ -11,7 +11,8 @@
 /* Drops the attributes of a node. Any thread: the kernel waits for nobody. */
 void kernel_drop_attributes(struct fs *fs, fuse_ino_t node);
 /* Drops its attributes and the pages of its mappings. Not on the FUSE loop, nor where the loop
- * waits for this thread: the kernel first writes changed pages back, which are requests. */
+ * waits for this thread: the kernel first writes changed pages back, which are requests. The
+ * threads that apply commands use drops_file instead. */
 void kernel_drop_file(struct fs *fs, fuse_ino_t node);
 /* Drops a name. Not on the FUSE loop, either: the kernel locks the directory, and whoever has
  * locked it may be waiting for an answer. */

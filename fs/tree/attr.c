@@ -8,6 +8,7 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/locked.h"
 #include "fs/file/size.h"
+#include "fs/host/drops.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/host/view.h"
@@ -156,22 +157,29 @@ bool attr_is_gone(struct fs *fs, uint64_t ino)
     return store_getattr(fs->reader, STORE_HEAD, ino, &attr) == QE_NOENT && content_deleted_at(fs, ino, &attr);
 }
 
+/* A SETATTR whose command is on its way. */
+struct attr_sent {
+    fuse_ino_t node;
+    struct drops_cut cut;
+};
+
 static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
-    uint64_t *node = data;
-    struct inode *in = inode_find(fs, *node);
+    struct attr_sent *sent = data;
+    struct inode *in = inode_find(fs, sent->node);
 
     (void)rev, (void)ino;
-    if (req && in) /* it may have been a truncation */
+    if (req && in && sent->cut.node)
         size_changed(fs, in);
+    drops_cut_end(fs, &sent->cut);
     /* The file was deleted meanwhile, and what was set with it: on a disk that is no error. */
-    if (req && err == QE_STALE && attr_is_gone(fs, inode_ino(fs, *node)))
+    if (req && err == QE_STALE && attr_is_gone(fs, inode_ino(fs, sent->node)))
         err = 0;
     if (req && err)
         fuse_reply_err(req, fs_errno(err));
     else if (req)
-        attr_reply(req, *node, NULL, false, 0);
-    free(node);
+        attr_reply(req, sent->node, NULL, false, 0);
+    free(sent);
 }
 
 /* A time that nanoseconds since 1970 do not reach becomes the nearest one, as on other file
@@ -245,14 +253,14 @@ static bool attr_is_deleted(struct fs *fs, const struct inode *in)
 }
 
 /* Of a file that the store has: one command. truncate_to: the size that truncate(2) by path wants;
- * -1: none. */
-static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op *set, int64_t truncate_to)
+ * -1: none. `cuts`: the request sets the size, by a path or by a descriptor. */
+static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op *set, int64_t truncate_to, bool cuts)
 {
     struct fs *fs = fs_of(req);
     struct store_edit edit = {.kind = STORE_EDIT_TRUNCATE, .off = (uint64_t)truncate_to};
     struct store_op ops[2];
     struct store_command cmd = {.ops = ops};
-    uint64_t *data = malloc(sizeof *data);
+    struct attr_sent *data = calloc(1, sizeof *data);
     struct pending_call call = {.req = req, .settle = attr_settle, .data = data, .news = inode_news(inode_find(fs, node))};
     int err = data ? replica_writable(fs->replica) : QE_NOMEM;
 
@@ -261,7 +269,9 @@ static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op
         fuse_reply_err(req, fs_errno(err));
         return;
     }
-    *data = node;
+    data->node = node;
+    if (cuts)
+        drops_cut_begin(fs, &data->cut, node);
     if (set->ino != node) { /* an alias: the kernel may know the file by both numbers */
         call.changed[0] = node;
         call.changed[1] = set->ino;
@@ -282,13 +292,14 @@ struct attr_later {
     int valid;
     bool open;
     struct fuse_file_info fi;
+    struct drops_cut cut;
 };
 
 static void attr_set_later(struct fs *fs, void *data, int err)
 {
     struct attr_later *l = data;
 
-    (void)fs;
+    drops_cut_end(fs, &l->cut);
     if (err) /* after ESTALE the kernel would try again, without the edits */
         fuse_reply_err(l->req, fs_errno(err == QE_STALE ? QE_IO : err));
     else
@@ -319,6 +330,7 @@ static bool attr_is_later(fuse_req_t req, fuse_ino_t node, const struct stat *at
     *l = (struct attr_later){.req = req, .node = node, .attr = *attr, .valid = valid, .open = fi};
     if (fi)
         l->fi = *fi;
+    drops_cut_begin(fs_of(req), &l->cut, node);
     commit_process(other, attr_set_later, l);
     return true;
 }
@@ -368,7 +380,7 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     if (creation_is_gone(in) || (op.valid == 0 && truncate_to < 0))
         attr_reply(req, node, h, false, 0);
     else
-        attr_set_live(req, node, &op, truncate_to);
+        attr_set_live(req, node, &op, truncate_to, valid & FUSE_SET_ATTR_SIZE);
 }
 
 void attr_statfs(fuse_req_t req)

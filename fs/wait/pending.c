@@ -23,6 +23,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "fs/host/drops.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "store/base/clock.h"
@@ -176,9 +177,9 @@ static void pending_invalidate(const struct pending *p, uint64_t ino)
 
     for (int i = 0; i < 2; i++)
         if (changed[i])
-            kernel_drop_file(p->fs, changed[i]);
+            drops_file(p->fs, changed[i]);
     if (p->call.expected && ino && ino != p->call.expected)
-        kernel_drop_file(p->fs, ino);
+        drops_file(p->fs, ino);
 }
 
 /* What the kernel tells watchers in the end. `mine`: the caller is answered the result. */

@@ -8,7 +8,7 @@
  *   ftruncate FD SIZE | fsync FD | fdatasync FD | close FD | dup FD NEWFD | size FD | nlink FD | fchmod FD MODE | futimens FD SEC
  *   end FD                                     lseek to the end: the offset; append FD TEXT: that, and a write
  *   ino FD | stat PATH                         the inode number; the size and the inode number
- *   get PATH | unlink PATH | rename OLD NEW | symlink TARGET PATH   (get: open, read, close)
+ *   get PATH | truncate PATH SIZE | unlink PATH | rename OLD NEW | symlink TARGET PATH   (get: open, read, close)
  *   lock FD r|w|u [START LEN] | flock FD s|x|u (both without waiting); lockw, flockw: with
  *   getlk FD r|w [START LEN]                   `u`, or what is in the way: r|w START LEN PID
  *   poll FD                                    `err` or `ready`
@@ -361,6 +361,7 @@ static int execute(const struct words *w)
     if (!strcmp(c, "end")) return do_end(fd);
     if (!strcmp(c, "append")) return do_end(fd) ? -1 : write_whole(fd, w->w[2], w->len[2], -1);
     if (!strcmp(c, "get")) return do_get(w);
+    if (!strcmp(c, "truncate")) return truncate(w->w[1], atoll(w->w[2]));
     if (!strcmp(c, "unlink")) return unlink(w->w[1]);
     if (!strcmp(c, "rename")) return rename(w->w[1], w->w[2]);
     if (!strcmp(c, "symlink")) return symlink(w->w[1], w->w[2]);

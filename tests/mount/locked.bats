@@ -205,6 +205,28 @@ beside_stat() {
     others_see f LAr
 }
 
+@test "so do their truncations, also when they come faster than commits" {
+    needs_quorumfs
+    needs_failpoints
+    put f ''
+    actor_start A
+    A open 3 f +
+    A open 4 f +
+    A open 5 f +
+    A flock 3 x
+    touch "$QFS_ROOT/commits"
+    A ftruncate 3 1
+    A ftruncate 4 2
+    A ftruncate 3 3 # cannot be sent before the first one is committed
+    actor_begin A ftruncate 5 4
+    wait_until 10 eval 'grep -q request_wait "/proc/${ACTOR_PID[A]}/wchan" || read -t 0 -u "${ACTOR_OUT[A]}"'
+    cat "$MNT/.quorum/metrics" >/dev/null # the member has read A's request by now
+    rm "$QFS_ROOT/commits"
+    actor_end A
+    A flock 3 u
+    same size "$(stat -c %s f)" 4
+}
+
 @test "fsync through one descriptor of the holder commits what another one has written" {
     put f old
     actor_start A

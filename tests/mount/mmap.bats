@@ -62,6 +62,35 @@ with open(sys.argv[1], "rb") as f, mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVA
     same content "$(said)" two
 }
 
+@test "a file can be truncated by its name while a shared mapping has changed a page" {
+    put f 'old old'
+    actor_start A
+    A open 3 f +
+    shared_or_skip A 3
+    A mwrite 1 0 new
+    A truncate f 5
+    A munmap 1
+    A close 3
+    holds f 'new o'
+}
+
+@test "so it can by a descriptor, behind a write through another one" {
+    put f 'old old'
+    actor_start A
+    A open 3 f +
+    A open 4 f +
+    A open 5 f +
+    shared_or_skip A 3
+    A pwrite 4 4 one
+    A mwrite 1 0 new
+    A ftruncate 5 6
+    A munmap 1
+    A close 3
+    A close 4
+    A close 5
+    same "begin and size" "$(head -c 3 f) $(stat -c %s f)" 'new 6'
+}
+
 @test "a page that is read while a commit is on its way shows what was committed afterwards" {
     needs_quorumfs
     needs_failpoints

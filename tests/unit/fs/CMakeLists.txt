@@ -37,7 +37,7 @@ foreach(function pending_submit pending_awaited fuse_reply_err fuse_reply_write 
     target_link_options(unit_fs_commit PRIVATE LINKER:--wrap=${function})
 endforeach()
 qfs_fs_unit(pending)
-foreach(function fuse_reply_err fuse_req_ctx fuse_req_interrupt_func replica_submit replica_barrier proc_is_dying kernel_drop_file)
+foreach(function fuse_reply_err fuse_req_ctx fuse_req_interrupt_func replica_submit replica_barrier proc_is_dying drops_file)
     target_link_options(unit_fs_pending PRIVATE LINKER:--wrap=${function})
 endforeach()
 qfs_fs_unit(replay_intake)

@@ -45,7 +45,7 @@ void __wrap_fuse_req_interrupt_func(fuse_req_t req, fuse_interrupt_func_t func, 
 void __wrap_replica_submit(struct replica *r, struct replica_request *req, const struct store_command *cmd);
 void __wrap_replica_barrier(struct replica *r, struct replica_request *req);
 bool __wrap_proc_is_dying(pid_t tid);
-void __wrap_kernel_drop_file(struct fs *f, fuse_ino_t node);
+void __wrap_drops_file(struct fs *f, fuse_ino_t node);
 
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req)
 {
@@ -89,7 +89,7 @@ bool __wrap_proc_is_dying(pid_t tid)
     return dying;
 }
 
-void __wrap_kernel_drop_file(struct fs *f, fuse_ino_t node)
+void __wrap_drops_file(struct fs *f, fuse_ino_t node)
 {
     (void)f, (void)node;
     assert_int_equal(asker.told, UNANSWERED); /* who is told that something has changed must see it */
