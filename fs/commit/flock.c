@@ -32,6 +32,7 @@
 #include "fs/host/proc.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 enum { IDLE_COMMIT_MS = 1000, SIGNAL_LOOK_MS = 100 };
 
@@ -609,7 +610,8 @@ int flock_tick(struct fs *fs)
     now = clock_boottime_ns();
     if (t->n_held && atomic_load(&fs->n_dirty) != 0 && now - t->ticked_ns >= IDLE_COMMIT_MS * INT64_C(250000)) {
         t->ticked_ns = now;
-        commit_rested(fs, now);
+        if (!FAILPOINT("fs.commit.no_rest"))
+            commit_rested(fs, now);
     }
     return t->n_signals ? SIGNAL_LOOK_MS : IDLE_COMMIT_MS / 4;
 }

@@ -53,7 +53,7 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
     local f
     f=$(QUORUMFS_READS=local slow_follower)
     within 60 python3 - "$QFS_ROOT/m$(wait_leader)" "$QFS_ROOT/m$f" "$T" <<'END'
-import os, sys
+import ctypes, sys
 from pathlib import Path
 here, there = (Path(m, sys.argv[3]) for m in sys.argv[1:3])
 for name in 'd/f', 'd/g', 'e/f':
@@ -61,8 +61,8 @@ for name in 'd/f', 'd/g', 'e/f':
     (here / name).write_text('first')
 for old, new in ('d/f', 'd/g'), ('d', 'e'):
     Path(sys.argv[2], '.quorum/revision').read_text()  # it has caught up
-    os.rename(here / old, here / (old + '.old'))
-    os.rename(here / new, here / old)
+    # One exchange: between two renames a local read would rightly find no directory.
+    assert ctypes.CDLL(None).renameat2(-100, bytes(here / old), -100, bytes(here / new), 2) == 0
     (there / 'd/f').write_text(new)
     assert (here / 'd/f').read_text() == new, new
 END
@@ -108,15 +108,27 @@ END
 }
 
 # needs_no_barrier N: what these control files ask for is answered by the read lease, if the member has one.
+# One process asks, again and again: on a busy machine a lease ends before several have started.
 needs_no_barrier() {
-    local q=$QFS_ROOT/m$1/.quorum before
-    before=$(grep '^quorumfs_barriers_total ' "$q/metrics") && timeout 30 ls "$q/leases" "$q/history/" >/dev/null &&
-        timeout 30 mkdir "$q/txn/$T" && timeout 30 rmdir "$q/txn/$T" &&
-        [ "$(grep '^quorumfs_barriers_total ' "$q/metrics")" = "$before" ]
+    within 30 python3 - "$QFS_ROOT/m$1/.quorum" "$T" <<'END'
+import os, sys
+os.chdir(sys.argv[1])
+def barriers() -> list[str]:
+    with open('metrics') as lines:
+        return [x for x in lines if x.startswith('quorumfs_barriers_total ')]
+while True:
+    before = barriers()
+    os.listdir('leases')
+    os.listdir('history')
+    os.mkdir('txn/' + sys.argv[2])
+    os.rmdir('txn/' + sys.argv[2])
+    if barriers()[0] == before[0]:
+        break
+END
 }
 
 @test "control files use the read lease, too" {
-    wait_until 30 needs_no_barrier "$(others "$(wait_leader)" | head -1)"
+    needs_no_barrier "$(others "$(wait_leader)" | head -1)"
 }
 
 # bats test_tags=long

@@ -45,7 +45,10 @@ with_own_door() (
 
 @test "a client may cancel thousands of calls" { rude cancel; }
 
-@test "unfinished requests take bounded memory, and others are served" { rude hoard; }
+@test "unfinished requests take bounded memory, and others are served" {
+    needs_failpoints # on a busy machine the first would be given up before the last is sent
+    QUORUMFS_TEST_ETCD_PATIENCE_MS=600000 with_own_door rude hoard
+}
 
 @test "a client that takes no answers takes bounded memory, and others are served" {
     head -c 1000000 /dev/urandom | tee a >b

@@ -12,6 +12,8 @@ fill_disk() { # fill_disk BYTES-LEFT
     fallocate -l $(($(stat -f -c '%a * %S' "$S/disk") - $1)) "$(mktemp "$S"/disk/filler.XXXXXX)"
 }
 
+stands_still() { ! grep -h '^State:' /proc/"$1"/task/*/status | grep -qv stopped; }
+
 health_has() { grep -q "$1" "$MNT/.quorum/health"; }
 
 @test "a start that has no room for a session serves reads, and writes when there is room" {
@@ -51,9 +53,10 @@ two_members() {
     local i
     two_members
     head -c 1000000 /dev/urandom >large
+    kill -STOP "$(second daemon_pid)" # or it takes room while the disk is being filled
+    wait_until 10 stands_still "$(second daemon_pid)"
     rm disk/data/ballast
     fill_disk $((20 << 20))
-    kill -STOP "$(second daemon_pid)"
     for i in {1..30}; do cp large "$MNT/large$i"; done
     kill -CONT "$(second daemon_pid)"
     wait_until 30 health_has '^member 2: the disk of the data directory is full'

@@ -5,6 +5,8 @@ load ../lib/replay
 # ---- What local processes do meanwhile --------------------------------------------------------------------------------------------
 
 @test "the kernel keeps the size of a lock's holder, also if another process writes without the lock" {
+    needs_failpoints # a second of rest would commit both writes
+    cd "$QFS_ROOT" && daemon_stop && QUORUMFS_FAILPOINTS=fs.commit.no_rest=error daemon_start && cd "$T" || return 1
     put f x
     actor_start A
     actor_start B setsid
@@ -15,6 +17,8 @@ load ../lib/replay
     B pwrite 3 99 z
     remote 'chmod f 600'; told
     same size "$(stat -L --cached=always -c %s "/proc/${ACTOR_PID[A]}/fd/3")" 2
+    actors_end
+    usual_daemon
 }
 
 @test "a mapping shows a holder's write whose commit waits, also after another holder's truncation" {
