@@ -274,11 +274,11 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
 
 @test "a new cluster has the highest level, and goes to no other" {
     same level "$(cat "$Q/config/level") $(setting_of "$Q/status" next_level)" '5 0'
-    echo 4 >"$Q/config/level"
+    echo 5 >"$Q/config/level"
     refused '1' config/level
     grep 'there is no way back' "$Q/why"
-    refused '5' config/level
-    grep 'this release knows 1 to 4' "$Q/why"
+    refused '6' config/level
+    grep 'this release knows 1 to 5' "$Q/why"
     refused 'two' config/level
 }
 
