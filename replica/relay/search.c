@@ -14,7 +14,8 @@ enum {
     REFERRED_MAX = 16,    /* readers that are asked in one round */
 };
 
-enum { RANK_NEAR, RANK_MEMBER }; /* whom those name comes after the members */
+/* Whom the members name comes after all members. */
+enum { RANK_NEAR, RANK_MEMBER, RANK_LEADER = RELAY_WAY_MAX, RANK_LAST };
 
 /* ---- Whether to search ---- */
 
@@ -67,15 +68,19 @@ static bool insists(const struct relay_search *s)
 
 /* ---- A round ---- */
 
-/* A parent that advises to go is asked as well: it names its children. */
+/* A parent that advises to go is asked as well: it names its children. A silent one is asked last,
+ * since only the connection to it may be dead. */
 static void add(struct relay *n, const struct relay_peer *peer, unsigned rank)
 {
     struct relay_search *s = &n->search;
 
     if (!peer->id || !*peer->address || peer->id == n->id || s->n == RELAY_CANDIDATES)
         return;
-    if (n->parent.link && peer->id == n->parent.peer.id && s->reason != RELAY_ADVISED)
-        return;
+    if (n->parent.link && peer->id == n->parent.peer.id && s->reason != RELAY_ADVISED) {
+        if (relay__parent_speaks(n))
+            return;
+        rank = RANK_LAST;
+    }
     for (unsigned i = 0; i < s->n; i++)
         if (s->list[i].peer.id == peer->id)
             return;
@@ -91,7 +96,7 @@ static void add_members(struct relay *n)
     while (left > 0) {
         struct relay_peer *pick = &members[relay__random(n, (unsigned)left)];
 
-        add(n, pick, pick->id == n->news.leader ? RELAY_WAY_MAX : RANK_MEMBER);
+        add(n, pick, pick->id == n->news.leader ? RANK_LEADER : RANK_MEMBER);
         *pick = members[--left];
     }
 }
