@@ -49,8 +49,11 @@ static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
     if (now_ms < n->search.returns_until_ms ||
         (n->search.reason == RELAY_RETURNS && n->search.link))
         return RELAY_RETURNS;
-    if (n->stream == RELAY_NEEDS_MEMBER || (n->stream == RELAY_COPIES && !has_parent))
+    if (n->stream == RELAY_NEEDS_MEMBER)
         return RELAY_BEHIND;
+    if (n->stream == RELAY_COPIES)
+        return !has_parent || (!relay_has_way(n) && has_waited(n, now_ms)) ? RELAY_BEHIND
+                                                                           : RELAY_CONTENT;
     if (!has_parent)
         return RELAY_LOST;
     if (!relay_has_way(n))
