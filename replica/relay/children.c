@@ -49,8 +49,7 @@ static bool is_rooted(const struct relay *n)
     return n->is_top || (relay__parent_speaks(n) && n->parent.rooted && n->stream == RELAY_FOLLOWS);
 }
 
-/* Sends a beat to one child, or to all. Those that came last and have no place are advised to go.
- */
+/* Sends a beat to one child, or to all. Those beyond the places are advised to go. */
 static void beat(struct relay *n, const struct relay_child *only)
 {
     Qfs__Beat b = QFS__BEAT__INIT;
@@ -167,9 +166,31 @@ bool relay_may_feed(unsigned parent_kind, unsigned child_kind)
     return !(parent_kind & STORE_INVITE_READ_ONLY) || child_kind & STORE_INVITE_READ_ONLY;
 }
 
+/* A child that can feed all comes first, then one that can feed some, then one that feeds none. */
+static int rank_of(const struct relay_child *c)
+{
+    return !*c->peer.address ? 2 : c->kind & STORE_INVITE_READ_ONLY ? 1 : 0;
+}
+
+static int by_rank(const struct relay_child *a, const struct relay_child *b)
+{
+    return rank_of(a) - rank_of(b);
+}
+
+/* A caller that insists goes before the children of a later rank. They can move below it. */
+static bool has_place(const struct relay *n, const struct relay_child *caller, bool insists)
+{
+    const struct relay_child *c;
+    unsigned before = 0;
+
+    DL_FOREACH(n->children, c)
+        before += c->seated && (!insists || by_rank(c, caller) <= 0);
+    return before < n->places + (insists ? n->spare : 0);
+}
+
 static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek *seek)
 {
-    if (n->n_seated >= n->places + (seek->insists ? n->spare : 0))
+    if (!has_place(n, c, seek->insists))
         return false;
     if (n->is_top)
         return n->news.leader || seek->returns;
@@ -225,15 +246,16 @@ static void refer(struct relay *n, const struct relay_child *caller)
 /* The first beat tells a caller that it has a place. */
 void relay__seek(struct relay *n, struct relay_child *c, const Qfs__Seek *seek)
 {
+    relay__take_peer(&c->peer, c->peer.id, c->kind & STORE_INVITE_LEAF ? "" : seek->address);
     if (!seek->report || !takes(n, c, seek)) {
         refer(n, c);
         return;
     }
-    relay__take_peer(&c->peer, c->peer.id, c->kind & STORE_INVITE_LEAF ? "" : seek->address);
     relay__take_report(c, seek->report);
     c->seated = true;
     n->n_seated++;
     DL_DELETE(n->children, c);
     DL_APPEND(n->children, c);
+    DL_SORT(n->children, by_rank); /* equals keep their order */
     beat(n, c);
 }

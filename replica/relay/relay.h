@@ -103,7 +103,7 @@ struct relay_asker {  /* a child, or the node itself; the numbers are the asker'
 };
 
 struct relay_child {
-    struct relay_child *next, *prev; /* in the order in which they got their places */
+    struct relay_child *next, *prev; /* those that can feed first, else as they got their places */
     struct relay_link *link;
     struct relay_peer peer;
     unsigned kind; /* enum store_invite_kind */
