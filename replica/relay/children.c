@@ -200,7 +200,8 @@ static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek 
         return false;
     if (n->parent.n_way + 1 + seek->report->depth > RELAY_WAY_MAX)
         return false;
-    return seek->returns || (is_rooted(n) && n->news.leader && n->parent.is_up_to_it);
+    return seek->returns || (is_rooted(n) && n->news.leader && n->parent.is_up_to_it &&
+                             relay__now_ms() - n->parent.mark_ms <= RELAY_LAG_MS);
 }
 
 /* The child nearest to a free place that is not named yet. Chance decides among equals, so that

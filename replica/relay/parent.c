@@ -92,6 +92,8 @@ void relay__take_beat(struct relay *n, const Qfs__Beat *beat)
         relay__leave_parent(n, "it is below this reader");
         return;
     }
+    if (moved || (beat->rooted && (!beat->leader || beat->term != n->news.term)))
+        p->judged_ms = relay__now_ms();
     p->rooted = beat->rooted;
     p->advises = beat->advises;
     take_news(n, beat);

@@ -115,6 +115,7 @@ static void excuse(struct relay *n, int64_t ms, int64_t now_ms)
         n->parent.heard_ms += ms;
     else
         n->parent.heard_ms = now_ms;
+    n->parent.judged_ms = now_ms;
 }
 
 void relay_tick(struct relay *n)

@@ -18,6 +18,7 @@ enum {
     RELAY_BEAT_MS = 333,    /* between two beats of a top */
     RELAY_REPORT_MS = 1000, /* between two reports of a child */
     RELAY_SILENT_MS = 1000, /* a parent that says nothing for so long is lost */
+    RELAY_LAG_MS = 1000,    /* for each hop: entries or answers that take longer are late */
     RELAY_WAY_MAX = 32,     /* nodes from a top to a reader, both included */
     RELAY_QUESTIONS = 2,    /* that a node has open */
     RELAY_CANDIDATES = 96,  /* for a parent, in one round of a search */
@@ -162,12 +163,13 @@ struct relay_parent {
     int64_t heard_ms;
     uint32_t way[RELAY_WAY_MAX]; /* from the top to the parent, as its last beat had it */
     unsigned n_way;
-    bool rooted;      /* that way begins at a member, and entries come along it */
-    bool advises;     /* to find another parent */
-    int64_t way_ms;   /* when there was last a way to a leader */
-    uint64_t mark;    /* an index that the top had, */
-    int64_t mark_ms;  /* when that was heard */
-    bool is_up_to_it; /* a mark was reached since this parent was found */
+    bool rooted;       /* that way begins at a member, and entries come along it */
+    bool advises;      /* to find another parent */
+    int64_t way_ms;    /* when there was last a way to a leader */
+    uint64_t mark;     /* an index that the top had, */
+    int64_t mark_ms;   /* when that was heard */
+    int64_t judged_ms; /* delays before this time were not the parent's fault */
+    bool is_up_to_it;  /* a mark was reached since this parent was found */
 };
 
 /* Rules that tests switch off one by one. README.md says what each is for. */

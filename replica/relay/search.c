@@ -8,8 +8,7 @@
 enum {
     ATTEMPT_MS = 2000,    /* to connect and get an answer */
     PATIENCE_MS = 3000,   /* with a parent that has no way to a leader */
-    LAG_MS = 1000,        /* entries or answers that take so long: the parent lags */
-    LAG_AGAIN_MS = 30000, /* between two searches for that reason */
+    LAG_AGAIN_MS = 30000, /* between two searches for a quicker parent */
     INSIST_ROUNDS = 2,    /* that have found nothing: then members are asked for a spare place */
     REFERRED_MAX = 16,    /* readers that are asked in one round */
 };
@@ -30,16 +29,19 @@ static bool has_waited(const struct relay *n, int64_t now_ms)
     return (p->is_member || !p->rooted) && now_ms - p->way_ms > (int64_t)PATIENCE_MS * p->n_way;
 }
 
+/* Here, too, those farther down wait longer. The first wait for as long as a member may need to
+ * notice that its leader is gone. */
 static bool parent_lags(const struct relay *n, int64_t now_ms)
 {
+    const struct relay_parent *p = &n->parent;
     const struct relay_search *s = &n->search;
+    const int64_t bound = (int64_t)RELAY_LAG_MS * (p->n_way + 1);
 
-    if (!relay__rule(n, RELAY_QUICKER) || n->stream != RELAY_FOLLOWS)
+    if (!relay__rule(n, RELAY_QUICKER) || n->stream != RELAY_FOLLOWS ||
+        now_ms - p->judged_ms <= bound)
         return false;
-    if (s->reason == RELAY_LAGS && s->list)
-        return true; /* the round goes on to its end */
     return (!s->lagged_ms || now_ms - s->lagged_ms > LAG_AGAIN_MS) &&
-           (now_ms - n->parent.mark_ms > LAG_MS || relay__questions_age_ms(n, now_ms) > LAG_MS);
+           (now_ms - p->mark_ms > bound || relay__questions_age_ms(n, now_ms) > bound);
 }
 
 static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
@@ -56,6 +58,8 @@ static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
                                                                            : RELAY_CONTENT;
     if (!has_parent)
         return RELAY_LOST;
+    if (n->search.reason == RELAY_LAGS && n->search.list)
+        return RELAY_LAGS; /* the round goes on, though a slow parent pauses again and again */
     if (!relay_has_way(n))
         return has_waited(n, now_ms) ? RELAY_WAYLESS : RELAY_CONTENT;
     if (n->parent.advises && n->stream == RELAY_FOLLOWS && n->parent.is_up_to_it)

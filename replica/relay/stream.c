@@ -137,6 +137,7 @@ static void say_follow(struct relay *n)
 static void set_stream(struct relay *n, enum relay_stream to)
 {
     n->stream = to;
+    n->parent.judged_ms = relay__now_ms();
     say_follow(n);
     relay__beat(n);
 }
