@@ -21,6 +21,7 @@ struct relay_link {
     struct replica *r;
     struct link *link;
     struct relay_peer peer; /* with an address if we have called it */
+    size_t arriving;        /* link_arriving at the last tick */
     bool greeted;
     bool failed; /* a message could not be sent, so no later one is */
 };
@@ -167,6 +168,13 @@ void sockets_cut_removed(struct replica *r)
 void sockets_tick(struct replica *r, int64_t now_ns)
 {
     end_all(r, has_failed);
+    for (struct relay_link *l = r->fleet.links; l; l = l->next) {
+        const size_t before = l->arriving;
+
+        l->arriving = link_arriving(l->link);
+        if (l->arriving > 0 && l->arriving != before)
+            relay_arriving(&r->fleet.relay, l, l->arriving);
+    }
     if (!r->authority.pki || now_ns - r->fleet.judged_ns < JUDGE_EVERY_NS)
         return;
     r->fleet.judged_ns = now_ns;

@@ -158,6 +158,11 @@ bool link_closing(const struct link *l)
     return l->closing;
 }
 
+size_t link_arriving(const struct link *l)
+{
+    return l->reader.at == FRAME_AT_PAYLOAD ? l->reader.have : 0;
+}
+
 size_t link_queued(const struct link *l)
 {
     return wire_queued(l->wire);

@@ -30,6 +30,7 @@ enum link_payload { LINK_COPY, LINK_LEND /* the pieces stay where they are until
 int link_send(struct link *l, enum frame_type type, const ProtobufCMessage *head, const uv_buf_t *payload, unsigned n,
               enum link_payload how, void (*done)(void *data, int err), void *data);
 size_t link_queued(const struct link *l);
+size_t link_arriving(const struct link *l); /* the bytes that have come of an unfinished payload */
 bool link_refused(const struct link *l); /* as wire_refused */
 void link_own_text(const struct link *l, char *out, size_t size);
 const struct tls *link_tls(const struct link *l); /* as wire_tls */

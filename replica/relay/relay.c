@@ -90,6 +90,20 @@ void relay_message(struct relay *n, struct relay_link *link, const Qfs__PeerMess
         message_of_child(n, c, m, payload, len);
 }
 
+/* Beats, reports and answers wait behind a large entry. With another parent it would begin anew. */
+void relay_arriving(struct relay *n, struct relay_link *link, size_t bytes)
+{
+    struct relay_child *c = relay__child(n, link);
+
+    if (c && c->seated)
+        c->heard_ms = relay__now_ms();
+    if (link != n->parent.link)
+        return;
+    n->parent.heard_ms = relay__now_ms();
+    if (bytes > RELAY_BATCH_BYTES)
+        n->parent.judged_ms = n->parent.heard_ms;
+}
+
 void relay_closed(struct relay *n, struct relay_link *link)
 {
     struct relay_child *c;

@@ -23,7 +23,8 @@ enum {
     RELAY_QUESTIONS = 2,    /* that a node has open */
     RELAY_CANDIDATES = 96,  /* for a parent, in one round of a search */
     RELAY_BATCH_ENTRIES = 512,
-    RELAY_FULL = 255, /* as the distance to a free place: there is none */
+    RELAY_BATCH_BYTES = 256 << 10, /* of one message, unless a single entry is larger */
+    RELAY_FULL = 255,              /* as the distance to a free place: there is none */
 };
 
 struct relay_link; /* a connection; the host defines it */
@@ -230,6 +231,9 @@ void relay_tick(struct relay *n);
 bool relay_accepted(struct relay *n, struct relay_link *link, uint32_t id, unsigned kind);
 void relay_message(struct relay *n, struct relay_link *link, const Qfs__PeerMessage *m,
                    const uint8_t *payload, size_t len);
+/* More of an unfinished message has come, and `bytes` of its payload are here. The host says so at
+ * least once a tick. */
+void relay_arriving(struct relay *n, struct relay_link *link, size_t bytes);
 void relay_closed(struct relay *n, struct relay_link *link); /* the host closes it afterwards */
 /* Sends each child one message of what it lacks. While `feeds_more` is set, the host calls this
  * again whenever a message has left. */

@@ -4,10 +4,7 @@
 
 #include "replica/relay/parts.h"
 
-enum {
-    BATCH_BYTES = 256 << 10, /* of one message, unless a single entry is larger */
-    WINDOW_BYTES = 1 << 20,  /* wait to be sent to a child; then it gets no more for now */
-};
+enum { WINDOW_BYTES = 1 << 20 }; /* wait to be sent to a child; then it gets no more for now */
 
 /* ---- Sending ---- */
 
@@ -27,11 +24,11 @@ static bool make_batch(struct relay *n, struct batch *b, uint64_t after)
     int err = after < n->host->first(n->data) ? QE_STALE : 0;
 
     buf_clear(&b->bytes);
-    while (!err && count < RELAY_BATCH_ENTRIES && b->bytes.len < BATCH_BYTES) {
+    while (!err && count < RELAY_BATCH_ENTRIES && b->bytes.len < RELAY_BATCH_BYTES) {
         const size_t before = b->bytes.len;
 
         err = n->host->next(n->data, e.index, &e, &b->bytes);
-        if (!err && count > 0 && b->bytes.len > BATCH_BYTES) {
+        if (!err && count > 0 && b->bytes.len > RELAY_BATCH_BYTES) {
             b->bytes.len = before; /* a large entry fits into a frame only by itself */
             break;
         }
