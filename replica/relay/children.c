@@ -41,6 +41,14 @@ void relay__drop_child(struct relay *n, struct relay_child *c)
     free(c);
 }
 
+void relay__drop_children(struct relay *n)
+{
+    while (n->children) {
+        n->host->close(n->data, n->children->link);
+        relay__drop_child(n, n->children);
+    }
+}
+
 /* ---- Beats ---- */
 
 /* Whether entries come to this node from a member. */
@@ -194,14 +202,14 @@ static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek 
         return false;
     if (n->is_top)
         return n->news.leader || seek->returns;
-    if (!relay_may_feed(n->kind, c->kind) || seek->last < n->host->first(n->data))
+    if (n->astray || !relay_may_feed(n->kind, c->kind) || seek->last < n->host->first(n->data))
         return false;
     if (relay__rule(n, RELAY_NO_LOOP) && relay__is_on_way(n, c->peer.id))
         return false;
     if (n->parent.n_way + 1 + seek->report->depth > RELAY_WAY_MAX)
         return false;
     return seek->returns || (is_rooted(n) && n->news.leader && n->parent.is_up_to_it &&
-                             relay__now_ms() - n->parent.mark_ms <= RELAY_LAG_MS);
+                             !n->doubts && relay__now_ms() - n->parent.mark_ms <= RELAY_LAG_MS);
 }
 
 /* The child nearest to a free place that is not named yet. Chance decides among equals, so that

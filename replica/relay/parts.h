@@ -28,6 +28,7 @@ void relay__take_peer(struct relay_peer *out, uint32_t id, const char *address);
 /* children.c */
 struct relay_child *relay__child(const struct relay *n, const struct relay_link *link);
 void relay__drop_child(struct relay *n, struct relay_child *c);
+void relay__drop_children(struct relay *n); /* and closes their connections */
 void relay__seek(struct relay *n, struct relay_child *c, const Qfs__Seek *seek);
 void relay__take_report(struct relay_child *c, const Qfs__Report *report);
 void relay__make_report(const struct relay *n, Qfs__Report *out);

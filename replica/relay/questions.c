@@ -21,7 +21,7 @@ void relay__questions_send(struct relay *n)
     if (n->asked - n->answered >= RELAY_QUESTIONS || (!n->is_top && !n->parent.link))
         return;
     ask.id = n->asked + 1;
-    wanted = cover(&n->own, ask.id);
+    wanted = cover(&n->own, ask.id) || (n->doubts && n->asked == n->answered);
     DL_FOREACH(n->children, c)
         wanted = cover(&c->asker, ask.id) || wanted;
     if (!wanted)
@@ -85,7 +85,10 @@ void relay_answer(struct relay *n, uint64_t question, uint64_t index)
  * that, the cluster has gone back: somebody has put back an old copy of a member's directory. */
 void relay__take_answer(struct relay *n, const Qfs__BarrierAnswer *answer)
 {
-    if (answer->id > n->answered && answer->id <= n->asked && relay__rule(n, RELAY_COMPARE) &&
+    if (answer->id <= n->answered || answer->id > n->asked)
+        return;
+    n->doubts = false;
+    if (relay__rule(n, RELAY_COMPARE) &&
         answer->index < n->open[answer->id % RELAY_QUESTIONS].last && answer->index < n->last)
         relay_go_astray(n);
     relay_answer(n, answer->id, answer->index);

@@ -166,10 +166,7 @@ void relay_start(struct relay *n, uint64_t last, uint32_t crc, const struct rela
 
 void relay_fini(struct relay *n)
 {
-    while (n->children) {
-        n->host->close(n->data, n->children->link);
-        relay__drop_child(n, n->children);
-    }
+    relay__drop_children(n);
     relay__search_end(n);
     if (n->parent.link)
         n->host->close(n->data, n->parent.link);

@@ -216,6 +216,7 @@ struct relay {
     uint32_t told_fed, told_free;        /* in the last report */
 
     struct relay_asker own;
+    bool doubts; /* it has more than its new parent's top has named, and asks whether that is so */
     uint64_t asked, answered; /* our newest question, and the newest that is over */
     struct {
         int64_t left_ms;

@@ -187,8 +187,11 @@ void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *
         set_stream(n, RELAY_PAUSES);
 }
 
+/* The children of a reader that is astray may have its wrong entries. Another parent compares. */
 static void need_copy(struct relay *n, uint64_t needed)
 {
+    if (n->astray)
+        relay__drop_children(n);
     set_stream(n, n->parent.link && n->parent.is_member ? RELAY_COPIES : RELAY_NEEDS_MEMBER);
     if (n->stream == RELAY_COPIES)
         n->host->needs_copy(n->data, needed, n->astray);
