@@ -187,13 +187,16 @@ void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *
         set_stream(n, RELAY_PAUSES);
 }
 
-/* The children of a reader that is astray may have its wrong entries. Another parent compares. */
+/* After a copy a reader has none of the entries that its children lack. And if it is astray, they
+ * may have its wrong ones: another parent has to compare. So they go at once. */
 static void need_copy(struct relay *n, uint64_t needed)
 {
-    if (n->astray)
+    const bool copies = n->parent.link && n->parent.is_member;
+
+    if (copies || n->astray)
         relay__drop_children(n);
-    set_stream(n, n->parent.link && n->parent.is_member ? RELAY_COPIES : RELAY_NEEDS_MEMBER);
-    if (n->stream == RELAY_COPIES)
+    set_stream(n, copies ? RELAY_COPIES : RELAY_NEEDS_MEMBER);
+    if (copies)
         n->host->needs_copy(n->data, needed, n->astray);
 }
 
