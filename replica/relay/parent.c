@@ -67,10 +67,11 @@ void relay__leave_parent(struct relay *n, const char *why)
 static void take_news(struct relay *n, const Qfs__Beat *beat)
 {
     n->news.leader = beat->leader;
+    if (beat->rooted || beat->upto > n->news.upto)
+        n->news.upto = beat->upto; /* a parent that pauses still hears how far the top is */
     if (!beat->rooted)
         return;
     n->news.term = beat->term;
-    n->news.upto = beat->upto;
     if (beat->point)
         n->news.point =
             (struct relay_point){beat->point->index, beat->point->rev, beat->point->hash};

@@ -41,7 +41,8 @@ static bool parent_lags(const struct relay *n, int64_t now_ms)
         now_ms - p->judged_ms <= bound)
         return false;
     return (!s->lagged_ms || now_ms - s->lagged_ms > LAG_AGAIN_MS) &&
-           (now_ms - p->mark_ms > bound || relay__questions_age_ms(n, now_ms) > bound);
+           (now_ms - p->mark_ms > bound ||
+            (relay_has_way(n) && relay__questions_age_ms(n, now_ms) > bound));
 }
 
 static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
@@ -60,9 +61,10 @@ static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
         return RELAY_LOST;
     if (n->search.reason == RELAY_LAGS && n->search.list)
         return RELAY_LAGS; /* the round goes on, though a slow parent pauses again and again */
-    if (!relay_has_way(n))
-        return has_waited(n, now_ms) ? RELAY_WAYLESS : RELAY_CONTENT;
-    if (n->parent.advises && n->stream == RELAY_FOLLOWS && n->parent.is_up_to_it)
+    if (!relay_has_way(n) && has_waited(n, now_ms))
+        return RELAY_WAYLESS;
+    if (relay_has_way(n) && n->parent.advises && n->stream == RELAY_FOLLOWS &&
+        n->parent.is_up_to_it)
         return RELAY_ADVISED;
     return parent_lags(n, now_ms) ? RELAY_LAGS : RELAY_CONTENT;
 }
