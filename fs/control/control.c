@@ -57,7 +57,12 @@ const struct control_view *control__view_of(fuse_ino_t node)
 
 void control_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-    PASS_ON(parent, lookup, fuse_reply_err(req, ENOENT), req, parent, name);
+    const fuse_ino_t row = fs_view_of(parent) == FS_VIEW_CONTROL ? control__find(parent, name) : 0;
+
+    if (row && fs_view_of(row) != FS_VIEW_CONTROL) /* the root of another view */
+        control__view_of(row)->lookup(req, row, NULL);
+    else
+        PASS_ON(parent, lookup, fuse_reply_err(req, ENOENT), req, parent, name);
 }
 
 void control_forget(struct fs *fs, fuse_ino_t node, uint64_t nlookup)

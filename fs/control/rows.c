@@ -43,6 +43,7 @@ void control_root_entry(struct fs *fs, struct fuse_entry_param *e)
     control__entry_of(fs, FS_CONTROL_ROOT, S_IFDIR | 0555, e);
 }
 
+/* control.c passes the name of another view's root to that view. */
 static void rows_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct fuse_entry_param e;
@@ -51,8 +52,6 @@ static void rows_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     if (!node)
         fuse_reply_err(req, ENOENT);
-    else if (fs_view_of(node) != FS_VIEW_CONTROL)
-        control__view_of(node)->lookup(req, node, NULL);
     else if ((err = rows_stat(req, node, &e)))
         fuse_reply_err(req, fs_errno(err));
     else

@@ -94,6 +94,13 @@ for folder in common apply client; do
         'who decides is behind common/upstream.h'
 done
 
+# control.c calls the views. None of them calls back.
+if [ -f fs/control/control.c ]; then
+    names=$(sed -nE '/^static/d; s/^[a-z][a-z0-9_ *]*[ *]([a-z0-9_]+)\(.*/\1/p' fs/control/control.c | paste -sd '|')
+    hits=$(grep -rnE --include='*.c' --exclude=control.c "(^|[^>.a-z_])($names)\(" fs/control || true)
+    [ -z "$hits" ] || { echo "$hits" | sed 's|$|: a view does not call control.c|'; bad=1; }
+fi
+
 # forbid_text PATTERN FILES... WHY: no source of fs matches but for those files (an extended regular expression)
 forbid_text() {
     local hits
