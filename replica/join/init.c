@@ -332,7 +332,7 @@ int replica_init(const struct replica_init *init, struct buf *why)
                                     .n_settings = init->n_settings, .members = members, .n_members = init->n_members ? init->n_members : 1,
                                     .time_ns = init->n_members ? BEGINNING_NS : clock_realtime_ns(),
                                     .open_as_from = init->stays_closed && !init->closed, .catch_up = salvage_apply, .catch_up_data = &salvage};
-    struct dir_identity id;
+    struct dir_identity id = {0};
     struct keys keys = {.key = NULL};
     uint8_t prints[REPLICA_VOTERS_MAX][STORE_KEY_SIZE];
     struct buf what = {0};
