@@ -21,6 +21,7 @@ add_library(qfs_fs STATIC
     cmd/client/patch.c
     cmd/client/place.c
     cmd/client/publish.c
+    cmd/client/readers.c
     cmd/client/revision.c
     cmd/client/show.c
     cmd/client/side.c
@@ -33,6 +34,7 @@ add_library(qfs_fs STATIC
     cmd/help.c
     cmd/init.c
     cmd/invite.c
+    cmd/joined.c
     cmd/list.c
     cmd/mounts.c
     cmd/preflight.c
@@ -70,6 +72,7 @@ add_library(qfs_fs STATIC
     control/metrics.c
     control/nodes.c
     control/past.c
+    control/readers.c
     control/readme.c
     control/reply.c
     control/rows.c
@@ -135,6 +138,7 @@ add_library(qfs_fs STATIC
     inotify/replay_view.c
     inotify/replayer.c
     inotify/replayer_root.c
+    settings/kind.c
     settings/opts.c
     settings/opts_load.c
     settings/reach.c

@@ -91,6 +91,7 @@ struct fs {
     struct walk *walks;              /* walk.c: by thread */
     struct move_wait *moves;         /* moves.c: who waits */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
+    uint64_t n_stand_ins;            /* program.c: so many were made */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
     struct drops *drops;

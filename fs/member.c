@@ -62,6 +62,22 @@ static void tell_no_network(const struct fs_options *opt, struct replica *replic
     buf_fini(&text);
 }
 
+static void tell_cut_off(const struct fs_options *opt, struct replica *replica, uint32_t id)
+{
+    struct replica_fleet fleet;
+    struct buf text = {0};
+
+    replica_fleet(replica, &fleet);
+    if (fleet.own.depth)
+        return;
+    buf_printf(&text,
+               "reader %u reaches no member yet, and keeps trying: .quorum/local shows what it has",
+               id);
+    log_info("mount", "%s", buf_cstr(&text));
+    tell_user(opt, &text);
+    buf_fini(&text);
+}
+
 int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,
                  struct buf *why)
 {
@@ -75,11 +91,15 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     options->insecure = opt->insecure;
     options->tls = (struct replica_tls){opt->tls_ca, opt->tls_cert, opt->tls_key};
     options->asks = !opt->reads_leased;
+    options->behind_ms = opt->reads_leased ? opt->behind_ms : 0;
+    options->feeds = opt->feeds;
     err = replica_start(options, LOCK_WAIT_MS, out, why);
     if (err)
         return err;
     replica_status(*out, &status);
-    if (status.n_members > 1 && !*opt->listen)
+    if (replica_is_reader(*out))
+        tell_cut_off(opt, *out, status.member);
+    else if (status.n_members > 1 && !*opt->listen)
         tell_no_network(opt, *out, status.member);
     else if (status.n_members > 1 && !status.leader)
         tell_majority(opt, *out, status.member);

@@ -25,6 +25,14 @@ _quorumfs_mounts() {
     findmnt -rno TARGET -t fuse.quorumfs
 }
 
+# Ids and names, if they have only harmless characters.
+_quorumfs_readers() {
+    local mount
+    _quorumfs_mounts | while read -r mount; do
+        timeout 3 cut -d' ' -f1,2 "$mount/.quorum/readers"
+    done 2>/dev/null | tr ' ' '\n' | grep -xE '[[:alnum:]._-]+'
+}
+
 # _quorumfs_argument PROGRAM: sets `allowed` for a word that is no option. compgen expands that
 # list, so it gets only names with harmless characters.
 _quorumfs_argument() {
@@ -39,7 +47,7 @@ _quorumfs_argument() {
             ;;
         remove)
             allowed=$("$1" status --json 2>/dev/null | grep -oE '"id":[0-9]+,"host":"[[:alnum:]._-]*' |
-                sed -E 's/"id":|"host":"//g; s/,/ /')
+                sed -E 's/"id":|"host":"//g; s/,/ /'; _quorumfs_readers)
             ;;
         *) allowed=FILE ;;
     esac
@@ -55,7 +63,9 @@ _quorumfs_words() {
         allowed=$(sed -nE 's/^(usage:|      ) quorumfs ([a-z]+).*/\2/p' <<<"$help")
     elif [[ $prev == --mount ]]; then
         allowed=$(_quorumfs_mounts)
-    elif [[ $prev == --?* && $prev != *=* && $prev != --@(json|wait|dry-run|follow|patch) ]]; then
+    elif [[ ${words[1]} == status && $prev == --reader ]]; then
+        allowed=$(_quorumfs_readers)
+    elif [[ $prev == --?* && $prev != *=* && $prev != --@(json|wait|dry-run|follow|patch|reader|readers|leaf|read-only) ]]; then
         allowed=$(_quorumfs_values "$help" "${prev#--}")
     elif [[ $word == --*=* || $prev == -o && $word == *=* ]]; then
         name=${word%%=*} word=${word#*=}

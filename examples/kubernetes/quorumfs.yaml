@@ -5,10 +5,14 @@
 #     kubectl create secret generic quorumfs -n quorumfs --from-literal=key=$(openssl rand -hex 32)
 #     kubectl apply -f quorumfs.yaml
 #
-# The nodes of MEMBERS make the cluster. Every other node joins when its pod starts, if the secret has an invitation by then, as
-# `quorumfs invite /mnt/quorumfs/tree --uses 60 --for 8760h` prints it, under the name `invitation`. It votes as well until seven do. Where nodes come and go, let those
-# only use the tree: echo standby > /mnt/quorumfs/tree/.quorum/members/ID/role. A node that is gone for good is taken out by rmdir members/ID. Pods see the
-# tree by the volume that the pod at the end of this file has.
+# The nodes of MEMBERS make the cluster. Every other node becomes a reader: it has the whole tree, and does not vote, so nodes may come and go. Its pod
+# starts once the secret has an invitation for readers. When the members run, add one:
+#
+#     line=$(kubectl exec -n quorumfs POD_OF_A_MEMBER -- quorumfs invite /mnt/quorumfs/tree --reader --uses 5000 --for 365d)
+#     kubectl patch secret quorumfs -n quorumfs -p "{\"stringData\": {\"invitation\": \"$line\"}}"
+#
+# Root of every node can then read and change the whole tree; with --read-only the readers change nothing. `quorumfs remove NODE` on a member takes
+# out a node that is gone for good. Pods see the tree by the volume that the pod at the end of this file has.
 #
 # No Service is needed, and none may be called "quorumfs": enableServiceLinks is off so that one in the same namespace does no harm.
 apiVersion: v1
@@ -55,10 +59,10 @@ spec:
               if [ -n "$id" ]; then
                   export INIT="--id $id --cluster $list --key /run/quorumfs/key"
               else
-                  export INIT="--join $(cat /run/quorumfs/invitation) --listen $NODE:7400"
+                  export INIT="--join-file /run/quorumfs/invitation --listen $NODE:7400"
               fi
               exec /entrypoint.sh
-          # Ready: this member is part of a majority. Not `health`, which also tells of the others: an update
+          # Ready: this node reaches a majority. Not `health`, which also tells of the others: an update
           # replaces all pods that are not ready at once, so one bad pod would take the rest with it.
           readinessProbe:
             exec: {command: [timeout, "5", cat, /mnt/quorumfs/tree/.quorum/revision]}
@@ -75,10 +79,10 @@ spec:
 # A pod that uses the tree, in whatever namespace.
 apiVersion: v1
 kind: Pod
-metadata: {name: reader, namespace: default}
+metadata: {name: app, namespace: default}
 spec:
   containers:
-    - name: reader
+    - name: app
       image: debian:12
       command: [sh, -c, "while sleep 10; do cat /quorumfs/tree/greeting; done"]
       volumeMounts: [{name: tree, mountPath: /quorumfs, mountPropagation: HostToContainer}]

@@ -4,7 +4,7 @@ groups:
   - name: quorumfs
     rules:
       - alert: QuorumfsNoLeader
-        expr: quorumfs_has_leader == 0
+        expr: quorumfs_has_leader == 0 unless quorumfs_is_reader == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -31,7 +31,7 @@ groups:
           summary: "a certificate in the chain of {{ $labels.instance }} ends within the hour"
           description: "The other members refuse it from then on. .quorum/health names the certificate."
       - alert: QuorumfsMissing
-        expr: count by (cluster) (quorumfs_info) < max by (cluster) (quorumfs_members * on(instance, member) group_left(cluster) quorumfs_info)
+        expr: count by (cluster) (quorumfs_info unless on(instance, member) quorumfs_is_reader == 1) < max by (cluster) (quorumfs_members * on(instance, member) group_left(cluster) quorumfs_info)
         for: 2m
         labels: {severity: warning}
         annotations:

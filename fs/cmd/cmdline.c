@@ -9,6 +9,7 @@
 #include "fs/cmd/client/client.h"
 #include "fs/settings/opts.h"
 #include "store/base/err.h"
+#include "store/store.h"
 
 /* What the options of -o without a value do. Devices and set-user-id programs never work on this
  * mount, so dev and suid are ignored like nodev and nosuid. atime is not kept. */
@@ -183,6 +184,14 @@ static int take_own_option(struct cmdline *c, const char *name, const char *valu
     return -1;
 }
 
+/* The options of invite that have no value. 0: it is none of these. */
+static unsigned kind_of_option(const char *name)
+{
+    if (!strcmp(name, "reader"))
+        return STORE_INVITE_READER;
+    return !strcmp(name, "leaf") ? STORE_INVITE_LEAF : !strcmp(name, "read-only") ? STORE_INVITE_READ_ONLY : 0;
+}
+
 static int take_long(struct cmdline *c, const char *arg)
 {
     const char *eq = strchr(arg, '='), *value;
@@ -198,6 +207,10 @@ static int take_long(struct cmdline *c, const char *arg)
         return usage(c, "unknown option \"%s\"; see quorumfs --help", arg);
     snprintf(name, sizeof name, "%.*s", (int)(len - 2), arg + 2);
     snprintf(where, sizeof where, "--%s", name);
+    if (c->command == OPTS_INVITE && kind_of_option(name)) {
+        c->o->invite_kind |= kind_of_option(name);
+        return eq ? usage(c, "option \"%s\" takes no value; see quorumfs --help", where) : 0;
+    }
     value = eq ? eq + 1 : option_value(c, NULL);
     status = take_own_option(c, name, value);
     if (status >= 0)

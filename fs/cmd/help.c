@@ -32,7 +32,7 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "Makes the data directory DIR of a new cluster of one, or\n"
      "  --cluster    of one member of a new cluster; the list, and the token if there is one, are the same on every member\n"
      "  --key        closes such a cluster; FILE is the same on every member. The first one of the list makes it\n"
-     "  --join       of a new member of a running cluster: by the line that quorumfs invite has printed there,\n"
+     "  --join       of a new member or reader of a running cluster: by the line that quorumfs invite has printed there,\n"
      "               or, if the cluster is open, by where any member of it listens\n"
      "  --join-file  the same with the line in a file, where other users do not see it; --join - reads standard input\n"
      "  --closed     yes: members speak TLS, and only who is invited can join. The default where other machines\n"
@@ -41,8 +41,12 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "  --bump-revision N\n"
      "               the revision jumps ahead by N, so that no fencing token comes twice; default with --from: 1000000000\n"},
     {OPTS_INVITE, "invite",
-     "quorumfs invite [MOUNTPOINT] [--for TIME] [--uses N]\n",
-     "Prints a line with which another machine joins the closed cluster that is mounted there.\n"
+     "quorumfs invite [MOUNTPOINT] [--reader [--leaf] [--read-only]] [--for TIME] [--uses N]\n",
+     "Prints a line with which another machine joins the cluster that is mounted there.\n"
+     "  --reader     as a reader: it mounts the tree and does not vote, so there can be thousands.\n"
+     "               Root of its machine can read and change the whole tree\n"
+     "  --leaf       the reader feeds no other readers\n"
+     "  --read-only  the reader changes nothing, and takes no locks\n"
      "  --for        how long it can be used; default 1h\n"
      "  --uses       by how many machines; default 1\n"},
     {OPTS_CHECK, "check",

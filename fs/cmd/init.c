@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cmd/joined.h"
 #include "fs/cmd/list.h"
 #include "fs/cmd/checksum.h"
 #include "fs/cmd/preflight.h"
@@ -147,7 +148,9 @@ static int join_cluster(const struct fs_options *o, struct buf *why)
     progress_begin(&progress);
     err = replica_join(&join, &id, why);
     progress_end(&progress);
-    if (!err)
+    if (!err && replica_invites_readers(o->join))
+        joined_tell_reader(o, id);
+    else if (!err)
         printf("joined the cluster as member %" PRIu32 " in %s\n", id, o->dir);
     fflush(stdout);
     return err;
@@ -201,10 +204,11 @@ static int look_at_port(const struct fs_options *o, struct buf *why)
 static int look_at_listen(const struct fs_options *o, struct buf *why)
 {
     int err = *o->listen ? replica_may_listen(o->listen, reach_goes_out(o), why) : 0;
+    const bool opens_port = *o->listen && (o->feeds != REPLICA_FEEDS_NONE || !replica_invites_readers(o->join));
 
     if (err == QE_PERM)
         buf_printf(why, *o->join ? "; " GET_INVITED : *o->cluster_list ? "; --key FILE turns TLS on" : "; without --closed no there is TLS");
-    return err || !*o->listen ? err : look_at_port(o, why);
+    return err || !opens_port ? err : look_at_port(o, why);
 }
 
 /* Checks --join. What the cluster has decided already cannot be given. */
@@ -228,14 +232,6 @@ static int look_at_join(const struct fs_options *o, struct buf *why)
     return OPTS_EXIT_FAILED;
 }
 
-static bool is_given(const struct fs_options *o, const char *name)
-{
-    for (size_t i = 0; i < o->n_given; i++)
-        if (!strcmp(o->given[i].name, name))
-            return true;
-    return false;
-}
-
 /* Takes over a setting of the data directory that the new cluster is made of. Not the id, which is
  * new, and nothing that was typed. If the member `moves`, no address is taken over. With a list of
  * members `insecure` has to be typed: a forgotten --key must not make an open cluster. */
@@ -245,7 +241,7 @@ static int inherit_one(struct fs_options *o, const struct fs_options *old, const
     struct buf was = {0}, is = {0};
     int err = 0;
 
-    if (!strcmp(name, "id") || is_given(o, name) || (address && moves) || (*o->cluster_list && !strcmp(name, "insecure")))
+    if (!strcmp(name, "id") || opts_is_given(o, name) || (address && moves) || (*o->cluster_list && !strcmp(name, "insecure")))
         return 0;
     if (!fs_options_show(old, name, &was) && !fs_options_show(o, name, &is) && strcmp(buf_cstr(&was), buf_cstr(&is)) != 0)
         err = opts_give(o, name, buf_cstr(&was), "--from");
@@ -273,7 +269,7 @@ static int inherit(struct fs_options *o, struct buf *why)
 {
     struct fs_options old = {.dir = strdup(o->from)};
     struct buf path = {0}, bad = {0};
-    bool moves = is_given(o, "listen");
+    bool moves = opts_is_given(o, "listen");
     int status = old.dir ? 0 : OPTS_EXIT_FAILED;
 
     buf_printf(&path, "%s/quorumfs.conf", o->dir);

@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/readers.h"
+#include "fs/settings/kind.h"
 #include "fs/settings/value.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
@@ -71,7 +73,7 @@ static size_t find_hosts(int control, struct host hosts[HOSTS_MAX])
     return n;
 }
 
-static int make_line(const struct host *hosts, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+static int make_line(const struct host *hosts, size_t n, unsigned kind, uint8_t id[STORE_KEY_SIZE], struct buf *line)
 {
     struct replica_invite members[HOSTS_MAX];
 
@@ -80,18 +82,18 @@ static int make_line(const struct host *hosts, size_t n, uint8_t id[STORE_KEY_SI
         if (!hex_take(hosts[i].key, members[i].key, STORE_KEY_SIZE))
             return QE_CORRUPT;
     }
-    return replica_invite(members, n, id, line);
+    return kind ? replica_invite_readers(members, n, id, line) : replica_invite(members, n, id, line);
 }
 
 /* Writes the invitation down. 0 or an errno. */
-static int announce(int control, const uint8_t id[STORE_KEY_SIZE], const char *uses, const char *time)
+static int announce(int control, const uint8_t id[STORE_KEY_SIZE], const char *uses, const char *time, unsigned kind)
 {
     struct buf text = {0};
     char hex[HEX_SIZE(STORE_KEY_SIZE)];
     int fd = openat(control, "invitations", O_WRONLY | O_CLOEXEC), err = fd < 0 ? errno : 0;
 
     hex_put(id, STORE_KEY_SIZE, hex);
-    if (!err && buf_printf(&text, "%s %s %s\n", hex, uses, time))
+    if (!err && buf_printf(&text, "%s %s %s%s%s\n", hex, uses, time, kind ? " " : "", kind ? kind_text(kind) : ""))
         err = ENOMEM;
     if (!err && write(fd, text.data, text.len) != (ssize_t)text.len)
         err = errno;
@@ -101,31 +103,56 @@ static int announce(int control, const uint8_t id[STORE_KEY_SIZE], const char *u
     return err;
 }
 
+static const char *why_refused(int error)
+{
+    switch (error) {
+    case EACCES: return "only root, or the user who has mounted, may";
+    case EINVAL: return "--for may be at most 366d"; /* all else has been checked */
+    case ENOSPC: return "there are too many invitations: withdraw some through .quorum/invitations";
+    default: return strerror(error);
+    }
+}
+
+/* Whether this mount can give such an invitation. If not, `why` says what to do. */
+static bool may_invite(int control, const struct fs_options *o, struct buf *why)
+{
+    struct client c = {.why = why};
+    char text[24];
+
+    c.control = client_format(&c, "%s/.quorum", o->mountpoint);
+    if (readers_is_this_one(&c))
+        buf_printf(why, "cannot invite: %s", readers_strerror(EPERM));
+    else if (o->invite_kind && read_line(control, "config/level", text, sizeof text) && strtol(text, NULL, 10) < STORE_FLEET_LEVEL)
+        buf_printf(why, "readers need level %d, and the cluster is at level %s: upgrade all members, then type echo %d > %s/config/level", STORE_FLEET_LEVEL,
+                   text, STORE_FLEET_LEVEL, c.control);
+    else if (!o->invite_kind && read_line(control, "config/closed", text, sizeof text) && strcmp(text, "yes"))
+        buf_printf(why, "the cluster in \"%s\" is open: machines join it with init --join HOST:PORT, where a member listens; or close it first, with echo yes > "
+                   "%s/.quorum/config/closed", o->mountpoint, o->mountpoint);
+    client_end(&c);
+    return !why->len;
+}
+
 static int invite(int control, const struct fs_options *o, struct buf *why)
 {
     const char *uses = *o->invite_uses ? o->invite_uses : "1", *time = *o->invite_for ? o->invite_for : "1h";
     struct host hosts[HOSTS_MAX];
     uint8_t id[STORE_KEY_SIZE];
     struct buf line = {0};
-    char closed[8];
     size_t n;
     int err;
 
-    if (read_line(control, "config/closed", closed, sizeof closed) && strcmp(closed, "yes")) {
-        buf_printf(why, "the cluster in \"%s\" is open: machines join it with init --join HOST:PORT, where a member listens; or close it first, with echo yes > "
-                   "%s/.quorum/config/closed", o->mountpoint, o->mountpoint);
+    if (!may_invite(control, o, why))
         return OPTS_EXIT_FAILED;
-    }
     n = find_hosts(control, hosts);
     if (n == 0) {
         buf_printf(why, "no member has an address that others can reach: mount one with the setting listen");
         return OPTS_EXIT_FAILED;
     }
-    err = make_line(hosts, n, id, &line);
+    err = make_line(hosts, n, o->invite_kind, id, &line);
     if (err)
         buf_printf(why, "cannot make an invitation: %s", qfs_strerror(err));
-    else if ((err = announce(control, id, uses, time)) != 0)
-        buf_printf(why, "cannot invite: %s", err == EACCES ? "only root, or the user who has mounted, may" : strerror(err));
+    else if ((err = announce(control, id, uses, time, o->invite_kind)) != 0)
+        buf_printf(why, "cannot invite: %s", why_refused(err));
     else
         printf("%s\n", buf_cstr(&line));
     buf_fini(&line);
@@ -149,14 +176,20 @@ int invite_run(struct fs_options *o, struct buf *why)
 {
     char path[PATH_MAX], *end = NULL;
     int64_t ns;
+    const long max_uses = kind_max_uses(o->invite_kind);
     int control, status;
 
+    if (o->invite_kind && !(o->invite_kind & STORE_INVITE_READER)) {
+        buf_printf(why, "%s needs --reader: a member has no such limit", o->invite_kind & STORE_INVITE_LEAF ? "--leaf" : "--read-only");
+        return OPTS_EXIT_USAGE;
+    }
     if (*o->invite_for && (!value_time(o->invite_for, &ns) || ns <= 0)) {
         buf_printf(why, "bad value \"%s\" for --for: allowed is a time, like 1h", o->invite_for);
         return OPTS_EXIT_USAGE;
     }
-    if (*o->invite_uses && (strtol(o->invite_uses, &end, 10) < 1 || *end || strtol(o->invite_uses, NULL, 10) > STORE_MEMBERS_MAX)) {
-        buf_printf(why, "bad value \"%s\" for --uses: allowed is a number from 1 to %d", o->invite_uses, STORE_MEMBERS_MAX);
+    if (*o->invite_uses && (strtol(o->invite_uses, &end, 10) < 1 || *end || strtol(o->invite_uses, NULL, 10) > max_uses)) {
+        buf_printf(why, "bad value \"%s\" for --uses: allowed is a number from 1 to %ld%s", o->invite_uses, max_uses,
+                   o->invite_kind ? "" : "; more machines join with --reader");
         return OPTS_EXIT_USAGE;
     }
     status = find_mount(o, why);

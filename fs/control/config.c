@@ -78,10 +78,13 @@ static int check_together(struct fs *fs, const char *child, const char *value, s
 /* If a write has several lines, the last one counts, but each has to be valid. */
 int control__command_config(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
 {
-    int err;
+    const struct state_file *state = state_file(child);
+    int err = state && state->command == control__command_etcd_keys ? 0 : control__members_only(fs, why);
 
-    if (state_file(child))
-        return state_file(child)->command(fs, line, cmd, why);
+    if (err)
+        return err;
+    if (state)
+        return state->command(fs, line, cmd, why);
     if (!child || !opts_is_cluster(child)) {
         buf_printf(why, "a setting of the member is changed in quorumfs.conf");
         return QE_ACCES;

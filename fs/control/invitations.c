@@ -1,4 +1,4 @@
-/* The file .quorum/invitations: who may still join a closed cluster. `quorumfs invite` writes to it.
+/* The file .quorum/invitations: who may still join, as a member or a reader. `quorumfs invite` writes to it.
  * And .quorum/config/closed, which closes an open one. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/control/tree.h"
+#include "fs/settings/kind.h"
 #include "fs/settings/value.h"
 #include "store/base/hex.h"
 
@@ -23,7 +24,8 @@ static void put_line(void *data, const struct store_invitation *i)
         return;
     hex_put(i->id, sizeof i->id, id);
     if (!l->err)
-        l->err = buf_printf(l->out, "%s %" PRId64 " %" PRId64 "s\n", id, i->uses, i->left_ns / 1000000000);
+        l->err = buf_printf(l->out, "%s %" PRId64 " %" PRId64 "s%s%s\n", id, i->uses, i->left_ns / 1000000000, i->kind ? " " : "",
+                            i->kind ? kind_text(i->kind) : "");
 }
 
 int control__read_invitations(struct fs *fs, const char *child, struct buf *out)
@@ -43,21 +45,46 @@ static bool take_id(const char *text, struct buf *out)
     return strlen(text) == 2 * sizeof id && hex_take(text, id, sizeof id) && !buf_append(out, id, sizeof id);
 }
 
-/* `ID USES TIME` invites, `revoke ID` takes it back. */
+/* Takes `ID USES TIME` or `ID USES TIME KIND`. */
+static bool take_invitation(const char *line, struct control_command *cmd)
+{
+    char id[HEX_SIZE(STORE_KEY_SIZE) + 1] = "", time[32] = "", kind[32] = "member", end;
+    unsigned uses = 0, flags = 0;
+    int64_t ns = 0;
+    const int n = sscanf(line, "%65s %u %31s %31s %c", id, &uses, time, kind, &end);
+
+    if (n < 3 || n > 4 || !kind_parse(kind, &flags) || uses < 1 || uses > kind_max_uses(flags) || !value_time(time, &ns) || ns <= 0 || !take_id(id, &cmd->hold))
+        return false;
+    cmd->op = (struct store_op){.kind = STORE_OP_INVITE, .bytes = {cmd->hold.data, cmd->hold.len}, .mode = uses, .rev = ns, .flags = flags};
+    return true;
+}
+
+/* Takes `revoke ID`. */
+static bool take_revocation(const char *line, struct control_command *cmd)
+{
+    char id[HEX_SIZE(STORE_KEY_SIZE) + 1] = "", end;
+
+    if (sscanf(line, "revoke %65s %c", id, &end) != 1 || !take_id(id, &cmd->hold))
+        return false;
+    cmd->op = (struct store_op){.kind = STORE_OP_INVITE, .bytes = {cmd->hold.data, cmd->hold.len}};
+    return true;
+}
+
 int control__command_invitations(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
 {
-    char id[HEX_SIZE(STORE_KEY_SIZE) + 1] = "", time[32] = "", end;
-    unsigned uses = 0;
-    int64_t ns = 0;
-    bool revoke = sscanf(line, "revoke %65s %c", id, &end) == 1;
+    struct store_glance g;
 
-    (void)fs, (void)child;
-    if ((!revoke && (sscanf(line, "%65s %u %31s %c", id, &uses, time, &end) != 3 || uses < 1 || uses > STORE_MEMBERS_MAX || !value_time(time, &ns) || ns <= 0)) ||
-        !take_id(id, &cmd->hold)) {
-        buf_printf(why, "bad line \"%.40s\": allowed are ID USES TIME and revoke ID; quorumfs invite writes them", line);
+    (void)child;
+    if (!take_revocation(line, cmd) && !take_invitation(line, cmd)) {
+        buf_printf(why, "bad line \"%.40s\": allowed are ID USES TIME [KIND] and revoke ID; quorumfs invite writes them", line);
         return QE_INVAL;
     }
-    cmd->op = (struct store_op){.kind = STORE_OP_INVITE, .bytes = {cmd->hold.data, cmd->hold.len}, .mode = uses, .rev = ns};
+    /* Below that level the store would ignore the kind, and invite members. */
+    replica_glance(fs->replica, &g);
+    if (cmd->op.flags && g.level < STORE_FLEET_LEVEL) {
+        buf_printf(why, "readers need level %d: upgrade all members, then write %d to .quorum/config/level", STORE_FLEET_LEVEL, STORE_FLEET_LEVEL);
+        return QE_NOTSUP;
+    }
     return 0;
 }
 

@@ -255,7 +255,8 @@ static int role_line(struct fs *fs, void *data, const char *line, struct control
 {
     const fuse_ino_t *node = data;
 
-    (void)fs;
+    if (control__members_only(fs, why))
+        return QE_PERM;
     if (strcmp(line, "voter") && strcmp(line, "standby")) {
         buf_printf(why, "bad role \"%.40s\": allowed are voter and standby", line);
         return QE_INVAL;
@@ -272,6 +273,8 @@ static int key_line(struct fs *fs, void *data, const char *line, struct control_
     const fuse_ino_t *node = data;
 
     (void)cmd;
+    if (control__members_only(fs, why))
+        return QE_PERM;
     if (strcmp(line, "new") || id_of(*node) != fs->member) {
         buf_printf(why, "bad line \"%.40s\": allowed is new, on member %" PRIu32 " itself", line, id_of(*node));
         return QE_INVAL;
@@ -319,7 +322,8 @@ static void removed_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, 
 }
 
 /* Removes a member. Replies: 0 when it has left the cluster. Errors: ENOTEMPTY: the process is
- * clearing a tree; EBUSY: the other members would have no healthy majority; ETIMEDOUT. */
+ * clearing a tree; EBUSY: the other members would have no healthy majority; EPERM: this is a
+ * reader; ETIMEDOUT. */
 static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -327,6 +331,7 @@ static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     uint32_t id = is_root(parent) ? parse_id(name) : 0;
     struct pending_call call = {.req = req, .settle = removed_settle, .data = (void *)(uintptr_t)ctx->uid};
     struct replica_member m;
+    struct buf why = {0};
     int err = id ? member_find(fs, id, &m) : QE_NOENT;
 
     if (err)
@@ -334,8 +339,12 @@ static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     else if (proc_is_same(fs->control->clearing, proc_identify(ctx->pid))) {
         control__refused(fs, ctx->uid, "members", "a program that removes all it finds takes no member out of the cluster: rmdir alone does");
         fuse_reply_err(req, ENOTEMPTY);
+    } else if (control__members_only(fs, &why)) {
+        control__refused(fs, ctx->uid, "members", buf_cstr(&why));
+        fuse_reply_err(req, EPERM);
     } else
         control__change(fs, REPLICA_CHANGE_REMOVE, id, STORE_MEMBER_LEAVING, &call);
+    buf_fini(&why);
 }
 
 const struct control_view control__members_view = {

@@ -82,8 +82,25 @@ static int metrics_health(struct fs *fs, const struct control_facts *f, struct b
 
     buf_fini(&health);
     one(out, "healthy", "gauge", "1 if health says ok: nothing is wrong with any member.", ok);
-    one(out, "may_fail", "gauge", "How many more voters may fail; -1 if there is no majority.", f->may_fail);
+    if (!f->is_reader)
+        one(out, "may_fail", "gauge", "How many more voters may fail; -1 if there is no majority.", f->may_fail);
     return one(out, "certificate_end_timestamp_seconds", "gauge", "The first end in the chain of tls-cert; 0 without one.", f->status.certificate_end_s);
+}
+
+static int metrics_readers(const struct control_facts *f, struct buf *out)
+{
+    const struct replica_fleet *fleet = &f->fleet;
+
+    one(out, "readers_known", "gauge", "Readers that have joined and were not removed.", fleet->known);
+    one(out, "readers_fed", "gauge", "Readers that get changes now; on a reader, those below it.", fleet->fed);
+    one(out, "readers_direct", "gauge", "Readers that this machine feeds itself.", fleet->children);
+    one(out, "readers_depth", "gauge", "The most hops to a reader that is fed.", fleet->depth);
+    one(out, "readers_lag_entries", "gauge", "The most log entries that a reader that is fed lacks.", (int64_t)fleet->lag);
+    if (f->is_reader) {
+        one(out, "reader_depth", "gauge", "Hops from a member to this reader; 0 if it is cut off.", fleet->own.depth);
+        one(out, "reader_lag_entries", "gauge", "Committed log entries that this reader lacks.", (int64_t)fleet->own.lag);
+    }
+    return one(out, "is_reader", "gauge", "1 on a reader, 0 on a member.", f->is_reader);
 }
 
 static int metrics_store(const struct store_glance *g, struct buf *out)
@@ -108,7 +125,7 @@ static int metrics_mount(struct fs *fs, const struct control_facts *f, struct bu
     one(out, "commits_total", "counter", "Commits of files through this mount.", (int64_t)atomic_load(&fs->n_commits));
     one(out, "barriers_total", "counter", "Reads through this mount that asked the cluster for its newest state.",
         (int64_t)atomic_load(&fs->n_barriers));
-    one(out, "fresh_total", "counter", "Requests of reads that this member answered at once, by its read lease.", (int64_t)atomic_load(&fs->n_fresh));
+    one(out, "fresh_total", "counter", "Requests of reads that this member answered at once, by its read lease or within reads-behind.", (int64_t)atomic_load(&fs->n_fresh));
     one(out, "failed_commits_total", "counter", "Commits that failed.", (int64_t)f->failed_commits);
     one(out, "open_files", "gauge", "Open files.", (int64_t)atomic_load(&fs->n_open));
     one(out, "open_streams", "gauge", "Open streams of events.", (int64_t)feed_count(fs));
@@ -167,6 +184,7 @@ int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
     control__facts(fs, &f);
     metrics_member(&f, out);
     metrics_health(fs, &f, out);
+    metrics_readers(&f, out);
     metrics_store(&f.glance, out);
     metrics_mount(fs, &f, out);
     metrics_replay(fs, out);

@@ -12,12 +12,14 @@
 #include "fs/control/control.h"
 #include "fs/control/majority.h"
 #include "fs/control/tree.h"
+#include "fs/settings/kind.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 
 enum {
     QUOTA_NEARLY_PERCENT = 90,          /* `health` warns from here on */
-    FIELDS_MAX = 28,
+    BEHIND_ENTRIES = 1000,              /* a reader that lacks more is behind, as a member is */
+    FIELDS_MAX = 40,
 };
 
 struct status_field {
@@ -32,23 +34,35 @@ static int may_fail(struct fs *fs)
     size_t n;
     int spare;
 
-    if (replica_members(fs->replica, &all, &n))
+    if (replica_is_reader(fs->replica) || replica_members(fs->replica, &all, &n))
         return -1;
     spare = majority_spare(all, n, fs->member);
     free(all);
     return spare;
 }
 
+static const char *how_reads_go(struct fs *fs, const struct control_facts *f)
+{
+    if (fs->opt->reads_local || !replica_barrier_needed(fs->replica))
+        return "local";
+    if (!fs->opt->reads_leased || (f->is_reader && !fs->opt->behind_ms))
+        return "asked";
+    return f->is_reader ? "recent" : f->status.read_lease ? "leased" : "idle";
+}
+
 void control__facts(struct fs *fs, struct control_facts *out)
 {
+    out->is_reader = replica_is_reader(fs->replica);
+    out->has_session = replica_session(fs->replica) != 0;
+    replica_fleet(fs->replica, &out->fleet);
     replica_status(fs->replica, &out->status);
     replica_glance(fs->replica, &out->glance);
     hex_put(out->status.cluster_id, STORE_CLUSTER_ID_SIZE, out->cluster);
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->may_fail = may_fail(fs);
-    out->next_level = control__higher_level(fs);
-    out->reads = fs->opt->reads_local || !replica_barrier_needed(fs->replica) ? "local" : !fs->opt->reads_leased ? "asked" : out->status.read_lease ? "leased" : "idle";
+    out->next_level = out->is_reader ? 0 : control__higher_level(fs);
+    out->reads = how_reads_go(fs, out);
 }
 
 /* The fields of `status`. Programs rely on their names and order, so new ones come last. */
@@ -56,6 +70,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
 {
     const struct replica_status *s = &f->status;
     const struct store_glance *g = &f->glance;
+    const struct replica_place *own = &f->fleet.own;
     const struct status_field fields[] = {
         {"version", QFS_VERSION, 0},
         {"cluster", f->cluster, 0},
@@ -85,6 +100,18 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"closed", g->closed ? "yes" : "no", 0},
         {"pid", NULL, getpid()},
         {"pid_namespace", NULL, mounts_pid_namespace()},
+        {"session", f->has_session ? "yes" : "no", 0},
+        {"readers_known", NULL, f->fleet.known},
+        {"readers_fed", NULL, f->fleet.fed},
+        {"readers_direct", NULL, f->fleet.children},
+        {"readers_depth", NULL, f->fleet.depth},
+        {"readers_lag", NULL, (int64_t)f->fleet.lag},
+        {"readers_level", NULL, f->fleet.can},
+        {"invited_as", kind_text(f->is_reader ? own->kind | STORE_INVITE_READER : 0), 0},
+        {"parent", NULL, own->parent},
+        {"parent_address", own->parent && *own->address ? own->address : "none", 0},
+        {"depth", NULL, own->depth},
+        {"lag", NULL, (int64_t)own->lag},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 
@@ -171,7 +198,7 @@ static int members_health(struct fs *fs, const struct control_facts *f, struct b
     struct replica_member *all;
     size_t n;
 
-    if (f->status.n_members > 1 && !*fs->opt->listen)
+    if ((f->status.n_members > 1 || f->fleet.known) && !*fs->opt->listen)
         buf_printf(out, "this member has no network: its setting listen is empty\n");
     if (replica_members(fs->replica, &all, &n))
         return QE_NOMEM;
@@ -187,6 +214,18 @@ static int members_health(struct fs *fs, const struct control_facts *f, struct b
         buf_printf(out, "\n");
     free(all);
     return 0;
+}
+
+/* Appends a line if the reader cannot keep up. replica_warnings has said whether it is cut off. */
+static int reader_health(struct fs *fs, const struct control_facts *f, struct buf *out)
+{
+    const struct replica_place *own = &f->fleet.own;
+
+    if (own->lag > BEHIND_ENTRIES && buf_printf(out, "this reader is behind: it lacks %" PRIu64 " log entries\n", own->lag))
+        return QE_NOMEM;
+    if (own->depth && f->status.leader && own->lag <= BEHIND_ENTRIES)
+        return 0;
+    return buf_printf(out, "%s\n", fs->opt->reads_local ? "reads may show an old state" : "reads-behind cannot be kept, so reads wait or fail");
 }
 
 /* A size as it is written in settings, like 196M. */
@@ -212,11 +251,11 @@ int control__read_health(struct fs *fs, const char *child, struct buf *out)
     if (!err && !f.status.leader)
         err = buf_printf(out, "no leader is known\n");
     if (!err)
-        err = members_health(fs, &f, out);
+        err = f.is_reader ? reader_health(fs, &f, out) : members_health(fs, &f, out);
     if (err)
         return err;
     err = replica_writable(fs->replica);
-    if (err && !f.status.alarm[0])
+    if (err && err != QE_ROFS && !f.status.alarm[0])
         buf_printf(out, "writes are refused: %s\n", qfs_strerror(err));
     if (f.glance.live_bytes / QUOTA_NEARLY_PERCENT >= f.glance.quota / 100)
         buf_printf(out, "the quota is nearly used up: %s of %s\n", size_text(f.glance.live_bytes, size), size_text(f.glance.quota, quota));

@@ -35,6 +35,8 @@ struct control_row {
     int (*read)(struct fs *fs, const char *child, struct buf *out);
     /* The same for a file that shows each user something else; `read` is NULL then. */
     int (*read_own)(struct fs *fs, uid_t uid, struct buf *out);
+    /* For a file whose content has to be waited for: replies to an OPEN for reading. `read` is NULL then. */
+    void (*open)(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
     /* Takes one written line, without its newline, into cmd, which has the lines before it. 0, or
      * QE_* with a sentence for the log in `why`. NULL: the file is read-only. */
     int (*command)(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
@@ -42,6 +44,7 @@ struct control_row {
      * file. */
     const char *(*child)(size_t i, mode_t *mode);
     bool newest;       /* open(2) for reading waits for all that was committed before */
+    bool members_only; /* a reader refuses writes to it */
     enum fs_view view; /* the view whose root the row is; the functions are NULL. 0: none */
 };
 
@@ -66,11 +69,13 @@ fuse_ino_t control__entry(fuse_ino_t dir, size_t i, const char **name);
 struct control_facts { /* what `status` and `metrics` tell of this member */
     struct replica_status status;
     struct store_glance glance;
+    struct replica_fleet fleet;
+    bool is_reader, has_session;
     char cluster[2 * STORE_CLUSTER_ID_SIZE + 1];
     int64_t uptime_s;
     uint64_t failed_commits;
     int next_level; /* to which the cluster could be raised now; 0: none */
-    int may_fail;   /* how many more voters; -1: there is no majority */
+    int may_fail;   /* how many more voters; -1: there is no majority, or this is a reader */
     const char *reads; /* how they are answered now */
 };
 void control__facts(struct fs *fs, struct control_facts *out);
@@ -103,6 +108,13 @@ int control__read_leader(struct fs *fs, const char *child, struct buf *out);
 int control__command_leader(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
 int control__read_compact(struct fs *fs, const char *child, struct buf *out);
 int control__command_compact(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
+
+/* ---- readers.c ---- */
+
+void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+int control__command_readers(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
+/* 0 on a member. On a reader QE_PERM, with a sentence. */
+int control__members_only(struct fs *fs, struct buf *why);
 
 /* ---- why.c ---- */
 

@@ -114,8 +114,9 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
 static int row_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
 {
     const struct control_ref *ref = data;
+    const int err = ref->row->members_only ? control__members_only(fs, why) : 0;
 
-    return ref->row->command(fs, ref->child, line, cmd, why);
+    return err ? err : ref->row->command(fs, ref->child, line, cmd, why);
 }
 
 void control__write(fuse_req_t req, const struct control_ref *ref, const char *data, size_t size)

@@ -48,13 +48,18 @@ struct replica_request *ask_new(struct rpc_call *call, const ProtobufCMessage *r
     return &ask->req;
 }
 
+bool ask_has_newest(struct door *door)
+{
+    return !replica_barrier_needed(door->replica) || replica_fresh(door->replica);
+}
+
 void ask_barrier(struct rpc_call *call, const ProtobufCMessage *request, ask_answered answered)
 {
-    struct replica *replica = rpc_door(call)->replica;
+    struct door *door = rpc_door(call);
     struct replica_request *req;
 
-    if (!replica_barrier_needed(replica) || replica_fresh(replica))
+    if (ask_has_newest(door))
         answered(call, request, 0);
     else if ((req = ask_new(call, request, answered)))
-        replica_barrier(replica, req);
+        replica_barrier(door->replica, req);
 }

@@ -10,6 +10,8 @@ typedef void (*ask_answered)(struct rpc_call *call, const ProtobufCMessage *requ
 /* Returns the request to hand to the member. NULL: out of memory, and the call is finished. */
 struct replica_request *ask_new(struct rpc_call *call, const ProtobufCMessage *request,
                                 ask_answered answered);
+/* Whether the store is known to have all that was committed before. Never on a reader. */
+bool ask_has_newest(struct door *door);
 /* Calls back, perhaps at once, when the store has all that was committed before. */
 void ask_barrier(struct rpc_call *call, const ProtobufCMessage *request, ask_answered answered);
 

@@ -43,6 +43,17 @@ void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHead
     out->raft_term = replica_term(door->replica);
 }
 
+bool door_is_leaderless(struct door *door)
+{
+    const int err = replica_writable(door->replica);
+    struct replica_status status;
+
+    if (err != QE_ROFS)
+        return err == QE_TIMEDOUT;
+    replica_status(door->replica, &status); /* a read-only reader always gives that error */
+    return !status.leader;
+}
+
 void door_complain(struct door *door, const char *format, ...)
 {
     const int64_t now = door_loop_now(door->loop);

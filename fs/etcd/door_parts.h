@@ -18,10 +18,12 @@ struct door {
     struct keyspace *keyspace; /* the state of the services that work on keys and leases */
 
     const struct fs_options *opt;
-    uint64_t cluster;  /* the first 8 bytes of the cluster's id */
-    uint32_t member;   /* this member's id */
-    struct wire *wire; /* listeners, connections and calls */
-    struct who *who;   /* users */
+    uint64_t cluster;             /* the first 8 bytes of the cluster's id */
+    uint32_t member;              /* this member's id */
+    bool is_shut;                 /* a reader's, until its first barrier: only pages are served */
+    char urls[REPLICA_URLS_SIZE]; /* for MemberList, with blanks between them */
+    struct wire *wire;            /* listeners, connections and calls */
+    struct who *who;              /* users */
     /* Each kind of slow work has threads of its own, so that it delays no other kind. */
     struct workers_pool *readers, *passwords, *snapshots;
     size_t n_snapshots;     /* that are being made or sent */
@@ -39,6 +41,9 @@ struct door_client {
 };
 /* It lives as long as the call, and other threads may read it. Not for RPC_ANONYMOUS. */
 const struct door_client *door_client(const struct rpc_call *call);
+
+/* Whether no leader has been heard of for a while. */
+bool door_is_leaderless(struct door *door);
 
 /* The header of a response. Any thread. */
 void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHeader *out);

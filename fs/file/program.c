@@ -4,6 +4,10 @@
 
 enum { OPEN_FOR_EXEC = 040 }; /* the kernel's __FMODE_EXEC: execve(2) opens the file */
 
+/* Stand-ins have node ids of the live tree that only this mount knows. The store's inode numbers
+ * end just above 2^47. The bit COPY_NODE (control/copy.h) means nothing in this view. */
+#define STAND_IN_FIRST (UINT64_C(3) << 46)
+
 bool program_is_elf(const struct buf *content)
 {
     return content->len >= 4 && memcmp(content->data, "\177ELF", 4) == 0;
@@ -31,13 +35,11 @@ struct inode *program_node(struct fs *fs, struct inode *in)
 {
     const bool needed = is_outdated(fs, in);
     struct inode *alias;
-    uint64_t node;
 
     for (alias = in->real ? NULL : in->next_alias; alias; alias = alias->next_alias)
         if (alias->stands_in && (needed || alias->runs) && !is_outdated(fs, alias))
             return alias;
-    node = needed ? replica_new_ino(fs->replica, STORE_FILE) : 0;
-    alias = node ? inode_add(fs, node) : NULL;
+    alias = needed ? inode_add(fs, STAND_IN_FIRST + 4 * fs->n_stand_ins++ + STORE_FILE) : NULL;
     if (!alias)
         return in;
     inode_bind(fs, alias, in->ino);

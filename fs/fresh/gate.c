@@ -2,7 +2,10 @@
  *
  * A request passes at once if this member has a read lease, and has applied all that touches what
  * the request shows (replica_fresh_for). Else it waits for a read barrier. The answer to a barrier
- * brings a lease, so the requests behind it pass at once. README.md lists who never waits. */
+ * brings a lease, so the requests behind it pass at once. README.md lists who never waits.
+ *
+ * A reader has no lease. There a plain read passes at once if the store is at most `reads-behind`
+ * old (replica_recent), and a strict request always waits. */
 #include "fs/fresh/gate.h"
 
 #include <errno.h>
@@ -42,6 +45,7 @@ struct read {
     mode_t mode;
     struct fuse_file_info fi;
     gate_open_cb open; /* OPEN: of a file, a directory or a control file */
+    bool strict;       /* a recent state will not do: it prepares a write, or is of a control file */
     int64_t since_ns;  /* when the request began to wait */
     int owed;          /* an earlier barrier of the same call has failed so; or 0 */
 };
@@ -109,15 +113,15 @@ static bool top_key_of(struct fs *fs, const struct read *r, uint64_t *key)
     return !err;
 }
 
-/* Whether the store has all that was committed about what the request shows. */
+/* Whether the store is new enough for what the request shows. */
 static bool is_fresh(struct fs *fs, const struct read *r)
 {
     const uint64_t reached = replica_reached(fs->replica); /* before the store is read */
     uint64_t keys[4] = {0, 0, STORE_TOUCHES_BELOW, STORE_TOUCHES_MOVED};
 
-    if (replica_fresh(fs->replica))
+    if (r->strict ? replica_fresh(fs->replica) : replica_recent(fs->replica))
         return true;
-    if (fs_is_control(r->node) || !keys_of(fs, r, keys))
+    if (replica_is_reader(fs->replica) || fs_is_control(r->node) || !keys_of(fs, r, keys))
         return false;
     if (replica_fresh_for(fs->replica, reached, keys, 3))
         return true;
@@ -245,6 +249,14 @@ static bool reads_newest(fuse_req_t req)
     return !fs_of(req)->opt->reads_local;
 }
 
+/* Whether a LOOKUP may have been answered from an older state than the newest. */
+static bool names_may_be_old(fuse_req_t req)
+{
+    const struct fs *fs = fs_of(req);
+
+    return fs->opt->reads_local || (replica_is_reader(fs->replica) && fs->opt->reads_leased && fs->opt->behind_ms);
+}
+
 void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     pass(req, &(struct read){.kind = READ_LOOKUP, .node = parent, .name = name}, reads_newest(req));
@@ -276,7 +288,7 @@ void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
         file_read(req, node, size, off, fi);
 }
 
-/* OPEN for writing with `reads = local`, behind its barrier. The names of its path were looked up
+/* OPEN for writing where names may be old, behind its barrier. The names of its path were looked up
  * before that. After ESTALE the kernel looks them up again. */
 static void open_by_old_names(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
@@ -293,22 +305,19 @@ void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     struct read r = {.kind = READ_OPEN, .node = node, .fi = *fi, .open = file_open};
     const bool writes = (fi->flags & O_ACCMODE) != O_RDONLY || (fi->flags & O_TRUNC);
 
-    if (reads_newest(req)) {
-        pass(req, &r, !fs_of(req)->opt->default_permissions);
-        return;
-    }
-    if (writes && fs_of(req)->shared)
+    r.strict = writes && names_may_be_old(req);
+    if (r.strict && fs_of(req)->shared)
         r.open = open_by_old_names;
-    pass(req, &r, writes);
+    pass(req, &r, r.strict || (reads_newest(req) && !fs_of(req)->opt->default_permissions));
 }
 
-/* The LOOKUP before it has passed the gate, unless reads are local. */
+/* The LOOKUP before it has shown the newest state, unless names may be old. */
 void gate_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                  struct fuse_file_info *fi)
 {
-    struct read r = {.kind = READ_CREATE, .node = parent, .name = name, .mode = mode, .fi = *fi};
+    struct read r = {.kind = READ_CREATE, .node = parent, .name = name, .mode = mode, .fi = *fi, .strict = true};
 
-    pass(req, &r, !reads_newest(req));
+    pass(req, &r, names_may_be_old(req));
 }
 
 void gate_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
@@ -347,5 +356,5 @@ void gate_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
 
 void gate_control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, gate_open_cb open)
 {
-    pass(req, &(struct read){.kind = READ_OPEN, .node = node, .fi = *fi, .open = open}, true);
+    pass(req, &(struct read){.kind = READ_OPEN, .node = node, .fi = *fi, .open = open, .strict = true}, true);
 }

@@ -1,4 +1,5 @@
-/* gate: a read shows every commit that had returned before it, on any member.
+/* gate: a read shows every commit that had returned before it, on any member. On a reader it
+ * may lack those of the last `reads-behind`.
  *
  * ops.c calls these functions for requests of the live tree. Each replies exactly once: at once if
  * this member's store is known to be new enough, else after a read barrier. FUSE loop only. */

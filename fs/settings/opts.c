@@ -15,6 +15,7 @@
 
 #include "fs/settings/url.h"
 #include "fs/settings/value.h"
+#include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
 
@@ -88,13 +89,48 @@ static int set_timeout(struct fs_options *o, const char *value)
     return 0;
 }
 
+static int show_time(int ms, struct buf *out)
+{
+    if (ms % 1000)
+        return buf_printf(out, "%dms", ms);
+    if (ms && ms % 60000 == 0)
+        return buf_printf(out, "%dm", ms / 60000);
+    return buf_printf(out, "%ds", ms / 1000);
+}
+
 static int show_timeout(const struct fs_options *o, struct buf *out)
 {
-    if (o->timeout_ms % 1000)
-        return buf_printf(out, "%dms", o->timeout_ms);
-    if (o->timeout_ms % 60000 == 0)
-        return buf_printf(out, "%dm", o->timeout_ms / 60000);
-    return buf_printf(out, "%ds", o->timeout_ms / 1000);
+    return show_time(o->timeout_ms, out);
+}
+
+static int set_behind(struct fs_options *o, const char *value)
+{
+    int64_t ns;
+
+    if (!value_time(value, &ns) || ns < 0 || ns > TIMEOUT_MAX_MS * INT64_C(1000000))
+        return QE_INVAL;
+    o->behind_ms = (int)(ns / 1000000);
+    return 0;
+}
+
+static int show_behind(const struct fs_options *o, struct buf *out)
+{
+    return show_time(o->behind_ms, out);
+}
+
+static int set_feeds(struct fs_options *o, const char *value)
+{
+    const unsigned long n = strtoul(value, NULL, 10);
+
+    if (value[strspn(value, "0123456789")] || n > REPLICA_FEEDS_MAX)
+        return QE_INVAL;
+    o->feeds = *value && n == 0 ? REPLICA_FEEDS_NONE : (int)n;
+    return 0;
+}
+
+static int show_feeds(const struct fs_options *o, struct buf *out)
+{
+    return o->feeds ? buf_printf(out, "%d", o->feeds == REPLICA_FEEDS_NONE ? 0 : o->feeds) : 0;
 }
 
 static int set_reads(struct fs_options *o, const char *value)
@@ -207,6 +243,9 @@ static const struct opts_row rows[] = {
     {"timeout", "5s", "a time from 100ms to 10m, like 5s or 500ms; a plain number counts seconds",
      "how long a request waits for the cluster", set_timeout, show_timeout},
     {"reads", "leased", "leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
+    {"reads-behind", "1s", "a time from 0 to 10m, like 1s or 200ms", "how old the state may be that a read on a reader shows", set_behind, show_behind},
+    {"feeds", "", "a number from 0 to 256, or nothing for 64 on a member and 16 on a reader", "how many readers this machine passes changes on to",
+     set_feeds, show_feeds},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
@@ -323,6 +362,14 @@ int opts_give(struct fs_options *o, const char *name, const char *value, const c
     }
     o->given[o->n_given++] = pair;
     return 0;
+}
+
+bool opts_is_given(const struct fs_options *o, const char *name)
+{
+    for (size_t i = 0; i < o->n_given; i++)
+        if (!strcmp(o->given[i].name, name))
+            return true;
+    return false;
 }
 
 /* Whether the last line of a file has no end, as some editors leave it. */

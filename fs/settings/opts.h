@@ -37,6 +37,7 @@ struct fs_options {
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     char *invite_for;  /* invite --for: a time; "" */
     char *invite_uses; /* invite --uses: a number; "" */
+    unsigned invite_kind; /* invite --reader, --leaf, --read-only: enum store_invite_kind */
     char *from;        /* init --from: a snapshot; "" */
     char *bump;        /* init --bump-revision: a number; "" */
 
@@ -56,6 +57,8 @@ struct fs_options {
     int timeout_ms;     /* default 5000 */
     bool reads_local;   /* reads = local */
     bool reads_leased;  /* reads = leased */
+    int behind_ms;      /* reads-behind */
+    int feeds;          /* as in replica_options */
     bool insecure;
     bool links_copy;    /* hard-links = copy */
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */
@@ -102,6 +105,7 @@ void opts_help(enum opts_command about, struct buf *out); /* help.c */
 /* Notes a setting of the command line, which counts more than an earlier one. QE_NOENT: there is no
  * such setting; QE_NOMEM. */
 int opts_give(struct fs_options *o, const char *name, const char *value, const char *where);
+bool opts_is_given(const struct fs_options *o, const char *name); /* it was noted so */
 bool opts_is_cluster(const char *name); /* a setting of the cluster, not of a member */
 /* Whether a canonical setting is a quota above 8G: that is allowed, but slow to send to a new
  * member. */

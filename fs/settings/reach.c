@@ -67,17 +67,31 @@ bool reach_goes_out(const struct fs_options *o)
     return o->insecure || *o->key || replica_is_invitation(o->join) || reach_is_closed(o);
 }
 
+/* A newcomer without `listen` listens on the interface that leads to the cluster. A reader can do
+ * without a port: it gets none if it wants none, or if that one is taken. */
+static int settle_newcomer(struct fs_options *o, struct buf *why)
+{
+    char member[STORE_ADDRESS_MAX + 1], own[STORE_ADDRESS_MAX + 1];
+    const bool reader = replica_invites_readers(o->join);
+    int err;
+
+    if (reader && (o->feeds == REPLICA_FEEDS_NONE || opts_is_given(o, "listen")))
+        return 0;
+    err = replica_join_address(o->join, member, sizeof member, why);
+    if (!err)
+        err = replica_own_address(member, PORT_ANY, own, sizeof own, why);
+    if (err || (reader && replica_port_is_taken(own)))
+        return err;
+    return settle(o, &o->listen, "listen", own, "--join");
+}
+
 int reach_settle(struct fs_options *o, const char *address, struct buf *why)
 {
-    char found[STORE_ADDRESS_MAX + 1], wider[STORE_ADDRESS_MAX + 1];
+    char wider[STORE_ADDRESS_MAX + 1];
     int err = 0;
 
-    if (!*o->listen && *o->join) { /* on the interface that leads to the cluster */
-        err = replica_join_address(o->join, wider, sizeof wider, why);
-        if (!err)
-            err = replica_own_address(wider, PORT_ANY, found, sizeof found, why);
-        return err ? err : settle(o, &o->listen, "listen", found, "--join");
-    }
+    if (!*o->listen && *o->join)
+        return settle_newcomer(o, why);
     if (!*o->listen && *address)
         err = settle(o, &o->listen, "listen", address, "--cluster");
     /* The list says where the others reach this member, wherever it listens. */
@@ -97,10 +111,7 @@ int reach_settle(struct fs_options *o, const char *address, struct buf *why)
 /* Whether `listen` comes from quorumfs.conf: all other places count more. */
 static bool is_from_conf(const struct fs_options *o)
 {
-    for (size_t i = 0; i < o->n_given; i++)
-        if (!strcmp(o->given[i].name, "listen"))
-            return false;
-    return !getenv("QUORUMFS_LISTEN");
+    return !opts_is_given(o, "listen") && !getenv("QUORUMFS_LISTEN");
 }
 
 bool reach_widen(const struct fs_options *o, const char *listen, const char *wider)

@@ -157,8 +157,6 @@ P
 
 @test "Kubernetes: each node of the list begins with its id, and every other one joins" {
     cp "$QFS_EXAMPLES/kubernetes/quorumfs.yaml" "$S/k"
-    mkdir "$S/k.secret"
-    echo qfs1line >"$S/k.secret/invitation"
     python3 - "$S/k" >"$S/start" <<'P'
 import sys, yaml
 daemons, = [d for d in yaml.safe_load_all(open(sys.argv[1])) if d["kind"] == "DaemonSet"]
@@ -169,5 +167,5 @@ print(text.replace("exec /entrypoint.sh", 'echo "$INIT"').replace("/run/quorumfs
 P
     starts_on() { MEMBERS="node1 node2 node3" NODE=$1 sh -eu "$S/start"; }
     same "the second node" "$(starts_on node2)" "--id 2 --cluster 1=node1:7400,2=node2:7400,3=node3:7400 --key $S/k.secret/key"
-    same "another node" "$(starts_on node9)" '--join qfs1line --listen node9:7400'
+    same "another node" "$(starts_on node9)" "--join-file $S/k.secret/invitation --listen node9:7400"
 }

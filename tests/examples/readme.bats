@@ -197,7 +197,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
 # bats test_tags=long
 @test "what the guide types on one machine works, and again" {
     blocks_of "$MANUAL/guide.md" "$QFS_ROOT/guide"
-    rm "$QFS_ROOT/guide"/*{'Create a cluster','Add a machine','Replace a machine','Move a member'} # the next tests
+    rm "$QFS_ROOT/guide"/*{'Create a cluster','Add a machine','Mount on many machines','Replace a machine','Move a member'} # the next tests
     (($(cat "$QFS_ROOT/guide"/* | wc -l) >= 80))
     # The table of etcd is typed in the root of the tree, and looks back at a file that is there from the beginning. Its last line compacts that revision.
     sed -i -e '1i cd /mnt/q' -e '/compact$/s/1042/$(cat .quorum\/compact)/' "$QFS_ROOT/guide"/*'Coming from etcd'
@@ -223,6 +223,19 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     follow 1 'Add a machine' 3
     add_machine 4
     becomes "what the newcomer reads" hello at 4 cat /mnt/q/greeting
+}
+
+# bats test_tags=long
+@test "a machine becomes a reader by the guide, and is removed" {
+    local line
+    cluster_of_three
+    line=$(follow 1 'Mount on many machines' 1)
+    follow 4 'Mount on many machines' 2 "s/LINE/$line/"
+    follow 4 'Mount on many machines' 4
+    same "what the reader reads" "$(at 4 cat /mnt/q/greeting)" hello
+    same "members" "$(members)" '1 2 3'
+    follow 1 'Mount on many machines' 3
+    same "readers" "$(at 1 cat /mnt/q/.quorum/readers)" ''
 }
 
 # bats test_tags=long

@@ -20,7 +20,8 @@ END
 
 # What each line becomes when all that may stand there is put in (ESC *).
 lines=('' he 'help m' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
-    'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c')
+    'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
+    'invite --re')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
     TERM=dumb INPUTRC=/dev/null timeout 60 script -qec "bash --noprofile --rcfile '$tmp/rc' -i" /dev/null >"$tmp/log" || true
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
@@ -29,7 +30,7 @@ mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 wanted=('announce backup check diff help init invite lock log mount publish remove rollback serve status stop version' help 'help mount' 'mount data' 'mount --reads leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
     [11]='log --follow --json --last --mount --patch --since' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
-    'init data --join-file cert')
+    'init data --join-file cert' 'invite --read-only --reader')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done

@@ -27,6 +27,7 @@ config/etcd-insecure 444 file
 config/etcd-key 444 file
 config/etcd-keys 644 file
 config/etcd-user 444 file
+config/feeds 444 file
 config/hard-links 444 file
 config/heartbeat 644 file
 config/id 444 file
@@ -36,6 +37,7 @@ config/listen 444 file
 config/max-value 644 file
 config/quota 644 file
 config/reads 444 file
+config/reads-behind 444 file
 config/retain 644 file
 config/session-ttl 644 file
 config/timeout 444 file
@@ -62,6 +64,7 @@ members/1/release 444 file
 members/1/role 644 file
 members/1/state 444 file
 metrics 444 file
+readers 600 file
 revision 444 file
 since 555 directory
 snapshot.db 600 file
@@ -260,7 +263,7 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
     echo v >f
     local before=$(setting_of "$Q/status" files)
     same fields "$(grep -vE '^leases:' "$Q/status" | sed 's/:.*//' | paste -sd' ')" \
-        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads may_fail closed pid pid_namespace'
+        'version cluster member role leader term revision compacted applied commit members voters locks files bytes quota history_bytes alarm failed_commits uptime level next_level reads may_fail closed pid pid_namespace session readers_known readers_fed readers_direct readers_depth readers_lag readers_level invited_as parent parent_address depth lag'
     ! grep -v '^[a-z_]*: [^ ]' "$Q/status" || false
     same "member, role, leader" "$(setting_of "$Q/status" member) $(setting_of "$Q/status" role) $(setting_of "$Q/status" leader)" '1 leader 1'
     same "members and voters" "$(setting_of "$Q/status" members) $(setting_of "$Q/status" voters)" '1 1'

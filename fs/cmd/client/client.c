@@ -31,6 +31,8 @@ static const struct option options[] = {
     [CLIENT_TTL] = {"ttl", required_argument, NULL, CODE(TTL)},
     [CLIENT_WAIT] = {"wait", no_argument, NULL, CODE(WAIT)},
     [CLIENT_TIMEOUT] = {"timeout", required_argument, NULL, CODE(TIMEOUT)},
+    [CLIENT_READERS] = {"readers", no_argument, NULL, CODE(READERS)},
+    [CLIENT_READER] = {"reader", required_argument, NULL, CODE(READER)},
     [CLIENT_OPTIONS] = {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, 'V'},
     {0},

@@ -21,6 +21,8 @@ enum client_option {
     CLIENT_TTL,
     CLIENT_WAIT,
     CLIENT_TIMEOUT,
+    CLIENT_READERS,
+    CLIENT_READER,
     CLIENT_OPTIONS
 };
 

@@ -20,11 +20,13 @@ static const struct client_command commands[] = {
     {.name = "status",
      .run = client_status,
      .max_words = 1,
-     .options = TAKES(JSON) | TAKES(WAIT) | TAKES(TIMEOUT),
-     .usage = "[MOUNTPOINT] [--json] [--wait [--timeout TIME]]",
+     .options = TAKES(JSON) | TAKES(WAIT) | TAKES(TIMEOUT) | TAKES(READERS) | TAKES(READER),
+     .usage = "[MOUNTPOINT] [--readers | --reader NAME] [--json] [--wait [--timeout TIME]]",
      .summary = "Shows the members of the cluster, who leads, who lags, and what is wrong.",
      .text = "Without MOUNTPOINT: of each mount of this machine.\n"
              "Exit status 1 if something is wrong.\n"
+             "  --readers       asks all readers, and lists them; for root, on a member\n"
+             "  --reader NAME   the same for one, by name or id; exit status 1 unless it is ok\n"
              "  --json          prints a line of JSON for each mount\n"
              "  --wait          waits until the tree is mounted and the cluster is healthy\n"
              "  --timeout TIME  gives up waiting after that time, as 30s\n"},
@@ -111,9 +113,10 @@ static const struct client_command commands[] = {
      .max_words = 1,
      .options = TAKES(MOUNT) | TAKES(DRY_RUN),
      .usage = "MEMBER [-n]",
-     .summary = "Takes a member out of the cluster for good.",
+     .summary = "Takes a member or a reader out of the cluster for good.",
      .text =
          "MEMBER is a number, a host name or an address, as quorumfs status shows them.\n"
+         "A reader is given by its number or name.\n"
          "It is refused if the other members would have no majority.\n" DRY_RUN_HELP MOUNT_HELP},
     {.name = "stop",
      .run = client_stop,

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/readers.h"
 
 /* False: it has been removed meanwhile. A member of an older release has no host and release. */
 static bool read_member(struct client *c, const char *name, struct listed_member *m)
@@ -90,7 +91,32 @@ static int find_member(struct client *c, const struct listed_members *all,
                                word, (*out)->id, m->id);
         *out = m;
     }
-    return *out ? 0 : client_fail(c, "there is no member \"%s\": quorumfs status lists them", word);
+    return 0;
+}
+
+/* `m` is the member that has this name, or NULL. Exactly one machine must have it. */
+static int find_reader(struct client *c, const struct listed_member *m,
+                       const struct listed_reader **out)
+{
+    const char *word = c->words[0];
+    struct listed_readers named = {0};
+    const int error = m && !word[strspn(word, "0123456789")] ? 0 : readers_list(c, word, &named);
+
+    if (error && error != EACCES)
+        return client_fail(c, "cannot list the readers: %s", readers_strerror(error));
+    if (m && named.n)
+        return client_fail(c, "\"%s\" may be member %" PRId64 " or reader %s: give its number",
+                           word, m->id, named.list[0].id);
+    if (named.n > 1)
+        return client_fail(c, "\"%s\" may be reader %s or %s: give its number", word,
+                           named.list[0].id, named.list[1].id);
+    if (!m && !named.n)
+        return client_fail(c, "there is no member \"%s\"%s", word,
+                           error
+                               ? ", and only root, or the user who has mounted, may remove a reader"
+                               : ", and no such reader: quorumfs status --readers lists them");
+    *out = named.n ? named.list : NULL;
+    return 0;
 }
 
 static bool is_voter(const struct listed_member *m)
@@ -160,16 +186,22 @@ int client_remove(struct client *c)
 {
     const bool dry = c->option[CLIENT_DRY_RUN];
     const struct listed_member *m = NULL;
+    const struct listed_reader *reader = NULL;
     struct listed_members all = {0};
     size_t left = 0;
     int status = place_find_mount(c, NULL), error;
 
+    if (!status && readers_is_this_one(c))
+        status = client_fail(c, "cannot remove \"%s\": %s", c->words[0], readers_strerror(EPERM));
     if (!status && (error = members_list(c, &all)))
         status = client_fail(c, "cannot read %s/members: %s", c->control, client_strerror(error));
     if (!status)
         status = find_member(c, &all, &m);
     if (!status)
-        status = check_majority(c, &all, m, &left);
+        status = find_reader(c, m, &reader);
+    if (status || !m)
+        return status ? status : readers_remove(c, reader);
+    status = check_majority(c, &all, m, &left);
     if (!status && !dry)
         status = remove_member(c, m);
     if (status)

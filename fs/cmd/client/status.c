@@ -14,6 +14,7 @@
 
 #include "fs/cmd/client/members.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/readers.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/mounts.h"
 #include "store/base/clock.h"
@@ -28,11 +29,25 @@ struct report {
     struct json_object *status; /* of status.json; an older mount has fewer fields */
     const char *problems;       /* a line for each */
     struct listed_members members;
+    bool called; /* there was a roll call */
+    struct listed_readers readers;
 };
 
 static int64_t number_of(const struct report *r, const char *field)
 {
     return json_object_get_int64(json_object_object_get(r->status, field));
+}
+
+static const char *text_of(const struct report *r, const char *field)
+{
+    const char *text = json_object_get_string(json_object_object_get(r->status, field));
+
+    return text ? text : "";
+}
+
+static bool is_of_reader(const struct report *r)
+{
+    return !strncmp(text_of(r, "invited_as"), "reader", strlen("reader"));
 }
 
 static const char *or_else(const char *text, const char *otherwise)
@@ -43,15 +58,15 @@ static const char *or_else(const char *text, const char *otherwise)
 /* Ends the first line: how safe the cluster is. */
 static void print_safety(const struct report *r)
 {
-    const char *closed = json_object_get_string(json_object_object_get(r->status, "closed"));
+    const char *closed = text_of(r, "closed");
     const int64_t n = json_object_object_get(r->status, "may_fail") ? number_of(r, "may_fail") : -1;
 
     if (n > 0)
         printf(", %" PRId64 " more voter%s may fail", n, n > 1 ? "s" : "");
     else if (n == 0 && number_of(r, "members") > 1)
         printf(", no voter may fail");
-    if (closed)
-        printf(", %s", strcmp(closed, "yes") ? "no TLS" : "TLS");
+    if (*closed)
+        printf(", %s", strcmp(closed, "yes") && !is_of_reader(r) ? "no TLS" : "TLS");
     putchar('\n');
 }
 
@@ -92,15 +107,56 @@ static const char *next_line(const char *line)
     return line + (*line == '\n');
 }
 
-static void print_text(const struct client *c, const struct report *r)
+static void print_lag(int64_t lag)
+{
+    if (lag)
+        printf("behind by %" PRId64 " log entr%s", lag, lag == 1 ? "y" : "ies");
+    else
+        printf("behind by nothing");
+}
+
+/* On a member these are all readers. On a reader they are those below it. */
+static void print_fleet(const struct report *r)
+{
+    const int64_t known = number_of(r, "readers_known"), fed = number_of(r, "readers_fed");
+
+    if (is_of_reader(r) ? !fed : !known)
+        return;
+    if (is_of_reader(r))
+        printf("  readers below this one: %" PRId64, fed);
+    else
+        printf("  readers: %" PRId64 " of %" PRId64 " fed", fed, known);
+    if (fed) {
+        printf(", depth %" PRId64 ", the slowest is ", number_of(r, "readers_depth"));
+        print_lag(number_of(r, "readers_lag"));
+        printf(", the oldest release knows level %" PRId64, number_of(r, "readers_level"));
+    }
+    putchar('\n');
+}
+
+/* Where a reader is in the tree of readers. */
+static void print_place(const struct report *r)
+{
+    const char *limits = strchr(text_of(r, "invited_as"), ',');
+    const int64_t parent = number_of(r, "parent"), depth = number_of(r, "depth");
+
+    printf("  reader %" PRId64, number_of(r, "member"));
+    if (limits)
+        printf(" (%s)", limits + 1);
+    if (!parent || !depth) {
+        printf(": cut off from the members\n");
+        return;
+    }
+    printf(": fed by %s %" PRId64 " at %s, depth %" PRId64 ", ", depth == 1 ? "member" : "reader",
+           parent, text_of(r, "parent_address"), depth);
+    print_lag(number_of(r, "lag"));
+    putchar('\n');
+}
+
+static void print_notes(const struct client *c, const struct report *r)
 {
     const int64_t voters = number_of(r, "voters"), level = number_of(r, "next_level");
 
-    printf("%s: %s, revision %" PRId64, c->mount, *r->problems ? "NOT HEALTHY" : "healthy",
-           number_of(r, "revision"));
-    print_safety(r);
-    for (const char *line = r->problems; *line; line = next_line(line))
-        printf("  ! %.*s\n", (int)strcspn(line, "\n"), line);
     if (voters && voters % 2 == 0) /* a note only: it is so while a member is being replaced */
         printf("  note: %" PRId64 " voters are no safer than %" PRId64
                ": add one more, since an odd number is better\n",
@@ -109,7 +165,28 @@ static void print_text(const struct client *c, const struct report *r)
         printf("  note: all members know level %" PRId64 ", and the cluster is at %" PRId64
                ": echo %" PRId64 " > %s/config/level (quorumfs(8), UPGRADING)\n",
                level, number_of(r, "level"), level, c->control);
-    print_members(r);
+    if (number_of(r, "readers_fed") && number_of(r, "readers_level") < level)
+        printf("  note: upgrade the readers first, since some would stop at that level\n");
+}
+
+static void print_text(const struct client *c, const struct report *r)
+{
+    printf("%s: %s, revision %" PRId64, c->mount, *r->problems ? "NOT HEALTHY" : "healthy",
+           number_of(r, "revision"));
+    print_safety(r);
+    for (const char *line = r->problems; *line; line = next_line(line))
+        printf("  ! %.*s\n", (int)strcspn(line, "\n"), line);
+    if (is_of_reader(r)) {
+        print_place(r);
+    } else {
+        print_notes(c, r);
+        print_members(r);
+    }
+    print_fleet(r);
+    if (r->readers.n)
+        readers_print(&r->readers);
+    else if (r->called)
+        printf("  there are no readers\n");
 }
 
 static struct json_object *member_json(const struct report *r, const struct listed_member *m)
@@ -144,6 +221,8 @@ static void print_json(struct client *c, const struct report *r)
     for (size_t i = 0; i < r->members.n; i++)
         show_json_append(members, member_json(r, &r->members.list[i]));
     show_json_set(all, "members", members);
+    if (r->called)
+        show_json_set(all, "readers", readers_json(&r->readers));
     show_json(all);
 }
 
@@ -166,9 +245,23 @@ static const char *why_unread(int error)
     return strerror(error);
 }
 
-/* True: the cluster is healthy. */
+/* Makes the roll call, if an option asks for it. Returns NULL, or why it has failed. */
+static const char *call_readers(struct client *c, struct report *r)
+{
+    const char *word = c->option[CLIENT_READER];
+    int error;
+
+    r->called = word || c->option[CLIENT_READERS];
+    error = r->called ? readers_list(c, word, &r->readers) : 0;
+    if (error)
+        return client_format(c, "cannot list the readers: %s", readers_strerror(error));
+    return word && !r->readers.n ? "no reader has that name or id: --readers lists them" : NULL;
+}
+
+/* True: the cluster is healthy, and so is each reader that --reader names. */
 static bool print_report(struct client *c)
 {
+    const char *failure;
     const char *status = place_read(c, c->control, "status.json");
     struct report r = {.problems = status ? place_read(c, c->control, "health") : NULL};
     int error = r.problems ? members_list(c, &r.members) : errno;
@@ -176,6 +269,12 @@ static bool print_report(struct client *c)
     r.status = r.problems && !error ? json_tokener_parse(status) : NULL;
     if (!r.problems || !json_object_is_type(r.status, json_type_object)) {
         print_failure(c, why_unread(error ? error : EBADMSG));
+        return false;
+    }
+    failure = call_readers(c, &r);
+    if (failure) {
+        print_failure(c, failure);
+        json_object_put(r.status);
         return false;
     }
     if (!strcmp(r.problems, "ok")) { /* a moment ago, or by the rules of an older mount */
@@ -189,6 +288,9 @@ static bool print_report(struct client *c)
     else
         print_text(c, &r);
     json_object_put(r.status);
+    for (size_t i = 0; c->option[CLIENT_READER] && i < r.readers.n; i++)
+        if (strcmp(r.readers.list[i].state, "ok") != 0)
+            return false;
     return !*r.problems;
 }
 
@@ -324,6 +426,8 @@ int client_status(struct client *c)
 
     if (c->option[CLIENT_TIMEOUT] && !c->option[CLIENT_WAIT])
         return client_usage(c, "--timeout needs --wait");
+    if (c->option[CLIENT_READERS] && c->option[CLIENT_READER])
+        return client_usage(c, "--readers and --reader exclude each other");
     if (client_time(c, CLIENT_TIMEOUT, &timeout_ns))
         return OPTS_EXIT_USAGE;
     until = c->option[CLIENT_WAIT] ? clock_boottime_ns() + timeout_ns : 0;

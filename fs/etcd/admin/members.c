@@ -52,6 +52,8 @@ int admin_advertise(struct door *door, struct buf *why)
     }
     if (!err)
         err = replica_tell_urls(door->replica, buf_cstr(&urls));
+    if (!err)
+        snprintf(door->urls, sizeof door->urls, "%s", buf_cstr(&urls));
     if (err == QE_RANGE)
         buf_printf(why,
                    "the URLs for clients are longer than %d bytes: name fewer in etcd-advertise",
@@ -72,11 +74,12 @@ struct entry {
 static void fill_entry(struct entry *entry, struct replica_member *from)
 {
     Etcdserverpb__Member *member = &entry->member;
+    const bool is_reader = !strcmp(from->role, "reader");
     char *rest = from->urls, *url;
 
     etcdserverpb__member__init(member);
     member->id = from->id;
-    snprintf(entry->name, sizeof entry->name, "member%u", from->id);
+    snprintf(entry->name, sizeof entry->name, "%s%u", is_reader ? "reader" : "member", from->id);
     member->name = entry->name;
     snprintf(entry->peer, sizeof entry->peer, "quorumfs://%s", from->address);
     entry->peers[0] = entry->peer;
@@ -86,7 +89,22 @@ static void fill_entry(struct entry *entry, struct replica_member *from)
     while (member->n_clienturls < URLS_MAX && (url = strsep(&rest, " ")))
         if (*url)
             entry->urls[member->n_clienturls++] = url;
-    member->islearner = strcmp(from->role, "voter") != 0;
+    member->islearner = !is_reader && strcmp(from->role, "voter") != 0;
+}
+
+/* A reader names itself alone, so that clients that follow the list stay with it. It is no learner,
+ * since they would skip one. */
+static int list_members(struct door *door, struct replica_member **all, size_t *n)
+{
+    if (!replica_is_reader(door->replica))
+        return replica_members(door->replica, all, n);
+    *all = malloc(sizeof **all);
+    if (!*all)
+        return QE_NOMEM;
+    **all = (struct replica_member){.id = door->member, .role = "reader"};
+    memcpy((*all)->urls, door->urls, sizeof door->urls);
+    *n = 1;
+    return 0;
 }
 
 static void member_list_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
@@ -99,7 +117,7 @@ static void member_list_now(struct rpc_call *call, const ProtobufCMessage *reque
 
     (void)request;
     if (!err)
-        err = replica_members(rpc_door(call)->replica, &all, &n);
+        err = list_members(rpc_door(call), &all, &n);
     if (!err) {
         entries = calloc(n + 1, sizeof *entries);
         response.members = calloc(n + 1, sizeof *response.members);
@@ -153,6 +171,9 @@ static void move_leader(struct rpc_call *call, const ProtobufCMessage *request)
 
     if (!door_client(call)->privileged)
         rpc_fail(call, QE_ACCES);
+    else if (replica_is_reader(door->replica))
+        rpc_finish(call, RPC_FAILED_PRECONDITION,
+                   "quorumfs: this machine is a reader: do this on a member");
     else if (door->read_only)
         rpc_finish(call, RPC_FAILED_PRECONDITION, "quorumfs: this member has the option ro");
     else if (!id || id > STORE_MEMBER_ID_MAX)

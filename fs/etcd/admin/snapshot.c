@@ -155,7 +155,7 @@ static void snapshot(struct rpc_call *call, const ProtobufCMessage *request)
 {
     if (!door_client(call)->privileged)
         rpc_fail(call, QE_ACCES);
-    else if (replica_writable(rpc_door(call)->replica) == QE_TIMEDOUT)
+    else if (door_is_leaderless(rpc_door(call)))
         snapshot_now(call, request, 0);
     else
         ask_barrier(call, request, snapshot_now);

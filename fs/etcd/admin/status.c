@@ -226,7 +226,7 @@ static void ready_now(struct rpc_call *call, const ProtobufCMessage *request, in
 /* A probe has little patience, so a member that knows of no leader says so at once. */
 static void probe(struct rpc_call *call, ask_answered answered)
 {
-    if (replica_writable(rpc_door(call)->replica) == QE_TIMEDOUT)
+    if (rpc_door(call)->is_shut || door_is_leaderless(rpc_door(call)))
         answered(call, NULL, QE_TIMEDOUT);
     else
         ask_barrier(call, NULL, answered);

@@ -37,6 +37,7 @@ static const struct {
     {QE_IO, {RPC_UNAVAILABLE, OWN "this member cannot serve: `quorumfs status` says why"}},
     {KEYS_READ_ONLY,
      {RPC_FAILED_PRECONDITION, OWN "this member is read-only: write to another one"}},
+    {QE_ROFS, {RPC_FAILED_PRECONDITION, OWN "this reader is read-only: write to a member"}},
     {QE_LOOP,
      {RPC_FAILED_PRECONDITION,
       OWN "the path of this key is taken by a symbolic link, or by a file that is no key"}},

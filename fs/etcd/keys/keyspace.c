@@ -1,5 +1,8 @@
 /* The life of the services on keys and leases. A door turns the keys on: when it opens, or when the
- * cluster comes to their level. */
+ * cluster comes to their level.
+ *
+ * A reader's door is shut until it has passed one barrier. A reader flushes nothing, so a power cut
+ * may have taken its store back behind revisions that clients have seen. */
 #include "fs/etcd/keys/keyspace.h"
 
 #include <assert.h>
@@ -74,9 +77,16 @@ static void tried(struct task *task)
     if (task->err == QE_NOSPC)
         log_warn("etcd", "the quota has no room for etcd's keys: raise it, then write on to "
                          ".quorum/config/etcd-keys");
-    ks->turns_on = task->err && task->err != QE_NOSPC && !ks->closing;
+    ks->turns_on = task->err && task->err != QE_NOSPC && task->err != QE_ROFS && !ks->closing;
     if (ks->turns_on)
         door_timer_start(task->door->loop, &ks->retry, RETRY_MS);
+}
+
+static void barrier_passed(struct task *task)
+{
+    task->door->is_shut = task->err != 0;
+    task->err = KEYS_OFF; /* the next try looks at the keys */
+    tried(task);
 }
 
 static void try_again(struct door_timer *timer)
@@ -85,32 +95,56 @@ static void try_again(struct door_timer *timer)
     const struct store_glance glance = glance_of(task->door);
 
     task->err = glance.keys ? 0 : KEYS_OFF;
-    if (glance.keys || glance.level < STORE_KEYS_LEVEL)
+    if (task->door->is_shut)
+        task_await_newest(task, barrier_passed);
+    else if (glance.keys || glance.level < STORE_KEYS_LEVEL)
         tried(task);
     else /* also a read-only member does this: it changes no file */
         replica_submit(task->door->replica, task_request(task, tried), &turn_on_command);
 }
 
+struct answer {
+    sem_t given;
+    int err;
+};
+
 static void first_answered(struct replica_request *request, int err, int64_t rev, uint64_t ino)
 {
-    (void)err, (void)rev, (void)ino;
-    sem_post(request->data);
+    struct answer *answer = request->data;
+
+    (void)rev, (void)ino;
+    answer->err = err;
+    sem_post(&answer->given);
 }
 
-/* So the first client finds them on, if there is a quorum. */
-static void turn_on_at_once(struct door *door)
+/* Waits for a command, or for a barrier if there is none. The loop does not run yet. */
+static int ask_and_wait(struct door *door, const struct store_command *command)
 {
-    const struct store_glance glance = glance_of(door);
-    sem_t answered;
-    struct replica_request request = {.data = &answered, .cb = first_answered};
+    struct answer answer = {0};
+    struct replica_request request = {.data = &answer, .cb = first_answered};
 
-    if (glance.keys || glance.level < STORE_KEYS_LEVEL || replica_writable(door->replica))
-        return;
-    sem_init(&answered, 0, 0);
-    replica_submit(door->replica, &request, &turn_on_command);
-    while (sem_wait(&answered) && errno == EINTR)
+    sem_init(&answer.given, 0, 0);
+    if (command)
+        replica_submit(door->replica, &request, command);
+    else
+        replica_barrier(door->replica, &request);
+    while (sem_wait(&answer.given) && errno == EINTR)
         continue;
-    sem_destroy(&answered);
+    sem_destroy(&answer.given);
+    return answer.err;
+}
+
+/* So the first client finds the door open and the keys on, if there is a quorum. */
+static void open_at_once(struct door *door)
+{
+    const int refusal = replica_writable(door->replica);
+    struct store_glance glance;
+
+    if (replica_is_reader(door->replica))
+        door->is_shut = door_is_leaderless(door) || ask_and_wait(door, NULL);
+    glance = glance_of(door);
+    if (!door->is_shut && !refusal && !glance.keys && glance.level >= STORE_KEYS_LEVEL)
+        ask_and_wait(door, &turn_on_command);
 }
 
 /* ---- Life ---- */
@@ -129,8 +163,8 @@ int keyspace_open(struct door *door)
         keyspace_close(door);
         return QE_NOMEM;
     }
-    turn_on_at_once(door);
-    ks->turns_on = !keys_are_on(door);
+    open_at_once(door);
+    ks->turns_on = door->is_shut || !keys_are_on(door);
     if (ks->turns_on)
         door_timer_start(door->loop, &ks->retry, RETRY_MS);
     return 0;

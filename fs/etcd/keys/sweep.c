@@ -129,7 +129,8 @@ static void begin(struct door_timer *timer)
 {
     struct sweep *s = DOOR_OWNER(timer, struct sweep, timer);
 
-    if (!keys_are_on(s->task.door)) {
+    /* A reader that has never written gets no session for this. */
+    if (!keys_are_on(s->task.door) || !replica_session(s->task.door->replica)) {
         rest(s);
         return;
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/etcd/ask.h"
 #include "fs/etcd/keys/keys_parts.h"
 #include "fs/etcd/keys/watchers.h"
 #include "store/base/le.h"
@@ -92,22 +93,22 @@ void task_resume(struct task *task, int err, task_cb then)
 
 void task_await_newest(struct task *task, task_cb then)
 {
-    struct replica *replica = task->door->replica;
-
     task->err = 0;
-    if (!replica_barrier_needed(replica) || replica_fresh(replica))
+    if (ask_has_newest(task->door))
         then(task);
     else
-        replica_barrier(replica, task_request(task, then));
+        replica_barrier(task->door->replica, task_request(task, then));
 }
 
 /* ---- Commands ---- */
 
 static int refusal(struct door *door)
 {
+    const int err = replica_writable(door->replica);
+
     if (door->read_only)
         return KEYS_READ_ONLY;
-    return replica_writable(door->replica) == QE_TIMEDOUT ? KEYS_NO_LEADER : 0;
+    return err == QE_TIMEDOUT ? KEYS_NO_LEADER : err == QE_ROFS ? err : 0;
 }
 
 void task_submit_command(struct task *task, const struct store_command *cmd, task_cb then)

@@ -140,7 +140,7 @@ static void sweep(struct wire *wire, int64_t now_ns)
     const bool pressed = wire->request_bytes > REQUESTS_MAX / 4 * 3 || wire->unsent > UNSENT_MAX ||
                          wire->stats.calls >= CALLS_MAX;
     const int64_t stall_ms = pressed ? wire->limits.stall_pressed_ms : wire->limits.stall_ms;
-    const bool leaderless = replica_writable(wire->door->replica) == QE_TIMEDOUT;
+    const bool leaderless = door_is_leaderless(wire->door);
     struct conn *const lists[] = {wire->admitted, wire->strangers}, *conn;
     struct rpc_call *call;
 

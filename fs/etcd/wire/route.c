@@ -224,9 +224,11 @@ void route_call(struct rpc_call *call, const struct request_head *head)
         call_end(call, RPC_UNAVAILABLE, TEXT_STOPPED);
     } else if (!call->method) {
         refuse_unknown(call, head);
+    } else if (wire->door->is_shut && !(call->method->flags & RPC_PAGE)) {
+        call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
     } else if (!(call->method->flags & RPC_ANONYMOUS) && !find_client(call, head->token)) {
         return;
-    } else if (head->needs_leader && replica_writable(wire->door->replica) == QE_TIMEDOUT) {
+    } else if (head->needs_leader && door_is_leaderless(wire->door)) {
         call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
     } else if (head->timeout_ms >= 0) {
         door_timer_start(wire->door->loop, &call->deadline, head->timeout_ms);

@@ -1,0 +1,143 @@
+#include "fs/cmd/client/readers.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
+
+bool readers_is_this_one(struct client *c)
+{
+    const char *status = place_read(c, c->control, "status");
+
+    return status && strstr(status, "\ninvited_as: reader");
+}
+
+/* Cuts a line apart in place. False: it has too few fields. */
+static bool take_line(char *line, struct listed_reader *r)
+{
+    const char **fields[] = {&r->id,     &r->name,  &r->kind, &r->state,
+                             &r->parent, &r->depth, &r->lag,  &r->release};
+
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        if (!line)
+            return false;
+        *fields[i] = strsep(&line, " ");
+    }
+    r->warning = line ? line : "";
+    return true;
+}
+
+/* A number is an id and nothing else. A name may lack its domain. */
+static bool is_named(const struct listed_reader *r, const char *word)
+{
+    const size_t len = strlen(word);
+
+    if (!word[strspn(word, "0123456789")])
+        return strtoll(r->id, NULL, 10) == strtoll(word, NULL, 10);
+    return !strncasecmp(r->name, word, len) && (!r->name[len] || r->name[len] == '.');
+}
+
+int readers_list(struct client *c, const char *word, struct listed_readers *out)
+{
+    const char *text = place_read(c, c->control, "readers");
+    size_t lines = 1;
+
+    *out = (struct listed_readers){0};
+    if (!text) /* a member of an older release lacks the file, and has no readers */
+        return errno == ENOENT ? 0 : errno;
+    for (const char *p = text; *p; p++)
+        lines += *p == '\n';
+    out->list = client_keep(c, calloc(lines, sizeof *out->list));
+    for (char *rest = *text ? client_format(c, "%s", text) : NULL; rest;) {
+        if (!take_line(strsep(&rest, "\n"), &out->list[out->n]))
+            return EBADMSG;
+        out->n += !word || is_named(&out->list[out->n], word);
+    }
+    return 0;
+}
+
+const char *readers_strerror(int error)
+{
+    if (error == EACCES)
+        return "only root, or the user who has mounted, may";
+    return error == EPERM ? "this machine is a reader: do this on a member"
+                          : client_strerror(error);
+}
+
+/* ---- Printing ---- */
+
+static bool is_away(const struct listed_reader *r)
+{
+    return !strcmp(r->state, "away");
+}
+
+static int widen(int width, const char *text)
+{
+    return (int)strlen(text) > width ? (int)strlen(text) : width;
+}
+
+void readers_print(const struct listed_readers *all)
+{
+    int names = widen(0, "NAME"), kinds = widen(0, "INVITED AS");
+
+    for (size_t i = 0; i < all->n; i++) {
+        names = widen(names, all->list[i].name);
+        kinds = widen(kinds, all->list[i].kind);
+    }
+    printf("  %-7s %-*s  %-*s  %-8s %-7s %-6s %-9s  %s\n", "READER", names, "NAME", kinds,
+           "INVITED AS", "STATE", "FED BY", "DEPTH", "BEHIND BY", "RELEASE");
+    for (size_t i = 0; i < all->n; i++) {
+        const struct listed_reader *r = &all->list[i];
+
+        printf("  %-7s %-*s  %-*s  %-8s %-7s %-6s %-9s  %s\n", r->id, names, r->name, kinds,
+               r->kind, r->state, r->parent, r->depth, strcmp(r->lag, "0") ? r->lag : "nothing",
+               r->release);
+        if (*r->warning)
+            printf("    ! %s\n", r->warning);
+    }
+}
+
+struct json_object *readers_json(const struct listed_readers *all)
+{
+    struct json_object *list = show_json_array();
+
+    for (size_t i = 0; i < all->n; i++) {
+        const struct listed_reader *r = &all->list[i];
+        struct json_object *one = show_json_object();
+
+        show_json_number(one, "id", strtoll(r->id, NULL, 10));
+        show_json_text(one, "name", r->name);
+        show_json_text(one, "invited_as", r->kind);
+        show_json_text(one, "state", r->state);
+        if (!is_away(r)) {
+            show_json_number(one, "parent", strtoll(r->parent, NULL, 10));
+            show_json_number(one, "depth", strtoll(r->depth, NULL, 10));
+            show_json_number(one, "lag", strtoll(r->lag, NULL, 10));
+            show_json_text(one, "release", r->release);
+            show_json_text(one, "warning", r->warning);
+        }
+        show_json_append(list, one);
+    }
+    return list;
+}
+
+/* ---- quorumfs remove ---- */
+
+int readers_remove(struct client *c, const struct listed_reader *reader)
+{
+    const bool dry = c->option[CLIENT_DRY_RUN];
+    const char *name = client_format(c, "reader %s (%s)", reader->id, reader->name);
+    const int error =
+        dry ? 0 : place_write(c, c->control, "readers", client_format(c, "remove %s", reader->id));
+
+    if (error == ETIMEDOUT)
+        return client_fail(c, "%s may still be removed: there was no answer in time", name);
+    if (error)
+        return client_fail(c, "cannot remove %s: %s", name,
+                           error == ENOENT ? "it is gone already" : client_strerror(error));
+    printf("%s %s\n", dry ? "would remove" : "removed", name);
+    return 0;
+}

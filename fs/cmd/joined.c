@@ -1,0 +1,61 @@
+#include "fs/cmd/joined.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "replica/replica.h"
+#include "store/base/err.h"
+#include "store/base/log.h"
+
+/* The line does not say what its invitation allows. The reader's row in the new database does. */
+static int read_kind(const char *dir, uint32_t id, unsigned *kind)
+{
+    struct store_fleet_row row = {0};
+    struct store_reader *reader = NULL;
+    struct store *store = NULL;
+    struct buf why = {0};
+    int err = store_open(&(struct store_options){.dir = dir}, &store, &why);
+
+    if (!err)
+        err = store_reader_open(store, &reader);
+    if (!err)
+        err = store_fleet_get(reader, id, &row);
+    if (err)
+        log_warn("init", "cannot tell what this reader may do: %s",
+                 why.len ? buf_cstr(&why) : qfs_strerror(err));
+    if (reader)
+        store_reader_close(reader);
+    store_close(store);
+    buf_fini(&why);
+    *kind = row.kind;
+    return err;
+}
+
+/* NULL: it opens one. */
+static const char *why_no_port(const struct fs_options *o, unsigned kind)
+{
+    if (kind & STORE_INVITE_LEAF)
+        return "it was invited as a leaf";
+    if (o->feeds == REPLICA_FEEDS_NONE)
+        return "feeds = 0";
+    if (*o->listen)
+        return NULL;
+    return opts_is_given(o, "listen") ? "listen is empty"
+                                      : "another process listens on the default port; the setting "
+                                        "listen = HOST:PORT gives it another one";
+}
+
+void joined_tell_reader(const struct fs_options *o, uint32_t id)
+{
+    unsigned kind;
+    const int err = read_kind(o->dir, id, &kind);
+    const char *no_port = why_no_port(o, kind);
+
+    printf("joined the cluster as reader %" PRIu32 " in %s\n", id, o->dir);
+    printf("root of this machine can read %sthe whole tree, whatever the modes of its files\n",
+           kind & STORE_INVITE_READ_ONLY ? "" : "and change ");
+    if (no_port)
+        printf("this reader opens no port and feeds no other readers: %s\n", no_port);
+    else if (!err)
+        printf("this reader feeds other readers at %s\n", *o->advertise ? o->advertise : o->listen);
+}
