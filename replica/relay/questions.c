@@ -12,6 +12,13 @@ static bool cover(struct relay_asker *a, uint64_t question)
     return a->covered[question % RELAY_QUESTIONS] != 0;
 }
 
+/* The own question of a reader waits while its parent cannot go on from its state. That state may
+ * be wrong. */
+static bool may_read(const struct relay *n)
+{
+    return n->stream == RELAY_FOLLOWS || n->stream == RELAY_PAUSES;
+}
+
 void relay__questions_send(struct relay *n)
 {
     Qfs__BarrierAsk ask = QFS__BARRIER_ASK__INIT;
@@ -21,7 +28,7 @@ void relay__questions_send(struct relay *n)
     if (n->asked - n->answered >= RELAY_QUESTIONS || (!n->is_top && !n->parent.link))
         return;
     ask.id = n->asked + 1;
-    wanted = cover(&n->own, ask.id) || (n->doubts && n->asked == n->answered);
+    wanted = (may_read(n) && cover(&n->own, ask.id)) || (n->doubts && n->asked == n->answered);
     DL_FOREACH(n->children, c)
         wanted = cover(&c->asker, ask.id) || wanted;
     if (!wanted)
@@ -76,8 +83,10 @@ void relay_answer(struct relay *n, uint64_t question, uint64_t index)
     }
     own = served(n, &n->own, question);
     n->answered = question;
-    if (own && !n->astray)
+    if (own && may_read(n))
         n->host->answered(n->data, own, index);
+    else if (!n->own.waiting)
+        n->own.waiting = own;
     relay__questions_send(n);
 }
 
