@@ -196,13 +196,18 @@ static bool has_place(const struct relay *n, const struct relay_child *caller, b
     return before < n->places + (insists ? n->spare : 0);
 }
 
+static bool lacks(const struct relay *n, const Qfs__Seek *seek)
+{
+    return !n->is_top && seek->last < n->host->first(n->data);
+}
+
 static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek *seek)
 {
     if (!has_place(n, c, seek->insists))
         return false;
     if (n->is_top)
         return n->news.leader || seek->returns;
-    if (n->astray || !relay_may_feed(n->kind, c->kind) || seek->last < n->host->first(n->data))
+    if (n->astray || !relay_may_feed(n->kind, c->kind) || lacks(n, seek))
         return false;
     if (relay__rule(n, RELAY_NO_LOOP) && relay__is_on_way(n, c->peer.id))
         return false;
@@ -236,7 +241,7 @@ static struct relay_child *nearest(struct relay *n, const struct relay_child *ca
 }
 
 /* The caller closes the connection. */
-static void refer(struct relay *n, const struct relay_child *caller)
+static void refer(struct relay *n, const struct relay_child *caller, const Qfs__Seek *seek)
 {
     Qfs__Referral m = QFS__REFERRAL__INIT;
     uint32_t ids[REFERRALS];
@@ -245,6 +250,7 @@ static void refer(struct relay *n, const struct relay_child *caller)
 
     m.id = ids;
     m.address = addresses;
+    m.lacks = lacks(n, seek);
     while (m.n_id < REFERRALS && (c = nearest(n, caller, &m)) != NULL) {
         ids[m.n_id++] = c->peer.id;
         addresses[m.n_address++] = c->peer.address;
@@ -257,7 +263,7 @@ void relay__seek(struct relay *n, struct relay_child *c, const Qfs__Seek *seek)
 {
     relay__take_peer(&c->peer, c->peer.id, c->kind & STORE_INVITE_LEAF ? "" : seek->address);
     if (!seek->report || !takes(n, c, seek)) {
-        refer(n, c);
+        refer(n, c, seek);
         return;
     }
     relay__take_report(c, seek->report);

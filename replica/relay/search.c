@@ -71,8 +71,7 @@ static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
 
 static bool insists(const struct relay_search *s)
 {
-    return s->reason == RELAY_BEHIND ||
-           ((s->reason == RELAY_LOST || s->reason == RELAY_WAYLESS) && s->rounds >= INSIST_ROUNDS);
+    return s->reason == RELAY_BEHIND || (s->reason != RELAY_ADVISED && s->rounds >= INSIST_ROUNDS);
 }
 
 /* ---- A round ---- */
@@ -228,6 +227,16 @@ void relay__search_failed(struct relay *n)
     relay__search(n);
 }
 
+/* Readers keep about the same entries. So one that is too far behind for one of them asks the
+ * members again, and insists. */
+static void turn_to_members(struct relay_search *s)
+{
+    s->rounds = INSIST_ROUNDS;
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->list[i].rank == RANK_MEMBER || s->list[i].rank == RANK_LEADER)
+            s->list[i].asked = false;
+}
+
 static void take_referral(struct relay *n, const Qfs__Referral *m)
 {
     struct relay_search *s = &n->search;
@@ -239,6 +248,8 @@ static void take_referral(struct relay *n, const Qfs__Referral *m)
         if (s->reason != RELAY_BEHIND && s->n_asked < REFERRED_MAX)
             add(n, &peer, rank == RANK_NEAR && s->n_asked == 1 ? RANK_NEAR : rank + 2);
     }
+    if (m->lacks && s->rounds < INSIST_ROUNDS)
+        turn_to_members(s);
     s->returns_until_ms = 0;
     n->host->close(n->data, s->link);
     relay__search_failed(n);
