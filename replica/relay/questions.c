@@ -12,8 +12,8 @@ static bool cover(struct relay_asker *a, uint64_t question)
     return a->covered[question % RELAY_QUESTIONS] != 0;
 }
 
-/* The own question of a reader waits while its parent cannot go on from its state. That state may
- * be wrong. */
+/* Questions wait at a reader while its parent cannot go on from its state. That state may be wrong,
+ * and so may that of its children. */
 static bool may_read(const struct relay *n)
 {
     return n->stream == RELAY_FOLLOWS || n->stream == RELAY_PAUSES;
@@ -25,10 +25,11 @@ void relay__questions_send(struct relay *n)
     struct relay_child *c;
     bool wanted;
 
-    if (n->asked - n->answered >= RELAY_QUESTIONS || (!n->is_top && !n->parent.link))
+    if (n->asked - n->answered >= RELAY_QUESTIONS || (!n->is_top && !n->parent.link) ||
+        !may_read(n))
         return;
     ask.id = n->asked + 1;
-    wanted = (may_read(n) && cover(&n->own, ask.id)) || (n->doubts && n->asked == n->answered);
+    wanted = cover(&n->own, ask.id) || (n->doubts && n->asked == n->answered);
     DL_FOREACH(n->children, c)
         wanted = cover(&c->asker, ask.id) || wanted;
     if (!wanted)
@@ -83,10 +84,8 @@ void relay_answer(struct relay *n, uint64_t question, uint64_t index)
     }
     own = served(n, &n->own, question);
     n->answered = question;
-    if (own && may_read(n))
+    if (own)
         n->host->answered(n->data, own, index);
-    else if (!n->own.waiting)
-        n->own.waiting = own;
     relay__questions_send(n);
 }
 

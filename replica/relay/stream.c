@@ -195,6 +195,7 @@ static void need_copy(struct relay *n, uint64_t needed)
 
     if (copies || n->astray)
         relay__drop_children(n);
+    relay_questions_lost(n);
     set_stream(n, copies ? RELAY_COPIES : RELAY_NEEDS_MEMBER);
     if (copies)
         n->host->needs_copy(n->data, needed, n->astray);
