@@ -218,22 +218,25 @@ static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek 
 }
 
 /* The child nearest to a free place that is not named yet. Chance decides among equals, so that
- * those that call at the same time spread. */
+ * those that call at the same time spread. A child that is advised to go comes last: all below it
+ * will move further down with it. */
 static struct relay_child *nearest(struct relay *n, const struct relay_child *caller,
                                    const Qfs__Referral *named)
 {
     struct relay_child *best = NULL, *c;
-    unsigned equals = 0;
+    unsigned equals = 0, seated = 0, least = 0;
 
     DL_FOREACH(n->children, c) {
+        const unsigned hops = c->free + (c->seated && seated++ >= n->places ? RELAY_FULL : 0);
         bool fits = c->seated && c->free < RELAY_FULL && c->peer.id != caller->peer.id &&
-                    relay_may_feed(c->kind, caller->kind) && (!best || c->free <= best->free);
+                    relay_may_feed(c->kind, caller->kind) && (!best || hops <= least);
 
         for (size_t i = 0; i < named->n_id; i++)
             fits = fits && named->id[i] != c->peer.id;
         if (!fits)
             continue;
-        equals = best && c->free == best->free ? equals + 1 : 1;
+        equals = best && hops == least ? equals + 1 : 1;
+        least = hops;
         if (relay__random(n, equals) == 0)
             best = c;
     }
