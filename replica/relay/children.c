@@ -73,6 +73,7 @@ static void beat(struct relay *n, const struct relay_child *only)
     b.leader = b.rooted ? n->news.leader : 0;
     b.term = n->news.term;
     b.upto = n->news.upto;
+    b.children = n->n_seated;
     b.above = n->parent.peer.address;
     point.index = n->news.point.index;
     point.rev = n->news.point.rev;

@@ -97,6 +97,7 @@ void relay__take_beat(struct relay *n, const Qfs__Beat *beat)
         p->judged_ms = relay__now_ms();
     p->rooted = beat->rooted;
     p->advises = beat->advises;
+    p->children = beat->n_way == 2 ? beat->children : 0;
     take_news(n, beat);
     if (relay_has_way(n))
         p->way_ms = relay__now_ms();

@@ -165,6 +165,7 @@ struct relay_parent {
     uint32_t way[RELAY_WAY_MAX]; /* from the top to the parent, as its last beat had it */
     unsigned n_way;
     bool rooted;       /* that way begins at a member, and entries come along it */
+    unsigned children; /* how many it has, if its parent is a member; else 0 */
     bool advises;      /* to find another parent */
     int64_t way_ms;    /* when there was last a way to a leader */
     uint64_t mark;     /* an index that the top had, */

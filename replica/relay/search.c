@@ -175,6 +175,17 @@ static void ask_next(struct relay *n, int64_t now_ms)
         end_round(n, now_ms);
 }
 
+/* Half of a member's children may die at once, and all their orphans call that member. They spread
+ * their calls over the time that it needs for the handshakes. Else its queue of callers overflows,
+ * and TCP tries again only after a second. */
+static unsigned first_pause_ms(struct relay *n)
+{
+    enum { EACH_MS = 40, SIBLINGS_MAX = 16 };
+    const unsigned siblings = n->parent.children < SIBLINGS_MAX ? n->parent.children : SIBLINGS_MAX;
+
+    return siblings > 1 ? relay__random(n, EACH_MS * siblings) : 0;
+}
+
 void relay__search(struct relay *n)
 {
     struct relay_search *s = &n->search;
@@ -185,7 +196,7 @@ void relay__search(struct relay *n)
         relay__search_end(n);
         s->reason = reason;
         s->rounds = 0;
-        s->until_ms = now;
+        s->until_ms = now + (reason == RELAY_LOST ? first_pause_ms(n) : 0);
         s->lagged_ms = reason == RELAY_LAGS ? now : s->lagged_ms;
     }
     if (reason == RELAY_CONTENT || now < s->until_ms)
