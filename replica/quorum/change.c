@@ -118,6 +118,7 @@ static void submit_op(struct replica *r, const struct store_op *op, const struct
     assert(!c->writing);
     c->writing = true;
     atomic_store(&c->written, false);
+    c->row_term = guard_term(&r->guard);
     c->row_from = g ? g->from : 0;
     c->row_ticket = g ? g->ticket : 0;
     c->row.data = r;
@@ -130,16 +131,36 @@ static void write_row(struct replica *r, uint32_t id, enum store_member_change w
     submit_op(r, &(struct store_op){.kind = STORE_OP_MEMBER, .flags = what, .ino = id, .mode = (uint32_t)role}, g);
 }
 
+static bool row_is_of_this_leader(struct replica *r)
+{
+    return raft_state(&r->raft) == RAFT_LEADER && r->change.row_term == guard_term(&r->guard);
+}
+
+/* A row is decided on what its leader knew. As other commands are, it would be sent to the next
+ * leader, however late, and would undo what was wished meanwhile. So its time is over now. */
+static void withdraw_row(struct replica *r, int64_t now_ns)
+{
+    pthread_mutex_lock(&r->submit.lock);
+    r->change.row.priv.deadline_ns = now_ns;
+    pthread_mutex_unlock(&r->submit.lock);
+    submit_expire(r, now_ns, false);
+}
+
 /* ---- Requests at the leader ---------------------------------------------------------------------------------------------- */
 
 static void answered(struct replica *r, uint64_t ticket, int err);
 
+/* Another member's goal is kept with its answer. That member may have asked again meanwhile, and
+ * a wish that was refused must not be granted behind its back. */
 static void answer_goal(struct replica *r, struct change_goal *g, int err)
 {
     Qfs__ChangeAnswer answer = QFS__CHANGE_ANSWER__INIT;
     struct change_goal was = *g;
 
-    g->from = 0;
+    g->at = GOAL_ANSWERED;
+    g->err = err;
+    if (was.from == r->id.member_id || err == QE_AGAIN)
+        g->from = 0;
     if (was.from == r->id.member_id) {
         answered(r, was.ticket, err);
         return;
@@ -155,17 +176,32 @@ static void drop_goals(struct replica *r)
         r->change.goals[i].from = 0;
 }
 
+/* A place that is unused, or else that of the oldest answered goal. NULL: all are worked on. */
+static struct change_goal *place_for_goal(struct change *c)
+{
+    struct change_goal *oldest = NULL;
+
+    for (struct change_goal *g = c->goals; g < c->goals + CHANGE_GOALS_MAX; g++) {
+        if (g->from == 0)
+            return g;
+        if (g->at == GOAL_ANSWERED && (!oldest || g->deadline_ns < oldest->deadline_ns))
+            oldest = g;
+    }
+    return oldest;
+}
+
 static void begin_goal(struct replica *r, const struct change_goal *new)
 {
-    struct change_goal *free_one = NULL;
+    struct change_goal *free_one = place_for_goal(&r->change);
 
     for (int i = 0; i < CHANGE_GOALS_MAX; i++) {
         struct change_goal *g = &r->change.goals[i];
 
-        if (g->from == new->from && g->ticket == new->ticket)
-            return; /* asked again: it is being worked on */
-        if (g->from == 0 && !free_one)
-            free_one = g;
+        if (g->from != new->from || g->ticket != new->ticket)
+            continue;
+        if (g->at == GOAL_ANSWERED)
+            answer_goal(r, g, g->err);
+        return;
     }
     if (free_one) /* else it asks again later */
         *free_one = *new;
@@ -187,7 +223,10 @@ static unsigned wished_voters(struct replica *r)
     return n;
 }
 
-/* 0: the wish may be written down, or `g` has come true already (*done). */
+/* 0: the wish may be written down, or the member is removed already (*done).
+ *
+ * A wish that the table has already is never refused: an earlier leader may have written it for
+ * this very request. It is written again, since only a commit shows that this member still leads. */
 static int look_at_wish(struct replica *r, const struct view *v, const struct change_goal *g, bool *done)
 {
     const struct guard_server *s = server_of(v, g->id);
@@ -201,11 +240,11 @@ static int look_at_wish(struct replica *r, const struct view *v, const struct ch
     }
     if (row.role == STORE_MEMBER_LEAVING)
         return g->kind == REPLICA_CHANGE_REMOVE ? 0 : QE_BUSY;
-    if (g->kind == REPLICA_CHANGE_ROLE && row.role == (enum store_member_role)g->role && s && s->role == role) {
-        *done = true;
+    if (g->kind == REPLICA_CHANGE_ROLE && row.role == (enum store_member_role)g->role)
         return 0;
-    }
-    if (role == RAFT_VOTER && row.role != STORE_MEMBER_VOTER && wished_voters(r) >= REPLICA_VOTERS_MAX)
+    if (row.role == STORE_MEMBER_VOTER && wished_voters(r) == 1)
+        return QE_BUSY; /* the others that still vote are on their way out */
+    if (role == RAFT_VOTER && wished_voters(r) >= REPLICA_VOTERS_MAX)
         return QE_NOSPC;
     if (!s) /* not added yet: only a removal can be done at once */
         return g->kind == REPLICA_CHANGE_REMOVE ? 0 : QE_BUSY;
@@ -231,7 +270,7 @@ static void begin_transfer(struct replica *r, const struct view *v, struct chang
     else if (!s || s->role != RAFT_VOTER || !is_healthy(r, s))
         answer_goal(r, g, s ? QE_BUSY : QE_NOENT);
     else if (!guard_transferring(&r->guard) && transfer_try(r, g->id))
-        g->from = 0; /* whoever asked sees who leads then, and asks again if it is not the one */
+        g->from = 0; /* the asker asks the next leader, which answers if it is the one */
 }
 
 static void begin_level(struct replica *r, struct change_goal *g)
@@ -258,6 +297,8 @@ static void step_goal(struct replica *r, const struct view *v, struct change_goa
         g->from = 0;
         return;
     }
+    if (g->at == GOAL_ANSWERED)
+        return;
     if (g->kind == REPLICA_CHANGE_LEADER) {
         begin_transfer(r, v, g);
         return;
@@ -283,12 +324,19 @@ static void step_goal(struct replica *r, const struct view *v, struct change_goa
 }
 
 /* The row has been written, or could not be. */
-static void row_done(struct replica *r)
+static void row_done(struct replica *r, int64_t now_ns)
 {
     struct change *c = &r->change;
 
     assert(c->writing && atomic_load(&c->written));
     c->writing = false;
+    c->looked_ns = 0;
+    if (!row_is_of_this_leader(r)) {
+        drop_goals(r);
+        return;
+    }
+    if (c->row_err)
+        c->looked_ns = now_ns + (CHANGE_AGAIN_MS - CHANGE_STEP_MS) * MS;
     for (int i = 0; i < CHANGE_GOALS_MAX; i++) {
         struct change_goal *g = &c->goals[i];
 
@@ -346,6 +394,12 @@ static void assign(struct replica *r, uint32_t id, int role)
     begun(r, raft_assign(&r->raft, &r->change.raft, id, role, changed_cb), role == RAFT_VOTER ? "promoting" : "making a standby of", id);
 }
 
+/* No read lease is out, and none is granted in the next second. */
+static bool leases_are_over(struct replica *r)
+{
+    return r->fresh.off & FRESH_CHANGE || rounds_free(r);
+}
+
 /* One row; true: a step was begun, and nothing else may be. */
 static bool step_row(struct replica *r, const struct view *v, const struct member_row *row)
 {
@@ -369,7 +423,7 @@ static bool step_row(struct replica *r, const struct view *v, const struct membe
 
         return to && transfer_try(r, to);
     }
-    if ((role < 0 || changes_votes(s, role)) && !rounds_free(r))
+    if ((role < 0 || changes_votes(s, role)) && !leases_are_over(r))
         return true; /* what was promised by those who vote now counts no more with others: it has to be over */
     if (role >= 0) {
         assign(r, row->id, role);
@@ -442,6 +496,8 @@ static void ask(struct replica *r, const struct replica_request *req)
     uint32_t leader = atomic_load(&r->leader);
     Qfs__ChangeRequest request = QFS__CHANGE_REQUEST__INIT;
 
+    if (leader)
+        r->change.asked_of = leader;
     if (leader == r->id.member_id) {
         begin_goal(r, &(struct change_goal){.from = leader, .ticket = req->priv.change.ticket,
                                             .kind = (enum replica_change_kind)req->priv.change.kind,
@@ -462,9 +518,7 @@ static void step_asked(struct replica *r, int64_t now_ns)
 {
     for (struct replica_request *req = r->change.asked.head, *next; req; req = next) {
         next = req->priv.next;
-        if (req->priv.change.kind == REPLICA_CHANGE_LEADER && atomic_load(&r->leader) == req->priv.change.id)
-            answered(r, req->priv.change.ticket, 0);
-        else if (request_is_late(req, now_ns))
+        if (request_is_late(req, now_ns))
             answered(r, req->priv.change.ticket, QE_TIMEDOUT);
         else
             ask(r, req);
@@ -501,10 +555,10 @@ bool change_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
 {
     if (m->kind_case == QFS__PEER_MESSAGE__KIND_CHANGE_REQUEST)
         take_request(r, from, m->change_request);
-    else if (m->kind_case == QFS__PEER_MESSAGE__KIND_CHANGE_ANSWER)
-        answered(r, m->change_answer->ticket, m->change_answer->err);
-    else
+    else if (m->kind_case != QFS__PEER_MESSAGE__KIND_CHANGE_ANSWER)
         return false;
+    else if (from == r->change.asked_of) /* else the next leader has the request too, and decides */
+        answered(r, m->change_answer->ticket, m->change_answer->err);
     return true;
 }
 
@@ -579,10 +633,10 @@ void change_step(struct replica *r, int64_t now_ns)
 {
     struct change *c = &r->change;
 
-    if (c->writing && atomic_load(&c->written)) {
-        row_done(r);
-        c->looked_ns = c->row_err ? now_ns + (CHANGE_AGAIN_MS - CHANGE_STEP_MS) * MS : 0;
-    }
+    if (c->writing && !row_is_of_this_leader(r))
+        withdraw_row(r, now_ns);
+    if (c->writing && atomic_load(&c->written))
+        row_done(r, now_ns);
     if (now_ns - c->looked_ns < CHANGE_STEP_MS * MS)
         return;
     c->looked_ns = now_ns;
@@ -617,9 +671,10 @@ void replica_change(struct replica *r, struct replica_request *req, enum replica
         err = QE_SHUTDOWN;
     } else {
         request_push(&r->loop.changes, req);
-        uv_async_send(&r->loop.wake);
     }
     pthread_mutex_unlock(&r->loop.lock);
     if (err)
         req->cb(req, member_failed(r) ? QE_IO : err, 0, 0);
+    else
+        loop_wake(r);
 }

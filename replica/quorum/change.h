@@ -17,7 +17,8 @@
  * catches up before it votes.)
  *
  * A request (replica_change) comes from any member to the leader, which refuses it, or writes the wish down and answers when it has come
- * true. After a change of leader the member asks again; asking twice does no harm.
+ * true. The member asks again until it has the answer, also of the next leader. A leader gives a repeated request the same answer, and
+ * gives up the row that it is writing when it is deposed.
  *
  * Everything but change_init and replica_change belongs to the raft loop. */
 #ifndef QFS_REPLICA_CHANGE_H
@@ -46,7 +47,8 @@ struct change_goal { /* a request, at the leader */
     enum replica_change_kind kind;
     uint32_t id;                /* about whom */
     int role;                   /* enum store_member_role; REPLICA_CHANGE_LEVEL: the level */
-    enum { GOAL_NEW, GOAL_WRITING, GOAL_WAITING } at; /* not looked at; the wish is being written; it has to come true */
+    enum { GOAL_NEW, GOAL_WRITING, GOAL_WAITING, GOAL_ANSWERED } at; /* not looked at; the wish is being written; it has to come true; over */
+    int err;                    /* GOAL_ANSWERED: the answer */
     int64_t deadline_ns;
 };
 
@@ -67,6 +69,7 @@ struct change {
     int row_err;                /* the answer; read after `written` */
     uint32_t row_from;          /* whose goal it is; 0: our own step */
     uint64_t row_ticket;
+    uint64_t row_term;          /* in which this member decided on it */
 
     /* Our own address, which may be newer than the table. */
     char address[STORE_ADDRESS_MAX + 1]; /* "": there is nothing to tell; set before the loop runs, and by change_tell_address */
@@ -76,6 +79,7 @@ struct change {
 
     /* As the one who asks. */
     struct request_list asked; /* unanswered requests of this member */
+    uint32_t asked_of;          /* the leader that they were last sent to */
     uint64_t tickets;           /* given out; begins at a random number, so that no earlier run's are taken for ours */
 };
 

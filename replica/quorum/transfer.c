@@ -71,7 +71,7 @@ void transfer_step(struct replica *r)
         transfer_try(r, to ? to : change_successor(r));
 }
 
-int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns)
+void transfer_begin(struct replica *r, uint32_t to, int64_t until_ns)
 {
     struct transfer *t = &r->transfer;
 
@@ -82,6 +82,13 @@ int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns)
     t->until_ns = until_ns;
     pthread_mutex_unlock(&t->lock);
     loop_wake(r);
+}
+
+int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns)
+{
+    struct transfer *t = &r->transfer;
+
+    transfer_begin(r, to, until_ns);
     pthread_mutex_lock(&t->lock);
     while (!t->over && cond_wait_until(&t->changed, &t->lock, until_ns))
         ;

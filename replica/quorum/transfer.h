@@ -31,6 +31,8 @@ struct transfer {
 
 void transfer_init(struct replica *r);
 void transfer_fini(struct replica *r);
+/* Makes the raft loop hand over, and returns at once. The loop sets `over`. Any thread. */
+void transfer_begin(struct replica *r, uint32_t to, int64_t until_ns);
 /* Hands over and waits for it. 0: we do not lead any more; QE_TIMEDOUT. Never on the loop or the
  * store thread. */
 int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns);
