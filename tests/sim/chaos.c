@@ -1,10 +1,12 @@
-/* Clients that write, an operator who changes the membership and moves the leadership, and all kinds of trouble. */
+/* Clients that write, an operator who changes the membership and moves the leadership, and all kinds of trouble.
+ * With -l the clients are those of lives.c, and the operator is that of operator.c. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "sim.h"
+#include "wishes.h"
 
 static uint64_t healed_ack, next_command = 1;
 
@@ -276,7 +278,7 @@ static void operate(struct member *m, void *arg)
 
     (void)arg;
     if (!guard_settled(m->guard) || m->raft->transfer || r->leader_state.change || r->leader_state.promotee_id ||
-        r->configuration_uncommitted_index || !reads_may_change(m))
+        r->configuration_uncommitted_index)
         return;
     n = guard_servers(m->guard, &voters);
     s = &r->configuration.servers[world_random(n)];
@@ -403,8 +405,8 @@ static void make_trouble(void)
         else if (k->failures)
             m->disk.fail_meta = true;
         break;
-    case 14: if (leader && k->transfers) world_after(0, leader, transfer, NULL); break;
-    default: if (leader && k->membership) world_after(0, leader, operate, NULL); break;
+    case 14: if (leader && k->transfers && !world.opt.lives) world_after(0, leader, transfer, NULL); break;
+    default: if (leader && k->membership && !world.opt.lives) world_after(0, leader, operate, NULL); break;
     }
 }
 
@@ -448,7 +450,9 @@ void chaos_start(void)
         world_after(world.knobs.client, NULL, client_turn, NULL);
     world_after(world.knobs.trouble, NULL, trouble_turn, NULL);
     world_after(20 * MS, NULL, restart_turn, NULL);
-    if (world.knobs.membership)
+    if (world.opt.lives)
+        operator_start();
+    else if (world.knobs.membership)
         world_after(300 * MS, NULL, operator_turn, NULL);
 }
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "sim.h"
+#include "wishes.h"
 
 static struct {
     uint64_t term;   /* of the committed entry; 0: unknown */
@@ -75,6 +76,8 @@ void check_member(struct member *m)
     }
     check_committed(m);
     check_leader(m);
+    if (m->lives)
+        wishes_look(m);
     if (raft_state(m->raft) == RAFT_UNAVAILABLE)
         world_fail(m, "libraft has become unavailable");
 }

@@ -1,8 +1,8 @@
 /* The commands and messages of simulated members (sim -l). submit, forward, intake, inbox and
  * propose are the real ones, behind a member's own table of the seam. Only sending is replaced.
  *
- * These members never give a command up. So the commands of a session must take effect one after
- * the other: none is left out, none overtakes another, and none takes effect twice. */
+ * The commands of a session must take effect one after the other: none overtakes another, and none
+ * takes effect twice. None is left out, unless its member has given it up. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +22,13 @@ static struct session {
     UT_hash_handle hh;
 } * sessions;
 
+static struct given_up {
+    uint64_t session, seq;
+    struct given_up *next;
+} * given_up;
+
+unsigned (*commands_copies)(int kind);
+
 static void read_letter(struct member *m, void *arg)
 {
     const struct letter *in = arg;
@@ -34,7 +41,7 @@ static void read_letter(struct member *m, void *arg)
         !intake_message(r, in->from, msg, in->payload.data, in->payload.len) &&
         !keepalive_message(r, msg) && !tenure_message(r, in->from, msg) &&
         !rounds_message(r, in->from, msg) && !fresh_message(r, in->from, msg) &&
-        !read_index_message(r, in->from, msg))
+        !read_index_message(r, in->from, msg) && !change_message(r, in->from, msg))
         world_fail(m, "simulator: a message that nobody takes");
     qfs__peer_message__free_unpacked(msg, NULL);
     lives_step(m);
@@ -50,9 +57,10 @@ static bool is_lost(const Qfs__PeerMessage *m)
 static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m,
                        const void *payload, size_t len)
 {
+    const unsigned copies = commands_copies ? commands_copies((int)m->kind_case) : 1;
     struct letter *out;
 
-    if (is_lost(m))
+    if (is_lost(m) || copies == 0)
         return 0;
     out = calloc(1, sizeof *out);
     if (!out || buf_reserve(&out->head, qfs__peer_message__get_packed_size(m)) ||
@@ -60,6 +68,8 @@ static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m
         abort();
     out->from = r->id.member_id;
     out->head.len = qfs__peer_message__pack(m, out->head.data);
+    if (copies == 2)
+        net_post(&members[out->from - 1], to - 1, read_letter, out);
     return net_post(&members[out->from - 1], to - 1, read_letter, out) ? 0 : QE_AGAIN;
 }
 
@@ -82,6 +92,28 @@ void commands_link_up(struct member *m, void *to)
     intake_up(lives_replica(m), (uint32_t)(uintptr_t)to);
 }
 
+static bool is_given_up(uint64_t session, uint64_t seq)
+{
+    for (const struct given_up *g = given_up; g; g = g->next)
+        if (g->session == session && g->seq == seq)
+            return true;
+    return false;
+}
+
+void commands_given_up(struct member *m, const struct replica_request *req)
+{
+    const uint64_t session = replica_session(lives_replica(m)), seq = req->priv.command.seq;
+    struct given_up *g;
+
+    if (is_given_up(session, seq))
+        return;
+    g = malloc(sizeof *g);
+    if (!g)
+        abort();
+    *g = (struct given_up){session, seq, given_up};
+    given_up = g;
+}
+
 static void check_order(struct member *m, const struct store_result *result)
 {
     struct session *s;
@@ -97,6 +129,8 @@ static void check_order(struct member *m, const struct store_result *result)
     world.count.commands++;
     if (result->seq <= s->seq && (result->kept || result->err == QE_STALE))
         return; /* a repetition, which the store has recognized */
+    while (s->seq + 1 < result->seq && is_given_up(s->id, s->seq + 1))
+        s->seq++;
     if (result->seq != s->seq + 1)
         world_fail(m, "command %" PRIu64 " of session %" PRIu64 " takes effect after %" PRIu64,
                    result->seq, s->id, s->seq);
@@ -128,11 +162,6 @@ bool applier_full(struct replica *r)
 {
     (void)r;
     return false;
-}
-
-void loop_publish(struct replica *r)
-{
-    loop_wake(r);
 }
 
 void steady_look(struct steady *s)

@@ -115,7 +115,8 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 {
     struct member *m = fsm->data;
     uint64_t index = raft_last_applied(m->raft) + 1, term = guard_term_of(m->guard, index);
-    const struct store_sink sink = {.data = m, .result = result_cb, .lives = m->lives ? lives_told : NULL, .locks = m->lives ? lives_locks : NULL};
+    const struct store_sink sink = {.data = m, .result = result_cb, .lives = m->lives ? lives_told : NULL, .locks = m->lives ? lives_locks : NULL,
+                                    .members = m->lives ? lives_members : NULL};
     uint32_t crc = 0;
     bool news = index > m->fsm.applied;
 

@@ -14,6 +14,7 @@
 #include "sim.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "wishes.h"
 
 enum { LEASES = 4096 /* in a history */, AT_ONCE = 12, LOCKS = 2, UNANSWERED = 128 /* commands, above which users wait */, BEAT_MS = 100, TTL_MIN_MS = 1000, TTL_MAX_MS = 4000 };
 #define NS_OF(us) ((int64_t)(us) * 1000)
@@ -110,6 +111,21 @@ uint64_t lives_newest(void)
     return news_index;
 }
 
+uint64_t lives_new_ino(struct member *m)
+{
+    struct lives *l = m->lives;
+
+    return l->first_n == 0 || l->used == STORE_INO_BLOCK ? 0 : (l->first_n + l->used++) * 4 + STORE_FILE;
+}
+
+/* `peers` is the member itself here. */
+void peer_state(const struct peers *p, uint32_t id, struct peer_state *out)
+{
+    const struct member *m = (const struct member *)p;
+
+    *out = (struct peer_state){.up = net_is_up(m->i, id - 1), .can = STORE_LEVEL, .said = ""};
+}
+
 void lives_step(struct member *m)
 {
     step(m->lives);
@@ -131,9 +147,9 @@ static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint6
     struct lives *l = req->data;
 
     (void)rev;
-    if (err)
+    if (err && !wishes_removed(l->m))
         world_fail(l->m, "no numbers of inodes: %s", qfs_strerror(err));
-    l->first_n = ino;
+    l->first_n = err ? 0 : ino;
     free(req);
 }
 
@@ -151,6 +167,8 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
     struct lives *l = req->data;
 
     (void)rev;
+    if (err && wishes_removed(l->m))
+        return;
     if (err)
         world_fail(l->m, "no session: %s", qfs_strerror(err));
     l->session = ino;
@@ -289,9 +307,9 @@ static void user_attaches(struct lives *l, const struct lease *lease)
     char name[32];
     struct store_op op = {.kind = STORE_OP_COMMIT, .parent = STORE_ROOT_INO, .mode = 0644, .valid = STORE_ATTR_LEASE, .lease = lease->id};
 
-    if (l->first_n == 0 || l->used == STORE_INO_BLOCK)
+    op.new_ino = lives_new_ino(l->m);
+    if (op.new_ino == 0)
         return;
-    op.new_ino = (l->first_n + l->used++) * 4 + STORE_FILE;
     op.name = (struct store_bytes){name, (size_t)snprintf(name, sizeof name, "f%" PRIu64, n_files++)};
     command(wish_new(l, attached_cb, 0), &op);
 }
@@ -503,6 +521,30 @@ void lives_applied(struct member *m, uint64_t index)
     loop_wake(&m->lives->r);
 }
 
+static void load_members(struct member *m)
+{
+    if (member_table_load(&m->lives->r.members, m->fsm.reader))
+        world_fail(m, "the table of members cannot be read");
+}
+
+void lives_members(void *data)
+{
+    struct member *m = data;
+
+    load_members(m);
+    if (raft_last_applied(m->raft) + 1 > news_index)
+        wishes_table_changed(m);
+}
+
+void lives_stop(struct member *m)
+{
+    struct replica *r = &m->lives->r;
+
+    atomic_store(&r->stopping, true);
+    if (raft_state(m->raft) == RAFT_LEADER)
+        transfer_begin(r, 0, clock_boottime_ns() + NS_OF(HANDOVER_MS * MS));
+}
+
 /* Who waits may have missed that it got the lock: it waits no more. */
 static void give_up(struct lives *l, unsigned k)
 {
@@ -523,18 +565,18 @@ void lives_installed(struct member *m)
     for (unsigned k = 0; k < LOCKS; k++)
         give_up(m->lives, k);
     m->lives->r.store = m->fsm.store;
+    load_members(m);
     life_news_feed_anew(&m->lives->r, m->fsm.reader);
     lives_applied(m, m->fsm.applied);
     forward_again(&m->lives->r); /* results may have been in what it did not see */
 }
 
+/* As in replica/loop.c: no leader was heard of for two election timeouts. */
 static void look_at_leader(struct lives *l)
 {
-    raft_id id = 0;
-    const char *address;
+    const bool silent = clock_boottime_ns() - l->r.guard.heard_ns > 2 * l->r.election_ns;
 
-    raft_leader(l->m->raft, &id, &address);
-    atomic_store(&l->r.submit.leaderless, id == 0);
+    atomic_store(&l->r.submit.leaderless, silent && raft_state(l->m->raft) != RAFT_LEADER);
 }
 
 static void step(struct lives *l)
@@ -543,17 +585,25 @@ static void step(struct lives *l)
 
     look_at_leader(l);
     atomic_store(&l->r.raft_applied, raft_last_applied(l->m->raft));
+    if (l->r.loop.changes.head)
+        change_take(&l->r, &l->r.loop.changes);
     fresh_step(&l->r);
+    transfer_step(&l->r);
+    change_step(&l->r, now);
+    if (atomic_load(&l->r.change.written) && l->r.change.row_err == QE_TIMEDOUT && l->r.change.row.priv.command.seq)
+        commands_given_up(l->m, &l->r.change.row);
     propose_pump(&l->r);
     tenure_step(&l->r, now);
     keepalive_step(&l->r, now);
     barrier_step(&l->r);
+    loop_publish(&l->r);
 }
 
 void lives_tick(struct member *m)
 {
     reads_look(m);
     look_at_leader(m->lives);
+    submit_expire(&m->lives->r, clock_boottime_ns(), atomic_load(&m->lives->r.submit.leaderless));
     forward_tick(&m->lives->r, clock_boottime_ns());
     fresh_tick(&m->lives->r);
     rounds_tick(&m->lives->r);
@@ -591,7 +641,13 @@ void lives_open(struct member *m)
     l->r.heartbeat_ns = 100 * MS * INT64_C(1000);
     l->r.election_ns = ELECTION_MS * MS * INT64_C(1000);
     l->r.fresh.off = world.opt.fresh_off;
+    l->r.network.peers = (struct peers *)m;
+    l->r.loop.open = true;
     barrier_init(&l->r);
+    transfer_init(&l->r);
+    change_init(&l->r);
+    member_table_init(&l->r.members);
+    load_members(m);
     lives_applied(m, m->fsm.applied);
     if (life_news_open(&l->r) || keepalive_open(&l->r))
         world_fail(m, "the lives cannot be read");

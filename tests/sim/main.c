@@ -9,6 +9,7 @@
 
 #include "sim.h"
 #include "tests/lib/tier.h"
+#include "wishes.h"
 
 enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, STEPS_MAX = 6000000, SECONDS_MAX = 120 };
 
@@ -62,25 +63,6 @@ static void draw_knobs(void)
     }
 }
 
-static void found(void)
-{
-    struct disk_conf conf = {.n = world.opt.members};
-
-    for (unsigned i = 0; i < MEMBERS_MAX; i++) {
-        members[i].i = i;
-        members[i].id = i + 1;
-        snprintf(members[i].address, sizeof members[i].address, "%u", i + 1);
-    }
-    for (unsigned i = 0; i < conf.n; i++) {
-        conf.servers[i].id = i + 1;
-        conf.servers[i].role = RAFT_VOTER;
-    }
-    for (unsigned i = 0; i < conf.n; i++) {
-        disk_bootstrap(&members[i].disk, &conf);
-        member_start(&members[i]);
-    }
-}
-
 static void run_until(uint64_t us)
 {
     while (world.now < us && world_step())
@@ -106,7 +88,7 @@ static bool all_followed(char *who, size_t size)
         snprintf(who, size, "m%" PRIu64 " does not follow: applied %llu of %" PRIu64, m->id, m->alive ? raft_last_applied(m->raft) : 0, index);
         return false;
     }
-    return true;
+    return !world.opt.lives || wishes_settled(leader, who, size);
 }
 
 /* Each new leader counts from the beginning; a late message can depose one even now. */
@@ -126,7 +108,7 @@ static void history(void)
     char who[128];
 
     draw_knobs();
-    found();
+    member_found(world.opt.members);
     chaos_start();
     run_until(trouble);
     chaos_heal();
@@ -204,6 +186,9 @@ static void add_counts(struct world *total, const struct world *w)
     total->count.grants += w->count.grants;
     total->count.reads += w->count.reads;
     total->count.asked += w->count.asked;
+    total->count.wishes += w->count.wishes;
+    total->count.fulfilled += w->count.fulfilled;
+    total->count.refused += w->count.refused;
 }
 
 static void report(const struct world *t, uint64_t n, uint64_t failed)
@@ -217,6 +202,8 @@ static void report(const struct world *t, uint64_t n, uint64_t failed)
         printf("%" PRIu64 " renewals, %" PRIu64 " files attached, %" PRIu64 " leases ended, %" PRIu64 " locks handed over, %" PRIu64
                " sessions lapsed; %" PRIu64 " reads, %" PRIu64 " of them asked\n", t->count.renewals, t->count.attached, t->count.ends, t->count.grants, t->count.lapses,
                t->count.reads, t->count.asked);
+    if (t->count.wishes)
+        printf("%" PRIu64 " wishes of the operator, %" PRIu64 " fulfilled, %" PRIu64 " refused\n", t->count.wishes, t->count.fulfilled, t->count.refused);
 }
 
 int main(int argc, char **argv)

@@ -244,6 +244,25 @@ void member_start(struct member *m)
     check_member(m);
 }
 
+void member_found(unsigned voters)
+{
+    struct disk_conf conf = {.n = voters};
+
+    for (unsigned i = 0; i < MEMBERS_MAX; i++) {
+        members[i].i = i;
+        members[i].id = i + 1;
+        snprintf(members[i].address, sizeof members[i].address, "%u", i + 1);
+    }
+    for (unsigned i = 0; i < conf.n; i++) {
+        conf.servers[i].id = i + 1;
+        conf.servers[i].role = RAFT_VOTER;
+    }
+    for (unsigned i = 0; i < conf.n; i++) {
+        disk_bootstrap(&members[i].disk, &conf);
+        member_start(&members[i]);
+    }
+}
+
 void member_crash(struct member *m, const char *why)
 {
     if (!m->alive)

@@ -236,6 +236,16 @@ void net_mute(unsigned from, unsigned to)
     links[from][to].mute = true;
 }
 
+bool net_is_cut(unsigned from, unsigned to)
+{
+    return links[from][to].cut;
+}
+
+bool net_is_up(unsigned from, unsigned to)
+{
+    return members[to].alive && links[from][to].up_at <= world.now;
+}
+
 void net_heal(void)
 {
     for (unsigned i = 0; i < MEMBERS_MAX; i++)

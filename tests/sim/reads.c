@@ -58,8 +58,10 @@ static void read_turn(struct member *m, void *arg)
     struct reader *reader;
 
     world_after(world_exp(20 * MS), m, read_turn, arg);
-    if (!world.healed && world_random(200) == 0 && !atomic_exchange(&r->stopping, true))
-        world_after(300 * MS, m, end, NULL);
+    if (!world.healed && world_random(200) == 0 && !atomic_load(&r->stopping)) {
+        lives_stop(m);
+        world_after((raft_state(m->raft) == RAFT_LEADER ? HANDOVER_MS : 300) * MS, m, end, NULL);
+    }
     world.count.reads++;
     if (replica_fresh(r)) {
         look(m, lives_newest(), "at once");
@@ -91,11 +93,6 @@ void reads_look(struct member *m)
     } else if (world.now - held[m->i].since > WAIT_MAX_MS * MS) {
         world_fail(m, "entries behind %" PRIu64 " wait for a reader for %" PRIu64 " ms", held[m->i].commit, (world.now - held[m->i].since) / MS);
     }
-}
-
-bool reads_may_change(struct member *m)
-{
-    return !m->lives || (world.opt.fresh_off & FRESH_CHANGE) || rounds_free(lives_replica(m));
 }
 
 /* ---- What the guard tells -------------------------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 
 #include "replica/dir/marker.h"
 #include "sim.h"
+#include "wishes.h"
 
 /* ---- Fixture: member 1 of three; what it sends is kept here --------------------------------------------------------------- */
 
@@ -59,6 +60,8 @@ void lives_tick(struct member *member) { (void)member; }
 void lives_told(void *member, const struct store_life_event *e, size_t n) { (void)member; (void)e; (void)n; }
 void lives_locks(void *member, const struct store_lock_event *e, size_t n) { (void)member; (void)e; (void)n; }
 void commands_result(struct member *member, const struct store_result *r) { (void)member; (void)r; }
+void lives_members(void *member) { (void)member; }
+void wishes_look(struct member *member) { (void)member; }
 void lives_applied(struct member *member, uint64_t index) { (void)member; (void)index; }
 void lives_installed(struct member *member) { (void)member; }
 bool lives_counts_on_promises(struct member *member) { (void)member; return false; }

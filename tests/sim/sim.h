@@ -12,7 +12,7 @@
 #include "replica/guard/guard.h"
 #include "store/store.h"
 
-enum { ELECTION_MS = 100 };
+enum { ELECTION_MS = 100, HANDOVER_MS = 600 /* for a leader that stops: longer than a promise */ };
 enum { MEMBERS_MAX = 24, INDEX_MAX = 1 << 16, TERM_MAX_SIM = 1 << 14, MS = 1000 /* virtual microseconds */ };
 
 /* ---- World: world.c ------------------------------------------------------------------------------------------------------ */
@@ -50,7 +50,7 @@ struct world {
     uint64_t steps;          /* events run */
     bool healed;             /* the time of trouble is over */
     uint64_t led_at;         /* when the newest leader was elected */
-    struct { uint64_t commands, acked, elections, crashes, markers, installs, changes, transfers, lost, stops, renewals, attached, ends, lapses, grants, reads, asked; } count;
+    struct { uint64_t commands, acked, elections, crashes, markers, installs, changes, transfers, lost, stops, renewals, attached, ends, lapses, grants, reads, asked, wishes, fulfilled, refused; } count;
 };
 extern struct world world;
 
@@ -111,6 +111,8 @@ void net_break(unsigned from, unsigned to);         /* the connection is lost wi
 void net_join(unsigned from, unsigned to);          /* a connection that was cut is there again at once */
 void net_mute(unsigned from, unsigned to);          /* what net_post is given is lost from now on, as when a queue is full */
 void net_heal(void);
+bool net_is_cut(unsigned from, unsigned to);
+bool net_is_up(unsigned from, unsigned to);         /* as the sender sees it: a cut does not end the connection */
 /* What is not raft's: fn(arg) on the other member, later, in order, or never. False: there is no connection. */
 bool net_post(struct member *m, unsigned to, void (*fn)(struct member *m, void *arg), void *arg);
 
@@ -166,6 +168,7 @@ extern struct member members[MEMBERS_MAX];
 void member_start(struct member *m);
 void member_crash(struct member *m, const char *why);
 void member_describe(const struct member *m); /* on standard output */
+void member_found(unsigned voters); /* starts a new cluster */
 struct member *member_leader(void); /* that with the highest term, or NULL */
 
 /* ---- What must hold: check.c --------------------------------------------------------------------------------------------- */
@@ -191,11 +194,11 @@ void client_applied(uint64_t session, uint64_t ino); /* a result of the store, f
 /* ---- Reads: reads.c ------------------------------------------------------------------------------------------------------ */
 
 struct replica;
+struct replica_request;
 void reads_start(struct member *m);
 void reads_look(struct member *m);       /* writes do not wait for readers for long */
 void reads_hook(struct guard_hooks *h);  /* what read leases want to know of the guard */
 void reads_applied(struct member *m, uint64_t index, bool at_once); /* readers see it, now or a little later */
-bool reads_may_change(struct member *m); /* who votes: no lease counts now */
 
 /* ---- Leases, sessions and locks: lives.c --------------------------------------------------------------------------------- */
 
@@ -211,6 +214,9 @@ bool lives_counts_on_promises(struct member *m); /* of a majority of the voters,
 uint64_t lives_patience(void);          /* us after all trouble within which leases go that nobody renews */
 bool lives_over(void);                  /* they have gone */
 struct replica *lives_replica(struct member *m);
+uint64_t lives_new_ino(struct member *m); /* for a file; 0: it has no numbers, or none left */
+void lives_members(void *m);            /* of a struct store_sink */
+void lives_stop(struct member *m);      /* it hands its leadership over, as a member that is stopped does */
 uint64_t lives_newest(void);            /* index of the newest command that any member has applied */
 void lives_describe(void);              /* on standard output: those that have not */
 
@@ -218,5 +224,8 @@ void lives_describe(void);              /* on standard output: those that have n
 void commands_open(struct member *m);
 void commands_result(struct member *m, const struct store_result *r); /* its store has applied one */
 void commands_link_up(struct member *m, void *to); /* its connection to the member with that id can be used again */
+void commands_given_up(struct member *m, const struct replica_request *req); /* its session may leave that command out */
+/* Scenes: how often a message of that kind (Qfs__PeerMessage__KindCase) arrives: 0, 1 or 2 times. NULL: once. */
+extern unsigned (*commands_copies)(int kind);
 
 #endif

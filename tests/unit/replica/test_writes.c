@@ -1,5 +1,5 @@
 /* Writing and reading on several members: each acknowledged command takes effect once, on all of them, whoever leads; and a read behind
- * a barrier sees all that was acknowledged anywhere before it began. */
+ * a barrier sees all that was acknowledged anywhere before it began. What needs no threads and sockets is in tests/sim/scenes_writes.c. */
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -94,58 +94,6 @@ static void assert_reads(uint32_t id, const char *name, const char *content)
 static uint32_t follower(uint32_t leader)
 {
     return leader == 1 ? 2 : 1;
-}
-
-/* The member's raft loop stands still in a callback, as in a process that is paused: it hears nothing and sends nothing. */
-struct pause {
-    struct replica_request req;
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    bool stands, go; /* under lock */
-};
-
-static void pause_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
-{
-    struct pause *p = req->data;
-    char name[16] = "";
-
-    (void)rev;
-    (void)ino;
-    pthread_getname_np(pthread_self(), name, sizeof name);
-    pthread_mutex_lock(&p->lock);
-    if (err == 0 && strcmp(name, "qfs-raft") == 0) {
-        p->stands = true;
-        pthread_cond_broadcast(&p->changed);
-        while (!p->go)
-            pthread_cond_wait(&p->changed, &p->lock);
-    }
-    p->go = true;
-    pthread_cond_broadcast(&p->changed);
-    pthread_mutex_unlock(&p->lock);
-}
-
-static void pause_member(struct pause *p, uint32_t id)
-{
-    bool stands = false;
-
-    for (int tries = 0; !stands && tries < 100; tries++) { /* a busy store thread answers instead: once more */
-        *p = (struct pause){.req = {.data = p, .cb = pause_cb}, .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
-        replica_barrier(c.m[id].r, &p->req);
-        pthread_mutex_lock(&p->lock);
-        while (!p->stands && !p->go)
-            pthread_cond_wait(&p->changed, &p->lock);
-        stands = p->stands;
-        pthread_mutex_unlock(&p->lock);
-    }
-    assert_true(stands);
-}
-
-static void resume_member(struct pause *p)
-{
-    pthread_mutex_lock(&p->lock);
-    p->go = true;
-    pthread_cond_broadcast(&p->changed);
-    pthread_mutex_unlock(&p->lock);
 }
 
 /* ---- Writers ------------------------------------------------------------------------------------------------------------- */
@@ -302,26 +250,6 @@ static void every_member_writes_and_all_read_it(void **state)
     }
 }
 
-static void followers_know_the_leader(void **state)
-{
-    uint32_t leader;
-
-    (void)state;
-    cluster_up(&c);
-    leader = cluster_leader(&c);
-    for (uint32_t id = 1; id <= 3; id++)
-        wait_until(cluster_status(&c, id).leader == leader);
-}
-
-static void errors_of_the_store_reach_a_follower(void **state)
-{
-    struct store_op op = {.kind = STORE_OP_UNLINK, .parent = STORE_ROOT_INO, .name = {"none", 4}};
-
-    (void)state;
-    cluster_up(&c);
-    assert_int_equal(member_do(&c.m[follower(cluster_leader(&c))], &op, NULL, NULL), QE_NOENT);
-}
-
 static void large_commands_of_a_follower_arrive(void **state)
 {
     char *text = malloc(900001);
@@ -335,36 +263,6 @@ static void large_commands_of_a_follower_arrive(void **state)
     for (int i = 0; i < 8; i++)
         assert_int_equal(member_put(&c.m[id], i % 2 ? "a" : "b", text), 0);
     assert_reads(cluster_leader(&c), "a", text);
-    free(text);
-}
-
-/* What is in flight is more than the window: it goes in parts, in order. */
-static void more_than_the_window_is_sent_in_parts(void **state)
-{
-    enum { N = 24, SIZE = 400000 };
-    static struct replica_request reqs[N];
-    static struct answer answers[N];
-    char *text = malloc(SIZE), name[8];
-    struct store_edit edit = {.kind = STORE_EDIT_WRITE, .bytes = {text, SIZE}};
-    struct store_op op = {.kind = STORE_OP_COMMIT, .parent = STORE_ROOT_INO, .mode = 0644, .edits = &edit, .n_edits = 1};
-    struct store_command cmd = {.comm = "test", .ops = &op, .n_ops = 1};
-    struct replica *r;
-
-    (void)state;
-    memset(text, 'x', SIZE);
-    for (uint32_t id = 1; id <= 3; id++)
-        c.m[id].timeout_ms = 60000;
-    cluster_up(&c);
-    r = c.m[follower(cluster_leader(&c))].r;
-    for (int i = 0; i < N; i++) {
-        op.name = (struct store_bytes){name, (size_t)snprintf(name, sizeof name, "b%d", i)};
-        op.new_ino = replica_new_ino(r, STORE_FILE);
-        answers[i] = (struct answer)ANSWER;
-        reqs[i] = (struct replica_request){.data = &answers[i], .cb = answer_cb};
-        replica_submit(r, &reqs[i], &cmd);
-    }
-    for (int i = 0; i < N; i++)
-        assert_int_equal(answer_wait(&answers[i]), 0);
     free(text);
 }
 
@@ -389,54 +287,6 @@ static void a_barrier_sees_what_another_member_wrote(void **state)
     print_message("%d of 300 reads without a barrier were stale\n", stale);
 }
 
-/* There the asker and the leader are no majority: others are asked for their term. */
-static void of_five_members_two_may_be_away(void **state)
-{
-    uint32_t leader, away[2];
-
-    (void)state;
-    cluster_remove(&c);
-    cluster_make(&c, 5);
-    cluster_up(&c);
-    leader = cluster_leader(&c);
-    away[0] = leader % 5 + 1;
-    away[1] = away[0] % 5 + 1;
-    member_down(&c.m[away[0]]);
-    member_down(&c.m[away[1]]);
-    for (int i = 0; i < 60; i++) {
-        uint32_t from = 1 + (uint32_t)i % 5, to = 1 + (uint32_t)(i * 3 + 2) % 5;
-        char text[16];
-
-        if (!c.m[from].r || !c.m[to].r)
-            continue;
-        snprintf(text, sizeof text, "%d", i);
-        assert_int_equal(member_put(&c.m[from], "f", text), 0);
-        assert_reads(to, "f", text);
-    }
-}
-
-/* The others have another leader, and a write; the old one, which does not know, must not serve a read as if it led. */
-static void a_paused_leader_serves_no_stale_read(void **state)
-{
-    uint32_t old, new;
-    struct answer a = ANSWER;
-    struct replica_request req = {.data = &a, .cb = answer_cb};
-    struct pause p;
-
-    (void)state;
-    cluster_up(&c);
-    old = cluster_leader(&c);
-    assert_int_equal(member_put(&c.m[old], "f", "old"), 0);
-    pause_member(&p, old);
-    wait_until((new = cluster_leader(&c)) != old);
-    wait_until(member_put(&c.m[new], "f", "new") == 0);
-    replica_barrier(c.m[old].r, &req);
-    assert_local(old, "f", "old"); /* what it would have read without a barrier */
-    resume_member(&p);
-    assert_int_equal(answer_wait(&a), 0);
-    assert_local(old, "f", "new");
-}
-
 static void the_leader_is_stopped_while_all_write(void **state)
 {
     uint32_t leader;
@@ -452,25 +302,6 @@ static void the_leader_is_stopped_while_all_write(void **state)
     member_up(&c.m[leader]);
     assert_int_equal(member_put(&c.m[leader], "again", "x"), 0); /* a new session, which is not the old one's */
     assert_reads(follower(leader), "again", "x");
-}
-
-/* Leaders vanish without a word, and come back with what they had on their way. */
-static void leaders_are_paused_while_all_write(void **state)
-{
-    struct pause p;
-
-    (void)state;
-    cluster_up(&c);
-    start_writers();
-    for (int round = 0; round < 3; round++) {
-        uint32_t leader = cluster_leader(&c);
-
-        wait_for_progress(50);
-        pause_member(&p, leader);
-        wait_until(cluster_leader(&c) != leader);
-        resume_member(&p);
-    }
-    check_writers();
 }
 
 static void a_stopping_leader_hands_over(void **state)
@@ -496,36 +327,6 @@ static void a_stopping_leader_hands_over(void **state)
 }
 
 /* ---- Failure ------------------------------------------------------------------------------------------------------------- */
-
-/* A file of a megabyte, written and cut twenty times before it is closed. What no frame can carry would be sent again and again, with
- * everything behind it, or cost a leader its followers, who would hear nothing of it any more. */
-static void a_command_that_no_frame_can_carry_is_refused(void **state)
-{
-    struct store_edit edits[40];
-    struct store_op op = {.kind = STORE_OP_COMMIT, .parent = STORE_ROOT_INO, .name = {"large", 5}, .mode = 0644, .edits = edits, .n_edits = 40};
-    char *bytes = calloc(1, 1 << 20);
-    uint32_t leader;
-    uint64_t term;
-
-    (void)state;
-    for (int i = 0; i < 40; i += 2) {
-        edits[i] = (struct store_edit){.kind = STORE_EDIT_WRITE, .bytes = {bytes, 1 << 20}};
-        edits[i + 1] = (struct store_edit){.kind = STORE_EDIT_TRUNCATE, .off = 10};
-    }
-    cluster_up(&c);
-    leader = cluster_leader(&c);
-    term = cluster_status(&c, leader).term;
-    for (uint32_t i = 0; i < 3; i++) {
-        uint32_t id = (leader - 1 + i) % 3 + 1;
-
-        op.new_ino = replica_new_ino(c.m[id].r, STORE_FILE);
-        assert_int_equal(member_do(&c.m[id], &op, NULL, NULL), QE_FBIG);
-        assert_int_equal(member_put(&c.m[id], "small", "1"), 0);
-    }
-    assert_int_equal(cluster_leader(&c), leader);
-    assert_int_equal(cluster_status(&c, leader).term, term);
-    free(bytes);
-}
 
 static void without_a_leader_requests_fail_at_once(void **state)
 {
@@ -652,18 +453,11 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         TEST(every_member_writes_and_all_read_it),
-        TEST(followers_know_the_leader),
-        TEST(errors_of_the_store_reach_a_follower),
         TEST(large_commands_of_a_follower_arrive),
-        TEST(more_than_the_window_is_sent_in_parts),
         TEST(a_barrier_sees_what_another_member_wrote),
-        TEST(of_five_members_two_may_be_away),
         TEST(a_follower_that_is_slow_takes_no_more_than_it_can_hold),
-        TEST(a_paused_leader_serves_no_stale_read),
         TEST(the_leader_is_stopped_while_all_write),
-        TEST(leaders_are_paused_while_all_write),
         TEST(a_stopping_leader_hands_over),
-        TEST(a_command_that_no_frame_can_carry_is_refused),
         TEST(without_a_leader_requests_fail_at_once),
         TEST(what_waits_when_the_leader_goes_is_answered),
         TEST(a_member_starts_without_a_quorum),
