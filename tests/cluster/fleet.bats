@@ -2,6 +2,7 @@
 # A tree of readers under trouble. Each of three members feeds one reader, and each reader two. So of
 # the five readers at least three are fed by others.
 # shellcheck disable=SC2016,SC2153,SC2154
+bats_require_minimum_version 1.5.0
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
@@ -135,7 +136,7 @@ megabytes() {
     write_on r4 "$T" v
     rm "$QFS_ROOT/odd-r4"
     wait_until 60 has_logged_more r4 'is installed' "$copies"
-    expect_log 'the state of this reader is not that of the cluster'
+    on r4 expect_log 'the state of this reader is not that of the cluster'
     wait_until 30 write_on r4 "$T" again
     all_agree
 }
@@ -163,12 +164,17 @@ megabytes() {
     within 60 flock "$M1/$T" true
 }
 
+lapses() { sed -n 's/^quorumfs_sessions_lapsed_total //p' "$QFS_ROOT/m$(leader)/.quorum/metrics"; }
+has_more_lapses() { (($(lapses) > $1)); }
+
 # bats test_tags=long
 @test "a reader that has only written takes a lock after the leader has let its session lapse" {
+    local before
     readers_end r3
     start r3
+    before=$(lapses)
     write_on r3 "$T" v
-    nap 15 # longer than session-ttl
+    wait_until 60 has_more_lapses "$before"
     write_on r3 "$T" w
     within 30 flock "$QFS_ROOT/mr3/$T" sh -c '! flock -n "$0" true' "$M1/$T"
 }
@@ -242,7 +248,7 @@ says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     on 8 daemon_start
     on r8 daemon_launch
     on r8 daemon_gone 1
-    expect_log 'the cluster is at an earlier revision'
+    on r8 expect_log 'the cluster is at an earlier revision'
     force_unmount "$QFS_ROOT/mr8"
     start r8
     file_is r8 f old

@@ -3,6 +3,7 @@
 # listen on all interfaces, and feed one reader each.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=long
+bats_require_minimum_version 1.5.0
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns
