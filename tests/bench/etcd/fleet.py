@@ -238,7 +238,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--program", help="quorumfs; else that of the build")
     parser.add_argument("--etcd", default="etcd")
     parser.add_argument("--dir", default="/var/tmp", help="for the data")
-    parser.add_argument("--keep", type=Path, help="the logs are copied there after a failure")
+    parser.add_argument("--logs", type=Path, help="a directory that gets the logs of the readers")
     options = parser.parse_args()
     if unknown := set(options.cases) - set(cases):
         parser.error(f"unknown cases: {' '.join(sorted(unknown))}")
@@ -261,12 +261,10 @@ def main() -> None:
                 sys.stdout.flush()
             bench.check()
         except (Failure, subprocess.CalledProcessError) as failure:
-            for log in bench.cluster.folder.glob("log*") if options.keep else []:
-                shutil.copy(log, options.keep / f"member-{log.name}")
-            for reader in bench.readers.all if options.keep else []:
-                shutil.copy(bench.readers.path("log", reader), options.keep)
             sys.exit(f"fleet.py: {failure} {getattr(failure, 'stderr', '')}")
         finally:
+            for log in bench.cluster.folder.glob("readers/log*") if options.logs else []:
+                shutil.copy(log, options.logs)
             bench.remove()
 
 

@@ -90,7 +90,7 @@ class Readers:
 
     def remove(self) -> None:
         self.kill(list(self.processes))
-        self.unmount(self.all)
+        self.unmount(reader for reader in self.all if self.path("log", reader).exists())
 
 
 class Watchers:
