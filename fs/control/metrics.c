@@ -71,6 +71,7 @@ static int metrics_member(const struct control_facts *f, struct buf *out)
     one(out, "read_leases", "gauge", "How many others do, while this member leads.", s->read_leases);
     one(out, "leases_renewed_total", "counter", "Renewals of leases that this member has acknowledged as leader.", (int64_t)s->leases_renewed);
     one(out, "leases_expired_total", "counter", "Leases that this member has ended as leader, because their time was up.", (int64_t)s->leases_expired);
+    one(out, "sessions_lapsed_total", "counter", "Sessions that this member has let lapse as leader, because they were not kept alive.", (int64_t)s->sessions_lapsed);
     one(out, "commands_waiting", "gauge", "Commands that were submitted and not answered.", (int64_t)s->n_waiting);
     return one(out, "disk_free_bytes", "gauge", "Free bytes on the disk of the data directory.", s->free_bytes);
 }

@@ -303,6 +303,8 @@ void submit_result(struct replica *r, const struct store_result *result)
     struct replica_request *req;
     bool wake = false;
 
+    if (result->member != r->id.member_id)
+        return; /* two machines may have the same nonce */
     pthread_mutex_lock(&s->lock);
     req = find(s, result, &where);
     if (req) {

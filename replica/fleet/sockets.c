@@ -90,8 +90,12 @@ static bool is_trusted(const struct relay_link *l, char *text, size_t size)
 void sockets_close(void *data, struct relay_link *l)
 {
     struct replica *r = data;
+    const struct relay_link *other;
 
     DL_DELETE(r->fleet.links, l);
+    DL_SEARCH_SCALAR(r->fleet.links, other, peer.id, l->peer.id);
+    if (!other)
+        copy_asker_gone(r, &(struct copy_asker){.member = l->peer.id});
     link_close(l->link, free, l);
 }
 

@@ -121,7 +121,7 @@ static void sum_up(struct replica *r, int64_t now_ns)
     struct relay_sum sum;
 
     relay_sum(&r->fleet.relay, &sum);
-    if (now_ns - t->told_ns >= TELL_EVERY_NS || sum.fed != t->told_fed) {
+    if ((sum.fed && now_ns - t->told_ns >= TELL_EVERY_NS) || sum.fed != t->told_fed) {
         t->told_ns = now_ns;
         t->told_fed = report.fed = sum.fed;
         report.depth = sum.depth;

@@ -120,7 +120,7 @@ megabytes() {
     same copies "$(times_logged r5 'is installed')" "$copies"
     readers_end r5
     for i in {1..40}; do write_on 1 "$T" "$i"; done # the log keeps some entries whatever their size
-    megabytes 20
+    megabytes 10
     start r5
     wait_until 60 has_logged_more r5 'is installed' "$copies"
     write_on r5 "$T" back

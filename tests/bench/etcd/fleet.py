@@ -10,6 +10,7 @@ import os
 import random
 import re
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
@@ -23,12 +24,17 @@ from clusters import Cluster, Etcd, Failure, Mount
 from readers import Readers, Watchers, status_of
 
 VALUE = b"v" * 256
-PUT_SECONDS = 0.1  # from one put to the next, where each is measured by itself
 
 
 def processor_seconds(pids: Iterable[int]) -> float:
     """Linux names the clock of a process by its id."""
     return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)
+
+
+def family(pid: int) -> list[int]:
+    """A mount and its helper processes."""
+    children = Path(f"/proc/{pid}/task").glob("*/children")
+    return [pid, *(int(child) for each in children for child in each.read_text().split())]
 
 
 def sent_by(pid: int) -> tuple[int, int]:
@@ -39,8 +45,9 @@ def sent_by(pid: int) -> tuple[int, int]:
     return sum(map(int, segments)), sum(map(int, size))
 
 
-def memory_mib(pid: int, kind: str) -> float:
-    return int(Path(f"/proc/{pid}/status").read_text().split(f"{kind}:")[1].split()[0]) / 1024
+def memory_mib(pids: list[int], kind: str) -> float:
+    texts = [Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids]
+    return sum(int(text.split(f"\n{kind}:")[1].split()[0]) for text in texts) / 1024
 
 
 def quantiles(seconds: list[float]) -> str:
@@ -56,6 +63,10 @@ class Bench:
         self.watchers = Watchers(self.readers, "watched")
         self.others: list[Cluster] = []
         self.number = 0  # of the last file that was put
+        self.putting = threading.Lock()
+        self.pace = max(
+            0.1, options.readers * 0.002
+        )  # seconds between puts that this machine bears
 
     def fill(self, cluster: Mount) -> None:
         cluster.start()
@@ -84,35 +95,36 @@ class Bench:
             cluster.remove()
 
     def put(self, directory: Path) -> int:
-        (directory / str(self.number + 1)).write_bytes(VALUE)
-        self.number += 1
-        return self.number
+        with self.putting:
+            (directory / str(self.number + 1)).write_bytes(VALUE)
+            self.number += 1
+            return self.number
 
     def watched(self, cluster: Mount) -> Path:
         return cluster.mount(cluster.leader_and_follower()[0]) / "watched"
 
-    def reader_pids(self) -> list[int]:
-        return [each.pid for each in self.readers.processes.values()]
+    def families(self) -> list[list[int]]:
+        return [family(each.pid) for each in self.readers.processes.values()]
 
     def idle(self) -> None:
         time.sleep(5)
-        pids, seconds = self.reader_pids(), 20
-        before = [processor_seconds([pid]) for pid in pids]
-        members = processor_seconds(each.pid for each in self.cluster.processes.values())
+        members = [each.pid for each in self.cluster.processes.values()]
+        groups, seconds = [members, *self.families()], 20
+        before = [processor_seconds(pids) for pids in groups]
         time.sleep(seconds)
-        shares = [(processor_seconds([pid]) - was) / seconds for pid, was in zip(pids, before)]
-        members -= processor_seconds(each.pid for each in self.cluster.processes.values())
-        own, resident = ([memory_mib(pid, kind) for pid in pids] for kind in ("RssAnon", "VmRSS"))
+        top, *shares = [(processor_seconds(g) - was) / seconds for g, was in zip(groups, before)]
+        own = [memory_mib(pids, "Pss") for pids in groups[1:]]
+        resident = statistics.median(memory_mib(pids[:1], "Rss") for pids in groups[1:])
         print(
-            f"idle: a reader takes {statistics.median(shares):.3%} of a core (most {max(shares):.3%})"
-            f", {statistics.median(own):.1f} MiB of its own (most {max(own):.1f}), "
-            f"{statistics.median(resident):.1f} MiB resident; the members {-members / seconds:.1%}"
+            f"idle: a reader takes {statistics.median(shares):.3%} of a core (most "
+            f"{max(shares):.3%}), and {statistics.median(own):.1f} MiB (most {max(own):.1f}; "
+            f"{resident:.1f} resident with the libraries); the members take {top:.1%}"
         )
 
     def wake_ours(self, puts: int) -> tuple[list[float], float]:
         """For each put the time until all have it, and the processor time that one takes."""
         servers = [*self.cluster.processes.values(), *self.watchers.processes.values()]
-        pids = self.reader_pids() + [each.pid for each in servers] + [os.getpid()]
+        pids = sum(self.families(), [each.pid for each in servers] + [os.getpid()])
         directory, seconds, before = self.watched(self.cluster), [], processor_seconds(pids)
         for _ in range(puts):
             begun = time.monotonic()
@@ -138,7 +150,7 @@ class Bench:
         etcd = Etcd(self.options.etcd, self.folder / "etcd", 3)
         self.others.append(etcd)
         etcd.start()
-        runs = [(self.wake_ours(60), self.wake_etcd(etcd)) for _ in range(5)]
+        runs = [(self.wake_ours(40), self.wake_etcd(etcd)) for _ in range(5)]
         self.others.pop().remove()
         work = statistics.median(ours[1] for ours, _ in runs)
         p50, p99 = (statistics.median(run[1][name] for run in runs) for name in ("p50", "p99"))
@@ -148,44 +160,52 @@ class Bench:
             f"processor time); etcd's watchers: p50 {p50 / 1e3:.1f} ms, p99 {p99 / 1e3:.1f} ms"
         )
 
-    def leader_cost(self, cluster: Mount, puts: int = 40) -> list[float]:
-        """Processor time, messages and bytes of the leader for a put."""
-        pid = cluster.processes[cluster.leader_and_follower()[0]].pid
+    def cost(self, cluster: Mount, puts: int = 20) -> list[float]:
+        """For a put: processor time, messages and bytes of the leader, then those of the others."""
+
+        def figures() -> list[float]:
+            rows = [[processor_seconds([pid]), *sent_by(pid)] for pid in pids]
+            return [*rows[0], *(a + b for a, b in zip(*rows[1:]))]
+
+        leader, _ = cluster.leader_and_follower()
+        pids = [cluster.processes[(leader + i) % 3].pid for i in range(3)]
         directory, first = self.watched(cluster), self.number
-        before, begun = [processor_seconds([pid]), *sent_by(pid)], time.monotonic()
+        before, begun = figures(), time.monotonic()
         for i in range(puts):
             self.put(directory)
-            while (left := begun + (i + 1) * PUT_SECONDS - time.monotonic()) > 0:
+            while (left := begun + (i + 1) * self.pace - time.monotonic()) > 0:
                 self.watchers.read(left)
-        after = [processor_seconds([pid]), *sent_by(pid)]
         if cluster is not self.cluster:
             self.number = first
-        return [(now - was) / puts for was, now in zip(before, after)]
+        return [(now - was) / puts for was, now in zip(before, figures())]
 
     def leader(self) -> None:
         bare = Mount(self.options.program, self.folder / "bare", 3)
         self.others.append(bare)
         self.fill(bare)
-        runs = [(self.leader_cost(self.cluster), self.leader_cost(bare)) for _ in range(5)]
+        runs = [(self.cost(self.cluster), self.cost(bare)) for _ in range(5)]
         self.others.pop().remove()
+        ours, without = ([*map(statistics.median, zip(*each))] for each in zip(*runs))
+        mounts = map(self.cluster.mount, self.cluster.members)
+        children = sum(int(status_of(mount)["readers_direct"]) for mount in mounts)
         for i, (name, unit) in enumerate([("us", 1e6), ("messages", 1), ("bytes", 1)]):
-            ours, without = (statistics.median(run[k][i] for run in runs) for k in (0, 1))
             print(
-                f"leader: a put takes {ours * unit:.1f} {name}, and {without * unit:.1f} without "
-                f"readers: {ours / without:.2f}"
+                f"leader: a put takes {ours[i] * unit:.1f} {name}, and {without[i] * unit:.1f} "
+                f"without readers: {ours[i] / without[i]:.2f}; a follower needs "
+                f"{(ours[i + 3] - without[i + 3]) * unit / children:.1f} for each child"
             )
 
-    def kill_half(self, chance: random.Random) -> tuple[int, float]:
+    def kill_half(self, chance: random.Random, directory: Path) -> tuple[int, float]:
         """How many were killed, and when all others had a change of after that."""
         inner = [r for r in self.readers.all if self.readers.status(r)["readers_direct"] != "0"]
         victims = chance.sample(inner, (len(inner) + 1) // 2)
         if not victims:
             raise Failure("no reader feeds another one: use more readers, or a lower --feeds")
-        self.watchers.wait_for(self.number)
+        self.watchers.wait_for(self.put(directory))
         self.watchers.stop(victims)
         begun = time.monotonic()
         self.readers.kill(victims)
-        self.watchers.wait_for(self.number + 2)  # the next one may have been under way
+        self.watchers.wait_for(self.put(directory))
         seconds = time.monotonic() - begun
         self.readers.unmount(victims)
         self.readers.start()
@@ -195,14 +215,14 @@ class Bench:
 
     def halves(self) -> None:
         def write() -> None:
-            while not over.wait(PUT_SECONDS):
+            while not over.wait(self.pace):
                 self.put(directory)
 
         over, directory = threading.Event(), self.watched(self.cluster)
         chance, writer = random.Random(self.options.seed), threading.Thread(target=write)
         writer.start()
         try:
-            rounds = [self.kill_half(chance) for _ in range(self.options.rounds)]
+            rounds = [self.kill_half(chance, directory) for _ in range(self.options.rounds)]
         finally:
             over.set()
             writer.join()
@@ -250,6 +270,7 @@ def parse() -> argparse.Namespace:
 
 def main() -> None:
     options = parse()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that all is taken down
     if options.feeds:
         os.environ["QUORUMFS_FEEDS"] = options.feeds
     with tempfile.TemporaryDirectory(dir=options.dir, prefix="fleet.") as folder:
