@@ -218,6 +218,12 @@ static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek 
                              !n->doubts && relay__now_ms() - n->parent.mark_ms <= RELAY_LAG_MS);
 }
 
+/* A call to a machine that is gone costs the caller seconds. */
+static bool reports(const struct relay_child *c)
+{
+    return c->seated && relay__now_ms() - c->heard_ms <= RELAY_REPORT_MS + 2 * RELAY_TICK_MS;
+}
+
 /* The child nearest to a free place that is not named yet. Chance decides among equals, so that
  * those that call at the same time spread. A child that is advised to go comes last: all below it
  * will move further down with it. */
@@ -229,7 +235,7 @@ static struct relay_child *nearest(struct relay *n, const struct relay_child *ca
 
     DL_FOREACH(n->children, c) {
         const unsigned hops = c->free + (c->seated && seated++ >= n->places ? RELAY_FULL : 0);
-        bool fits = c->seated && c->free < RELAY_FULL && c->peer.id != caller->peer.id &&
+        bool fits = reports(c) && c->free < RELAY_FULL && c->peer.id != caller->peer.id &&
                     relay_may_feed(c->kind, caller->kind) && (!best || hops <= least);
 
         for (size_t i = 0; i < named->n_id; i++)
