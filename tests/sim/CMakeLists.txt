@@ -1,3 +1,5 @@
+add_subdirectory(fleet)
+
 # Members of a cluster in virtual time: each test is a range of seeds.
 add_library(qfs_sim_raft OBJECT check.c disk.c fsm.c member.c world.c)
 add_library(qfs_sim_members OBJECT commands.c lives.c net.c reads.c wishes.c)
