@@ -209,7 +209,7 @@ void replica_submit(struct replica *r, struct replica_request *req, const struct
 void replica_submit_patiently(struct replica *r, struct replica_request *req, const struct store_command *cmd);
 
 /* 0, or why a write is known to fail now: QE_TIMEDOUT no leader heard of, QE_DISKFULL,
- * QE_SHUTDOWN, QE_IO, QE_ROFS a reader that may only read. Any thread, cheap. */
+ * QE_SHUTDOWN, QE_IO, QE_ROFS a reader that may only read, QE_STALE one whose directory was cloned. Any thread, cheap. */
 int replica_writable(struct replica *r);
 
 /* How much more the disk of DIR takes: INT64_MAX when that is not known. Any thread, cheap. */

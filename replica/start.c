@@ -530,7 +530,7 @@ void replica_stop(struct replica *r)
     submit_refuse(r, QE_SHUTDOWN, false);
     if (atomic_load(&r->role) == RAFT_LEADER && atomic_load(&r->n_voters) > 1)
         transfer_wait(r, 0, clock_boottime_ns() + HANDOVER_ELECTIONS * r->election_ns);
-    if (!member_failed(r) && submit_in_session(r))
+    if (!member_failed(r) && submit_in_session(r) && !atomic_load(&r->submit.displaced))
         submit_internal(r, &r->end, &end_session);
     if (!submit_drain(r, clock_boottime_ns() + (int64_t)patience_ms * 1000000))
         log_warn("replica", "stopping with requests that were not answered in time");

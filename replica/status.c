@@ -37,6 +37,8 @@ static void find_alarm(struct replica *r, char *out, size_t size)
         return;
     if (atomic_load(&r->dir_removed))
         snprintf(out, size, "the data directory is deleted: writes are refused; copy the files out of the mount now");
+    else if (atomic_load(&r->submit.displaced))
+        snprintf(out, size, "another machine runs with a copy of this reader's directory: writes fail here; let each machine join by itself");
     else if (atomic_load(&r->disk_paused))
         snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is room");
     else if (atomic_load(&r->disk_full))

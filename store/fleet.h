@@ -16,6 +16,8 @@
  * STORE_FLEET_MAX uses. STORE_OP_MEMBER refuses such an invitation with PERM. INVAL: LEAF or
  * READ_ONLY without READER. Below level 5 `flags` is ignored, and the invitation is for members.
  *
+ * STORE_OP_SESSION of a reader is BUSY while its older session holds a lock, or waits for one.
+ *
  * A reader's commands may change the tree, locks, leases and history, and turn etcd's keys on.
  * They may not change who belongs to the cluster, its settings or its level. They may not do what
  * is the leader's, nor use or end the session of another machine. All of that is PERM.

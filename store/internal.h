@@ -329,6 +329,7 @@ int leases_each(struct conn *c, const char *after, store_lease_cb cb, void *data
 int locks_end_of(struct store *s, struct txn *t, uint64_t session); /* what it holds and waits for */
 int locks_let_pass(struct store *s, struct txn *t); /* level 2 has begun: who waited for others who wait gets its range */
 /* Ends only what the session waits for. `holds`: it has locks. */
+int locks_any_of(struct store *s, uint64_t session, bool *any); /* it holds one, or waits for one */
 int locks_end_waits_of(struct store *s, struct txn *t, uint64_t session, bool *holds);
 /* Whether the owner that a commit names still holds its lock on the inode: 0 or QE_STALE. */
 int lock_is_held(struct store *s, const struct txn *t, const struct store_op *op);

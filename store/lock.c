@@ -337,6 +337,18 @@ int locks_end_of(struct store *s, struct txn *t, uint64_t session)
     return end_all(s, t, session, NULL);
 }
 
+int locks_any_of(struct store *s, uint64_t session, bool *any)
+{
+    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_LOCK_THINGS_OF);
+    int err;
+
+    bind_u(q, 1, session);
+    err = conn_row(&s->conn, q, any);
+    if (!err && *any)
+        conn_reset(q);
+    return err;
+}
+
 int locks_end_waits_of(struct store *s, struct txn *t, uint64_t session, bool *holds)
 {
     *holds = false;

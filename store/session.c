@@ -389,6 +389,17 @@ int session_end_of(struct store *s, struct txn *t, uint32_t member)
     return ss ? session_end(s, t, ss) : 0;
 }
 
+/* The older process of a reader may still run, from a copy of its directory, and believe that it
+ * holds its locks. The members notice that of one another. */
+static int may_replace_session(struct store *s, uint32_t reader)
+{
+    const struct session *older = of_member(&s->sessions, reader);
+    bool has_locks = false;
+    const int err = older ? locks_any_of(s, older->id, &has_locks) : 0;
+
+    return err ? err : has_locks ? QE_BUSY : 0;
+}
+
 /* The member's older session ends. It belongs to a process that is gone, and commands that this
  * process may still have on their way must not take effect after those of the new one. */
 int op_session(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
@@ -407,7 +418,9 @@ int op_session(struct store *s, struct txn *t, const struct store_op *op, uint64
         return err ? err : QE_STALE;
     if (sender.reader & STORE_INVITE_READ_ONLY)
         return QE_PERM;
-    err = session_end_of(s, t, t->cmd->member);
+    err = sender.reader ? may_replace_session(s, t->cmd->member) : 0;
+    if (!err)
+        err = session_end_of(s, t, t->cmd->member);
     if (!err)
         err = event_life(s, &(struct store_life_event){.kind = STORE_LIFE_SESSION, .id = t->index, .member = t->cmd->member});
     if (err)

@@ -21,6 +21,8 @@ static void give_up(struct replica *r, const char *what, int err)
     struct install *in = &r->install;
 
     log_warn("replica", "fetching the database from member %" PRIu32 " failed: %s: %s", in->from, what, qfs_strerror(err));
+    in->wants_bytes = err == QE_DISKFULL ? (int64_t)in->fetch.bytes : 0;
+    in->failures += err != QE_BUSY;
     fetch_fini(&in->fetch, false);
     in->at = INSTALL_IDLE; /* the next tick begins anew, after a while */
     in->asked_ns = clock_boottime_ns();
@@ -64,6 +66,7 @@ static void begin(struct replica *r, uint32_t from)
 
     assert(in->at == INSTALL_IDLE);
     in->from = from;
+    in->wants_bytes = 0;
     in->tries = 0;
     err = fetch_init(&in->fetch, r->dir.path, r->id.cluster_id, ++in->tickets);
     if (err) {
@@ -297,13 +300,21 @@ static void ask_again(struct replica *r)
         ask_for_piece(r);
 }
 
+/* A copy costs the member that makes it much, and there may be many readers with a full disk. */
+static bool may_fit(struct replica *r)
+{
+    const int64_t free_bytes = atomic_load(&r->free_bytes);
+
+    return !r->id.is_reader || free_bytes < 0 || free_bytes >= r->install.wants_bytes;
+}
+
 void install_tick(struct replica *r, int64_t now_ns)
 {
     struct install *in = &r->install;
     bool late = now_ns - in->asked_ns > INSTALL_AGAIN_MS * MS;
     uint32_t donor = r->up->donor(r);
 
-    if (in->at == INSTALL_IDLE && r->up->needs_copy(r) && late && donor)
+    if (in->at == INSTALL_IDLE && r->up->needs_copy(r) && late && donor && may_fit(r))
         install_wanted(r, donor, in->needed);
     else if ((in->at == INSTALL_ASKING || in->at == INSTALL_FETCHING) && late)
         ask_again(r);

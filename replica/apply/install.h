@@ -33,6 +33,8 @@ struct install {
     uint64_t tickets;       /* given out */
     int64_t asked_ns;       /* when we last asked for something */
     unsigned tries;         /* since something came */
+    unsigned failures;      /* of fetches, since the start; a busy member is none */
+    int64_t wants_bytes;    /* of the last copy, if that did not fit on our disk; else 0 */
     uv_work_t work;         /* VERIFYING */
     int err;                /* of verifying */
     struct buf why;         /* of verifying */

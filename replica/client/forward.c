@@ -23,6 +23,8 @@
 #include "store/base/log.h"
 
 enum { SILENCE_ELECTIONS = 2 }; /* so many election timeouts without progress: something was lost */
+enum { PAUSE_DOUBLINGS = 5 };
+static const int64_t PAUSE_NS = 50000000;
 
 /* ---- Aiming -------------------------------------------------------------------------------------------------------------- */
 
@@ -152,7 +154,7 @@ void forward_pump(struct replica *r)
 {
     struct submit *s = &r->submit;
     struct frame_in_making f = {.n = 0};
-    bool more = !s->broken;
+    bool more = !s->broken && (!s->restarts || clock_boottime_ns() >= s->paused_until_ns);
     int err = 0;
 
     assert(s->leader != 0 && s->leader != r->id.member_id);
@@ -193,6 +195,31 @@ static void on_refused(struct replica *r, const Qfs__ForwardRefused *f)
     r->up->pump(r);
 }
 
+/* Many readers may write more than the leader has room for. Each then waits, longer every time and half of that by chance. */
+static void pause_reader(struct submit *s)
+{
+    const int64_t now = clock_boottime_ns();
+    int64_t pause;
+
+    s->restarts = now - s->paused_until_ns > PAUSE_NS << PAUSE_DOUBLINGS ? 1 : s->restarts + 1;
+    pause = PAUSE_NS << (s->restarts < PAUSE_DOUBLINGS ? s->restarts : PAUSE_DOUBLINGS);
+    s->paused_until_ns = now + pause / 2 + (int64_t)(((uint64_t)now * s->stream >> 16) % (uint64_t)(pause / 2));
+}
+
+static void on_restart(struct replica *r, const Qfs__ForwardRestart *m)
+{
+    struct submit *s = &r->submit;
+
+    if (m->term != s->term || m->stream != s->stream)
+        return;
+    s->broken = true;
+    if (!r->id.is_reader)
+        return;
+    pause_reader(s);
+    if (m->newest > s->stream && m->newest < INT64_MAX)
+        s->stream = m->newest;
+}
+
 bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
 {
     switch (m->kind_case) {
@@ -201,8 +228,8 @@ bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m
             on_refused(r, m->forward_refused);
         return true;
     case QFS__PEER_MESSAGE__KIND_FORWARD_RESTART: /* at the next tick, so that two who disagree do not spin */
-        if (from == r->submit.leader && m->forward_restart->term == r->submit.term && m->forward_restart->stream == r->submit.stream)
-            r->submit.broken = true;
+        if (from == r->submit.leader)
+            on_restart(r, m->forward_restart);
         return true;
     default:
         return false;

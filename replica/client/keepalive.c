@@ -107,7 +107,7 @@ static void request(struct replica *r, struct replica_request *req, uint64_t lea
 
     request_begin(req, r->opt.timeout_ms);
     pthread_mutex_lock(&k->lock);
-    err = k->refuse;
+    err = renew && r->submit.read_only ? QE_ROFS : k->refuse;
     if (!err && atomic_load(&r->submit.leaderless))
         err = QE_TIMEDOUT;
     if (!err && !(e = find_or_add(k, lease)))
@@ -136,6 +136,8 @@ int replica_lease_keep(struct replica *r, uint64_t lease, bool on)
     struct keepalive *k = &r->keepalive;
     struct kept *e;
 
+    if (r->submit.read_only)
+        return on ? QE_ROFS : 0;
     pthread_mutex_lock(&k->lock);
     e = on ? find_or_add(k, lease) : find(k, lease);
     if (e && on) {
@@ -536,6 +538,8 @@ void keepalive_news(struct replica *r, const struct store_life_event *e)
 
     if (e->kind == STORE_LIFE_SESSION_GONE && e->id == atomic_load(&k->session) && e->id != 0)
         session_gone(r);
+    if (e->kind == STORE_LIFE_SESSION_GONE && r->id.is_reader && e->id == replica_session(r) && !atomic_load(&r->stopping))
+        submit_displaced(r);
     if (e->kind != STORE_LIFE_LEASE && e->kind != STORE_LIFE_LEASE_GONE)
         return;
     pthread_mutex_lock(&k->lock);

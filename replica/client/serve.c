@@ -7,6 +7,7 @@
 #include "store/base/log.h"
 
 enum { AGAIN_MS = 1000 }; /* between two tries, when the leader has no room */
+enum { TAKEN_TRIES = 15, TAKEN_AGAIN_MS = 30000 }; /* the locks of a reader's earlier run have outlived so many: it asks seldom then */
 
 static const struct store_op session_op = {.kind = STORE_OP_SESSION};
 static const struct store_command open_session = {.comm = "quorumfs", .ops = &session_op, .n_ops = 1};
@@ -67,10 +68,12 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
 {
     struct replica *r = req->data;
     bool raise = err == QE_STALE && ino != 0; /* 0: the member was removed */
-    bool later = err == QE_DISKFULL || err == QE_NOMEM || err == QE_TIMEDOUT;
+    bool later = err == QE_DISKFULL || err == QE_NOMEM || err == QE_TIMEDOUT || (err == QE_BUSY && r->id.is_reader);
     bool news = note_room(&r->serve, err == QE_DISKFULL);
 
     (void)rev;
+    if (err == QE_BUSY && atomic_fetch_add(&r->serve.taken, 1) == 0)
+        log_warn("replica", "writes have to wait: an earlier run of this reader, or a copy of its directory, still holds locks");
     if (err == 0) {
         keepalive_session(r, ino, req->priv.submitted_ns);
         ino_want(r);
@@ -91,8 +94,9 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
 void serve_tick(struct replica *r, int64_t now_ns)
 {
     struct serve *s = &r->serve;
+    const int again_ms = atomic_load(&s->taken) > TAKEN_TRIES ? TAKEN_AGAIN_MS : AGAIN_MS;
 
-    if (!atomic_load(&s->refused) || now_ns - s->asked_ns < AGAIN_MS * INT64_C(1000000))
+    if (!atomic_load(&s->refused) || now_ns - s->asked_ns < again_ms * INT64_C(1000000))
         return;
     s->asked_ns = now_ns;
     atomic_store(&s->refused, false);

@@ -26,6 +26,7 @@ struct serve {
     int err;                        /* under `lock`: asking was given up */
     struct replica_request request; /* for the session; under way until `ready` or `err`, but while `refused` */
     _Atomic bool begun;             /* a reader has asked for it */
+    _Atomic unsigned taken;         /* so often its older session had locks */
     _Atomic bool refused;           /* the leader has no room for it just now: it is asked again after a while */
     _Atomic bool no_room;           /* that was the last answer; set under `lock` */
     int64_t asked_ns;               /* raft loop: when it last was */

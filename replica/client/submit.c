@@ -175,6 +175,8 @@ int replica_writable(struct replica *r)
         return QE_SHUTDOWN;
     if (r->submit.read_only)
         return QE_ROFS;
+    if (atomic_load(&r->submit.displaced))
+        return QE_STALE;
     if ((leads && atomic_load(&r->disk_full)) || atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
         return QE_DISKFULL;
     return atomic_load(&r->submit.leaderless) || (!r->id.is_reader && !submit_in_session(r)) ? QE_TIMEDOUT : 0;
@@ -358,6 +360,12 @@ void submit_refuse(struct replica *r, int err, bool all)
     pthread_mutex_unlock(&s->lock);
     submit_end(r, &proposed, QE_TIMEDOUT);
     submit_end(r, &waiting, err);
+}
+
+void submit_displaced(struct replica *r)
+{
+    atomic_store(&r->submit.displaced, true);
+    submit_refuse(r, QE_STALE, true);
 }
 
 uint64_t replica_session(struct replica *r)

@@ -64,7 +64,10 @@ struct submit {
     uint64_t stream;             /* number of the stream to it; begins at `nonce` */
     uint64_t position;           /* commands sent in it */
     bool broken;                 /* a new stream is due */
+    unsigned restarts;           /* a reader: so often the leader has asked for one lately, */
+    int64_t paused_until_ns;     /* and so nothing is sent before this time */
 
+    _Atomic bool displaced;      /* a reader whose session another process has ended: it cannot write any more */
     bool read_only;              /* a reader that may not write; set once */
     _Atomic bool leaderless;     /* no leader was heard of for two election timeouts; any thread */
 };
@@ -83,6 +86,7 @@ void submit_expire(struct replica *r, int64_t now_ns, bool all);
 /* New requests are answered with `err`, but for the end of the session while the member stops
  * (QE_SHUTDOWN). `all`: what waits is, too; what is proposed is answered with QE_TIMEDOUT. */
 void submit_refuse(struct replica *r, int err, bool all);
+void submit_displaced(struct replica *r); /* answers all that waits */
 void submit_raise_nonce(struct replica *r, uint64_t above);
 bool submit_in_session(struct replica *r); /* any thread: commands can be numbered; before that they would get no answer */
 uint64_t submit_count(struct replica *r);               /* unanswered */

@@ -59,6 +59,7 @@ struct fleet_reader {
     int64_t no_room_ns;                      /* when an entry last could not be kept */
     bool had_way;                            /* since the start */
     uint64_t copied;                         /* the index of the last copy that was installed */
+    unsigned failures;                       /* of install.c, at the last look */
     uint32_t saved;                          /* the parent in DIR/parent */
     unsigned port;                           /* at which it listens; 0: none */
     char address[PEER_ADDRESS_SIZE];         /* where others find it; "": each connection tells */

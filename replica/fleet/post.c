@@ -72,6 +72,12 @@ static bool is_of_readers(struct replica *r, const Qfs__Mail *mail, unsigned *ki
     return mail->n_path > 0 && mail->n_path <= RELAY_WAY_MAX;
 }
 
+static bool only_asks(const Qfs__PeerMessage *m)
+{
+    return m->kind_case == QFS__PEER_MESSAGE__KIND_KEEP_ALIVE && m->keep_alive->session == 0 &&
+           m->keep_alive->n_renew == 0;
+}
+
 /* A reader is heard only on what is named here: never on raft, members or read leases. */
 static void open_mail(struct replica *r, uint32_t top, const Qfs__Mail *mail, const void *payload,
                       size_t len)
@@ -88,10 +94,20 @@ static void open_mail(struct replica *r, uint32_t top, const Qfs__Mail *mail, co
         roll_take(r, mail, m->presence);
     else if (note_route(r, top, mail) &&
              !copy_message(r, &(struct copy_asker){.member = mail->path[0]}, m) &&
-             !(kinds & STORE_INVITE_READ_ONLY) &&
+             (!(kinds & STORE_INVITE_READ_ONLY) || only_asks(m)) &&
              !intake_message(r, mail->path[0], m, payload, len))
         (void)tenure_message(r, mail->path[0], m);
     qfs__peer_message__free_unpacked(m, NULL);
+}
+
+/* Raft's own messages must not wait long behind the commands of readers. */
+static bool has_room(struct replica *r, uint32_t member)
+{
+    enum { QUEUE_BYTES = 2 << 20 };
+    struct peer_state state;
+
+    peer_state(r->network.peers, member, &state);
+    return state.queued_bytes < QUEUE_BYTES;
 }
 
 void post_of_child(void *data, const Qfs__Mail *mail, const void *payload, size_t len)
@@ -101,7 +117,7 @@ void post_of_child(void *data, const Qfs__Mail *mail, const void *payload, size_
 
     if (mail->member == r->id.member_id)
         open_mail(r, r->id.member_id, mail, payload, len);
-    else if (r->network.peers)
+    else if (r->network.peers && (len == 0 || has_room(r, mail->member)))
         (void)peer_send(r->network.peers, mail->member, MESSAGE(MAIL, mail, &copy), payload, len);
 }
 

@@ -51,6 +51,11 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
         snprintf(out, size,
                  "the state of this reader is not that of the cluster: it serves "
                  "nothing until it has the database of a member");
+    else if (n->stream == RELAY_COPIES && r->install.wants_bytes)
+        snprintf(out, size,
+                 "this reader is far behind, and its disk has no room for a copy of the database: "
+                 "%" PRId64 "M",
+                 (r->install.wants_bytes >> 20) + 1);
     else if (n->stream == RELAY_COPIES)
         snprintf(out, size, "this reader is far behind: it fetches the database of a member");
     else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * INT64_C(1000000) && f->reader.had_way)
@@ -137,6 +142,9 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
                   r->dir.pin.name);
     sockets_tick(r, now_ns);
     compare_state(r);
+    if (f->reader.failures != r->install.failures && !r->install.wants_bytes)
+        relay_copy_failed(&f->relay);
+    f->reader.failures = r->install.failures;
     relay_tick(&f->relay);
     fleet_reader_step(r);
     show(r, now_ns);

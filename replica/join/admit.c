@@ -88,7 +88,7 @@ static bool take_keys(const struct tls *t, uint8_t out[2 * STORE_KEY_SIZE])
 {
     struct trust_cert chain[KEYS_CHAIN_MAX];
 
-    if (tls_chain(t, chain) < 2)
+    if (tls_chain(t, chain) < 2 || !chain[0].by_next)
         return false;
     memcpy(out, chain[0].key, STORE_KEY_SIZE);
     memcpy(out + STORE_KEY_SIZE, chain[1].key, STORE_KEY_SIZE);

@@ -89,7 +89,7 @@ static void make(struct replica *r)
     struct buf why = {0};
     int err;
 
-    if (atomic_load(&o->settled))
+    if (atomic_load(&o->settled) && atomic_load(&r->readers.count) == 0) /* nobody knows how far all readers are */
         by.n = 1;
     memcpy(name.cluster, r->id.cluster_id, sizeof name.cluster);
     err = keys_make(&o->keys);

@@ -29,6 +29,20 @@ static bool is_member(const struct replica *r, uint32_t id)
     return false;
 }
 
+/* A reader's directory may be an old copy, whose streams begin below those that we have had. */
+static void tell_newest(struct replica *r, uint32_t to, const Qfs__Forward *f)
+{
+    const struct inbox *box = inbox_find(&r->inboxes, to);
+    Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
+
+    if (!box || !box->of_reader || f->term != r->inboxes.term || f->stream >= box->stream)
+        return;
+    restart.term = f->term;
+    restart.stream = f->stream;
+    restart.newest = box->stream;
+    member_send(r, to, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0);
+}
+
 static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
                        const uint8_t *payload, size_t len)
 {
@@ -43,6 +57,7 @@ static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
         log_warn("replica", "member %" PRIu32 " sent commands that cannot be understood", from);
         break;
     case INBOX_OLD:
+        tell_newest(r, from, f);
         break;
     }
 }

@@ -235,6 +235,12 @@ void relay__stream_tick(struct relay *n)
         set_stream(n, RELAY_FOLLOWS);
 }
 
+void relay_copy_failed(struct relay *n)
+{
+    if (n->stream == RELAY_COPIES && n->parent.link)
+        relay__leave_parent(n, "its copy of the database has not come");
+}
+
 void relay_installed(struct relay *n, uint64_t index)
 {
     if (index > n->last || n->astray) {

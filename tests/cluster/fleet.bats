@@ -257,6 +257,52 @@ says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
 }
 
 # bats test_tags=long
+@test "a copy of a reader's directory takes no lock away, and the machine that loses its session says why" {
+    allow_log 'writes have to wait|cannot reserve inode numbers|commit of .* failed'
+    reader_join r7 "$(reader_line --leaf)" >/dev/null
+    cp -a "$QFS_ROOT/dr7" "$QFS_ROOT/dr9"
+    start r7
+    readers_end r7
+    start r7 r9 # r9 is an old copy now: its number of the start is lower
+    write_on r7 "$T" first
+    exec 9<"$QFS_ROOT/mr7/$T"
+    within 30 flock 9
+    run ! within 60 mkdir "$QFS_ROOT/mr9/$T.d" 9<&-
+    on r9 expect_log 'writes have to wait'
+    run ! within 30 flock -n "$M1/$T" true
+    exec 9>&-
+    wait_until 90 write_on r9 "$T" second
+    wait_until 30 says r7 'a copy of this reader'
+    fails_with 'Stale file handle' mkdir "$QFS_ROOT/mr7/$T.e"
+    wait_until 30 file_is r7 "$T" second
+    readers_end r7 r9
+}
+
+@test "a read-only reader tells what is left of a lease, and cannot renew it" {
+    reader_join r10 "$(reader_line --read-only --leaf)" >/dev/null
+    start r10
+    mkdir "$M1/.quorum/leases/$T"
+    caught_up r10
+    [[ $(within 30 cat "$QFS_ROOT/mr10/.quorum/leases/$T/remaining") == [0-9]* ]]
+    fails_with 'Read-only' touch "$QFS_ROOT/mr10/.quorum/leases/$T"
+    readers_end r10
+}
+
+# bats test_tags=long
+@test "a reader that was away while the members got new keys again and again comes back" {
+    local id old
+    readers_end "${ALL[@]}"
+    for _ in 1 2 3; do
+        for id in $(members); do
+            old=$(cat "$M1/.quorum/members/$id/key")
+            wait_until 30 sh -c 'echo new >"$0"' "$QFS_ROOT/m$id/.quorum/members/$id/key"
+            wait_until 30 sh -c '[ "$(cat "$0")" != "$1" ]' "$M1/.quorum/members/$id/key" "$old"
+        done
+    done
+    start "${ALL[@]}"
+}
+
+# bats test_tags=long
 @test "half of the inner readers are killed again and again, and no change is lost, repeated or out of order" {
     within 900 python3 -B "$BATS_TEST_DIRNAME/../bench/etcd/fleet.py" halves --program "$QUORUMFS" \
         --dir "$QFS_ROOT" --readers 24 --feeds 3 --files 100 --rounds 10 --seed "${QFS_SEED:-1}" 3>&-

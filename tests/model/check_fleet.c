@@ -127,13 +127,36 @@ static void do_remove(uint32_t id)
 
 /* ---- What they do ---------------------------------------------------------------------------- */
 
+static bool note_lock(void *data, const struct store_lock *l)
+{
+    (void)l;
+    *(bool *)data = true;
+    return false;
+}
+
+static bool has_locks(const struct machine *m)
+{
+    bool any = false;
+
+    if (m->session && store_locks(p.a.r, m->session, note_lock, &any))
+        PAIR_FAIL(&p, "the locks of session %" PRIu64 " cannot be read", m->session);
+    return any;
+}
+
+static int session_result(const struct machine *m)
+{
+    if (!m->there)
+        return QE_STALE;
+    return m->kind & STORE_INVITE_READ_ONLY ? QE_PERM : m->kind && has_locks(m) ? QE_BUSY : 0;
+}
+
 static void do_session(uint32_t id)
 {
     struct machine *m = &machines[id];
     struct store_command cmd = command(id, &(struct store_op){.kind = STORE_OP_SESSION});
 
     cmd.seq = p.index + 1;
-    expect(&cmd, !m->there ? QE_STALE : m->kind & STORE_INVITE_READ_ONLY ? QE_PERM : 0);
+    expect(&cmd, session_result(m));
     if (!p.res.err)
         m->session = m->old_session = p.res.ino;
 }

@@ -251,6 +251,21 @@ static void the_locks_of_a_removed_reader_stay_until_it_lapses(void **state)
     assert_int_equal(kit_glance(k).n_locks, 0);
 }
 
+static void a_new_session_waits_until_the_locks_of_the_older_one_are_over(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t session = first_reader(k);
+
+    assert_int_equal(say(k, FIRST, session, &lock), 0);
+    assert_int_equal(begin_session(k, FIRST), QE_BUSY);
+    assert_int_equal(kit_glance(k).n_locks, 1);
+    assert_int_equal(say(k, FIRST, session, &reserve), 0);
+    assert_int_equal(
+        kit_op(k, &(struct store_op){.kind = STORE_OP_LAPSE, .ino = session, .rev = 1}), 0);
+    assert_int_equal(begin_session(k, FIRST), 0);
+    assert_int_equal(say(k, FIRST, session, &reserve), QE_STALE);
+}
+
 static void note_members(void *data)
 {
     buf_printf(data, "members; ");
@@ -529,6 +544,7 @@ int main(void)
         TEST(malformed_requests_are_refused),
         TEST(root_removes_a_reader),
         TEST(the_locks_of_a_removed_reader_stay_until_it_lapses),
+        TEST(a_new_session_waits_until_the_locks_of_the_older_one_are_over),
         TEST(the_sink_hears_of_each_id_once),
         TEST(a_reader_that_only_reads_gets_no_session),
         TEST(each_kind_of_operation_is_decided),
