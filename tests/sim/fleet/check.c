@@ -114,10 +114,12 @@ unsigned check_depth(const struct node *n)
 {
     unsigned depth = 0;
 
-    for (; !n->is_top; n = world_must(world_node(n->relay.parent.peer.id)))
-        if (!counts(n) || !n->relay.parent.link || ++depth > RELAY_WAY_MAX)
-            return 0;
-    return counts(n) ? depth : 0;
+    for (; n && counts(n) && depth <= RELAY_WAY_MAX; depth++) {
+        if (n->is_top)
+            return depth;
+        n = n->relay.parent.link ? world_node(n->relay.parent.peer.id) : NULL;
+    }
+    return 0;
 }
 
 /* Waits until no reader `lacks` anything. */
@@ -127,15 +129,15 @@ static int64_t await(bool (*lacks)(const struct node *, uint64_t), uint64_t valu
     const int64_t begun = world.now;
 
     for (;; world_run(POLL)) {
-        const struct node *late = NULL;
+        unsigned i = 0;
 
-        for (unsigned i = 0; i < world.shape.readers && !late; i++)
-            if (counts(&world.readers[i]) && lacks(&world.readers[i], value))
-                late = &world.readers[i];
-        if (!late)
+        while (i < world.shape.readers &&
+               !(counts(&world.readers[i]) && lacks(&world.readers[i], value)))
+            i++;
+        if (i == world.shape.readers)
             return world.now - begun;
         if (world.now - begun >= bound)
-            world_fail(late, "%s after %.1f s", what, (double)bound / SECOND);
+            world_fail(&world.readers[i], "%s after %.1f s", what, (double)bound / SECOND);
     }
 }
 

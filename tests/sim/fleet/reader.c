@@ -146,14 +146,14 @@ static bool can_take(void *data)
 }
 
 /* A parent cannot compare the entry before its first one. If that is of a history which the cluster
- * has lost, only the next hash shows it. */
+ * has lost, only the next hash shows it. The same holds for the children of such a reader. */
 static bool goes_on_unseen(const struct node *n)
 {
     const struct entry *last = n->reader.list[n->reader.n - 1].entry;
     struct node *parent = world_node(n->relay.parent.peer.id);
 
     return world.cluster.was_put_back && last != world.cluster.log[last->index] &&
-           last->index == parent->relay.host->first(parent);
+           (last->index == parent->relay.host->first(parent) || parent->reader.damaged);
 }
 
 /* A disk may be full for a moment, in the middle of a message. */
