@@ -388,10 +388,21 @@ static void add(struct replica *r, uint32_t id)
     begun(r, raft_add(&r->raft, &r->change.raft, id, address, changed_cb), "adding", id);
 }
 
+static unsigned voters_of(const struct view *v)
+{
+    unsigned voters = 0;
+
+    for (unsigned i = 0; i < v->n; i++)
+        voters += v->servers[i].role == RAFT_VOTER;
+    return voters;
+}
+
 static void assign(struct replica *r, uint32_t id, int role)
 {
+    static const char *const what[] = {[RAFT_VOTER] = "promoting", [RAFT_STANDBY] = "making a standby of", [RAFT_SPARE] = "taking the vote of"};
+
     begin_change(r);
-    begun(r, raft_assign(&r->raft, &r->change.raft, id, role, changed_cb), role == RAFT_VOTER ? "promoting" : "making a standby of", id);
+    begun(r, raft_assign(&r->raft, &r->change.raft, id, role, changed_cb), what[role], id);
 }
 
 /* No read lease is out, and none is granted in the next second. */
@@ -425,6 +436,11 @@ static bool step_row(struct replica *r, const struct view *v, const struct membe
     }
     if ((role < 0 || changes_votes(s, role)) && !leases_are_over(r))
         return true; /* what was promised by those who vote now counts no more with others: it has to be over */
+    /* The second of two voters must not store its demotion before the leader has. If the leader
+     * lost the entry, it would need the vote of a member that has the longer log and does not stand
+     * itself. A spare is sent nothing; the next step makes a standby of it. */
+    if (role == RAFT_STANDBY && s->role == RAFT_VOTER && voters_of(v) == 2)
+        role = RAFT_SPARE;
     if (role >= 0) {
         assign(r, row->id, role);
     } else {
@@ -436,10 +452,8 @@ static bool step_row(struct replica *r, const struct view *v, const struct membe
 
 static void warn_of_even_voters(struct replica *r, const struct view *v)
 {
-    unsigned voters = 0;
+    const unsigned voters = voters_of(v);
 
-    for (unsigned i = 0; i < v->n; i++)
-        voters += v->servers[i].role == RAFT_VOTER;
     if (voters % 2 == 0 && voters != r->change.warned)
         log_warn("replica", "%u voters tolerate no more failures than %u: an odd number is better", voters, voters - 1);
     r->change.warned = voters;

@@ -7,7 +7,7 @@
  *   standby or voter          none                 raft_add: a spare, which gets nothing yet
  *   standby or voter          spare                raft_assign standby: it gets the log, or the database
  *   voter                     standby, caught up   raft_assign voter
- *   standby                   voter                raft_assign standby; the leader itself hands over first
+ *   standby                   voter                raft_assign standby, or spare if two vote; the leader itself hands over first
  *   leaving                   any                  raft_remove; the leader itself hands over first
  *   leaving                   none                 the row is removed; the others then tell the member that it is one no more
  *

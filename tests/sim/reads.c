@@ -52,6 +52,17 @@ void replica_barrier(struct replica *r, struct replica_request *req)
     barrier_step(r);
 }
 
+/* What only this member has applied is known to nobody before its store thread shows it. */
+static uint64_t newest_known(struct member *m)
+{
+    uint64_t newest = atomic_load(&lives_replica(m)->applier.applied);
+
+    for (unsigned i = 0; i < MEMBERS_MAX; i++)
+        if (&members[i] != m && members[i].fsm.applied > newest)
+            newest = members[i].fsm.applied;
+    return newest;
+}
+
 static void read_turn(struct member *m, void *arg)
 {
     struct replica *r = lives_replica(m);
@@ -64,7 +75,7 @@ static void read_turn(struct member *m, void *arg)
     }
     world.count.reads++;
     if (replica_fresh(r)) {
-        look(m, lives_newest(), "at once");
+        look(m, newest_known(m), "at once");
         return;
     }
     world.count.asked++;

@@ -117,6 +117,25 @@ static void two_wishes_do_not_remove_the_last_voter(void)
     EXPECT(play_answer(a) == 0 && play_answer(b) == QE_BUSY);
 }
 
+/* The leader's disk fails, and the leader stops without having stored the change. If the other
+ * member had stored it, that one would neither stand for election nor vote for a shorter log. */
+static void two_voters_become_one_although_the_leader_dies(void)
+{
+    struct member *leader = play_begin(2), *other = play_other(leader, 0);
+    const struct operator_wish *w = wish_role(other, other, STORE_MEMBER_STANDBY);
+    const uint64_t before = guard_configuration_index(leader->guard);
+
+    WITHIN(ELECTION_MS, wishes_row((uint32_t)other->id) == STORE_MEMBER_STANDBY);
+    WITHIN(1000, rounds_free(lives_replica(leader)));
+    leader->disk.busy_until = world.now + 100 * MS;
+    leader->disk.fail_append = true;
+    WITHIN(100, guard_configuration_index(leader->guard) > before);
+    WITHIN(200, !leader->alive);
+    member_start(leader);
+    EXPECT(guard_configuration_index(leader->guard) == before);
+    EXPECT(play_answer(w) == 0 && play_voters() == 1);
+}
+
 static void read_on(struct member *m, void *arg)
 {
     if (!replica_fresh(lives_replica(m)))
@@ -151,6 +170,7 @@ const struct scene scenes_wishes[] = {
     SCENE(a_deposed_leader_confirms_no_role),
     SCENE(a_handover_to_a_dead_leader_does_not_succeed),
     SCENE(two_wishes_do_not_remove_the_last_voter),
+    SCENE(two_voters_become_one_although_the_leader_dies),
     SCENE(a_slow_promotion_meets_no_read_lease),
     {NULL, NULL},
 };
