@@ -19,7 +19,6 @@
 #include "replica/member.h"
 #include "replica/net/peer.h"
 #include "store/base/clock.h"
-#include "store/base/failpoint.h"
 #include "store/base/log.h"
 
 enum { SILENCE_ELECTIONS = 2 }; /* so many election timeouts without progress: something was lost */
@@ -141,10 +140,6 @@ static bool send_frame(struct replica *r, struct frame_in_making *f)
     m.kind_case = QFS__PEER_MESSAGE__KIND_FORWARD;
     m.forward = &forward;
     s->position += f->n;
-    if (FAILPOINT("replica.forward.lost"))
-        return true;
-    if (FAILPOINT("replica.forward.twice"))
-        member_send(r, s->leader, &m, f->payload.data, f->payload.len);
     return member_send(r, s->leader, &m, f->payload.data, f->payload.len) == 0;
 }
 

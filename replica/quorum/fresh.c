@@ -178,9 +178,11 @@ void fresh_take(struct replica *r, const Qfs__BarrierAnswer *answer, int64_t ask
     struct fresh *f = &r->fresh;
     int64_t lasts_ns = (int64_t)answer->lease_us * 1000;
 
-    if (!f->on || !lasts_ns || !asked_ns || rounds_lead(r) || answer->term != guard_term(&r->guard))
-        return; /* not on: it was given back while this was on its way, and the leader waits for us no more */
+    if (!lasts_ns || !asked_ns || rounds_lead(r) || answer->term != guard_term(&r->guard))
+        return;
     fresh_step(r);
+    if (!f->on)
+        return; /* it was given back while this was on its way, or just now, and the leader waits for us no more */
     if (answer->end > atomic_load(&f->needed) && rule(f, FRESH_END))
         raise_to(&f->all, answer->end);
     raise_to(&f->needed, rule(f, FRESH_END) ? answer->end : answer->index);

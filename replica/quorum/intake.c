@@ -3,15 +3,12 @@
 #include <inttypes.h>
 
 #include "replica/member.h"
-#include "store/base/failpoint.h"
 #include "store/base/log.h"
 
 static void say_restart(struct replica *r, uint32_t to, uint64_t term, uint64_t stream)
 {
     Qfs__ForwardRestart restart = QFS__FORWARD_RESTART__INIT;
 
-    if (FAILPOINT("replica.forward.mute"))
-        return;
     restart.term = term;
     restart.stream = stream;
     member_send(r, to, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL,

@@ -1,7 +1,6 @@
 #include "replica/quorum/read_index.h"
 
 #include "replica/member.h"
-#include "store/base/failpoint.h"
 
 /* 0: we may not know of all that earlier leaders have committed. A sole voter has committed all
  * that it has. */
@@ -92,9 +91,8 @@ void read_index_ask(struct replica *r, Qfs__BarrierAsk *ask)
         read_add(r, r->id.member_id, ask, true);
         return;
     }
-    if (!FAILPOINT("replica.barrier.lost"))
-        member_send(r, r->submit.leader, MESSAGE(BARRIER_ASK, barrier_ask, ask), NULL,
-                    0); /* lost: the next tick asks again */
+    member_send(r, r->submit.leader, MESSAGE(BARRIER_ASK, barrier_ask, ask), NULL,
+                0); /* lost: the next tick asks again */
 }
 
 bool read_index_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)

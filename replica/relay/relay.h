@@ -206,8 +206,9 @@ struct relay {
     uint32_t crc;           /* and its checksum; 0: not known */
     struct relay_news news; /* the newest */
     enum relay_stream stream;
-    bool feeds_more; /* a child still lacks something after the last relay_feed */
-    bool astray;     /* the state of this reader is not that of the cluster */
+    uint64_t large_after; /* the entry after this index is a large one */
+    bool feeds_more;      /* a child still lacks something after the last relay_feed */
+    bool astray;          /* the state of this reader is not that of the cluster */
 
     struct relay_parent parent;
     struct relay_search search;

@@ -4,12 +4,18 @@
 
 #include "replica/relay/parts.h"
 
-enum { WINDOW_BYTES = 1 << 20 }; /* wait to be sent to a child; then it gets no more for now */
+enum {
+    WINDOW_BYTES = 1 << 20, /* wait to be sent to a child; then it gets no more for now */
+    /* Each child gets its own copy of a large entry, which takes time and memory. */
+    LARGE_AT_ONCE_BYTES = 8 << 20,   /* in one call */
+    LARGE_WAITING_BYTES = 128 << 20, /* for all children that are heard of */
+};
 
 /* ---- Sending ---- */
 
 struct batch { /* one message, for all children that are equally far */
     bool made;
+    int64_t large_room; /* bytes of large entries that may still be sent in this call */
     Qfs__Entries m;
     uint64_t index[RELAY_BATCH_ENTRIES], term[RELAY_BATCH_ENTRIES];
     uint32_t len[RELAY_BATCH_ENTRIES];
@@ -77,6 +83,26 @@ static bool differs(struct relay *n, const struct relay_child *c)
     return err == QE_NOENT || (!err && (e.index != c->sent || crc != c->crc));
 }
 
+static void send_batch(struct relay *n, struct relay_child *c, struct batch *b)
+{
+    if (c->sent == n->large_after && b->large_room <= 0)
+        return;
+    if ((!b->made || b->m.after != c->sent) && !make_batch(n, b, c->sent)) {
+        say_unfit(n, c, false);
+        return;
+    }
+    if (b->bytes.len > RELAY_BATCH_BYTES) {
+        n->large_after = c->sent;
+        if (b->large_room <= 0)
+            return;
+        b->large_room -= (int64_t)b->bytes.len;
+    }
+    if (b->m.n_index > 0 || relay__rule(n, RELAY_UPTO))
+        n->host->send(n->data, c->link, MESSAGE(ENTRIES, entries, &b->m), b->bytes.data,
+                      b->bytes.len);
+    c->sent = b->m.upto;
+}
+
 static void feed(struct relay *n, struct relay_child *c, struct batch *b)
 {
     if (c->follows && c->crc && c->sent <= n->upto) {
@@ -85,17 +111,21 @@ static void feed(struct relay *n, struct relay_child *c, struct batch *b)
         c->crc = 0;
     }
     if (c->follows && c->sent < n->upto &&
-        (n->host->queued(n->data, c->link) < WINDOW_BYTES || !relay__rule(n, RELAY_WINDOW))) {
-        if ((!b->made || b->m.after != c->sent) && !make_batch(n, b, c->sent)) {
-            say_unfit(n, c, false);
-            return;
-        }
-        if (b->m.n_index > 0 || relay__rule(n, RELAY_UPTO))
-            n->host->send(n->data, c->link, MESSAGE(ENTRIES, entries, &b->m), b->bytes.data,
-                          b->bytes.len);
-        c->sent = b->m.upto;
-    }
+        (n->host->queued(n->data, c->link) < WINDOW_BYTES || !relay__rule(n, RELAY_WINDOW)))
+        send_batch(n, c, b);
     n->feeds_more = n->feeds_more || (c->follows && c->sent < n->upto);
+}
+
+/* What waits for a child that stands still does not count: it would delay the others. */
+static int64_t room_for_large(const struct relay *n)
+{
+    const int64_t heard_ms = relay__now_ms() - 2 * (int64_t)RELAY_REPORT_MS;
+    const struct relay_child *c;
+    size_t waiting = 0;
+
+    DL_FOREACH(n->children, c)
+        waiting += c->heard_ms > heard_ms ? n->host->queued(n->data, c->link) : 0;
+    return waiting < LARGE_WAITING_BYTES ? LARGE_AT_ONCE_BYTES : 0;
 }
 
 void relay_feed(struct relay *n)
@@ -104,6 +134,7 @@ void relay_feed(struct relay *n)
     struct batch b;
 
     n->feeds_more = b.made = false;
+    b.large_room = room_for_large(n);
     b.bytes = (struct buf){0};
     DL_FOREACH(n->children, c)
         feed(n, c, &b);

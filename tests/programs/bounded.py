@@ -48,7 +48,12 @@ def read(path: Path) -> int:
         except OSError:
             continue
         place = bisect.bisect(returned, (begun - bound, 0))
-        assert place == 0 or seen >= returned[place - 1][1], (path, seen, returned[place - 1], begun)
+        assert place == 0 or seen >= returned[place - 1][1], (
+            path,
+            seen,
+            returned[place - 1],
+            begun,
+        )
         count += 1
     return count
 

@@ -195,6 +195,23 @@ class Bench:
                 f"{(ours[i + 3] - without[i + 3]) * unit / children:.1f} for each child"
             )
 
+    def busy(self) -> None:
+        """One writer, as quick as the readers allow. With few readers their caches stay warm."""
+        directory, first, families = self.watched(self.cluster), self.number, self.families()
+        before = [(processor_seconds(pids), sent_by(pids[0])[1]) for pids in families]
+        begun = time.monotonic()
+        while time.monotonic() - begun < 5:
+            self.watchers.wait_for(self.put(directory))
+        puts, rate = self.number - first, (self.number - first) / (time.monotonic() - begun)
+        work = [processor_seconds(pids) - was[0] for pids, was in zip(families, before)]
+        sent = sum(sent_by(pids[0])[1] - was[1] for pids, was in zip(families, before))
+        fed = sum(int(self.readers.status(r)["readers_direct"]) for r in self.readers.all)
+        print(
+            f"busy: at {rate:.0f} puts a second one takes a reader and its watcher's events "
+            f"{statistics.median(work) / puts * 1e6:.0f} us"
+            + (f"; a reader sends {sent / puts / fed:.0f} bytes to each child" if fed else "")
+        )
+
     def kill_half(self, chance: random.Random, directory: Path) -> tuple[int, float]:
         """How many were killed, and when all others had a change of after that."""
         inner = [r for r in self.readers.all if self.readers.status(r)["readers_direct"] != "0"]
@@ -245,7 +262,7 @@ class Bench:
 
 
 def parse() -> argparse.Namespace:
-    cases = ["idle", "wake", "leader", "halves"]
+    cases = ["idle", "wake", "leader", "busy", "halves"]
     build = Path(__file__).resolve().parents[3] / "build/shipped"
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", default=cases, help=" ".join(cases))
