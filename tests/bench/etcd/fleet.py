@@ -50,6 +50,10 @@ def memory_mib(pids: list[int], kind: str) -> float:
     return sum(int(text.split(f"\n{kind}:")[1].split()[0]) for text in texts) / 1024
 
 
+def medians(rows: list[list[float]]) -> list[float]:
+    return [statistics.median(row[i] for row in rows) for i in range(len(rows[0]))]
+
+
 def quantiles(seconds: list[float]) -> str:
     p99 = sorted(seconds)[len(seconds) * 99 // 100]
     return f"p50 {statistics.median(seconds) * 1e3:.1f} ms, p99 {p99 * 1e3:.1f} ms"
@@ -185,7 +189,7 @@ class Bench:
         self.fill(bare)
         runs = [(self.cost(self.cluster), self.cost(bare)) for _ in range(5)]
         self.others.pop().remove()
-        ours, without = ([*map(statistics.median, zip(*each))] for each in zip(*runs))
+        ours, without = (medians([run[k] for run in runs]) for k in (0, 1))
         mounts = map(self.cluster.mount, self.cluster.members)
         children = sum(int(status_of(mount)["readers_direct"]) for mount in mounts)
         for i, (name, unit) in enumerate([("us", 1e6), ("messages", 1), ("bytes", 1)]):

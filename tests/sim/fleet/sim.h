@@ -149,9 +149,10 @@ struct world {
 
 extern struct world world;
 
-#define EACH_TOP(n) for (struct node *n = world.tops; n < world.readers; n++)
-#define EACH_READER(n) for (struct node *n = world.readers; n < world.tops + world.n_nodes; n++)
-#define EACH_NODE(n) for (struct node *n = world.tops; n < world.tops + world.n_nodes; n++)
+#define EACH_TOP(n) for (struct node * (n) = world.tops; (n) < world.readers; (n)++)
+#define EACH_READER(n) \
+    for (struct node * (n) = world.readers; (n) < world.tops + world.n_nodes; (n)++)
+#define EACH_NODE(n) for (struct node * (n) = world.tops; (n) < world.tops + world.n_nodes; (n)++)
 
 static inline bool host_rule(enum host_rule rule)
 {
