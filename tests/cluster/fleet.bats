@@ -278,6 +278,34 @@ says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     readers_end r7 r9
 }
 
+@test "a reader's line makes no member, also if it is changed to look like a member's" {
+    local line
+    line=$(reader_line)
+    fails_with 'no invitation for members' reader_join r11 "${line/#qfr1/qfs1}"
+    same members "$(said_by 1 members)" 3
+    line=$(within 30 "$QUORUMFS" invite "$M1" 3>&-)
+    fails_with 'no invitation for readers' reader_join r12 "${line/#qfs1/qfr1}"
+}
+
+# bats test_tags=long
+@test "readers that write much at once lose nothing, and the members keep their leader" {
+    local name term writers=()
+    term=$(said_by 1 term)
+    head -c 1M /dev/urandom >"$QFS_ROOT/value"
+    for name in "${ALL[@]}"; do
+        for i in {1..8}; do
+            within 200 sh -c 'for _ in 1 2 3; do until dd if="$0" of="$1" bs=1M conv=fsync status=none; do :; done; done' \
+                "$QFS_ROOT/value" "$QFS_ROOT/m$name/$T.$name.$i" 3>&- &
+            writers+=($!)
+        done
+    done
+    allow_log 'commit of .* failed: timed out'
+    for i in "${writers[@]}"; do wait "$i"; done
+    for name in "$M1/$T".r*; do cmp "$QFS_ROOT/value" "$name" && rm "$name"; done
+    same term "$(said_by 1 term)" "$term"
+    all_agree
+}
+
 @test "a read-only reader tells what is left of a lease, and cannot renew it" {
     reader_join r10 "$(reader_line --read-only --leaf)" >/dev/null
     start r10
