@@ -58,6 +58,7 @@ struct alive_files { /* leases_alive.c */
 
 struct txns { /* txn.c */
     struct txn *all;
+    struct txn_file *files; /* txn_view.c: the open ones */
     uint64_t last_serial;
     uint64_t views;        /* counts the view numbers that were tried: the next one to try */
     uint64_t n_committed, n_conflicts; /* for metrics */

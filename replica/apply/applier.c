@@ -468,13 +468,17 @@ void applier_installed(struct replica *r, uint64_t index)
         r->hooks->lives_anew(r, r->applier.reader);
 }
 
-/* The mark of an install goes when raft's log has come to it: then the database is an ordinary one again. */
+/* The mark of an install goes when raft's log has come to it: then the database is an ordinary one again.
+ * On a full disk it stays until a later call, as it would after a crash. */
 static void end_install(struct replica *r)
 {
     struct store_position pos;
+    int err = 0;
 
     store_position(r->store, &pos);
-    if (pos.installed_at != 0 && atomic_load(&r->raft_applied) >= pos.installed_at && store_installed(r->store))
+    if (pos.installed_at != 0 && atomic_load(&r->raft_applied) >= pos.installed_at)
+        err = store_installed(r->store);
+    if (err && err != QE_DISKFULL)
         member_fail(r, "cannot write CURRENT");
 }
 

@@ -20,7 +20,8 @@ start() {
 
 setup_file() {
     local name line
-    export QUORUMFS_FEEDS=1 QUORUMFS_TEST_MARKER_BYTES=1000000
+    export QUORUMFS_FEEDS=1
+    [ "${QFS_FAILPOINTS:-1}" != 1 ] || export QUORUMFS_TEST_MARKER_BYTES=1000000 # members forget their log soon
     cluster_file 3 --max-value 16M && allow_readers && line=$(reader_line --uses 5) || return 1
     allow_log 'serving .* before it has caught up'
     for name in "${ALL[@]}"; do reader_join "$name" "$line" >/dev/null && start "$name" || return 1; done
@@ -112,6 +113,7 @@ megabytes() {
 
 @test "a reader that was away for long gets a copy, and one that was away briefly does not" {
     local copies
+    needs_failpoints
     copies=$(times_logged r5 'is installed')
     readers_end r5
     write_on 1 "$T" little
@@ -203,8 +205,10 @@ says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     mkdir "$QFS_ROOT/dr6"
     mount -t tmpfs -o size=96m none "$QFS_ROOT/dr6"
     reader_join r6 "$(reader_line)" >/dev/null
-    start r6
     run ! dd if=/dev/zero of="$QFS_ROOT/dr6/log" bs=1M status=none
+    truncate -s -1M "$QFS_ROOT/dr6/log"
+    start r6
+    run ! dd if=/dev/zero of="$QFS_ROOT/dr6/log" oflag=append conv=notrunc status=none # before it is idle for the first time
     megabytes 3
     write_on r5 "$T" meanwhile
     wait_until 30 says r6 'disk of the data directory is full'

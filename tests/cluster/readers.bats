@@ -73,7 +73,8 @@ lone_member() {
 
 @test "inotify and streams on a reader tell of a member's changes" {
     watch "$S/heard" -m -e close_write --format %f "$R/$T"
-    cat "$R/.quorum/since/$(on r1 rev)/$T/.events" >"$S/stream" 3>&- &
+    from=$(on r1 rev)
+    cat "$R/.quorum/since/$from/$T/.events" >"$S/stream" 3>&- &
     started+=($!)
     write_on 2 "$T/a" 1
     write_on 3 "$T/b" 2

@@ -901,3 +901,13 @@ P
     daemon_stop
     daemon_start
 }
+
+@test "the member stops cleanly while a file of a transaction is open" {
+    mkdir "$Q/txn/open"
+    exec 8>"$Q/txn/open/tree/$t/f"
+    cd /
+    daemon_end
+    exec 8>&-
+    daemon_start
+    absent "$T/f"
+}

@@ -726,6 +726,7 @@ void txn_close(struct fs *fs)
 {
     struct txn *t;
 
+    txn_view_close_files(fs);
     while ((t = fs->control->txns.all)) {
         free(t->commit);
         txn_free(t);

@@ -164,6 +164,7 @@ void txn_unknown(struct txn *t);
 /* Replies to LOOKUP, or to CREATE if there is a `fi`, with a node in tree/, and counts the node as
  * known to the kernel. Returns what libfuse returned. */
 int txn_view_reply_entry(fuse_req_t req, const struct fuse_entry_param *e, struct fuse_file_info *fi);
+void txn_view_close_files(struct fs *fs); /* at the end of the mount: no RELEASE comes for them any more */
 void txn_view_forget(struct fs *fs, fuse_ino_t node, uint64_t nlookup);
 int txn_errno(int err); /* as fs_errno, but QE_2BIG is E2BIG: the transaction is too large */
 

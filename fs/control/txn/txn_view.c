@@ -15,8 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <utlist.h>
 
 #include "fs/control/listing.h"
+#include "fs/control/state.h"
 #include "fs/control/tree.h"
 #include "fs/control/txn/txn.h"
 #include "fs/host/view.h"
@@ -28,6 +30,7 @@
 enum { PAGE_NAMES = 1000 };
 
 struct txn_file { /* an open file */
+    struct txn_file *next, *prev;
     uint64_t serial, ino; /* of the transaction, of the file */
     uid_t uid;            /* of the process that opened the file */
     bool writable, append;
@@ -334,7 +337,14 @@ static void file_free(struct fs *fs, struct txn_file *f)
         txn_drop_view(t, f->ino);
     control__snapshot_drop(fs, f->uid, f->snapshot.cap);
     buf_fini(&f->snapshot);
+    DL_DELETE(fs->control->txns.files, f);
     free(f);
+}
+
+void txn_view_close_files(struct fs *fs)
+{
+    while (fs->control->txns.files)
+        file_free(fs, fs->control->txns.files);
 }
 
 static int file_new(struct txn *t, uint64_t ino, int flags, uid_t uid, struct txn_file **out)
@@ -358,6 +368,7 @@ static int file_new(struct txn *t, uint64_t ino, int flags, uid_t uid, struct tx
         return err;
     }
     f->uid = uid;
+    DL_APPEND(t->fs->control->txns.files, f);
     *out = f;
     return 0;
 }

@@ -34,6 +34,7 @@ void *__wrap_fuse_req_userdata(fuse_req_t req);
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req);
 int __wrap_fuse_reply_write(fuse_req_t req, size_t count);
 int __wrap_replica_writable(struct replica *r);
+bool __wrap_replica_is_reader(struct replica *r);
 void __wrap_replica_glance(struct replica *r, struct store_glance *out);
 void __wrap_pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call);
 
@@ -75,6 +76,12 @@ int __wrap_replica_writable(struct replica *r)
 {
     (void)r;
     return writable;
+}
+
+bool __wrap_replica_is_reader(struct replica *r)
+{
+    (void)r;
+    return false;
 }
 
 static void copy_bytes(char to[64], struct store_bytes from)
@@ -179,7 +186,7 @@ static void check_entry(fuse_ino_t dir, size_t i, int depth)
     if (!ref.row->command || ref.row->child)
         assert_int_equal(ref.row->mode & 0222, 0);
     if (S_ISREG(ref.mode))
-        assert_true(!ref.row->read == !!ref.row->read_own);
+        assert_int_equal(!!ref.row->read + !!ref.row->read_own + !!ref.row->open, 1);
     if (S_ISDIR(ref.mode) && depth < 3)
         for (size_t j = 0; control__entry(node, j, &name); j++)
             check_entry(node, j, depth + 1);
