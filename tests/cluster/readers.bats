@@ -17,7 +17,7 @@ setup_file() {
     reader_join r1 "$(reader_line)" --etcd "http://$ETCD" >"$QFS_ROOT/joined" && readers_start r1
 }
 # The last member has no majority, and would wait for one for 20 seconds.
-teardown_file() { readers_end && member_stop 1 && member_stop 2 && member_kill 3 && cluster_file_end; }
+teardown_file() { readers_end && cluster_file_end; }
 setup() {
     enter_cluster_test
     mkdir "$M1/$T"

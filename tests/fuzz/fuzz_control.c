@@ -35,6 +35,13 @@ int __wrap_replica_members(struct replica *r, struct replica_member **out, size_
     return 0;
 }
 
+bool __wrap_replica_is_reader(struct replica *r);
+bool __wrap_replica_is_reader(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 int __wrap_store_setting(struct store_reader *r, const char *name, struct buf *out);
 int __wrap_store_setting(struct store_reader *r, const char *name, struct buf *out)
 {

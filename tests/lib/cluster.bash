@@ -186,12 +186,27 @@ wait_all_serve() {
     for id in $(members); do wait_until 30 accepts_names "$id" || return 1; done
 }
 
+no_majority_runs() {
+    local id n=0
+    for id in $(members); do ! member_runs "$id" || n=$((n + 1)); done
+    ((n <= CLUSTER_SIZE / 2))
+}
+
+# The last members to stop have no majority for the end of their sessions, and wait two election timeouts for one. With
+# those of the everyday run that is 20 s in each file. The hunt lets them end by themselves.
+hurry_the_last() {
+    local id
+    [ ${#PATIENT[@]} != 0 ] && wait_until 30 no_majority_runs || return 0
+    for id in $(members); do ! member_runs "$id" || kill -9 "$(on "$id" daemon_pid)" 2>/dev/null || true; done
+}
+
 cluster_file_end() {
     local id rc=0
     cd / || return 1
     for id in $(members); do
         ! member_runs "$id" || unmount "$QFS_ROOT/m$id" || rc=1
     done
+    hurry_the_last
     for id in $(members); do
         [ ! -s "$QFS_ROOT/m$id.pid" ] || on "$id" wait_until 30 test -s "$QFS_ROOT/m$id.exit" || rc=1
     done
