@@ -16,7 +16,6 @@ setup_file() {
     echo on >"$M1/.quorum/config/etcd-keys"
     reader_join r1 "$(reader_line)" --etcd "http://$ETCD" >"$QFS_ROOT/joined" && readers_start r1
 }
-# The last member has no majority, and would wait for one for 20 seconds.
 teardown_file() { readers_end && cluster_file_end; }
 setup() {
     enter_cluster_test
