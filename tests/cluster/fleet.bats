@@ -197,8 +197,6 @@ has_more_lapses() { (($(lapses) > $1)); }
     same copies "$(cat "$QFS_ROOT"/mr?.log | grep -c 'is installed' || true)" "$copies"
 }
 
-says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
-
 # bats test_tags=long
 @test "a reader with a full disk says so, delays nobody, and catches up when there is room" {
     allow_log 'the disk of .* is full'

@@ -35,8 +35,6 @@ teardown() {
     leave_cluster_test
 }
 
-says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
-
 @test "the child of a reader that vanishes finds another parent, and that reader serves nothing old" {
     local parent
     same "depth of the third reader" "$(said_by r6 depth)" 2

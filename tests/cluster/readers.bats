@@ -42,7 +42,6 @@ q() { within 60 "$QUORUMFS" "$@" 3>&-; }
 metric() { sed -n "s/^quorumfs_$2 //p" "$QFS_ROOT/m$1/.quorum/metrics"; }
 listens_at() { ss -Hltnp | grep "pid=$(on "$1" daemon_pid)," | awk '{print $4}'; }
 health_of() { cat "$QFS_ROOT/m$1/.quorum/health"; }
-says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
 
 # lone_member: an open cluster of one, mounted at $L. It invites from now on.
 lone_member() {

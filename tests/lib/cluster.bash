@@ -228,11 +228,13 @@ enter_cluster_test() {
     wait_all_follow
 }
 
-# members_report: status and last log lines of each member, for a failure that may not come again.
-members_report() {
+members_report() { report_of member $(members); }
+
+# report_of KIND N...: status and last log lines of each, for a failure that may not come again.
+report_of() {
     local id
-    for id in $(members); do
-        echo "member $id: $(timeout -s KILL 5 cat "$QFS_ROOT/m$id/.quorum/status" 2>&1 | paste -sd,)"
+    for id in "${@:2}"; do
+        echo "$1 $id: $(timeout -s KILL 5 cat "$QFS_ROOT/m$id/.quorum/status" 2>&1 | paste -sd,)"
         tail -15 "$QFS_ROOT/m$id.log" || true
     done
 }

@@ -75,11 +75,8 @@ readers_end() {
 # caught_up NAME: from now on the reader shows all that was committed before.
 caught_up() { within 30 cat "$QFS_ROOT/m$1/.quorum/revision" >/dev/null; }
 
-# readers_report: status and last log lines of each, for a failure that may not come again.
-readers_report() {
-    local name
-    for name in $(readers); do
-        echo "reader $name: $(timeout -s KILL 5 cat "$QFS_ROOT/m$name/.quorum/status" 2>&1 | paste -sd,)"
-        tail -15 "$QFS_ROOT/m$name.log" || true
-    done
-}
+# says NAME PATTERN: its health has such a line.
+says() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
+
+# shellcheck disable=SC2046 # names have no blanks
+readers_report() { report_of reader $(readers); }
