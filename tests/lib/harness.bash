@@ -58,10 +58,10 @@ becomes() {
     same "$what" "$seen" "$expected"
 }
 
-# nap: a fiftieth of a second, without a process for it.
+# nap: a fiftieth of a second, without a process for it. A guest, where looking is dear, sets QFS_NAP to more.
 nap() {
     [ -n "${QFS_SILENCE:-}" ] || exec {QFS_SILENCE}<> <(:)
-    read -r -t 0.02 -u "$QFS_SILENCE" || true
+    read -r -t "${QFS_NAP:-0.02}" -u "$QFS_SILENCE" || true
 }
 
 within() { # within SECONDS COMMAND...: runs a program, and kills it when it hangs
@@ -205,7 +205,7 @@ daemon_alive() {
 check_machine() {
     local why=
     [ -c /dev/fuse ] || why="there is no /dev/fuse: load the fuse module, or start the container with --device /dev/fuse"
-    [ "$(id -u)" = 0 ] || why="the tests mount filesystems: run them as root"
+    [ "$(id -u)" = 0 ] || [ -n "${QFS_GUEST:-}" ] || why="the tests mount filesystems: run them as root"
     [ -z "$why" ] || fail "$why"
 }
 

@@ -1,0 +1,67 @@
+#!/bin/bash
+# root.sh: makes the root disk of the guests, unless the cache has it, and prints the folder with
+# its root.img. The disk has copies of the files of packages that are installed on this machine.
+set -euo pipefail
+# shellcheck source=tests/guest/cache.bash
+. "$(dirname "$0")/cache.bash"
+
+# What the program and the tests use. What these packages depend on comes with them.
+wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname debianutils
+    libc-bin ncurses-base netbase util-linux mount procps iproute2 e2fsprogs attr fuse3 bats busybox
+    inotify-tools git make patch rsync vim strace perl openssl curl sqlite3 cpio libarchive-tools
+    systemd python3 python3-yaml python3-etcd3 python3-hpack etcd-client
+    libraft2 libuv1 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libhttp-parser2.9 libcmocka0
+    libasan8 libubsan1)
+
+# Prints name and version of each installed package that is wanted or that one of them needs.
+packages() {
+    # shellcheck disable=SC2016 # dpkg expands these
+    local line='${db:Status-Status} ${Architecture} ${Package} ${Version} ${Pre-Depends},${Depends}'
+    dpkg-query -W -f "$line\n" | sed 's/([^)]*)//g; s/:any//g; s/[,|]/ /g' |
+        awk -v wanted="${wanted[*]}" '
+            function take(name,  word, n, i) {
+                if (!(name in line) || taken[name]++) return
+                n = split(line[name], word, " ")
+                print name ":" word[2], word[4]
+                for (i = 5; i <= n; i++) take(word[i])
+            }
+            $1 == "installed" && $2 ~ /^(amd64|all)$/ { line[$3] = $0 }
+            END { n = split(wanted, names, " "); for (i = 1; i <= n; i++) take(names[i]) }' | sort
+}
+
+files() {
+    packages | cut -d ' ' -f 1 | xargs dpkg -L | sed -E 's,^/(bin|sbin|lib|lib64)/,/usr/\1/,' |
+        grep -E '^/(usr|etc)/' | grep -vE '^/usr/share/(doc|man|locale|info|vim/vim[0-9]+/doc)/'
+    # Python would compile its modules again in each guest.
+    find /usr/lib/python3* -name '*.pyc'
+}
+
+write_settings() { # write_settings ROOT
+    cp /usr/share/base-passwd/passwd.master "$1/etc/passwd"
+    cp /usr/share/base-passwd/group.master "$1/etc/group"
+    echo 'user:x:1000:1000::/tmp:/bin/bash' >>"$1/etc/passwd"
+    echo 'user:x:1000:' >>"$1/etc/group"
+    printf '127.0.0.1 localhost guest\n::1 localhost\n' >"$1/etc/hosts"
+    echo 'hosts: files' >"$1/etc/nsswitch.conf"
+    cp -L /etc/os-release "$1/etc/"
+    touch "$1/etc/fstab"
+    ln -s /proc/mounts "$1/etc/mtab"
+    ln -s mawk "$1/usr/bin/awk"
+    ln -s vim.basic "$1/usr/bin/vim"
+    ln -sf which.debianutils "$1/usr/bin/which"
+    ldconfig -r "$1"
+}
+
+make_root() { # make_root FOLDER
+    local name
+    umask 022
+    mkdir -p root/{usr/{bin,sbin,lib,lib64},etc,dev,proc,sys,run,root,job,mnt,var/{lib,log}}
+    mkdir -m 1777 root/tmp root/var/tmp
+    for name in bin sbin lib lib64; do ln -s "usr/$name" "root/$name"; done
+    files | sort -u | cut -c 2- |
+        tar c -C / --no-recursion --ignore-failed-read --warning=no-failed-read -T - | tar x -C root
+    write_settings root
+    mkfs.ext4 -q -L root -b 4096 -N 100000 -E lazy_itable_init=0 -d root "$1/root.img" 4G >/dev/null
+}
+
+cached root "$(<"$0") $(packages)" make_root
