@@ -11,7 +11,7 @@ wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname 
     inotify-tools git make patch rsync vim strace perl openssl curl sqlite3 cpio libarchive-tools
     systemd python3 python3-yaml python3-etcd3 python3-hpack etcd-client
     libraft2 libuv1 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libhttp-parser2.9 libcmocka0
-    libasan8 libubsan1)
+    libasan8 libubsan1 gcc libc6-dev)
 
 # Prints name and version of each installed package that is wanted or that one of them needs.
 packages() {
@@ -48,6 +48,7 @@ write_settings() { # write_settings ROOT
     ln -s /proc/mounts "$1/etc/mtab"
     ln -s mawk "$1/usr/bin/awk"
     ln -s vim.basic "$1/usr/bin/vim"
+    ln -s gcc "$1/usr/bin/cc"
     ln -sf which.debianutils "$1/usr/bin/which"
     ldconfig -r "$1"
 }
