@@ -515,7 +515,7 @@ static void watch_open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
 {
     struct fs *fs = fs_of(req);
     const struct watch_node *n = node_find(fs, node);
-    struct watch_stream *s;
+    struct watch_stream *s = NULL;
     int err = open_allowed(fs, node, fi);
 
     if (!err && streams_of(fs, fuse_req_ctx(req)->uid) >= STREAMS_PER_UID)
