@@ -75,13 +75,11 @@ static int undo(struct check *k, struct store_bytes key, struct kv_row *row, boo
     return err == QE_CORRUPT ? 0 : err;
 }
 
-/* `first`: the position of the oldest event that has to be there. */
-static int check_events(struct check *k, int64_t first)
+/* Follows each row of a table back to `first`, and counts the events on the way. */
+static int check_rows(struct check *k, enum stmt table, int64_t first, int64_t *n_events)
 {
     struct conn *c = &k->s->conn;
-    sqlite3_stmt *q = conn_stmt(c, STMT_KV_FROM);
-    int64_t n_events = 0, rows = 0;
-    char sql[80];
+    sqlite3_stmt *q = conn_stmt(c, table);
     bool found;
     int err = 0;
 
@@ -91,12 +89,37 @@ static int check_events(struct check *k, int64_t first)
         const int64_t rev = rev_of(row.id);
         bool fits = rev <= k->s->st.rev;
 
-        for (; !err && fits && row.id >= first; n_events++)
+        for (; !err && fits && row.id >= first; ++*n_events)
             err = undo(k, col_b(q, 0), &row, &fits);
         if (!err && !fits)
             check_damage(k, "the events of a key of revision %" PRId64 " do not lead to it", rev);
     }
     conn_reset(q);
+    return err;
+}
+
+static int check_gone(struct check *k, int64_t first, int64_t *n_events)
+{
+    int64_t misplaced = 0;
+    int err = conn_pragma(
+        &k->s->conn, "SELECT count(*) FROM kv WHERE seq = 0 OR key IN (SELECT key FROM kv_gone)",
+        &misplaced);
+
+    if (!err && misplaced)
+        check_damage(k, "%" PRId64 " keys are recorded as live and as deleted", misplaced);
+    return err ? err : check_rows(k, STMT_KV_GONE_FROM, first, n_events);
+}
+
+/* `first`: the position of the oldest event that has to be there. */
+static int check_events(struct check *k, int64_t first)
+{
+    struct conn *c = &k->s->conn;
+    int64_t n_events = 0, rows = 0;
+    char sql[80];
+    int err = check_rows(k, STMT_KV_FROM, first, &n_events);
+
+    if (!err && c->level >= STORE_KEYS_2_LEVEL)
+        err = check_gone(k, first, &n_events);
     snprintf(sql, sizeof sql, "SELECT count(*) FROM kv_log WHERE id >= %" PRId64, first);
     if (!err)
         err = conn_pragma(c, sql, &rows);
@@ -109,7 +132,7 @@ static int check_events(struct check *k, int64_t first)
 int check_keys(struct check *k)
 {
     const struct state *st = &k->s->st;
-    const int64_t floor = st->kv_from > st->compacted ? st->kv_from : st->compacted + 1;
+    const int64_t floor = kv_floor(st->kv_from, st->compacted, 0);
     int err;
 
     if (st->level < STORE_KEYS_LEVEL)

@@ -4,7 +4,7 @@
 
 enum {
     /* the highest that this release knows: level.h */
-    STORE_LEVEL = 5,
+    STORE_LEVEL = 6,
     /* bytes of a name */
     STORE_NAME_MAX = 255,
     /* bytes of a symbolic link's target */

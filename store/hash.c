@@ -231,6 +231,8 @@ uint64_t hash_state(const struct state *st)
         pack_i(&p, st->kv_from);
         pack_i(&p, st->next_lease);
     }
+    if (st->level >= STORE_KEYS_2_LEVEL)
+        pack_i(&p, st->kv_floor);
     return XXH3_64bits(p.bytes, p.len);
 }
 

@@ -45,6 +45,7 @@ struct state {
     int level;                           /* what commands do: level.h */
     bool closed;                         /* from level 2 on: members speak TLS, and come by invitation */
     int64_t kv_from;                     /* from level 4 on: keys are on since this revision; 0: off */
+    int64_t kv_floor;                    /* from level 6 on: etcd's clients have compacted what is before this revision */
     int64_t next_lease;                  /* from level 4 on: leases that were granted without a revision */
     int64_t compact_from, compact_to, compact_pos; /* physical deletion */
     int64_t last_time, last_time_rev;    /* newest row of table time */

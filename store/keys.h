@@ -9,12 +9,13 @@
 
 enum {
     STORE_KEYS_LEVEL = 4,
+    STORE_KEYS_2_LEVEL = 6,      /* the second edition of their rules: level.h */
     STORE_KV_KEY_MAX = 16 << 10, /* bytes of a key */
     STORE_KV_DEPTH_MAX = 16,     /* transactions within each other, the outermost one counted */
     STORE_KV_STEPS_MAX = 65536,  /* of a command, in all branches */
-    STORE_KV_RANGES_MAX =
-        3 * 128,                 /* of those steps, with an end: each may pass many deleted keys */
-    STORE_KV_ROWS_MAX = 1000000, /* keys that a command changes; rows that it looks at (kv.h) */
+    /* Of those steps, with an end. Only below level 6, where each may pass many deleted keys. */
+    STORE_KV_RANGES_MAX = 3 * 128,
+    STORE_KV_ROWS_MAX = 1000000,   /* keys that a command changes; rows that it looks at (kv.h) */
     STORE_KV_BYTES_MAX = 128 << 20 /* of the keys that a command changes, without their values */
 };
 
@@ -37,7 +38,11 @@ int store_bytes_compare(struct store_bytes a, struct store_bytes b);           /
  *   NOTSUP: keys are off. INVAL: the steps are malformed. COMPACTED, RANGE: the revision of a
  *   range. NOENT: no key to keep the value or lease of. NODATA: no such lease. LOOP: something that
  *   is no key is in the way. ACCES, FBIG, NOSPC. 2BIG: one of the limits above.
- * STORE_OP_KV_DELETE is the same without puts. It is allowed while the disk is nearly full. */
+ * STORE_OP_KV_DELETE is the same without puts. It is allowed while the disk is nearly full.
+ * STORE_OP_COMPACT with the flag below makes `rev` the floor of the clients, and leaves the history
+ *   of the tree alone. It takes no revision. RANGE: `rev` is in the future. STALE: it is not above
+ *   the floor. NOTSUP: keys are off. Below level 6 the flag is ignored. */
+enum { STORE_COMPACT_FOR_CLIENTS = 1 };
 enum store_step_kind {
     STORE_STEP_TXN = 1, /* its compares follow, then the steps of both branches */
     STORE_STEP_COMPARE,

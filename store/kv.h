@@ -1,7 +1,7 @@
 /* What the files of the keys share (keys.h, doc/keys.md).
  *
  * Everything here but kv_prune and the readers decides what is replicated. So none of it may count
- * the rows of deleted keys: each member deletes those when it likes. */
+ * the row of a deleted key whose event is compacted: each member deletes that when it likes. */
 #ifndef QFS_STORE_KV_H
 #define QFS_STORE_KV_H
 
@@ -16,6 +16,14 @@ enum { KV_ROW_COST = 64 }; /* what a row counts in live_bytes or hist_total, bes
 static inline struct store_bytes kv_bytes(const struct buf *b)
 {
     return (struct store_bytes){b->data, b->len};
+}
+
+/* The revision from which clients may read and watch, by three columns of table meta. */
+static inline int64_t kv_floor(int64_t kv_from, int64_t compacted, int64_t clients_floor)
+{
+    const int64_t floor = kv_from > compacted ? kv_from : compacted + 1;
+
+    return floor > clients_floor ? floor : clients_floor;
 }
 
 /* ---- kv_name.c. A path is names with slashes between them; it is empty for the root. ---- */
@@ -48,7 +56,7 @@ struct kv_row { /* of table kv; all zeros: there is none */
 struct kv_row kv_row_at(sqlite3_stmt *q, int column);
 struct kv_row kv_row_after(const struct kv_row *was, int64_t id, int64_t seq, int64_t lease);
 struct store_kv kv_shown(struct store_bytes key, const struct kv_row *row);
-int kv_get(struct conn *c, struct store_bytes key, struct kv_row *out);
+int kv_get(struct conn *c, struct store_bytes key, struct kv_row *out); /* also of a deleted key */
 /* Counts the next event of the command in the history. QE_2BIG: it is beyond the limits; it is
  * counted all the same. */
 int kv_count_event(struct store *s, struct txn *t, struct store_bytes key);
@@ -93,11 +101,15 @@ int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want);        /* `wan
 
 /* ---- kv_scan.c ---- */
 
+#define KV_NOW INT64_MAX
+
 struct kv_scan {
     struct kv_guard guard;
     unsigned want;    /* of each file */
-    int64_t position; /* events from here on have not happened */
-    bool counts_dead; /* rows of deleted keys count as well: not for a command */
+    int64_t position; /* events from here on have not happened. KV_NOW: there are none */
+    /* Undone events count as rows, and so does the row of a key that was deleted at this position
+     * or later. KV_NOW: neither counts. */
+    int64_t counts_from;
     bool with_values; /* as in store_kv_view */
 };
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,

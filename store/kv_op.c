@@ -33,7 +33,9 @@ static int next_step(struct transaction *x, struct store_step *out)
 {
     int err = x->n_read++ < STORE_KV_STEPS_MAX ? kv_step_next(&x->unread, out) : QE_2BIG;
 
-    return !err && out->range.end.len && x->n_ranges++ == STORE_KV_RANGES_MAX ? QE_2BIG : err;
+    if (err || x->command.s->st.level >= STORE_KEYS_2_LEVEL)
+        return err;
+    return out->range.end.len && x->n_ranges++ == STORE_KV_RANGES_MAX ? QE_2BIG : 0;
 }
 
 static int choose_txn(struct transaction *x, const struct store_step *txn, bool taken, int depth);
@@ -99,7 +101,7 @@ static int check_range(struct kv_command *c, const struct store_step *step)
 
     if (step->number > st->rev)
         return QE_RANGE;
-    if (step->number > 0 && (step->number <= st->compacted || step->number < st->kv_from))
+    if (step->number > 0 && step->number < kv_floor(st->kv_from, st->compacted, st->kv_floor))
         return QE_COMPACTED;
     return check_readable(c, &step->range, step->number);
 }

@@ -21,21 +21,22 @@ int store_kv_span(struct store_reader *r, struct store_kv_span *out)
 {
     struct conn *c = conn_of(r);
     sqlite3_stmt *q;
-    int64_t from, deleted;
+    int64_t from, deleted, clients_floor;
     int err;
 
     *out = (struct store_kv_span){.rev = r->rev, .kept = INT64_MAX};
     if (c->level < STORE_KEYS_LEVEL)
         return 0;
-    q = conn_stmt(c, STMT_KV_SPAN);
+    q = conn_stmt(c, c->level >= STORE_KEYS_2_LEVEL ? STMT_KV_SPAN_6 : STMT_KV_SPAN);
     err = conn_get(c, q, QE_CORRUPT);
     if (err)
         return err;
     from = col_i(q, 0);
     deleted = col_i(q, 1);
+    clients_floor = col_i(q, 2);
     conn_reset(q);
     if (from) {
-        out->floor = from > r->compacted ? from : r->compacted + 1;
+        out->floor = kv_floor(from, r->compacted, clients_floor);
         out->kept = from > deleted ? from : deleted;
     }
     return 0;
@@ -57,8 +58,9 @@ static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view
     guard.rows_left = &view->rows_left;
     return (struct kv_scan){.guard = guard,
                             .want = KV_READ,
-                            .position = seq_of(view->rev + 1, view->changes),
-                            .counts_dead = true,
+                            .position =
+                                view->rev == r->rev ? KV_NOW : seq_of(view->rev + 1, view->changes),
+                            .counts_from = 0,
                             .with_values = view->with_values};
 }
 

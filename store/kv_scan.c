@@ -1,8 +1,16 @@
 /* Reading keys, for commands and for readers alike.
  *
  * Table kv has the newest row of each key. An event in kv_log has the row before it. So the row as
- * of a position is found by undoing the events from that position on. */
+ * of a position is found by undoing the events from that position on.
+ *
+ * From level 6 on, the rows of deleted keys are in kv_gone, which only a scan of the past reads.
+ * The index kv_milestone leads to an event near the position, so few are left to undo. */
 #include "store/kv.h"
+
+enum {
+    MILESTONE_ROWS = 16, /* what the way over a milestone counts: the longest that it can be */
+    RECENT_EVENTS = 32,  /* so many are read to learn that a scan can do without kv_gone */
+};
 
 int kv_file(struct conn *c, int64_t seq, struct store_attr *out)
 {
@@ -69,17 +77,53 @@ static struct store_bytes joined_value(sqlite3_stmt *q)
     return is_sound ? value : KV_TEXT("");
 }
 
+/* `row` becomes the one before the key's first milestone from the position on, if there is one. */
+static int go_to_milestone(const struct kv_scan *scan, struct store_bytes key, struct kv_row *row)
+{
+    struct conn *c = scan->guard.conn;
+    sqlite3_stmt *q = conn_stmt(c, STMT_KV_LOG_MILESTONE);
+    bool found;
+    int err;
+
+    bind_b(q, 1, key.data, key.len);
+    bind_i(q, 2, scan->position);
+    err = conn_row(c, q, &found);
+    if (!err && found)
+        *row = kv_row_at(q, 0);
+    conn_reset(q);
+    return err;
+}
+
+/* Members differ in their milestones, since was_id can be local. So the steps behind a milestone
+ * count as a fixed number of rows. */
+static int go_back(struct kv_scan *scan, struct store_bytes key, struct kv_row *row)
+{
+    const bool has_milestones = scan->guard.conn->level >= STORE_KEYS_2_LEVEL;
+    int err = 0;
+
+    for (int64_t n = 0; !err && row->id >= scan->position; n++) {
+        if (has_milestones && n == 1) {
+            err = kv_spend(&scan->guard, MILESTONE_ROWS, 0);
+            if (!err)
+                err = go_to_milestone(scan, key, row);
+            continue;
+        }
+        if (!has_milestones || n == 0)
+            err = kv_spend(&scan->guard, scan->counts_from != KV_NOW, 0);
+        if (!err)
+            err = undo_event(scan->guard.conn, row);
+    }
+    return err;
+}
+
 static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void *data)
 {
     struct kv_row row = kv_row_at(q, 1);
-    const bool is_newest = row.id < scan->position;
+    const bool is_newest = row.id < scan->position, counts = row.id >= scan->counts_from;
     struct store_kv kv;
-    int err = 0;
+    int err = is_newest ? 0 : go_back(scan, col_b(q, 0), &row);
 
-    while (!err && row.id >= scan->position &&
-           !(err = kv_spend(&scan->guard, scan->counts_dead, 0)))
-        err = undo_event(scan->guard.conn, &row);
-    if (!err && (row.seq || scan->counts_dead))
+    if (!err && (row.seq || counts))
         err = kv_spend(&scan->guard, 1, (size_t)sqlite3_column_bytes(q, 0));
     if (err || row.seq == 0)
         return err;
@@ -108,21 +152,78 @@ static sqlite3_stmt *select_rows(const struct kv_scan *scan, const struct store_
     return q;
 }
 
+/* False: no key of the range was deleted from the position on. True: perhaps one was. */
+static int may_have_lost_keys(const struct kv_scan *scan, const struct store_range *range,
+                              bool *may)
+{
+    struct conn *c = scan->guard.conn;
+    sqlite3_stmt *q = conn_stmt(c, STMT_KV_LOG_FROM);
+    int err, n = 0;
+
+    bind_i(q, 1, scan->position);
+    while (!(err = conn_row(c, q, may)) && *may && n++ < RECENT_EVENTS)
+        if (col_i(q, 2) == 0 && store_range_has(range, col_b(q, 1)))
+            break;
+    conn_reset(q);
+    return err;
+}
+
+struct cursor {
+    sqlite3_stmt *q; /* NULL: the scan does not need it */
+    bool has_row;
+};
+
+static int next_gone(struct conn *c, const struct store_range *range, struct cursor *gone)
+{
+    int err = conn_row(c, gone->q, &gone->has_row);
+
+    gone->has_row = !err && gone->has_row && store_range_has(range, col_b(gone->q, 0));
+    return err;
+}
+
+static int open_gone(const struct kv_scan *scan, const struct store_range *range,
+                     struct store_bytes from, struct cursor *gone)
+{
+    struct conn *c = scan->guard.conn;
+    bool is_needed = c->level >= STORE_KEYS_2_LEVEL && scan->position != KV_NOW;
+    int err = is_needed && range->end.len ? may_have_lost_keys(scan, range, &is_needed) : 0;
+
+    if (err || !is_needed)
+        return err;
+    gone->q = conn_stmt(c, STMT_KV_GONE_FROM);
+    bind_b(gone->q, 1, from.data, from.len);
+    return next_gone(c, range, gone);
+}
+
 /* `cb` may be NULL: then only the permissions are checked. */
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,
             store_kv_cb cb, void *data)
 {
-    sqlite3_stmt *q;
-    bool found;
+    struct conn *c = scan->guard.conn;
+    struct cursor live, gone = {0};
     int err = kv_guard_range(&scan->guard, range);
 
     if (err)
         return err;
+    if (from.len == 0)
+        from = range->key;
     scan->with_values = scan->with_values && range->end.len;
-    q = select_rows(scan, range, from.len ? from : range->key);
-    while (!err && !(err = conn_row(scan->guard.conn, q, &found)) && found)
-        err = scan_row(scan, q, cb, data);
-    conn_reset(q);
+    live.q = select_rows(scan, range, from);
+    err = conn_row(c, live.q, &live.has_row);
+    if (!err && (range->end.len || !live.has_row))
+        err = open_gone(scan, range, from, &gone);
+    while (!err && (live.has_row || gone.has_row)) {
+        const bool takes_gone =
+            gone.has_row &&
+            (!live.has_row || store_bytes_compare(col_b(gone.q, 0), col_b(live.q, 0)) < 0);
+
+        err = scan_row(scan, takes_gone ? gone.q : live.q, cb, data);
+        if (!err)
+            err = takes_gone ? next_gone(c, range, &gone) : conn_row(c, live.q, &live.has_row);
+    }
+    conn_reset(live.q);
+    if (gone.q)
+        conn_reset(gone.q);
     return err == STORE_KV_STOP ? 0 : err;
 }
 

@@ -1,5 +1,5 @@
-/* The rows of the tables kv and kv_log, with what they count in the hash and the quota. Also the
- * operation that fills or empties them. */
+/* The rows of the tables kv, kv_gone and kv_log, with what they count in the hash and the quota.
+ * Also the operation that fills or empties them. */
 #include <assert.h>
 
 #include "store/kv.h"
@@ -39,9 +39,9 @@ struct store_kv kv_shown(struct store_bytes key, const struct kv_row *row)
                              .seq = row->seq};
 }
 
-int kv_get(struct conn *c, struct store_bytes key, struct kv_row *out)
+static int select_row(struct conn *c, enum stmt which, struct store_bytes key, struct kv_row *out)
 {
-    sqlite3_stmt *q = conn_stmt(c, STMT_KV_GET);
+    sqlite3_stmt *q = conn_stmt(c, which);
     bool found;
     int err;
 
@@ -52,10 +52,47 @@ int kv_get(struct conn *c, struct store_bytes key, struct kv_row *out)
     return err;
 }
 
+int kv_get(struct conn *c, struct store_bytes key, struct kv_row *out)
+{
+    int err = select_row(c, STMT_KV_GET, key, out);
+
+    if (err || out->id || c->level < STORE_KEYS_2_LEVEL)
+        return err;
+    return select_row(c, STMT_KV_GONE_GET, key, out);
+}
+
+static int delete_row(struct conn *c, enum stmt which, struct store_bytes key)
+{
+    sqlite3_stmt *q = conn_stmt(c, which);
+
+    bind_b(q, 1, key.data, key.len);
+    return conn_run(c, q);
+}
+
+/* From level 6 on the row of a deleted key is in table kv_gone. */
+static int write_row(struct conn *c, struct store_bytes key, const struct kv_row *was,
+                     const struct kv_row *is)
+{
+    const bool has_gone = c->level >= STORE_KEYS_2_LEVEL;
+    const bool goes = has_gone && !is->seq, returns = has_gone && was->id && !was->seq;
+    sqlite3_stmt *q = conn_stmt(c, goes ? STMT_KV_GONE_INSERT : STMT_KV_SET);
+    int err;
+
+    assert(was->seq || is->seq);
+    bind_b(q, 1, key.data, key.len);
+    if (goes)
+        bind_i(q, 2, is->id);
+    else
+        bind_row(q, 2, is);
+    err = conn_run(c, q);
+    if (!err && (goes || returns))
+        err = delete_row(c, goes ? STMT_KV_DELETE : STMT_KV_GONE_DELETE, key);
+    return err;
+}
+
 static int put_row(struct store *s, struct store_bytes key, const struct kv_row *was,
                    const struct kv_row *is)
 {
-    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_KV_SET);
     const int64_t cost = KV_ROW_COST + (int64_t)key.len;
 
     if (was->seq) {
@@ -66,9 +103,7 @@ static int put_row(struct store *s, struct store_bytes key, const struct kv_row 
         s->st.hash += hash_kv(key, is);
         s->st.live_bytes += cost;
     }
-    bind_b(q, 1, key.data, key.len);
-    bind_row(q, 2, is);
-    return conn_run(&s->conn, q);
+    return write_row(&s->conn, key, was, is);
 }
 
 int kv_count_event(struct store *s, struct txn *t, struct store_bytes key)
@@ -129,7 +164,8 @@ int kv_sum(struct conn *c, uint64_t *hash, int64_t *live_bytes)
 /* The row of a deleted key goes with the event that deleted it. */
 int kv_prune(struct store *s, bool *done)
 {
-    const enum stmt steps[] = {STMT_KV_PRUNE, STMT_KV_LOG_PRUNE};
+    const enum stmt steps[] = {
+        s->st.level >= STORE_KEYS_2_LEVEL ? STMT_KV_GONE_PRUNE : STMT_KV_PRUNE, STMT_KV_LOG_PRUNE};
     int err = 0;
 
     *done = true;
@@ -183,6 +219,8 @@ static int empty(struct store *s)
 
     s->st.hash -= hash;
     s->st.live_bytes -= bytes;
+    if (!err && s->st.level >= STORE_KEYS_2_LEVEL)
+        err = conn_exec(&s->conn, "DELETE FROM kv_gone");
     return err ? err : conn_exec(&s->conn, "DELETE FROM kv; DELETE FROM kv_log");
 }
 

@@ -12,8 +12,12 @@ struct kv_scan kv_command_scan(struct kv_command *c, unsigned want)
 {
     const struct kv_guard guard = {
         .conn = &c->s->conn, .user = c->user, .at = STORE_HEAD, .rows_left = &c->rows_left};
+    const struct state *st = &c->s->st;
+    const int64_t counts_from =
+        st->level >= STORE_KEYS_2_LEVEL ? seq_of(st->compacted + 1, 0) : KV_NOW;
 
-    return (struct kv_scan){.guard = guard, .want = want, .position = INT64_MAX};
+    return (struct kv_scan){
+        .guard = guard, .want = want, .position = KV_NOW, .counts_from = counts_from};
 }
 
 static int attr_of(struct kv_command *c, uint64_t ino, struct store_attr *out)

@@ -62,6 +62,15 @@ static const char *const steps[STORE_LEVEL + 1] = {
           "name TEXT NOT NULL"      /* replicated: of its machine */
           ") STRICT;"
           "CREATE UNIQUE INDEX fleet_key ON fleet(key)",
+    /* kv_floor is replicated: etcd's clients have compacted what is before this revision. */
+    [6] = "ALTER TABLE meta ADD COLUMN kv_floor INTEGER NOT NULL DEFAULT 0;"
+          "CREATE TABLE kv_gone(" /* local: the rows of deleted keys, which table kv had before */
+          "key BLOB PRIMARY KEY NOT NULL,"
+          "id INTEGER NOT NULL" /* the event that deleted it */
+          ") STRICT, WITHOUT ROWID;"
+          "INSERT INTO kv_gone SELECT key, id FROM kv WHERE seq = 0;"
+          "DELETE FROM kv WHERE seq = 0;"
+          "CREATE INDEX kv_milestone ON kv_log(key, id) WHERE " KV_IS_MILESTONE,
 };
 
 int level_tables(sqlite3 *db, int level)

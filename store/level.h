@@ -19,6 +19,9 @@
  * | | | ver.actor: who renamed an inode, or changed its attributes (node.c). |
  * | 5 | 7 | Readers: table fleet, STORE_OP_FLEET, invitation.kind, and what their commands may do (fleet.h). |
  * | | | A removed member cannot use the session of another machine (session.c). |
+ * | 6 | 8 | meta.kv_floor: a client of etcd compacts for etcd's clients only (retain.c). |
+ * | | | Table kv_gone and index kv_milestone. A command counts the past that it reads (kv_scan.c). |
+ * | | | So STORE_KV_RANGES_MAX no longer holds (kv_op.c). |
  *
  * A new level needs: its row here, its step in level.c, golden logs (tests/golden/record.sh). */
 #ifndef QFS_STORE_LEVEL_H

@@ -14,7 +14,8 @@
 /* The columns of table meta, in order; those of higher levels come last. */
 enum { META_ID, META_FORMAT, META_CLUSTER_ID, META_EPOCH, META_APPLIED, META_TERM, META_CRC, META_REV, META_TIME, META_COMPACTED, META_NEXT_INO,
        META_NEXT_MEMBER, META_LIVE_BYTES, META_N_FILES, META_N_DIRS, META_N_SYMLINKS, META_HIST_TOTAL, META_HIST_BASE, META_STATE_HASH,
-       META_COMPACT_FROM, META_COMPACT_TO, META_COMPACT_POS, META_TREE, META_CLOSED, META_KV_FROM, META_NEXT_LEASE };
+       META_COMPACT_FROM, META_COMPACT_TO, META_COMPACT_POS, META_TREE, META_CLOSED, META_KV_FROM, META_NEXT_LEASE,
+       META_KV_FLOOR };
 
 static void state_from_row(sqlite3_stmt *q, struct state *st)
 {
@@ -41,6 +42,7 @@ static void state_from_row(sqlite3_stmt *q, struct state *st)
     st->closed = st->level > 1 && col_i(q, META_CLOSED);
     st->kv_from = st->level >= STORE_KEYS_LEVEL ? col_i(q, META_KV_FROM) : 0;
     st->next_lease = st->level >= STORE_KEYS_LEVEL ? col_i(q, META_NEXT_LEASE) : 0;
+    st->kv_floor = st->level >= STORE_KEYS_2_LEVEL ? col_i(q, META_KV_FLOOR) : 0;
 }
 
 static bool plausible(const struct state *st)
@@ -49,7 +51,7 @@ static bool plausible(const struct state *st)
            st->compact_to <= st->compacted && st->next_ino >= 1 && st->live_bytes >= 0 && st->n_files >= 0 && st->n_dirs >= 1 &&
            st->n_symlinks >= 0 && st->next_member >= 1 && st->next_member <= STORE_MEMBER_ID_MAX + INT64_C(1) && st->hist_base >= 0 &&
            st->hist_base <= st->hist_total && st->rev < INT64_MAX >> STORE_SUB_BITS && st->kv_from >= 0 && st->kv_from <= st->rev &&
-           st->next_lease >= 0;
+           st->next_lease >= 0 && st->kv_floor >= 0 && st->kv_floor <= st->rev;
 }
 
 int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t *epoch, int64_t *format)
@@ -78,7 +80,8 @@ int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER
 
 int meta_save(struct store *s)
 {
-    static const enum stmt of_level[STORE_LEVEL + 1] = {[1] = STMT_META_SET, STMT_META_SET_2, STMT_META_SET_2, STMT_META_SET_4, STMT_META_SET_4};
+    static const enum stmt of_level[STORE_LEVEL + 1] = {[1] = STMT_META_SET, STMT_META_SET_2, STMT_META_SET_2, STMT_META_SET_4, STMT_META_SET_4,
+                                                        STMT_META_SET_6};
     sqlite3_stmt *q = conn_stmt(&s->conn, of_level[s->st.level]);
     const struct state *st = &s->st;
     int err;
@@ -109,6 +112,8 @@ int meta_save(struct store *s)
         bind_i(q, 21, st->kv_from);
         bind_i(q, 22, st->next_lease);
     }
+    if (st->level >= STORE_KEYS_2_LEVEL)
+        bind_i(q, 23, st->kv_floor);
     err = conn_run(&s->conn, q);
     return err || sqlite3_changes(s->conn.db) == 1 ? err : QE_CORRUPT;
 }

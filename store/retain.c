@@ -1,6 +1,7 @@
 /* Forgetting, the replicated part: which revision reads may no longer go below. Deleting the
  * rows is compact.c's, at its own pace. */
 #include "store/compact.h"
+#include "store/kv.h"
 #include "store/skip.h"
 
 /* Superseded bytes up to and including revision `rev`, which is above compacted. */
@@ -27,6 +28,16 @@ static int64_t at_most(const struct store *s, int64_t rev)
     return s->st.kv_from && rev == s->st.rev ? rev - 1 : rev;
 }
 
+static int raise_clients_floor(struct state *st, int64_t rev)
+{
+    if (!st->kv_from)
+        return QE_NOTSUP;
+    if (rev <= kv_floor(st->kv_from, st->compacted, st->kv_floor))
+        return QE_STALE;
+    st->kv_floor = rev;
+    return 0;
+}
+
 int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
     const int64_t rev = at_most(s, op->rev);
@@ -37,6 +48,8 @@ int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64
     (void)ino;
     if (op->rev > s->st.rev)
         return QE_RANGE;
+    if (s->st.level >= STORE_KEYS_2_LEVEL && op->flags & STORE_COMPACT_FOR_CLIENTS)
+        return raise_clients_floor(&s->st, op->rev);
     if (op->rev <= s->st.compacted)
         return QE_STALE;
     err = hist_at(s, rev, &base);

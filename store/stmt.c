@@ -17,10 +17,11 @@
 #define LEASE_COLUMNS "id, name, owner, ttl, remaining, renewed"
 #define LOCK_COLUMNS "id, session, owner, request, exclusive, first, last, token, member, uid, pid, comm, vhash"
 #define KV_COLUMNS "key, id, seq, create_rev, version, lease"
+#define KV_GONE_COLUMNS "key, id, 0, 0, 0, 0" /* a row of kv_gone in the shape of KV_COLUMNS */
 #define KV_WITH_VALUES "SELECT key, id, k.seq, k.create_rev, k.version, k.lease, size, chash, value FROM kv k LEFT JOIN ver v ON v.seq = k.seq "
 #define KV_WAS_COLUMNS "was_id, was_seq, was_create, was_version, was_lease"
 
-enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4, LEVEL_5 = STMT_LEVEL_5 };
+enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4, LEVEL_5 = STMT_LEVEL_5, LEVEL_6 = STMT_LEVEL_6 };
 
 const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_BEGIN_WRITE] = {"BEGIN IMMEDIATE", WRITE},
@@ -35,6 +36,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_META_SET] = {"UPDATE meta SET " META_VALUES " WHERE id = 1", WRITE},
     [STMT_META_SET_2] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20 WHERE id = 1", WRITE | LEVEL_2},
     [STMT_META_SET_4] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20, kv_from = ?21, next_lease = ?22 WHERE id = 1", WRITE | LEVEL_4},
+    [STMT_META_SET_6] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20, kv_from = ?21, next_lease = ?22, kv_floor = ?23 WHERE id = 1",
+                         WRITE | LEVEL_6},
     [STMT_META_SPAN] = {"SELECT rev, compacted FROM meta WHERE id = 1", READ},
     [STMT_META_TIME] = {"SELECT time FROM meta WHERE id = 1", READ},
 
@@ -194,7 +197,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
     /* rev grows with t. */
     [STMT_TIME_PRUNE_TO] = {"DELETE FROM time WHERE t < (SELECT max(t) FROM (SELECT t, rev FROM time ORDER BY t LIMIT ?2) WHERE rev <= ?1)", WRITE},
 
-    [STMT_KV_SPAN] = {"SELECT kv_from, compact_to FROM meta WHERE id = 1", READ | LEVEL_4},
+    [STMT_KV_SPAN] = {"SELECT kv_from, compact_to, 0 FROM meta WHERE id = 1", READ | LEVEL_4},
     [STMT_KV_GET] = {"SELECT " KV_COLUMNS " FROM kv WHERE key = ?1", READ | LEVEL_4},
     [STMT_KV_FROM] = {"SELECT " KV_COLUMNS " FROM kv WHERE key >= ?1 ORDER BY key", READ | LEVEL_4},
     [STMT_KV_BETWEEN] = {"SELECT " KV_COLUMNS " FROM kv WHERE key >= ?1 AND key < ?2 ORDER BY key", READ | LEVEL_4},
@@ -209,4 +212,14 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_KV_LOG_INSERT] = {"INSERT INTO kv_log(id, key, seq, lease, " KV_WAS_COLUMNS ") VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)", WRITE | LEVEL_4},
     [STMT_KV_LOG_WAS] = {"SELECT " KV_WAS_COLUMNS " FROM kv_log WHERE id = ?1", READ | LEVEL_4},
     [STMT_KV_LOG_FROM] = {"SELECT id, key, seq, lease, " KV_WAS_COLUMNS " FROM kv_log WHERE id >= ?1 ORDER BY id", READ | LEVEL_4},
+    [STMT_KV_SPAN_6] = {"SELECT kv_from, compact_to, kv_floor FROM meta WHERE id = 1", READ | LEVEL_6},
+    [STMT_KV_DELETE] = {"DELETE FROM kv WHERE key = ?1", WRITE | LEVEL_6},
+    [STMT_KV_GONE_GET] = {"SELECT " KV_GONE_COLUMNS " FROM kv_gone WHERE key = ?1", READ | LEVEL_6},
+    [STMT_KV_GONE_FROM] = {"SELECT " KV_GONE_COLUMNS " FROM kv_gone WHERE key >= ?1 ORDER BY key", READ | LEVEL_6},
+    [STMT_KV_GONE_INSERT] = {"INSERT INTO kv_gone(key, id) VALUES(?1, ?2)", WRITE | LEVEL_6},
+    [STMT_KV_GONE_DELETE] = {"DELETE FROM kv_gone WHERE key = ?1", WRITE | LEVEL_6},
+    [STMT_KV_GONE_PRUNE] = {"DELETE FROM kv_gone WHERE (key, id) IN (SELECT key, id FROM (SELECT key, id, seq FROM kv_log WHERE id < ?1 ORDER BY id LIMIT ?2) "
+                            "WHERE seq = 0)", WRITE | LEVEL_6},
+    [STMT_KV_LOG_MILESTONE] = {"SELECT " KV_WAS_COLUMNS " FROM kv_log INDEXED BY kv_milestone WHERE key = ?1 AND id >= ?2 AND " KV_IS_MILESTONE
+                               " ORDER BY id LIMIT 1", READ | LEVEL_6},
 };

@@ -14,6 +14,7 @@ enum stmt {
     STMT_META_SET,
     STMT_META_SET_2,
     STMT_META_SET_4,
+    STMT_META_SET_6,
     STMT_META_SPAN,
     STMT_META_TIME,
     STMT_NODE_GET,
@@ -145,14 +146,26 @@ enum stmt {
     STMT_KV_LOG_WAS,
     STMT_KV_LOG_FROM,
     STMT_KV_LOG_PRUNE,
+    STMT_KV_SPAN_6,
+    STMT_KV_DELETE,
+    STMT_KV_GONE_GET,
+    STMT_KV_GONE_FROM,
+    STMT_KV_GONE_INSERT,
+    STMT_KV_GONE_DELETE,
+    STMT_KV_GONE_PRUNE,
+    STMT_KV_LOG_MILESTONE,
     STMT_N
 };
+
+/* The events that the index kv_milestone has: one in 16 versions of a key, and each return of a deleted key. */
+#define KV_IS_MILESTONE "(was_version % 16 = 15 OR (was_seq = 0 AND was_id <> 0))"
 
 enum stmt_trait {
     STMT_WRITER = 1,  /* readers do not prepare it */
     STMT_LEVEL_2 = 2, /* lower levels lack what it names */
     STMT_LEVEL_4 = 4,
     STMT_LEVEL_5 = 8,
+    STMT_LEVEL_6 = 16,
 };
 
 struct stmt_def {

@@ -143,8 +143,8 @@ level_is() { # level_is N: on all members
     grep 'the release of member 3 does not know level 2: upgrade it first' "$q/why"
     [ "$(cat "$q/config/level")" = 1 ]
     replace 3 "$NEW"
-    wait_until 20 grep -q '^next_level: 5$' "$q/status"
-    for level in 2 3 4 5; do
+    wait_until 20 grep -q '^next_level: 6$' "$q/status"
+    for level in 2 3 4 5 6; do
         within 20 sh -c "echo $level >'$q/config/level'"
         wait_until 20 level_is $level
     done
@@ -168,7 +168,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     fails_with "$advice" ctl put /new v
     fails_with "$advice" ctl get /old/app/conf
     has "$(cat "$q/health")" "$advice"
-    wait_until 20 grep -q '^next_level: 5$' "$q/status"
+    wait_until 20 grep -q '^next_level: 6$' "$q/status"
     within 20 sh -c "echo 4 >'$q/config/level'"
     for ETCD in "${doors[@]}"; do
         wait_until 20 door_has /old/app/conf two
@@ -189,12 +189,12 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
     load_begins
     for id in $(members); do replace "$id" "$NEW"; done
-    wait_until 20 grep -q '^next_level: 5$' "$q/status"
+    wait_until 20 grep -q '^next_level: 6$' "$q/status"
     allow_log 'readers need level 5'
     fails_with "then type echo 5 > $q/config/level" "$NEW" invite "$M1" --reader
     fails_with 'not supported' sh -c "env echo $(printf '%064d' 1) 1 1h reader >'$q/invitations'"
-    within 20 sh -c "echo 5 >'$q/config/level'"
-    wait_until 20 level_is 5
+    within 20 sh -c "echo 6 >'$q/config/level'"
+    wait_until 20 level_is 6
     replace 2 "$NEW"
     load_ends
 }
@@ -203,7 +203,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     only_from_first
     member_stop 3
     run within 20 "$OLD" mount "$QFS_ROOT/d3" "$QFS_ROOT/m3" -f
-    [[ $status = 1 && $output == *"its format is 7"* ]]
+    [[ $status = 1 && $output == *"its format is 8"* ]]
     members_start 3
     wait_all_follow
     wait_until 30 hashes_agree

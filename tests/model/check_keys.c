@@ -2,7 +2,7 @@
  *
  * After each command the keys are those of the files, the revision has the events that etcd would
  * have, and a revision of the past reads as it was. Two stores delete compacted rows at different
- * times, and have the same hash all the same.
+ * times, and have the same hash all the same. The first third runs at level 4, the rest at level 6.
  *
  *     check_keys [COMMANDS [SEED]]
  */
@@ -28,6 +28,7 @@ struct entry {
 static struct pair p;
 static uint64_t session, seq, next_n;
 static uint32_t uid;
+static int level;
 static int64_t rev = 1, floor_rev, compacted; /* floor_rev 0: keys are off */
 static struct model_keys keys, past[PAST], found;
 static struct model_events events;
@@ -512,6 +513,28 @@ static void do_compact(void)
     settle(false);
 }
 
+static void do_clients_compact(void)
+{
+    const int64_t to = rev + 1 - some(PAST);
+    const int want = to > rev ? QE_RANGE : !floor_rev ? QE_NOTSUP : to <= floor_rev ? QE_STALE : 0;
+    const struct store_op op = {
+        .kind = STORE_OP_COMPACT, .flags = STORE_COMPACT_FOR_CLIENTS, .rev = to};
+
+    if (apply(&op, 1) != want || kit_glance(&p.a).compacted != compacted)
+        PAIR_FAIL(&p, "a client's compaction should give %d, and leave the tree alone", want);
+    if (!want)
+        floor_rev = to;
+    settle(false);
+}
+
+static void raise_level(int to)
+{
+    if (apply(&(struct store_op){.kind = STORE_OP_LEVEL, .rev = to}, 1))
+        PAIR_FAIL(&p, "the level cannot be raised");
+    level = to;
+    settle(false);
+}
+
 static void do_switch(void)
 {
     if (apply(&(struct store_op){.kind = STORE_OP_KEYS, .flags = !floor_rev}, 1) ||
@@ -538,6 +561,8 @@ static void step(void)
         do_calls();
     else if (what < 93)
         do_lease();
+    else if (what < 95 && level >= STORE_KEYS_2_LEVEL)
+        do_clients_compact();
     else if (what < 97)
         do_compact();
     else
@@ -556,11 +581,9 @@ static void begin(int commands)
         apply(&(struct store_op){.kind = STORE_OP_RESERVE}, 1);
         next_n = n ? next_n : p.res.ino;
     }
-    if (apply(&(struct store_op){.kind = STORE_OP_LEVEL, .rev = STORE_KEYS_LEVEL}, 1))
-        PAIR_FAIL(&p, "the level cannot be raised");
+    raise_level(STORE_KEYS_LEVEL);
     for (size_t i = 0; i < POOL; i++)
         renew_key(&pool[i]);
-    settle(false);
 }
 
 int main(int argc, char **argv)
@@ -568,8 +591,11 @@ int main(int argc, char **argv)
     const int commands = pair_begin(&p, "keys", 4000, argc, argv);
 
     begin(commands);
-    for (int i = 0; i < commands; i++)
+    for (int i = 0; i < commands; i++) {
+        if (i == commands / 3)
+            raise_level(STORE_KEYS_2_LEVEL);
         step();
+    }
     pair_end(&p, "keys");
     return 0;
 }

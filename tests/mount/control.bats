@@ -276,12 +276,12 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
 }
 
 @test "a new cluster has the highest level, and goes to no other" {
-    same level "$(cat "$Q/config/level") $(setting_of "$Q/status" next_level)" '5 0'
-    echo 5 >"$Q/config/level"
+    same level "$(cat "$Q/config/level") $(setting_of "$Q/status" next_level)" '6 0'
+    echo 6 >"$Q/config/level"
     refused '1' config/level
     grep 'there is no way back' "$Q/why"
-    refused '6' config/level
-    grep 'this release knows 1 to 5' "$Q/why"
+    refused '7' config/level
+    grep 'this release knows 1 to 6' "$Q/why"
     refused 'two' config/level
 }
 

@@ -62,8 +62,8 @@ cluster_of() { # cluster_of FILE: the id of the cluster that init makes with thi
     local id
     echo 'a passphrase with Blanks and Capitals' >"$S/own"
     id=$(cluster_of "$S/own")
-    # The id also has the store's format in it, so it changes with each level. This is level 5.
-    same cluster "${id:0:40}" 'cluster f71c0a180d4c96ee885868f7ca207f3e'
+    # The id also has the store's format in it, so it changes with each level. This is level 6.
+    same cluster "${id:0:40}" 'cluster 7279ad76956ad88feead63ba91ebe8dd'
     { printf '\357\273\277'; cat "$S/own"; } >"$S/saved"
     [[ $(cluster_of "$S/saved" 2>&1) == *'has a byte order mark'* ]]
 }

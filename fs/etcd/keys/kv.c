@@ -194,7 +194,21 @@ static void compacted(struct task *task)
         task_reply_header(task);
 }
 
-/* A watch may begin at the revision that the client names, so the store keeps the one before. */
+/* Below level 6 a client compacts the tree. A watch may begin at the revision that the client
+ * names, so the store keeps the one before. */
+static void submit_compaction(struct task *task, int64_t rev)
+{
+    struct store_op op = {.kind = STORE_OP_COMPACT, .rev = rev - 1};
+    struct store_glance glance;
+
+    replica_glance(task->door->replica, &glance);
+    if (glance.level >= STORE_KEYS_2_LEVEL) {
+        op.flags = STORE_COMPACT_FOR_CLIENTS;
+        op.rev = rev;
+    }
+    task_submit(task, &op, compacted);
+}
+
 static void compact(struct task *task)
 {
     const int64_t rev = ((struct compaction *)task)->rev;
@@ -214,7 +228,7 @@ static void compact(struct task *task)
     else if (rev <= span.floor)
         task_fail(task, QE_COMPACTED);
     else
-        task_submit(task, &(struct store_op){.kind = STORE_OP_COMPACT, .rev = rev - 1}, compacted);
+        submit_compaction(task, rev);
 }
 
 static void call_compact(struct rpc_call *call, const ProtobufCMessage *request)

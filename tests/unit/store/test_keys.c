@@ -32,6 +32,21 @@ static int setup(void **state)
 }
 #define KEYS_TEST(f) cmocka_unit_test_setup_teardown(f, setup, kit_teardown)
 
+static int raise_to(struct kit *k, int level)
+{
+    return kit_op(k, &(struct store_op){.kind = STORE_OP_LEVEL, .rev = level});
+}
+
+static int setup_at_5(void **state)
+{
+    if (kit_setup_at_1(state))
+        return -1;
+    be(*state, 0);
+    return raise_to(*state, 5) ||
+           kit_op(*state, &(struct store_op){.kind = STORE_OP_KEYS, .flags = 1});
+}
+#define KEYS_TEST_AT_5(f) cmocka_unit_test_setup_teardown(f, setup_at_5, kit_teardown)
+
 /* A transaction of these steps. Bob is in the group STAFF. */
 static int run(struct kit *k, const struct store_step *steps, uint32_t n)
 {
@@ -407,6 +422,8 @@ static void the_work_of_a_command_is_bounded(void **state)
 
     assert_int_equal(repeat(k, range, STORE_KV_RANGES_MAX), 0);
     assert_int_equal(repeat(k, range, STORE_KV_RANGES_MAX + 1), QE_2BIG);
+    assert_int_equal(raise_to(k, 6), 0);
+    assert_int_equal(repeat(k, range, STORE_KV_RANGES_MAX + 1), 0);
     assert_int_equal(run(k,
                          &(struct store_step){.kind = STORE_STEP_PUT,
                                               .range = compare.range,
@@ -420,6 +437,122 @@ static void the_work_of_a_command_is_bounded(void **state)
     assert_int_equal(store_kv_holds(k->r, &view, &compare, &holds),
                      QE_2BIG); /* by its directories */
     store_read_end(k->r);
+}
+
+static void put_many(struct kit *k, int n)
+{
+    for (int i = 0; i < n; i++) {
+        char key[24];
+
+        snprintf(key, sizeof key, "/d/%d", i);
+        assert_int_equal(put(k, key), 0);
+    }
+}
+
+/* Long keys count by their bytes, so few of them reach the limit. */
+static void a_command_counts_the_past_that_it_reads(void **state)
+{
+    static char key[STORE_KV_KEY_MAX] = "/d/";
+    struct kit *k = *state;
+    struct store_step range = {.kind = STORE_STEP_RANGE, .range = {B("/d/"), B("/d0")}};
+
+    assert_int_equal(kit_mkdir(k, ROOT, "d"), 0);
+    give(k, "d", ALICE, ALICE, 0700);
+    range.number = k->res.rev;
+    memset(key + 3, 'x', sizeof key - 3);
+    for (int i = 0; i < 50; i++) {
+        key[sizeof key - 1] = (char)('A' + i);
+        assert_int_equal(put_key(k, (struct store_bytes){key, sizeof key}, 0), 0);
+    }
+    assert_int_equal(on_range(k, STORE_STEP_DELETE, "/d/", "/d0"), 0);
+    be(k, ALICE);
+    assert_int_equal(repeat(k, range, 10), 0);
+    assert_int_equal(repeat(k, range, 4000), QE_2BIG);
+}
+
+static int note_key(void *data, const struct store_kv *kv)
+{
+    *(struct store_kv *)data = *kv;
+    return 0;
+}
+
+/* The rows that root's read of a range counts. `last` gets the numbers of the last key. */
+static int64_t rows_read(struct kit *k, struct store_range range, int64_t rev,
+                         struct store_kv *last)
+{
+    struct store_kv_view view = {.rev = rev, .rows_left = INT64_MAX};
+
+    *last = (struct store_kv){0};
+    assert_int_equal(store_read_begin(k->r, NULL), 0);
+    assert_int_equal(store_kv_range(k->r, &view, &range, B(""), note_key, last), 0);
+    store_read_end(k->r);
+    return INT64_MAX - view.rows_left;
+}
+
+static void deleted_keys_cost_nothing_from_level_6_on(void **state)
+{
+    const struct store_range all = {B("/d/"), B("/d0")};
+    struct kit *k = *state;
+    struct store_kv last;
+    int64_t full;
+
+    put_many(k, 100);
+    full = k->res.rev;
+    assert_int_equal(on_range(k, STORE_STEP_DELETE, "/d/", "/d0"), 0);
+    assert_int_equal(rows_read(k, all, k->res.rev, &last), 100);
+    assert_int_equal(raise_to(k, 6), 0);
+    assert_int_equal(rows_read(k, all, k->res.rev, &last), 0);
+    assert_int_equal(count(k, 0, "/d/", "/d0", full), 100);
+}
+
+/* The key lives for 1 to 40 versions at a time. Half of its history is from before level 6. */
+static void each_old_version_is_found_in_few_steps(void **state)
+{
+    enum { REVISIONS = 400 };
+    static int64_t versions[REVISIONS];
+    struct kit *k = *state;
+    const int64_t first = k->res.rev + 1;
+    int64_t version = 0, life = 1;
+
+    for (int i = 0; i < REVISIONS; i++) {
+        if (i == REVISIONS / 2) {
+            assert_int_equal(raise_to(k, 6), 0);
+        } else if (version == life) {
+            assert_int_equal(on_range(k, STORE_STEP_DELETE, "/hot", ""), 0);
+            version = 0;
+            life = life * 7 % 41;
+        } else {
+            assert_int_equal(put(k, "/hot"), 0);
+            version++;
+        }
+        versions[i] = version;
+    }
+    for (int i = 0; i < REVISIONS; i++) {
+        struct store_kv kv;
+
+        assert_in_range(rows_read(k, (struct store_range){.key = B("/hot")}, first + i, &kv), 0,
+                        18);
+        assert_int_equal(kv.version, versions[i]);
+    }
+}
+
+static void a_client_compacts_the_tree_only_below_level_6(void **state)
+{
+    struct kit *k = *state;
+    struct store_op op = {.kind = STORE_OP_COMPACT, .flags = STORE_COMPACT_FOR_CLIENTS};
+    int64_t compacted;
+
+    put_many(k, 3);
+    op.rev = compacted = k->res.rev - 1;
+    assert_int_equal(kit_op(k, &op), 0);
+    assert_int_equal(kit_glance(k).compacted, compacted);
+    assert_int_equal(raise_to(k, 6), 0);
+    put_many(k, 3);
+    op.rev = k->res.rev;
+    assert_int_equal(kit_op(k, &op), 0);
+    kit_reopen(k);
+    assert_int_equal(kit_glance(k).compacted, compacted);
+    assert_int_equal(span_of(k).floor, op.rev);
 }
 
 static void malformed_steps_change_nothing(void **state)
@@ -546,7 +679,8 @@ static void a_restore_keeps_the_keys_and_raises_the_floor(void **state)
 
 static void damage_to_the_keys_is_found(void **state)
 {
-    static const char *const damages[] = {"DELETE FROM kv WHERE seq = 0",
+    static const char *const damages[] = {"DELETE FROM kv_gone",
+                                          "INSERT INTO kv_gone SELECT key, 1 FROM kv",
                                           "UPDATE kv SET version = 7 WHERE seq <> 0",
                                           "DELETE FROM kv_log WHERE was_seq <> 0",
                                           "UPDATE kv_log SET was_version = 7",
@@ -624,7 +758,11 @@ int main(void)
         KEYS_TEST(a_command_shows_nothing_that_may_not_be_read),
         KEYS_TEST(a_range_is_whole_or_denied),
         KEYS_TEST(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
-        KEYS_TEST(the_work_of_a_command_is_bounded),
+        KEYS_TEST_AT_5(the_work_of_a_command_is_bounded),
+        KEYS_TEST(a_command_counts_the_past_that_it_reads),
+        KEYS_TEST_AT_5(deleted_keys_cost_nothing_from_level_6_on),
+        KEYS_TEST_AT_5(each_old_version_is_found_in_few_steps),
+        KEYS_TEST_AT_5(a_client_compacts_the_tree_only_below_level_6),
         KEYS_TEST(malformed_steps_change_nothing),
         KEYS_TEST(a_key_has_16_KiB),
         KEYS_TEST(the_quota_counts_the_keys),
