@@ -244,8 +244,17 @@ void network_abandon(struct replica *r)
     r->network.peers = NULL;
 }
 
+static void note_arriving(void *data, uint32_t id, bool raft)
+{
+    struct replica *r = data;
+
+    guard_member_sends(&r->guard, id, raft);
+}
+
 void network_tick(struct replica *r)
 {
+    if (r->network.peers)
+        peer_look_arriving(r->network.peers, note_arriving);
     if (r->network.closed || !r->network.peers || !hook_closed(r))
         return;
     r->network.closed = true;

@@ -424,8 +424,8 @@ static int guard_append(struct raft_io *io, struct raft_io_append *req, const st
 }
 
 /* raft_uv loses a truncation that meets a snapshot under way: the disk would keep what the log
- * in memory no longer has. To stop is clean, since nothing behind the truncation has been
- * written. */
+ * in memory no longer has. spare_marker keeps the two apart. Should they meet all the same, to
+ * stop is clean, since nothing behind the truncation has been written. */
 static int guard_truncate(struct raft_io *io, raft_index index)
 {
     struct guard *g = guard_of(io);

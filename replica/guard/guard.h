@@ -187,6 +187,9 @@ void guard_install_drop(struct guard *g);
  * sends it again, if it is still needed. */
 void guard_member_up(struct guard *g, raft_id id);
 
+/* More of a long message of that member has come. `entries`: it is one of libraft's. */
+void guard_member_sends(struct guard *g, raft_id id, bool entries);
+
 void guard_started(struct guard *g); /* after raft_start */
 /* The process of that member has ended, as far as can be told from here. */
 void guard_member_gone(struct guard *g, raft_id id);

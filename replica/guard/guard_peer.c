@@ -3,6 +3,7 @@
  * Received, before libraft sees it:
  *   trim             entries that our snapshot covers are cut off
  *   take_no_more     no entries while too many wait to be applied
+ *   spare_marker     no entries that would truncate the log while a marker is being written
  *   cap_commit       no commit beyond what the message itself has compared
  *   undo_configuration   a configuration whose entry is replaced
  *   verify           remembers how far our log is the leader's
@@ -83,6 +84,30 @@ static void trim(struct guard *g, struct raft_append_entries *ae)
     ae->prev_log_term = g->raft->log.snapshot.last_term;
 }
 
+/* The index at which libraft will truncate our log to take these entries. 0: it will not. */
+static uint64_t first_replaced(const struct guard *g, const struct raft_append_entries *ae)
+{
+    if (guard_install_busy(g) || (ae->prev_log_index > 0 && guard_term_of(g, ae->prev_log_index) != ae->prev_log_term))
+        return 0;
+    for (unsigned i = 0; i < ae->n_entries; i++) {
+        uint64_t have = guard_term_of(g, ae->prev_log_index + 1 + i);
+
+        if (have == 0)
+            return 0;
+        if (have != ae->entries[i].term)
+            return ae->prev_log_index + 1 + i;
+    }
+    return 0;
+}
+
+/* raft_uv loses a truncation while it writes a snapshot. So a message that needs one counts as a
+ * heartbeat for that time. The leader sends its entries again, as after take_no_more. */
+static void spare_marker(struct guard *g, struct raft_append_entries *ae)
+{
+    if (rule(g, GUARD_TRUNCATE) && g->snapshotting && !g->waiting_put && first_replaced(g, ae))
+        cut_all(ae);
+}
+
 /* libraft commits min(leader's commit, its own last entry), but the last entries may be left
  * over from another leader. (Raft, figure 2: commitIndex = min(leaderCommit, index of last new
  * entry).) */
@@ -100,20 +125,9 @@ static int undo_configuration(struct guard *g, const struct raft_append_entries 
 {
     struct raft *r = g->raft;
     struct raft_configuration conf;
-    uint64_t first = 0, index;
+    uint64_t first = rule(g, GUARD_CONFIGURATION) ? first_replaced(g, ae) : 0, index;
     int rv;
 
-    if (!rule(g, GUARD_CONFIGURATION) || guard_install_busy(g) || ae->n_entries == 0 ||
-        (ae->prev_log_index > 0 && guard_term_of(g, ae->prev_log_index) != ae->prev_log_term))
-        return 0;
-    for (unsigned i = 0; i < ae->n_entries && first == 0; i++) {
-        uint64_t have = guard_term_of(g, ae->prev_log_index + 1 + i);
-
-        if (have == 0)
-            return 0;
-        if (have != ae->entries[i].term)
-            first = ae->prev_log_index + 1 + i;
-    }
     if (first == 0 || first <= r->commit_index || (r->configuration_index < first && r->configuration_uncommitted_index < first))
         return 0;
     rv = guard_configuration_at(g, first - 1, &conf, &index);
@@ -151,6 +165,7 @@ static bool recv_append_entries(struct guard *g, raft_id leader, struct raft_app
         g->leader_commit = ae->leader_commit;
     trim(g, ae);
     take_no_more(g, ae);
+    spare_marker(g, ae);
     cap_commit(g, ae);
     if (undo_configuration(g, ae)) {
         g->failed = true;
@@ -470,6 +485,34 @@ void guard_member_up(struct guard *g, raft_id id)
     p->state = PROGRESS_PROBE;
     p->snapshot_index = 0;
     p->next_index = raft_last_index(g->raft) + 1;
+}
+
+static void sign_of_life_cb(struct raft_io_send *req, int status)
+{
+    (void)status; /* the next tick sends another one */
+    free(req);
+}
+
+/* Heartbeats and their answers wait behind a large message. So its bytes count as a heartbeat, or
+ * as an answer. The follower's answer acknowledges nothing. Both only put off an election. */
+void guard_member_sends(struct guard *g, raft_id id, bool entries)
+{
+    struct raft *r = g->raft;
+    struct raft_progress *p = progress_of(g, id);
+    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES_RESULT, .server_id = id};
+    struct raft_io_send *req;
+
+    if (p)
+        p->recent_recv = true;
+    if (g->failed || !entries || r->state != RAFT_FOLLOWER || r->follower_state.current_leader.id != id)
+        return;
+    r->election_timer_start = r->io->time(r->io);
+    g->heard_ns = clock_boottime_ns();
+    m.server_address = r->follower_state.current_leader.address;
+    m.append_entries_result.term = r->current_term;
+    req = calloc(1, sizeof *req);
+    if (req && g->saved.send(r->io, req, &m, sign_of_life_cb))
+        free(req);
 }
 
 static void send_cb(struct raft_io_send *req, int status)

@@ -37,6 +37,11 @@ void frame_reader_init(struct frame_reader *r)
     memset(r, 0, sizeof *r);
 }
 
+enum frame_type frame_reader_type(const struct frame_reader *r)
+{
+    return (enum frame_type)r->header[4];
+}
+
 void frame_reader_fini(struct frame_reader *r)
 {
     free(r->head);

@@ -54,6 +54,7 @@ struct frame_reader {
 
 void frame_reader_init(struct frame_reader *r);
 void frame_reader_fini(struct frame_reader *r);
+enum frame_type frame_reader_type(const struct frame_reader *r); /* of the frame whose header was read last */
 /* Where the next bytes should be read to. *len is 0 when there is no memory. */
 void frame_reader_space(struct frame_reader *r, uint8_t **at, size_t *len);
 /* `n` bytes were read into that space. Calls `whole` for each frame that is complete; when it

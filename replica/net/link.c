@@ -163,6 +163,11 @@ size_t link_arriving(const struct link *l)
     return l->reader.at == FRAME_AT_PAYLOAD ? l->reader.have : 0;
 }
 
+enum frame_type link_arriving_type(const struct link *l)
+{
+    return frame_reader_type(&l->reader);
+}
+
 size_t link_queued(const struct link *l)
 {
     return wire_queued(l->wire);

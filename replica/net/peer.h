@@ -122,6 +122,10 @@ void peer_guest_found(const struct peer_guest *g, char *out, size_t size); /* HO
  * (vote requests and answers wait for one that is just being made). */
 int peer_send_raft(struct peers *p, struct raft_io_send *req, const struct raft_message *m, raft_io_send_cb cb);
 
+/* Calls `fn` for each member of whose unfinished message more has come since the last look.
+ * `raft`: the message is one of libraft's. `fn` may send, and must not close a connection. */
+void peer_look_arriving(struct peers *p, void (*fn)(void *data, uint32_t id, bool raft));
+
 void peer_has_key(struct peers *p, const struct tls_side *side); /* as config.side, from now on */
 void peer_judge_again(struct peers *p);                          /* connections end whose other side would not be let in now */
 void peer_end_clear(struct peers *p);                            /* the cluster is closed now: connections in the clear end */

@@ -258,6 +258,17 @@ static void on_frame(void *data, struct frame *f)
         on_message(in, f);
 }
 
+void peer_look_arriving(struct peers *p, void (*fn)(void *data, uint32_t id, bool raft))
+{
+    for (struct incoming *in = p->incoming; in; in = in->next) {
+        const size_t before = in->arriving;
+
+        in->arriving = in->from && !in->refused ? link_arriving(in->link) : 0;
+        if (in->arriving > 0 && in->arriving != before)
+            fn(p->hooks.data, in->from, link_arriving_type(in->link) == FRAME_RAFT);
+    }
+}
+
 static void on_down(void *data, const char *why)
 {
     struct incoming *in = data;

@@ -57,6 +57,7 @@ struct incoming { /* a connection that was accepted */
     bool greeted, guest;
     bool refused;                     /* it was told so, and is not listened to any more */
     int64_t deadline_ms;              /* for the hello; 0 after it */
+    size_t arriving;                  /* link_arriving at the last peer_look_arriving */
     struct peer_guest *handle;        /* this, as the hooks know it; NULL: no guest */
     char text[64];                    /* its address, for the log */
 };

@@ -38,6 +38,9 @@ teardown() {
     exec 9>&-
     for name in $(readers); do member_resume "$name"; done
     [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
+    for name in $(readers) 8 9; do # what a failed test has added would keep the next one from settling
+        [[ " ${ALL[*]} " == *" $name "* ]] || ! member_runs "$name" 2>/dev/null || member_kill "$name"
+    done
     leave_cluster_test
 }
 
@@ -265,7 +268,8 @@ has_more_lapses() { (($(lapses) > $1)); }
     cp -a "$QFS_ROOT/dr7" "$QFS_ROOT/dr9"
     start r7
     readers_end r7
-    start r7 r9 # r9 is an old copy now: its number of the start is lower
+    start r7
+    start r9 # an old copy now: its number of the start is lower. A parent of both answers the one that came last.
     write_on r7 "$T" first
     exec 9<"$QFS_ROOT/mr7/$T"
     within 30 flock 9

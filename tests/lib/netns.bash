@@ -40,3 +40,11 @@ netns_cluster_end() {
 # unplug N, plug N: pulls the cable of a member, and puts it back. Nobody is told: packets just do not come.
 unplug() { ip -n "$(netns_name sw)" link set "port$1" down; }
 plug() { ip -n "$(netns_name sw)" link set "port$1" up; }
+
+# throttle N RATE: no more than that comes to N, as in 20mbit. Without RATE the limit ends.
+throttle() {
+    local sw
+    sw=$(netns_name sw)
+    tc -n "$sw" qdisc del dev "port$1" root 2>/dev/null || true
+    [ -z "${2:-}" ] || tc -n "$sw" qdisc add dev "port$1" root tbf rate "$2" burst 16k latency 200ms
+}

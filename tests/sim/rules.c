@@ -541,6 +541,87 @@ static bool who_is_full_takes_no_entries(void)
     return guard_stored(m->guard) == 2 && last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 2;
 }
 
+/* A follower has committed entry 2 and begins a marker. Its entry 3 was never committed. After `us` the next
+ * leader replaces that entry, or the whole log, and repeats this with each heartbeat. */
+static bool replaced_after(uint64_t us, bool installs)
+{
+    struct disk_conf conf = {.n = 3, .servers = {{1, RAFT_VOTER}, {2, RAFT_VOTER}, {3, RAFT_VOTER}}};
+    const struct disk *d = &m->disk;
+
+    begin(2, 3, 1, (uint64_t[]){2, 2}, 2);
+    m->guard->hooks.install = NULL;
+    raft_set_snapshot_threshold(m->raft, 1);
+    receive_entries(2, 2, 3, 2, 0, 2);
+    run(us);
+    for (unsigned i = 0; i < 10 && !m->guard->failed; i++) {
+        struct raft_message message = {.type = RAFT_IO_INSTALL_SNAPSHOT, .install_snapshot = {.term = 4, .last_index = 5, .last_term = 4, .conf_index = 1}};
+
+        if (!installs || i == 0)
+            receive_entries(3, 3, 2, 2, 3, 2);
+        if (installs) {
+            m->fsm.applied = 5;
+            message.install_snapshot.data = (struct raft_buffer){raft_malloc(MARKER_SIZE), MARKER_SIZE};
+            marker_encode(&(struct marker){5, 4, 0, 0}, message.install_snapshot.data.base);
+            disk_conf_copy(&conf, &message.install_snapshot.conf);
+            receive(message, 2);
+        }
+        run(20 * MS);
+    }
+    if (m->guard->failed)
+        return false;
+    if (installs)
+        return d->snapshot.index == 5 && d->n == 0;
+    return d->snapshot.index == 2 && d->n == 2 && d->log[1].index == 3 && d->log[1].term == 3 &&
+           last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 3;
+}
+
+/* Before the marker is written, while it is, and afterwards; each history in a process of its own. */
+static bool markers_meet_truncations_and_installs(void)
+{
+    bool well = true;
+
+    for (unsigned i = 0; i < 2 * 16; i++) {
+        int status;
+        pid_t pid = fork();
+
+        if (pid == 0)
+            _exit(!replaced_after(i / 2 * 5 * MS, i % 2));
+        well = pid > 0 && waitpid(pid, &status, 0) == pid && status == 0 && well;
+    }
+    return well;
+}
+
+/* For three election timeouts nothing comes but the bytes of one message. */
+static bool long_messages_are_heartbeats(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    receive_entries(2, 2, 1, 1, 0, 1);
+    for (unsigned i = 0; i < 30; i++) {
+        n_sent = 0;
+        guard_member_sends(m->guard, 2, true);
+        if (n_sent != 1 || sent[0].append_entries_result.term != 2 || sent[0].append_entries_result.last_log_index != 0)
+            return false;
+        run(ELECTION_MS / 10 * MS);
+    }
+    for (unsigned i = 0; i < 30 && raft_state(m->raft) == RAFT_FOLLOWER; i++) { /* only the leader's entries count */
+        guard_member_sends(m->guard, 2, false);
+        guard_member_sends(m->guard, 3, true);
+        run(ELECTION_MS / 10 * MS);
+    }
+    return raft_state(m->raft) == RAFT_CANDIDATE;
+}
+
+static bool long_messages_are_answers(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    become_leader(2);
+    for (unsigned i = 0; i < 30; i++) {
+        guard_member_sends(m->guard, 2, false);
+        run(ELECTION_MS / 10 * MS);
+    }
+    return raft_state(m->raft) == RAFT_LEADER && guard_commit(m->guard) == 1;
+}
+
 static const struct {
     const char *name;
     unsigned rule;
@@ -570,6 +651,9 @@ static const struct {
     {"messages_are_bounded", GUARD_MESSAGE, messages_are_bounded},
     {"proposals_in_a_row_leave_no_gap", 0, proposals_in_a_row_leave_no_gap},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
+    {"markers_meet_truncations_and_installs", GUARD_TRUNCATE, markers_meet_truncations_and_installs},
+    {"long_messages_are_heartbeats", 0, long_messages_are_heartbeats},
+    {"long_messages_are_answers", 0, long_messages_are_answers},
     {"newcomers_are_heard_after_many_others", 0, newcomers_are_heard_after_many_others}, /* 0: no rule, just so */
 };
 
