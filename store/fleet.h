@@ -64,6 +64,9 @@ typedef bool (*store_fleet_cb)(void *data, const struct store_fleet_row *row);
 int store_fleet(struct store_reader *r, store_fleet_cb cb, void *data);
 int store_fleet_get(struct store_reader *r, uint32_t id, struct store_fleet_row *out); /* NOENT */
 
+/* Whether an entry of the log may remove a reader. True also if it cannot be read. Any thread. */
+bool store_entry_removes_reader(const void *data, size_t len);
+
 /* Gives a session to a command that was encoded without one. It appends at most so many bytes. 0
  * or QE_NOMEM. Any thread. */
 enum { STORE_SESSION_BYTES = 11 };

@@ -108,3 +108,21 @@ bool store_entry_touches(const void *data, size_t len, uint64_t *keys, size_t ma
     arena_free(a);
     return known;
 }
+
+/* Staged parts cannot hold this operation. */
+bool store_entry_removes_reader(const void *data, size_t len)
+{
+    struct arena *a = arena_new();
+    struct entry_view v;
+    struct store_command cmd;
+    struct store_bytes bytes;
+    bool harmless = a && entry_open(data, len, NULL, &v) == 0;
+
+    for (uint32_t i = 0; harmless && i < v.count; i++) {
+        harmless = entry_next(&v, &bytes) == 0 && command_decode(a, bytes, &cmd) == 0;
+        for (size_t k = 0; harmless && k < cmd.n_ops; k++)
+            harmless = cmd.ops[k].kind != STORE_OP_FLEET || cmd.ops[k].flags == STORE_FLEET_ADD;
+    }
+    arena_free(a);
+    return !harmless;
+}

@@ -460,10 +460,10 @@ void applier_installed(struct replica *r, uint64_t index)
     r->applier.last_entry = index;
     while (index > pushed && !atomic_compare_exchange_weak(&r->applier.pushed, &pushed, index))
         ;
+    fleet_cb(r, 0); /* first: the relay takes the table of readers for as new as `applied` */
     atomic_store(&r->applier.applying, index);
     atomic_store(&r->applier.applied, index);
     members_cb(r);
-    fleet_cb(r, 0);
     if (r->applier.reader)
         r->hooks->lives_anew(r, r->applier.reader);
 }

@@ -67,6 +67,22 @@ void fleet_feed_soon(struct replica *r)
     uv_timer_start(&f->feed, feed_cb, rest_ns > 0 ? (uint64_t)(rest_ns + 500000) / 1000000 : 0, 0);
 }
 
+uint64_t fleet_applied(void *data)
+{
+    return replica_reached(data);
+}
+
+bool fleet_removes(void *data, const struct relay_entry *e)
+{
+    (void)data;
+    return store_entry_removes_reader(e->data.data, e->data.len);
+}
+
+bool fleet_is_removed(void *data, uint32_t id)
+{
+    return fleet_table_removed(&((struct replica *)data)->readers, id);
+}
+
 int fleet_pack(const Qfs__PeerMessage *m, struct buf *letter, Qfs__Mail *mail)
 {
     const size_t len = qfs__peer_message__get_packed_size(m);

@@ -93,6 +93,10 @@ void fleet_close(struct replica *r); /* before the loop ends */
 void fleet_fini(struct replica *r);
 void fleet_feed_soon(struct replica *r);
 void fleet_show(struct replica *r, const struct relay_sum *sum, const struct replica_place *own);
+/* For struct relay_host. */
+uint64_t fleet_applied(void *data);
+bool fleet_removes(void *data, const struct relay_entry *e);
+bool fleet_is_removed(void *data, uint32_t id);
 /* Packs a message for a Mail. `letter` has to be freed. */
 int fleet_pack(const Qfs__PeerMessage *m, struct buf *letter, Qfs__Mail *mail);
 

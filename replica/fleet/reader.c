@@ -83,11 +83,6 @@ static int take(void *data, const struct relay_entry *entries, size_t n, size_t 
     return 0;
 }
 
-static uint64_t applied(void *data)
-{
-    return replica_reached(data);
-}
-
 static void fetch_copy(void *data, uint64_t needed, bool astray)
 {
     struct replica *r = data;
@@ -279,7 +274,9 @@ const struct relay_host fleet_reader_host = {
     .address = sockets_address,
     .can_take = can_take,
     .take = take,
-    .applied = applied,
+    .applied = fleet_applied,
+    .removes = fleet_removes,
+    .is_removed = fleet_is_removed,
     .answered = answered,
     .moved = moved,
     .needs_copy = fetch_copy,

@@ -216,6 +216,9 @@ void top_open(struct replica *r)
                                            .close = sockets_close,
                                            .first = first,
                                            .next = next,
+                                           .applied = fleet_applied,
+                                           .removes = fleet_removes,
+                                           .is_removed = fleet_is_removed,
                                            .mail = post_of_child,
                                            .ask = ask};
     struct fleet *f = &r->fleet;

@@ -72,6 +72,9 @@ struct relay_host {
     /* Appends the first one after `after` to `bytes`, and sets its index and term. QE_NOENT: there
      * is none yet. Any other error: it cannot be had here. */
     int (*next)(void *data, uint64_t after, struct relay_entry *out, struct buf *bytes);
+    uint64_t (*applied)(void *data); /* the index up to which the store has everything */
+    bool (*removes)(void *data, const struct relay_entry *e); /* it may remove a reader */
+    bool (*is_removed)(void *data, uint32_t id);              /* by an entry up to `applied` */
     /* At a top: mail has come up. At a reader: mail for it has come down. */
     void (*mail)(void *data, const Qfs__Mail *mail, const void *payload, size_t len);
 
@@ -90,7 +93,6 @@ struct relay_host {
      */
     int (*take)(void *data, const struct relay_entry *entries, size_t n, size_t *taken,
                 uint32_t *crc);
-    uint64_t (*applied)(void *data); /* the index up to which the store has everything */
     void (*answered)(void *data, uint64_t id, uint64_t index); /* to relay_ask */
     void (*moved)(void *data); /* the way to the top is another one: mail may be lost */
     /* The database has to be replaced by a member's that has applied `needed`. With `astray` ours
@@ -187,6 +189,7 @@ enum relay_rule {
     RELAY_COVER = 1 << 8,
     RELAY_RETURN = 1 << 9,
     RELAY_COMPARE = 1 << 10,
+    RELAY_REMOVAL = 1 << 11,
 };
 
 struct relay {
@@ -201,7 +204,8 @@ struct relay {
     unsigned off;    /* tests: enum relay_rule */
     uint64_t random;
 
-    uint64_t upto;          /* all entries up to here can be passed on */
+    uint64_t upto;          /* all entries up to here are at this node */
+    uint64_t cleared;       /* up to here they may be passed on: each removal is applied */
     uint64_t last;          /* a reader: the last of them that has commands, */
     uint32_t crc;           /* and its checksum; 0: not known */
     struct relay_news news; /* the newest */

@@ -1,5 +1,7 @@
 /* The stream of entries, at both of its ends. A parent sends each child what follows the last thing
  * that it has sent. A child takes only what continues what it has. */
+#include <assert.h>
+
 #include <utlist.h>
 
 #include "replica/relay/parts.h"
@@ -33,7 +35,11 @@ static bool make_batch(struct relay *n, struct batch *b, uint64_t after)
     while (!err && count < RELAY_BATCH_ENTRIES && b->bytes.len < RELAY_BATCH_BYTES) {
         const size_t before = b->bytes.len;
 
-        err = n->host->next(n->data, e.index, &e, &b->bytes);
+        err = e.index < n->cleared ? n->host->next(n->data, e.index, &e, &b->bytes) : QE_NOENT;
+        if (!err && e.index > n->cleared) {
+            b->bytes.len = before;
+            err = QE_NOENT;
+        }
         if (!err && count > 0 && b->bytes.len > RELAY_BATCH_BYTES) {
             b->bytes.len = before; /* a large entry fits into a frame only by itself */
             break;
@@ -46,7 +52,7 @@ static bool make_batch(struct relay *n, struct batch *b, uint64_t after)
     }
     qfs__entries__init(&b->m);
     b->m.after = after;
-    b->m.upto = err == QE_NOENT ? n->upto : count ? b->index[count - 1] : after;
+    b->m.upto = err == QE_NOENT ? n->cleared : count ? b->index[count - 1] : after;
     b->m.n_index = b->m.n_term = b->m.n_len = count;
     b->m.index = b->index;
     b->m.term = b->term;
@@ -110,7 +116,7 @@ static void feed(struct relay *n, struct relay_child *c, struct batch *b)
             say_unfit(n, c, true);
         c->crc = 0;
     }
-    if (c->follows && c->sent < n->upto &&
+    if (c->follows && c->sent < n->cleared && !n->host->is_removed(n->data, c->peer.id) &&
         (n->host->queued(n->data, c->link) < WINDOW_BYTES || !relay__rule(n, RELAY_WINDOW)))
         send_batch(n, c, b);
     n->feeds_more = n->feeds_more || (c->follows && c->sent < n->upto);
@@ -128,11 +134,39 @@ static int64_t room_for_large(const struct relay *n)
     return waiting < LARGE_WAITING_BYTES ? LARGE_AT_ONCE_BYTES : 0;
 }
 
+/* Moves `cleared` up to the first entry that may remove a reader and is not applied here. Only the
+ * store can tell whom that entry removes. */
+static void clear_entries(struct relay *n)
+{
+    const uint64_t applied = relay__rule(n, RELAY_REMOVAL) ? n->host->applied(n->data) : UINT64_MAX;
+    struct buf bytes = {0};
+
+    n->cleared = applied > n->cleared ? applied : n->cleared;
+    n->cleared = n->cleared < n->upto ? n->cleared : n->upto;
+    while (n->cleared < n->upto) {
+        struct relay_entry e = {.index = 0};
+        int err;
+
+        buf_clear(&bytes);
+        err = n->host->next(n->data, n->cleared, &e, &bytes);
+        e.data = (struct store_bytes){bytes.data, bytes.len};
+        if (err == QE_NOENT)
+            n->cleared = n->upto;
+        if (err || n->host->removes(n->data, &e))
+            break;
+        assert(e.index > n->cleared);
+        n->cleared = e.index < n->upto ? e.index : n->upto;
+    }
+    buf_fini(&bytes);
+}
+
 void relay_feed(struct relay *n)
 {
     struct relay_child *c;
     struct batch b;
 
+    if (n->n_seated > 0)
+        clear_entries(n);
     n->feeds_more = b.made = false;
     b.large_room = room_for_large(n);
     b.bytes = (struct buf){0};
@@ -275,7 +309,7 @@ void relay_copy_failed(struct relay *n)
 void relay_installed(struct relay *n, uint64_t index)
 {
     if (index > n->last || n->astray) {
-        n->upto = n->last = index;
+        n->cleared = n->upto = n->last = index;
         n->crc = 0;
     }
     n->astray = false;

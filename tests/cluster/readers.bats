@@ -274,6 +274,27 @@ lone_member() {
     for name in ra rb rc; do becomes "health of $name" ok health_of "$name"; done
 }
 
+@test "a removed reader gets nothing that was written after its removal from a parent that stood still" {
+    export QUORUMFS_FEEDS=1
+    lone_member
+    readers_add rparent
+    readers_add rstolen
+    same "the parent" "$(said_by rstolen parent)" "$(reader_id rparent)"
+    write_on "$LONE" secret OLD-PASSWORD
+    caught_up rstolen
+    member_pause rstolen # else it might turn to the member
+    member_pause rparent
+    q remove rstolen --mount "$L"
+    write_on "$LONE" secret NEW-PASSWORD
+    member_resume rparent
+    wait_until 30 file_is rparent secret NEW-PASSWORD
+    member_resume rstolen
+    on rstolen daemon_gone 3
+    umount -l "$QFS_ROOT/mrstolen"
+    grep -rq OLD-PASSWORD "$QFS_ROOT/drstolen"
+    same "files with the new secret" "$(grep -rl NEW-PASSWORD "$QFS_ROOT/drstolen")" ''
+}
+
 # ---- The hunt ----
 
 # asks NAME COMMAND...: prints how many barriers the command has taken.

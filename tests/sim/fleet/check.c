@@ -57,6 +57,8 @@ const struct entry *check_taken(const struct node *n, const struct relay_entry *
         world_fail(n, "takes an entry %" PRIu64 " that the log does not have", given->index);
     if (!c->was_put_back && c->log[e->index - 1]->command > last)
         world_fail(n, "has lost entries between %" PRIu64 " and %" PRIu64, last, e->index);
+    if (n->id == c->removed && e->index >= c->removed_at)
+        world_fail(n, "is still fed, though it was removed");
     e->taken = true;
     return e;
 }

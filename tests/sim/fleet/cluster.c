@@ -101,6 +101,17 @@ bool cluster_knows_removed(const struct node *n, uint32_t id)
            (n->is_top ? n->top.upto : reader_reached(n)) >= world.cluster.removed_at;
 }
 
+bool cluster_removes(void *data, const struct relay_entry *e)
+{
+    (void)data;
+    return e->index == world.cluster.removed_at;
+}
+
+bool cluster_is_removed(void *data, uint32_t id)
+{
+    return cluster_knows_removed(data, id);
+}
+
 static void put_cb(struct node *nobody, void *data, uint64_t number)
 {
     const struct cluster *c = &world.cluster;

@@ -25,7 +25,7 @@ static const struct {
     {"patience", RELAY_PATIENCE}, {"quicker", RELAY_QUICKER}, {"cover", RELAY_COVER},
     {"return", RELAY_RETURN},     {"compare", RELAY_COMPARE}, {"committed", HOST_COMMITTED},
     {"checksum", HOST_CHECKSUM},  {"early", HOST_EARLY},      {"hash", HOST_HASH},
-    {"leader", HOST_LEADER},      {"removed", HOST_REMOVED},
+    {"leader", HOST_LEADER},      {"removed", HOST_REMOVED},  {"removal", RELAY_REMOVAL},
 };
 
 static _Noreturn void refuse(const char *what, const char *name)

@@ -328,6 +328,8 @@ void reader_start(struct node *n)
                                            .can_take = can_take,
                                            .take = take,
                                            .applied = applied,
+                                           .removes = cluster_removes,
+                                           .is_removed = cluster_is_removed,
                                            .answered = answered,
                                            .moved = moved,
                                            .needs_copy = needs_copy,

@@ -232,8 +232,34 @@ static void removal(unsigned readers)
     n = greatest();
     cluster_remove(n);
     world_run(3 * SECOND);
-    if (n->relay.upto > world.cluster.removed_at + 1)
-        world_fail(n, "is still fed, though it was removed");
+    node_kill(n);
+    await_all_well();
+}
+
+/* The parent of the removed reader has a slow store, or stands still, or is cut off. */
+static void removal_below(unsigned readers)
+{
+    struct node *n, *parent;
+
+    grow(narrow(), readers);
+    load(10 * MS, 300);
+    do
+        n = world_any_reader();
+    while (check_depth(n) < 2);
+    parent = world_node(n->relay.parent.peer.id);
+    if (world.seed % 3 == 0)
+        parent->side = 1;
+    else if (world.seed % 3 == 1)
+        parent->reader.apply_time = 200 * MS;
+    else
+        node_stand_still(parent);
+    cluster_remove(n);
+    world_run(world_between(100 * MS, 900 * MS));
+    parent->side = 0;
+    if (parent->stands_still)
+        node_go_on(parent);
+    world_run(2 * SECOND);
+    parent->reader.apply_time = n->reader.apply_time;
     node_kill(n);
     await_all_well();
 }
@@ -426,12 +452,21 @@ static void put_back(unsigned readers)
 }
 
 const struct scene scenes[] = {
-    {"placing", placing, 200},      {"halving", halving, 200},
-    {"blackout", blackout, 500},    {"orphans", orphans, 100},
-    {"election", election, 500},    {"leaves", leaves, 800},
-    {"forgotten", forgotten, 1},    {"removal", removal, 30},
-    {"siblings", siblings, 16},     {"slow_parent", slow_parent, 12},
-    {"repeats", repeats, 1},        {"large", large, 12},
-    {"far_behind", far_behind, 40}, {"cut_off_donor", cut_off_donor, 10},
-    {"put_back", put_back, 40},     {NULL, NULL, 0},
+    {"placing", placing, 200},
+    {"halving", halving, 200},
+    {"blackout", blackout, 500},
+    {"orphans", orphans, 100},
+    {"election", election, 500},
+    {"leaves", leaves, 800},
+    {"forgotten", forgotten, 1},
+    {"removal", removal, 30},
+    {"siblings", siblings, 16},
+    {"slow_parent", slow_parent, 12},
+    {"repeats", repeats, 1},
+    {"large", large, 12},
+    {"far_behind", far_behind, 40},
+    {"cut_off_donor", cut_off_donor, 10},
+    {"put_back", put_back, 40},
+    {"removal_below", removal_below, 30},
+    {NULL, NULL, 0},
 };

@@ -206,6 +206,9 @@ void cluster_depose(void);
 void cluster_put_back(uint64_t index); /* while no member runs */
 void cluster_remove(const struct node *reader);
 bool cluster_knows_removed(const struct node *n, uint32_t id);
+/* For struct relay_host. */
+bool cluster_removes(void *data, const struct relay_entry *e);
+bool cluster_is_removed(void *data, uint32_t id);
 
 /* top.c */
 void top_start(struct node *n);

@@ -27,6 +27,11 @@ static int next(void *data, uint64_t after, struct relay_entry *out, struct buf 
     return QE_NOENT;
 }
 
+static uint64_t applied(void *data)
+{
+    return ((const struct node *)data)->top.upto;
+}
+
 /* Each letter is answered at once. */
 static void mail(void *data, const Qfs__Mail *up, const void *payload, size_t len)
 {
@@ -158,6 +163,9 @@ void top_start(struct node *n)
                                            .close = net_close,
                                            .first = first,
                                            .next = next,
+                                           .applied = applied,
+                                           .removes = cluster_removes,
+                                           .is_removed = cluster_is_removed,
                                            .mail = mail,
                                            .ask = ask};
 
