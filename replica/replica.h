@@ -40,7 +40,7 @@ struct replica_init {
     const char *token;       /* tells clusters with the same members apart; NULL: "" */
     uint8_t *cluster_id;     /* gets the id, STORE_CLUSTER_ID_SIZE bytes; NULL: nobody asks */
     bool closed;             /* a cluster of one: only those join it that have an invitation, and all speak TLS */
-    bool stays_closed;       /* the same, if the cluster of `from` was closed */
+    bool stays_closed;       /* the same, if the cluster of `from` was closed; a list without a secret is refused then */
     const void *secret;      /* closed, with a list of members: the same on each of them, and nowhere else */
     size_t secret_len;       /* 0: an open cluster */
     const char *from;        /* a copy of a database (replica_export), or a data directory that is not in use, to begin with; NULL: an empty tree */

@@ -312,8 +312,12 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
     s->st.next_member = 1;
     if (!err)
         err = members_initial(s, initial);
-    if (initial->open_as_from && !was_closed)
+    if (initial->closed_as_from && !was_closed)
         s->st.closed = false;
+    if (!err && initial->closed_as_from && was_closed && !s->st.closed) {
+        snprintf(s->conn.msg, sizeof s->conn.msg, "that cluster was closed: give --key FILE, or --closed no to let anybody join the new one");
+        err = QE_PERM;
+    }
     if (!err)
         err = sessions_load(s);
     if (!err) /* of what is left; the tree's sum was checked, and has been kept since */

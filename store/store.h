@@ -373,7 +373,7 @@ struct store_initial {
     const char *from;
     int64_t bump;            /* is added to the revision of `from`, or to 1, at most STORE_BUMP_MAX; those between never exist */
     bool keys;               /* an empty tree begins with etcd's keys on */
-    bool open_as_from;       /* the cluster is open if that of `from` was, although the members have keys */
+    bool closed_as_from;     /* the cluster is open if that of `from` was, and else closed: PERM if the members have no keys */
     /* Called first with the copy of such a directory's database: brings it up to what is known to
      * follow, with store_apply. NULL: nothing does. */
     int (*catch_up)(void *data, struct store *s, struct buf *why);

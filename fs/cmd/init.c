@@ -76,14 +76,16 @@ static void tell_member(const struct fs_options *o, const struct member_list *l,
     printf("created member %" PRIu32 " of a new cluster of %zu in %s\ncluster %s: the same on all members\n", o->id, l->n, o->dir, id);
 }
 
-/* Whether nobody has asked for `insecure` now: it is left over in the directory of --from, where it
- * had no effect if that cluster was closed. */
-static bool is_insecure_inherited(const struct fs_options *o)
+/* Whether the copy of a closed cluster has to make a closed one. Only --closed or `insecure` can
+ * say otherwise. An `insecure` that is left over in the directory of --from had no effect there. */
+static bool stays_closed(const struct fs_options *o)
 {
+    if (!*o->from || *o->closed)
+        return false;
     for (size_t i = 0; i < o->n_given; i++)
-        if (!strcmp(o->given[i].name, "insecure"))
-            return !strcmp(o->given[i].where, "--from");
-    return false;
+        if (!strcmp(o->given[i].name, "insecure") && !strcmp(o->given[i].where, "--from"))
+            return true;
+    return !o->insecure;
 }
 
 /* As replica_init, but `from` may be a snapshot that etcdctl has saved. */
@@ -114,7 +116,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     int err = settings_of(o, init.keys, &settings, &init.n_settings);
 
     init.closed = reach_is_closed(o);
-    init.stays_closed = !l->n && !*o->closed && is_insecure_inherited(o);
+    init.stays_closed = stays_closed(o);
     init.secret = l->secret.data;
     init.secret_len = l->secret.len;
 

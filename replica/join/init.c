@@ -331,11 +331,12 @@ int replica_init(const struct replica_init *init, struct buf *why)
     struct store_initial initial = {.from = init->from, .bump = init->bump, .keys = init->keys, .root_uid = init->root_uid, .root_gid = init->root_gid, .settings = init->settings,
                                     .n_settings = init->n_settings, .members = members, .n_members = init->n_members ? init->n_members : 1,
                                     .time_ns = init->n_members ? BEGINNING_NS : clock_realtime_ns(),
-                                    .open_as_from = init->stays_closed && !init->closed, .catch_up = salvage_apply, .catch_up_data = &salvage};
+                                    .closed_as_from = init->stays_closed && !init->closed && !init->secret_len, .catch_up = salvage_apply, .catch_up_data = &salvage};
     struct dir_identity id = {0};
     struct keys keys = {.key = NULL};
     uint8_t prints[REPLICA_VOTERS_MAX][STORE_KEY_SIZE];
     struct buf what = {0};
+    const bool closes_alone = init->closed || (init->stays_closed && init->n_members == 0);
     bool empty;
     int err = sort_members(init, members, why);
 
@@ -360,9 +361,9 @@ int replica_init(const struct replica_init *init, struct buf *why)
         err = make_prints(init, members, init->n_members, prints);
     if (!err)
         err = make_identity(init, &initial, &id, why);
-    if (!err && (init->closed || init->stays_closed || init->secret_len))
+    if (!err && (closes_alone || init->secret_len))
         err = make_keys(init, &id, &keys);
-    if (!err && (init->closed || init->stays_closed)) {
+    if (!err && closes_alone) {
         err = keys_print(keys.key, prints[0]);
         members[0].key = prints[0];
     }

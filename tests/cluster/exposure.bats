@@ -91,3 +91,23 @@ only_the_invited_join() {
     same "the file" "$(at 2 cat "$QFS_ROOT/m2/pw")" secret
     same settings "$(cat "$QFS_ROOT/d2/quorumfs.conf")" 'reads = local'
 }
+
+@test "a copy of a closed cluster makes a closed one on loopback, unless the owner says otherwise" {
+    local from list=127.0.0.1:7411,127.0.0.1:7412
+    quorumfs_at 1 init DIR --listen 127.0.0.1:7401 --closed yes
+    mounts 1
+    at 1 cp "$QFS_ROOT/m1/.quorum/snapshot.db" "$QFS_ROOT/closed.db"
+    machine_stop 1
+    mv "$QFS_ROOT/d1" "$QFS_ROOT/closed"
+    for from in closed closed.db; do
+        quorumfs_at 1 init DIR --from "$QFS_ROOT/$from" --listen 127.0.0.1:7401
+        mounts 1
+        fails_with 'this cluster is closed' quorumfs_at 1 init "$QFS_ROOT/in" --join 127.0.0.1:7401 --listen 127.0.0.1:7402
+        machine_stop 1
+        rm -r "$QFS_ROOT/d1"
+    done
+    fails_with 'that cluster was closed: give --key' quorumfs_at 1 init DIR --from "$QFS_ROOT/closed.db" --id 1 --cluster $list
+    quorumfs_at 1 init DIR --from "$QFS_ROOT/closed.db" --listen 127.0.0.1:7401 --closed no
+    mounts 1
+    same closed "$(setting 1 closed)" no
+}
