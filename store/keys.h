@@ -100,9 +100,12 @@ struct store_user {
 struct store_kv_view {
     int64_t rev;                   /* the keys as of this revision, which is kept, */
     int64_t changes;               /* and after so many changes of the next one */
-    const struct store_user *user; /* QE_ACCES for what it may not read; NULL: all may be read */
+    const struct store_user *user; /* who reads; NULL: all may be read */
     int64_t rows_left;             /* QE_2BIG when so many rows were looked at */
     bool with_values;              /* all values of the range will be asked for: see `value` */
+    bool names_only;      /* the user need not be able to read the files, as for a delete */
+    bool was_allowed;     /* the store has let a command show this, so there is no QE_ACCES */
+    struct buf *left_out; /* if it is empty, it gets the first key that is left out; may be NULL */
 };
 
 struct store_kv {
@@ -117,7 +120,8 @@ struct store_kv {
  * read values. */
 enum { STORE_KV_STOP = 1 };
 typedef int (*store_kv_cb)(void *data, const struct store_kv *kv);
-/* The keys of a range in byte order, those from `from` on (len 0: all). */
+/* The keys of a range in byte order, those from `from` on (len 0: all). A key that the user may not
+ * read is left out, or gives QE_ACCES: doc/keys.md says when. */
 int store_kv_range(struct store_reader *r, struct store_kv_view *view,
                    const struct store_range *range, struct store_bytes from, store_kv_cb cb,
                    void *data);
@@ -133,9 +137,14 @@ int64_t store_kv_position(int64_t rev); /* of the first event that a revision ca
 typedef int (*store_kv_event_cb)(void *data, const struct store_kv_event *e);
 /* The events from a position on. The revision before it has to be kept. */
 int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb cb, void *data);
-/* Whether the user may watch a range now; with `e`: may see that event of it. 0 or QE_ACCES. */
+/* Whether the user may watch a range now. 0 or QE_ACCES. */
 int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
-                       const struct store_range *range, const struct store_kv_event *e);
+                       const struct store_range *range);
+/* Makes an event of a range what the user sees of it. To this user, a key that becomes unreadable
+ * is deleted. QE_NOENT: the event is left out. QE_PERM: a read of the range is denied at the
+ * event's revision. Below level 6 each event that the user may not read gives QE_ACCES. */
+int store_kv_event_for(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range, struct store_kv_event *e);
 
 int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out); /* NOENT */
 int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* NOENT: no key */

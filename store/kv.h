@@ -97,7 +97,14 @@ struct kv_guard { /* checks the keys of one range */
  * values. QE_2BIG beyond it. */
 int kv_spend(const struct kv_guard *g, int64_t rows, size_t bytes);
 int kv_guard_range(struct kv_guard *g, const struct store_range *range); /* first; QE_ACCES */
-int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want);        /* `want`: of the file */
+enum kv_sight {
+    KV_SHOWN,
+    KV_UNREADABLE, /* the user may know the file's name, but lacks `want` */
+    KV_UNLISTED,   /* the file is in a directory that the user may not list */
+};
+int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want, enum kv_sight *out);
+/* Whether another set of users may read the file, or list and search the directory. */
+bool kv_readers_differ(const struct store_attr *a, const struct store_attr *b);
 
 /* ---- kv_scan.c ---- */
 
@@ -110,7 +117,9 @@ struct kv_scan {
     /* Undone events count as rows, and so does the row of a key that was deleted at this position
      * or later. KV_NOW: neither counts. */
     int64_t counts_from;
-    bool with_values; /* as in store_kv_view */
+    /* These three are as in store_kv_view. */
+    bool with_values, was_allowed;
+    struct buf *left_out;
 };
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,
             store_kv_cb cb, void *data);

@@ -2,11 +2,16 @@
  *
  * The files that matter are those that the command changed, and all below a directory that it
  * renamed. Each has a key before the command, or none, and one after it, or none. For each of these
- * keys, in byte order, the two sides say whether it has an event. */
+ * keys, in byte order, the two sides say whether it has an event.
+ *
+ * From level 6 on a key also has an event when other users may read it than before. Otherwise a
+ * watcher from whom it was left out would never learn of it. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "store/kv.h"
+
+enum { REGRANTED_MAX = 10000 }; /* entries below directories whose readers have changed */
 
 struct inos {
     uint64_t *list; /* owned */
@@ -24,7 +29,8 @@ struct follow {
     struct txn *t;
     bool may_refuse;
     struct inos files, renamed_dirs;
-    struct side *sides; /* owned */
+    struct inos regranted; /* the files below directories whose readers have changed; a set */
+    struct side *sides;    /* owned */
     size_t n_sides, cap_sides;
     struct buf keys;
 };
@@ -52,32 +58,96 @@ static void inos_make_set(struct inos *inos)
     inos->n = n;
 }
 
-/* The first `n_renamed` directories are a set, and each of them is listed anyway. */
-static int list_dir(struct follow *f, uint64_t dir, size_t n_renamed)
+struct listing {
+    struct inos *dirs, *files;
+    size_t n_first; /* the first so many directories are a set, and each of them is listed anyway */
+    int64_t entries_left;
+};
+
+static int list_dir(struct conn *c, struct listing *l, uint64_t dir)
 {
-    sqlite3_stmt *q = conn_stmt(&f->s->conn, STMT_LIST_NOW);
+    sqlite3_stmt *q = conn_stmt(c, STMT_LIST_NOW);
     bool found;
     int err = 0;
 
     bind_u(q, 1, dir);
     bind_b(q, 2, "", 0);
-    while (!err && !(err = conn_row(&f->s->conn, q, &found)) && found) {
+    while (!err && !(err = conn_row(c, q, &found)) && found) {
         const uint64_t ino = col_u(q, 1);
 
-        if (store_ino_kind(ino) == STORE_FILE)
-            err = inos_add(&f->files, ino);
+        if (l->entries_left-- == 0)
+            err = QE_2BIG;
+        else if (store_ino_kind(ino) == STORE_FILE)
+            err = inos_add(l->files, ino);
         else if (store_ino_kind(ino) == STORE_DIR &&
-                 !bsearch(&ino, f->renamed_dirs.list, n_renamed, sizeof ino, ino_compare))
-            err = inos_add(&f->renamed_dirs, ino);
+                 !bsearch(&ino, l->dirs->list, l->n_first, sizeof ino, ino_compare))
+            err = inos_add(l->dirs, ino);
     }
     conn_reset(q);
+    return err;
+}
+
+/* Adds all files below the directories. QE_2BIG: there are more entries than are left. */
+static int list_below(struct conn *c, struct listing *l)
+{
+    int err = 0;
+
+    inos_make_set(l->dirs);
+    l->n_first = l->dirs->n;
+    for (size_t i = 0; !err && i < l->dirs->n; i++)
+        err = list_dir(c, l, l->dirs->list[i]);
+    return err;
+}
+
+static int note_if_regranted(struct follow *f, uint64_t dir, struct inos *dirs)
+{
+    struct store_attr was, is;
+    struct content_at where;
+    int err = attr_at(&f->s->conn, f->t->rev - 1, dir, &was, &where);
+
+    if (!err)
+        err = attr_at(&f->s->conn, STORE_HEAD, dir, &is, &where);
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    return kv_readers_differ(&was, &is) ? inos_add(dirs, dir) : 0;
+}
+
+/* A chmod is never refused, and must not stop all writes for long. So beyond the limit no key below
+ * the directories has an event. */
+static int find_regranted(struct follow *f, size_t first)
+{
+    const struct changes *changes = &f->s->changes;
+    struct inos dirs = {0};
+    struct listing l = {&dirs, &f->regranted, .entries_left = REGRANTED_MAX};
+    int err = 0;
+
+    for (size_t i = first; !err && i < changes->n; i++)
+        if (store_ino_kind(changes->list[i].ino) == STORE_DIR &&
+            changes->list[i].op == STORE_EV_ATTRIB)
+            err = note_if_regranted(f, changes->list[i].ino, &dirs);
+    if (!err)
+        err = list_below(&f->s->conn, &l);
+    free(dirs.list);
+    if (err == QE_2BIG)
+        f->regranted.n = 0;
+    else if (err)
+        return err;
+    inos_make_set(&f->regranted);
+    err = 0;
+    for (size_t i = 0; !err && i < f->regranted.n; i++)
+        err = inos_add(&f->files, f->regranted.list[i]);
     return err;
 }
 
 static int find_files(struct follow *f, size_t first)
 {
     const struct changes *changes = &f->s->changes;
-    int err = 0;
+    const bool is_new_level = f->s->st.level >= STORE_KEYS_2_LEVEL;
+    /* A renamed file has two events. So too large a rename is refused before any key is sought. */
+    struct listing l = {&f->renamed_dirs, &f->files,
+                        .entries_left =
+                            is_new_level && f->may_refuse ? STORE_KV_ROWS_MAX / 2 : INT64_MAX};
+    int err = is_new_level ? find_regranted(f, first) : 0;
 
     for (size_t i = first; !err && i < changes->n; i++) {
         const struct store_change *c = &changes->list[i];
@@ -87,11 +157,10 @@ static int find_files(struct follow *f, size_t first)
         else if (store_ino_kind(c->ino) == STORE_DIR && c->op == STORE_EV_RENAME)
             err = inos_add(&f->renamed_dirs, c->ino);
     }
-    inos_make_set(&f->renamed_dirs);
-    for (size_t i = 0, n_renamed = f->renamed_dirs.n; !err && i < f->renamed_dirs.n; i++)
-        err = list_dir(f, f->renamed_dirs.list[i], n_renamed);
+    if (!err)
+        err = list_below(&f->s->conn, &l);
     inos_make_set(&f->files);
-    return err;
+    return err == QE_2BIG ? QE_XDEV : err;
 }
 
 /* ---- Their keys ---- */
@@ -144,6 +213,22 @@ static int find_sides(struct follow *f)
 
 /* ---- What has come of them ---- */
 
+/* `is`: the file of a key, as it is now. `was_seq`: its row in ver before the command. */
+static int has_other_readers(struct follow *f, const struct store_attr *is, int64_t was_seq,
+                             bool *has)
+{
+    struct store_attr was;
+    int err;
+
+    *has = f->regranted.n &&
+           bsearch(&is->ino, f->regranted.list, f->regranted.n, sizeof is->ino, ino_compare);
+    if (*has || f->s->st.level < STORE_KEYS_2_LEVEL)
+        return 0;
+    err = kv_file(&f->s->conn, was_seq, &was);
+    *has = !err && kv_readers_differ(&was, is);
+    return err;
+}
+
 /* `had`, `has`: the file of the key before and after the command; 0: none. */
 static int follow_key(struct follow *f, struct store_bytes key, uint64_t had, uint64_t has)
 {
@@ -162,8 +247,13 @@ static int follow_key(struct follow *f, struct store_bytes key, uint64_t had, ui
         err = QE_CORRUPT;
     if (err)
         return err;
-    if (had == has && rev_of(where.vseq) < f->t->rev && lease == was.lease)
-        return kv_refresh(f->s, key, &was, where.seq);
+    if (had == has && rev_of(where.vseq) < f->t->rev && lease == was.lease) {
+        bool has_event;
+
+        err = has_other_readers(f, &attr, was.seq, &has_event);
+        if (err || !has_event)
+            return err ? err : kv_refresh(f->s, key, &was, where.seq);
+    }
     if (kv_count_event(f->s, f->t, key) && f->may_refuse)
         return QE_XDEV;
     return kv_note(f->s, f->t, key, &was, where.seq, lease);
@@ -211,6 +301,7 @@ int kv_follow(struct store *s, struct txn *t, size_t first, bool may_refuse)
         err = update_history(s, t);
     free(f.files.list);
     free(f.renamed_dirs.list);
+    free(f.regranted.list);
     free(f.sides);
     buf_fini(&f.keys);
     return err;

@@ -93,15 +93,17 @@ static int check(const struct kv_guard *g, uint64_t ino, unsigned want, uint64_t
     return kv_allows(g->user, &attr, want) ? 0 : QE_ACCES;
 }
 
-/* Goes down the path as far as there are directories. */
+/* Goes down the path as far as there are directories. From level 6 on a range is denied in a
+ * directory that cannot be listed, whether it has keys or not. */
 static int descend(struct kv_guard *g, struct store_bytes path)
 {
+    const bool is_strict = g->conn->level >= STORE_KEYS_2_LEVEL;
     uint64_t ino = STORE_ROOT_INO, parent;
     int err = 0;
 
     while (!err && store_ino_kind(ino) == STORE_DIR) {
         g->top = ino;
-        err = check(g, ino, KV_SEARCH, &parent);
+        err = check(g, ino, is_strict && path.len == 0 ? g->want : KV_SEARCH, &parent);
         if (err || path.len == 0)
             break;
         err = lookup_at(g->conn, g->at, ino, kv_next_name(&path), &ino);
@@ -125,11 +127,26 @@ int kv_guard_range(struct kv_guard *g, const struct store_range *range)
     return err;
 }
 
-int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want)
+static int check_directories(struct kv_guard *g, uint64_t parent)
+{
+    int err = 0;
+
+    for (uint64_t dir = parent, above; !err && dir != g->passed; dir = above) {
+        err = check(g, dir, g->want, &above);
+        if (err || dir == g->top || dir == STORE_ROOT_INO)
+            break;
+    }
+    if (!err)
+        g->passed = parent;
+    return err;
+}
+
+int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want, enum kv_sight *out)
 {
     struct store_attr file;
     int err;
 
+    *out = KV_SHOWN;
     if (!g->user)
         return 0;
     err = kv_file(g->conn, seq, &file);
@@ -139,12 +156,21 @@ int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want)
         err = check(g, file.ino, want, &file.parent);
     else if (!kv_allows(g->user, &file, want))
         err = QE_ACCES;
-    for (uint64_t dir = file.parent, above; !err && dir != g->passed; dir = above) {
-        err = check(g, dir, g->want, &above);
-        if (err || dir == g->top || dir == STORE_ROOT_INO)
-            break;
+    if (err == QE_ACCES)
+        *out = KV_UNREADABLE;
+    if (!err || (err == QE_ACCES && g->conn->level >= STORE_KEYS_2_LEVEL)) {
+        err = check_directories(g, file.parent);
+        if (err == QE_ACCES)
+            *out = KV_UNLISTED;
     }
-    if (!err)
-        g->passed = file.parent;
-    return err;
+    return err == QE_ACCES ? 0 : err;
+}
+
+bool kv_readers_differ(const struct store_attr *a, const struct store_attr *b)
+{
+    const unsigned bits = store_ino_kind(a->ino) == STORE_DIR ? KV_READ | KV_SEARCH : KV_READ;
+    const unsigned owner = a->mode >> 6 & bits, group = a->mode >> 3 & bits, other = a->mode & bits;
+
+    return (a->mode ^ b->mode) & bits * 0111 || (a->gid != b->gid && group != other) ||
+           (a->uid != b->uid && (owner != group || group != other));
 }

@@ -51,17 +51,20 @@ static struct kv_guard guard_at(struct store_reader *r, const struct store_user 
 
 static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view)
 {
-    struct kv_guard guard = guard_at(r, view->user, view->rev);
+    struct kv_guard guard = guard_at(r, view->user, view->rev + (view->changes > 0));
 
     assert(view->rev <= r->rev);
-    assert(!view->changes || !view->user); /* the store has checked what a command shows */
+    /* A transaction makes directories and changes no mode. So the modes after it hold within it. */
+    assert(!view->changes || !view->user || view->was_allowed);
     guard.rows_left = &view->rows_left;
     return (struct kv_scan){.guard = guard,
-                            .want = KV_READ,
+                            .want = view->names_only ? 0 : KV_READ,
                             .position =
                                 view->rev == r->rev ? KV_NOW : seq_of(view->rev + 1, view->changes),
                             .counts_from = 0,
-                            .with_values = view->with_values};
+                            .with_values = view->with_values,
+                            .was_allowed = view->was_allowed,
+                            .left_out = view->left_out};
 }
 
 int store_kv_range(struct store_reader *r, struct store_kv_view *view,
@@ -111,29 +114,54 @@ int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb 
     return err == STORE_KV_STOP ? 0 : err;
 }
 
-static int may_read(struct kv_guard guard, const struct store_range *range, int64_t seq)
+int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range)
 {
-    int err = kv_guard_range(&guard, range);
+    struct kv_guard guard = guard_at(r, user, r->rev);
 
-    return err || !seq ? err : kv_guard_key(&guard, seq, KV_READ);
+    return kv_guard_range(&guard, range);
 }
 
-/* An event shows the key before its revision, and after it. */
-int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
-                       const struct store_range *range, const struct store_kv_event *e)
+struct side {       /* what a user sees of a key before an event, or after it */
+    bool is_denied; /* the whole range */
+    enum kv_sight sight;
+};
+
+static int look_at(struct kv_guard guard, const struct store_range *range, int64_t seq,
+                   struct side *out)
 {
-    int err = 0;
+    int err = seq ? kv_guard_range(&guard, range) : 0;
 
-    if (!e)
-        return may_read(guard_at(r, user, r->rev), range, 0);
-    if (e->was.seq) { /* an earlier step of the same transaction may have put it */
-        const int64_t rev = e->now.mod_rev - (e->was.mod_rev < e->now.mod_rev);
+    *out = (struct side){.is_denied = err == QE_ACCES, .sight = KV_UNLISTED};
+    if (err || !seq)
+        return out->is_denied ? 0 : err;
+    return kv_guard_key(&guard, seq, KV_READ, &out->sight);
+}
 
-        err = may_read(guard_at(r, user, rev), range, e->was.seq);
-    }
-    if (!err && e->now.seq)
-        err = may_read(guard_at(r, user, e->now.mod_rev), range, e->now.seq);
-    return err;
+int store_kv_event_for(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range, struct store_kv_event *e)
+{
+    const int64_t rev = e->now.mod_rev;
+    /* An earlier step of the same transaction may have put the key. */
+    const int64_t rev_before = rev - (e->was.mod_rev < rev);
+    struct side was, now;
+    int err = look_at(guard_at(r, user, rev_before), range, e->was.seq, &was);
+
+    if (!err)
+        err = look_at(guard_at(r, user, rev), range, e->now.seq, &now);
+    if (err)
+        return err;
+    if (r->conn.level < STORE_KEYS_2_LEVEL)
+        return (e->was.seq && was.sight != KV_SHOWN) || (e->now.seq && now.sight != KV_SHOWN)
+                   ? QE_ACCES
+                   : 0;
+    if ((now.sight == KV_UNREADABLE && e->now.lease) || (now.is_denied && was.sight == KV_SHOWN))
+        return QE_PERM;
+    if (was.sight != KV_SHOWN)
+        e->was = (struct store_kv){.key = e->now.key};
+    if (now.sight != KV_SHOWN)
+        e->now = (struct store_kv){.key = e->now.key, .mod_rev = rev};
+    return e->was.seq || e->now.seq ? 0 : QE_NOENT;
 }
 
 /* ---- Leases and directories ---- */

@@ -116,10 +116,25 @@ static int go_back(struct kv_scan *scan, struct store_bytes key, struct kv_row *
     return err;
 }
 
-static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void *data)
+/* From level 6 on a range leaves out what the user may not read. A key with a lease may be a
+ * place in the queue of a lock, so leaving it out could give that lock two holders. */
+static int leave_out(struct kv_scan *scan, const struct store_range *range,
+                     const struct store_kv *kv, enum kv_sight sight)
+{
+    if (scan->guard.conn->level < STORE_KEYS_2_LEVEL || range->end.len == 0 ||
+        (sight == KV_UNREADABLE && kv->lease && !scan->was_allowed))
+        return QE_ACCES;
+    if (!scan->left_out || scan->left_out->len)
+        return 0;
+    return buf_append(scan->left_out, kv->key.data, kv->key.len);
+}
+
+static int scan_row(struct kv_scan *scan, const struct store_range *range, sqlite3_stmt *q,
+                    store_kv_cb cb, void *data)
 {
     struct kv_row row = kv_row_at(q, 1);
     const bool is_newest = row.id < scan->position, counts = row.id >= scan->counts_from;
+    enum kv_sight sight;
     struct store_kv kv;
     int err = is_newest ? 0 : go_back(scan, col_b(q, 0), &row);
 
@@ -127,8 +142,10 @@ static int scan_row(struct kv_scan *scan, sqlite3_stmt *q, store_kv_cb cb, void 
         err = kv_spend(&scan->guard, 1, (size_t)sqlite3_column_bytes(q, 0));
     if (err || row.seq == 0)
         return err;
-    err = kv_guard_key(&scan->guard, row.seq, scan->want);
+    err = kv_guard_key(&scan->guard, row.seq, scan->want, &sight);
     kv = kv_shown(col_b(q, 0), &row);
+    if (!err && sight != KV_SHOWN)
+        return leave_out(scan, range, &kv, sight);
     if (!err && scan->with_values && is_newest)
         kv.value = joined_value(q);
     return err || !cb ? err : cb(data, &kv);
@@ -201,10 +218,13 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
 {
     struct conn *c = scan->guard.conn;
     struct cursor live, gone = {0};
-    int err = kv_guard_range(&scan->guard, range);
+    int err;
 
+    if (scan->was_allowed && (range->end.len == 0 || c->level < STORE_KEYS_2_LEVEL))
+        scan->guard.user = NULL; /* nothing is left out there */
+    err = kv_guard_range(&scan->guard, range);
     if (err)
-        return err;
+        return err == QE_ACCES && scan->was_allowed ? 0 : err;
     if (from.len == 0)
         from = range->key;
     scan->with_values = scan->with_values && range->end.len;
@@ -217,7 +237,7 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
             gone.has_row &&
             (!live.has_row || store_bytes_compare(col_b(gone.q, 0), col_b(live.q, 0)) < 0);
 
-        err = scan_row(scan, takes_gone ? gone.q : live.q, cb, data);
+        err = scan_row(scan, range, takes_gone ? gone.q : live.q, cb, data);
         if (!err)
             err = takes_gone ? next_gone(c, range, &gone) : conn_row(c, live.q, &live.has_row);
     }

@@ -22,6 +22,8 @@
  * | 6 | 8 | meta.kv_floor: a client of etcd compacts for etcd's clients only (retain.c). |
  * | | | Table kv_gone and index kv_milestone. A command counts the past that it reads (kv_scan.c). |
  * | | | So STORE_KV_RANGES_MAX no longer holds (kv_op.c). |
+ * | | | A range leaves out what its user may not read (kv_scan.c, kv_perm.c). |
+ * | | | A key has an event when its readers change. A rename counts its entries first (kv_follow.c). |
  *
  * A new level needs: its row here, its step in level.c, golden logs (tests/golden/record.sh). */
 #ifndef QFS_STORE_LEVEL_H

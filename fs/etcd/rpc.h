@@ -1,4 +1,4 @@
-/* Remote calls, as the services see them. A service cannot tell gRPC from JSON.
+/* Remote calls, as the services see them. gRPC and JSON have the same messages.
  *
  * A call belongs to its service from the first callback until the service calls rpc_finish or
  * rpc_reply, which it does exactly once. If the client goes away before that, `canceled` tells the
@@ -63,6 +63,7 @@ struct door *rpc_door(const struct rpc_call *call);
 void *rpc_data(const struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
 bool rpc_is_canceled(const struct rpc_call *call);
+bool rpc_is_json(const struct rpc_call *call);
 /* Where the call comes from, for the log. */
 const char *rpc_from(const struct rpc_call *call);
 

@@ -23,9 +23,20 @@ entries() { find . -mindepth 1 | wc -l; }
     keys compacted
 }
 
-@test "a watch ends at a key that its user may not read" {
+@test "ranges and watches leave out what their user may not read, and the log says so once" {
     chmod 755 .
     keys unreadable
+    same "lines in the log" "$(grep -c 'user 65534 may not read the key' "$MNT.log")" 1
+}
+
+@test "the answer to a Txn that writes leaves out the same keys" {
+    chmod 755 .
+    keys unreadable_in_txn
+}
+
+@test "an unreadable key with a lease denies the range, and its watcher lists anew" {
+    chmod 755 .
+    keys unreadable_with_lease
 }
 
 # bats test_tags=long

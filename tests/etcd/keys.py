@@ -1,11 +1,14 @@
 """keys.py CASE: what watchers and long lists promise, by JSON. ETCD, MNT and K say where."""
 
 import base64
+import contextlib
 import fcntl
 import http.client
 import json
 import os
+import subprocess
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 Message = dict[str, Any]
@@ -155,17 +158,77 @@ def pages() -> None:
     expect("the newest", [name_of(kv) for kv in newest["kvs"]], [names[-1], names[-1] + "new"])
 
 
-def unreadable() -> None:
-    put(["open"])
+@contextlib.contextmanager
+def as_nobody() -> Iterator[None]:
     os.seteuid(65534)
-    watch = Watch()
-    os.seteuid(0)
-    rev = put(["open"])
-    expect("a readable key", watch.events(1), [(rev, "PUT", "open")])
-    os.chmod(MOUNT + PREFIX + "open", 0o600)
-    put(["open"], "secret")
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+
+
+def unreadable() -> None:
+    """A watcher's events lead to what a range shows, whatever root does to the files."""
+    first = put(["conf"]) + 1
+    with as_nobody():
+        watch = Watch(prev_kv=True)
+    seen: list[tuple[int, str, str]] = []
+
+    def after(command: str, events: list[str], names: list[str]) -> None:
+        subprocess.run(command + "; echo >mark; rm mark", shell=True, check=True, umask=0o22)
+        begin = len(seen)
+        while len(seen) == begin or seen[-1][1:] != ("DELETE", "mark"):
+            seen.extend(watch.events(1))
+        told = [f"{kind} {name}" for _, kind, name in seen[begin:] if name != "mark"]
+        expect(f"events of {command}", told, events)
+        with as_nobody():
+            listed = call("kv/range", ALL)
+        expect(f"keys after {command}", [name_of(kv) for kv in listed["kvs"]], names)
+        expect("their count", int(listed["count"]), len(names))
+
+    after("(umask 77; echo secret >new)", [], ["conf"])
+    after("chmod 644 new", ["PUT new"], ["conf", "new"])
+    after("chmod 664 new; chown 1 new", [], ["conf", "new"])
+    after("chmod 600 new", ["DELETE new"], ["conf"])
+    after("mkdir -m 700 dir; echo v >dir/f", [], ["conf"])
+    after("chmod 755 dir", ["PUT dir/f"], ["conf", "dir/f"])
+    after("chmod 711 dir", ["DELETE dir/f"], ["conf"])
+    with as_nobody():
+        expect("from the past", Watch(start_revision=first).events(len(seen)), seen)
+        expect("a get", send("kv/range", {"key": b64(PREFIX + "new")}).status, 403)
+
+
+def unreadable_in_txn() -> None:
+    put(["a", "b"])
+    os.chmod("a", 0o600)
+    os.mkdir("hidden", 0o700)
+    put(["hidden/c"])
+    os.chown(".", 65534, 65534)
+    steps: list[Message] = [
+        {"request_range": ALL},
+        {"request_delete_range": {**ALL, "range_end": b64(PREFIX + "z"), "prev_kv": True}},
+        {"request_put": {"key": b64(PREFIX + "z")}},
+        {"request_range": ALL},
+    ]
+    with as_nobody():
+        before, deletion, _, after = call("kv/txn", {"success": steps})["responses"]
+    deletion = deletion["response_delete_range"]
+    lists = before["response_range"]["kvs"], deletion["prev_kvs"], after["response_range"]["kvs"]
+    expect("the keys", [list(map(name_of, kvs)) for kvs in lists], [["b"], ["b"], ["z"]])
+    expect("deleted", (deletion["deleted"], os.listdir("hidden")), ("2", ["c"]))
+
+
+def unreadable_with_lease() -> None:
+    lease = call("lease/grant", {"TTL": 1000})["ID"]
+    call("kv/put", {"key": b64(PREFIX + "lock"), "lease": lease})
+    with as_nobody():
+        watch = Watch()
+    os.chmod("lock", 0o600)
     response = watch.next()
-    expect("canceled", (response.get("canceled"), response.get("events")), (True, None))
+    expect("where to go on", int(response["compact_revision"]), revision(response) + 1)
+    expect("the stream ends", b"compacted" in watch.lines.read(), True)
+    with as_nobody():
+        expect("a range", send("kv/range", ALL).status, 403)
 
 
 def empty_dirs() -> None:

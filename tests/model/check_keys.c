@@ -33,8 +33,8 @@ static int64_t rev = 1, floor_rev, compacted; /* floor_rev 0: keys are off */
 static struct model_keys keys, past[PAST], found;
 static struct model_events events;
 static struct model_key pool[POOL]; /* the keys that requests name */
-static struct entry entries[ENTRIES];
-static size_t n_entries;
+static struct entry entries[ENTRIES], old_entries[ENTRIES];
+static size_t n_entries, n_old_entries;
 static uint64_t lease_ids[LEASES + 1]; /* by number; 0: there is none */
 
 static unsigned some(size_t below)
@@ -105,6 +105,8 @@ static void find_file(const struct store_attr *attr)
 /* Fills `entries`, and `found` with the keys as the files have them. */
 static void walk(void)
 {
+    memcpy(old_entries, entries, n_entries * sizeof *entries);
+    n_old_entries = n_entries;
     found.n = 0;
     n_entries = 1;
     if (store_read_begin(p.a.r, NULL) || store_getattr(p.a.r, STORE_HEAD, ROOT, &entries[0].attr))
@@ -116,6 +118,39 @@ static void walk(void)
             PAIR_FAIL(&p, "a directory cannot be read");
     }
     store_read_end(p.a.r);
+}
+
+static const struct store_attr *attr_in(const struct entry *list, size_t n, uint64_t ino)
+{
+    for (size_t i = 0; i < n; i++)
+        if (list[i].attr.ino == ino)
+            return &list[i].attr;
+    return NULL;
+}
+
+/* What each user of the model may do towards reading, as the owner's group and outside of it. */
+static unsigned readers_of(const struct store_attr *a)
+{
+    const unsigned bits = store_ino_kind(a->ino) == STORE_DIR ? 5 : 4;
+    unsigned all = 0;
+
+    for (uint32_t user = 0; user < 4; user++)
+        for (unsigned in_group = 0; in_group < 2; in_group++)
+            all = all << 3 | (a->mode >> (user == a->uid ? 6 : 3 * in_group) & bits);
+    return all;
+}
+
+static bool has_other_readers(uint64_t ino)
+{
+    for (const struct store_attr *is; (is = attr_in(entries, n_entries, ino)); ino = is->parent) {
+        const struct store_attr *was = attr_in(old_entries, n_old_entries, ino);
+
+        if (was && readers_of(was) != readers_of(is))
+            return level >= STORE_KEYS_2_LEVEL;
+        if (ino == ROOT)
+            break;
+    }
+    return false;
 }
 
 /* What a call of the mount is to etcd, in the order of the keys. */
@@ -134,7 +169,7 @@ static void follow_tree(void)
         if (order < 0)
             model_delete(&keys, &events, rev + 1, &(struct store_range){.key = model_bytes(was)});
         else if (order || was->ino != is->ino || was->content != is->content ||
-                 was->lease != is->lease)
+                 was->lease != is->lease || has_other_readers(is->ino))
             model_put(&keys, &events, rev + 1, model_bytes(is), is->value, is->lease);
         i += order <= 0;
         k += order >= 0;
@@ -297,7 +332,8 @@ static struct store_range some_range(void)
         {{"/a/", 3}, {"/a0", 3}}, {{"/a", 2}, {"/b", 2}}, {{"a", 1}, {"", 1}}, {{"", 1}, {"", 1}}};
     const struct store_bytes key = model_bytes(&PICK(pool));
 
-    if (some(2))
+    /* The model of a transaction does not know what a range leaves out for a user. */
+    if (some(2) || (uid && level >= STORE_KEYS_2_LEVEL))
         return (struct store_range){.key = key};
     return some(2) ? PICK(fixed) : (struct store_range){key, model_bytes(&PICK(pool))};
 }
@@ -404,9 +440,9 @@ static void do_transaction(void)
 
     buf_clear(&r.steps);
     r.n_chosen = 0;
+    uid = some(4) ? 0 : 1 + some(2);
     add_txn(&r, true, 0);
     want = floor_rev ? first_fault(&r) : QE_NOTSUP;
-    uid = some(4) ? 0 : 1 + some(2);
     err = apply(&(struct store_op){.kind = STORE_OP_KV, .bytes = {r.steps.data, r.steps.len}}, 1);
     if (err != want && !(err == QE_ACCES && uid) && !(err == QE_LOOP && !want))
         PAIR_FAIL(&p, "error %d, should be %d", err, want);

@@ -40,9 +40,16 @@ int answer_pause(struct answer *a)
     return begin(a);
 }
 
-static struct store_kv_view view_at(const struct answer *a, int64_t rev, int64_t changes)
+static struct store_kv_view view_at(struct answer *a, int64_t rev, int64_t changes)
 {
-    return (struct store_kv_view){rev, changes, a->user, a->rows_left, a->with_values};
+    return (struct store_kv_view){rev,
+                                  changes,
+                                  a->user,
+                                  a->rows_left,
+                                  .with_values = a->with_values,
+                                  .names_only = a->names_only,
+                                  .was_allowed = a->wrote,
+                                  .left_out = &a->left_out};
 }
 
 /* The rows that are left count for the whole answer. */
@@ -135,11 +142,18 @@ static int answer_put(struct answer *a, const Etcdserverpb__PutRequest *r)
 static int answer_delete(struct answer *a, const Etcdserverpb__DeleteRangeRequest *r)
 {
     const struct store_range range = {bytes_of(r->key), bytes_of(r->range_end)};
-    struct old_keys old = {a, r->prev_kv ? 3 : 0, 0};
-    int err = answer_scan(a, &range, 0, old_key, &old);
+    struct old_keys shown = {a, 3, 0}, deleted = {a, 0, 0};
+    int err = r->prev_kv ? answer_scan(a, &range, 0, old_key, &shown) : 0;
 
-    a->changes += old.n;
-    encode_number(&a->out, 2, old.n);
+    if (r->prev_kv && a->user->uid == 0) {
+        deleted.n = shown.n;
+    } else if (!err) { /* other users may delete keys that they cannot read */
+        a->names_only = true;
+        err = answer_scan(a, &range, 0, old_key, &deleted);
+        a->names_only = false;
+    }
+    a->changes += deleted.n;
+    encode_number(&a->out, 2, deleted.n);
     return err;
 }
 

@@ -16,15 +16,16 @@ struct answer {
     bool on_loop;                  /* QE_AGAIN beyond LOOP_ROWS or LOOP_BYTES */
     bool reads_nothing;            /* only puts, which show nothing */
     int64_t base;                  /* the revision before a write; 0: nothing was written */
-    const struct store_user *user; /* nothing was written: who reads. Else the store has checked */
+    const struct store_user *user; /* who reads */
     struct encoder out;            /* the caller frees it */
+    struct buf left_out;           /* likewise: the first key that the user may not read */
     /* Its own. */
     struct store_kv_span span;
     bool wrote;
     int64_t changes; /* by the steps so far */
     int64_t oldest;  /* revision that the answer reads */
     int64_t rows_left;
-    bool with_values; /* of the scan under way, as in store_kv_view */
+    bool with_values, names_only; /* of the scan under way, as in store_kv_view */
     size_t rows_since_pause, bytes_at_pause;
 };
 

@@ -30,11 +30,12 @@ static int add_event(struct round *r, const struct store_kv_event *e)
     struct store_reader *reader = r->all->door->reader;
     struct encoder *events = &r->all->reading.events;
     const size_t len = events->bytes.len;
-    int err = store_kv_may_watch(reader, &r->w->user, &r->w->range, e);
+    struct store_kv_event seen = *e;
+    int err = watcher_sees(r->all, r->w, &seen);
 
     if (err)
-        return err;
-    encode_event(events, e, r->w->with_old, reader);
+        return err == QE_NOENT ? 0 : err;
+    encode_event(events, &seen, r->w->with_old, reader);
     r->rows_left -= ROWS_AN_EVENT + (int64_t)((events->bytes.len - len) / BYTES_A_ROW);
     return events->bytes.len > ANSWER_BYTES_MAX ? KEYS_ANSWER_TOO_LARGE : events->err;
 }
@@ -58,7 +59,7 @@ static int take_event(void *data, const struct store_kv_event *e)
     }
     all->reading.last_rev = e->now.mod_rev;
     r->rows_left--;
-    return watcher_wants(r->w, e) ? add_event(r, e) : 0;
+    return add_event(r, e);
 }
 
 /* The watcher has its new state before its owner hears of the events, and may stop it. */
@@ -102,7 +103,7 @@ static void serve_first(struct round *r, const struct store_kv_span *span)
         err = store_kv_events(all->door->reader,
                               position ? position : store_kv_position(w->next_rev), take_event, r);
     if (err)
-        watcher_fail(all, w, err, 0);
+        watcher_fail(all, w, err, all->reading.last_rev + 1);
     else if (r->covered)
         respond(all, w, r->covered);
 }

@@ -126,6 +126,8 @@ void keys_fail(struct rpc_call *call, int err);
 
 /* ---- keyspace.c ---- */
 
+enum { TOLD_UIDS_MAX = 256 };
+
 struct keyspace {
     struct task *keeping; /* a list of the tasks that keep a revision */
     size_t n_waiting;     /* tasks that wait for the member */
@@ -143,12 +145,16 @@ struct keyspace {
     struct door_timer streams_tick;
     size_t n_progress_wanted; /* streams that wait for a report of progress */
     struct sweep *sweep;
+    uint32_t told_uids[TOLD_UIDS_MAX]; /* keys_tell_left_out */
+    size_t n_told_uids;
 };
 
 /* Begins a transaction of the reader. KEYS_OFF and other errors leave none open. Any thread. */
 int keys_read_begin(struct store_reader *reader, struct store_kv_span *span);
 /* Ends a call with a response that has only a header. */
 void keys_reply_header(struct rpc_call *call, int64_t rev);
+/* Logs that a user may not read a key of a range, once for each user. */
+void keys_tell_left_out(struct door *door, uint32_t uid, struct store_bytes key);
 bool keys_are_on(struct door *door);
 int64_t keys_revision(struct door *door); /* the newest one */
 

@@ -64,6 +64,21 @@ void keys_reply_header(struct rpc_call *call, int64_t rev)
     buf_fini(&e.bytes);
 }
 
+void keys_tell_left_out(struct door *door, uint32_t uid, struct store_bytes key)
+{
+    struct keyspace *ks = door->keyspace;
+
+    for (size_t i = 0; i < ks->n_told_uids; i++)
+        if (ks->told_uids[i] == uid)
+            return;
+    if (ks->n_told_uids == TOLD_UIDS_MAX)
+        return;
+    ks->told_uids[ks->n_told_uids++] = uid;
+    log_info("etcd",
+             "user %u may not read the key \"%.*s\": its ranges and watches leave such keys out",
+             uid, key.len < 200 ? (int)key.len : 200, (const char *)key.data);
+}
+
 /* ---- Turning the keys on ---- */
 
 static const struct store_op turn_on = {.kind = STORE_OP_KEYS, .flags = 1};

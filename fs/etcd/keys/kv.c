@@ -23,7 +23,8 @@ struct kv_call {
     bool shows_state;
     int64_t base; /* the revision before its write; 0: it only reads */
     struct door_job job;
-    struct buf answer; /* a worker's */
+    struct buf answer;   /* a worker's */
+    struct buf left_out; /* as in the answer */
     struct kv_call *prev, *next;
 };
 
@@ -36,18 +37,22 @@ static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_l
                        .on_loop = on_loop,
                        .reads_nothing = c->base && !c->shows_state,
                        .base = c->base,
-                       .user = c->base ? NULL : &c->user};
+                       .user = &c->user};
     int err = answer_make(&a, c->txn, c->txn == &c->alone.txn);
 
     if (err)
         buf_fini(&a.out.bytes);
     c->answer = a.out.bytes;
+    buf_move(&c->left_out, &a.left_out);
     return err;
 }
 
 /* After a write, a client takes any error but a timeout for "nothing has happened". */
 static void finish(struct kv_call *c, int err)
 {
+    if (c->left_out.len)
+        keys_tell_left_out(c->task.door, c->user.uid, bytes_in(&c->left_out));
+    buf_fini(&c->left_out);
     if (err) {
         task_fail(&c->task, c->base ? QE_TIMEDOUT : err);
         return;

@@ -62,6 +62,12 @@ static void add_to_response(struct tail *t, struct held_event *held, bool with_o
         encode_raw(&t->response, (struct store_bytes){t->encoded.bytes.data + *at, *len});
 }
 
+static void add_own_event(struct tail *t, const struct store_kv_event *event, bool with_old)
+{
+    encode_event(&t->response, event, with_old, t->reader);
+    t->too_large = t->response.bytes.len > ENCODED_MAX;
+}
+
 static bool same_user(const struct store_user *a, const struct store_user *b)
 {
     return a->uid == b->uid && a->gid == b->gid && a->n_groups == b->n_groups &&
@@ -82,13 +88,16 @@ static int make_response(struct tail *t, const struct watcher *w)
 
     buf_clear(&t->response.bytes);
     for (size_t i = 0; !err && !t->too_large && i < t->n_events; i++) {
-        const struct store_kv_event event = event_of(t, &t->events[i]);
+        struct held_event *held = &t->events[i];
+        struct store_kv_event event = event_of(t, held);
 
-        if (!watcher_wants(w, &event))
-            continue;
-        err = store_kv_may_watch(t->reader, &w->user, &w->range, &event);
-        if (!err)
-            add_to_response(t, &t->events[i], w->with_old);
+        err = watcher_sees(t->all, w, &event);
+        if (err == QE_NOENT)
+            err = 0;
+        else if (!err && event.now.seq == held->event.now.seq)
+            add_to_response(t, held, w->with_old && event.was.seq);
+        else if (!err) /* to this user it is a deletion */
+            add_own_event(t, &event, w->with_old);
     }
     return err ? err : t->response.err;
 }
@@ -104,7 +113,7 @@ static void serve_interest(struct tail *t, struct interest *interest)
             err = make_response(t, w);
         made = next && is_alike(w, next, t->rev);
         if (err)
-            watcher_fail(t->all, w, err, 0);
+            watcher_fail(t->all, w, err, t->rev + 1);
         else if (t->too_large || (t->response.bytes.len && !w->hooks->has_room(w)))
             watcher_make_behind(t->all, w, true);
         else if (t->response.bytes.len)

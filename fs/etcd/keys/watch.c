@@ -31,6 +31,7 @@ struct watch_stream {
     int64_t next_id;
     bool progress_wanted;
     bool broken;   /* a response could not be made, so the stream has to end */
+    bool ends;     /* at the next tick, since its client has to list anew */
     bool was_full; /* some watcher may wait for room */
     struct watch_stream *prev, *next;
 };
@@ -115,7 +116,11 @@ static void watcher_failed(struct watcher *w, int err, int64_t floor)
     struct door *door = rpc_door(sw->stream->call);
     struct response r = {.rev = keys_revision(door), .id = sw->id, .canceled = true};
 
-    if (err == QE_COMPACTED)
+    /* Clients know what to do after a compaction: they list anew. Some clients of JSON ignore
+     * `canceled`, and do so only when their stream ends. */
+    if (err == QE_PERM && rpc_is_json(sw->stream->call))
+        sw->stream->ends = true;
+    if (err == QE_COMPACTED || err == QE_PERM)
         r.compact_revision = floor;
     else if (err == KEYS_OFF) /* the client lists anew, and is told why that fails */
         r.compact_revision = r.rev + 1;
@@ -179,7 +184,7 @@ static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
         return "mvcc: watcher range is empty";
     if (sw->id && (sw->id == NO_WATCH || find(s, sw->id)))
         return "mvcc: duplicate watch ID provided on the WatchStream";
-    err = store_kv_may_watch(door->reader, &w->user, &w->range, NULL);
+    err = store_kv_may_watch(door->reader, &w->user, &w->range);
     if (err)
         return keys_error_of(door, err).text;
     if (sw->id == 0) {
@@ -313,8 +318,8 @@ static void tick_stream(struct watch_stream *s)
         if (is_up_to_date(sw) && stream_has_room(s->call))
             respond(s, &(struct response){.rev = watchers_revision(s->ks->watchers), .id = sw->id});
     }
-    if (s->broken)
-        end_stream(s, QE_NOMEM);
+    if (s->broken || s->ends)
+        end_stream(s, s->broken ? QE_NOMEM : QE_COMPACTED);
 }
 
 static void tick(struct door_timer *timer)

@@ -153,10 +153,16 @@ void watcher_fail(struct watchers *all, struct watcher *w, int err, int64_t floo
     w->hooks->failed(w, err, floor);
 }
 
-bool watcher_wants(const struct watcher *w, const struct store_kv_event *e)
+int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e)
 {
-    return e->now.mod_rev >= w->next_rev && !(e->now.seq ? w->no_puts : w->no_deletes) &&
-           store_range_has(&w->range, e->now.key);
+    int err;
+
+    if (e->now.mod_rev < w->next_rev || !store_range_has(&w->range, e->now.key))
+        return QE_NOENT;
+    err = store_kv_event_for(all->door->reader, &w->user, &w->range, e);
+    if (err == QE_NOENT || err == QE_PERM)
+        keys_tell_left_out(all->door, w->user.uid, e->now.key);
+    return !err && (e->now.seq ? w->no_puts : w->no_deletes) ? QE_NOENT : err;
 }
 
 /* ---- All of them ---- */

@@ -16,7 +16,7 @@ struct watcher_hooks {
     bool (*has_room)(struct watcher *w);
     /* All its events up to `rev`, as encode_event writes them. */
     void (*events)(struct watcher *w, int64_t rev, struct store_bytes events);
-    /* It has been stopped. With QE_COMPACTED, a watch could begin at `floor`. */
+    /* It has been stopped. With QE_COMPACTED or QE_PERM, a watch could begin at `floor`. */
     void (*failed)(struct watcher *w, int err, int64_t floor);
 };
 

@@ -38,7 +38,8 @@ int watcher_make_current(struct watchers *all, struct watcher *w);
 /* It goes to the end of the queue, or, without `has_room`, waits for watcher_resume. */
 void watcher_make_behind(struct watchers *all, struct watcher *w, bool has_room);
 void watcher_fail(struct watchers *all, struct watcher *w, int err, int64_t floor);
-bool watcher_wants(const struct watcher *w, const struct store_kv_event *e);
+/* Makes `e` what the watcher gets of it. QE_NOENT: nothing. Other errors end the watcher. */
+int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e);
 void interest_release(struct watchers *all, struct interest *interest); /* if nobody needs it */
 /* Whether the events from `rev` on can be read. */
 bool span_has_events(const struct store_kv_span *span, int64_t rev);

@@ -33,6 +33,11 @@ bool rpc_is_canceled(const struct rpc_call *call)
     return call->canceled;
 }
 
+bool rpc_is_json(const struct rpc_call *call)
+{
+    return call->body == BODY_JSON;
+}
+
 const char *rpc_from(const struct rpc_call *call)
 {
     return call->conn ? call->conn->caller.from : "a client that has left";

@@ -367,11 +367,28 @@ static void a_range_is_whole_or_denied(void **state)
     assert_int_equal(count(k, ALICE, "/other/", "/other0", 0), 0);
 }
 
+static void no_answer_depends_on_a_hidden_name(void **state)
+{
+    struct kit *k = *state;
+
+    assert_int_equal(grant(k, "0000000000000001", STORE_LEASE_GRANT_NUMBERED), 0);
+    assert_int_equal(put_key(k, B("/sec/zurich"), 1), 0);
+    assert_int_equal(count(k, ALICE, "/sec/zz", "/sec1", 0), 0);
+    assert_int_equal(count(k, ALICE, "/sec/zu", "/sec1", 0), 0);
+    give(k, "sec", 0, 0, 0711);
+    assert_int_equal(count(k, ALICE, "/sec/a", "/sec/b", 0), QE_ACCES);
+    assert_int_equal(count(k, ALICE, "/sec/zu", "/sec/zv", 0), QE_ACCES);
+    be(k, ALICE);
+    assert_int_equal(on_range(k, STORE_STEP_DELETE, "/sec/zu", "/sec1"), 0);
+    assert_int_equal(count(k, 0, "/sec/", "/sec0", 0), 1);
+}
+
 static int see_deletion(void *data, const struct store_kv_event *e)
 {
     const struct store_range range = {B("/d/"), B("/d0")};
+    struct store_kv_event seen = *e;
 
-    return e->now.seq ? 0 : store_kv_may_watch(data, &(struct store_user){ALICE}, &range, e);
+    return e->now.seq ? 0 : store_kv_event_for(data, &(struct store_user){ALICE}, &range, &seen);
 }
 
 static void a_watcher_of_deletions_sees_no_secret_that_was_put_just_before(void **state)
@@ -385,7 +402,7 @@ static void a_watcher_of_deletions_sees_no_secret_that_was_put_just_before(void 
     assert_int_equal(run(k, steps, 2), 0);
     assert_int_equal(store_read_begin(k->r, NULL), 0);
     assert_int_equal(store_kv_events(k->r, store_kv_position(k->res.rev), see_deletion, k->r),
-                     QE_ACCES);
+                     kit_glance(k).level < 6 ? QE_ACCES : QE_NOENT);
     store_read_end(k->r);
 }
 
@@ -755,8 +772,10 @@ int main(void)
         KIT_TEST_AT_1(level_3_knows_none_of_it),
         KEYS_TEST(what_a_put_makes_is_like_its_directory),
         KEYS_TEST(writing_needs_what_it_needs_on_the_mount),
-        KEYS_TEST(a_command_shows_nothing_that_may_not_be_read),
-        KEYS_TEST(a_range_is_whole_or_denied),
+        KEYS_TEST_AT_5(a_command_shows_nothing_that_may_not_be_read),
+        KEYS_TEST_AT_5(a_range_is_whole_or_denied),
+        KEYS_TEST(no_answer_depends_on_a_hidden_name),
+        KEYS_TEST_AT_5(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
         KEYS_TEST(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
         KEYS_TEST_AT_5(the_work_of_a_command_is_bounded),
         KEYS_TEST(a_command_counts_the_past_that_it_reads),
