@@ -27,6 +27,7 @@ target_sources(qfs_fs PRIVATE
     keys/plan.c
     keys/queue.c
     keys/range.c
+    keys/range_tree.c
     keys/sweep.c
     keys/tail.c
     keys/task.c

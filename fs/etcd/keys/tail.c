@@ -10,7 +10,10 @@
 
 #include "fs/etcd/keys/watchers_parts.h"
 
-enum { ENCODED_MAX = 8 << 20 }; /* bytes of the events of one revision */
+enum {
+    ENCODED_MAX = 8 << 20,  /* bytes of the events of one revision */
+    OVERLAPS_MAX = 1000000, /* of one revision; beyond it all watchers fall behind */
+};
 
 struct held_event {
     struct store_kv_event event; /* its keys point nowhere */
@@ -29,6 +32,7 @@ struct tail {
     int64_t rev;
     struct interest *touched; /* a list */
     bool too_large;
+    size_t n_overlaps;         /* how often an event has touched one more interest than its first */
     struct held_event *events; /* owned */
     size_t n_events, cap_events;
     struct buf keys;
@@ -137,6 +141,7 @@ static void end_revision(struct tail *t, bool whole)
     if (whole && t->rev)
         t->all->rev = t->rev;
     t->too_large = false;
+    t->n_overlaps = 0;
     t->n_events = 0;
     buf_clear(&t->keys);
     buf_clear(&t->encoded.bytes);
@@ -153,23 +158,20 @@ static void touch(struct tail *t, struct interest *interest)
     t->touched = interest;
 }
 
-/* False: nobody watches the key. */
-static bool touch_interests(struct tail *t, struct store_bytes key)
+static void touch_range(void *data, struct range_node *node)
+{
+    touch(data, DOOR_OWNER(node, struct interest, node));
+}
+
+/* Returns how many interests have the key. */
+static size_t touch_interests(struct tail *t, struct store_bytes key)
 {
     struct interest *interest;
-    bool any;
 
     HASH_FIND(hh, t->all->keys, key.data, key.len, interest);
-    any = interest != NULL;
-    if (any)
+    if (interest)
         touch(t, interest);
-    DL_FOREACH(t->all->range_list, interest) {
-        if (store_range_has(&interest->range, key)) {
-            touch(t, interest);
-            any = true;
-        }
-    }
-    return any;
+    return (interest != NULL) + range_tree_find(t->all->range_tree, key, touch_range, t);
 }
 
 static int hold(struct tail *t, const struct store_kv_event *e)
@@ -185,6 +187,7 @@ static int hold(struct tail *t, const struct store_kv_event *e)
 static int take_event(void *data, const struct store_kv_event *e)
 {
     struct tail *t = data;
+    size_t n_touched;
 
     if (e->now.mod_rev != t->rev) {
         end_revision(t, true);
@@ -195,8 +198,12 @@ static int take_event(void *data, const struct store_kv_event *e)
         t->rev = e->now.mod_rev;
     }
     t->rows_left--;
-    if (!touch_interests(t, e->now.key))
+    n_touched = touch_interests(t, e->now.key);
+    if (n_touched == 0)
         return 0;
+    t->n_overlaps += n_touched - 1;
+    if (t->n_overlaps > OVERLAPS_MAX)
+        return QE_2BIG;
     t->too_large = t->too_large || t->n_events == LOOP_ROWS;
     return t->too_large ? 0 : hold(t, e);
 }

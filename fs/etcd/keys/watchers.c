@@ -48,8 +48,9 @@ static struct interest *interest_in(struct watchers *all, const struct store_ran
         free(interest);
         return found;
     }
+    interest->node.range = &interest->range;
     if (range->end.len)
-        DL_APPEND(all->range_list, interest);
+        all->range_tree = range_tree_add(all->range_tree, &interest->node);
     return interest;
 }
 
@@ -59,7 +60,7 @@ void interest_release(struct watchers *all, struct interest *interest)
         return;
     if (interest->range.end.len) {
         HASH_DEL(all->ranges, interest);
-        DL_DELETE(all->range_list, interest);
+        all->range_tree = range_tree_remove(all->range_tree, &interest->node);
     } else {
         HASH_DEL(all->keys, interest);
     }

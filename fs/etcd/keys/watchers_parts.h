@@ -3,6 +3,7 @@
 #define QFS_FS_ETCD_KEYS_WATCHERS_PARTS_H
 
 #include "fs/etcd/keys/encode.h"
+#include "fs/etcd/keys/range_tree.h"
 #include "fs/etcd/keys/watchers.h"
 #include "fs/hash.h"
 
@@ -12,9 +13,9 @@ struct interest {
     struct watcher *watchers; /* a list; empty only while it is touched */
     bool touched;             /* by the revision that is being read */
     struct interest *next_touched;
-    struct interest *prev, *next; /* of those with an end */
-    UT_hash_handle hh;            /* by `bytes` */
-    uint8_t bytes[];              /* the key; with an end also the end, and the key's length */
+    struct range_node node; /* of one with an end */
+    UT_hash_handle hh;      /* by `bytes` */
+    uint8_t bytes[];        /* the key; with an end also the end, and the key's length */
 };
 
 struct watchers {
@@ -25,11 +26,11 @@ struct watchers {
     int64_t rev;        /* current watchers have all events up to here */
     struct door_timer tick;
     struct interest *keys, *ranges; /* tables of those without an end, and with one */
-    struct interest *range_list;
-    struct watcher *behind; /* a queue */
-    struct {                /* how far the first of the queue has come with its next response */
-        int64_t position;   /* 0: it has not begun */
-        int64_t last_rev;   /* of the events that it has */
+    struct range_node *range_tree;  /* has the same as `ranges` */
+    struct watcher *behind;         /* a queue */
+    struct {              /* how far the first of the queue has come with its next response */
+        int64_t position; /* 0: it has not begun */
+        int64_t last_rev; /* of the events that it has */
         struct encoder events;
     } reading;
 };
