@@ -15,6 +15,23 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "a watcher that is slow, or begins in the past, gets each event once" { keys slow; }
 
+@test "random requests get the answers and events of a model of etcd, and the tree keeps its past" {
+    local before
+    before=$(cat "$MNT/.quorum/compact")
+    K=${T#"$MNT"} within 200 "$DEBIAN_PYTHON" -B "$BATS_TEST_DIRNAME/model.py" \
+        "$(rounds_of 1000 20000)" "${QFS_SEED:-1}" 3>&-
+    same "compacted in the tree" "$(cat "$MNT/.quorum/compact")" "$before"
+}
+
+@test "an observer hears of each leader and of what it proclaims" { keys elections; }
+
+@test "Unlock hands a lock to the caller that waits" { keys unlock; }
+
+@test "a canceled watcher gets no more events, and the others of its stream do" { keys cancel; }
+
+# bats test_tags=long
+@test "10,000 watchers of other ranges add little to a large delete" { keys many_ranges; }
+
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }

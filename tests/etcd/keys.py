@@ -1,11 +1,13 @@
 """keys.py CASE: what watchers and long lists promise, by JSON. ETCD, MNT and K say where."""
 
 import base64
+import concurrent.futures
 import contextlib
 import fcntl
 import http.client
 import json
 import os
+import pathlib
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -229,6 +231,71 @@ def unreadable_with_lease() -> None:
     expect("the stream ends", b"compacted" in watch.lines.read(), True)
     with as_nobody():
         expect("a range", send("kv/range", ALL).status, 403)
+
+
+def elections() -> None:
+    name = b64(PREFIX + "e")
+    leases = [call("lease/grant", {"TTL": 1000})["ID"] for _ in range(2)]
+    first = call("election/campaign", {"name": name, "lease": leases[0], "value": b64("one")})
+    observed = send("election/observe", {"name": name})
+
+    def expect_leader(value: str) -> None:
+        expect("observed", json.loads(observed.readline())["result"]["kv"]["value"], b64(value))
+        expect("the leader", call("election/leader", {"name": name})["kv"]["value"], b64(value))
+
+    expect_leader("one")
+    call("election/proclaim", {"leader": first["leader"], "value": b64("two")})
+    expect_leader("two")
+    call("election/resign", {"leader": first["leader"]})
+    call("election/campaign", {"name": name, "lease": leases[1], "value": b64("three")})
+    expect_leader("three")
+    late = send("election/proclaim", {"leader": first["leader"], "value": b64("late")})
+    expect("the former leader", json.load(late)["error"], "election: not leader")
+
+
+def unlock() -> None:
+    held = call("lock/lock", {"name": b64(PREFIX + "l")})
+    watch = Watch()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(call, "lock/lock", {"name": b64(PREFIX + "l")})
+        ((_, _, queued),) = watch.events(1)
+        released = revision(call("lock/unlock", {"key": held["key"]}))
+        expect("the next holder", name_of(waiter.result()), queued)
+        expect("it comes after the first", revision(waiter.result()), released)
+
+
+def cancel() -> None:
+    """The first watcher of a stream has the id 0, which JSON leaves out."""
+    watch = Watch({"create_request": {**ALL, "watch_id": 5}}, {"cancel_request": {"watch_id": 0}})
+    expect("the second watcher", watch.next()["watch_id"], "5")
+    response = watch.next()
+    expect("canceled", (response["canceled"], response.get("watch_id")), (True, None))
+    for name in "ab":
+        put([name])
+        expect("who gets the event", watch.next()["watch_id"], "5")
+
+
+def door_seconds() -> float:
+    with open(MOUNT + ".pid") as file:
+        for task in pathlib.Path(f"/proc/{int(file.read())}/task").iterdir():
+            if (task / "comm").read_text() == "qfs-etcd\n":
+                return sum(map(int, (task / "stat").read_text().split()[13:15])) / 100
+    sys.exit("the door has no thread")
+
+
+def many_ranges() -> None:
+    ranges = [(f"{PREFIX}n/{i}/", f"{PREFIX}n/{i}0") for i in range(10_000)]
+    requests = [{"create_request": {"key": b64(k), "range_end": b64(end)}} for k, end in ranges]
+    put_many(20_000, "bulk/{}")
+    watch = Watch(*requests, key=b64(PREFIX + "none"), range_end="")
+    for _ in requests:
+        watch.next()
+    before = door_seconds()
+    call("kv/deleterange", ALL)
+    put(["n/77/x"])
+    expect("who gets the event", watch.next()["watch_id"], "78")
+    spent = door_seconds() - before
+    expect(f"{spent:.2f} s of the door's thread are less than 1 s", spent < 1, True)
 
 
 def empty_dirs() -> None:

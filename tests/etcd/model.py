@@ -1,0 +1,271 @@
+"""model.py ROUNDS SEED: random requests with all options, by JSON, against a plain model of etcd.
+
+Whole answers and all events are compared. ETCD and K say where. Nobody else may write meanwhile.
+"""
+
+import base64
+import json
+import operator
+import random
+import sys
+from typing import Any, Callable
+
+from keys import ALL, PREFIX, Message, Watch, b64, call, expect, revision, send
+
+State = dict[str, Message]  # by the key in base64; each is a KeyValue
+
+KEYS = [b64(PREFIX + name) for name in ("a", "a-b", "a/b", "a/b/c", "a0", "b", "b/", ".c", "c~")]
+VALUES = [b64(text) for text in ("", "x", "y", "long" * 1100)]
+LEASES = (7001, 7002)
+RESULTS = {"EQUAL": "eq", "NOT_EQUAL": "ne", "LESS": "lt", "GREATER": "gt"}
+FIELDS = {"VERSION": "version", "CREATE": "create_revision", "MOD": "mod_revision"}
+FIELDS |= {"VALUE": "value", "LEASE": "lease", "KEY": "key"}
+
+
+class Refused(Exception):
+    pass
+
+
+def as_json(x: Any) -> Any:
+    """As the gateway writes a message: numbers are strings, and defaults are left out."""
+    if isinstance(x, dict):
+        return {name: as_json(value) for name, value in x.items() if value or value == {}}
+    if isinstance(x, list):
+        return list(map(as_json, x))
+    return x if isinstance(x, (bool, str)) else str(x)
+
+
+def field(message: Message, target: str) -> Any:
+    if target in ("KEY", "VALUE"):
+        return base64.b64decode(message.get(FIELDS[target], ""))
+    return message.get(FIELDS[target], 0)
+
+
+def covers(request: Message, key: str) -> bool:
+    first, end, it = map(base64.b64decode, (request["key"], request.get("range_end", ""), key))
+    return first <= it and (end == b"\0" or it < end) if end else it == first
+
+
+def select(state: State, request: Message) -> list[Message]:
+    return [state[key] for key in sorted(state, key=base64.b64decode) if covers(request, key)]
+
+
+class Model:
+    def __init__(self, rev: int) -> None:
+        self.rev = self.floor = rev
+        self.past: dict[int, State] = {rev: {}}
+        self.events: list[Message] = []
+        self.state: State = {}
+
+    def header(self) -> Message:
+        wrote = bool(self.events) and self.events[-1]["kv"]["mod_revision"] > self.rev
+        return {"revision": self.rev + wrote}
+
+    def holds(self, compare: Message) -> bool:
+        target, test = compare["target"], getattr(operator, RESULTS[compare["result"]])
+        kvs = select(self.past[self.rev], compare)
+        if not kvs and target == "VALUE":
+            return False
+        return all(test(field(kv, target), field(compare, target)) for kv in kvs or [{}])
+
+    def range(self, r: Message) -> Message:
+        rev = r.get("revision", 0)
+        if rev and not self.floor <= rev <= self.rev:
+            raise Refused("future revision" if rev > self.rev else "has been compacted")
+        kvs = select(self.past[rev] if rev else self.state, r)
+        count = len(kvs)
+        for name in "mod_revision", "create_revision":
+            low, high = r.get("min_" + name, 0), r.get("max_" + name, sys.maxsize)
+            kvs = [kv for kv in kvs if low <= kv[name] <= high and not r.get("count_only")]
+        target = r.get("sort_target", "KEY")
+        kvs.sort(key=lambda kv: field(kv, target), reverse=r.get("sort_order") == "DESCEND")
+        shown = kvs[: r.get("limit")]
+        if r.get("keys_only"):
+            shown = [{**kv, "value": ""} for kv in shown]
+        return {"kvs": shown, "more": len(shown) < len(kvs), "count": count}
+
+    def put(self, r: Message) -> Message:
+        was = self.state.get(r["key"], {})
+        if not was and (r.get("ignore_value") or r.get("ignore_lease")):
+            raise Refused("key not found")
+        if r.get("lease", 0) not in (0, *LEASES):
+            raise Refused("lease not found")
+        kv = self.state[r["key"]] = {
+            "key": r["key"],
+            "value": was["value"] if r.get("ignore_value") else r["value"],
+            "lease": was["lease"] if r.get("ignore_lease") else r.get("lease", 0),
+            "version": was.get("version", 0) + 1,
+            "create_revision": was.get("create_revision", self.rev + 1),
+            "mod_revision": self.rev + 1,
+        }
+        self.events.append({"kv": kv, "prev_kv": was or None})
+        return {"prev_kv": r.get("prev_kv") and was or None}
+
+    def delete_range(self, r: Message) -> Message:
+        kvs = select(self.state, r)
+        for was in kvs:
+            kv = {"key": self.state.pop(was["key"])["key"], "mod_revision": self.rev + 1}
+            self.events.append({"type": "DELETE", "kv": kv, "prev_kv": was})
+        return {"deleted": len(kvs), "prev_kvs": r.get("prev_kv") and kvs}
+
+    def txn(self, r: Message) -> Message:
+        succeeded = all(map(self.holds, r["compare"]))
+        responses = []
+        for step in r["success" if succeeded else "failure"]:
+            ((name, request),) = step.items()
+            kind = name.removeprefix("request_")
+            answer = getattr(self, kind)(request)
+            answer["header"] = {} if kind == "txn" else self.header()
+            responses.append({"response_" + kind: answer})
+        return {"succeeded": succeeded, "responses": responses}
+
+    def compaction(self, r: Message) -> Message:
+        if not self.floor < r["revision"] <= self.rev:
+            raise Refused("future revision" if r["revision"] > self.rev else "has been compacted")
+        self.floor = r["revision"]
+        return {}
+
+    def run(self, kind: str, request: Message) -> Message:
+        """A request that is refused changes nothing."""
+        n_events, self.state = len(self.events), dict(self.past[self.rev])
+        try:
+            answer = {**getattr(self, kind)(request), "header": self.header()}
+        except Refused:
+            del self.events[n_events:]
+            raise
+        self.rev = answer["header"]["revision"]
+        self.past[self.rev] = self.state
+        return answer
+
+
+class Requests:
+    """Makes one request. It puts no key twice, and deletes none that it may put."""
+
+    def __init__(self, rng: random.Random, model: Model) -> None:
+        self.rng, self.model = rng, model
+        self.to_put = rng.sample(KEYS, 4)
+        self.spared = list(self.to_put)
+
+    def some(self, chance: float, **options: object) -> Message:
+        return {name: value for name, value in options.items() if self.rng.random() < chance}
+
+    def rev(self) -> int:
+        return max(self.model.floor - 1, self.model.rev + 1 - self.rng.randrange(12), 1)
+
+    def keys(self) -> Message:
+        first, end = sorted(self.rng.sample(KEYS, 2), key=base64.b64decode)
+        choices: list[Message] = [{"key": first}, {"key": first, "range_end": end}, dict(ALL)]
+        return self.rng.choice(choices)
+
+    def range(self) -> Message:
+        pick = self.rng.choice
+        bounds = [f"{end}_{what}_revision" for end in ("min", "max") for what in ("mod", "create")]
+        return (
+            self.keys()
+            | self.some(0.15, keys_only=True, count_only=True, serializable=True)
+            | self.some(0.15, **{name: self.rev() for name in bounds})
+            | self.some(0.3, revision=self.rev(), limit=pick((1, 2, 5)))
+            | self.some(0.4, sort_order=pick(("ASCEND", "DESCEND")))
+            | self.some(0.4, sort_target=pick(("KEY", "VERSION", "CREATE", "MOD", "VALUE")))
+        )
+
+    def put(self) -> Message:
+        r = {"key": self.to_put.pop()} | self.some(0.3, prev_kv=True)
+        r |= self.some(0.1, ignore_value=True) or {"value": self.rng.choice(VALUES)}
+        lease = self.rng.choice(LEASES * 5 + (7003,))
+        return r | (self.some(0.1, ignore_lease=True) or self.some(0.3, lease=lease))
+
+    def delete_range(self) -> Message:
+        return self.keys() | self.some(0.5, prev_kv=True)
+
+    def compare(self) -> Message:
+        pick = self.rng.choice
+        sides = {"VERSION": pick((0, 1, 2)), "CREATE": pick((0, self.rev())), "MOD": self.rev()}
+        target, side = pick([*sides.items(), ("VALUE", pick(VALUES)), ("LEASE", pick(LEASES))])
+        return self.keys() | {"target": target, "result": pick([*RESULTS]), FIELDS[target]: side}
+
+    def step(self, depth: int) -> Message:
+        kind = self.rng.choice(("range", "put", "put", "delete_range", "txn"))
+        if kind == "txn" and depth < 2:
+            return {"request_txn": self.txn(depth + 1)}
+        if kind == "put" and self.to_put:
+            return {"request_put": self.put()}
+        deletion = self.delete_range()
+        if kind == "delete_range" and not any(covers(deletion, key) for key in self.spared):
+            return {"request_delete_range": deletion}
+        return {"request_range": self.range()}
+
+    def txn(self, depth: int = 0) -> Message:
+        def several(make: Callable[[], Message], below: int) -> list[Message]:
+            return [make() for _ in range(self.rng.randrange(below))]
+
+        branches = {name: several(lambda: self.step(depth), 5) for name in ("success", "failure")}
+        return {"compare": several(self.compare, 3), **branches}
+
+    def compaction(self) -> Message:
+        return {"revision": self.rev()}
+
+    def watch(self) -> Message:
+        return (
+            {"range_end": ""}
+            | self.keys()
+            | self.some(0.5, prev_kv=True, start_revision=max(self.rev(), self.model.floor + 1))
+            | self.some(0.4, filters=[self.rng.choice(("NOPUT", "NODELETE"))])
+        )
+
+
+def compare_answers(model: Model, kind: str, request: Message) -> None:
+    seen = json.load(send("kv/" + kind.replace("_", ""), request))
+    try:
+        wanted = as_json(model.run(kind, request))
+    except Refused as refusal:
+        expect(f"{refusal} for {request}: {seen}", str(refusal) in seen.get("error", ""), True)
+        return
+    seen["header"] = {"revision": seen.get("header", {}).get("revision")}
+    if seen != wanted:
+        sys.exit(f"{kind} {request}:\nexpected {wanted}\nseen     {seen}")
+
+
+def compare_events(model: Model, options: Message, first: int, watch: Watch) -> None:
+    wanted = [
+        as_json({**event, "prev_kv": options.get("prev_kv") and event["prev_kv"]})
+        for event in model.events
+        if event["kv"]["mod_revision"] >= first
+        and covers(options, event["kv"]["key"])
+        and "NO" + event.get("type", "PUT") not in options.get("filters", [])
+    ]
+    seen: list[Message] = []
+    while len(seen) < len(wanted):
+        seen += watch.next()["events"]
+    expect(f"the events of {options}", seen, wanted)
+
+
+def main(rounds: int, seed: int) -> None:
+    rng = random.Random(seed)
+    for lease in LEASES:
+        call("lease/grant", {"ID": lease, "TTL": 3600})
+    call("kv/put", {"key": KEYS[0]})
+    rev = revision(call("kv/deleterange", ALL))
+    call("kv/compaction", {"revision": rev})
+    model, watches = Model(rev), []
+    kinds = ["range"] * 6 + ["put"] * 5 + ["txn"] * 10 + ["delete_range", "compaction", "watch"]
+    for _ in range(rounds):
+        kind = rng.choice(kinds)
+        request = getattr(Requests(rng, model), kind)()
+        if kind == "watch":
+            first = request.get("start_revision", model.rev + 1)
+            watches.append((request, first, Watch(**request)))
+        else:
+            compare_answers(model, kind, request)
+        if len(watches) > 30:
+            compare_events(model, *watches.pop(rng.randrange(len(watches))))
+    # Each watcher gets one more event, so one that has got too many before is found.
+    puts = [{"request_put": {"key": key, "value": ""}} for key in KEYS]
+    compare_answers(model, "txn", {"compare": [], "success": puts})
+    compare_answers(model, "delete_range", ALL)
+    for watch in watches:
+        compare_events(model, *watch)
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]), int(sys.argv[2]))
