@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.21)
-project(quorumfs VERSION 0.2.0 LANGUAGES C)
+project(quorumfs VERSION 0.3.0 LANGUAGES C)
 
 # Who names no build type gets the one to be installed.
 get_property(multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)
@@ -9,6 +9,7 @@ endif()
 
 option(QFS_WERROR "Treat warnings as errors" OFF)
 option(QFS_FAILPOINTS "Compile in the failpoints that tests use" OFF)
+option(QFS_HARDEN "Use the hardening flags of Debian; needs an optimizing build" OFF)
 set(QFS_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 
 set(CMAKE_C_STANDARD 11)
@@ -53,6 +54,15 @@ qfs_need(INIH inih libinih-dev 53)
 qfs_need(JSONC json-c libjson-c-dev 0.16)
 qfs_need(ARCHIVE libarchive libarchive-dev 3.6)
 qfs_need(NGHTTP2 libnghttp2 libnghttp2-dev 1.52)
+# Distributions add functions to old releases, so the version does not tell.
+include(CheckLibraryExists)
+set(function nghttp2_option_set_stream_reset_rate_limit)
+check_library_exists(PkgConfig::NGHTTP2 ${function} "" QFS_HAVE_${function})
+if(NOT QFS_HAVE_${function})
+    unset(QFS_HAVE_${function} CACHE) # look again after the upgrade
+    message(FATAL_ERROR "quorumfs needs ${function}, which this libnghttp2 ${NGHTTP2_VERSION} lacks: "
+        "install the security updates of libnghttp2-dev, or version 1.57 or newer")
+endif()
 qfs_need(CRYPT libcrypt libcrypt-dev 4.4)
 find_library(HTTP_PARSER_LIBRARY http_parser) # it has no file for pkg-config
 if(NOT HTTP_PARSER_LIBRARY)
@@ -98,6 +108,11 @@ target_compile_definitions(qfs_flags INTERFACE _GNU_SOURCE _FILE_OFFSET_BITS=64
     QFS_VERSION="${PROJECT_VERSION}" $<$<BOOL:${QFS_FAILPOINTS}>:QFS_FAILPOINTS>)
 target_compile_options(qfs_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
     -Wformat=2 -Wno-missing-field-initializers $<$<BOOL:${QFS_WERROR}>:-Werror> -fno-omit-frame-pointer)
+if(QFS_HARDEN) # what dpkg-buildflags gives with hardening=+all, and the stack probes of Debian 13
+    target_compile_options(qfs_flags INTERFACE -fPIE -fstack-protector-strong -fstack-clash-protection
+        -Werror=format-security -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+    target_link_options(qfs_flags INTERFACE -pie LINKER:-z,relro,-z,now)
+endif()
 if(QFS_SANITIZE)
     # With the checks in between, gcc loses sight of which values are possible.
     target_compile_options(qfs_flags INTERFACE -fsanitize=${QFS_SANITIZE} -fno-sanitize-recover=all

@@ -20,7 +20,8 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-
     bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-yaml systemd
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
-packages_of_hunt=(clang libclang-rt-14-dev etcd-server dpkg-dev file lintian)
+packages_of_hunt=(clang libclang-rt-14-dev etcd-server dpkg-dev file lintian
+    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")

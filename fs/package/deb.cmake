@@ -17,6 +17,8 @@ if(NOT QFS_STATIC_RAFT)
 endif()
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "attr, inotify-tools, python3, rsync, sqlite3") # for the examples
 
+set(CPACK_QFS_STATIC_RAFT ${QFS_STATIC_RAFT}) # for finish.cmake
+
 # The unit names the program by its path. So the prefix must be the real one while files are installed, and the staging directory DESTDIR.
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)

@@ -44,3 +44,8 @@ set(QFS_LINKED_IN libfuse3-3 libraft2 liblz4-1 libuv1 libsqlite3-0 libssl3 libpr
 add_custom_target(tarball
     COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${QFS_LINKED_IN}
     DEPENDS quorumfs VERBATIM)
+
+# What the LGPL asks to be offered beside the tarball.
+add_custom_target(sources
+    COMMAND ${CMAKE_CURRENT_LIST_DIR}/sources.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} libfuse3-dev libraft-dev libcrypt-dev
+    VERBATIM)

@@ -24,12 +24,16 @@ others=$(grep -Ev '^(libc\.so|libm\.so|ld-linux)' <<<"$needs" || true)
 newest=$(readelf -V "$program" | sed -n 's/.*Name: GLIBC_\([0-9.]*\) .*/\1/p' | sort -V | tail -n 1)
 printf '%s\n' "$newest" "$glibc" | sort -VC || die "the program needs glibc $newest, not $glibc"
 
+"$(dirname "$0")/../../tests/lint/hardened.sh" "$program" || die "use the preset portable"
+
 licences=$top/share/doc/quorumfs/licences
 mkdir "$licences"
 {
     echo "These libraries are a part of the program, unchanged, as Debian has built them."
-    echo "The source of each is at https://snapshot.debian.org/package/NAME/VERSION/."
-    echo "To link the program with other versions, build it from its source: see README.md."
+    echo "libfuse, libraft and libxcrypt are under the LGPL. Their sources and that of quorumfs are in"
+    echo "${name%-linux-*}-sources.tar, which is offered in the same place as this file."
+    echo "Its README says how to link the program with changed libraries."
+    echo "The sources of the others are at https://snapshot.debian.org/package/NAME/VERSION/."
     echo
     # shellcheck disable=SC2016
     dpkg-query -W -f '${source:Package} ${source:Version}\n' "$@"

@@ -3,59 +3,25 @@
 # with its vmlinuz and initrd. The package is only unpacked. Nothing is installed on this machine.
 #
 # It comes from the mirror that apt uses here. When Debian has moved a release to its archive,
-# QFS_GUEST_MIRROR must name a mirror of that archive.
+# QFS_MIRROR must name a mirror of that archive.
 set -euo pipefail
 # shellcheck source=tests/guest/cache.bash
 . "$(dirname "$0")/cache.bash"
+# shellcheck source=fs/package/fetch.bash
+. "$source_tree/fs/package/fetch.bash"
 
 declare -A suite_of=([5.10]=bullseye [6.1]=bookworm [6.12]=trixie [sid]=sid)
 # A module that a kernel's package lacks is built into that kernel.
 modules=(nfit nd_pmem crc32c_generic ext4 fuse tcp_diag unix_diag overlay loop veth bridge)
 
-mirror_of_machine() {
-    local codename
-    codename=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
-    # shellcheck disable=SC2016 # apt expands these
-    apt-get indextargets --no-release-info --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' |
-        awk -v ours="^($codename|(old)*stable)\$" '$1 ~ ours && $2 == "main" && !n++ { print $3 }'
-}
-
-# apt_here ARGUMENT...: an apt-get that keeps all its state below the working directory.
-apt_here() {
-    apt-get -qq -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts="$PWD/empty" \
-        -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts="$PWD/empty" \
-        -o Dir::State="$PWD" -o Dir::State::Lists="$PWD/lists" -o Dir::State::Status=/dev/null \
-        -o Dir::Cache="$PWD" -o Dir::Cache::pkgcache=packages.bin -o APT::Default-Release= \
-        -o APT::Architecture=amd64 -o APT::Architectures=amd64 -o APT::Sandbox::User="$(id -un)" \
-        -o Acquire::Languages=none -o Acquire::Retries=3 "$@"
-}
-
-open_suite() { # open_suite SUITE KEYRING
-    local mirror=${QFS_GUEST_MIRROR:-$(mirror_of_machine)}
-    [ -n "$mirror" ] || die "apt's sources name no mirror of Debian: set QFS_GUEST_MIRROR"
-    mkdir -p empty lists/partial archives/partial
-    echo "deb [signed-by=$2] $mirror $1 main" >sources.list
-    apt_here update --error-on=any ||
-        die "$mirror does not give the release $1: set QFS_GUEST_MIRROR to a mirror that has it"
-}
-
-unpack() { # unpack PACKAGE...: into files/
-    local package
-    apt_here download "$@"
-    for package in ./*.deb; do
-        dpkg-deb -x "$package" files
-        rm "$package"
-    done
-}
-
 unpack_kernel() { # unpack_kernel SUITE
-    local keyring=/usr/share/keyrings/debian-archive-keyring.gpg parts
+    local parts
     if [ "$1" = sid ]; then # Debian 13 knows newer keys than this machine may
-        open_suite trixie "$keyring"
+        open_suite trixie
         unpack debian-archive-keyring
-        keyring=$PWD/files$keyring
+        apt_keyring=$PWD/files$apt_keyring
     fi
-    open_suite "$1" "$keyring"
+    open_suite "$1"
     mapfile -t parts < <(apt_here install -s --no-install-recommends linux-image-cloud-amd64 |
         awk '/^Inst linux-(image|binary|modules)-[0-9]/ { print $2 }')
     [ ${#parts[@]} -gt 0 ] || die "the release $1 has no package linux-image-cloud-amd64"

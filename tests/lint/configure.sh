@@ -34,6 +34,11 @@ fake raft 0.22.1
 refused 'raft from 0.15, below 0.16' 'found 0.22.1' libraft-dev
 fake sqlite3 3.34.1
 refused 'sqlite3 3.40 or newer' 'found 3.34.1' libsqlite3-dev
+mkdir "$tmp/old"
+echo 'int nghttp2_version;' | cc -shared -x c -o "$tmp/old/libnghttp2.so" -
+fake libnghttp2 1.55.0
+sed -i "s|^Libs:|Libs: -L$tmp/old -lnghttp2|" "$tmp/pc/libnghttp2.pc"
+refused nghttp2_option_set_stream_reset_rate_limit 'libnghttp2 1.55.0 lacks' libnghttp2-dev
 mkdir "$tmp/pc"
 if out=$(PKG_CONFIG_LIBDIR=$tmp/pc cmake -S "$root" -B "$tmp/build2" -G Ninja 2>&1); then
     echo 'configured without any library'

@@ -17,6 +17,10 @@ good_tree() {
     for h in store/store store/base/err replica/replica fs/fs; do printf 'struct x;\n' >"$tree/$h.h"; done
     printf '#!/bin/bash\npackages=(a b)\n' | tee "$tree/tests/run.sh" "$tree/examples/quickstart.sh" >"$tree/.ci/run"
     touch "$tree/tests/one.bats"
+    mkdir "$tree/fs/package"
+    echo 'project(quorumfs VERSION 0.2.0 LANGUAGES C)' >"$tree/CMakeLists.txt"
+    echo 'enum { STORE_LEVEL = 2 };' >"$tree/store/constants.h"
+    printf 'quorumfs (0.%s.0) bookworm\n  * Knows levels up to %s.\n' 2 2 1 1 >"$tree/fs/package/changelog"
     echo 'qfs_bats_test(one) # two' >"$tree/tests/CMakeLists.txt"
     chmod +x "$tree/tests/run.sh" "$tree/examples/quickstart.sh" "$tree/.ci/run"
     mkdir -p "$tree/tests/lint/tidy"
@@ -50,7 +54,7 @@ finds() {
 }
 
 good_tree
-for check in layers state functions hygiene scripts registered tidy format 'headers cc'; do
+for check in layers state functions hygiene scripts registered tidy format version 'headers cc'; do
     read -r name arg <<<"$check"
     "$here/$name.sh" "$tree" $arg >"$tmp/out" 2>&1 || { echo "$name.sh fails on a tree that is right:"; cat "$tmp/out"; exit 1; }
 done
@@ -108,6 +112,10 @@ echo 'packages=(a b c)' >"$tree/examples/quickstart.sh"
 finds scripts.sh 'a package that is missing'
 printf '@test "t" {\n    ! true\n    true\n}\n' >"$tree/tests/one.bats"
 finds scripts.sh 'a test that cannot fail'
+sed -i 's/= 2/= 3/' "$tree/store/constants.h"
+finds version.sh 'a new level in the same version'
+sed -i 's/0.2.0/0.3.0/' "$tree/CMakeLists.txt"
+finds version.sh 'a version that the changelog lacks'
 touch "$tree/tests/two.bats"
 finds registered.sh 'a file of tests that nobody runs'
 printf '#include <stdlib.h>\nint g(int *p);\nint g(int *p)\n{\n    free(p);\n    return *p;\n}\n' >"$tree/fs/g.c"

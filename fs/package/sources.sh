@@ -1,0 +1,42 @@
+#!/bin/bash
+# sources.sh BUILD VERSION PACKAGE...: packs the source of quorumfs and those of these installed
+# packages, in exactly the installed versions. With them a user can link the portable program anew.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+build=$1 version=$2 name=quorumfs-$2-sources
+shift 2
+# shellcheck source=fs/package/fetch.bash
+. "$here/fetch.bash"
+
+die() {
+    echo "sources.sh: $*" >&2
+    exit 1
+}
+
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+cd "$stage"
+mkdir "$name"
+git -C "$here/../.." diff --quiet HEAD || die "the source must be a git checkout without changes"
+git -C "$here/../.." archive --prefix "quorumfs-$version/" \
+    -o "$stage/$name/quorumfs-$version.tar.gz" HEAD
+
+open_suite "$machine_suite" deb-src
+# shellcheck disable=SC2016 # dpkg expands these
+for source in $(dpkg-query -W -f '${source:Package}=${source:Version}\n' "$@"); do
+    apt_here source --download-only --only-source "$source" ||
+        die "the mirror has no source $source: upgrade that package, and build the program again"
+done
+mv ./*.dsc ./*.tar.* "$name/"
+
+cat >"$name/README" <<END
+These are the sources of quorumfs $version and of the libraries under the LGPL that its portable
+program contains. To link it with a changed library, on Debian 12:
+
+1. Unpack the library with "dpkg-source -x NAME.dsc", change it, and run "dpkg-buildpackage -b".
+2. Unpack quorumfs, run "examples/quickstart.sh packages", and install liblz4-dev.
+3. Install the packages that step 1 has made.
+4. Run "cmake --preset portable && cmake --build --preset portable".
+END
+tar --sort=name --owner=0 --group=0 --mode=u=rwX,go=rX -cf "$build/$name.tar" "$name"
+echo "$build/$name.tar"

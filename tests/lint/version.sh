@@ -1,0 +1,21 @@
+#!/bin/bash
+# version.sh ROOT: a new level comes with a new version, so that a version tells which levels a
+# member knows. Each entry of the package's changelog names the highest level of its version.
+set -euo pipefail
+cd "$1"
+version=$(sed -n 's/^project(quorumfs VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)
+level=$(sed -n 's/.*\<STORE_LEVEL = \([0-9]*\).*/\1/p' store/constants.h)
+read -r logged_version logged_level < <(awk '
+    /^quorumfs \(/ { if (version) exit; version = $2; gsub(/[()]/, "", version) }
+    /Knows levels up to/ { sub(/.*up to /, ""); level = $0 + 0 }
+    END { print version, level + 0 }' fs/package/changelog)
+
+if [ "$logged_version" != "$version" ]; then
+    echo "fs/package/changelog begins with version $logged_version, and the program is $version"
+    exit 1
+fi
+if [ "$logged_level" != "$level" ]; then
+    echo "version $version knows levels up to $logged_level, and the store has level $level."
+    echo "Raise the version in CMakeLists.txt, and add its entry to fs/package/changelog."
+    exit 1
+fi
