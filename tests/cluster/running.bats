@@ -54,6 +54,7 @@ ends_well() {
 }
 
 @test "publishing leaves a mapping of a binary file as it is" {
+    needs_shared_mappings
     head -c 20000 /dev/zero >"$S/src/data"
     publish "$M1"
     start python3 -uc 'import mmap, sys

@@ -31,7 +31,9 @@ stat_asks() { # the kernel asks something to answer a stat
     write_on 1 d/g old
     write_on 1 locked x # not f: of a locked file the kernel keeps nothing
     stat "$M1/f" "$M1/d/g" >/dev/null
-    ! stat_asks "$M1/f" || fail "the kernel keeps nothing on a member that is alone"
+    if linux_is_at_least 6.16; then # an older one cannot be told to forget, so it may keep nothing
+        ! stat_asks "$M1/f" || fail "the kernel keeps nothing on a member that is alone"
+    fi
     actor_start A
     A open 3 "$M1/locked" w
     A flock 3 x

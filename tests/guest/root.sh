@@ -45,6 +45,10 @@ write_settings() { # write_settings ROOT
     echo 'hosts: files' >"$1/etc/nsswitch.conf"
     cp -L /etc/os-release "$1/etc/"
     touch "$1/etc/fstab"
+    # The settings of this machine may include files that no package has.
+    ln -sf /etc/ssl/openssl.cnf "$1/usr/lib/ssl/openssl.cnf"
+    printf '%s\n' '[req]' 'distinguished_name = name' 'x509_extensions = authority' '[name]' \
+        '[authority]' 'basicConstraints = critical,CA:true' >"$1/etc/ssl/openssl.cnf"
     ln -s /proc/mounts "$1/etc/mtab"
     ln -s mawk "$1/usr/bin/awk"
     ln -s vim.basic "$1/usr/bin/vim"
@@ -56,7 +60,7 @@ write_settings() { # write_settings ROOT
 make_root() { # make_root FOLDER
     local name
     umask 022
-    mkdir -p root/{usr/{bin,sbin,lib,lib64},etc,dev,proc,sys,run,root,job,mnt,var/{lib,log}}
+    mkdir -p root/{usr/{bin,sbin,lib,lib64},etc,dev,proc,sys,run,root,job,mnt,var/{lib,log,backups}}
     mkdir -m 1777 root/tmp root/var/tmp
     for name in bin sbin lib lib64; do ln -s "usr/$name" "root/$name"; done
     files | sort -u | cut -c 2- |

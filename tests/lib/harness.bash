@@ -123,6 +123,14 @@ needs_failpoints() {
     [ "${QFS_FAILPOINTS:-1}" = 1 ] || skip "built without failpoints"
 }
 
+linux_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -VC; }
+
+needs_linux() { # needs_linux VERSION FEATURE
+    linux_is_at_least "$1" || skip "Linux before $1 has no $2"
+}
+
+needs_shared_mappings() { needs_linux 6.6 "shared mappings with direct I/O"; }
+
 # events_of STREAM: the lines of a stream up to now, as far as the member has come with them: what is missing comes later.
 events_of() {
     within 30 python3 -c '

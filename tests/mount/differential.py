@@ -199,6 +199,19 @@ class OpenFile:
         self.dirty = new or bool(flags & os.O_TRUNC)
 
 
+def has_xattrs(path: bytes) -> bool:
+    """A tmpfs has the attributes user.* only since Linux 6.6."""
+    try:
+        os.setxattr(path, "user.probe", b"")
+    except OSError as error:
+        if error.errno != errno.EOPNOTSUPP:
+            raise
+        print("the reference has no attributes user.*, so none are set")
+        return False
+    os.removexattr(path, "user.probe")
+    return True
+
+
 class Driver:
     def __init__(self, roots, seed):
         self.random = random.Random(seed)
@@ -206,8 +219,11 @@ class Driver:
         self.files = {}
         self.numbers = 0
         self.history = []
+        self.left_out = () if has_xattrs(roots[1]) else ("setxattr", "removexattr")
 
     def do(self, who, name, *args):
+        if name in self.left_out:
+            return None
         answers = self.actors[who].ask(name, *args)
         if name not in ("ino", "fino"):
             self.history.append((who, name, args, answers))

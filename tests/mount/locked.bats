@@ -127,6 +127,7 @@ two_nodes() {
     B open 3 f P
     A ftruncate 3 0
     A pwrite 3 0 new
+    cd "$S" # the shell looks at its working directory, which must not be on the stopped member
     kill -STOP "$(daemon_pid)"
     actor_begin B size 3
     waits "${ACTOR_PID[B]}"
