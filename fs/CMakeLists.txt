@@ -23,6 +23,7 @@ add_library(qfs_fs STATIC
     cmd/client/publish.c
     cmd/client/readers.c
     cmd/client/revision.c
+    cmd/client/scratch.c
     cmd/client/show.c
     cmd/client/side.c
     cmd/client/status.c

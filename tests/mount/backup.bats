@@ -47,6 +47,37 @@ load ../lib/commands
     umount to
 }
 
+@test "a backup removes what a killed one has left, and nothing else" {
+    local left
+    daemon_start
+    mkdir to elsewhere
+    # It is killed when the check syncs its first file.
+    run strace -f -o /dev/null -e trace=fsync,fdatasync -e inject=fsync,fdatasync:signal=KILL:when=2 \
+        "$QUORUMFS" backup "$MNT" to/b.db
+    left=(to/.quorumfs-*)
+    [[ ${left[*]} == to/.quorumfs-backup-??????\ to/.quorumfs-check-?????? ]] || fail "${left[*]}"
+    touch to/.quorumfs-backup-{theirs,longer-name} elsewhere/f
+    chown 1234 to/.quorumfs-backup-theirs
+    ln -s ../elsewhere to/.quorumfs-check-a-link
+    quorumfs backup "$MNT" to/b.db
+    same left "$(LC_ALL=C ls -A to elsewhere | paste -sd' ')" \
+        'elsewhere: f  to: .quorumfs-backup-longer-name .quorumfs-backup-theirs .quorumfs-check-a-link b.db'
+}
+
+@test "a backup leaves the files of one that still runs" {
+    local tracer
+    daemon_start
+    mkdir to
+    strace -f -o trace -e trace=fsync,fdatasync -e inject=fsync,fdatasync:signal=STOP:when=2 \
+        "$QUORUMFS" backup "$MNT" to/slow.db 3>&- &
+    tracer=$!
+    wait_until 10 grep -q 'stopped by SIGSTOP' trace
+    quorumfs backup "$MNT" to/fast.db
+    same "temporary files" "$(find to -maxdepth 1 -name '.quorumfs-*' | wc -l)" 2
+    kill -9 "$(pgrep -P "$tracer")"
+    wait "$tracer" || true
+}
+
 @test "status --wait waits for the mount; stop ends a member that is in use, and returns after it" {
     local waiter reader status
     ends_with 1 'no quorumfs is mounted there' quorumfs status --wait --timeout 300ms "$MNT"

@@ -12,6 +12,7 @@
 
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/scratch.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/client/verify.h"
 #include "fs/cmd/progress.h"
@@ -99,18 +100,13 @@ static const char *why_no_snapshot(int error)
     }
 }
 
-static int copy_snapshot(struct backup *b)
+static int copy_snapshot(struct backup *b, int to)
 {
     struct client *c = b->c;
     struct progress progress = {.doing = "copying"};
     struct stat st;
-    int from, to, status;
+    int from, status;
 
-    b->temporary = client_format(c, "%s/.quorumfs-backup-XXXXXX", b->dir);
-    to = mkostemp(b->temporary, O_CLOEXEC);
-    if (to < 0)
-        return client_fail(c, "cannot write to \"%s\": %s", b->dir, strerror(errno));
-    cleanup_note(CLEANUP_FILE, b->temporary);
     progress_begin(&progress);
     from = open(client_format(c, "%s/snapshot.db", c->control), O_RDONLY | O_CLOEXEC);
     if (from < 0) {
@@ -121,7 +117,6 @@ static int copy_snapshot(struct backup *b)
         close(from);
     }
     progress_end(&progress);
-    close(to);
     return status;
 }
 
@@ -173,6 +168,7 @@ int client_backup(struct client *c)
     struct backup b = {.c = c};
     int status = find_target(&b, c->words[c->n_words - 1]);
     bool current;
+    int copy;
 
     if (!status)
         status = place_find_mount(c, c->n_words > 1 ? c->words[0] : NULL);
@@ -180,12 +176,16 @@ int client_backup(struct client *c)
         return status;
     /* When this is read, the member has all that the cluster has committed. */
     current = place_read(c, c->control, "revision") != NULL;
-    status = copy_snapshot(&b);
+    copy = scratch_make(c, CLEANUP_FILE, b.dir, &b.temporary);
+    if (copy < 0)
+        return client_fail(c, "cannot write to \"%s\": %s", b.dir, strerror(errno));
+    status = copy_snapshot(&b, copy);
     if (!status)
         status = verify_backup(c, b.temporary, b.dir, &b.facts);
     if (!status)
         status = give_name(&b);
     if (!status)
         report(&b, current);
+    close(copy);
     return status;
 }

@@ -10,17 +10,23 @@
 
 static const char *volatile noted[CLEANUP_KINDS];
 
-static void remove_files_in(const char *dir)
+void cleanup_files_in(int fd)
 {
     _Alignas(struct dirent64) char entries[4096];
-    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     ssize_t n;
 
-    if (fd < 0)
-        return;
     while ((n = getdents64(fd, entries, sizeof entries)) > 0)
         for (ssize_t at = 0; at < n; at += ((const struct dirent64 *)(entries + at))->d_reclen)
             (void)unlinkat(fd, entries + at + offsetof(struct dirent64, d_name), 0);
+}
+
+static void remove_files_in(const char *dir)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    if (fd < 0)
+        return;
+    cleanup_files_in(fd);
     close(fd);
 }
 

@@ -15,5 +15,7 @@ void cleanup_note(enum cleanup_kind kind, const char *path);
 void cleanup_forget(enum cleanup_kind kind);
 void cleanup_remove(enum cleanup_kind kind);
 void cleanup_all(void);
+/* Removes the files in the directory that `fd` has just opened. */
+void cleanup_files_in(int fd);
 
 #endif

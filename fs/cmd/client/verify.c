@@ -9,6 +9,7 @@
 
 #include "fs/cmd/checksum.h"
 #include "fs/cmd/client/cleanup.h"
+#include "fs/cmd/client/scratch.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/progress.h"
 #include "store/base/err.h"
@@ -64,20 +65,21 @@ static int restore(const char *file, const char *scratch, struct verified *v, st
 
 int verify_backup(struct client *c, const char *file, const char *scratch_in, struct verified *out)
 {
-    char *scratch = client_format(c, "%s/.quorumfs-check-XXXXXX", scratch_in);
+    char *scratch = NULL;
+    const int lock = scratch_make(c, CLEANUP_SCRATCH, scratch_in, &scratch);
     struct progress progress = {.doing = "checking", .database = scratch};
     struct buf why = {0};
     struct stat st;
     int err;
 
-    if (!mkdtemp(scratch))
+    if (lock < 0)
         return client_fail(c, "cannot make a directory for the check in \"%s\": %s", scratch_in,
                            strerror(errno));
-    cleanup_note(CLEANUP_SCRATCH, scratch);
     progress.total = stat(file, &st) ? 0 : st.st_size;
     progress_begin(&progress);
     err = restore(file, scratch, out, &why);
     progress_end(&progress);
+    close(lock);
     cleanup_remove(CLEANUP_SCRATCH);
     if (err == QE_DISKFULL)
         client_explain(c, "the check needs room for a copy of the backup in \"%s\"%s", scratch_in,
