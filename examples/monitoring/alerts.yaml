@@ -11,12 +11,12 @@ groups:
           summary: "{{ $labels.instance }} knows no leader"
           description: "Most members do not answer, or this one is cut off. Nothing can be read or written there; .quorum/health names who is missing."
       - alert: QuorumfsGone
-        expr: absent(quorumfs_info)
+        expr: absent(quorumfs_info unless on(instance, member) quorumfs_is_reader == 1)
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "no member of quorumfs gives metrics"
-          description: "The tree is mounted nowhere, or all of its machines are down."
+          description: "The tree is mounted on no member, or all members are down. Readers do not count."
       - alert: QuorumfsNoReserve
         expr: quorumfs_may_fail == 0 and quorumfs_voters > 2
         for: 5m
@@ -73,3 +73,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanize }} entries behind"
           description: "Its disk or its network is slow. Reads there wait until it has caught up."
+      - alert: QuorumfsReadersAway
+        expr: >-
+          min by (cluster) (((quorumfs_readers_known - quorumfs_readers_fed) unless on(instance, member) quorumfs_is_reader == 1)
+          * on(instance, member) group_left(cluster) quorumfs_info) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} readers of quorumfs get no changes"
+          description: "They are down, not mounted, or cut off. `quorumfs status --readers` names them; `quorumfs remove` forgets one."
+      - alert: QuorumfsReadersLag
+        expr: >-
+          max by (cluster) ((quorumfs_readers_lag_entries unless on(instance, member) quorumfs_is_reader == 1)
+          * on(instance, member) group_left(cluster) quorumfs_info) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a reader of quorumfs is {{ $value | humanize }} entries behind"
+          description: "Reads there wait until it has caught up. `quorumfs status --readers` names it."

@@ -155,6 +155,12 @@ P
     daemon_stop
 }
 
+# bats test_tags=long
+@test "alerts fire for readers that are away or lag, and when only readers are left" {
+    command -v promtool >/dev/null || skip "promtool is not installed: it is in the package prometheus"
+    promtool test rules "$BATS_TEST_DIRNAME/alerts.yaml"
+}
+
 @test "Kubernetes: each node of the list begins with its id, and every other one joins" {
     cp "$QFS_EXAMPLES/kubernetes/quorumfs.yaml" "$S/k"
     python3 - "$S/k" >"$S/start" <<'P'

@@ -1,0 +1,25 @@
+# Cases for `promtool test rules`: a member and a reader give metrics, and the member ends after 20 minutes.
+rule_files: [../../examples/monitoring/alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'quorumfs_info{instance="m",cluster="c",member="1"}', values: 1x20 stale}
+      - {series: 'quorumfs_is_reader{instance="m",member="1"}', values: 0x20 stale}
+      - {series: 'quorumfs_readers_known{instance="m",member="1"}', values: 2x20 stale}
+      - {series: 'quorumfs_readers_fed{instance="m",member="1"}', values: 2x7 1x12 stale}
+      - {series: 'quorumfs_readers_lag_entries{instance="m",member="1"}', values: 0x7 5000x12 stale}
+      - {series: 'quorumfs_info{instance="r",cluster="c",member="4"}', values: 1x40}
+      - {series: 'quorumfs_is_reader{instance="r",member="4"}', values: 1x40}
+      - {series: 'quorumfs_readers_known{instance="r",member="4"}', values: 2x40}
+      - {series: 'quorumfs_readers_fed{instance="r",member="4"}', values: 0x40}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 7m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{alertname="QuorumfsReadersAway"}', value: 1}
+          - {labels: '{alertname="QuorumfsReadersLag"}', value: 1}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="QuorumfsGone",severity="critical"}', value: 1}
