@@ -54,15 +54,16 @@ struct fleet_roll {
 };
 
 struct fleet_reader {
-    struct recent recent;                    /* open if it feeds others */
-    int64_t way_ns;                          /* when it last had a way to a leader */
-    int64_t no_room_ns;                      /* when an entry last could not be kept */
-    bool had_way;                            /* since the start */
-    uint64_t copied;                         /* the index of the last copy that was installed */
-    unsigned failures;                       /* of install.c, at the last look */
-    uint32_t saved;                          /* the parent in DIR/parent */
-    unsigned port;                           /* at which it listens; 0: none */
-    char address[PEER_ADDRESS_SIZE];         /* where others find it; "": each connection tells */
+    struct recent recent;            /* open if it feeds others */
+    int64_t way_ns;                  /* when it last had a way to a leader */
+    int64_t no_room_ns;              /* when an entry last could not be kept */
+    bool had_way;                    /* since the start */
+    uint64_t copied;                 /* the index of the last copy that was installed */
+    unsigned failures;               /* of install.c, at the last look */
+    uint32_t saved;                  /* the parent in DIR/parent */
+    unsigned port;                   /* at which it listens; 0: none */
+    char address[PEER_ADDRESS_SIZE]; /* where others find it; "": each connection tells */
+    char portless[320];              /* why it feeds nobody although it should; "": it does */
     struct relay_point points[FLEET_POINTS]; /* under fleet.lock: its own, as a ring */
     unsigned next_point;
 };

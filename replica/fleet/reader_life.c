@@ -59,7 +59,7 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
     else if (n->stream == RELAY_COPIES)
         snprintf(out, size, "this reader is far behind: it fetches the database of a member");
     else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * INT64_C(1000000) && f->reader.had_way)
-        return;
+        snprintf(out, size, "%s", f->reader.portless);
     else if (!n->parent.link)
         snprintf(out, size, "this reader has no way to a member%s%s", *f->said ? ": " : "",
                  f->said);
@@ -210,7 +210,7 @@ static int level(void *data)
     return (int)g.level;
 }
 
-static int listen_for_children(struct replica *r, const struct store_position *at, struct buf *why)
+static int open_port(struct replica *r, const struct store_position *at, struct buf *why)
 {
     const struct peer_hooks hooks = {.data = r,
                                      .address = no_address,
@@ -238,12 +238,30 @@ static int listen_for_children(struct replica *r, const struct store_position *a
     return 0;
 }
 
+/* The port only serves others. Without it this reader goes on as one that feeds nobody. */
+static void listen_for_children(struct replica *r, const struct store_position *at)
+{
+    struct fleet_reader *reader = &r->fleet.reader;
+    struct buf why = {0};
+
+    if (open_port(r, at, &why)) {
+        pin_translate(&r->dir, &why);
+        snprintf(reader->portless, sizeof reader->portless,
+                 "this reader feeds no others: %.180s; correct listen and mount again "
+                 "(0.0.0.0 fits any address), or set feeds = 0",
+                 buf_cstr(&why));
+        log_warn("relay", "%s", reader->portless);
+        r->fleet.relay.places = 0;
+        recent_close(&reader->recent);
+    }
+    buf_fini(&why);
+}
+
 int fleet_reader_open(struct replica *r, const struct store_position *at, struct buf *why)
 {
     struct fleet *f = &r->fleet;
     struct store_fleet_row own;
     struct relay_peer parent;
-    int err = 0;
 
     if (!fleet_table_get(&r->readers, r->id.member_id, &own)) {
         buf_printf(why,
@@ -257,9 +275,7 @@ int fleet_reader_open(struct replica *r, const struct store_position *at, struct
     if (own.kind & STORE_INVITE_LEAF || !r->opt.listen || !*r->opt.listen)
         f->relay.places = 0;
     if (f->relay.places > 0)
-        err = listen_for_children(r, at, why);
-    if (err)
-        return err;
+        listen_for_children(r, at);
     last_parent_read(r->dir.path, &parent);
     f->reader.saved = parent.id;
     f->reader.way_ns = clock_boottime_ns();

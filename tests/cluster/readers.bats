@@ -246,6 +246,22 @@ lone_member() {
     everywhere "$T/g" back
 }
 
+@test "a reader mounts without its port if that is taken, or if its address is gone, and says so" {
+    local listen
+    allow_log 'this reader feeds no others'
+    reader_join rmoved "$(reader_line)" >/dev/null
+    for listen in "$ETCD=already in use" '192.0.2.1:7400=not available'; do
+        sed -i "s/^listen.*/listen = ${listen%=*}/" "$QFS_ROOT/drmoved/quorumfs.conf"
+        readers_start rmoved
+        write_on rmoved "$T/f" "$listen"
+        file_is 1 "$T/f" "$listen"
+        same "its ports" "$(listens_at rmoved)" ''
+        wait_until 30 says rmoved "this reader feeds no others: cannot listen on .*${listen#*=}"
+        readers_end rmoved
+    done
+    q remove rmoved --mount "$M1"
+}
+
 # ---- Trees of readers ----
 
 @test "readers feed readers, also in an open cluster of one, and say when they are cut off" {
