@@ -249,6 +249,8 @@ static void note_arriving(void *data, uint32_t id, bool raft)
     struct replica *r = data;
 
     guard_member_sends(&r->guard, id, raft);
+    if (!raft)
+        install_arriving(r, id);
 }
 
 void network_tick(struct replica *r)

@@ -288,11 +288,36 @@ bool install_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m
     return true;
 }
 
-static void ask_again(struct replica *r)
+/* On a thin link a piece takes long. To ask for it again would put a second one behind it. */
+void install_arriving(struct replica *r, uint32_t from)
 {
     struct install *in = &r->install;
 
-    if (++in->tries > INSTALL_TRIES)
+    if (in->at != INSTALL_FETCHING || from != in->from)
+        return;
+    in->asked_ns = clock_boottime_ns();
+    in->tries = 0;
+}
+
+/* The member that we fetch from is silent, and another one is the donor by now. That is no failure of the new one. */
+static void turn_to(struct replica *r, uint32_t donor)
+{
+    struct install *in = &r->install;
+
+    log_info("replica", "nothing comes from member %" PRIu32 " any more: turning to member %" PRIu32, in->from, donor);
+    fetch_fini(&in->fetch, false);
+    in->at = INSTALL_IDLE;
+    if (r->up->needs_copy(r))
+        install_wanted(r, donor, in->needed);
+}
+
+static void ask_again(struct replica *r, uint32_t donor)
+{
+    struct install *in = &r->install;
+
+    if (donor && donor != in->from)
+        turn_to(r, donor);
+    else if (++in->tries > INSTALL_TRIES)
         give_up(r, "it", QE_TIMEDOUT);
     else if (in->at == INSTALL_ASKING)
         ask_for_copy(r);
@@ -317,7 +342,7 @@ void install_tick(struct replica *r, int64_t now_ns)
     if (in->at == INSTALL_IDLE && r->up->needs_copy(r) && late && donor && may_fit(r))
         install_wanted(r, donor, in->needed);
     else if ((in->at == INSTALL_ASKING || in->at == INSTALL_FETCHING) && late)
-        ask_again(r);
+        ask_again(r, donor);
     if (in->at == INSTALL_SWITCHING && atomic_load(&in->switched) && !member_failed(r)) {
         r->up->has_copy(r, in->fetch.what.applied);
         fetch_fini(&in->fetch, true);

@@ -43,6 +43,7 @@ struct install {
 
 void install_wanted(struct replica *r, uint32_t leader, uint64_t index); /* the guard's hook */
 bool install_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len); /* false: not ours */
+void install_arriving(struct replica *r, uint32_t from); /* more of an unfinished message has come from that member */
 void install_tick(struct replica *r, int64_t now_ns);
 void install_switch(struct replica *r); /* the store thread, in the order of its queue */
 void install_fini(struct replica *r);

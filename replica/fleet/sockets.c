@@ -176,8 +176,10 @@ void sockets_tick(struct replica *r, int64_t now_ns)
         const size_t before = l->arriving;
 
         l->arriving = link_arriving(l->link);
-        if (l->arriving > 0 && l->arriving != before)
-            relay_arriving(&r->fleet.relay, l, l->arriving);
+        if (l->arriving == 0 || l->arriving == before)
+            continue;
+        relay_arriving(&r->fleet.relay, l, l->arriving);
+        install_arriving(r, l->peer.id);
     }
     if (!r->authority.pki || now_ns - r->fleet.judged_ns < JUDGE_EVERY_NS)
         return;

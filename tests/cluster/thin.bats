@@ -1,22 +1,67 @@
 #!/usr/bin/env bats
-# Machines behind thin links. Three members have a network namespace each.
+# Machines behind thin links. Three members and a reader have a network namespace each.
 # shellcheck disable=SC2016,SC2046,SC2153,SC2154
 # bats file_tags=long
 bats_require_minimum_version 1.5.0
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns
+load ../lib/readers
 
-setup_file() { netns_file 3 && cluster_file 3 --max-value 16M; }
+setup_file() {
+    export QUORUMFS_TEST_MARKER_BYTES=50000 # members forget their log soon
+    netns_file 4 && cluster_file 3 --max-value 16M && allow_readers || return 1
+    allow_log 'serving .* before it has caught up'
+    touch "/run/netns/$(netns_name r4)"
+    mount --bind "/run/netns/$(netns_name 4)" "/run/netns/$(netns_name r4)"
+    as_host r4 nsenter --net="/run/netns/$(netns_name 4)" \
+        "$QUORUMFS" init "$QFS_ROOT/dr4" --join "$(reader_line)" >/dev/null
+}
 teardown_file() { netns_cluster_end; }
 setup() { enter_cluster_test; }
 teardown() {
     local id
-    for id in {1..3}; do throttle "$id"; done
+    for id in {1..4}; do throttle "$id"; done
+    [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
+    ! member_runs r4 2>/dev/null || member_kill r4
     leave_cluster_test
 }
 
 has_size() { [ "$(within 30 stat -c %s "$1")" = "$2" ]; }
+
+bytes_to() { tc -n "$(netns_name sw)" -s qdisc show dev "port$1" | awk '$1 == "Sent" {print $2}'; }
+has_got() { (($(bytes_to "$1") > $2)); }
+copies() { echo "$(($(grep -sc "is installed" "$QFS_ROOT/mr4.log") + 0))"; }
+has_copies() { (($(copies) == $1)); }
+
+# Makes the reader need a copy, and starts it behind a link on which one piece takes over 4 s.
+fetch_slowly() {
+    local i
+    needs_failpoints
+    for i in {1..60}; do write_on 1 "$T" "$(head -c 6000 /dev/urandom | base64) $i"; done
+    throttle 4 450kbit
+    on r4 daemon_launch
+}
+
+@test "a reader behind a thin link gets its copy once" {
+    local size
+    fetch_slowly
+    wait_until 60 has_copies 1
+    size=$(stat -c %s "$QFS_ROOT"/dr4/state-*.db | sort -n | tail -1)
+    (($(bytes_to 4) * 10 <= size * 12)) || fail "$(bytes_to 4) bytes were sent for a copy of $size"
+}
+
+@test "a reader whose donor dies fetches from another member, and does not blame that one" {
+    local before donor
+    before=$(copies)
+    fetch_slowly
+    wait_until 30 has_got 4 100000
+    donor=$(sed -n 's/.*fetching the database of member \([0-9]\).*/\1/p' "$QFS_ROOT/mr4.log" | tail -1)
+    member_kill "$donor"
+    throttle 4
+    wait_until 20 has_copies $((before + 1))
+    ! grep 'its copy of the database has not come' "$QFS_ROOT/mr4.log" || fail "it has left a sound member"
+}
 
 @test "a put that travels for longer than an election timeout costs the leader nothing" {
     local id lead term
