@@ -175,9 +175,21 @@ static void called(void *data, const Qfs__RollCall *call)
     (void)data, (void)call;
 }
 
+static bool removes(void *data, const struct relay_entry *e)
+{
+    (void)data;
+    return e->index % 5 == 0;
+}
+
+static bool is_removed(void *data, uint32_t id)
+{
+    (void)data;
+    return id % 7 == 0;
+}
+
 static const struct relay_host host = {
-    send_message, queued,   close_link, first,   next,     mail,  ask,        members, open_link,
-    address,      can_take, take,       applied, answered, moved, needs_copy, called};
+    send_message, queued,    close_link, first,    next, applied,  removes, is_removed, mail,  ask,
+    members,      open_link, address,    can_take, take, answered, moved,   needs_copy, called};
 
 /* ---- Steps ---- */
 
