@@ -161,6 +161,19 @@ static int open_dir(struct replica *r, int lock_wait_ms, struct buf *why)
     return err ? err : pin_dir(&r->dir, why);
 }
 
+/* A reader can do without noting its start. The next one then has the same number, as that of a copy
+ * of its directory has, and the leader tells it higher numbers for its session and its commands. */
+static int number_start(struct replica *r, struct buf *why)
+{
+    const int err = starts_begin(&r->starts, &r->dir, why);
+
+    if (err != QE_DISKFULL || !r->id.is_reader)
+        return err;
+    buf_clear(why);
+    log_warn("replica", "the disk of \"%s\" is full: this reader starts with what it has", r->dir.pin.name);
+    return 0;
+}
+
 static int open_store(struct replica *r, struct buf *why)
 {
     struct store_options options = {.dir = r->dir.path, .cache_bytes = r->id.is_reader ? READER_CACHE_BYTES : 0,
@@ -467,7 +480,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         disk_prepare(r);
     }
     if (!err)
-        err = starts_begin(&r->starts, &r->dir, why);
+        err = number_start(r, why);
     if (!err) {
         submit_number(r, r->starts.incarnation, r->starts.run);
         barrier_init(r);

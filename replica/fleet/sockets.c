@@ -78,6 +78,10 @@ static bool is_trusted(const struct relay_link *l, char *text, size_t size)
     if (!is_member(r, l->peer.id))
         return judge_reader(r, t, l->peer.id, text, size) == PEER_WELCOME;
     n = tls_chain(t, chain);
+    if (n > 0 && memcmp(chain[0].name.cluster, r->id.cluster_id, sizeof r->id.cluster_id) != 0) {
+        snprintf(text, size, "it belongs to another cluster; after a restore, join anew");
+        return false;
+    }
     snprintf(text, size, "another one answers there");
     return member_table_judge(&r->members, r->id.cluster_id, chain, n, text, size) ==
                TRUST_MEMBER &&

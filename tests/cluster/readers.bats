@@ -430,3 +430,71 @@ asks() {
     for name in "${pids[@]}"; do wait "$name"; done
     everywhere "$T/n" 100
 }
+
+# bats test_tags=long
+@test "a reader starts on a full disk, again and again, and catches up when there is room" {
+    local dir=$QFS_ROOT/drfull
+    allow_log 'the disk of .* is full|replica: serving'
+    write_on 1 "$T/f" old
+    mkdir "$dir"
+    mount -t tmpfs -o size=96m none "$dir"
+    readers_add rfull
+    write_on rfull "$T/g" first
+    readers_end rfull
+    write_on 1 "$T/f" "$(seq 10000)"
+    for _ in 1 2; do
+        ! member_runs rfull || member_kill rfull
+        fails_with 'No space' dd if=/dev/zero of="$dir/log" bs=4K oflag=append conv=notrunc status=none
+        QUORUMFS_TIMEOUT=2s members_start rfull
+        same "what it has" "$(cat "$QFS_ROOT/mrfull/.quorum/local/$T/f")" old
+        wait_until 30 says rfull 'disk of the data directory is full'
+    done
+    rm "$dir/log"
+    wait_until 30 file_is rfull "$T/f" "$(seq 10000)"
+    wait_until 30 write_on rfull "$T/g" second
+    readers_end rfull
+    readers_start rfull # with the same number of the start
+    wait_until 30 write_on rfull "$T/g" third
+    everywhere "$T/g" third
+    readers_end rfull
+    umount "$dir"
+}
+
+# bats test_tags=long
+@test "after a restore a reader says that it has to join anew" {
+    lone_member
+    readers_add rold
+    member_end "$LONE"
+    mv "$QFS_ROOT/d$LONE" "$S/before"
+    q init "$QFS_ROOT/d$LONE" --from "$S/before" >/dev/null
+    members_start "$LONE"
+    wait_until 30 says rold 'it belongs to another cluster; after a restore, join anew$'
+}
+
+is_past() { ((${EPOCHREALTIME/[.,]/} > $1)); }
+
+# bats test_tags=long
+@test "a reader that lacks a write refuses to read as soon as reads-behind has passed" {
+    local name
+    export QUORUMFS_FEEDS=1 QUORUMFS_TIMEOUT=2s
+    lone_member
+    write_on "$LONE" f old
+    QUORUMFS_FEEDS=2 readers_add rabove
+    QUORUMFS_READS_BEHIND=10m readers_add rpatient
+    QUORUMFS_READS_BEHIND=500ms readers_add rstrict
+    for name in rpatient rstrict; do
+        wait_until 30 file_is "$name" f old
+        [ "$(said_by "$name" depth)" != 1 ] || fail "the member feeds $name"
+        member_pause "$name"
+    done
+    member_pause rabove
+    write_on "$LONE" f new
+    member_pause "$LONE"
+    for name in rpatient rstrict; do member_resume "$name"; done
+    wait_until 5 is_past $((${EPOCHREALTIME/[.,]/} + 500000))
+    run within 30 cat "$QFS_ROOT/mrstrict/f" "$QFS_ROOT/mrpatient/f"
+    member_resume "$LONE"
+    member_resume rabove
+    [[ $output == *'mrstrict/f: Connection timed out'$'\n'old ]] || fail "$output"
+    wait_until 30 file_is rstrict f new
+}
