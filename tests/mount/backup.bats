@@ -60,8 +60,8 @@ load ../lib/commands
     chown 1234 to/.quorumfs-backup-theirs
     ln -s ../elsewhere to/.quorumfs-check-a-link
     quorumfs backup "$MNT" to/b.db
-    same left "$(LC_ALL=C ls -A to elsewhere | paste -sd' ')" \
-        'elsewhere: f  to: .quorumfs-backup-longer-name .quorumfs-backup-theirs .quorumfs-check-a-link b.db'
+    same left "$(LC_ALL=C && echo to/.quorumfs-* to/* elsewhere/*)" \
+        "$(echo to/.quorumfs-{backup-longer-name,backup-theirs,check-a-link} to/b.db elsewhere/f)"
 }
 
 @test "a backup leaves the files of one that still runs" {
