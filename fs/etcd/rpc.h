@@ -13,6 +13,7 @@
 #include "fs/etcd/etcd.pb-c.h"
 #include "store/base/buf.h"
 
+struct caller;
 struct door;
 struct rpc_call;
 
@@ -64,6 +65,7 @@ void *rpc_data(const struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
 bool rpc_is_canceled(const struct rpc_call *call);
 bool rpc_is_json(const struct rpc_call *call);
+struct caller *rpc_caller(const struct rpc_call *call); /* of its connection; NULL: it has left */
 /* Where the call comes from, for the log. */
 const char *rpc_from(const struct rpc_call *call);
 

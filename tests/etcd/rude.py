@@ -329,11 +329,17 @@ def deaf() -> None:
 
 def stall() -> None:
     """For a door whose patience is short."""
+    paused = connect()
+    paused.sendall(request("watch", b'{"create_request":{"key":"cA=="}}'))
+    paused.recv(1000)
+    for value in [b"AAAA" * 300_000] * 10 + [b"TEFTVA=="]:  # more than the sockets hold
+        expect("a put", post("kv/put", b'{"key":"cA==","value":"%s"}' % value), "0")
     silent, half_head, half_preface, half_body = connect(), connect(), connect(), connect()
     half_head.sendall(b"POST /v3/maintenance/alarm HTTP/1.1\r\n")
     half_preface.sendall(PREFACE[:10])
     half_body.sendall(request("maintenance/alarm", b"{}")[:-1])
     client = Http2(window=0)
+    watch = client.send(WATCH, message(b"\x0a\x03\x0a\x01k"), end=False)
     slow, unread = client.send(ALARM, b"\0\0", end=False), client.send(STATUS, message(b""))
     expect("half a request", client.outcome(slow), "4 quorumfs: the request was not sent in time")
     expect("an answer that is not taken", client.outcome(unread), "reset 2")
@@ -341,6 +347,16 @@ def stall() -> None:
         rest_of(sock)
     expect("half a body", b"not sent in time" in rest_of(half_body), True)
     client.ping()  # an idle connection stays
+    expect("a watcher that takes nothing", client.outcomes.get(watch), None)
+    expect("the last event", any(b"TEFTVA==" in line for line in paused.makefile("rb")), True)
+
+
+def logins() -> None:
+    """As after a restart: many clients log in at once."""
+    socks = [connect() for _ in range(400)]
+    for sock in socks:
+        sock.sendall(request("auth/authenticate", b'{"name":"ann","password":"secret"}'))
+    expect("the answers", {sock.recv(1000)[9:12] for sock in socks}, {b"200"})
 
 
 def crowd() -> None:
@@ -404,11 +420,13 @@ def orphaned() -> None:
 def waiting() -> None:
     """For a member whose reads wait for the others. ARGUMENT: its process, which is ended."""
     client = Http2()
-    expect(
-        "a deadline",
-        client.ask(AUTH_STATUS, ("grpc-timeout", "1000u")),
-        "4 context deadline exceeded",
-    )
+    for timeout, outcome in (
+        ("0n", "4 context deadline exceeded"),
+        ("300m", "14 etcdserver: request timed out"),  # clients do not send it again
+    ):
+        expect(
+            f"the deadline {timeout}", client.ask(AUTH_STATUS, ("grpc-timeout", timeout)), outcome
+        )
     unsent = client.send(ALARM, b"\0", end=False)
     client.outcomes.clear()
     client.sock.sendall(b"".join(client.small(AUTH_STATUS) for _ in range(10100)))

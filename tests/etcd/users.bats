@@ -7,10 +7,10 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/door
 
-# certificate FILE NAME [AUTHORITY]
+# certificate FILE NAME [AUTHORITY [IS_AUTHORITY]]
 certificate() {
     local by=()
-    [ -z "${3:-}" ] || by=(-CA "$PKI/$3.pem" -CAkey "$PKI/$3.key" -addext basicConstraints=CA:false)
+    [ -z "${3:-}" ] || by=(-CA "$PKI/$3.pem" -CAkey "$PKI/$3.key" -addext "basicConstraints=CA:${4:-false}")
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$2" "${by[@]}" \
         -addext subjectAltName=IP:127.0.0.1 -keyout "$PKI/$1.key" -out "$PKI/$1.pem" 2>/dev/null
 }
@@ -20,7 +20,8 @@ setup_file() {
     export PKI=$QFS_ROOT/pki ETCD TLS HASH USERS=$MNT/.etcd-users
     ETCD=127.0.0.1:$(door_port) TLS=127.0.0.1:$(door_port) HASH=$(openssl passwd -6 secret)
     mkdir "$PKI"
-    certificate ca authority
+    certificate top root
+    certificate ca authority top true # only this intermediate one is in etcd-ca
     certificate door first ca
     certificate admin system:admin ca
     certificate ann ann ca
@@ -111,6 +112,29 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
     same "after another line has come" "$(taken_for -H "Authorization: Bearer $token")" other
     users "ann:0:1234:$HASH\n"
     has "$(taken_for -H "Authorization: $token")" 'invalid auth token'
+}
+
+# bats test_tags=long
+@test "a token that is in use outlasts its end, and one that is not does not" {
+    local cluster ends used unused
+    users "ann:1234:1234:$HASH\nbob:1234:1234:$HASH\n"
+    cluster=$(post maintenance/alarm '' | cut -d'"' -f6)
+    ends=$((EPOCHSECONDS + 3))
+    token_for() { # token_for NAME_IN_HEX: as a member makes it
+        printf '%s.%s.' "$1" $ends
+        printf '%s %s %x 1234 1234' "$1" $ends "$cluster" | openssl sha256 -r -hmac "$HASH" | cut -d' ' -f1
+    }
+    has_ended() { ((EPOCHSECONDS > ends)); }
+    used=$(token_for 616e6e) unused=$(token_for 626f62)
+    same "before its end" "$(taken_for -H "Authorization: $used")" other
+    wait_until 20 has_ended
+    same "after its end" "$(taken_for -H "Authorization: $used")" other
+    has "$(taken_for -H "Authorization: $unused")" 'invalid auth token'
+}
+
+@test "many logins at once wait for their turn" {
+    users "ann:1234:1234:$HASH\n"
+    rude logins
 }
 
 @test "a watch ends when its user's line changes" {

@@ -2,7 +2,11 @@
  *
  * A token is NAME.END.MAC: the name in hex, its end in seconds since 1970, and an HMAC of these,
  * the user's ids and the cluster's id. The key is the hash of the password. So each member can
- * check a token, none has to keep it, and it ends when the user's line changes. */
+ * check a token, none has to keep it, and it ends when the user's line changes.
+ *
+ * Many clients log in only once. So a member takes a token past its end while it is in use there.
+ */
+#include <assert.h>
 #include <crypt.h>
 #include <inttypes.h>
 #include <openssl/crypto.h>
@@ -14,10 +18,21 @@
 #include "fs/etcd/ask.h"
 #include "fs/etcd/who/who_parts.h"
 #include "fs/etcd/workers.h"
+#include "fs/hash.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 
-enum { TOKEN_LASTS_S = 3600, AUTHENTICATING_MAX = 256 };
+enum {
+    TOKEN_LASTS_S = 3600,
+    USED_TOKENS_MAX = 100000,
+    LOGINS_MAX = 256, /* of one connection, while as many passwords wait to be checked */
+};
+
+struct used_token {
+    int64_t used_s; /* when it was used last */
+    UT_hash_handle hh;
+    char text[];
+};
 
 struct client *client_of_user(const struct who *who, struct user *user)
 {
@@ -51,23 +66,61 @@ static int token_make(const struct door *door, const struct user *user, int64_t 
     return buf_printf(out, "%s.%" PRId64 ".%s", name, ends_s, hex);
 }
 
-struct user *token_user(struct door *door, const char *token, int64_t *ends_s)
+static void forget_oldest_token(struct who *who)
+{
+    struct used_token *oldest = who->used_tokens;
+
+    assert(!oldest->hh.prev);
+    HASH_DEL(who->used_tokens, oldest);
+    free(oldest);
+}
+
+void tokens_forget(struct who *who)
+{
+    while (who->used_tokens)
+        forget_oldest_token(who);
+}
+
+/* False: it has ended. Without memory a use is not noted, and the token keeps its own end. */
+static bool use_token(struct who *who, const char *token, int64_t ends_s)
+{
+    const int64_t now_s = clock_realtime_ns() / 1000000000;
+    const size_t len = strlen(token);
+    struct used_token *used;
+
+    while (who->used_tokens && (who->used_tokens->used_s < now_s - TOKEN_LASTS_S ||
+                                HASH_COUNT(who->used_tokens) > USED_TOKENS_MAX))
+        forget_oldest_token(who);
+    HASH_FIND(hh, who->used_tokens, token, len, used);
+    if (used)
+        HASH_DEL(who->used_tokens, used);
+    else if (ends_s <= now_s || !(used = malloc(sizeof *used + len + 1)))
+        return ends_s > now_s;
+    used->used_s = now_s;
+    memcpy(used->text, token, len + 1);
+    HASH_ADD_KEYPTR(hh, who->used_tokens, used->text, len, used);
+    if (!used->hh.tbl)
+        free(used);
+    return true;
+}
+
+struct user *token_user(struct door *door, const char *token)
 {
     const size_t digits = strcspn(token, ".");
     char name[USERS_NAME_MAX + 1] = "";
     struct buf right = {0};
     struct user *user;
+    int64_t ends_s;
     bool valid;
 
     if (!token[digits] || digits / 2 > USERS_NAME_MAX || !hex_take(token, name, digits / 2))
         return NULL;
     user = users_find(&door->who->users, name);
-    *ends_s = strtoll(token + digits + 1, NULL, 10);
-    valid = user && *user->hash && *ends_s > clock_realtime_ns() / 1000000000 &&
-            !token_make(door, user, *ends_s, &right) && right.len == strlen(token) &&
-            !CRYPTO_memcmp(right.data, token, right.len);
+    ends_s = strtoll(token + digits + 1, NULL, 10);
+    valid = user && *user->hash && !token_make(door, user, ends_s, &right) &&
+            right.len == strlen(token) && !CRYPTO_memcmp(right.data, token, right.len);
     buf_fini(&right);
-    return valid ? user : NULL;
+    return valid && use_token(door->who, token, ends_s) ? user : NULL;
 }
 
 /* ---- Authenticate ---- */
@@ -120,7 +173,8 @@ static void attempt_done(struct door_job *job)
     struct door *door = rpc_door(call);
     const struct user *user;
 
-    door->who->n_authenticating--;
+    if (--door->who->n_authenticating == 0)
+        door->who->login_round++;
     who_look(door);
     user = users_find(&door->who->users, attempt->request->name);
     if (attempt->matches && user && !strcmp(user->hash, attempt->hash)) {
@@ -145,6 +199,16 @@ static const char *hash_to_try(const struct users *users, const char *name)
     return user ? user->hash : "";
 }
 
+/* Logins wait, since clientv3 ends a watch at any error of one. But no single connection may fill
+ * the queue. */
+static bool may_wait(const struct who *who, struct caller *caller)
+{
+    if (caller->login_round != who->login_round)
+        caller->n_logins = 0;
+    caller->login_round = who->login_round;
+    return caller->n_logins++ < LOGINS_MAX || who->n_authenticating < LOGINS_MAX;
+}
+
 static void authenticate_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
 {
     struct door *door = rpc_door(call);
@@ -155,7 +219,7 @@ static void authenticate_now(struct rpc_call *call, const ProtobufCMessage *requ
         rpc_finish(call, RPC_FAILED_PRECONDITION, "etcdserver: authentication is not enabled");
         return;
     }
-    if (!err && !rpc_is_canceled(call) && door->who->n_authenticating < AUTHENTICATING_MAX)
+    if (!err && !rpc_is_canceled(call) && may_wait(door->who, rpc_caller(call)))
         attempt = calloc(1, sizeof *attempt);
     if (!attempt) {
         rpc_fail(call, err ? err : QE_BUSY);

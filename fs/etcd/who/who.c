@@ -7,9 +7,9 @@
 
 #include "fs/etcd/who/who_parts.h"
 #include "fs/etcd/wire/wire.h"
-#include "store/base/clock.h"
 
 #define USERS_FILE ".etcd-users"
+#define TOKEN_CHECKED_FOR_NS INT64_C(10000000000)
 enum { USERS_FILE_MAX = 256 << 10 };
 
 const struct refusal who_bad_token = {RPC_UNAUTHENTICATED, "etcdserver: invalid auth token"};
@@ -150,12 +150,14 @@ static void forget_token(struct caller *caller)
 static const struct refusal *by_token(struct door *door, struct caller *caller, const char *token,
                                       struct client **out)
 {
+    const int64_t now_ns = door_loop_now(door->loop);
     struct user *user;
 
     if (!caller->token || strcmp(caller->token, token) || caller->by_token->revoked ||
-        clock_realtime_ns() / 1000000000 >= caller->token_ends_s) {
+        now_ns - caller->token_checked_ns > TOKEN_CHECKED_FOR_NS) {
         forget_token(caller);
-        user = token_user(door, token, &caller->token_ends_s);
+        user = token_user(door, token);
+        caller->token_checked_ns = now_ns;
         if (!user)
             return &who_bad_token;
         if (!client_of_user(door->who, user) || !(caller->token = strdup(token)))
@@ -234,6 +236,7 @@ void who_close(struct who *who)
     for (size_t i = 0; i < who->users.n; i++)
         client_unref(who->users.all[i].client);
     free(who->users.all);
+    tokens_forget(who);
     for (size_t i = 0; i < ACCOUNTS_KEPT; i++)
         client_unref(who->accounts[i].client);
     client_unref(who->etcd_user);

@@ -27,7 +27,10 @@ struct caller {
     /* The token that was checked last. */
     char *token;
     struct client *by_token;
-    int64_t token_ends_s;
+    int64_t token_checked_ns;
+    /* Its logins since no password was waiting to be checked. */
+    uint64_t login_round;
+    size_t n_logins;
 };
 
 struct refusal {

@@ -26,6 +26,8 @@ struct who {
     int64_t looked_at_rev;
     struct store_attr file, root; /* as they were when `users` was read */
     size_t n_authenticating;
+    uint64_t login_round;           /* rises whenever no password waits to be checked */
+    struct used_token *used_tokens; /* a table; the one that was used last comes last */
 };
 
 /* ---- client.c ---- */
@@ -43,7 +45,8 @@ struct client *client_of_account(struct door *door, uint32_t uid);
 
 /* NULL: out of memory. The user keeps the reference. */
 struct client *client_of_user(const struct who *who, struct user *user);
-/* NULL: the token is not valid now. */
-struct user *token_user(struct door *door, const char *token, int64_t *ends_s);
+/* NULL: the token is not valid now. Else it counts as used, which lets it last longer. */
+struct user *token_user(struct door *door, const char *token);
+void tokens_forget(struct who *who);
 
 #endif

@@ -43,6 +43,11 @@ const char *rpc_from(const struct rpc_call *call)
     return call->conn ? call->conn->caller.from : "a client that has left";
 }
 
+struct caller *rpc_caller(const struct rpc_call *call)
+{
+    return call->conn ? &call->conn->caller : NULL;
+}
+
 const struct door_client *door_client(const struct rpc_call *call)
 {
     assert(call->client);
@@ -56,10 +61,20 @@ bool call_is_served(const struct rpc_call *call)
 
 /* ---- Life ---- */
 
+bool call_may_have_written(const struct rpc_call *call)
+{
+    return call->started && !(call->method->flags & RPC_STREAMS_OUT);
+}
+
+/* clientv3 sends any call again after DEADLINE_EXCEEDED, unless its own timer has fired. */
 static void deadline_passed(struct door_timer *timer)
 {
-    call_abort(DOOR_OWNER(timer, struct rpc_call, deadline), RPC_DEADLINE_EXCEEDED,
-               "context deadline exceeded");
+    struct rpc_call *call = DOOR_OWNER(timer, struct rpc_call, deadline);
+
+    if (call_may_have_written(call))
+        call_abort(call, RPC_UNAVAILABLE, TEXT_TIMED_OUT);
+    else
+        call_abort(call, RPC_DEADLINE_EXCEEDED, TEXT_DEADLINE);
 }
 
 struct rpc_call *call_new(struct conn *conn)

@@ -39,6 +39,10 @@ static void timed_out(struct door_timer *timer)
 {
     struct conn *conn = DOOR_OWNER(timer, struct conn, timer);
 
+    if (!conn->awaits_head && limits_allow_pause(conn)) {
+        door_timer_start(conn->wire->door->loop, timer, conn->wire->limits.stall_ms);
+        return;
+    }
     conn->wire->stats.refused_total++;
     conn_kill(conn);
 }

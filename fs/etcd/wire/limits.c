@@ -115,11 +115,38 @@ void limits_count_unsent(struct conn *conn, size_t more, size_t less)
 
 /* ---- What time brings ---- */
 
+static bool is_pressed(const struct wire *wire)
+{
+    return wire->request_bytes > REQUESTS_MAX / 4 * 3 || wire->unsent > UNSENT_MAX ||
+           wire->stats.calls >= CALLS_MAX;
+}
+
+/* A watcher whose client is paused costs little, and many clients never watch again after an error.
+ * So such a stream stays while there is memory. */
+static bool may_pause(const struct rpc_call *call)
+{
+    const unsigned lasting = RPC_STREAMS_OUT | RPC_UNCOUNTED;
+
+    return !call->ended && call->client && (call->method->flags & lasting) == lasting &&
+           !is_pressed(call->wire);
+}
+
+bool limits_allow_pause(const struct conn *conn)
+{
+    const struct rpc_call *call;
+
+    DL_FOREACH(conn->calls, call)
+        if (may_pause(call))
+            return true;
+    return false;
+}
+
 static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool leaderless)
 {
     const bool stream = !call->ended && call->method->flags & RPC_STREAMS_IN;
 
-    if ((call->out.len || call->ended) && call->out_since_ns < stalled_before_ns) {
+    if ((call->out.len || call->ended) && call->out_since_ns < stalled_before_ns &&
+        !may_pause(call)) {
         door_complain(call->wire->door, "dropped a call of %s: it does not take its answer",
                       call->conn->caller.from);
         call->wire->stats.refused_total++;
@@ -137,9 +164,8 @@ static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool le
 
 static void sweep(struct wire *wire, int64_t now_ns)
 {
-    const bool pressed = wire->request_bytes > REQUESTS_MAX / 4 * 3 || wire->unsent > UNSENT_MAX ||
-                         wire->stats.calls >= CALLS_MAX;
-    const int64_t stall_ms = pressed ? wire->limits.stall_pressed_ms : wire->limits.stall_ms;
+    const int64_t stall_ms =
+        is_pressed(wire) ? wire->limits.stall_pressed_ms : wire->limits.stall_ms;
     const bool leaderless = door_is_leaderless(wire->door);
     struct conn *const lists[] = {wire->admitted, wire->strangers}, *conn;
     struct rpc_call *call;

@@ -230,7 +230,9 @@ void route_call(struct rpc_call *call, const struct request_head *head)
         return;
     } else if (head->needs_leader && door_is_leaderless(wire->door)) {
         call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
-    } else if (head->timeout_ms >= 0) {
+    } else if (head->timeout_ms == 0) {
+        call_end(call, RPC_DEADLINE_EXCEEDED, TEXT_DEADLINE);
+    } else if (head->timeout_ms > 0) {
         door_timer_start(wire->door->loop, &call->deadline, head->timeout_ms);
     }
 }

@@ -73,6 +73,8 @@ static bool use_authorities(SSL_CTX *context, const char *path)
 {
     if (!SSL_CTX_load_verify_file(context, path))
         return false;
+    /* An authority in the file counts by itself, also if another one has signed it. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(path));
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     return true;

@@ -85,11 +85,9 @@ static void end_calls(struct conn *conn)
 {
     struct rpc_call *call;
 
-    DL_FOREACH(conn->calls, call) {
-        const bool may_have_written = call->started && !(call->method->flags & RPC_STREAMS_OUT);
-
-        call_abort(call, RPC_UNAVAILABLE, may_have_written ? TEXT_TIMED_OUT : TEXT_STOPPED);
-    }
+    DL_FOREACH(conn->calls, call)
+        call_abort(call, RPC_UNAVAILABLE,
+                   call_may_have_written(call) ? TEXT_TIMED_OUT : TEXT_STOPPED);
     if (conn->protocol && conn->protocol->goodbye && !conn->dead)
         conn->protocol->goodbye(conn);
 }

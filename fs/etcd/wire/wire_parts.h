@@ -25,6 +25,7 @@ enum {
 #define TEXT_TOO_LARGE "etcdserver: request is too large"
 #define TEXT_NO_LEADER "etcdserver: no leader"
 #define TEXT_TIMED_OUT "etcdserver: request timed out"
+#define TEXT_DEADLINE "context deadline exceeded"
 #define TEXT_STOPPED "etcdserver: server stopped"
 
 struct conn;
@@ -194,6 +195,7 @@ void call_abort(struct rpc_call *call, enum rpc_code code, const char *text);
 /* The protocol lets go of the call, which may be freed here. Not inside wire_attend. */
 void call_detach(struct rpc_call *call);
 bool call_is_served(const struct rpc_call *call);
+bool call_may_have_written(const struct rpc_call *call);
 
 /* ---- answer.c ---- */
 
@@ -217,6 +219,8 @@ bool limits_count_request(struct rpc_call *call, size_t bytes);
 bool limits_allow_start(const struct rpc_call *call);
 /* Whether its messages have to wait, since its client takes too few answers. */
 bool limits_hold_back(const struct rpc_call *call);
+/* Whether the connection stays although it takes nothing. */
+bool limits_allow_pause(const struct conn *conn);
 bool limits_allow_answer(const struct rpc_call *call);
 void limits_count_unsent(struct conn *conn, size_t more, size_t less);
 
