@@ -41,7 +41,7 @@ enum {                      /* the flags of a method */
        RPC_UNCOUNTED =
            4, /* it does not count as a waiting call, and is never refused as too many */
        RPC_ANONYMOUS = 8, /* the client needs no name */
-       RPC_PAGE = 16,     /* `path` is for HTTP's GET; there is no request, and no descriptors */
+       RPC_PAGE = 16, /* `path` is for GET and OPTIONS; there is no request, and no descriptors */
 };
 
 struct rpc_method {
@@ -66,6 +66,8 @@ void rpc_set_data(struct rpc_call *call, void *data);
 bool rpc_is_canceled(const struct rpc_call *call);
 bool rpc_is_json(const struct rpc_call *call);
 struct caller *rpc_caller(const struct rpc_call *call); /* of its connection; NULL: it has left */
+/* Whether the URL of an RPC_PAGE has that parameter, like "exclude=NOSPACE". */
+bool rpc_query_has(const struct rpc_call *call, const char *parameter);
 /* Where the call comes from, for the log. */
 const char *rpc_from(const struct rpc_call *call);
 

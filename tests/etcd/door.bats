@@ -65,3 +65,18 @@ teardown() { leave_test; }
     same alarms "$(ctl alarm list)" ""
     echo 2G >"$MNT/.quorum/config/quota"
 }
+
+@test "gRPC's health service and OPTIONS are served, and a full quota is unhealthy" {
+    local quota
+    printf '\0\0\0\0\0' >"$S/empty"
+    same Check "$(get /grpc.health.v1.Health/Check --http2-prior-knowledge --data-binary "@$S/empty" \
+        -H 'content-type: application/grpc' | od -An -tx1)" ' 00 00 00 00 02 08 01'
+    rude health_watch
+    has "$(get /health -X OPTIONS)" '"true"'
+    quota=$(cat "$MNT/.quorum/config/quota")
+    head -c 1M /dev/zero >full
+    echo 1M >"$MNT/.quorum/config/quota"
+    has "$(get /health -w ' %{http_code}')" '"ALARM NOSPACE"} 503'
+    has "$(get '/health?exclude=NOSPACE')" '"true"'
+    echo "$quota" >"$MNT/.quorum/config/quota"
+}

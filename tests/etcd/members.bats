@@ -54,7 +54,13 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     on 1 daemon_launch --timeout 100ms
     wait_until 30 get /livez
     has "$(get /health -w ' %{http_code}')" '"reason":"RAFT NO LEADER"} 503'
-    same livez "$(get /livez)" ok
+    for page in livez livez/serializable_read readyz/serializable_read readyz/data_corruption \
+        'readyz?verbose&exclude=linearizable_read' 'health?serializable=true'; do
+        same "$page" "$(get "/$page" -o /dev/null -w '%{http_code}')" 200
+    done
+    for page in readyz readyz/linearizable_read 'health?serializable=true0'; do
+        same "$page" "$(get "/$page" -o /dev/null -w '%{http_code}')" 503
+    done
     rude leaderless
 }
 

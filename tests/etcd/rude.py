@@ -351,6 +351,15 @@ def stall() -> None:
     expect("the last event", any(b"TEFTVA==" in line for line in paused.makefile("rb")), True)
 
 
+def health_watch() -> None:
+    client = Http2()
+    stream = client.send("/grpc.health.v1.Health/Watch", message(b""))
+    while client.read() != DATA:
+        expect("the end of the stream", client.outcomes.get(stream), None)
+    client.ping()
+    expect("the end of the stream", client.outcomes.get(stream), None)
+
+
 def logins() -> None:
     """As after a restart: many clients log in at once."""
     socks = [connect() for _ in range(400)]

@@ -8,12 +8,15 @@
 #define ADMIN_ETCD_VERSION "3.6.0"
 
 extern const struct rpc_method admin_methods[], admin_member_methods[], admin_snapshot_methods[];
-extern const struct rpc_method admin_pages[];
+extern const struct rpc_method admin_probes[];
 
 /* Tells the other members at which URLs clients reach this one. QE_INVAL with a sentence. */
 int admin_advertise(struct door *door, struct buf *why);
 
 /* The header of a response, at the newest revision. */
 void admin_header(struct door *door, Etcdserverpb__ResponseHeader *out);
+
+/* Whether puts fail for the quota, or for the leader's disk. */
+bool admin_lacks_space(struct door *door);
 
 #endif

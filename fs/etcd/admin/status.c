@@ -1,9 +1,7 @@
-/* Status, Alarm, Defragment, the hashes, and the pages for health checks. */
-#include <stdio.h>
+/* Status, Alarm, Defragment and the hashes. */
 #include <string.h>
 
 #include "fs/etcd/admin/admin.h"
-#include "fs/etcd/ask.h"
 
 enum { QUOTA_SLACK_MAX = 64 << 10 };
 
@@ -16,7 +14,7 @@ void admin_header(struct door *door, Etcdserverpb__ResponseHeader *out)
 }
 
 /* A put that does not fit is refused, so the quota is seldom reached to the byte. */
-static bool lacks_space(struct door *door)
+bool admin_lacks_space(struct door *door)
 {
     struct store_glance glance;
     int64_t slack;
@@ -54,7 +52,7 @@ static void status(struct rpc_call *call, const ProtobufCMessage *request)
         errors[response.n_errors++] = "etcdserver: no leader";
     if (*member.alarm)
         errors[response.n_errors++] = member.alarm;
-    else if (lacks_space(door))
+    else if (admin_lacks_space(door))
         errors[response.n_errors++] = "the quota or the leader's disk is full";
     rpc_reply(call, &response.base);
 }
@@ -79,7 +77,7 @@ static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
     for (Etcdserverpb__AlarmType type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
          get && type <= ETCDSERVERPB__ALARM_TYPE__CORRUPT; type++) {
         if ((request->alarm && request->alarm != type) ||
-            !(type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? lacks_space(door) : member.damaged))
+            !(type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? admin_lacks_space(door) : member.damaged))
             continue;
         etcdserverpb__alarm_member__init(&raised[response.n_alarms]);
         raised[response.n_alarms].memberid = door->member;
@@ -177,83 +175,5 @@ const struct rpc_method admin_methods[] = {
      .request = &etcdserverpb__hash_kvrequest__descriptor,
      .response = &etcdserverpb__hash_kvresponse__descriptor,
      .message = hash_kv},
-    {0},
-};
-
-/* ---- Pages ---- */
-
-static void version(struct rpc_call *call, const ProtobufCMessage *request)
-{
-    (void)request;
-    rpc_reply_page(call, 200,
-                   "{\"etcdserver\":\"" ADMIN_ETCD_VERSION
-                   "\",\"etcdcluster\":\"" ADMIN_ETCD_VERSION "\",\"storage\":\"" ADMIN_ETCD_VERSION
-                   "\"}");
-}
-
-/* Why a member is not healthy whose barrier had this result, or NULL. */
-static const char *illness(struct rpc_call *call, int err)
-{
-    struct replica_status member;
-
-    replica_status(rpc_door(call)->replica, &member);
-    if (member.damaged)
-        return "ALARM CORRUPT";
-    return !err ? NULL : member.leader ? qfs_strerror(err) : "RAFT NO LEADER";
-}
-
-static void health_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
-{
-    const char *reason = illness(call, err);
-    char text[192];
-
-    (void)request;
-    snprintf(text, sizeof text, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason ? "false" : "true",
-             reason ? reason : "");
-    rpc_reply_page(call, reason ? 503 : 200, text);
-}
-
-static void ready_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
-{
-    const char *reason = illness(call, err);
-    char text[192];
-
-    (void)request;
-    snprintf(text, sizeof text, "%s\n", reason ? reason : "ok");
-    rpc_reply_page(call, reason ? 503 : 200, text);
-}
-
-/* A probe has little patience, so a member that knows of no leader says so at once. */
-static void probe(struct rpc_call *call, ask_answered answered)
-{
-    if (rpc_door(call)->is_shut || door_is_leaderless(rpc_door(call)))
-        answered(call, NULL, QE_TIMEDOUT);
-    else
-        ask_barrier(call, NULL, answered);
-}
-
-static void health(struct rpc_call *call, const ProtobufCMessage *request)
-{
-    (void)request;
-    probe(call, health_now);
-}
-
-static void ready(struct rpc_call *call, const ProtobufCMessage *request)
-{
-    (void)request;
-    probe(call, ready_now);
-}
-
-static void live(struct rpc_call *call, const ProtobufCMessage *request)
-{
-    (void)request;
-    rpc_reply_page(call, 200, "ok\n");
-}
-
-const struct rpc_method admin_pages[] = {
-    {.path = "/version", .flags = RPC_PAGE | RPC_ANONYMOUS | RPC_UNCOUNTED, .message = version},
-    {.path = "/health", .flags = RPC_PAGE | RPC_ANONYMOUS, .message = health},
-    {.path = "/readyz", .flags = RPC_PAGE | RPC_ANONYMOUS, .message = ready},
-    {.path = "/livez", .flags = RPC_PAGE | RPC_ANONYMOUS | RPC_UNCOUNTED, .message = live},
     {0},
 };

@@ -43,6 +43,16 @@ const char *rpc_from(const struct rpc_call *call)
     return call->conn ? call->conn->caller.from : "a client that has left";
 }
 
+bool rpc_query_has(const struct rpc_call *call, const char *parameter)
+{
+    const size_t len = strlen(parameter);
+
+    for (const char *at = call->query; at && (at = strstr(at, parameter)); at++)
+        if ((at == call->query || at[-1] == '&') && (at[len] == 0 || at[len] == '&'))
+            return true;
+    return false;
+}
+
 struct caller *rpc_caller(const struct rpc_call *call)
 {
     return call->conn ? &call->conn->caller : NULL;
@@ -103,6 +113,7 @@ static void call_free(struct rpc_call *call)
     arena_clear(&call->arena);
     buf_fini(&call->in);
     free(call->text);
+    free(call->query);
     free(call);
 }
 

@@ -100,9 +100,9 @@ static int on_head_end(http_parser *parser)
     end_header(h1);
     conn_await_head(conn, false);
     parser->upgrade = 0; /* the offer of another protocol is ignored */
-    h1->head.verb = parser->method == HTTP_POST  ? VERB_POST
-                    : parser->method == HTTP_GET ? VERB_GET
-                                                 : VERB_OTHER;
+    h1->head.verb = parser->method == HTTP_POST                                    ? VERB_POST
+                    : parser->method == HTTP_GET || parser->method == HTTP_OPTIONS ? VERB_GET
+                                                                                   : VERB_OTHER;
     h1->head.grpc = false;
     h1->no_body = parser->method == HTTP_HEAD;
     h1->last = old || !http_should_keep_alive(parser);

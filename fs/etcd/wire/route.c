@@ -58,7 +58,7 @@ static int64_t timeout_ms(const char *text, size_t len)
 void head_begin(struct request_head *head)
 {
     head->verb = VERB_OTHER;
-    head->path[0] = head->token[0] = 0;
+    head->path[0] = head->query[0] = head->token[0] = 0;
     head->grpc = head->origin = head->needs_leader = false;
     head->timeout_ms = -1;
 }
@@ -76,10 +76,13 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
         const char *query = memchr(value, '?', len);
 
         copy_printable(head->path, WIRE_PATH_MAX, value, query ? (size_t)(query - value) : len);
+        if (query)
+            copy_printable(head->query, WIRE_PATH_MAX, query + 1,
+                           (size_t)(value + len - query - 1));
     } else if (is(name, name_len, ":method")) {
-        head->verb = is(value, len, "POST")  ? VERB_POST
-                     : is(value, len, "GET") ? VERB_GET
-                                             : VERB_OTHER;
+        head->verb = is(value, len, "POST")                               ? VERB_POST
+                     : is(value, len, "GET") || is(value, len, "OPTIONS") ? VERB_GET
+                                                                          : VERB_OTHER;
     } else if (is(name, name_len, "content-type")) {
         head->grpc = begins(value, len, "application/grpc");
     } else if (is(name, name_len, "grpc-timeout")) {
@@ -224,6 +227,9 @@ void route_call(struct rpc_call *call, const struct request_head *head)
         call_end(call, RPC_UNAVAILABLE, TEXT_STOPPED);
     } else if (!call->method) {
         refuse_unknown(call, head);
+    } else if (call->method->flags & RPC_PAGE && *head->query &&
+               !(call->query = strdup(head->query))) {
+        refuse(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
     } else if (wire->door->is_shut && !(call->method->flags & RPC_PAGE)) {
         call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
     } else if (!(call->method->flags & RPC_ANONYMOUS) && !find_client(call, head->token)) {

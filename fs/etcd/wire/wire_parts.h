@@ -85,6 +85,7 @@ struct rpc_call {
     bool chunked;      /* HTTP/1.1: each message of a stream is a chunk */
     bool needs_leader; /* the metadata `hasleader` */
     struct door_timer deadline;
+    char *query; /* of a page; owned; NULL: none */
 
     struct buf in; /* the request's bytes; those before `in_pos` are used up */
     size_t in_pos;
@@ -169,8 +170,13 @@ void conn_received(struct conn *conn, const uint8_t *data, size_t len);
 
 /* What the headers of a request say. */
 struct request_head {
-    enum { VERB_OTHER, VERB_GET, VERB_POST } verb;
+    enum {
+        VERB_OTHER,
+        VERB_GET,
+        VERB_POST
+    } verb;                         /* OPTIONS counts as GET: HAProxy probes with it */
     char path[WIRE_PATH_MAX + 1];   /* a longer one is cut */
+    char query[WIRE_PATH_MAX + 1];  /* likewise */
     char token[WIRE_TOKEN_MAX + 1]; /* likewise */
     bool grpc, origin, needs_leader;
     int64_t timeout_ms; /* -1: none */
