@@ -19,7 +19,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import NamedTuple
+from typing import Iterable, NamedTuple
 
 FAULTS = "/test_(kill|flip|syscall)/"
 
@@ -35,8 +35,12 @@ PLAN: dict[str, list[str]] = {
         "old_copy_stops|" + FAULTS,
     ],
     "shipped": ["-LE", "long|lint"],
-    "asan": ["-LE", "lint|fuzz"],
+    "asan": ["-LE", "lint|fuzz|guest"],
 }
+
+
+# These tests are few and slow, and see what no other test does. One job is theirs, by turns.
+RESERVED = ("power/", "guest/")
 
 
 class Test(NamedTuple):
@@ -77,8 +81,9 @@ def run_test(builds: Path, test: Test) -> Run:
 
 
 class Hunt:
-    def __init__(self, builds: Path) -> None:
+    def __init__(self, builds: Path, jobs: int) -> None:
         self.builds = builds
+        self.jobs = jobs
         self.folder = builds / "hunt"
         self.folder.mkdir(exist_ok=True)
         self.journal = self.folder / "journal"
@@ -90,9 +95,19 @@ class Hunt:
         self.runs = 0
         self.failures: list[str] = []
 
-    def take_next(self) -> Test:
+    def take_next(self, running: Iterable[Test]) -> Test:
         order = list(PLAN)
-        test = min(self.tests, key=lambda test: (self.turns[test], order.index(test.preset)))
+        reserved = not any(test.name.startswith(RESERVED) for test in running)
+        if self.jobs == 1:  # the only job serves both kinds
+            reserved = self.runs % 10 == 0
+        test = min(
+            (test for test in self.tests if test.name.startswith(RESERVED) == reserved),
+            key=lambda test: (
+                self.turns[test],
+                order.index(test.preset),
+                not test.name.startswith(RESERVED[0]),
+            ),
+        )
         self.turns[test] += 1
         return test
 
@@ -111,18 +126,20 @@ class Hunt:
             self.failures.append(line)
         print(line, flush=True)
 
-    def go(self, hours: float, jobs: int) -> None:
+    def go(self, hours: float) -> None:
         """Begins tests until the time is over, and waits for those that still run."""
         end = time.monotonic() + hours * 3600
-        running: set[concurrent.futures.Future[Run]] = set()
-        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        running: dict[concurrent.futures.Future[Run], Test] = {}
+        with concurrent.futures.ThreadPoolExecutor(self.jobs) as pool:
             while True:
-                while len(running) < jobs and time.monotonic() < end:
-                    running.add(pool.submit(run_test, self.builds, self.take_next()))
+                while len(running) < self.jobs and time.monotonic() < end:
+                    test = self.take_next(running.values())
+                    running[pool.submit(run_test, self.builds, test)] = test
                 if not running:
                     return
-                done, running = concurrent.futures.wait(running, return_when="FIRST_COMPLETED")
+                done, _ = concurrent.futures.wait(running, return_when="FIRST_COMPLETED")
                 for future in done:
+                    del running[future]
                     self.record(future.result())
 
     def report(self) -> None:
@@ -139,9 +156,9 @@ def main(arguments: list[str]) -> int:
         return 0
     if len(arguments) != 4 or arguments[0] != "run":
         raise SystemExit(__doc__)
-    hunt = Hunt(Path(arguments[1]))
+    hunt = Hunt(Path(arguments[1]), int(arguments[3]))
     try:
-        hunt.go(float(arguments[2]), int(arguments[3]))
+        hunt.go(float(arguments[2]))
     except KeyboardInterrupt:  # the terminal has ended the running tests, too: they do not count
         return 130
     finally:

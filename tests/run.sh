@@ -25,6 +25,7 @@ packages_of_hunt=(clang libclang-rt-14-dev etcd-server dpkg-dev file lintian
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
+export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
 jobs=${JOBS:-$((3 * $(nproc)))}
 
 die() {
@@ -90,6 +91,8 @@ say_failures() {
 everyday() {
     install_packages "${packages[@]}"
     choose_tmpdir
+    # The guest's kernel comes while the compiler works. The guest's test reports a failure of that.
+    { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
     build asan
     echo "== test"
     ctest --test-dir "$build/asan" -LE long -j "$jobs" --output-on-failure --no-tests=error ||

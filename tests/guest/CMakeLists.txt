@@ -1,0 +1,28 @@
+# Tests on Debian's kernels. A guest has a network and mounts of its own, and run.sh may have to
+# fetch its kernel, so these tests do not use QFS_ALONE.
+if(NOT TARGET quorumfs OR NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" OR QFS_SANITIZE STREQUAL "thread")
+    return()
+endif()
+
+# qfs_guest_test(NAME ARGUMENT of run.sh...)
+function(qfs_guest_test name)
+    add_test(NAME guest/${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.sh --build ${PROJECT_BINARY_DIR} --timeout 600 ${ARGN})
+    set_tests_properties(guest/${name} PROPERTIES TIMEOUT 3600)
+endfunction()
+
+qfs_guest_test(everyday readme.bats)
+qfs_busy_tests(200 guest/everyday)
+
+foreach(kernel 5.10 6.1 6.12 sid)
+    set(both --kernel ${kernel} readme.bats faults.sh)
+    qfs_guest_test(${kernel}-two-processors --cpus 2 ${both})
+    qfs_guest_test(${kernel}-user-with-yama --kernel ${kernel} --user --yama 1 readme.bats)
+    qfs_long_tests(guest/${kernel}-two-processors guest/${kernel}-user-with-yama)
+    qfs_guest_test(${kernel} ${both})
+    qfs_long_tests(guest/${kernel})
+    if(NOT kernel STREQUAL "5.10") # it cannot choose
+        qfs_guest_test(${kernel}-preempt-full --preempt full ${both})
+        qfs_long_tests(guest/${kernel}-preempt-full)
+    endif()
+endforeach()

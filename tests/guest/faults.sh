@@ -1,0 +1,9 @@
+#!/bin/bash
+# Runs in a guest: the tests of faults that only older kernels have shown.
+set -euo pipefail
+cd "$(dirname "$0")/../mount"
+child="a child that writes to its parent's file finds the end"
+splice='a stream does not seem to end for a program that uses sendfile or splice'
+
+[ "$(bats --count --filter "^($child|$splice)\$" version.bats copies.bats)" = 2 ]
+bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.bats copies.bats
