@@ -73,3 +73,14 @@ entries() { find . -mindepth 1 | wc -l; }
     becomes "directories after the sweep" 2 entries
     [ -d 7 ] && [ -d own ]
 }
+
+@test "empty directories do not fill a small quota" {
+    local quota
+    quota=$(cat "$MNT/.quorum/config/quota")
+    find "$MNT" -mindepth 1 -maxdepth 1 ! -name .quorum ! -samefile "$T" -exec rm -r {} +
+    echo 1M >"$MNT/.quorum/config/quota"
+    keys empty_dirs
+    are_few() { (($(entries 2>/dev/null) < 1000)); }
+    wait_until 30 are_few
+    echo "$quota" >"$MNT/.quorum/config/quota"
+}

@@ -2,7 +2,11 @@
  *
  * No delete removes a directory: an inotify watch on it would be deaf for ever. But programs that
  * name their keys by dates or ids would fill the tree. So when there are many empty ones, those go
- * that have been empty for long. `touch` keeps a directory for good. */
+ * that have been empty for long. When they take too much of the quota, the older half goes whatever
+ * its age. `touch` keeps a directory for good.
+ *
+ * A sweep reads all inodes. So it runs seldom, or when the counters of the store say that many
+ * directories may have become empty. It runs again as long as it removes some. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +16,10 @@
 
 enum {
     PERIOD_MS = 10 * 60 * 1000,
+    TICK_MS = 1000,
     HURRIED_MS = 100,
+    QUOTA_PARTS = 16,     /* empty directories may take one such part of the quota, */
+    BYTES_MAX = 16 << 20, /* and so many bytes at most */
     EMPTY_FOR_S = 3600,
     TOLERATED = 1000,  /* empty directories */
     ROUND_MAX = 20000, /* that one sweep removes */
@@ -23,6 +30,7 @@ enum {
 struct doomed {
     uint64_t ino, parent;
     int64_t rev; /* at which it was seen */
+    int64_t mtime_ns;
     size_t name_len;
     char name[STORE_NAME_MAX];
 };
@@ -32,7 +40,11 @@ struct sweep {
     struct door_timer timer;
     struct door_job job;
     atomic_bool stopped;
+    int64_t swept_ns;       /* when the last sweep began */
+    int64_t lowest_surplus; /* of directories over files, since then */
     /* Of the sweep under way. */
+    bool has_removed;
+    int64_t empty_bytes;
     int64_t rev, empty_before_ns;
     size_t n_empty;
     struct doomed *doomed; /* owned */
@@ -49,11 +61,28 @@ static void rest(struct sweep *s)
     free(s->doomed);
     s->doomed = NULL;
     s->n_empty = s->n_doomed = s->cap_doomed = 0;
+    s->empty_bytes = 0;
     if (!s->stopped)
-        door_timer_start(s->task.door->loop, &s->timer, hurried() ? HURRIED_MS : PERIOD_MS);
+        door_timer_start(s->task.door->loop, &s->timer,
+                         hurried() || s->has_removed ? HURRIED_MS : TICK_MS);
 }
 
 /* ---- Looking, on a worker ---- */
+
+static int by_age(const void *a, const void *b)
+{
+    const struct doomed *x = a, *y = b;
+
+    return (x->mtime_ns > y->mtime_ns) - (x->mtime_ns < y->mtime_ns);
+}
+
+static void keep_oldest(struct sweep *s, size_t n)
+{
+    if (s->n_doomed > 1)
+        qsort(s->doomed, s->n_doomed, sizeof *s->doomed, by_age);
+    if (s->n_doomed > n)
+        s->n_doomed = n;
+}
 
 static int note_dir(void *data, const struct store_kv_dir *dir)
 {
@@ -61,14 +90,15 @@ static int note_dir(void *data, const struct store_kv_dir *dir)
     struct doomed *d;
 
     s->n_empty++;
-    if (dir->mtime_ns > s->empty_before_ns || s->n_doomed == ROUND_MAX)
-        return 0;
+    s->empty_bytes += STORE_ENTRY_COST + (int64_t)dir->name.len;
+    if (s->n_doomed == 2 * (size_t)ROUND_MAX)
+        keep_oldest(s, ROUND_MAX);
     if (dir->name.len > sizeof d->name)
         return QE_CORRUPT;
     if (ARRAY_RESERVE(s->doomed, s->cap_doomed, s->n_doomed + 1))
         return QE_NOMEM;
     d = &s->doomed[s->n_doomed++];
-    *d = (struct doomed){dir->ino, dir->parent, s->rev, dir->name.len, ""};
+    *d = (struct doomed){dir->ino, dir->parent, s->rev, dir->mtime_ns, dir->name.len, ""};
     memcpy(d->name, dir->name.data, dir->name.len);
     return 0;
 }
@@ -86,9 +116,12 @@ static void look(struct door_job *job, struct store_reader *reader)
         err = store_kv_empty_dirs(reader, &after, note_dir, s);
         store_read_end(reader);
     } while (!err && after);
+    keep_oldest(s, ROUND_MAX);
 }
 
 /* ---- Removing ---- */
+
+static void removed(struct task *task);
 
 static void remove_some(struct task *task)
 {
@@ -112,17 +145,59 @@ static void remove_some(struct task *task)
         conditions[cmd.n_conditions++] =
             (struct store_condition){.kind = STORE_IF_LIST, .ino = d->ino, .number = d->rev};
     }
-    task_submit_command(task, &cmd, remove_some);
+    task_submit_command(task, &cmd, removed);
+}
+
+static void removed(struct task *task)
+{
+    struct sweep *s = (struct sweep *)task;
+
+    s->has_removed = s->has_removed || !task->err;
+    remove_some(task);
+}
+
+static int64_t bytes_allowed(const struct store_glance *glance)
+{
+    return glance->quota / QUOTA_PARTS < BYTES_MAX ? glance->quota / QUOTA_PARTS : BYTES_MAX;
 }
 
 static void looked(struct door_job *job)
 {
     struct sweep *s = DOOR_OWNER(job, struct sweep, job);
+    struct store_glance glance;
+    size_t n_due = 0;
 
-    if (s->n_empty <= TOLERATED)
-        s->n_doomed = 0;
+    replica_glance(s->task.door->replica, &glance);
+    while (s->n_empty > TOLERATED && n_due < s->n_doomed &&
+           s->doomed[n_due].mtime_ns <= s->empty_before_ns)
+        n_due++;
+    if (s->empty_bytes > bytes_allowed(&glance) && n_due < s->n_empty / 2)
+        n_due = s->n_empty / 2;
+    if (s->n_doomed > n_due)
+        s->n_doomed = n_due;
     s->task.err = 0;
     remove_some(&s->task);
+}
+
+/* A directory that becomes empty raises the surplus by one. */
+static bool is_due(struct sweep *s)
+{
+    const int64_t now_ns = door_loop_now(s->task.door->loop);
+    struct store_glance glance;
+    int64_t surplus;
+    bool due;
+
+    replica_glance(s->task.door->replica, &glance);
+    surplus = glance.n_dirs - glance.n_files;
+    due =
+        hurried() || s->has_removed || now_ns - s->swept_ns >= PERIOD_MS / 1000 * SECOND_NS ||
+        surplus - s->lowest_surplus > bytes_allowed(&glance) / (STORE_ENTRY_COST + STORE_NAME_MAX);
+    if (due || surplus < s->lowest_surplus)
+        s->lowest_surplus = surplus;
+    if (due)
+        s->swept_ns = now_ns;
+    s->has_removed = false;
+    return due;
 }
 
 static void begin(struct door_timer *timer)
@@ -130,7 +205,7 @@ static void begin(struct door_timer *timer)
     struct sweep *s = DOOR_OWNER(timer, struct sweep, timer);
 
     /* A reader that has never written gets no session for this. */
-    if (!keys_are_on(s->task.door) || !replica_session(s->task.door->replica)) {
+    if (!is_due(s) || !keys_are_on(s->task.door) || !replica_session(s->task.door->replica)) {
         rest(s);
         return;
     }
@@ -147,6 +222,7 @@ int sweep_open(struct door *door)
         return QE_NOMEM;
     s->task.door = door;
     s->timer.fire = begin;
+    s->swept_ns = door_loop_now(door->loop);
     s->stopped = door->read_only;
     door->keyspace->sweep = s;
     rest(s);
