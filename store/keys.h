@@ -148,6 +148,8 @@ int store_kv_event_for(struct store_reader *r, const struct store_user *user,
 
 int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out); /* NOENT */
 int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* NOENT: no key */
+/* Whether the user may list all directories above a file. 0 or QE_ACCES; always 0 below level 6. */
+int store_kv_may_name(struct store_reader *r, const struct store_user *user, uint64_t ino);
 
 struct store_kv_dir { /* an empty directory that was made for a key, and was not changed since */
     uint64_t ino, parent;

@@ -182,6 +182,24 @@ int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out)
     return err;
 }
 
+int store_kv_may_name(struct store_reader *r, const struct store_user *user, uint64_t ino)
+{
+    struct kv_guard guard = guard_at(r, user, r->rev);
+    enum kv_sight sight = KV_SHOWN;
+    struct content_at where;
+    struct store_attr file;
+    int err;
+
+    if (!guard.user || r->conn.level < STORE_KEYS_2_LEVEL)
+        return 0;
+    guard.top = STORE_ROOT_INO;
+    guard.want = KV_READ | KV_SEARCH;
+    err = attr_at(&r->conn, STORE_HEAD, ino, &file, &where);
+    if (!err)
+        err = kv_guard_key(&guard, where.seq, 0, &sight);
+    return err || sight == KV_SHOWN ? err : QE_ACCES;
+}
+
 int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data)
 {
     sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_NODE_MADE_FOR_KEYS);

@@ -51,6 +51,10 @@ entries() { find . -mindepth 1 | wc -l; }
     keys unreadable_in_txn
 }
 
+@test "a lease does not name a key in a directory that its owner may not list" {
+    keys hidden_keys_of_lease
+}
+
 @test "an unreadable key with a lease denies the range, and its watcher lists anew" {
     chmod 755 .
     keys unreadable_with_lease

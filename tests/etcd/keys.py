@@ -233,6 +233,19 @@ def unreadable_with_lease() -> None:
         expect("a range", send("kv/range", ALL).status, 403)
 
 
+def hidden_keys_of_lease() -> None:
+    os.chown(".", 65534, 65534)
+    with as_nobody():
+        lease = call("lease/grant", {"TTL": 1000})["ID"]
+        for name in "ab":
+            call("kv/put", {"key": b64(PREFIX + name), "lease": lease})
+    os.mkdir("secret", 0o711)
+    os.rename("b", "secret/case-17")
+    with as_nobody():
+        keys = call("lease/timetolive", {"ID": lease, "keys": True})["keys"]
+    expect("the keys", keys, [b64(PREFIX + "a")])
+
+
 def elections() -> None:
     name = b64(PREFIX + "e")
     leases = [call("lease/grant", {"TTL": 1000})["ID"] for _ in range(2)]

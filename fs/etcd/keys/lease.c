@@ -200,11 +200,14 @@ static bool list_key(void *data, uint64_t ino)
 {
     struct page *p = data;
     struct buf key = {0};
-    const int err = store_kv_key_of(p->reader, ino, &key);
+    const struct store_user user = user_of(door_client(p->c->task.call));
+    int err = store_kv_may_name(p->reader, &user, ino);
 
     if (!err)
+        err = store_kv_key_of(p->reader, ino, &key);
+    if (!err)
         encode_bytes(&p->c->out, 5, bytes_in(&key));
-    else if (err != QE_NOENT)
+    else if (err != QE_NOENT && err != QE_ACCES)
         p->c->out.err = err;
     buf_fini(&key);
     p->last_ino = ino;
