@@ -201,6 +201,21 @@ static int set_urls(char **out, const char *value)
     return err;
 }
 
+static int set_max_txn_ops(struct fs_options *o, const char *value)
+{
+    const unsigned long n = strtoul(value, NULL, 10);
+
+    if (value[strspn(value, "0123456789")] || n < 1 || n > 1000000)
+        return QE_INVAL;
+    o->max_txn_ops = (int)n;
+    return 0;
+}
+
+static int show_max_txn_ops(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%d", o->max_txn_ops);
+}
+
 static int set_etcd_insecure(struct fs_options *o, const char *value)
 {
     return value_yes(value, &o->etcd_insecure) ? 0 : QE_INVAL;
@@ -256,6 +271,7 @@ static const struct opts_row rows[] = {
      show_etcd_advertise},
     {"etcd-insecure", "no", "yes or no", "serve etcd's API beyond this machine without TLS", set_etcd_insecure, show_etcd_insecure},
     {"etcd-user", "", "a user's name, UID or UID:GID, or nothing", "who etcd's clients over TCP are if they give no name", set_etcd_user, show_etcd_user},
+    {"max-txn-ops", "128", "a number from 1 to 1000000", "how many compares or steps a list in a Txn of etcd's API may have", set_max_txn_ops, show_max_txn_ops},
     {"etcd-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: clients without one of them are refused", set_etcd_ca, show_etcd_ca},
     {"etcd-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for https", set_etcd_cert, show_etcd_cert},
     {"etcd-key", "", "the absolute path of a file, or nothing if it stands in that of etcd-cert", "key of that certificate", set_etcd_key, show_etcd_key},

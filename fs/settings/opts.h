@@ -65,6 +65,7 @@ struct fs_options {
     char *etcd;         /* the URLs at which etcd's API is served (url.h); "": it is not */
     char *etcd_advertise; /* the URLs for MemberList; "": those of `etcd` */
     bool etcd_insecure;
+    int max_txn_ops;    /* compares or steps in a list of etcd's Txn */
     char *etcd_user;    /* who a TCP client without a name is; "": the owner of its socket */
     char *etcd_ca, *etcd_cert, *etcd_key; /* absolute paths, or "" */
 

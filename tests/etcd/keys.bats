@@ -88,3 +88,13 @@ entries() { find . -mindepth 1 | wc -l; }
     wait_until 30 are_few
     echo "$quota" >"$MNT/.quorum/config/quota"
 }
+
+@test "max-txn-ops raises the limit of a Txn" {
+    local txn
+    txn="{\"success\":[$(printf '{"request_range":{"key":"YQ=="}},%.0s' {1..199}){\"request_put\":{\"key\":\"YQ==\"}}]}"
+    has "$(post kv/txn "$txn")" 'too many operations'
+    cd /
+    daemon_stop
+    daemon_start --max-txn-ops 200
+    has "$(post kv/txn "$txn")" '"succeeded":true'
+}

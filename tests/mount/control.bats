@@ -34,6 +34,7 @@ config/id 444 file
 config/insecure 444 file
 config/level 644 file
 config/listen 444 file
+config/max-txn-ops 444 file
 config/max-value 644 file
 config/quota 644 file
 config/reads 444 file

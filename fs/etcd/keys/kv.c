@@ -130,7 +130,7 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
 {
     struct task *task = &c->task;
     struct plan plan;
-    int err = plan_make(txn, &plan);
+    int err = plan_make(txn, (size_t)task->door->opt->max_txn_ops, &plan);
 
     c->txn = txn;
     c->user = user_of(door_client(task->call));

@@ -2,10 +2,7 @@
 
 #include <string.h>
 
-enum {
-    LIST_MAX = 128,    /* compares or steps in a list, less those of the lists around it */
-    WRITES_MAX = 4096, /* puts and deletes in all branches: each is compared with each */
-};
+enum { WRITES_MAX = 4096 }; /* puts and deletes in all branches: each is compared with each */
 
 struct write {
     struct store_range range;
@@ -160,7 +157,7 @@ static int add_delete(struct plan *plan, const Etcdserverpb__DeleteRangeRequest 
 /* ---- Transactions ---- */
 
 struct nesting {
-    size_t list_max;
+    size_t list_max; /* compares or steps in a list, less those of the lists around it */
     int depth;
     size_t *n_steps; /* of the whole */
 };
@@ -218,13 +215,13 @@ static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struc
     return err;
 }
 
-int plan_make(const Etcdserverpb__TxnRequest *txn, struct plan *plan)
+int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct plan *plan)
 {
     size_t n_steps = 1;
 
     *plan = (struct plan){.oldest_rev = INT64_MAX,
                           .needs_newest = txn->n_success + txn->n_failure == 0};
-    return add_txn(plan, txn, (struct nesting){LIST_MAX, 0, &n_steps});
+    return add_txn(plan, txn, (struct nesting){list_max, 0, &n_steps});
 }
 
 void plan_fini(struct plan *plan)

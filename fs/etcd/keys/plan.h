@@ -13,8 +13,8 @@ struct plan {
     struct buf writes;  /* owned; plan.c's own */
 };
 
-/* `plan` needs plan_fini, also after an error. */
-int plan_make(const Etcdserverpb__TxnRequest *txn, struct plan *plan);
+/* `list_max` is the setting max-txn-ops. `plan` needs plan_fini, also after an error. */
+int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct plan *plan);
 void plan_fini(struct plan *plan);
 /* Whether it deletes so few keys that it makes room on a disk that is nearly full. */
 bool plan_frees(const struct plan *plan, struct store_reader *reader);
