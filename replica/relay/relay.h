@@ -149,7 +149,8 @@ struct relay_search {
     struct relay_peer
         first; /* is asked first: the last parent after a start, else the grandparent */
     int64_t returns_until_ms;
-    int64_t lagged_ms; /* when it last looked for a quicker parent */
+    unsigned copies_failed; /* since one was last installed */
+    int64_t lagged_ms;      /* when it last looked for a quicker parent */
 };
 
 enum relay_stream {

@@ -95,16 +95,18 @@ static void add(struct relay *n, const struct relay_peer *peer, unsigned rank)
     s->list[s->n++] = (struct relay_candidate){.peer = *peer, .rank = rank};
 }
 
-/* In an order by chance. The leader comes last of all: it feeds only if nobody else does. */
+/* In an order by chance. The leader comes last of all: it feeds only if nobody else does. But it
+ * may be the only one that can make a copy, so each third try for one begins with it. */
 static void add_members(struct relay *n)
 {
     struct relay_peer members[STORE_MEMBERS_MAX];
     size_t left = n->host->members(n->data, members, STORE_MEMBERS_MAX);
+    const unsigned leader_rank = n->search.copies_failed % 3 == 2 ? RANK_NEAR : RANK_LEADER;
 
     while (left > 0) {
         struct relay_peer *pick = &members[relay__random(n, (unsigned)left)];
 
-        add(n, pick, pick->id == n->news.leader ? RANK_LEADER : RANK_MEMBER);
+        add(n, pick, pick->id == n->news.leader ? leader_rank : RANK_MEMBER);
         *pick = members[--left];
     }
 }

@@ -302,8 +302,10 @@ void relay__stream_tick(struct relay *n)
 
 void relay_copy_failed(struct relay *n)
 {
-    if (n->stream == RELAY_COPIES && n->parent.link)
-        relay__leave_parent(n, "its copy of the database has not come");
+    if (n->stream != RELAY_COPIES || !n->parent.link)
+        return;
+    n->search.copies_failed++;
+    relay__leave_parent(n, "its copy of the database has not come");
 }
 
 void relay_installed(struct relay *n, uint64_t index)
@@ -313,6 +315,7 @@ void relay_installed(struct relay *n, uint64_t index)
         n->crc = 0;
     }
     n->astray = false;
+    n->search.copies_failed = 0;
     n->parent.is_up_to_it = false;
     n->parent.mark_ms = relay__now_ms();
     set_stream(n, RELAY_FOLLOWS);

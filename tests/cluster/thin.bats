@@ -63,6 +63,25 @@ fetch_slowly() {
     ! grep 'its copy of the database has not come' "$QFS_ROOT/mr4.log" || fail "it has left a sound member"
 }
 
+@test "a reader gets its copy from the leader if no follower can make one" {
+    local before id lead
+    needs_failpoints
+    allow_log 'a copy of the database could not be made|fetching the database from member . failed'
+    before=$(copies)
+    lead=$(leader)
+    for id in $(others "$lead"); do
+        member_kill "$id"
+        QUORUMFS_FAILPOINTS="replica.copy.make=while:$QFS_ROOT/no-copies" members_start "$id"
+        wait_all_follow
+    done
+    touch "$QFS_ROOT/no-copies"
+    fetch_slowly
+    throttle 4
+    wait_until 30 has_copies $((before + 1))
+    rm "$QFS_ROOT/no-copies"
+    grep 'is installed' "$QFS_ROOT/mr4.log" | tail -1 | grep -q "member $(leader) "
+}
+
 @test "a put that travels for longer than an election timeout costs the leader nothing" {
     local id lead term
     allow_log 'commit of .* failed: timed out'
