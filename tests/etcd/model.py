@@ -214,6 +214,16 @@ class Requests:
         )
 
 
+def difference(path: str, seen: Any, wanted: Any) -> str:
+    """Names the first place in which two unequal answers differ."""
+    if isinstance(seen, list) and isinstance(wanted, list):
+        seen, wanted = dict(enumerate(seen)), dict(enumerate(wanted))
+    if not (isinstance(seen, dict) and isinstance(wanted, dict)):
+        return f"{path}: expected {wanted!r:.300}, seen {seen!r:.300}"
+    name = next(name for name in wanted | seen if seen.get(name) != wanted.get(name))
+    return difference(f"{path}.{name}", seen.get(name), wanted.get(name))
+
+
 def compare_answers(model: Model, kind: str, request: Message) -> None:
     seen = json.load(send("kv/" + kind.replace("_", ""), request))
     try:
@@ -223,7 +233,7 @@ def compare_answers(model: Model, kind: str, request: Message) -> None:
         return
     seen["header"] = {"revision": seen.get("header", {}).get("revision")}
     if seen != wanted:
-        sys.exit(f"{kind} {request}:\nexpected {wanted}\nseen     {seen}")
+        sys.exit(f"{difference(kind, seen, wanted)}\nthe request: {request}")
 
 
 def compare_events(model: Model, options: Message, first: int, watch: Watch) -> None:
