@@ -6,7 +6,7 @@
  * its age. `touch` keeps a directory for good.
  *
  * A sweep reads all inodes. So it runs seldom, or when the counters of the store say that many
- * directories may have become empty. It runs again as long as it removes some. */
+ * directories may have become empty. It runs again at once if it has left some that are due. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,7 +43,8 @@ struct sweep {
     int64_t swept_ns;       /* when the last sweep began */
     int64_t lowest_surplus; /* of directories over files, since then */
     /* Of the sweep under way. */
-    bool has_removed;
+    bool leaves_some; /* that may be due */
+    bool goes_on;     /* it does, and has removed others */
     int64_t empty_bytes;
     int64_t rev, empty_before_ns;
     size_t n_empty;
@@ -64,7 +65,7 @@ static void rest(struct sweep *s)
     s->empty_bytes = 0;
     if (!s->stopped)
         door_timer_start(s->task.door->loop, &s->timer,
-                         hurried() || s->has_removed ? HURRIED_MS : TICK_MS);
+                         hurried() || s->goes_on ? HURRIED_MS : TICK_MS);
 }
 
 /* ---- Looking, on a worker ---- */
@@ -152,7 +153,7 @@ static void removed(struct task *task)
 {
     struct sweep *s = (struct sweep *)task;
 
-    s->has_removed = s->has_removed || !task->err;
+    s->goes_on = s->goes_on || (s->leaves_some && !task->err);
     remove_some(task);
 }
 
@@ -171,6 +172,7 @@ static void looked(struct door_job *job)
     while (s->n_empty > TOLERATED && n_due < s->n_doomed &&
            s->doomed[n_due].mtime_ns <= s->empty_before_ns)
         n_due++;
+    s->leaves_some = n_due == ROUND_MAX || s->empty_bytes > bytes_allowed(&glance);
     if (s->empty_bytes > bytes_allowed(&glance) && n_due < s->n_empty / 2)
         n_due = s->n_empty / 2;
     if (s->n_doomed > n_due)
@@ -190,13 +192,13 @@ static bool is_due(struct sweep *s)
     replica_glance(s->task.door->replica, &glance);
     surplus = glance.n_dirs - glance.n_files;
     due =
-        hurried() || s->has_removed || now_ns - s->swept_ns >= PERIOD_MS / 1000 * SECOND_NS ||
+        hurried() || s->goes_on || now_ns - s->swept_ns >= PERIOD_MS / 1000 * SECOND_NS ||
         surplus - s->lowest_surplus > bytes_allowed(&glance) / (STORE_ENTRY_COST + STORE_NAME_MAX);
     if (due || surplus < s->lowest_surplus)
         s->lowest_surplus = surplus;
     if (due)
         s->swept_ns = now_ns;
-    s->has_removed = false;
+    s->goes_on = false;
     return due;
 }
 
