@@ -100,6 +100,7 @@ add_library(qfs_fs STATIC
     control/watch.c
     control/why.c
     control/write.c
+    file/asker.c
     file/content.c
     file/creation.c
     file/edits.c
@@ -119,6 +120,7 @@ add_library(qfs_fs STATIC
     host/device.c
     host/drops.c
     host/errmap.c
+    host/features.c
     host/helper.c
     host/kernel.c
     host/perm.c
@@ -138,6 +140,7 @@ add_library(qfs_fs STATIC
     inotify/replay_stock.c
     inotify/replay_view.c
     inotify/replayer.c
+    inotify/replayer_open.c
     inotify/replayer_root.c
     settings/kind.c
     settings/opts.c
@@ -158,6 +161,7 @@ add_library(qfs_fs STATIC
     tree/name.c
     tree/recall.c
     tree/xattr.c
+    wait/caller.c
     wait/look.c
     wait/numbers.c
     wait/pending.c

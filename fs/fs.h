@@ -70,13 +70,18 @@ struct fs {
     double cache_s;   /* how long the kernel may keep names and attributes; see inode_cache_s */
     bool shared;      /* others may change the tree: sharing.c */
     bool names_wait;  /* replay.c: watchers are still to be told of changes of names, so the kernel may keep none */
-    bool uncached;    /* a test passes changes off as another member's: the kernel may keep nothing */
+    bool uncached;    /* the kernel may keep nothing: for host/features.c, or since a test passes changes off as another member's */
     bool unseen[2];   /* callers that we cannot see: close.h, enum close_unseen */
     int64_t left_ns;  /* when a call was last left unfinished, so that a request follows at once: RELEASE after a close whose commit is
                        * left to it, GETATTR after an exclusive CREATE */
     bool mounted;     /* and to be unmounted by us */
     bool initialized; /* the kernel has said hello: the tree is usable */
     bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is still to be asked to */
+    struct {                   /* host/features.h */
+        bool keeps_replaced;   /* the kernel leaves a link to a file that a rename has replaced */
+        bool splices_by_reads; /* it sends sendfile(2) and splice(2) as plain reads */
+        unsigned lacks;        /* a bit for each enum lack that was told */
+    } features;
 
     /* The modules' own. */
     struct control *control;         /* control/state.h */

@@ -31,6 +31,7 @@
 #include "fs/fresh/walk.h"
 #include "fs/host/device.h"
 #include "fs/host/drops.h"
+#include "fs/host/features.h"
 #include "fs/host/helper.h"
 #include "fs/host/kernel.h"
 #include "fs/inotify/replay.h"
@@ -371,6 +372,7 @@ static const struct part {
     {NULL, look_close},               /* a close that was looked at may begin a commit */
     {etcd_start, etcd_stop},          /* its threads have readers */
     {device_open, device_unmount},    /* from here on the kernel has requests */
+    {features_try, NULL},
     {replay_open, NULL},              /* needs the number that the kernel gave the mount */
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };

@@ -13,6 +13,7 @@
 #include "fs/control/control.h"
 #include "fs/fresh/gate.h"
 #include "fs/fresh/walk.h"
+#include "fs/host/features.h"
 #include "fs/inotify/replay.h"
 #include "fs/tree/link.h"
 #include "fs/tree/tree.h"
@@ -45,6 +46,7 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
     struct fs *fs = userdata;
 
     fs->initialized = true;
+    features_hello(fs, conn->proto_minor);
     /* Wanted: O_TRUNC as part of open. The suid and sgid bits, which fall with the commit. Locks,
      * which move open files to the newest content. Not wanted: splice, since contents are small and
      * in memory; readdirplus, which would count lookups that nobody asked for. */

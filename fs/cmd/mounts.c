@@ -39,7 +39,8 @@ static bool parse_mount(char *line, struct mount_line *m)
     if (!end || !sep)
         return false;
     snprintf(m->type, sizeof m->type, "%.*s", (int)strcspn(sep + 3, " \n"), sep + 3);
-    *end = point[-1] = 0;
+    *end = point[-1] = *sep = 0;
+    m->options = end < sep ? end + 1 : "";
     unescape(root);
     unescape(point);
     m->root = root;

@@ -11,6 +11,7 @@
 struct mount_line {
     const char *point; /* borrowed for the call */
     const char *root;  /* the directory of the file system that is shown there; borrowed */
+    const char *options; /* of this mount, with commas; borrowed */
     unsigned major, minor;
     char type[64];
 };

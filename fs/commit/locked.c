@@ -43,16 +43,13 @@ int locked_truncate(struct handle *h, int64_t size)
     return err ? err : handle_truncate(pager, size);
 }
 
-bool locked_asks_as(const struct handle *writer, pid_t tid)
+bool locked_asks_as(const struct handle *writer, struct asker who)
 {
-    int fd;
-
-    if (proc_is_in(tid, writer->tgid) || holder_is_thread(writer->in, tid, false))
+    if (proc_is_in(who.tid, writer->tgid) || holder_is_thread(writer->in, who.tid, false))
         return true;
-    if (proc_session(tid) != writer->session)
+    if (proc_session(who.tid) != writer->session || who.fd == PROC_BY_PATH)
         return false;
-    fd = proc_descriptor_of(tid); /* one that it has inherited, or opened for writing */
-    return fd == PROC_BY_UNKNOWN || (fd != PROC_BY_PATH && proc_can_write(tid, fd));
+    return who.fd == PROC_BY_UNKNOWN || proc_can_write(who.tid, who.fd); /* it has inherited that one, or opened it for writing */
 }
 
 int locked_catch_up(struct handle *h)

@@ -9,6 +9,7 @@
 #define QFS_FS_LOCKED_H
 
 #include "fs/commit/commit.h"
+#include "fs/file/asker.h"
 #include "fs/file/holder.h"
 
 /* Whether a session has a descriptor of the file open whose lock is lost. */
@@ -25,7 +26,7 @@ int locked_truncate(struct handle *h, int64_t size);
 /* Commits all that the owner has written, also to the pages of mappings: its lock is to end. */
 void locked_commit(struct handle *h, commit_then_cb then, void *data);
 /* Whether a thread that asks for attributes is to be told what `writer` has written. */
-bool locked_asks_as(const struct handle *writer, pid_t tid);
+bool locked_asks_as(const struct handle *writer, struct asker who);
 /* Moves an open file that takes part in a lock to the newest version. 0 or QE_*. */
 int locked_catch_up(struct handle *h);
 

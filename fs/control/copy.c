@@ -5,15 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "fs/control/tree.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
+#include "fs/wait/caller.h"
 #include "fs/wait/work.h"
-
-enum { AWAKE_TRIES = 20, AWAKE_PAUSE_NS = 200000 }; /* for a caller that does not sleep yet */
 
 struct copy { /* an open copy */
     struct copies *of;
@@ -85,45 +83,14 @@ void copy_reply_entry(fuse_req_t req, struct copies *c, enum fs_view view, const
 
 /* ---- The size before the open ---- */
 
-struct asked { /* a GETATTR */
-    fuse_ino_t node;
-    copy_asked_cb then;
-    int tries;
-};
-
-/* On a worker's thread. */
-static int pause_run(struct fs *fs, struct store_reader *reader, void *data)
+static void caller_seen(fuse_req_t req, const struct caller_request *what, struct proc_seen seen)
 {
-    (void)fs, (void)reader, (void)data;
-    nanosleep(&(struct timespec){.tv_nsec = AWAKE_PAUSE_NS}, NULL);
-    return 0;
-}
-
-static void look_at_caller(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
-{
-    struct asked *a = data;
-    const enum proc_call call = req ? proc_open_of(fuse_req_ctx(req)->pid) : PROC_CALL_UNKNOWN;
-
-    (void)rev, (void)ino;
-    if (call == PROC_CALL_AWAKE && !err && a->tries++ < AWAKE_TRIES) {
-        work_start(fs, pause_run, req, look_at_caller, a);
-        return;
-    }
-    if (req)
-        a->then(req, a->node, call != PROC_CALL_MAKE);
-    free(a);
+    what->then(req, what->node, !seen.opens);
 }
 
 void copy_asked(fuse_req_t req, fuse_ino_t node, copy_asked_cb then)
 {
-    struct asked *a = malloc(sizeof *a);
-
-    if (!a) {
-        fuse_reply_err(req, ENOMEM);
-        return;
-    }
-    *a = (struct asked){.node = node, .then = then};
-    look_at_caller(fs_of(req), req, 0, 0, 0, a);
+    caller_see(req, &(struct caller_request){.node = node, .then = then}, caller_seen);
 }
 
 void copy_reply_size(fuse_req_t req, struct copies *c, const struct stat *st)

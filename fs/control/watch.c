@@ -29,7 +29,9 @@
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
 #include "fs/host/device.h"
+#include "fs/host/features.h"
 #include "fs/host/kernel.h"
+#include "fs/wait/caller.h"
 #include "fs/stream/feed.h"
 #include "fs/wait/work.h"
 #include "store/base/failpoint.h"
@@ -543,24 +545,11 @@ static void watch_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
         watch_open_now(req, node, fi);
 }
 
-/* Replies: lines; no bytes when the member stops. Errors: EAGAIN: O_NONBLOCK, and there are no
- * events yet; EINTR; ESTALE: the next events have been compacted; EINVAL: a stream has no pages, so
- * sendfile(2) and splice(2) have to give way to read(2). */
-static void watch_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+/* Queues a read, and answers it if there are events. */
+static void stream_read(fuse_req_t req, struct watch_stream *s, size_t size)
 {
-    struct watch_stream *s = (struct watch_stream *)(uintptr_t)fi->fh;
-    struct stream_read *r, **end = &s->reads;
+    struct stream_read *r = calloc(1, sizeof *r), **end = &s->reads;
 
-    (void)node, (void)off;
-    if (kernel_reads_page(fi)) {
-        fuse_reply_err(req, EINVAL);
-        return;
-    }
-    if (fi->flags & O_NONBLOCK && (s->reads || !feed_ready(fs_of(req), s->feed))) {
-        fuse_reply_err(req, EAGAIN);
-        return;
-    }
-    r = calloc(1, sizeof *r);
     if (!r) {
         fuse_reply_err(req, ENOMEM);
         return;
@@ -574,6 +563,40 @@ static void watch_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, 
         ;
     if (r) /* not answered: it waits */
         fuse_req_interrupt_func(req, on_interrupt, r);
+}
+
+static void stream_read_seen(fuse_req_t req, const struct caller_request *what, struct proc_seen seen)
+{
+    if (seen.kind == PROC_CALL_UNKNOWN)
+        features_lack(fs_of(req), LACKS_SPLICE);
+    if (seen.splices)
+        fuse_reply_err(req, EINVAL);
+    else
+        stream_read(req, what->file, what->size);
+}
+
+/* Replies: lines; no bytes when the member stops. Errors: EAGAIN: O_NONBLOCK, and there are no
+ * events yet; EINTR; ESTALE: the next events have been compacted; EINVAL: sendfile(2) and splice(2)
+ * have to give way to read(2). They hold the lock of a pipe while they wait, and the reader of that
+ * pipe could not even be killed.
+ *
+ * An older kernel sends them as plain reads. Then the caller's system call tells. If that cannot be
+ * seen, the second read tells: only these two calls move the position of a stream. The second part
+ * of a very large read(2) has a position too, and the error ends that call with its first part. */
+static void watch_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    struct watch_stream *s = (struct watch_stream *)(uintptr_t)fi->fh;
+    const bool plain = fs_of(req)->features.splices_by_reads;
+
+    (void)node;
+    if (kernel_reads_page(fi) || (plain && off > 0))
+        fuse_reply_err(req, EINVAL);
+    else if (fi->flags & O_NONBLOCK && (s->reads || !feed_ready(fs_of(req), s->feed)))
+        fuse_reply_err(req, EAGAIN);
+    else if (plain && !(fi->flags & O_NONBLOCK))
+        caller_see(req, &(struct caller_request){.file = s, .size = size}, stream_read_seen);
+    else
+        stream_read(req, s, size);
 }
 
 static void watch_poll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, struct fuse_pollhandle *ph)

@@ -99,6 +99,19 @@ int content_load(struct fs *fs, struct inode *in, uid_t uid, struct content **ou
     return err;
 }
 
+int content_edited(const struct content *base, const struct edits *edits, uid_t uid, struct content **out)
+{
+    struct content *c = content_new(base->fs);
+    int err;
+
+    if (!c)
+        return QE_NOMEM;
+    err = buf_append(&c->bytes, base->bytes.data, base->bytes.len);
+    if (!err)
+        err = edits_apply(edits, &c->bytes);
+    return content_loaded(c, err, uid, &(struct store_attr){.content = -1}, out);
+}
+
 int64_t content_deleted_at(struct fs *fs, uint64_t ino, struct store_attr *attr)
 {
     int64_t at;

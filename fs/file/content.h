@@ -21,6 +21,8 @@ int content_admit(const struct fs *fs, size_t len, uid_t uid);
 void content_count(struct fs *fs, size_t now, size_t *counted);
 /* The newest content, as a new reference, and its attributes. */
 int content_load(struct fs *fs, struct inode *in, uid_t uid, struct content **out, struct store_attr *attr);
+/* A new content that is no version of the file: `base` with the edits. */
+int content_edited(const struct content *base, const struct edits *edits, uid_t uid, struct content **out);
 /* The last content of a file that was deleted. QE_NOENT: the store does not keep it any more. */
 int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struct content **out, struct store_attr *attr);
 /* A revision at which a deleted file was still there, and its attributes then, with nlink 0. 0:

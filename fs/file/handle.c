@@ -6,6 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "fs/file/asker.h"
 #include "fs/file/holder.h"
 #include "fs/file/size.h"
 #include "fs/host/proc.h"
@@ -28,6 +29,7 @@ struct handle *handle_new(struct fs *fs, struct inode *in, int flags, const stru
     h->tid = ctx->pid;
     handle_opener(h, ctx->pid);
     h->number = handle_number(in, ctx->pid);
+    asker_forget(fs, ctx->pid);
     DL_PREPEND(in->handles, h);
     atomic_fetch_add(&fs->n_open, 1);
     return h;
@@ -107,6 +109,7 @@ void handle_unref(struct handle *h)
     assert(!h->in_flight); /* a commit has a reference */
     handle_drop_edits(h);
     content_unref(h->base);
+    content_unref(h->offer);
     content_unref(h->paged);
     drop_view(h);
     if (h->poll)
@@ -324,50 +327,64 @@ void handle_settled(struct handle *h, struct sent_edits *sent)
     h->base_old = true;
 }
 
-static bool is_clean_reader(const struct handle *h)
+bool handle_is_clean_reader(const struct handle *h)
 {
     return h->readable && !h->released && !h->dirty && !h->in_flight && !h->peeks;
 }
 
 bool handle_is_behind(const struct handle *h, const struct store_attr *attr)
 {
-    return h->base && is_clean_reader(h) && h->base->id != attr->content;
+    return h->base && handle_is_clean_reader(h) && h->base->id != attr->content;
 }
 
-/* Which open files handle_told moves: those that the thread has opened itself. If there are none,
- * and it asks by a descriptor, those of its process. If it asks by a path, it may do so for its own
- * purpose, while other threads read the file. */
-enum meant { MEANT_NONE, MEANT_MINE, MEANT_PROCESS };
-
-static enum meant handles_meant(const struct inode *in, pid_t tid, const struct store_attr *attr)
+int handle_choose(struct handle *h, struct store_attr *attr)
 {
-    bool behind = false;
+    struct content *c;
+    int err = 0;
 
-    for (const struct handle *h = in->handles; h; h = h->next) {
-        if (h->tid == tid && is_clean_reader(h))
-            return MEANT_MINE;
-        behind = behind || handle_is_behind(h, attr);
-    }
-    return behind && proc_descriptor_of(tid) >= 0 ? MEANT_PROCESS : MEANT_NONE;
-}
-
-void handle_told(struct inode *in, pid_t tid, struct store_attr *attr)
-{
-    enum meant meant = handles_meant(in, tid, attr);
-    struct content *c = NULL;
-
-    for (struct handle *h = meant == MEANT_NONE ? NULL : in->handles; h; h = h->next) {
-        if (!is_clean_reader(h) || h->in_middle || (meant == MEANT_MINE ? h->tid != tid : !proc_is_in(tid, h->tgid)))
-            continue;
-        if (!c && (!h->base || h->base->id != attr->content) && content_load(h->fs, in, h->uid, &c, attr))
-            return; /* they go on with what they have */
-        if (c && c != h->base) {
-            c->refs++;
+    assert(handle_is_clean_reader(h));
+    content_unref(h->offer);
+    h->offer = NULL;
+    if (!h->base || h->base->id != attr->content) {
+        err = content_load(h->fs, h->in, h->uid, &c, attr);
+        if (!err)
             handle_show(h, c, attr);
-        }
-        h->began = false;
     }
-    content_unref(c);
+    if (!err)
+        h->began = false;
+    return err;
+}
+
+int handle_offer(struct handle *h, pid_t tid, struct store_attr *attr)
+{
+    content_unref(h->offer);
+    h->offer = NULL;
+    h->offered_to = tid;
+    return content_load(h->fs, h->in, h->uid, &h->offer, attr);
+}
+
+void handle_take_offer(struct handle *h, pid_t tid, size_t size)
+{
+    struct content *c = h->offer;
+
+    h->offer = NULL;
+    if (c && handle_is_clean_reader(h) && !h->in_middle && (int64_t)size != h->size && (tid == h->offered_to || size == c->bytes.len))
+        handle_show(h, c, &(struct store_attr){.size = (int64_t)c->bytes.len});
+    else
+        content_unref(c);
+}
+
+int handle_offer_edits(struct handle *h, pid_t tid, const struct handle *writer)
+{
+    struct store_attr attr;
+    struct content *edited;
+    int err = handle_offer(h, tid, &attr);
+
+    if (!err)
+        err = content_edited(h->offer, &writer->edits, h->uid, &edited);
+    content_unref(h->offer);
+    h->offer = err ? NULL : edited;
+    return err;
 }
 
 /* Makes `view` from base and edits. */
@@ -700,28 +717,6 @@ struct handle *handle_dirty_of(struct inode *in, pid_t tid)
     pid_t session = PROC_ANY_SESSION;
 
     return handle_of_session(in, is_dirty, tid, &session);
-}
-
-struct handle *handle_asked(struct inode *in, pid_t tid)
-{
-    struct handle *h = handle_dirty_of(in, tid), *own = NULL;
-    int fd = h ? proc_descriptor_of(tid) : PROC_BY_PATH;
-    bool reads = false;
-
-    if (fd == PROC_BY_PATH)
-        return NULL;
-    for (struct handle *o = in->handles; o; o = o->next) {
-        bool mine = tid > 0 ? proc_is_in(tid, o->tgid) : o->tgid == tid;
-
-        if (mine && is_dirty(o) && !o->released && (!own || o->tid == tid))
-            own = o;
-        reads = reads || (mine && is_clean_reader(o));
-    }
-    if (own && !reads)
-        return own;
-    if (fd == PROC_BY_UNKNOWN || !proc_can_write(tid, fd))
-        return NULL;
-    return own ? own : h; /* an inherited descriptor */
 }
 
 bool handle_wrote_later(const struct handle *a, const struct handle *b)

@@ -7,7 +7,7 @@
  *
  * An open file without edits is "clean". It moves to a newer version
  *   - after its own commit,
- *   - when its program is told that version's attributes (handle_told),
+ *   - when its program is told that version's attributes (asker.h),
  *   - when it is read from the begin again, and at the end of the file.
  * Under a lock every open file moves at each use, also with edits: commit/locked.h.
  *
@@ -56,6 +56,8 @@ struct handle {
     bool in_middle;        /* the last read ended before the end of the file */
     bool was_read;         /* at all, in whichever version */
     bool at_end;           /* the last read found nothing */
+    struct content *offer; /* a reference, or NULL: handle_offer */
+    pid_t offered_to;
     struct content *paged; /* a reference; what a mapping was given last, or NULL */
     struct buf view;       /* has_view: base with the edits applied */
     bool has_view;
@@ -131,16 +133,18 @@ int handle_read(struct handle *h, size_t size, off_t off, const void **data, siz
 /* The same for a page of a mapping. All processes that have mapped a file share its pages, so they
  * show the newest content. */
 int handle_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
-/* The thread is about to be told `attr`. So that size and content belong together, its clean open
- * files move to that version, unless they are in the middle of another one. If there is a newer
- * version by now, `attr` becomes that one's. */
-void handle_told(struct inode *in, pid_t tid, struct store_attr *attr);
+/* Whether it can read, and shows nothing but a committed version. */
+bool handle_is_clean_reader(const struct handle *h);
+/* The next read of such a reader is of the version `attr`. If there is a newer one by now, it is of
+ * that one, and `attr` gets its attributes. 0 or QE_*. */
+int handle_choose(struct handle *h, struct store_attr *attr);
+/* The same, if the next read goes by that size: it is by the thread `tid`, or asks for just so much.
+ * A read that asks for just the size of what is shown now declines the offer. */
+int handle_offer(struct handle *h, pid_t tid, struct store_attr *attr);
+int handle_offer_edits(struct handle *h, pid_t tid, const struct handle *writer); /* of the newest version with those edits */
+void handle_take_offer(struct handle *h, pid_t tid, size_t size);                 /* before each read(2) */
 /* Whether it is clean and shows an older content than that of `attr`. */
 bool handle_is_behind(const struct handle *h, const struct store_attr *attr);
-/* The thread asks for the attributes of a file. If its process has written to it, and asks by a
- * descriptor for writing, it is told its own size and times: those of this open file. NULL: it is
- * told what is committed. */
-struct handle *handle_asked(struct inode *in, pid_t tid);
 void handle_attr(const struct handle *h, struct store_attr *attr); /* puts its size and times into `attr` */
 /* A write has failed. A new content that is not complete is dropped, and writes fail until the file
  * is closed or emptied. Appends and changes within an old content stay. */

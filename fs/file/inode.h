@@ -75,7 +75,15 @@ struct sent_back {
 };
 enum { SENT_BACK_MAX = 64 };
 
+/* The file that a thread has just found by its name: asker.c. */
+struct found {
+    pid_t tid;
+    uint64_t node; /* 0: none */
+};
+enum { FOUND_MAX = 1024 };
+
 struct inode_table {
+    struct found found[FOUND_MAX];             /* by thread id */
     struct sent_back sent_back[SENT_BACK_MAX]; /* by thread id */
     struct inode *by_node;
     struct creation *creations;    /* all files in the making */
@@ -112,7 +120,7 @@ enum pending_news inode_news(const struct inode *in); /* NULL: a node of the tre
 
 /* For how long, in seconds, the kernel may keep the name and the attributes `attr`. 0 when they
  * depend on who asks: while the file is in the making, while it has edits, and while a reader still
- * has an older content than `attr` tells of (handle_told). Also 0 while it is open for writing or
+ * has an older content than `attr` tells of (asker.h). Also 0 while it is open for writing or
  * locked (inode_stop_keeping). */
 double inode_cache_s(const struct fs *fs, const struct inode *in, const struct store_attr *attr);
 /* Has to be called before a file gets a writer. If it has none and no lock, the kernel drops the

@@ -101,8 +101,8 @@ bool proc_is_dying(pid_t tid)
 
     if (tid <= 0)
         return false;
-    if (proc_read_text(tid, "status", text, sizeof text) <= 0)
-        return true;
+    if (proc_read_text(tid, "status", text, sizeof text) <= 0) /* /proc may hide a thread that lives */
+        return !proc_exists(tid);
     proc_find_field(text, "\nSigPnd:", 16, &own);
     proc_find_field(text, "\nShdPnd:", 16, &shared);
     return (own | shared) & kill_bit;
@@ -114,8 +114,9 @@ bool proc_is_exiting(pid_t tid)
 
     if (tid <= 0)
         return false;
-    /* A process gives up its memory before its files. */
-    return proc_read_text(tid, "status", text, sizeof text) <= 0 || !strstr(text, "\nVmSize:");
+    if (proc_read_text(tid, "status", text, sizeof text) <= 0)
+        return !proc_exists(tid);
+    return !strstr(text, "\nVmSize:"); /* a process gives up its memory before its files */
 }
 
 bool proc_is_in_exec(pid_t tid)

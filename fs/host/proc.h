@@ -61,17 +61,18 @@ enum proc_call {
     PROC_CALL_OTHER,
 };
 enum proc_call proc_call_of(pid_t tid, uint64_t *shape);
-/* The same where only mkdir and mkdirat matter: these are MAKE, all others OTHER. The path of the
- * call cannot be seen, for reading the memory of another process may wait for any mount, ours too.
- * Not for FLUSH. FUSE loop. */
-enum proc_call proc_mkdir_of(pid_t tid);
-/* The same where only opening matters: open, openat and openat2 are MAKE, all others OTHER. */
-enum proc_call proc_open_of(pid_t tid);
-
-/* The descriptor by which a caller asks for attributes (fstat(2)), or one of these. Not for FLUSH.
- * FUSE loop. */
+/* The same look, with more details. The path of a call cannot be seen, since reading the memory of
+ * another process may wait for any mount, ours too. Not for FLUSH. FUSE loop. */
 enum { PROC_BY_PATH = -1, PROC_BY_UNKNOWN = -2 };
-int proc_descriptor_of(pid_t tid);
+struct proc_seen {
+    enum proc_call kind;
+    int fd;       /* the descriptor that the call works on, as for fstat(2); or PROC_BY_* */
+    bool opens;   /* it is open, openat or openat2 */
+    bool splices; /* it is sendfile or splice */
+};
+struct proc_seen proc_see(pid_t tid);
+/* Whether Yama keeps this process from seeing the system calls of its callers. */
+bool proc_calls_are_hidden(void);
 /* Whether a descriptor of a caller was opened for writing. Not for FLUSH. */
 bool proc_can_write(pid_t tid, int fd);
 

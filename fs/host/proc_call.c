@@ -1,6 +1,7 @@
 /* Which system call a thread is in. /proc/TID/syscall has its number and arguments while the thread
  * sleeps; from these follows what kind of call it is. */
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -9,12 +10,13 @@
 #include "fs/host/proc.h"
 #include "fs/host/proc_kept.h"
 #include "fs/host/proc_text.h"
+#include "store/base/failpoint.h"
 
 /* Newer architectures do not have the calls without "at". */
 #ifdef SYS_open
-enum { OLD_OPEN = SYS_open, OLD_MKDIR = SYS_mkdir };
+enum { OLD_OPEN = SYS_open };
 #else
-enum { OLD_OPEN = -1, OLD_MKDIR = -1 };
+enum { OLD_OPEN = -1 };
 #endif
 
 /* Whether the arguments of a *at call say that its descriptor is meant and not a path. */
@@ -118,8 +120,10 @@ static enum proc_call read_call(pid_t tid, struct call *c)
     enum { TRIES = 8 }; /* a thread that has just sent its request may not sleep yet */
     unsigned long sp;
 
-    if (tid <= 0)
+    if (tid <= 0 || FAILPOINT("fs.call.forbidden") || FAILPOINT("fs.call.foreign"))
         return PROC_CALL_UNKNOWN;
+    if (FAILPOINT("fs.call.awake"))
+        return PROC_CALL_AWAKE;
     c->len = 0;
     for (int i = 0; i < TRIES && (c->len = proc_kept_read(tid, PROC_SYSCALL, c->text, sizeof c->text)) > 0 && c->text[0] == 'r'; i++)
         ; /* "running" */
@@ -146,35 +150,36 @@ enum proc_call proc_call_of(pid_t tid, uint64_t *shape)
     return call_kind(c.nr, c.args);
 }
 
-/* MAKE if the thread is in one of the calls `wanted`. That list ends with -1. */
-static enum proc_call call_among(pid_t tid, const long *wanted)
+struct proc_seen proc_see(pid_t tid)
 {
     struct call c;
-    const enum proc_call kind = read_call(tid, &c);
+    struct proc_seen seen = {.kind = read_call(tid, &c), .fd = PROC_BY_UNKNOWN};
 
-    for (; kind == PROC_CALL_OTHER && *wanted >= 0; wanted++)
-        if (c.nr == *wanted)
-            return PROC_CALL_MAKE;
-    return kind;
+    if (seen.kind != PROC_CALL_OTHER)
+        return seen;
+    seen.kind = call_kind(c.nr, c.args);
+    seen.opens = c.nr == SYS_openat || c.nr == SYS_openat2 || c.nr == OLD_OPEN;
+    seen.splices = c.nr == SYS_sendfile || c.nr == SYS_splice;
+    if (seen.kind == PROC_CALL_DESCRIPTOR && (int)c.args[0] >= 0)
+        seen.fd = (int)c.args[0];
+    else if (seen.kind != PROC_CALL_UNKNOWN || seen.opens)
+        seen.fd = PROC_BY_PATH;
+    return seen;
 }
 
-enum proc_call proc_mkdir_of(pid_t tid)
+/* Scopes 1 and 2 of Yama let a process look if it has CAP_SYS_PTRACE. Scope 3 lets nobody look. */
+bool proc_calls_are_hidden(void)
 {
-    return call_among(tid, (const long[]){SYS_mkdirat, OLD_MKDIR, -1});
-}
+    char text[PROC_STATUS_MAX];
+    FILE *f = fopen("/proc/sys/kernel/yama/ptrace_scope", "re");
+    const int scope = f ? fgetc(f) : '0';
+    uint64_t rights = 0;
 
-enum proc_call proc_open_of(pid_t tid)
-{
-    return call_among(tid, (const long[]){SYS_openat, SYS_openat2, OLD_OPEN, -1});
-}
-
-int proc_descriptor_of(pid_t tid)
-{
-    struct call c;
-
-    if (read_call(tid, &c) != PROC_CALL_OTHER)
-        return PROC_BY_UNKNOWN;
-    return call_kind(c.nr, c.args) == PROC_CALL_DESCRIPTOR && (int)c.args[0] >= 0 ? (int)c.args[0] : PROC_BY_PATH;
+    if (f)
+        fclose(f);
+    if (proc_read_text(getpid(), "status", text, sizeof text) > 0)
+        proc_find_field(text, "\nCapEff:", 16, &rights);
+    return FAILPOINT("fs.call.forbidden") || scope == '3' || (scope != '0' && !(rights >> CAP_SYS_PTRACE & 1));
 }
 
 bool proc_can_write(pid_t tid, int fd)

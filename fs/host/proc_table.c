@@ -20,6 +20,7 @@
 #include "fs/host/proc.h"
 #include "fs/host/proc_text.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 /* Bits of the kernel's task flags (include/linux/sched.h), field 9 of /proc/PID/stat. */
 enum { FLAG_EXITING = 0x4, FLAG_SIGNALED = 0x400, SIGNAL_MASK = 0x7f };
@@ -77,8 +78,24 @@ static bool is_mount_of(const char *dev, pid_t tid, int id)
     return !strcmp(found.dev, dev);
 }
 
-/* Whether one descriptor is such a writer. Its link is not followed: that would wait for an
- * execve. */
+/* What follows from a descriptor that cannot be read. It may have been closed a moment ago. */
+static enum proc_table after_failure(void)
+{
+    return errno == ENOENT || errno == ESRCH ? PROC_NO_WRITER : PROC_UNKNOWN;
+}
+
+/* Before Linux 5.14 fdinfo has no inode number. The kernel has kept it, and tells it without a
+ * request to us. Only for a file of our mount: another file system might ask its server. */
+static enum proc_table look_by_statx(const struct proc_file *f, int fd_dir, const char *fd)
+{
+    struct statx stx;
+
+    if (statx(fd_dir, fd, AT_STATX_DONT_SYNC, STATX_INO, &stx))
+        return after_failure();
+    return stx.stx_ino == f->ino || stx.stx_ino == f->ino2 ? PROC_WRITER : PROC_NO_WRITER;
+}
+
+/* Whether one descriptor is such a writer. */
 static enum proc_table look_at(const struct proc_file *f, int fd_dir, pid_t tid, const char *fd)
 {
     char file[32], text[1024];
@@ -91,12 +108,14 @@ static enum proc_table look_at(const struct proc_file *f, int fd_dir, pid_t tid,
         return PROC_NO_WRITER;
     snprintf(file, sizeof file, "fdinfo/%.10s", fd);
     if (proc_read_text(tid, file, text, sizeof text) <= 0)
-        return errno == EACCES || errno == EPERM ? PROC_UNKNOWN : PROC_NO_WRITER;
-    if (!proc_find_field(text, "flags:", 8, &flags) || !proc_find_field(text, "\nmnt_id:", 10, &mnt) || !proc_find_field(text, "\nino:", 10, &number))
+        return after_failure();
+    if (!proc_find_field(text, "flags:", 8, &flags) || !proc_find_field(text, "\nmnt_id:", 10, &mnt))
+        return PROC_UNKNOWN;
+    if ((flags & O_ACCMODE) == O_RDONLY || (flags & O_PATH))
         return PROC_NO_WRITER;
-    if ((number != f->ino && number != f->ino2) || (flags & O_ACCMODE) == O_RDONLY || (flags & O_PATH))
-        return PROC_NO_WRITER;
-    return is_mount_of(f->dev, tid, (int)mnt) ? PROC_WRITER : PROC_NO_WRITER;
+    if (FAILPOINT("fs.fdinfo.old") || !proc_find_field(text, "\nino:", 10, &number))
+        return is_mount_of(f->dev, tid, (int)mnt) ? look_by_statx(f, fd_dir, fd) : PROC_NO_WRITER;
+    return (number == f->ino || number == f->ino2) && is_mount_of(f->dev, tid, (int)mnt) ? PROC_WRITER : PROC_NO_WRITER;
 }
 
 /* Looks at the next descriptors of the directory, `most` of them or a few more. False: there are no
@@ -136,7 +155,7 @@ static long closed_by(pid_t tid)
     unsigned long fd;
     long call;
 
-    return proc_read_text(tid, "syscall", text, sizeof text) > 0 && sscanf(text, "%ld %lx", &call, &fd) == 2 && call == SYS_close ? (int)fd : -1;
+    return !FAILPOINT("fs.call.forbidden") && proc_read_text(tid, "syscall", text, sizeof text) > 0 && sscanf(text, "%ld %lx", &call, &fd) == 2 && call == SYS_close ? (int)fd : -1;
 }
 
 enum proc_table proc_look_for_writer(const struct proc_file *f, pid_t tid, unsigned others, bool brief)
@@ -148,8 +167,8 @@ enum proc_table proc_look_for_writer(const struct proc_file *f, pid_t tid, unsig
     assert(tid > 0 && *f->dev);
     snprintf(path, sizeof path, "/proc/%d/fd", (int)tid);
     fd_dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd_dir < 0)
-        return errno == ENOENT || errno == ESRCH ? PROC_GONE : PROC_UNKNOWN;
+    if (fd_dir < 0) /* /proc with hidepid says ENOENT of a process that lives */
+        return (errno == ENOENT || errno == ESRCH) && !proc_exists(tid) ? PROC_GONE : PROC_UNKNOWN;
     if (look_on(f, fd_dir, tid, BRIEF_FIRST, &others, &seen)) {
         const long closed = brief ? closed_by(tid) : -1;
 

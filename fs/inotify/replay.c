@@ -251,6 +251,17 @@ static bool told_names(const struct replay_mail *m)
     return m->state == MAIL_ANNOUNCED || (unheard && m->op == STORE_EV_PUT && m->made == STORE_MADE_FILE);
 }
 
+/* Before Linux 5.16 a rename leaves a link to the file that it replaces, so watchers of that file get
+ * no IN_DELETE_SELF. A worker shows it to the kernel once more, by a name that no file can have. */
+static void add_end(struct replay *r, const struct replay_mail *deleted)
+{
+    const struct replay_item item = {.kind = REPLAY_END, .rev = deleted->rev, .applied_ns = deleted->applied_ns, .ino = deleted->ino, .parent = STORE_ROOT_INO};
+    char name[STORE_NAME_MAX + 1];
+
+    if (r->fs->features.keeps_replaced && deleted->op == STORE_EV_DELETE && replay__is_known(r, deleted->ino))
+        add(r, &item, memset(name, '-', sizeof name), sizeof name, "", 0);
+}
+
 /* Takes a change in. Two halves of one change are taken together. Returns the last one taken. */
 static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
 {
@@ -259,6 +270,8 @@ static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
 
     if (told_names(m))
         take_local(r, m);
+    if (m->state == MAIL_ANNOUNCED && is_replaced(m, next))
+        add_end(r, m);
     if (m->state == MAIL_ANNOUNCED || m->name_only)
         return m;
     if (m->state == MAIL_SILENT) {
@@ -272,8 +285,11 @@ static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
         item.other = m->ino;
         item.ino = next->ino;
         item.old_parent = next->old_parent;
-        m = next;
-    } else if (is_exchanged(m, next)) {
+        replay__add(r, &item, next->names, next->name_len, next->names + next->name_len, next->old_len);
+        add_end(r, m);
+        return next;
+    }
+    if (is_exchanged(m, next)) {
         item.kind = REPLAY_EXCHANGE;
         item.other = next->ino;
         replay__add(r, &item, m->names, m->name_len, m->names + m->name_len, m->old_len);

@@ -77,7 +77,9 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
     if (err)
         *out = (struct store_attr){.mode = type_of(ino), .uid = fs->owner_uid, .gid = fs->owner_gid};
     out->ino = ino;
-    if (out->nlink == 0)
+    if (f->kind == REPLAY_END && ino == f->ino)
+        out->nlink = 0;
+    else if (out->nlink == 0)
         out->nlink = 1;
     if (in && in->real && !store_getattr(fs->reader, STORE_HEAD, in->ino, &heir))
         out->size = heir.size; /* the kernel's pages are of that file by now: file/heir.h */
@@ -123,10 +125,12 @@ static bool moved_away(struct replay *r, const struct replay_frame *f, const str
 
 void replay_view_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-    const struct replay_frame *f = frame_of(req);
+    struct replay_frame *f = frame_of(req);
     const struct replay_binding *b = find(f, f->n, parent, name);
     uint64_t ino = !b ? 0 : f->done ? b->after : b->before;
 
+    if (f->kind == REPLAY_END && ino == f->ino)
+        f->done = true;
     if (ino && !moved_away(fs_of(req)->replay, f, b))
         reply_entry(req, f, ino);
     else

@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/mount.h>
-#include <linux/openat2.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/inotify/replayer_open.h"
 #include "fs/inotify/replayer_root.h"
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
@@ -39,19 +39,9 @@ struct places {
 /* The root and the directory that the order before has left open; -1: none. */
 static int kept_root = -1, kept_dir = -1;
 
-/* Opens a name of our mount. What others have mounted over it is left alone: EXDEV. A plain open
- * would follow the last name there. */
-static int open_ours(int dir, const char *path, int flags, mode_t mode)
-{
-    const struct open_how how = {.flags = (unsigned)(flags | O_NOFOLLOW | O_CLOEXEC), .mode = mode,
-                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
-
-    return (int)syscall(SYS_openat2, dir, path, &how, sizeof how);
-}
-
 static int open_dir(int root, const char *path)
 {
-    return *path ? open_ours(root, path, O_PATH | O_DIRECTORY, 0) : root;
+    return *path ? replayer_open(root, path, O_PATH | O_DIRECTORY, 0) : root;
 }
 
 /* Opens a directory that another mount hides, through a private copy of our mount alone. Only root
@@ -80,7 +70,7 @@ static int open_to_write(const struct places *p, int flags)
     int fd = -1;
 
     for (int ms = 0; ms <= LEASE_WAIT_MS; ms += LEASE_LOOK_MS) {
-        fd = open_ours(p->dir, p->name, O_WRONLY | O_NONBLOCK | flags, flags & O_CREAT ? 0600 : 0);
+        fd = replayer_open(p->dir, p->name, O_WRONLY | O_NONBLOCK | flags, flags & O_CREAT ? 0600 : 0);
         if (fd >= 0 || errno != EWOULDBLOCK)
             break;
         nanosleep(&pause, NULL);
@@ -92,7 +82,7 @@ static int open_to_write(const struct places *p, int flags)
 /* Sets times of a file that it does not open. `times` as of utimensat(2). */
 static int do_times(const struct places *p, const struct timespec *times)
 {
-    int fd = *p->name ? open_ours(p->dir, p->name, O_PATH, 0) : p->dir, err;
+    int fd = *p->name ? replayer_open(p->dir, p->name, O_PATH, 0) : p->dir, err;
 
     if (fd < 0)
         return errno;
@@ -133,7 +123,7 @@ static int do_touch(const struct places *p)
 /* Makes the kernel look a name up. 0 or errno. */
 static int look_at(int dir, const char *name)
 {
-    int fd = open_ours(dir, name, O_PATH, 0);
+    int fd = replayer_open(dir, name, O_PATH, 0);
 
     if (fd < 0)
         return errno;
@@ -171,6 +161,16 @@ static int do_look_up(const struct places *p)
     return linkat(p->dir, ".", p->dir, p->name, 0) && errno != EEXIST ? errno : 0;
 }
 
+/* The first look finds a replaced file without a link. The second one takes that name away again,
+ * and so the kernel tells that the file is deleted. */
+static int do_end(const struct places *p)
+{
+    const int err = look_at(p->dir, p->name);
+
+    look_at(p->dir, p->name);
+    return err;
+}
+
 static int do_calls(const struct places *p, const struct replayer_order *o)
 {
     if (FAILPOINT("replayer.call"))
@@ -189,6 +189,7 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_REST: return 0;
     case REPLAYER_ATTRIB: return do_times(p, NULL);
     case REPLAYER_TOUCH: return do_touch(p);
+    case REPLAYER_END: return do_end(p);
     }
     return EINVAL;
 }

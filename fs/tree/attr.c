@@ -14,6 +14,7 @@
 #include "fs/host/view.h"
 #include "fs/inotify/replay.h"
 #include "fs/tree/tree.h"
+#include "fs/wait/caller.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
 
@@ -64,33 +65,47 @@ int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out)
 
 /* The open file whose edits the thread is told; NULL: it is told what is committed. `asked`: the one
  * that it means, or NULL. */
-static const struct handle *attr_writer(struct inode *in, pid_t tid, const struct handle *asked)
+static const struct handle *attr_writer(struct inode *in, struct asker who, const struct handle *asked)
 {
     const struct handle *writer = holder_writer(in);
 
     if (asked && (asked->dirty || asked->in_flight))
         return asked;
-    if (writer && locked_asks_as(writer, tid))
+    if (writer && locked_asks_as(writer, who))
         return writer;
-    return asked ? NULL : handle_asked(in, tid);
+    return asked ? NULL : asker_writer(in, who);
 }
 
-int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *asked, struct store_attr *out)
+/* `fd`: what /proc has told of the descriptor by which the thread asks. */
+static int attr_told_by(struct fs *fs, fuse_ino_t node, pid_t tid, int fd, const struct handle *asked, struct store_attr *out)
 {
     struct inode *in = inode_find(fs, node);
+    const struct asker who = asker_of(fs, in, tid, fd);
     int err = attr_of(fs, node, tid, out);
 
+    asker_forget(fs, tid);
     if (err || !in || !handle_first(in) || creation_is_private(fs, in))
         return err;
-    asked = attr_writer(in, tid, asked);
+    asked = attr_writer(in, who, asked);
     if (!asked) {
-        handle_told(in, tid, out);
+        asker_told(in, who, out);
         asked = handle_made(in, tid);
     }
     if (asked)
         handle_attr(asked, out);
     out->size = size_to_tell(in, out->size, SIZE_FOR_PROGRAM);
     return 0;
+}
+
+/* For requests that cannot wait until their caller sleeps. */
+static int descriptor_now(struct fs *fs, fuse_ino_t node, pid_t tid)
+{
+    return asker_matters(inode_find(fs, node), tid) ? proc_see(tid).fd : PROC_BY_PATH;
+}
+
+int attr_told(struct fs *fs, fuse_ino_t node, pid_t tid, const struct handle *asked, struct store_attr *out)
+{
+    return attr_told_by(fs, node, tid, descriptor_now(fs, node, tid), asked, out);
 }
 
 /* The kernel has one size and one link count for a file, and takes them from each answer. Two of them
@@ -109,7 +124,7 @@ static bool attr_for_kernel(struct fs *fs, struct inode *in, uint64_t ino, enum 
 }
 
 /* `shown`: the answer goes to a program, as for stat(2). Other answers are for the kernel alone. */
-static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *asked, bool shown, double keep_s)
+static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct handle *asked, bool shown, double keep_s)
 {
     struct fs *fs = fs_of(req);
     struct inode *in = inode_find(fs, node);
@@ -117,7 +132,7 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *ask
     struct store_attr attr, kernel;
     struct stat st;
     double cache_s;
-    int err = attr_told(fs, node, tid, asked, &attr);
+    int err = attr_told_by(fs, node, tid, fd, asked, &attr);
 
     if (err == QE_NOENT && content_deleted_at(fs, inode_ino(fs, node), &attr))
         err = 0; /* the kernel found its name before it was deleted: there are attributes, as on any disk */
@@ -134,9 +149,23 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, const struct handle *ask
     fuse_reply_attr(req, &st, cache_s > keep_s ? cache_s : keep_s);
 }
 
+/* Replies to a SETATTR, or to the GETATTR of an lseek. */
+static void attr_reply_kernel(fuse_req_t req, fuse_ino_t node, const struct handle *asked)
+{
+    attr_reply(req, node, descriptor_now(fs_of(req), node, fuse_req_ctx(req)->pid), asked, false, 0);
+}
+
+static void attr_get_seen(fuse_req_t req, const struct caller_request *what, struct proc_seen seen)
+{
+    attr_reply(req, what->node, seen.fd, NULL, true, what->keep_s);
+}
+
 void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
 {
-    attr_reply(req, node, NULL, true, keep_s);
+    if (asker_matters(inode_find(fs_of(req), node), fuse_req_ctx(req)->pid))
+        caller_see(req, &(struct caller_request){.node = node, .keep_s = keep_s}, attr_get_seen);
+    else
+        attr_reply(req, node, PROC_BY_PATH, NULL, true, keep_s);
 }
 
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)
@@ -147,7 +176,7 @@ void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info 
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
-        attr_reply(req, node, h, false, 0);
+        attr_reply_kernel(req, node, h);
 }
 
 bool attr_is_gone(struct fs *fs, uint64_t ino)
@@ -178,7 +207,7 @@ static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     if (req && err)
         fuse_reply_err(req, fs_errno(err));
     else if (req)
-        attr_reply(req, sent->node, NULL, false, 0);
+        attr_reply_kernel(req, sent->node, NULL);
     free(sent);
 }
 
@@ -378,7 +407,7 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         truncate_to = -1;
     }
     if (creation_is_gone(in) || (op.valid == 0 && truncate_to < 0))
-        attr_reply(req, node, h, false, 0);
+        attr_reply_kernel(req, node, h);
     else
         attr_set_live(req, node, &op, truncate_to, valid & FUSE_SET_ATTR_SIZE);
 }

@@ -397,6 +397,8 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
     int err = file_may_read(h);
 
     (void)node;
+    if (!kernel_reads_page(fi))
+        handle_take_offer(h, fuse_req_ctx(req)->pid, size);
     if (kernel_reads_page(fi) && !file_handle(fi)->in->mapped)
         pages_mapped(fs_of(req), file_handle(fi)->in);
     if (!err)

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/commit/commit.h"
+#include "fs/file/asker.h"
 #include "fs/file/program.h"
 #include "fs/file/size.h"
 #include "fs/host/proc.h"
@@ -80,6 +81,7 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr
     }
     in->name_kept = false; /* also if a stand-in gets the name */
     entry_for(fs, program_node(fs, in), attr, &e);
+    asker_found(fs, fuse_req_ctx(req)->pid, e.ino);
     if (attr_s > e.attr_timeout)
         e.attr_timeout = attr_s;
     late = FAILPOINT("fs.entry.late") ? malloc(sizeof e) : NULL;

@@ -4,6 +4,7 @@ set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version 
 list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 list(APPEND QFS_MOUNT_TESTS publish log run backup)
+list(APPEND QFS_MOUNT_TESTS kernel)
 
 if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`
     list(FILTER QFS_MOUNT_TESTS EXCLUDE REGEX "^replay")
@@ -32,6 +33,16 @@ if(TARGET quorumfs)
         foreach(subject IN LISTS barriers)
             qfs_bats_test(mount/${subject}-barrier ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 QUORUMFS_FAILPOINTS=fs.shared=error)
             qfs_long_tests(mount/${subject}-barrier)
+        endforeach()
+    endif()
+    # Once more for each way in which /proc can fail to tell a caller's system call.
+    if(QFS_FAILPOINTS AND NOT QFS_SANITIZE)
+        foreach(way awake=half forbidden=error foreign=error,fs.shared=error)
+            string(REGEX REPLACE "=.*" "" name ${way})
+            foreach(subject commit version edit locked mmap copies leases programs)
+                qfs_bats_test(mount/${subject}-${name} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 QUORUMFS_FAILPOINTS=fs.call.${way})
+                qfs_long_tests(mount/${subject}-${name})
+            endforeach()
         endforeach()
     endif()
     # As in a container that was entered from without: the leader of our session is outside of it.

@@ -184,27 +184,15 @@ static void lookup_part(fuse_req_t req, uint64_t id, const char *name)
         fuse_reply_err(req, ENOENT);
 }
 
-/* Looks up a lease in leases/. This member may be behind the others, so what it knows may be wrong.
- * Asking for the newest state costs time, and is done only where it matters:
- *
- *   not known here   Another member may have granted it, so ask. For a mkdir answer ENOENT at once:
- *                    mkdir itself finds out whether the lease exists. (A mkdir below the lease may
- *                    so fail with ENOENT, but it is not allowed anyway.)
- *   known here       It may have ended. A caller that uses it is told ESTALE then, so answer at
- *                    once. But for a mkdir, ask: it fails with EEXIST because of this answer alone.
- *
- * `call`: whether the caller is in mkdir(2), as far as that can be seen. */
+/* Looks up a lease in leases/. Another member may have granted or ended it a moment ago, so the
+ * answer needs the newest state. With `reads = local` a lease that is known here will do. */
 static void lookup_name(fuse_req_t req, fuse_ino_t root, const char *name)
 {
     struct fs *fs = fs_of(req);
     struct store_lease l;
-    int err = store_lease(fs->reader, name, &l);
-    enum proc_call call = fs->shared && !fs->opt->reads_local ? proc_mkdir_of(fuse_req_ctx(req)->pid) : PROC_CALL_UNKNOWN;
 
-    if (!err && call != PROC_CALL_AWAKE && call != PROC_CALL_MAKE)
+    if ((!fs->shared || fs->opt->reads_local) && !store_lease(fs->reader, name, &l))
         reply_part(req, &l, PART_DIR);
-    else if (err == QE_NOENT && call == PROC_CALL_MAKE)
-        fuse_reply_err(req, ENOENT);
     else
         leases__newest(req, root, name, lookup_lease);
 }
