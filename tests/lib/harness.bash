@@ -78,7 +78,7 @@ rounds_of() { if in_hunt; then echo "$2"; else echo "$1"; fi; }
 ms_since() { echo $((($(date +%s%N) - $1) / 1000000)); } # ms_since "$(date +%s%N)"
 
 waits() { # waits PID: it waits for an answer of ours
-    wait_until 5 grep -q request_wait "/proc/$1/wchan"
+    wait_until 5 grep -qs request_wait "/proc/$1/wchan" "/proc/$1/stack" # Linux 5.10 has no wchan
 }
 
 same() { # same WHAT SEEN EXPECTED
