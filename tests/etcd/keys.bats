@@ -32,6 +32,9 @@ entries() { find . -mindepth 1 | wc -l; }
 # bats test_tags=long
 @test "10,000 watchers of other ranges add little to a large delete" { keys many_ranges; }
 
+# bats test_tags=long
+@test "3,000 callers join the queue of a lock and leave it at little cost" { keys long_queue; }
+
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }

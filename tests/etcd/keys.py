@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import pathlib
+import resource
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -307,6 +308,23 @@ def many_ranges() -> None:
     call("kv/deleterange", ALL)
     put(["n/77/x"])
     expect("who gets the event", watch.next()["watch_id"], "78")
+    spent = door_seconds() - before
+    expect(f"{spent:.2f} s of the door's thread are less than 1 s", spent < 1, True)
+
+
+def long_queue() -> None:
+    """Each caller has a connection, and all of them leave at once."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    name = {"name": b64(PREFIX + "l")}
+    call("lock/lock", name)
+    watch, before = Watch(), door_seconds()
+    callers = [http.client.HTTPConnection(os.environ["ETCD"]) for _ in range(3000)]
+    for caller in callers:
+        caller.request("POST", "/v3/lock/lock", json.dumps(name))
+    watch.events(len(callers))
+    for caller in reversed(callers):
+        caller.close()
+    expect("what happens then", {kind for _, kind, _ in watch.events(len(callers))}, {"DELETE"})
     spent = door_seconds() - before
     expect(f"{spent:.2f} s of the door's thread are less than 1 s", spent < 1, True)
 

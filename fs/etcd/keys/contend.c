@@ -90,7 +90,13 @@ static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before
         c->create_rev = create_rev;
     if (!err && (!create_rev || create_rev != c->create_rev))
         err = KEYS_LOCK_LOST;
+    if (!err && rpc_is_canceled(c->q.task.call))
+        err = QE_INTR;
+    /* Any earlier key is a reason to wait. Only a read of the whole queue shows that there is none.
+     */
     if (!err)
+        err = queue_find_recent(&c->q, &span, create_rev, before);
+    if (!err && !before->seq)
         err = queue_find(&c->q, span.rev, create_rev, before);
     store_read_end(reader);
     return err;
@@ -106,8 +112,6 @@ static void look(struct task *task)
     int64_t rev = 0;
     int err = task->err ? task->err : read_queue(c, &rev, &before);
 
-    if (!err && rpc_is_canceled(task->call))
-        err = QE_INTR;
     if (err)
         give_up(c, err);
     else if (before.seq)

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+enum { RECENT_REVISIONS = 8, RECENT_EVENTS = 64 };
+
 void *queue_for_call(struct rpc_call *call, size_t size, ProtobufCBinaryData name)
 {
     struct queue_call *q = task_for_call(call, size);
@@ -73,6 +75,56 @@ int queue_find(struct queue_call *q, int64_t rev, int64_t before, struct store_k
         store_kv_range(q->task.door->reader, &view, &range, (struct store_bytes){0}, consider, &f);
     out->key = bytes_in(&q->found);
     return err;
+}
+
+struct recent {
+    struct finding finding;
+    int events_left;
+};
+
+static int consider_event(void *data, const struct store_kv_event *e)
+{
+    struct recent *r = data;
+    struct queue_call *q = r->finding.q;
+    const struct store_user user = user_of(door_client(q->task.call));
+    const struct store_range range = {bytes_in(&q->prefix), bytes_in(&q->end)};
+    struct store_kv_event seen = *e;
+
+    if (e->now.mod_rev >= r->finding.before || r->events_left-- == 0)
+        return STORE_KV_STOP;
+    if (!store_range_has(&range, e->now.key) ||
+        store_kv_event_for(q->task.door->reader, &user, &range, &seen))
+        return 0;
+    return consider(&r->finding, &seen.now);
+}
+
+static int note_if_same(void *data, const struct store_kv *kv)
+{
+    struct store_kv *candidate = data;
+
+    if (kv->create_rev == candidate->create_rev)
+        candidate->seq = kv->seq;
+    return 0;
+}
+
+int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, int64_t create_rev,
+                      struct store_kv *out)
+{
+    struct store_reader *reader = q->task.door->reader;
+    struct store_kv_view view = {.rev = span->rev, .rows_left = LOOP_ROWS};
+    struct recent r = {{q, create_rev, out}, RECENT_EVENTS};
+    const int64_t first =
+        create_rev - RECENT_REVISIONS > span->kept ? create_rev - RECENT_REVISIONS : span->kept + 1;
+    int err;
+
+    *out = (struct store_kv){0};
+    err = store_kv_events(reader, store_kv_position(first), consider_event, &r);
+    if (err || !out->seq)
+        return err;
+    out->key = bytes_in(&q->found);
+    out->seq = 0;
+    return store_kv_range(reader, &view, &(struct store_range){.key = out->key},
+                          (struct store_bytes){0}, note_if_same, out);
 }
 
 /* ---- Waiting ---- */

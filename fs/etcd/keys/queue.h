@@ -26,6 +26,10 @@ void queue_finish(struct queue_call *q, int err, struct buf *answer);
 /* Within a transaction: the first key of the queue as of `rev`, or, with `before`, the last one
  * that was created before that revision. Its key is q->found. out->seq 0: there is none. */
 int queue_find(struct queue_call *q, int64_t rev, int64_t before, struct store_kv *out);
+/* Within a transaction: a key of the queue that was created shortly before `create_rev`, and is
+ * still there. It reads few rows, so out->seq 0 does not mean that there is none. */
+int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, int64_t create_rev,
+                      struct store_kv *out);
 /* Goes on at the first event of the range after `rev`, whose revision is task.rev then. That is 0
  * if the events are not known any more, or if the call was canceled. */
 void queue_await(struct queue_call *q, struct store_range range, int64_t rev, task_cb woken);
