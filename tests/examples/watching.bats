@@ -35,6 +35,32 @@ start() {
     grep -q 'sh failed with status 1' "$S/out"
 }
 
+@test "on-change watches again and looks once more after a restart of the member" {
+    put f 'one\n'
+    cd /
+    start "$QFS_EXAMPLES/on-change.sh" "$T" sh -c "cat '$T/f' >> '$S/seen'"
+    wait_until 10 grep -q one "$S/seen"
+    daemon_stop
+    wait_until 10 grep -q 'waiting to watch it again' "$S/out"
+    : >"$S/seen"
+    daemon_start
+    wait_until 10 grep -q one "$S/seen"
+    put "$T/f" 'two\n'
+    wait_until 10 grep -q two "$S/seen"
+}
+
+@test "on-change watches again after kill -9, though its working directory holds the dead mount" {
+    put f 'one\n'
+    start "$QFS_EXAMPLES/on-change.sh" . sh -c "cat f >> '$S/seen'"
+    wait_until 10 grep -q one "$S/seen"
+    daemon_kill
+    daemon_start
+    put "$T/f" 'two\n'
+    wait_until 10 grep -q two "$S/seen"
+    put "$T/f" 'three\n'
+    wait_until 10 grep -q three "$S/seen"
+}
+
 @test "nginx reloads a sound configuration and keeps the old one otherwise" {
     mkdir "$S/bin"
     cat >"$S/bin/nginx" <<EOF
