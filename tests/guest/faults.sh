@@ -7,3 +7,4 @@ splice='a stream does not seem to end for a program that uses sendfile or splice
 
 [ "$(bats --count --filter "^($child|$splice)\$" version.bats copies.bats)" = 2 ]
 bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.bats copies.bats
+../lib/tier.sh kernel.bats
