@@ -70,7 +70,9 @@ stat_asks() { # the kernel asks something to answer a stat
     wait_until 10 grep -q 'this member is alone' "$M1.log"
     stat "$M1/f" >/dev/null
     stat "$M1/f" >/dev/null
-    wait_until 10 eval '! stat_asks "$M1/f"' || fail "the kernel keeps nothing, although the member is alone again"
+    if linux_is_at_least 6.16; then
+        wait_until 10 eval '! stat_asks "$M1/f"' || fail "the kernel keeps nothing, although the member is alone again"
+    fi
     flock -n "$M1/locked" true
     allow_log 'removed'
     cd "$QFS_ROOT"
