@@ -86,6 +86,7 @@ add_library(qfs_fs STATIC
     control/tar/tar_make.c
     control/tar/unpack.c
     control/text.c
+    control/today.c
     control/told.c
     control/txn/txn.c
     control/txn/txn_commit.c

@@ -78,6 +78,7 @@ add_library(qfs_store STATIC
     setting.c
     skip.c
     stage.c
+    today.c
     touch.c
     stmt.c
     tree.c

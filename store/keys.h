@@ -105,6 +105,7 @@ struct store_kv_view {
     bool with_values;              /* all values of the range will be asked for: see `value` */
     bool names_only;      /* the user need not be able to read the files, as for a delete */
     bool was_allowed;     /* the store has let a command show this, so there is no QE_ACCES */
+    bool is_history;      /* the client named the revision: today's permissions count, too */
     struct buf *left_out; /* if it is empty, it gets the first key that is left out; may be NULL */
 };
 
@@ -159,5 +160,32 @@ struct store_kv_dir { /* an empty directory that was made for a key, and was not
 typedef int (*store_kv_dir_cb)(void *data, const struct store_kv_dir *dir);
 /* Looks at some thousand inodes above *after, which becomes the last of them; 0 at the end. */
 int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data);
+
+/* ---- Today's permissions (today.c), for keys and files alike. These need no store_read_begin.
+ *
+ * History never shows a user more than the file does today. Whoever shows something of an old
+ * revision checks the permissions of that revision, and asks here as well. Only readers ask: no
+ * command of the log depends on this rule. ---- */
+
+/* The questions of one request. The caller sets the first two fields, and zeros the others. */
+struct store_today {
+    struct store_user user;
+    uint64_t listed_from; /* directories from this one down must be readable, too; 0: none */
+    uint64_t open_dir;    /* the user may pass this directory and all above it */
+    uint64_t shut_dir;    /* the user may not pass this one, or one above it */
+    int64_t rows;         /* how many inodes were looked at */
+};
+
+/* Whether the user has the rights `want` (4 read, 1 search) to an inode today, and may search all
+ * directories that are above it today.
+ *
+ * A deleted inode counts with its last permissions, in its last directory. Editors replace a file
+ * when they save it. So the last inode that took over its name must allow the same.
+ *
+ * 0 or QE_ACCES. QE_STALE: the inode is compacted. QE_NAMETOOLONG: it lies deeper than any key. */
+int store_today_allows(struct store_reader *r, struct store_today *t, uint64_t ino, unsigned want);
+/* The same for each directory that a path was bound to in a retained revision. */
+int store_today_allows_past(struct store_reader *r, struct store_today *t, const char *path,
+                            size_t len, unsigned want);
 
 #endif

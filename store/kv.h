@@ -92,6 +92,8 @@ struct kv_guard { /* checks the keys of one range */
     unsigned want;                 /* of the directories from there on */
     uint64_t passed;               /* the directory of the last key */
     int64_t *rows_left;            /* NULL: no limit */
+    bool is_history;               /* the modes of today count, too */
+    struct store_today today;      /* kv_guard_range sets it */
 };
 /* Counts work against the limit: a row for a key or a directory, and one for each 4 KiB of keys and
  * values. QE_2BIG beyond it. */
@@ -105,6 +107,10 @@ enum kv_sight {
 int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want, enum kv_sight *out);
 /* Whether another set of users may read the file, or list and search the directory. */
 bool kv_readers_differ(const struct store_attr *a, const struct store_attr *b);
+
+/* ---- today.c: as store_today_allows ---- */
+
+int today_allows(struct conn *c, struct store_today *t, uint64_t ino, unsigned want);
 
 /* ---- kv_scan.c ---- */
 

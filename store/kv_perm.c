@@ -124,7 +124,22 @@ int kv_guard_range(struct kv_guard *g, const struct store_range *range)
     if (!err)
         err = descend(g, kv_bytes(&path));
     buf_fini(&path);
+    g->today = (struct store_today){.user = *g->user, .listed_from = range->end.len ? g->top : 0};
     return err;
+}
+
+/* A key that was shown at an old revision may be hidden today. */
+static int check_today(struct kv_guard *g, uint64_t ino, unsigned want, enum kv_sight *sight)
+{
+    int err;
+
+    g->today.rows = 0;
+    err = today_allows(g->conn, &g->today, ino, want);
+    if (err == QE_ACCES) {
+        err = today_allows(g->conn, &g->today, ino, 0);
+        *sight = err ? KV_UNLISTED : KV_UNREADABLE;
+    }
+    return err && err != QE_ACCES ? err : kv_spend(g, g->today.rows, 0);
 }
 
 static int check_directories(struct kv_guard *g, uint64_t parent)
@@ -163,6 +178,8 @@ int kv_guard_key(struct kv_guard *g, int64_t seq, unsigned want, enum kv_sight *
         if (err == QE_ACCES)
             *out = KV_UNLISTED;
     }
+    if (!err && *out == KV_SHOWN && g->is_history && g->at != STORE_HEAD)
+        err = check_today(g, file.ino, want, out);
     return err == QE_ACCES ? 0 : err;
 }
 

@@ -57,6 +57,7 @@ static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view
     /* A transaction makes directories and changes no mode. So the modes after it hold within it. */
     assert(!view->changes || !view->user || view->was_allowed);
     guard.rows_left = &view->rows_left;
+    guard.is_history = view->is_history;
     return (struct kv_scan){.guard = guard,
                             .want = view->names_only ? 0 : KV_READ,
                             .position =
@@ -125,17 +126,25 @@ int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
 struct side {       /* what a user sees of a key before an event, or after it */
     bool is_denied; /* the whole range */
     enum kv_sight sight;
+    bool is_hidden_today; /* though it was shown then */
 };
 
 static int look_at(struct kv_guard guard, const struct store_range *range, int64_t seq,
                    struct side *out)
 {
+    enum kv_sight today = KV_SHOWN;
     int err = seq ? kv_guard_range(&guard, range) : 0;
 
     *out = (struct side){.is_denied = err == QE_ACCES, .sight = KV_UNLISTED};
     if (err || !seq)
         return out->is_denied ? 0 : err;
-    return kv_guard_key(&guard, seq, KV_READ, &out->sight);
+    err = kv_guard_key(&guard, seq, KV_READ, &out->sight);
+    if (err || out->sight != KV_SHOWN || guard.at == STORE_HEAD)
+        return err;
+    guard.is_history = true;
+    err = kv_guard_key(&guard, seq, KV_READ, &today);
+    out->is_hidden_today = today != KV_SHOWN;
+    return err;
 }
 
 int store_kv_event_for(struct store_reader *r, const struct store_user *user,
@@ -151,17 +160,21 @@ int store_kv_event_for(struct store_reader *r, const struct store_user *user,
         err = look_at(guard_at(r, user, rev), range, e->now.seq, &now);
     if (err)
         return err;
-    if (r->conn.level < STORE_KEYS_2_LEVEL)
-        return (e->was.seq && was.sight != KV_SHOWN) || (e->now.seq && now.sight != KV_SHOWN)
-                   ? QE_ACCES
-                   : 0;
+    if (r->conn.level < STORE_KEYS_2_LEVEL &&
+        ((e->was.seq && was.sight != KV_SHOWN) || (e->now.seq && now.sight != KV_SHOWN) ||
+         now.is_hidden_today))
+        return QE_ACCES;
     if ((now.sight == KV_UNREADABLE && e->now.lease) || (now.is_denied && was.sight == KV_SHOWN))
         return QE_PERM;
-    if (was.sight != KV_SHOWN)
+    /* A put of a key that is hidden today is left out. Its deletion is told without the old value,
+     * because the watcher may still have the key. */
+    if (now.is_hidden_today || (was.sight != KV_SHOWN && now.sight != KV_SHOWN))
+        return QE_NOENT;
+    if (was.sight != KV_SHOWN || was.is_hidden_today)
         e->was = (struct store_kv){.key = e->now.key};
     if (now.sight != KV_SHOWN)
         e->now = (struct store_kv){.key = e->now.key, .mod_rev = rev};
-    return e->was.seq || e->now.seq ? 0 : QE_NOENT;
+    return 0;
 }
 
 /* ---- Leases and directories ---- */

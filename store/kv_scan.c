@@ -121,8 +121,8 @@ static int go_back(struct kv_scan *scan, struct store_bytes key, struct kv_row *
 static int leave_out(struct kv_scan *scan, const struct store_range *range,
                      const struct store_kv *kv, enum kv_sight sight)
 {
-    if (scan->guard.conn->level < STORE_KEYS_2_LEVEL || range->end.len == 0 ||
-        (sight == KV_UNREADABLE && kv->lease && !scan->was_allowed))
+    if (!scan->was_allowed && (scan->guard.conn->level < STORE_KEYS_2_LEVEL ||
+                               range->end.len == 0 || (sight == KV_UNREADABLE && kv->lease)))
         return QE_ACCES;
     if (!scan->left_out || scan->left_out->len)
         return 0;
@@ -220,7 +220,8 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
     struct cursor live, gone = {0};
     int err;
 
-    if (scan->was_allowed && (range->end.len == 0 || c->level < STORE_KEYS_2_LEVEL))
+    if (scan->was_allowed && !scan->guard.is_history &&
+        (range->end.len == 0 || c->level < STORE_KEYS_2_LEVEL))
         scan->guard.user = NULL; /* nothing is left out there */
     err = kv_guard_range(&scan->guard, range);
     if (err)

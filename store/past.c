@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "store/kv.h"
 #include "store/reader.h"
 
 enum { DEPTH_MAX = 4096 / 2, PAGE_NAMES = 256 };
@@ -485,4 +486,30 @@ int store_past(struct store_reader *r, const char *path, size_t len, struct stor
         k.out.mode = (k.out.mode & k.out.mode >> 3 & k.out.mode >> 6 & 7) * 0111;
     *out = k.out;
     return 0;
+}
+
+struct asking_today {
+    struct conn *c;
+    struct store_today *today;
+    unsigned want;
+};
+
+static int ask_today(void *data, const struct binding *b, bool *more)
+{
+    const struct asking_today *a = data;
+
+    *more = true;
+    return today_allows(a->c, a->today, b->ino, a->want);
+}
+
+int store_today_allows_past(struct store_reader *r, struct store_today *t, const char *path, size_t len, unsigned want)
+{
+    struct asking_today a = {&r->conn, t, want};
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    err = walk(r, (struct store_bytes){path, len}, INT64_MAX, true, ask_today, &a);
+    reader_close_at(r);
+    return err;
 }

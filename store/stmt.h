@@ -39,6 +39,7 @@ enum stmt {
     STMT_VER_LINKS,
     STMT_VER_ATTR,
     STMT_VER_DIR,
+    STMT_VER_HEIR,
     STMT_VER_VALUE,
     STMT_VER_XATTR,
     STMT_VER_WRITER,

@@ -6,8 +6,9 @@
  * A node stands for an inode at a revision, or for a symlink. Each has a number of its own
  * (nodes.h), so cp and diff do not take a file at two revisions for the same file.
  *
- * A revision never changes, so the kernel may cache all of it for ever. open(2) still comes here,
- * and fails with ESTALE if the revision has been compacted. */
+ * A revision never changes, so the kernel may cache its attributes, listings and pages for ever.
+ * Today's permissions do change (today.h). So each lookup below at/REV and each open comes here.
+ * They fail with ESTALE if the revision has been compacted. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +21,7 @@
 #include "fs/control/at_rev.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
+#include "fs/control/today.h"
 #include "fs/control/tree.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
@@ -66,7 +68,7 @@ static bool inode_of(const struct fs *fs, fuse_ino_t node, struct at_key *out)
 /* Replies to LOOKUP: with an inode at a revision (`attr`), or with a symlink of at/ (`st`). */
 static void reply_node(fuse_req_t req, struct at_key key, const struct store_attr *attr, const struct stat *st)
 {
-    struct fuse_entry_param e = {.entry_timeout = attr ? FOR_EVER_S : 0, .attr_timeout = attr ? FOR_EVER_S : 0};
+    struct fuse_entry_param e = {.entry_timeout = key.ino == STORE_ROOT_INO ? FOR_EVER_S : 0, .attr_timeout = attr ? FOR_EVER_S : 0};
 
     assert(!attr != !st);
     if (attr)
@@ -152,15 +154,13 @@ static void at_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         control__entry_of(fs_of(req), parent, S_IFDIR | 0555, &e);
         fuse_reply_entry(req, &e);
     } else if (inode_of(fs_of(req), parent, &dir)) {
-        err = strlen(name) > STORE_NAME_MAX ? QE_NAMETOOLONG : store_lookup(fs_of(req)->reader, dir.value, dir.ino, name, strlen(name), &a);
-        if (err == QE_NOENT) { /* the kernel may cache for ever that there is no such name */
-            e = (struct fuse_entry_param){.entry_timeout = FOR_EVER_S};
-            fuse_reply_entry(req, &e);
-        } else if (err) {
+        err = strlen(name) > STORE_NAME_MAX ? QE_NAMETOOLONG : today_allows_caller(req, dir.ino, PERM_SEARCH);
+        if (!err)
+            err = store_lookup(fs_of(req)->reader, dir.value, dir.ino, name, strlen(name), &a);
+        if (err)
             fuse_reply_err(req, fs_errno(err));
-        } else {
+        else
             reply_node(req, (struct at_key){dir.value, a.ino}, &a, NULL);
-        }
     } else if (fs_number_of(parent) != VIEW_ROOT) {
         fuse_reply_err(req, ENOENT);
     } else if ((kind = at_name_parse(name, &value)) == AT_NOTHING) {
@@ -232,6 +232,8 @@ static void at_readlink(fuse_req_t req, fuse_ino_t node)
         return;
     }
     if (!err)
+        err = today_allows_caller(req, key.ino, PERM_READ);
+    if (!err)
         err = store_content(fs_of(req)->reader, key.value, key.ino, &target, NULL);
     if (err)
         fuse_reply_err(req, fs_errno(err));
@@ -243,11 +245,14 @@ static void at_readlink(fuse_req_t req, fuse_ino_t node)
 static void at_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
     struct at_key key;
+    int err = inode_of(fs_of(req), node, &key) ? xattrs_readable(name) : QE_NODATA;
 
-    if (inode_of(fs_of(req), node, &key))
-        xattrs_get_at(req, key.value, key.ino, name, size);
+    if (!err)
+        err = today_allows_caller(req, key.ino, PERM_READ);
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
     else
-        fuse_reply_err(req, ENODATA);
+        xattrs_get_at(req, key.value, key.ino, name, size);
 }
 
 static void at_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
@@ -276,7 +281,9 @@ static void at_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         fuse_reply_err(req, EROFS);
         return;
     }
-    err = inode_of(fs, node, &key) ? store_content(fs->reader, key.value, key.ino, &content, NULL) : QE_NOENT;
+    err = inode_of(fs, node, &key) ? today_allows_caller(req, key.ino, PERM_READ) : QE_NOENT;
+    if (!err)
+        err = store_content(fs->reader, key.value, key.ino, &content, NULL);
     if (err) {
         buf_fini(&content);
         fuse_reply_err(req, fs_errno(err));
@@ -328,13 +335,15 @@ static void at_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
     struct at_list *l;
     struct at_key key;
     bool known = inode_of(fs_of(req), node, &key);
+    int err;
 
     if (fs_number_of(node) == VIEW_ROOT) {
         listing_open_empty(req, node, fi);
         return;
     }
-    if (!known) {
-        fuse_reply_err(req, ENOENT);
+    err = known ? today_allows_caller(req, key.ino, PERM_READ) : QE_NOENT;
+    if (err) {
+        fuse_reply_err(req, fs_errno(err));
         return;
     }
     l = calloc(1, sizeof *l);

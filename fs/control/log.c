@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/control/today.h"
 #include "fs/control/tree.h"
 #include "fs/stream/feed.h"
 #include "fs/wait/work.h"
@@ -28,6 +29,7 @@ struct log_job {
     struct log_range range;
     struct feed_filter filter;
     struct feed_sight sight;
+    struct store_today today;
     struct store_reader *reader; /* the worker's */
     int64_t timed_rev, time_ns; /* the revision that was looked at last, and its time; 0: unknown */
     struct buf lines;
@@ -103,7 +105,8 @@ static bool find_writer(struct log_job *job, const struct feed_event *e, struct 
 
     if (job->filter.who.uid != 0 &&
         (store_getattr(job->reader, e->rev - removed, e->ino, &a) ||
-         !perm_allows(&job->filter.who, a.mode, a.uid, a.gid, PERM_READ)))
+         !perm_allows(&job->filter.who, a.mode, a.uid, a.gid, PERM_READ) ||
+         store_today_allows(job->reader, &job->today, e->ino, PERM_READ)))
         return false;
     return store_actor(job->reader, e->rev, e->sub, e->op, out) == 0;
 }
@@ -143,6 +146,25 @@ static int append_line(struct log_job *job, const struct feed_block *b, size_t i
     return err;
 }
 
+/* Takes from the block's directories the rights that the user lacks today. feed_sees then hides
+ * the names in them. */
+static int narrow_to_today(struct log_job *job, struct feed_block *b)
+{
+    static const unsigned rights[] = {PERM_READ, PERM_SEARCH};
+
+    for (size_t i = 0; i < b->n_dirs; i++) {
+        for (size_t k = 0; k < sizeof rights / sizeof *rights; k++) {
+            const int err = store_today_allows(job->reader, &job->today, b->dirs[i].ino, rights[k]);
+
+            if (err == QE_ACCES)
+                b->dirs[i].mode &= ~(rights[k] * 0111);
+            else if (err)
+                return err;
+        }
+    }
+    return 0;
+}
+
 /* One transaction for many lines is quicker than one for each question. A revision may be large,
  * and a transaction has to be short. */
 static int append_block(struct log_job *job, const struct feed_block *b)
@@ -174,13 +196,16 @@ static int log_run(struct fs *fs, struct store_reader *reader, void *data)
     int err = 0;
 
     job->reader = reader;
+    job->today = today_of(&job->filter.who);
     while (!err && at < job->range.last && looked_at < EVENTS_MAX && job->lines.len < BYTES_MAX) {
         struct feed_block *b = NULL;
 
         err = work_stopping(fs) ? QE_SHUTDOWN : feed_block_read(reader, at, &cache, &b);
         if (err)
             break;
-        err = b->last > at ? append_block(job, b) : QE_RANGE;
+        err = b->last > at ? narrow_to_today(job, b) : QE_RANGE;
+        if (!err)
+            err = append_block(job, b);
         at = b->last < job->range.last ? b->last : job->range.last;
         looked_at += b->n_events;
         feed_block_free(b);

@@ -23,6 +23,7 @@
 
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
+#include "fs/control/today.h"
 #include "fs/control/tree.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
@@ -136,6 +137,8 @@ static void past_readlink(fuse_req_t req, fuse_ino_t node)
     if (!err && (v.deleted || store_ino_kind(v.attr.ino) != STORE_SYMLINK))
         err = QE_INVAL;
     if (!err)
+        err = today_allows_caller(req, v.attr.ino, PERM_READ);
+    if (!err)
         err = store_content(fs_of(req)->reader, v.at, v.attr.ino, &target, NULL);
     if (err)
         fuse_reply_err(req, fs_errno(err == QE_ISDIR ? QE_INVAL : err));
@@ -156,6 +159,8 @@ static void past_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     }
     err = version_of(fs_of(req), node, &v);
     if (!err && !v.deleted)
+        err = today_allows_caller(req, v.attr.ino, PERM_READ);
+    if (!err && !v.deleted)
         err = store_content(fs_of(req)->reader, v.at, v.attr.ino, &content, NULL);
     if (!err) {
         control__reply_open(req, fi, &content);
@@ -170,6 +175,10 @@ static void past_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, siz
     struct store_version v;
     int err = version_of(fs_of(req), node, &v);
 
+    if (!err)
+        err = xattrs_readable(name);
+    if (!err)
+        err = today_allows_caller(req, v.attr.ino, PERM_READ);
     if (!err)
         xattrs_get_at(req, v.at, v.attr.ino, name, size);
     else
@@ -379,12 +388,14 @@ struct opening { /* an OPENDIR */
     struct listing_job job;
     struct past_key key; /* the path of the directory; open_version sets kind and rev */
     size_t len;          /* of the path */
+    struct perm who;     /* the caller; its groups are `groups` */
     /* Used by the worker: */
     size_t n;            /* entries in the present page */
     int64_t before;      /* the last version so far */
     char last[STORE_NAME_MAX]; /* the last name so far */
     size_t last_len;
     int err;
+    gid_t groups[];
 };
 
 static bool open_version(void *data, int64_t rev, bool deleted, enum store_kind kind)
@@ -458,8 +469,11 @@ static int open_run(struct fs *fs, struct store_reader *reader, void *data)
 {
     struct opening *o = data;
     struct naming naming = {reader, o};
-    int err;
+    struct store_today today = today_of(&o->who);
+    int err = o->who.uid ? store_today_allows_past(reader, &today, o->key.path, o->len, PERM_READ) : 0;
 
+    if (err)
+        return err;
     do {
         o->n = 0;
         err = work_stopping(fs) ? QE_SHUTDOWN : store_versions(reader, o->key.path, o->len, o->before, open_version, o);
@@ -472,9 +486,28 @@ static int open_run(struct fs *fs, struct store_reader *reader, void *data)
     return err ? err : o->err;
 }
 
+/* NULL: out of memory. The listing frees the job as one block, so the groups are a part of it. */
+static struct opening *opening_new(fuse_req_t req)
+{
+    struct perm who = {0}; /* root, where the kernel checks no permissions */
+    struct opening *o;
+
+    if (fs_of(req)->opt->default_permissions && perm_of(req, &who))
+        return NULL;
+    o = calloc(1, sizeof *o + who.n_groups * sizeof *o->groups);
+    if (o) {
+        o->who = who;
+        o->who.groups = o->groups;
+        for (size_t i = 0; i < who.n_groups; i++)
+            o->groups[i] = who.groups[i];
+    }
+    perm_fini(&who);
+    return o;
+}
+
 static void past_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    struct opening *o = calloc(1, sizeof *o);
+    struct opening *o = opening_new(req);
 
     if (o && (!key_of(fs_of(req), node, &o->key, &o->len) || o->key.kind != PAST_NAME)) {
         free(o);

@@ -34,6 +34,7 @@ enum {
 };
 
 struct feed_dir { /* a directory as it was when an event of the block happened */
+    uint64_t ino;
     uint32_t up;           /* index of the one above it; the root has its own */
     uint32_t mode, uid, gid;
     size_t name, name_len; /* in `text` */

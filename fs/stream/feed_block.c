@@ -153,7 +153,7 @@ static int add_dir(struct page *p, struct feed_cached *d, uint32_t up)
         return QE_NOMEM;
     assert(!d->dir.parent || up < b->n_dirs);
     to = &b->dirs[b->n_dirs];
-    *to = (struct feed_dir){.up = d->dir.parent ? up : (uint32_t)b->n_dirs, .mode = d->dir.mode, .uid = d->dir.uid, .gid = d->dir.gid,
+    *to = (struct feed_dir){.ino = d->ino, .up = d->dir.parent ? up : (uint32_t)b->n_dirs, .mode = d->dir.mode, .uid = d->dir.uid, .gid = d->dir.gid,
                             .name = b->text.len, .name_len = d->dir.parent ? d->dir.name_len : 0};
     err = buf_append(&b->text, d->dir.name, to->name_len);
     if (err)

@@ -49,6 +49,11 @@ entries() { find . -mindepth 1 | wc -l; }
     same "lines in the log" "$(grep -c 'user 65534 may not read the key' "$MNT.log")" 1
 }
 
+@test "old revisions and old events have no value of a key that was closed since" {
+    chmod 755 .
+    keys closed_since
+}
+
 @test "the answer to a Txn that writes leaves out the same keys" {
     chmod 755 .
     keys unreadable_in_txn

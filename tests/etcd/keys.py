@@ -196,9 +196,39 @@ def unreadable() -> None:
     after("mkdir -m 700 dir; echo v >dir/f", [], ["conf"])
     after("chmod 755 dir", ["PUT dir/f"], ["conf", "dir/f"])
     after("chmod 711 dir", ["DELETE dir/f"], ["conf"])
+    still_shown = [event for event in seen if event[1:] not in (("PUT", "new"), ("PUT", "dir/f"))]
     with as_nobody():
-        expect("from the past", Watch(start_revision=first).events(len(seen)), seen)
+        expect("from the past", Watch(start_revision=first).events(len(still_shown)), still_shown)
         expect("a get", send("kv/range", {"key": b64(PREFIX + "new")}).status, 403)
+
+
+def closed_since() -> None:
+    """Old revisions show no value of a key that its user may not read today."""
+    os.chown(".", 65534, 65534)
+    first = put(["first"])
+    script = "mkdir d; for f in closed gone d/f; do echo pw >$f; done; echo v >open"
+    subprocess.run(script, shell=True, check=True, umask=0o22)
+    old: Message = {"revision": revision(call("kv/range", ALL))}
+    script = "chmod 600 closed gone; chmod 700 d; rm gone; echo >last"
+    subprocess.run(script, shell=True, check=True, umask=0o22)
+    write = {"request_put": {"key": b64(PREFIX + "mine")}}
+    with as_nobody():
+        txn = call("kv/txn", {"success": [{"request_range": {**ALL, **old}}, write]})
+        for listed in call("kv/range", {**ALL, **old}), txn["responses"][0]["response_range"]:
+            expect("old keys", [name_of(kv) for kv in listed["kvs"]], ["first", "open"])
+        for name in "closed", "gone", "d/f":
+            get = {"key": b64(PREFIX + name), **old}
+            expect(f"a get of {name}", send("kv/range", get).status, 403)
+            steps = [{"request_range": get}, write]
+            found = call("kv/txn", {"success": steps})["responses"][0]["response_range"]
+            expect(f"a Txn with {name}", found.get("kvs"), None)
+        watch = Watch(start_revision=first, prev_kv=True)
+    events: list[Message] = []
+    while not events or name_of(events[-1]["kv"]) != "mine":
+        events.extend(watch.next()["events"])
+    expect("a value is told", b64("pw\n") in json.dumps(events), False)
+    deleted = [name_of(event["kv"]) for event in events if event.get("type") == "DELETE"]
+    expect("what a watcher has to forget", deleted, ["closed", "gone", "d/f"])
 
 
 def unreadable_in_txn() -> None:

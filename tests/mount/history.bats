@@ -63,6 +63,56 @@ kernel_forgets() { mount -i -o remount "$MNT"; }
     same now "$(setpriv --reuid=65534 --clear-groups cat d/f)" v
 }
 
+# shown_in_history R PATH: the ways in which another user gets "pw" of that revision.
+shown_in_history() {
+    local t=${T##*/} ways=()
+    as_nobody "cat $Q/at/$1/$t/$2" 2>&1 | grep -qx pw && ways+=(at)
+    as_nobody "cat $Q/history/$t/$2/*" 2>&1 | grep -qx pw && ways+=(history)
+    as_nobody "tar xO <$Q/tar/$1/$t/$2.tar" 2>&1 | grep -qx pw && ways+=(tar)
+    echo "${ways[*]}"
+}
+
+@test "history shows a file only to those who may read it today, or could when it was deleted" {
+    local r f
+    mkdir d e
+    mkdir -m 700 shut
+    for f in closed deleted replaced both moved d/f e/f public; do put $f 'pw\n'; done
+    r=$(rev)
+    for f in closed d/f; do same "$f, now in the kernel's cache" "$(shown_in_history "$r" $f)" 'at history tar'; done
+    sed -i s/pw/new/ replaced both
+    chmod 600 closed deleted replaced both
+    chmod 700 d e
+    mv moved shut/
+    rm -r deleted both e public
+    for f in closed deleted replaced both moved d/f e/f; do same $f "$(shown_in_history "$r" $f)" ''; done
+    same "deleted while it was public" "$(shown_in_history "$r" public)" 'at history tar'
+    holds "$(then_at "$r" closed)" 'pw\n'
+    chmod 644 closed
+    same "opened again" "$(shown_in_history "$r" closed)" 'at history tar'
+}
+
+@test "old names and attributes are closed with the file, also when the kernel has cached them" {
+    local old
+    mkdir d
+    put d/f 'pw\n'
+    setfattr -n user.note -v pw d/f
+    old=$(then_at "$(rev)" d)
+    as_nobody "ls -l $old && getfattr -n user.note $old/f" >/dev/null
+    chmod 600 d/f
+    fails_with 'Permission denied' as_nobody "getfattr -n user.note $old/f"
+    chmod 711 d
+    fails_with 'Permission denied' as_nobody "ls $old"
+    as_nobody "stat $old/f" >/dev/null
+    chmod 700 d
+    fails_with 'Permission denied' as_nobody "stat $old/f"
+    mkdir e
+    put e/f x
+    mkdir -m 700 shut
+    same "listed" "$(as_nobody "ls $Q/history/${T##*/}/e")" f
+    mv e shut/
+    fails_with 'Permission denied' as_nobody "ls $Q/history/${T##*/}/e"
+}
+
 @test "what one user has open leaves room for others" {
     needs_failpoints
     daemon_stop

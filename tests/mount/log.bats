@@ -73,6 +73,19 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     as_user diff "$r" 2>&1 | grep -qx +open
 }
 
+@test "a user sees no names, writers and contents of what was closed since" {
+    mkdir shut
+    echo secret >shut/name
+    echo secret >private
+    echo open >public
+    chmod 700 shut
+    chmod 600 private
+    as_user log -p --since "$r" . >"$S/out" 2>"$S/err" || true
+    ! grep -E 'secret|shut/name' "$S/out" "$S/err" || false
+    same writers "$(grep -c 'root on' "$S/out")" 1
+    grep -qx +open "$S/out"
+}
+
 @test "patch makes the new tree of the old one with the output of diff, and back" {
     local old
     mkdir moved was-dir

@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/control/today.h"
 #include "fs/host/proc.h"
 #include "fs/wait/work.h"
 #include "store/base/clock.h"
@@ -45,6 +46,7 @@ struct making {
     struct fs *fs;
     struct store_reader *reader;
     const struct tar_order *o;
+    struct store_today today;
     struct archive *pax, *ustar;
     struct buf block;   /* what they have written, on its way to the file */
     struct archive_entry *entry;
@@ -181,7 +183,10 @@ static int refused(struct making *m)
 
 static int allowed(struct making *m, const struct store_attr *a, unsigned want)
 {
-    return S_ISLNK(a->mode) || perm_allows(&m->o->who, a->mode, a->uid, a->gid, want) ? 0 : refused(m);
+    const bool was_allowed = S_ISLNK(a->mode) || perm_allows(&m->o->who, a->mode, a->uid, a->gid, want);
+    const int err = was_allowed ? store_today_allows(m->reader, &m->today, a->ino, want) : QE_ACCES;
+
+    return err == QE_ACCES ? refused(m) : err;
 }
 
 /* Adds a name to m->path. */
@@ -333,7 +338,7 @@ static int open_archive(struct making *m)
 
 int tar_make(struct fs *fs, struct store_reader *reader, const struct tar_order *o, int fd, int64_t *bytes, struct buf *why)
 {
-    struct making m = {.fs = fs, .reader = reader, .o = o, .fd = fd, .why = why};
+    struct making m = {.fs = fs, .reader = reader, .o = o, .today = today_of(&o->who), .fd = fd, .why = why};
     locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0); /* or libarchive doubts each name that is not ASCII */
     locale_t before = utf8 ? uselocale(utf8) : (locale_t)0;
     int err = open_archive(&m);

@@ -87,6 +87,7 @@ int answer_scan(struct answer *a, const struct store_range *range, int64_t rev, 
     struct buf from = {0};
     int err;
 
+    view.is_history = rev != 0;
     for (;;) {
         err = store_kv_range(a->reader, &view, range, bytes_in(&from), scan_key, &scan);
         buf_move(&from, &scan.resume);
