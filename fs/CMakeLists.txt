@@ -49,6 +49,7 @@ add_library(qfs_fs STATIC
     commit/locked.c
     commit/locks.c
     commit/locks_hooks.c
+    commit/order.c
     control/at.c
     control/at_name.c
     control/at_rev.c
@@ -104,6 +105,7 @@ add_library(qfs_fs STATIC
     file/asker.c
     file/content.c
     file/creation.c
+    file/dropped.c
     file/edits.c
     file/handle.c
     file/heir.c
@@ -136,6 +138,7 @@ add_library(qfs_fs STATIC
     inotify/replay_crew.c
     inotify/replay_inject.c
     inotify/replay_mail.c
+    inotify/replay_own.c
     inotify/replay_plan.c
     inotify/replay_queue.c
     inotify/replay_stock.c

@@ -96,6 +96,7 @@ struct fs {
     struct walk *walks;              /* walk.c: by thread */
     struct move_wait *moves;         /* moves.c: who waits */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
+    uint64_t n_lines;                /* order.c: so many were begun */
     uint64_t n_stand_ins;            /* program.c: so many were made */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
@@ -106,6 +107,7 @@ struct fs {
 
     /* Any thread: for metrics. */
     _Atomic uint64_t failed_commits; /* commits whose failure close could not tell, or told */
+    _Atomic uint64_t dropped_writes; /* open files whose edits were never sent: file/dropped.h */
     _Atomic uint64_t n_requests, n_commits, n_barriers, n_fresh, n_open, n_dirty;
     _Atomic int64_t dirty_bytes;     /* edits kept in memory */
 };

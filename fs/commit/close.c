@@ -24,6 +24,7 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/commit/late.h"
+#include "fs/file/dropped.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
 #include "fs/wait/look.h"
@@ -166,6 +167,7 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && killed) {
+        dropped_note(h, "a signal has ended it");
         commit_abandon(h);
         due = false;
     }

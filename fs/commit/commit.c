@@ -27,6 +27,8 @@
 
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
+#include "fs/commit/order.h"
+#include "fs/file/dropped.h"
 #include "fs/file/pages.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
@@ -56,6 +58,7 @@ struct commit {
     struct sent_edits sent;  /* owned; without a lock only until it is submitted; those of a new file are in its creation */
     struct store_edit *list; /* owned; the edits as the store wants them */
     bool whole;              /* they are a whole new content */
+    int64_t bare;            /* as in struct handle: they are an O_TRUNC alone, which a later content makes void */
     bool kills_priv;         /* suid and sgid fall with it */
     int64_t mtime_ns, ctime_ns;
     uint64_t taken_by;       /* makes: somebody else's inode that has the name; 0: none is known */
@@ -126,17 +129,6 @@ void commit_close(struct fs *fs)
     }
 }
 
-/* The path of an inode or of a pending creation, for the log. */
-static void commit_path(struct fs *fs, const struct inode *in, const struct creation *c, struct buf *out)
-{
-    int err = fs->stage == FS_STOPPED ? QE_SHUTDOWN : store_path(fs->reader, c ? c->parent : in->ino, out);
-
-    if (err)
-        buf_printf(out, "(inode %llu)", (unsigned long long)in->ino);
-    else if (c)
-        buf_printf(out, "%s%s", c->parent == STORE_ROOT_INO ? "" : "/", c->name);
-}
-
 /* The file in the making that it commits, until it is settled; or NULL. */
 static struct creation *commit_creation(const struct commit *k)
 {
@@ -148,7 +140,7 @@ static void commit_failed(struct fs *fs, const struct commit *k, const struct in
     struct buf path = {0};
 
     atomic_fetch_add(&fs->failed_commits, 1);
-    commit_path(fs, in, commit_creation(k), &path);
+    dropped_path(fs, in, &path);
     log_warn("commit", "commit of \"%s\" by uid %u pid %d (%s) failed: %s", buf_cstr(&path), k->uid, (int)k->pid, k->comm,
              qfs_strerror(err));
     buf_fini(&path);
@@ -320,6 +312,15 @@ static int commit_name_taken(struct fs *fs, struct commit *k)
     return 0;
 }
 
+/* The file has changed under a bare O_TRUNC. 0: it is on its way again; else QE_*. */
+static int commit_once_more(struct commit *k)
+{
+    if (k->tries++ == TRIES_MAX)
+        return QE_STALE;
+    commit_send(k);
+    return 0;
+}
+
 /* A commit has failed. What is written next must not be committed in two cases. If the writer is not
  * told now, it would publish the second half of its change. If the commit was the beginning of a new
  * content, the rest would be put into the old content. Writes fail until the file is emptied again. */
@@ -333,8 +334,10 @@ static void commit_broken(const struct commit *k, int err)
         return;
     if (k->call.kind == COMMIT_UNASKED || (k->whole && h->dirty))
         handle_lose_edits(h, err);
-    if (k->whole)
+    if (k->whole) {
         h->broken = err;
+        order_break(h, err);
+    }
 }
 
 static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -344,9 +347,9 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     struct inode *in = h->in;
 
     assert(h->in_flight && k->makes == creation_is_sent(in));
-    if (k->makes && err == QE_CANCELED) {
+    if (err == QE_CANCELED && (k->makes || k->bare)) {
         k->call.req = req; /* NULL: the caller was killed */
-        err = commit_name_taken(fs, k);
+        err = k->makes ? commit_name_taken(fs, k) : commit_once_more(k);
         if (!err)
             return;
         if (req)
@@ -364,6 +367,8 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     handle_settled(h, &k->sent);
     h->unasked -= k->call.kind == COMMIT_UNASKED;
     waiters_note(in, h, err);
+    if (!err && k->whole && !h->dirty)
+        order_end(h);
     if (!err)
         commit_keep(fs, k);
     if (!err && k->call.kind == COMMIT_CLOSE && !h->released && !in->lease)
@@ -441,8 +446,27 @@ static void commit_kernel(const struct commit *k, struct pending_call *call)
     if (k->makes || alias)
         call->expected = in->node;
     call->news = inode_news(in);
-    if (call->news == PENDING_ANNOUNCED && k->call.kind != COMMIT_CLOSE)
-        call->news = PENDING_SILENT; /* only close(2) is told to watchers */
+    if (call->news == PENDING_ANNOUNCED && (k->call.kind != COMMIT_CLOSE || k->h->moved))
+        call->news = PENDING_SILENT; /* only close(2) is told to watchers, by the name that was opened */
+}
+
+/* A bare O_TRUNC is void if somebody has committed a content since its open(2): on a disk that one
+ * would stay, too. Another member's commit may be on its way, so the command demands that the file
+ * is still as it is here. False: it needs no condition. */
+static bool commit_bare(const struct commit *k, struct store_op *op, struct store_condition *unchanged)
+{
+    struct fs *fs = k->h->fs;
+    struct store_attr a;
+
+    if (!k->bare || !op->ino || fs->stage == FS_STOPPED || store_getattr(fs->reader, STORE_HEAD, op->ino, &a))
+        return false;
+    if (k->makes || order_is_overtaken(k->bare, &a)) {
+        op->n_edits = 0;
+        op->valid &= STORE_ATTR_LEASE;
+        return false;
+    }
+    *unchanged = (struct store_condition){.kind = STORE_IF_UNCHANGED, .ino = op->ino, .number = a.mod_rev};
+    return true;
 }
 
 /* `k` may be settled, and freed, when this returns. */
@@ -453,25 +477,28 @@ static void commit_send(struct commit *k)
     struct store_command cmd = {.ops = &op, .n_ops = 1, .time_ns = commit_time(k), .uid = k->uid, .gid = 0, .pid = k->pid, .comm = k->comm};
     struct pending_call call = {.req = k->call.req, .done = k->call.kind == COMMIT_WRITE ? pending_done_write : pending_done_err,
                                 .arg = k->call.size, .settle = commit_settle, .data = k, .wake = k->makes};
-    struct store_condition is_free = {.kind = STORE_IF_BOUND};
+    struct store_condition condition;
     struct edits edits = {0};
     struct store_edit *list = NULL;
 
     commit_op(k, &op);
     commit_kernel(k, &call);
-    if (!k->makes && holder_lock_of(k->h)) {
+    if (k->makes && !k->taken_by) {
+        condition = (struct store_condition){.kind = STORE_IF_BOUND, .parent = op.parent, .name = op.name};
+        cmd.n_conditions = 1;
+    } else {
+        cmd.n_conditions = commit_bare(k, &op, &condition);
+    }
+    if (cmd.n_conditions) {
+        cmd.conditions = &condition;
+        call.undecided = QE_CANCELED;
+    } else if (!k->makes && holder_lock_of(k->h)) {
         handle_sent(k->h, &k->sent);
     } else if (!k->makes) { /* not needed any more when it is submitted */
         edits = k->sent.edits;
         list = k->list;
         k->sent.edits = (struct edits){0};
         k->list = NULL;
-    } else if (!k->taken_by) {
-        is_free.parent = op.parent;
-        is_free.name = op.name;
-        cmd.conditions = &is_free;
-        cmd.n_conditions = 1;
-        call.undecided = QE_CANCELED;
     }
     if (FAILPOINT("fs.commit.fail"))
         pending_refuse(fs, &call, QE_TIMEDOUT);
@@ -517,6 +544,7 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     k->makes = c;
     k->whole = edits_are_whole(&h->edits);
     k->kills_priv = h->kills_priv;
+    k->bare = holder_lock_of(h) || h->in->lease ? 0 : h->bare;
     commit_stamp(k);
     edits = c ? &c->edits : &k->sent.edits;
     handle_give_edits(h, edits);
@@ -566,9 +594,13 @@ void commit_abandon(struct handle *h)
 {
     struct inode *in = h->in;
 
-    if (h->dirty)
+    if (h->dirty) {
         holder_pages_lost(h, QE_IO);
+        order_break(h, QE_IO);
+        h->failed = QE_IO; /* the rest of its writes, put into the old content, would be a mixture */
+    }
     handle_drop_edits(h);
+    h->has_view = false;
     if (!creation_is_local(in))
         return;
     for (const struct handle *o = in->handles; o; o = o->next)
@@ -598,8 +630,8 @@ static void commit_group_settled(struct fs *fs, void *data, int err)
 }
 
 /* Commits the open files that take part in a lock. With `process` also those of the opener of `h`,
- * which is told the result. */
-static void commit_group(struct handle *h, bool process, commit_then_cb then, void *data)
+ * which is told the result. With a thread `tid` those of its script instead. */
+static void commit_group(struct handle *h, bool process, pid_t tid, commit_then_cb then, void *data)
 {
     struct commit_group *g = malloc(sizeof *g);
 
@@ -609,9 +641,9 @@ static void commit_group(struct handle *h, bool process, commit_then_cb then, vo
     }
     *g = (struct commit_group){.left = 1, .then = then, .data = data};
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
-        const bool own = process && (o == h || (h->tgid && o->tgid == h->tgid));
+        const bool own = tid ? proc_is_in(tid, o->tgid) : process && (o == h || (h->tgid && o->tgid == h->tgid));
 
-        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o))) {
+        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o) || (tid && (o == h || order_is_of_script(o, h, tid))))) {
             g->left++;
             commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_UNASKED, .then = commit_group_settled, .data = g});
         }
@@ -621,12 +653,17 @@ static void commit_group(struct handle *h, bool process, commit_then_cb then, vo
 
 void commit_process(struct handle *h, commit_then_cb then, void *data)
 {
-    commit_group(h, true, then, data);
+    commit_group(h, true, 0, then, data);
+}
+
+void commit_script(struct handle *h, pid_t tid, commit_then_cb then, void *data)
+{
+    commit_group(h, true, tid, then, data);
 }
 
 void commit_locked(struct handle *h, commit_then_cb then, void *data)
 {
-    commit_group(h, false, then, data);
+    commit_group(h, false, 0, then, data);
 }
 
 static void reply_synced(struct fs *fs, void *req, int err)
@@ -644,6 +681,8 @@ void commit_fsync(fuse_req_t req, struct handle *h)
         fuse_reply_err(req, ESTALE);
     } else if (writer && writer != h && !h->failed && (holder_lock_of(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
         commit_process(h, reply_synced, req);
+    } else if (!h->failed && order_has_written(h->in, h, fuse_req_ctx(req)->pid)) {
+        commit_script(h, fuse_req_ctx(req)->pid, reply_synced, req);
     } else if (h->dirty || h->in_flight) {
         commit_start(h, &call);
     } else {
@@ -688,7 +727,7 @@ void commit_log_lost(struct fs *fs)
 
             if (!h->dirty)
                 continue;
-            commit_path(fs, in, in->creation, &path);
+            dropped_path(fs, in, &path);
             log_warn("commit", "uncommitted changes to \"%s\" by uid %u pid %d are lost: the member stops", buf_cstr(&path), h->uid,
                      (int)h->tgid);
             buf_fini(&path);

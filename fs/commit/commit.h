@@ -27,13 +27,15 @@ struct commit_call {
 /* Commits the edits of an open file. If it has none, but has sent some before, it waits for their
  * result. */
 void commit_start(struct handle *h, const struct commit_call *call);
-/* Drops the edits. A new file that no other open file will commit goes with them. */
+/* Drops the edits, and the open file commits nothing more. A new file that no other open file will commit goes with them. */
 void commit_abandon(struct handle *h);
 void commit_fsync(fuse_req_t req, struct handle *h);  /* FSYNC; replies */
 void commit_write(fuse_req_t req, struct handle *h, size_t size); /* after a write of `size` bytes under O_SYNC; replies */
 /* Commits all that the opener's process has written to the file, also through its other open files:
  * its fcntl locks stand for all of them. So do other open files that take part in a lock. */
 void commit_process(struct handle *h, commit_then_cb then, void *data);
+/* The same, and all that the script of the thread has written to the file: order.h. */
+void commit_script(struct handle *h, pid_t tid, commit_then_cb then, void *data);
 /* Commits all that was written to the file under a lock. The writers do not wait for the result. */
 void commit_locked(struct handle *h, commit_then_cb then, void *data);
 /* Commits a new file, by whichever of its open files has edits. */

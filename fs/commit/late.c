@@ -7,6 +7,7 @@
 
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
+#include "fs/commit/order.h"
 #include "fs/host/drops.h"
 #include "fs/inotify/replay.h"
 
@@ -122,14 +123,41 @@ static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, cons
     }
 }
 
+/* The open file through which a request reads, writes or seeks, if it can write; else NULL. */
+static const struct handle *writer_used(const struct fuse_in_header *h, const union arguments *a)
+{
+    uint64_t fh = 0;
+
+    if (h->opcode == FUSE_READ && (a->read.read_flags & FUSE_READ_LOCKOWNER))
+        fh = a->read.fh;
+    else if (h->opcode == FUSE_WRITE && !(a->write.write_flags & FUSE_WRITE_CACHE))
+        fh = a->write.fh;
+    else if (h->opcode == FUSE_COPY_FILE_RANGE && !fs_is_control(a->copy.nodeid_out))
+        fh = a->copy.fh_out;
+    else if (h->opcode == FUSE_GETATTR && (a->getattr.getattr_flags & FUSE_GETATTR_FH))
+        fh = a->getattr.fh;
+    else if (h->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_FH))
+        fh = a->setattr.fh;
+    return fh && fh != REPLAY_FH && ((const struct handle *)(uintptr_t)fh)->writable ? (const struct handle *)(uintptr_t)fh : NULL;
+}
+
+/* Begins the commits of what the caller's script has written before, by other open files. */
+static bool waits_for_script(struct fs *fs, const struct fuse_in_header *h, const union arguments *a)
+{
+    const struct handle *used = fs_is_control(h->nodeid) ? NULL : writer_used(h, a);
+    const bool cuts = !fs_is_control(h->nodeid) && h->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_SIZE);
+    const struct inode *in = used ? used->in : cuts ? inode_find(fs, h->nodeid) : NULL;
+
+    return in && order_before_use(in, used, (pid_t)h->pid);
+}
+
 static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
 {
-    const bool locks = flock_any(fs);
     union arguments arguments = {0};
     struct fuse_in_header h;
     size_t size;
 
-    if ((!fs->late->n && !locks) || request->size < sizeof h)
+    if (!atomic_load(&fs->n_open) || request->size < sizeof h)
         return false;
     memcpy(&h, request->mem, sizeof h);
     if (replay_is_worker_thread(fs, (pid_t)h.pid))
@@ -138,7 +166,7 @@ static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
         return true;
     size = request->size - sizeof h;
     memcpy(&arguments, (const char *)request->mem + sizeof h, size < sizeof arguments ? size : sizeof arguments);
-    return locks && waits_under_lock(fs, &h, &arguments);
+    return (flock_any(fs) && waits_under_lock(fs, &h, &arguments)) || waits_for_script(fs, &h, &arguments);
 }
 
 /* Notes a request that is kept, if it is a truncation. */

@@ -54,7 +54,7 @@ bool locked_asks_as(const struct handle *writer, struct asker who)
 
 int locked_catch_up(struct handle *h)
 {
-    return holder_lock_of(h) ? handle_catch_up(h) : 0;
+    return holder_lock_of(h) || (h->dirty && !edits_are_whole(&h->edits)) ? handle_catch_up(h) : 0;
 }
 
 /* ---- What comes before a request ---- */
@@ -109,7 +109,7 @@ static bool stays_private(const struct inode *in, struct handle *writer, pid_t t
     if (writer->in_flight)
         return false;
     return handle_catch_up(writer) || writer->size == writer->store_size ||
-           (edits_are_whole(&writer->edits) && !seeks_past_writer(in, writer)) ||
+           (edits_are_whole(&writer->edits) && !writer->size_crossed && !seeks_past_writer(in, writer)) ||
            (asked && holder_lock_of(asked)) || proc_is_in(tid, writer->tgid);
 }
 

@@ -128,6 +128,7 @@ static int metrics_mount(struct fs *fs, const struct control_facts *f, struct bu
         (int64_t)atomic_load(&fs->n_barriers));
     one(out, "fresh_total", "counter", "Requests of reads that this member answered at once, by its read lease or within reads-behind.", (int64_t)atomic_load(&fs->n_fresh));
     one(out, "failed_commits_total", "counter", "Commits that failed.", (int64_t)f->failed_commits);
+    one(out, "dropped_writes_total", "counter", "Open files whose writes were dropped, as when the writer was killed.", (int64_t)f->dropped_writes);
     one(out, "open_files", "gauge", "Open files.", (int64_t)atomic_load(&fs->n_open));
     one(out, "open_streams", "gauge", "Open streams of events.", (int64_t)feed_count(fs));
     one(out, "open_transactions", "gauge", "Transactions that are not finished.", (int64_t)txn_count(fs));

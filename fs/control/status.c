@@ -19,7 +19,7 @@
 enum {
     QUOTA_NEARLY_PERCENT = 90,          /* `health` warns from here on */
     BEHIND_ENTRIES = 1000,              /* a reader that lacks more is behind, as a member is */
-    FIELDS_MAX = 40,
+    FIELDS_MAX = 48,
 };
 
 struct status_field {
@@ -60,6 +60,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     hex_put(out->status.cluster_id, STORE_CLUSTER_ID_SIZE, out->cluster);
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
+    out->dropped_writes = atomic_load(&fs->dropped_writes);
     out->may_fail = may_fail(fs);
     out->next_level = out->is_reader ? 0 : control__higher_level(fs);
     out->reads = how_reads_go(fs, out);
@@ -112,6 +113,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"parent_address", own->parent && *own->address ? own->address : "none", 0},
         {"depth", NULL, own->depth},
         {"lag", NULL, (int64_t)own->lag},
+        {"dropped_writes", NULL, (int64_t)f->dropped_writes},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

@@ -137,7 +137,7 @@ struct creation *creation_find(struct fs *fs, uint64_t lease, uint64_t parent, c
 bool creation_any_below(struct fs *fs, uint64_t parent, pid_t session)
 {
     for (struct creation *c = fs->inodes->creations; c; c = c->next)
-        if (c->parent == parent && c->session == session)
+        if (c->parent == parent && (session == PROC_ANY_SESSION || c->session == session))
             return true;
     return false;
 }

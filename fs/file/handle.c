@@ -7,10 +7,13 @@
 #include <utlist.h>
 
 #include "fs/file/asker.h"
+#include "fs/file/dropped.h"
 #include "fs/file/holder.h"
 #include "fs/file/size.h"
 #include "fs/host/proc.h"
 #include "store/base/clock.h"
+
+enum { CHOICE_MS = 100 }; /* handle_end_choice */
 
 struct handle *handle_new(struct fs *fs, struct inode *in, int flags, const struct fuse_ctx *ctx)
 {
@@ -185,6 +188,7 @@ void handle_give_edits(struct handle *h, struct edits *out)
     *out = h->edits;
     h->edits = (struct edits){0};
     h->dirty = h->wrote = h->lent = h->kills_priv = false;
+    h->bare = 0;
     handle_count(h);
 }
 
@@ -196,8 +200,17 @@ void handle_drop_edits(struct handle *h)
     edits_fini(&edits);
 }
 
+void handle_void_edits(struct handle *h)
+{
+    handle_drop_edits(h);
+    h->has_view = h->truncates = false;
+    h->base_old = true;
+}
+
 void handle_lose_edits(struct handle *h, int err)
 {
+    if (h->dirty)
+        dropped_note(h, qfs_strerror(err));
     holder_pages_lost(h, err);
     handle_drop_edits(h);
     h->has_view = false;
@@ -274,15 +287,15 @@ static int handle_advance(struct handle *h)
 
 static int handle_make_view(struct handle *h);
 
-/* The attributes of the version to which the open file can move. QE_NOENT: the file was deleted, or
- * a commit is on its way whose edits were not kept. */
+/* The attributes of the version to which the open file can move. QE_NOENT: the store does not have the
+ * file, or a commit is on its way whose edits were not kept. */
 static int newest_attr(const struct handle *h, struct store_attr *attr)
 {
     size_t n_sent = 0;
 
     for (const struct sent_edits *s = h->sent; s; s = s->next)
         n_sent++;
-    if (n_sent != h->in_flight || h->fs->stage == FS_STOPPED)
+    if (n_sent != h->in_flight || creation_is_private(h->fs, h->in) || h->fs->stage == FS_STOPPED)
         return QE_NOENT;
     return store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, attr);
 }
@@ -350,9 +363,21 @@ int handle_choose(struct handle *h, struct store_attr *attr)
         if (!err)
             handle_show(h, c, attr);
     }
-    if (!err)
-        h->began = false;
-    return err;
+    if (err)
+        return err;
+    h->began = false;
+    h->chosen_ns = clock_boottime_ns();
+    return 0;
+}
+
+void handle_end_choice(struct handle *h, size_t size)
+{
+    const int64_t behind_ms = h->fs->opt->behind_ms;
+    const int64_t moment_ms = replica_is_reader(h->fs->replica) && behind_ms < CHOICE_MS ? behind_ms : CHOICE_MS;
+
+    if (h->chosen_ns && h->was_read && (int64_t)size != h->size && clock_boottime_ns() - h->chosen_ns >= moment_ms * 1000000)
+        h->began = true;
+    h->chosen_ns = 0;
 }
 
 int handle_offer(struct handle *h, pid_t tid, struct store_attr *attr)
@@ -441,26 +466,6 @@ static int handle_check_size(struct handle *h, int64_t size)
     return 0;
 }
 
-/* `program >log 2>log`: a process has opened the file twice with O_TRUNC, and has not written
- * through the other open file `o` yet. Committed later, that truncation would remove what is
- * written here now. So it is moved here. */
-static int handle_take_truncation(struct handle *h)
-{
-    int err = 0;
-
-    for (struct handle *o = h->edits.bytes || !h->tgid ? NULL : h->in->handles; o && !err; o = o->next) {
-        if (o == h || o->released || o->tgid != h->tgid || !o->dirty || o->edits.bytes || !edits_are_whole(&o->edits))
-            continue;
-        err = handle_truncate(h, 0);
-        if (err)
-            break;
-        handle_drop_edits(o);
-        o->has_view = false;
-        o->base_old = true;
-    }
-    return err;
-}
-
 int handle_write(struct handle *h, const void *data, size_t size, off_t off, bool paged)
 {
     bool append = h->append && !paged;
@@ -469,7 +474,7 @@ int handle_write(struct handle *h, const void *data, size_t size, off_t off, boo
 
     if (size == 0)
         return 0;
-    err = h->truncates ? handle_truncate(h, 0) : handle_take_truncation(h);
+    err = h->truncates ? handle_truncate(h, 0) : 0;
     if (err)
         return err;
     err = h->dirty ? 0 : handle_first_edit(h);
@@ -499,6 +504,7 @@ int handle_write(struct handle *h, const void *data, size_t size, off_t off, boo
         handle_touched(h);
     h->has_pages = paged || (h->has_pages && (h->dirty || h->in_flight));
     h->dirty = h->wrote = true;
+    h->bare = 0;
     handle_count(h);
     return 0;
 }
@@ -530,7 +536,9 @@ int handle_truncate(struct handle *h, int64_t size)
     h->size = size;
     h->dirty = true;
     h->truncates = false;
+    h->bare = 0;
     h->kills_priv = h->uid != 0;
+    h->size_crossed = false;
     if (size == 0)
         h->failed = h->broken = 0;
     handle_touched(h);
@@ -726,26 +734,7 @@ bool handle_wrote_later(const struct handle *a, const struct handle *b)
 
 void handle_attr(const struct handle *h, struct store_attr *attr)
 {
-    attr->size = h->size;
+    attr->size = handle_newest_size(h);
     attr->mtime_ns = h->dirty ? h->mtime_ns : attr->mtime_ns;
     attr->ctime_ns = h->dirty && h->ctime_ns > attr->ctime_ns ? h->ctime_ns : attr->ctime_ns;
-}
-
-struct handle *handle_other_writer(struct inode *in, pid_t tid, const struct handle *self)
-{
-    for (struct handle *h = in->handles; h; h = h->next)
-        if (h != self && !h->released && h->edits.bytes && (h->tid == tid || proc_is_in(tid, h->tgid)))
-            return h;
-    return NULL;
-}
-
-void handle_overtake(struct inode *in, pid_t tid, const struct handle *self)
-{
-    struct handle *h;
-
-    while (!in->creation && (h = handle_other_writer(in, tid, self))) {
-        handle_drop_edits(h);
-        h->has_view = false;
-        h->base_old = true;
-    }
 }

@@ -9,7 +9,7 @@
  *   - after its own commit,
  *   - when its program is told that version's attributes (asker.h),
  *   - when it is read from the begin again, and at the end of the file.
- * Under a lock every open file moves at each use, also with edits: commit/locked.h.
+ * One with edits moves at each use, and so does every open file under a lock: commit/locked.h.
  *
  * FUSE loop only. */
 #ifndef QFS_FS_HANDLE_H
@@ -46,6 +46,7 @@ struct handle {
     pid_t session;   /* of the opener */
     uid_t uid;
     uint64_t number; /* st_ino, which stays the same while the file is open: handle_number */
+    bool moved;      /* the file was renamed since: the kernel may tell of the close by the old name */
     bool makes;      /* this open(2) has made the file: readers of the session see its edits */
     bool peeks;      /* a reader that is shown them */
 
@@ -55,6 +56,7 @@ struct handle {
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
     bool was_read;         /* at all, in whichever version */
+    int64_t chosen_ns;     /* when a stat has chosen the version of the next read; 0: none has */
     bool at_end;           /* the last read found nothing */
     struct content *offer; /* a reference, or NULL: handle_offer */
     pid_t offered_to;
@@ -74,6 +76,9 @@ struct handle {
     struct sent_edits *sent; /* borrowed from those of them that were made under a lock; the oldest first */
     size_t unasked;     /* those of them for which the writer does not wait */
     int64_t dirty_ns;   /* since when it has the edits, by clock_boottime_ns */
+    int64_t bare;       /* not 0: its only edit is the O_TRUNC of its open(2), which found version `bare` - 1 */
+    bool size_crossed;  /* since it was emptied, the kernel was told another size than its own: size.c */
+    uint64_t line;      /* not 0: open files with the same number write one content: order.h */
     bool wrote;         /* a WRITE since the last commit */
     bool has_pages;     /* its edits, or commits on their way, have pages of a shared mapping */
     bool lent;          /* since the last commit another process than the opener has written */
@@ -117,6 +122,9 @@ void handle_sent(struct handle *h, struct sent_edits *sent);
 void handle_settled(struct handle *h, struct sent_edits *sent);
 /* Whether a read at `off` asks for a newer version: it is of the begin, or of the end, once more. */
 bool handle_reads_anew(const struct handle *h, off_t off);
+/* Has to be called before each read(2). A stat chooses the version of another read from the begin only
+ * for a moment. Later, only a read of just the size that was told still gets that version. */
+void handle_end_choice(struct handle *h, size_t size);
 
 /* A new reader, after handle_load: if the open file that has made the file is of the thread's
  * session, its edits are shown. 0 or QE_NOMEM. */
@@ -154,6 +162,8 @@ void handle_lose_edits(struct handle *h, int err);
 /* Moves the edits to `out`, which is empty. */
 void handle_give_edits(struct handle *h, struct edits *out);
 void handle_drop_edits(struct handle *h);
+/* Drops edits that a later truncation has made void. It goes on with the newest version. */
+void handle_void_edits(struct handle *h);
 /* Whether one more open file of this user may get edits: 0 or QE_MFILE. */
 int handle_admit(struct fs *fs, uid_t uid);
 /* Has to be called after each change of `edits` or `dirty`: counts them for the limits. */
@@ -161,12 +171,6 @@ void handle_count(struct handle *h);
 
 /* Notes who opens, or who is the first to write. */
 void handle_opener(struct handle *h, pid_t tid);
-
-/* An open file other than `self` that has written edits of the thread's process; or NULL. */
-struct handle *handle_other_writer(struct inode *in, pid_t tid, const struct handle *self);
-/* The thread's process empties the file through `self`: drops what it wrote through other open
- * files before. */
-void handle_overtake(struct inode *in, pid_t tid, const struct handle *self);
 
 /* An open file of the thread's session that has edits, or commits on their way; or NULL. */
 struct handle *handle_dirty_of(struct inode *in, pid_t tid);

@@ -39,7 +39,9 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
     if (whom != SIZE_FOR_PROGRAM && (writer = holder_writer(in)))
         size = handle_newest_size(writer);
     else if (whom == SIZE_FOR_REPLAYER && !holder_locks(in) && (writer = last_writer(in)))
-        size = writer->size;
+        size = handle_newest_size(writer);
+    for (struct handle *h = whom == SIZE_FOR_PROGRAM ? NULL : in->handles; h; h = h->next)
+        h->size_crossed = h->size_crossed || (h->dirty && h->size != size);
     if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
         in->size_told = true;
     return keeping_pages(in, size);

@@ -282,7 +282,7 @@ void gate_getattr_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
 
 void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (fs_of(req)->shared && reads_newest(req) && file_reads_anew(fi, off))
+    if (file_reads_anew(fi, size, off) && fs_of(req)->shared && reads_newest(req))
         pass(req, &(struct read){.kind = READ_CONTENT, .node = node, .size = size, .off = off, .fi = *fi}, true);
     else
         file_read(req, node, size, off, fi);

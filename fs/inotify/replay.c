@@ -18,7 +18,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "fs/file/inode.h"
+#include "fs/file/handle.h"
 #include "fs/file/sharing.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay_parts.h"
@@ -31,8 +31,6 @@ enum {
     LINE_LOOK_MAX = 256, /* replay_moves_in looks at so many changes of a directory */
     LOCALS_MAX = 100000, /* names that are noted while items wait */
 };
-#define SILENT_PACE_NS INT64_C(5000000) /* between two of `silent`: fsync must not suffer */
-#define RELEASE_NS INT64_C(100000000)   /* a close is followed by its release in much less */
 #define WARN_NS INT64_C(10000000000)    /* between two lines of the log about failures */
 #define REST_NS INT64_C(5000000)        /* until a resting item is tried again */
 
@@ -218,30 +216,6 @@ static bool is_exchanged(const struct replay_mail *m, const struct replay_mail *
            same_name(m->names, m->name_len, next->names + next->name_len, next->old_len);
 }
 
-/* Notes a commit of which the kernel does not tell. */
-static void add_silent(struct replay *r, uint64_t ino, uint64_t parent, int64_t rev, int64_t applied_ns)
-{
-    struct replay_silent *s;
-
-    HASH_FIND(hh, r->silent, &ino, sizeof ino, s);
-    if (s) {
-        s->rev = rev;
-        r->stats.superseded++;
-        return;
-    }
-    s = malloc(sizeof *s);
-    if (!s) {
-        r->stats.failed++;
-        return;
-    }
-    *s = (struct replay_silent){.ino = ino, .rev = rev, .applied_ns = applied_ns, .parent = parent};
-    HASH_ADD(hh, r->silent, ino, sizeof s->ino, s);
-    if (!s->hh.tbl) {
-        free(s);
-        r->stats.failed++;
-    }
-}
-
 /* Whether the kernel has told of the name of a local change. Of a new file it tells when the file
  * is opened, whatever becomes of the commit. */
 static bool told_names(const struct replay_mail *m)
@@ -262,12 +236,22 @@ static void add_end(struct replay *r, const struct replay_mail *deleted)
         add(r, &item, memset(name, '-', sizeof name), sizeof name, "", 0);
 }
 
+static void note_moved(struct replay *r, uint64_t ino)
+{
+    const struct inode *in = inode_find(r->fs, ino);
+
+    for (struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+        h->moved = true;
+}
+
 /* Takes a change in. Two halves of one change are taken together. Returns the last one taken. */
 static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
 {
     struct replay_mail *next = m->next;
     struct replay_item item = {.rev = m->rev, .applied_ns = m->applied_ns, .ino = m->ino, .parent = m->parent, .old_parent = m->old_parent};
 
+    if (m->op == STORE_EV_RENAME || is_replaced(m, next))
+        note_moved(r, m->op == STORE_EV_RENAME ? m->ino : next->ino);
     if (told_names(m))
         take_local(r, m);
     if (m->state == MAIL_ANNOUNCED && is_replaced(m, next))
@@ -276,7 +260,7 @@ static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
         return m;
     if (m->state == MAIL_SILENT) {
         if (m->op == STORE_EV_PUT)
-            add_silent(r, m->ino, m->parent, m->rev, m->applied_ns);
+            replay__own_add(r, REPLAY_CONTENT, m->ino, m->parent, m->rev, m->applied_ns);
         return m;
     }
     item.kind = kind_of(m);
@@ -311,22 +295,6 @@ static void take_list(struct replay *r, struct replay_mail *list)
         list = next;
     }
     atomic_store(&r->queue_bytes, r->queue.bytes);
-}
-
-/* Adds an item for the next file of `silent`, if it is time. */
-static void tell_silent(struct replay *r, int64_t now_ns)
-{
-    struct replay_silent *s = r->silent;
-    struct replay_item item;
-
-    if (!s || now_ns < r->silent_next_ns || r->held)
-        return;
-    HASH_DEL(r->silent, s);
-    r->silent_next_ns = now_ns + SILENT_PACE_NS;
-    item = (struct replay_item){.kind = REPLAY_CONTENT, .rev = s->rev, .applied_ns = s->applied_ns,
-                                .ino = s->ino, .parent = s->parent};
-    replay__add(r, &item, "", 0, "", 0);
-    free(s);
 }
 
 /* ---- Items that are carried out ---- */
@@ -532,46 +500,6 @@ void replay_let_go(struct fs *fs, struct pending_hold *hold)
         replay__dispatch(fs->replay);
 }
 
-void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev)
-{
-    struct replay *r = fs->replay;
-    struct replay_closing *c;
-
-    if (!r->running)
-        return;
-    replay_released(fs, file);
-    c = malloc(sizeof *c);
-    if (!c)
-        return; /* the release most probably comes at once, and tells */
-    *c = (struct replay_closing){.file = file, .ino = ino, .rev = rev, .closed_ns = clock_boottime_ns()};
-    HASH_ADD(hh, r->closing, file, sizeof c->file, c);
-    if (!c->hh.tbl)
-        free(c);
-}
-
-void replay_released(struct fs *fs, uint64_t file)
-{
-    struct replay_closing *c;
-
-    HASH_FIND(hh, fs->replay->closing, &file, sizeof file, c);
-    if (!c)
-        return;
-    HASH_DEL(fs->replay->closing, c);
-    free(c);
-}
-
-/* Tells of commits by a close whose open file lives on in another process. */
-static void tell_closing(struct replay *r, int64_t now_ns)
-{
-    struct replay_closing *c;
-
-    while ((c = r->closing) && now_ns - c->closed_ns >= RELEASE_NS) {
-        add_silent(r, c->ino, 0, c->rev, now_ns);
-        HASH_DEL(r->closing, c);
-        free(c);
-    }
-}
-
 bool replay_will_delete(struct fs *fs, uint64_t ino)
 {
     struct replay *r = fs->replay;
@@ -630,7 +558,7 @@ void replay_drain(struct fs *fs)
     if (list)
         take_list(r, list);
     if (r->silent)
-        tell_silent(r, clock_boottime_ns());
+        replay__own_tell(r, clock_boottime_ns());
     if (r->queue.ready)
         replay__dispatch(r);
 }
@@ -693,8 +621,7 @@ int replay_tick(struct fs *fs, int wait_ms)
     now = clock_boottime_ns();
     wait_ms = sooner(wait_ms, replay__mail_expire(r, now));
     replay_drain(fs);
-    tell_closing(r, now);
-    tell_silent(r, now);
+    replay__own_tell(r, now);
     end_rest(r, now);
     replay__dispatch(r);
     if (atomic_load(&r->behind))
@@ -707,11 +634,7 @@ int replay_tick(struct fs *fs, int wait_ms)
         wait_ms = sooner(wait_ms, NO_WORKER_MS);
     if (r->resting)
         wait_ms = sooner(wait_ms, (int)(REST_NS / 1000000));
-    if (r->closing)
-        wait_ms = sooner(wait_ms, (int)(RELEASE_NS / 1000000));
-    if (r->silent)
-        wait_ms = sooner(wait_ms, (int)(SILENT_PACE_NS / 1000000));
-    return wait_ms;
+    return sooner(wait_ms, replay__own_wait_ms(r));
 }
 
 /* ---- Life ---- */
@@ -775,8 +698,6 @@ void replay_stop(struct fs *fs)
 void replay_close(struct fs *fs)
 {
     struct replay *r = fs->replay;
-    struct replay_silent *s, *tmp;
-    struct replay_closing *c, *tmp2;
 
     if (!r)
         return;
@@ -787,14 +708,7 @@ void replay_close(struct fs *fs)
     replay__stock_fini(r);
     replay_queue_fini(&r->queue);
     locals_clear(r);
-    HASH_ITER(hh, r->silent, s, tmp) {
-        HASH_DEL(r->silent, s);
-        free(s);
-    }
-    HASH_ITER(hh, r->closing, c, tmp2) {
-        HASH_DEL(r->closing, c);
-        free(c);
-    }
+    replay__own_fini(r);
     replay__mail_fini(r);
     if (r->wake >= 0)
         close(r->wake);

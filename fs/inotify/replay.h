@@ -62,9 +62,10 @@ void replay_control(struct fs *fs, const char *row, fuse_ino_t dir, fuse_ino_t n
  * is answered, so workers keep away from them until replay_let_go. */
 void replay_hold(struct fs *fs, struct pending_hold *hold, const struct store_command *cmd);
 void replay_let_go(struct fs *fs, struct pending_hold *hold);
-/* A close has committed. The kernel tells of it with the release of the open file, which comes at
- * once unless another process has inherited the file. If no release comes soon, a worker tells of
- * the commit. `file` is any number that names the open file. */
+/* A close has committed. A worker causes IN_MODIFY, since the kernel's came before the commit. The
+ * kernel tells of the close with the release of the open file, which comes at once unless another
+ * process has inherited the file. If no release comes soon, a worker tells of that too.
+ * `file` is any number that names the open file. */
 void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev);
 void replay_released(struct fs *fs, uint64_t file);
 /* Whether inotify is still to be told that the inode is deleted. Until then it must not look

@@ -7,6 +7,7 @@
  *     hold, go            from hold to go nothing is told, so that changes pile up
  *     lock P, unlock P    as if a local operation held the kernel's lock of P
  *     away, back          changes between the two are not seen, as if a database had been installed
+ *     own                 how many changes wait or run, own commits included
  *     queued              how many changes wait to be told */
 #include "fs/inotify/replay_parts.h"
 
@@ -194,6 +195,8 @@ static void do_line(struct replay *r, char *line, const struct asker *a)
         if (!err)
             (*w[0] == 'l' ? replay_queue_hold : replay_queue_let_go)(&r->queue, ino);
         answer(a, err, 0);
+    } else if (!strcmp(w[0], "own")) {
+        answer(a, 0, (int64_t)(HASH_COUNT(r->silent) + r->queue.n + r->crew.n_busy));
     } else if (!strcmp(w[0], "queued")) {
         answer(a, 0, (int64_t)(r->queue.n + r->crew.n_busy + (atomic_load(&r->mail_bytes) > 0) + r->behind + r->stock_due + (r->stock != NULL)));
     } else {

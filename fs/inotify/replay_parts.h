@@ -40,6 +40,14 @@ struct replay_frame {
 
 struct replay_frame *replay__frame_of(struct replay *r, pid_t pid); /* NULL: not a worker */
 
+/* ---- Own commits ---- */
+
+/* Notes a commit of which the kernel does not tell all. `kind` is CONTENT or MODIFY. */
+void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint64_t parent, int64_t rev, int64_t applied_ns);
+void replay__own_tell(struct replay *r, int64_t now_ns); /* adds items for those whose time has come */
+int replay__own_wait_ms(const struct replay *r);         /* until it has more to do; -1: nothing waits */
+void replay__own_fini(struct replay *r);
+
 /* ---- Planning ---- */
 
 /* Makes the order of an item, and the frame for it. Returns 0; QE_CANCELED: a later local operation
@@ -138,6 +146,7 @@ struct replay_local {
 /* A file with commits of which the kernel does not tell. They are told together, when its turn
  * comes. */
 struct replay_silent {
+    enum replay_kind kind; /* CONTENT; or MODIFY, if the kernel has told of a close */
     uint64_t ino; /* key */
     int64_t rev, applied_ns;
     uint64_t parent;

@@ -220,6 +220,7 @@ static int plan_kind(struct replay *r, const struct replay_item *item, struct pl
             p->kind = REPLAY_TOUCH;
         return plan_content(r, item, p);
     case REPLAY_TOUCH:
+    case REPLAY_MODIFY:
     case REPLAY_CONTENT: return plan_content(r, item, p);
     case REPLAY_END: return 0;
     case REPLAY_RENAME:
@@ -248,7 +249,8 @@ static enum replayer_call call_of(enum replay_kind kind)
         [REPLAY_FILE] = REPLAYER_CREATE, [REPLAY_NAME] = REPLAYER_MKNOD, [REPLAY_CONTENT] = REPLAYER_CONTENT,
         [REPLAY_MKDIR] = REPLAYER_MKDIR, [REPLAY_SYMLINK] = REPLAYER_SYMLINK, [REPLAY_UNLINK] = REPLAYER_UNLINK,
         [REPLAY_RMDIR] = REPLAYER_RMDIR, [REPLAY_RENAME] = REPLAYER_RENAME, [REPLAY_EXCHANGE] = REPLAYER_EXCHANGE,
-        [REPLAY_ATTRIB] = REPLAYER_ATTRIB, [REPLAY_TOUCH] = REPLAYER_TOUCH, [REPLAY_END] = REPLAYER_END,
+        [REPLAY_ATTRIB] = REPLAYER_ATTRIB, [REPLAY_TOUCH] = REPLAYER_TOUCH, [REPLAY_MODIFY] = REPLAYER_MODIFY,
+        [REPLAY_END] = REPLAYER_END,
     };
 
     return calls[kind];
@@ -292,6 +294,7 @@ static int frame_add_own(struct replay_frame *f, const struct plan *p)
     case REPLAY_SYMLINK: after = f->ino; break;
     case REPLAY_CONTENT:
     case REPLAY_TOUCH:
+    case REPLAY_MODIFY:
     case REPLAY_ATTRIB: before = after = f->ino; break;
     case REPLAY_END:
     case REPLAY_UNLINK:

@@ -143,7 +143,7 @@ static void unlink_all(struct replay_queue *q, struct replay_item *item)
 
 static bool changes_names(const struct replay_item *item)
 {
-    return item->kind != REPLAY_CONTENT && item->kind != REPLAY_ATTRIB && item->kind != REPLAY_END;
+    return item->kind != REPLAY_CONTENT && item->kind != REPLAY_ATTRIB && item->kind != REPLAY_MODIFY && item->kind != REPLAY_END;
 }
 
 static bool is_dir(uint64_t ino)

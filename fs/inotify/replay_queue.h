@@ -27,6 +27,7 @@ enum replay_kind {
     REPLAY_RENAME,
     REPLAY_EXCHANGE,
     REPLAY_ATTRIB,
+    REPLAY_MODIFY,   /* a close has committed: the kernel tells of the close, and told of the writes too early */
     REPLAY_END,      /* a rename has replaced the file, and the kernel still counts its link */
     REPLAY_TOUCH,    /* only in a plan: the time of a file was set */
 };

@@ -119,7 +119,8 @@ static void reply_entry(fuse_req_t req, const struct replay_frame *f, uint64_t i
  * told. If it were found there, the kernel would have the old name again. */
 static bool moved_away(struct replay *r, const struct replay_frame *f, const struct replay_binding *b)
 {
-    return (f->kind == REPLAY_CONTENT || f->kind == REPLAY_ATTRIB || f->kind == REPLAY_TOUCH) && find(f, f->n_own, b->dir, binding_name(f, b)) == b &&
+    return (f->kind == REPLAY_CONTENT || f->kind == REPLAY_ATTRIB || f->kind == REPLAY_TOUCH || f->kind == REPLAY_MODIFY) &&
+           find(f, f->n_own, b->dir, binding_name(f, b)) == b &&
            replay__overtaken(r, b->dir, binding_name(f, b), f->planned);
 }
 

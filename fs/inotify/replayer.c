@@ -92,6 +92,11 @@ static int do_times(const struct places *p, const struct timespec *times)
     return err;
 }
 
+static int do_modify(const struct places *p)
+{
+    return do_times(p, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}});
+}
+
 /* Writes a byte, which the daemon does not store. An empty file is truncated instead, or the kernel
  * would count the byte. For the same reason the daemon may take none. A program that runs cannot be
  * opened for writing: a new time of modification makes IN_MODIFY, at least. */
@@ -100,7 +105,7 @@ static int do_content(const struct places *p, int flags, bool touch, bool empty)
     int fd = open_to_write(p, flags), err = 0;
 
     if (fd < 0 && errno == ETXTBSY)
-        return do_times(p, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}});
+        return do_modify(p);
     if (fd < 0)
         return errno;
     if (touch && (empty ? ftruncate(fd, 0) != 0 : pwrite(fd, "", BYTE_ITSELF, 0) < 0))
@@ -189,6 +194,7 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_REST: return 0;
     case REPLAYER_ATTRIB: return do_times(p, NULL);
     case REPLAYER_TOUCH: return do_touch(p);
+    case REPLAYER_MODIFY: return do_modify(p);
     case REPLAYER_END: return do_end(p);
     }
     return EINVAL;

@@ -7,6 +7,7 @@
 
 #include "fs/commit/commit.h"
 #include "fs/commit/locked.h"
+#include "fs/commit/order.h"
 #include "fs/file/size.h"
 #include "fs/host/drops.h"
 #include "fs/host/kernel.h"
@@ -170,7 +171,8 @@ void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
 
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)
 {
-    struct handle *h = (struct handle *)(uintptr_t)fi->fh;
+    struct handle *used = (struct handle *)(uintptr_t)fi->fh;
+    struct handle *h = order_content(used->in, used, fuse_req_ctx(req)->pid);
     int err = locked_catch_up(h);
 
     if (err)
@@ -313,55 +315,18 @@ static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op
     pending_submit(fs, &cmd, &call);
 }
 
-/* A SETATTR that waits for a commit. */
-struct attr_later {
-    fuse_req_t req;
-    fuse_ino_t node;
-    struct stat attr;
-    int valid;
-    bool open;
-    struct fuse_file_info fi;
-    struct drops_cut cut;
-};
-
-static void attr_set_later(struct fs *fs, void *data, int err)
+/* Sets the size. `*h` is the open file that the thread uses, or NULL; it becomes the one that has
+ * taken the edit. `*by_command` becomes true if none has, so that a command must do it. 0 or QE_*. */
+static int attr_truncate(struct fs *fs, struct inode *in, struct handle **h, pid_t tid, int64_t size, bool *by_command)
 {
-    struct attr_later *l = data;
+    int err = *h ? file_may_change(*h, tid, size == 0) : in && locked_refuses_cut(in, tid) ? QE_STALE : 0;
 
-    drops_cut_end(fs, &l->cut);
-    if (err) /* after ESTALE the kernel would try again, without the edits */
-        fuse_reply_err(l->req, fs_errno(err == QE_STALE ? QE_IO : err));
-    else
-        attr_set(l->req, l->node, &l->attr, l->valid, l->open ? &l->fi : NULL);
-    free(l);
-}
-
-/* The caller truncates a file to which its process has written through another open file, and has
- * not committed that. The edits come first, as on a disk. True: the request is answered when they
- * are committed. */
-static bool attr_is_later(fuse_req_t req, fuse_ino_t node, const struct stat *attr, int valid, const struct fuse_file_info *fi)
-{
-    struct inode *in = inode_find(fs_of(req), node);
-    pid_t tid = fuse_req_ctx(req)->pid;
-    const struct handle *self = fi ? (const struct handle *)(uintptr_t)fi->fh : NULL;
-    struct handle *other = in && !in->creation && (valid & FUSE_SET_ATTR_SIZE) ? handle_other_writer(in, tid, self) : NULL;
-    struct attr_later *l;
-
-    if (!other)
-        return false;
-    if (attr->st_size == 0) {
-        handle_overtake(in, tid, self);
-        return false;
-    }
-    l = malloc(sizeof *l);
-    if (!l)
-        return false;
-    *l = (struct attr_later){.req = req, .node = node, .attr = *attr, .valid = valid, .open = fi};
-    if (fi)
-        l->fi = *fi;
-    drops_cut_begin(fs_of(req), &l->cut, node);
-    commit_process(other, attr_set_later, l);
-    return true;
+    if (!err && in)
+        err = order_edit(in, h, tid);
+    if (!err && !*h && creation_is_private(fs, in))
+        err = (*h = handle_dirty_of(in, tid)) ? 0 : QE_NOENT;
+    *by_command = !*h;
+    return err || !*h ? err : locked_truncate(*h, size);
 }
 
 void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi)
@@ -371,23 +336,14 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     struct handle *h = fi ? (struct handle *)(uintptr_t)fi->fh : NULL;
     int64_t truncate_to = -1;
     struct store_op op;
-    int err = 0;
+    bool by_command = false;
+    int err = valid & FUSE_SET_ATTR_SIZE ? attr_truncate(fs, in, &h, fuse_req_ctx(req)->pid, attr->st_size, &by_command) : 0;
 
-    if (attr_is_later(req, node, attr, valid, fi))
-        return;
     attr_op(in ? in->ino : node, attr, valid, &op);
+    if (by_command)
+        truncate_to = attr->st_size;
     if (!h && in && in->handles)
         h = handle_dirty_of(in, fuse_req_ctx(req)->pid);
-    if (valid & FUSE_SET_ATTR_SIZE) {
-        if (fi)
-            err = file_may_change(h, fuse_req_ctx(req)->pid, attr->st_size == 0);
-        else if (in && locked_refuses_cut(in, fuse_req_ctx(req)->pid))
-            err = QE_STALE;
-        if (!fi && !creation_is_private(fs, in))
-            truncate_to = attr->st_size;
-        else if (!err)
-            err = h ? locked_truncate(h, attr->st_size) : QE_NOENT;
-    }
     if (!err && h && h->dirty && (op.valid & STORE_ATTR_MTIME)) { /* or the coming commit would set the time of the last write */
         h->mtime_ns = op.mtime_ns;
         h->ctime_ns = clock_realtime_ns();

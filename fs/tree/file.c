@@ -14,6 +14,7 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
+#include "fs/commit/order.h"
 #include "fs/file/mirror.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
@@ -70,10 +71,12 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
     if (!err && !creation_is_hidden(fs, in))
         err = handle_load(h);
-    if (!err && (flags & O_TRUNC) && h->size > 0) {
+    if (!err && (flags & O_TRUNC) && (order_empty(h, ctx->pid) || h->size > 0)) {
         file_make_writer(h, ctx); /* O_RDONLY | O_TRUNC truncates too */
-        handle_overtake(in, ctx->pid, h);
         err = handle_truncate(h, 0);
+        h->bare = err ? 0 : in->kept ? in->kept->version + 1 : 1;
+        if (err)
+            order_break(h, err);
     } else if (!err) {
         h->truncates = (flags & O_TRUNC) && !holder_lock_of(h);
     }
@@ -271,6 +274,7 @@ int file_create_pending(fuse_req_t req, struct inode *in, const struct store_op 
     file_make_writer(h, fuse_req_ctx(req)); /* O_RDONLY | O_CREAT creates too */
     c->session = h->session;
     h->makes = h->dirty = true;
+    h->bare = (flags & O_TRUNC) != 0;
     handle_count(h);
     *out = h;
     return 0;
@@ -381,11 +385,13 @@ bool file_shows_newest(const struct fuse_file_info *fi)
 {
     const struct handle *h = file_handle(fi);
 
-    return !h->dirty && !h->lock_lost && !holder_lock_of(h);
+    return !edits_are_whole(&h->edits) && !h->lock_lost && !holder_lock_of(h);
 }
 
-bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
+bool file_reads_anew(const struct fuse_file_info *fi, size_t size, off_t off)
 {
+    if (!kernel_reads_page(fi))
+        handle_end_choice(file_handle(fi), size);
     return !kernel_reads_page(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
 }
 
@@ -393,7 +399,8 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
 {
     const void *data;
     size_t len;
-    struct handle *h = kernel_reads_page(fi) ? locked_pager(file_handle(fi), false) : file_handle(fi);
+    struct handle *h = kernel_reads_page(fi) ? locked_pager(file_handle(fi), false)
+                                             : order_content(file_handle(fi)->in, file_handle(fi), fuse_req_ctx(req)->pid);
     int err = file_may_read(h);
 
     (void)node;
@@ -419,14 +426,20 @@ static int file_may_write(struct handle *h, pid_t tid)
 }
 
 /* Writes, and replies. `sync`: when it is committed. */
-static void file_put(fuse_req_t req, struct handle *h, const void *data, size_t size, off_t off, bool sync)
+static void file_put(fuse_req_t req, struct handle *used, const void *data, size_t size, off_t off, bool sync)
 {
-    int err = file_may_write(h, fuse_req_ctx(req)->pid);
+    struct handle *h = used;
+    int err = file_may_write(used, fuse_req_ctx(req)->pid);
 
+    if (!err)
+        err = order_edit(used->in, &h, fuse_req_ctx(req)->pid);
+    h->append = used->append; /* each WRITE says anew whether it appends */
     if (!err)
         err = handle_write(h, data, size, off, false);
     if (err) {
         handle_fail(h, err);
+        if (h->failed)
+            order_break(h, err);
         fuse_reply_err(req, fs_errno(err));
     } else if (sync) {
         commit_write(req, h, size);

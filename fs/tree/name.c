@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/commit/commit.h"
+#include "fs/commit/order.h"
 #include "fs/file/asker.h"
 #include "fs/file/program.h"
 #include "fs/file/size.h"
@@ -260,14 +261,14 @@ void name_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     name_remove(req, &op);
 }
 
-/* Whether the caller's session is making a file in this directory, which makes it not empty. */
+/* Whether anybody on this member is making a file in this directory, which makes it not empty. */
 static bool name_holds_pending(fuse_req_t req, uint64_t parent, const char *name)
 {
     struct fs *fs = fs_of(req);
     struct store_attr attr;
 
     return fs->inodes->creations && !store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr) &&
-           creation_any_below(fs, attr.ino, proc_session(fuse_req_ctx(req)->pid));
+           creation_any_below(fs, attr.ino, PROC_ANY_SESSION);
 }
 
 void name_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -341,7 +342,7 @@ static void name_create_first(struct fs *fs, struct creation *c, struct renaming
         name_submit_rename(fs, r, 0);
 }
 
-/* An open file through which the caller's process has written to the file that it renames. These
+/* An open file through which the caller's script has written to the file that it renames. These
  * edits are committed first. Else a program that renames its temporary file before it closes it
  * would replace the old file by an empty one. */
 static struct handle *name_edited(fuse_req_t req, uint64_t parent, const char *name)
@@ -349,16 +350,11 @@ static struct handle *name_edited(fuse_req_t req, uint64_t parent, const char *n
     struct fs *fs = fs_of(req);
     struct store_attr attr;
     struct inode *in;
-    pid_t tgid;
 
     if (!atomic_load(&fs->n_dirty) || store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr))
         return NULL;
     in = inode_find(fs, attr.ino);
-    tgid = in && handle_first(in) ? proc_tgid(fuse_req_ctx(req)->pid) : 0;
-    for (struct handle *h = tgid ? handle_first(in) : NULL; h; h = handle_next(h))
-        if (h->dirty && !h->released && h->tgid == tgid)
-            return h;
-    return NULL;
+    return in ? order_has_written(in, NULL, fuse_req_ctx(req)->pid) : NULL;
 }
 
 /* The edits are committed. After ESTALE the kernel would try the rename again, without them. */
@@ -415,7 +411,7 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
     name_moves(req, parent, name);
     edited = c ? NULL : name_edited(req, r->op.parent, name);
     if (edited)
-        commit_process(edited, name_committed, r);
+        commit_script(edited, fuse_req_ctx(req)->pid, name_committed, r);
     else
         name_create_first(fs, c, r);
 }

@@ -50,7 +50,7 @@ void file_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 
 /* Whether the size that is asked for through this open file has to be the newest of the cluster. */
 bool file_shows_newest(const struct fuse_file_info *fi);
-bool file_reads_anew(const struct fuse_file_info *fi, off_t off); /* the same for what is read at `off` */
+bool file_reads_anew(const struct fuse_file_info *fi, size_t size, off_t off); /* the same for a READ; once before each */
 /* Has to be called before a thread writes or truncates through an open file. `empties`: it truncates
  * to 0, which mends an earlier failure. 0 or QE_*. */
 int file_may_change(struct handle *h, pid_t tid, bool empties);

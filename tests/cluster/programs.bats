@@ -2,24 +2,29 @@
 # Random programs whose processes are spread over three members: see tests/programs/run.py.
 load ../lib/harness
 load ../lib/cluster
-setup_file() { cluster_file 3; }
-teardown_file() { cluster_file_end; }
+load ../lib/readers
+setup_file() { cluster_file 3 && allow_readers && readers_add r1; }
+teardown_file() { readers_end && cluster_file_end; }
 setup() { enter_cluster_test; }
 teardown() {
     umount "$QFS_ROOT/$T"
     leave_cluster_test
 }
 
-programs() { # programs COUNT
+programs() { # programs COUNT [JUDGE [TREE]]
     local reference=$QFS_ROOT/$T
     mkdir "$M1/$T" "$reference"
     mount -t tmpfs none "$reference"
-    within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" \
-        $((QFS_SEED + BATS_TEST_NUMBER * 1000)) "$1" "$reference" "$M1/$T" "$M2/$T" "$M3/$T"
+    within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/${2:-run}.py" \
+        $((QFS_SEED + BATS_TEST_NUMBER * 1000)) "$1" "$reference" "$M1/$T" "$M2/$T" "$M3/$T" "${@:3}"
 }
 
 @test "random programs that keep to their locks get the results of a tmpfs" {
     programs "$(rounds_of 8 150)"
+}
+
+@test "so do random shell scripts, and watchers on members and readers get the final contents" {
+    programs "$(rounds_of 8 200)" scripts "$QFS_ROOT/mr1/$T"
 }
 
 # bats test_tags=long

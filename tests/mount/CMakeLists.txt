@@ -4,7 +4,7 @@ set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version 
 list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 list(APPEND QFS_MOUNT_TESTS publish log run backup)
-list(APPEND QFS_MOUNT_TESTS kernel)
+list(APPEND QFS_MOUNT_TESTS kernel scripts)
 
 if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`
     list(FILTER QFS_MOUNT_TESTS EXCLUDE REGEX "^replay")
@@ -39,7 +39,7 @@ if(TARGET quorumfs)
     if(QFS_FAILPOINTS AND NOT QFS_SANITIZE)
         foreach(way awake=half forbidden=error foreign=error,fs.shared=error)
             string(REGEX REPLACE "=.*" "" name ${way})
-            foreach(subject commit version edit locked mmap copies leases programs)
+            foreach(subject commit version edit locked mmap copies leases programs scripts)
                 qfs_bats_test(mount/${subject}-${name} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 QUORUMFS_FAILPOINTS=fs.call.${way})
                 qfs_long_tests(mount/${subject}-${name})
             endforeach()

@@ -226,7 +226,7 @@ while not os.path.exists("enough"):
     holds f ab
     A ftruncate 4 1
     A close 4
-    holds f '\0'
+    holds f a
     A open 3 f wt
     expect_revisions 0 true
     A close 3
@@ -403,16 +403,15 @@ assert see("g") == b"one\ntwo\n"'
     same mtime "$(stat -c %Y t)" 1000000000
 }
 
-@test "a directory with only a pending file in it can be removed by others" {
-    needs_quorumfs
-    mkdir -m 777 d
+@test "a directory with a file in the making is not empty for anybody on this member" {
+    mkdir -m 777 d e
     actor_start A setsid
     A open 3 d/f wct
     A write 3 a
-    rmdir d
-    A fails ENOENT close 3
-    expect_log 'commit'
-    absent d
+    fails_with 'Directory not empty' rmdir d
+    fails_with 'Directory not empty' mv -T e d
+    A close 3
+    holds d/f a
 }
 
 @test "a pending file whose name was taken edits that file" {

@@ -1,4 +1,5 @@
 # inotify for what local programs do: per name, the same sequence of events as on tmpfs (but for those that only tell of reading).
+# Each commit is followed by one more IN_MODIFY, some milliseconds later. So that event has no fixed place: programs.bats judges it.
 load ../lib/harness
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }
@@ -33,7 +34,8 @@ normalised() { sed -E 's/\t(sed|Cu|\.?[a-z0-9]+[.-]|\.[a-z]+\.)([A-Za-z0-9_]{6,8
 as_on_tmpfs() {
     recorded "$T" "$S/here" "$1" "$2" && recorded "$S/tmpfs/t" "$S/there" "$1" "$2" || return 1
     [ -s "$S/there" ] || { fail "nothing was recorded: $2"; return 1; }
-    diff -u <(normalised "$S/there") <(normalised "$S/here") >&2 || fail "other events than on tmpfs: $2"
+    diff -u <(normalised "$S/there" | grep -v 'MODIFY$' | uniq) <(normalised "$S/here" | grep -v 'MODIFY$' | uniq) >&2 || fail "other events than on tmpfs: $2"
+    same "missing" "$(comm -23 <(normalised "$S/there" | sort -u) <(normalised "$S/here" | sort -u))" ''
     find "$T" "$S/tmpfs/t" -mindepth 1 -delete
 }
 

@@ -14,3 +14,9 @@ teardown() {
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" "$QFS_SEED" \
         "$(rounds_of 20 300)" "$S" "$T"
 }
+
+@test "so do random shell scripts without locks, and watchers get the final contents" {
+    mount -t tmpfs none "$S"
+    within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/scripts.py" "$QFS_SEED" \
+        "$(rounds_of 20 400)" "$S" "$T"
+}

@@ -152,15 +152,26 @@ def edit(world: World, process: Process, chance: Random) -> None:
             call = ("ftruncate", fd, offset)
         world.ask(process, "ok", *call)
         opened.edits += [("ftruncate", fd, 0)] * opened.truncates + [call]
-        opened.truncates = False
+        opened.truncates = opened.bare = False
         if "s" in opened.flags and call[0] != "ftruncate":
-            commit(process, opened)
+            commit(world, process, opened)
 
 
-def commit(process: Process, opened: OpenFile) -> None:
-    for call in opened.edits:
+def overtake(world: World, file: File) -> None:
+    """The file has a new content. That makes each O_TRUNC void which no write follows."""
+    for process in world.processes:
+        for opened in process.opens_of(file):
+            if opened.bare:
+                opened.edits.clear()
+                opened.bare, opened.truncates = False, True
+
+
+def commit(world: World, process: Process, opened: OpenFile) -> None:
+    edits, opened.edits, opened.bare = opened.edits, [], False
+    for call in edits:
         assert process.reference.call(*call) == "ok"
-    opened.edits.clear()
+    if edits:
+        overtake(world, opened.file)
 
 
 def read_what_was_told(world: World, process: Process, file: File) -> None:
@@ -180,11 +191,14 @@ def read_again(world: World, process: Process, chance: Random) -> None:
 
 def put(world: World, process: Process, chance: Random) -> None:
     name, fd = chance.choice(["u1", "u2"]), process.free_fd()
+    if process.forked:
+        return
     file = world.files.setdefault(name, File(name, "u"))
     if not any(opened.writable for opened in process.opens_of(file)):
         world.both(process, "open", fd, name, chance.choice(["wct", "wca"]))
         world.both(process, "write", fd, world.text())
         world.both(process, "close", fd)
+        overtake(world, file)
         read_what_was_told(world, process, file)
         other = chance.choice(world.processes)  # at once, when a member that lags would show it
         read_again(world, other, chance)
@@ -208,7 +222,7 @@ def open_file(world: World, process: Process, chance: Random) -> None:
     name, fd = chance.choice(NAMES), process.free_fd()
     file = world.files.get(name)
     flags = choose_flags(process, file, chance)
-    if len(process.fds) >= FDS_MAX or (name[0] == "u" and not file):
+    if len(process.fds) >= FDS_MAX or (name[0] == "u" and (process.forked or not file)):
         return
     if file and (file.kind == "u" or file.making) and process.opens_of(file):
         return
@@ -230,6 +244,7 @@ def open_unlocked(world: World, process: Process, fd: int, opened: OpenFile) -> 
     process.fds[fd] = opened
     if "t" in opened.flags and world.size_of(opened.file):
         opened.edits.append(("ftruncate", fd, 0))
+        opened.bare = True
     else:
         opened.truncates = "t" in opened.flags
     read_what_was_told(world, process, opened.file)
@@ -237,7 +252,7 @@ def open_unlocked(world: World, process: Process, fd: int, opened: OpenFile) -> 
 
 def close_fd(world: World, process: Process, fd: int) -> None:
     opened = process.fds.pop(fd)
-    commit(process, opened)
+    commit(world, process, opened)
     world.both(process, "close", fd)
     process.ranges.pop(opened.file, None)
     process.numbers.pop(fd, None)
@@ -252,7 +267,7 @@ def close(world: World, process: Process, chance: Random) -> None:
 
 def fsync(world: World, process: Process, chance: Random) -> None:
     if fd := pick(process, chance, "fru"):
-        commit(process, process.fds[fd])
+        commit(world, process, process.fds[fd])
         world.both(process, "fsync", fd)
 
 
@@ -299,10 +314,12 @@ def unlink(world: World, process: Process, chance: Random) -> None:
 def rename(world: World, process: Process, chance: Random) -> None:
     kind = chance.choice("fru")
     source, target = chance.sample([kind + "1", kind + "2"], 2)
+    if kind == "u" and process.forked:
+        return
     if source in world.files and is_settled(world, source, target):
         file = world.files.pop(source)
         for opened in process.opens_of(file):
-            commit(process, opened)
+            commit(world, process, opened)
         world.both(process, "rename", source, target)
         if target in world.files:
             world.files[target].name = None

@@ -43,8 +43,9 @@ class OpenFile:
     flock: str = "u"
     # Of a file without locks: the calls that the reference makes at the next commit.
     edits: list[tuple[object, ...]] = dataclasses.field(default_factory=list)
-    # O_TRUNC of an empty file, which counts only with the first edit.
+    # O_TRUNC of an empty file, or one that a commit has overtaken. It counts with the first edit.
     truncates: bool = False
+    bare: bool = False  # its only edit is the O_TRUNC of its open
 
     @property
     def writable(self) -> bool:
@@ -64,6 +65,7 @@ class Process:
     fds: dict[int, OpenFile] = dataclasses.field(default_factory=dict)
     ranges: dict[File, dict[int, str]] = dataclasses.field(default_factory=dict)
     numbers: dict[int, str] = dataclasses.field(default_factory=dict)  # st_ino, by descriptor
+    forked: bool = False  # it is a step of its parent's script, as scripts.py has them
 
     def free_fd(self) -> int:
         return min(set(range(3, 20)) - set(self.fds))
@@ -106,7 +108,7 @@ class World:
         actors = parent.tree.fork(), parent.reference.fork()
         self.actors += actors
         name = f"{'ABCD'[len(self.processes)]}{parent.member + 1}"
-        self.processes.append(Process(name, parent.member, *actors, dict(parent.fds)))
+        self.processes.append(Process(name, parent.member, *actors, dict(parent.fds), forked=True))
         self.log.append(f"{parent.name} fork -> {name}")
 
     def end(self) -> None:

@@ -1,0 +1,154 @@
+#include "fs/commit/order.h"
+
+#include "fs/commit/commit.h"
+#include "fs/file/holder.h"
+#include "fs/host/proc.h"
+
+enum { ANCESTORS_MAX = 32 }; /* a process that is further below the opener counts as a stranger */
+
+/* ---- Scripts and lines ---- */
+
+static bool descends_from(pid_t tid, const struct handle *h)
+{
+    for (int i = 0; i < ANCESTORS_MAX && tid > 0 && proc_session(tid) == h->session; i++) {
+        if (proc_is_in(tid, h->tgid))
+            return true;
+        tid = proc_parent(tid);
+    }
+    return false;
+}
+
+bool order_is_of_script(const struct handle *other, const struct handle *h, pid_t tid)
+{
+    if (other == h || other->released)
+        return false;
+    return (h && h->line && h->line == other->line) || proc_is_in(tid, other->tgid) ||
+           descends_from(tid, other);
+}
+
+/* The same, for open files that no lock keeps in order. */
+static bool is_in_order(const struct handle *other, const struct handle *h, pid_t tid)
+{
+    return other != h && !holder_lock_of(other) && !(h && holder_lock_of(h)) &&
+           order_is_of_script(other, h, tid);
+}
+
+struct handle *order_has_written(const struct inode *in, const struct handle *h, pid_t tid)
+{
+    for (struct handle *o = handle_first(in); o; o = handle_next(o))
+        if ((o->dirty || o->in_flight) && order_is_of_script(o, h, tid))
+            return o;
+    return NULL;
+}
+
+static void join_lines(struct handle *a, struct handle *b)
+{
+    const uint64_t old = b->line;
+
+    if (!a->line)
+        a->line = ++a->fs->n_lines;
+    for (struct handle *o = handle_first(a->in); o; o = handle_next(o))
+        if (o == b || (old && o->line == old))
+            o->line = a->line;
+}
+
+void order_break(const struct handle *h, int err)
+{
+    for (struct handle *o = h->line ? handle_first(h->in) : NULL; o; o = handle_next(o))
+        if (o != h && o->line == h->line && !edits_are_whole(&o->edits))
+            handle_lose_edits(o, err);
+}
+
+void order_end(struct handle *h)
+{
+    const uint64_t line = h->line;
+
+    for (struct handle *o = line ? handle_first(h->in) : NULL; o; o = handle_next(o))
+        if (o->line == line && edits_are_whole(&o->edits)) /* the next content has begun */
+            return;
+    for (struct handle *o = line ? handle_first(h->in) : NULL; o; o = handle_next(o))
+        if (o->line == line)
+            o->line = 0;
+}
+
+/* ---- The rules ---- */
+
+bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid)
+{
+    bool waits = false;
+
+    for (struct handle *o = handle_first(in); o; o = handle_next(o)) {
+        const bool edits_old = o->edits.n && !edits_are_whole(&o->edits);
+
+        if (!(edits_old || o->unasked) || !is_in_order(o, h, tid))
+            continue;
+        if (edits_old && !o->in_flight)
+            commit_idle(o);
+        waits = waits || o->in_flight;
+    }
+    return waits;
+}
+
+struct handle *order_content(const struct inode *in, struct handle *h, pid_t tid)
+{
+    if (h && (!h->writable || h->failed || h->broken || edits_are_whole(&h->edits)))
+        return h;
+    for (struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (edits_are_whole(&o->edits) && is_in_order(o, h, tid))
+            return o;
+    return h;
+}
+
+bool order_is_overtaken(int64_t bare, const struct store_attr *now)
+{
+    return now->version != bare - 1;
+}
+
+static bool is_overtaken(const struct handle *h)
+{
+    struct store_attr now;
+
+    return h->bare && !creation_is_private(h->fs, h->in) &&
+           !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &now) &&
+           order_is_overtaken(h->bare, &now);
+}
+
+int order_edit(const struct inode *in, struct handle **h, pid_t tid)
+{
+    struct handle *user = *h, *owner = order_content(in, user, tid);
+    int err = 0;
+
+    for (struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (o->truncates && is_in_order(o, user, tid))
+            o->truncates = false; /* the file was empty, so that O_TRUNC has nothing to remove */
+    if (owner == user)
+        return 0;
+    if (is_overtaken(owner)) {
+        handle_void_edits(owner);
+        return 0;
+    }
+    if (user)
+        join_lines(owner, user);
+    if (!user || owner->size > 0) {
+        *h = owner;
+        return 0;
+    }
+    err = handle_truncate(user, 0);
+    if (!err)
+        handle_void_edits(owner);
+    return err;
+}
+
+bool order_empty(struct handle *h, pid_t tid)
+{
+    bool any = false;
+
+    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
+        if (!o->edits.n || !is_in_order(o, h, tid))
+            continue;
+        join_lines(o, h);
+        handle_void_edits(o);
+        any = true;
+    }
+    return any;
+}
