@@ -49,7 +49,9 @@ bool locked_asks_as(const struct handle *writer, struct asker who)
         return true;
     if (proc_session(who.tid) != writer->session || who.fd == PROC_BY_PATH)
         return false;
-    return who.fd == PROC_BY_UNKNOWN || proc_can_write(who.tid, who.fd); /* it has inherited that one, or opened it for writing */
+    return who.fd == PROC_BY_UNKNOWN ||
+           proc_can_write(who.tid,
+                          who.fd); /* it has inherited that one, or opened it for writing */
 }
 
 int locked_catch_up(struct handle *h)
@@ -109,7 +111,8 @@ static bool stays_private(const struct inode *in, struct handle *writer, pid_t t
     if (writer->in_flight)
         return false;
     return handle_catch_up(writer) || writer->size == writer->store_size ||
-           (edits_are_whole(&writer->edits) && !writer->size_crossed && !seeks_past_writer(in, writer)) ||
+           (edits_are_whole(&writer->edits) && !writer->size_crossed &&
+            !seeks_past_writer(in, writer)) ||
            (asked && holder_lock_of(asked)) || proc_is_in(tid, writer->tgid);
 }
 

@@ -27,7 +27,8 @@ int locked_truncate(struct handle *h, int64_t size);
 void locked_commit(struct handle *h, commit_then_cb then, void *data);
 /* Whether a thread that asks for attributes is to be told what `writer` has written. */
 bool locked_asks_as(const struct handle *writer, struct asker who);
-/* Moves an open file that takes part in a lock, or that edits an old content, to the newest version. 0 or QE_*. */
+/* Moves an open file that takes part in a lock, or that edits an old content, to the newest
+ * version. 0 or QE_*. */
 int locked_catch_up(struct handle *h);
 
 /* These begin the commits that have to come before a request. True: they are on their way. */

@@ -11,7 +11,7 @@ function(qfs_guest_test name)
     set_tests_properties(guest/${name} PROPERTIES TIMEOUT 3600)
 endfunction()
 
-qfs_guest_test(everyday readme.bats)
+qfs_guest_test(everyday readme.bats faults.sh)
 qfs_busy_tests(200 guest/everyday)
 
 foreach(kernel 5.10 6.1 6.12 sid)
@@ -19,8 +19,10 @@ foreach(kernel 5.10 6.1 6.12 sid)
     qfs_guest_test(${kernel}-two-processors --cpus 2 ${both})
     qfs_guest_test(${kernel}-user-with-yama --kernel ${kernel} --user --yama 1 readme.bats)
     qfs_long_tests(guest/${kernel}-two-processors guest/${kernel}-user-with-yama)
-    qfs_guest_test(${kernel} ${both})
-    qfs_long_tests(guest/${kernel})
+    if(NOT kernel STREQUAL "6.1") # that is the everyday guest
+        qfs_guest_test(${kernel} ${both})
+        qfs_long_tests(guest/${kernel})
+    endif()
     if(NOT kernel STREQUAL "5.10") # it cannot choose
         qfs_guest_test(${kernel}-preempt-full --preempt full ${both})
         qfs_long_tests(guest/${kernel}-preempt-full)

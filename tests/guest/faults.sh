@@ -7,4 +7,6 @@ splice='a stream does not seem to end for a program that uses sendfile or splice
 
 [ "$(bats --count --filter "^($child|$splice)\$" version.bats copies.bats)" = 2 ]
 bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.bats copies.bats
+# Failpoints act alike on each kernel, so the everyday guest leaves their tests to the host.
+[ -n "${QFS_LONG:-}" ] || export QFS_FAILPOINTS=0
 ../lib/tier.sh kernel.bats

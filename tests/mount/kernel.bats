@@ -54,7 +54,7 @@ shell_puts_are_atomic() {
     mv g f
     wait_until 10 grep -q DELETE_SELF "$S/events"
     holds f new
-    same names "$(ls -A "$MNT" "$T" | grep -c -- ---)" 0
+    same "the replayer's name" "$(find "$MNT" -maxdepth 1 -name '---*')" ''
 }
 
 @test "so does one that a transaction replaces" {
