@@ -340,6 +340,13 @@ static void commit_broken(const struct commit *k, int err)
     }
 }
 
+/* The next commit of the open file has to wait if its writer would not hear of a failure of this one,
+ * or if this one may have to be sent again. */
+static bool holds_up_next(const struct commit *k)
+{
+    return k->call.kind == COMMIT_UNASKED || k->bare;
+}
+
 static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
     struct commit *k = data;
@@ -365,7 +372,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread that reads again finds what it has committed */
         o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
     handle_settled(h, &k->sent);
-    h->unasked -= k->call.kind == COMMIT_UNASKED;
+    h->unasked -= holds_up_next(k);
     waiters_note(in, h, err);
     if (!err && k->whole && !h->dirty)
         order_end(h);
@@ -584,7 +591,7 @@ void commit_start(struct handle *h, const struct commit_call *call)
     }
     handle_ref(h);
     h->in_flight++;
-    h->unasked += call->kind == COMMIT_UNASKED;
+    h->unasked += holds_up_next(k);
     if (k->makes)
         creation_send(in);
     commit_send(k);

@@ -75,7 +75,7 @@ void order_end(struct handle *h)
 
 bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid)
 {
-    bool waits = false;
+    bool waits = h && h->unasked && !holder_lock_of(h); /* or it could keep another use waiting */
 
     for (struct handle *o = handle_first(in); o; o = handle_next(o)) {
         const bool edits_old = o->edits.n && !edits_are_whole(&o->edits);

@@ -569,7 +569,9 @@ static void stream_read_seen(fuse_req_t req, const struct caller_request *what, 
 {
     if (seen.kind == PROC_CALL_UNKNOWN)
         features_lack(fs_of(req), LACKS_SPLICE);
-    if (seen.splices)
+    if (!fs_of(req)->control->streams.all) /* the member has closed them meanwhile */
+        fuse_reply_buf(req, NULL, 0);
+    else if (seen.splices)
         fuse_reply_err(req, EINVAL);
     else
         stream_read(req, what->file, what->size);

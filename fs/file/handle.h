@@ -74,7 +74,7 @@ struct handle {
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
     struct sent_edits *sent; /* borrowed from those of them that were made under a lock; the oldest first */
-    size_t unasked;     /* those of them for which the writer does not wait */
+    size_t unasked;     /* those of them that hold up its next commit, as when the writer does not wait for them */
     int64_t dirty_ns;   /* since when it has the edits, by clock_boottime_ns */
     int64_t bare;       /* not 0: its only edit is the O_TRUNC of its open(2), which found version `bare` - 1 */
     bool size_crossed;  /* since it was emptied, the kernel was told another size than its own: size.c */

@@ -43,6 +43,8 @@ void file_info(struct handle *h, struct fuse_file_info *fi)
 
 void file_drop(struct handle *h)
 {
+    if (h->dirty)
+        order_break(h, QE_IO);
     handle_drop_edits(h);
     close_release(h);
 }
