@@ -398,6 +398,7 @@ P
 }
 
 @test "of a path that is longer than any call takes the end is told" {
+    allow_log 'replay: watchers were not told of a change .*: File name too long'
     within 60 python3 - "$T" <<'P'
 import os, sys
 os.chdir(sys.argv[1])
