@@ -24,6 +24,7 @@
 #include "fs/commit/commit.h"
 #include "fs/commit/flock.h"
 #include "fs/commit/late.h"
+#include "fs/commit/order.h"
 #include "fs/file/dropped.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
@@ -40,15 +41,17 @@ struct close_call {
 
 /* Whether the process has no other descriptor of this open file. The one that is being closed is not
  * in its table any more. The table does not tell of which open file a descriptor is. So if the file
- * was opened for writing several times, each close after a write counts as the last one. */
-static bool is_last_close(const struct handle *h, enum proc_table table)
+ * was opened for writing several times, each close after a write counts as the last one. A new
+ * content is not published on such a doubt, unless its script had opened the file before: a step
+ * has that descriptor too. RELEASE commits it then. */
+static bool is_last_close(const struct handle *h, pid_t tid, enum proc_table table)
 {
-    const struct inode *in = h->in;
+    const bool whole = edits_are_whole(&h->edits);
 
     if (table != PROC_WRITER)
         return table != PROC_UNKNOWN;
-    for (const struct handle *o = in->handles; o; o = o->next)
-        if (o != h && o->writable && !o->released)
+    for (const struct handle *o = whole ? h->next : h->in->handles; o; o = o->next) /* the newest come first */
+        if (o != h && o->writable && !o->released && (!whole || order_is_of_script(o, h, tid)))
             return h->wrote;
     return false;
 }
@@ -159,10 +162,10 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
     struct handle *h = c->h;
-    bool due = h->dirty && (c->by_opener ? is_last_close(h, seen.table) : seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed));
+    bool due = h->dirty && (c->by_opener ? is_last_close(h, fuse_req_ctx(c->req)->pid, seen.table) : seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed));
     const bool killed = seen.killed && c->by_opener; /* the edits of another process that is killed are left to the opener, or to RELEASE */
 
-    if (seen.table == PROC_UNKNOWN || !c->by_opener)
+    if (seen.table == PROC_UNKNOWN || !c->by_opener || (!due && (h->next || h->in->handles != h)))
         leave_to_release(h);
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);

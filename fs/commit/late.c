@@ -146,9 +146,10 @@ static bool waits_for_script(struct fs *fs, const struct fuse_in_header *h, cons
 {
     const struct handle *used = fs_is_control(h->nodeid) ? NULL : writer_used(h, a);
     const bool cuts = !fs_is_control(h->nodeid) && h->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_SIZE);
-    const struct inode *in = used ? used->in : cuts ? inode_find(fs, h->nodeid) : NULL;
+    const bool opens = !fs_is_control(h->nodeid) && h->opcode == FUSE_OPEN && (a->open.flags & O_ACCMODE) != O_WRONLY;
+    const struct inode *in = used ? used->in : cuts || opens ? inode_find(fs, h->nodeid) : NULL;
 
-    return in && order_before_use(in, used, (pid_t)h->pid);
+    return in && (opens ? order_before_open(in, (pid_t)h->pid) : order_before_use(in, used, (pid_t)h->pid));
 }
 
 static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)

@@ -89,6 +89,22 @@ bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid)
     return waits;
 }
 
+bool order_before_open(const struct inode *in, pid_t tid)
+{
+    bool waits = false;
+
+    for (struct handle *o = in->creation ? NULL : handle_first(in); o; o = handle_next(o)) {
+        const bool appends = o->edits.n == 1 && o->edits.list[0].kind == STORE_EDIT_APPEND;
+
+        if (!(appends || o->unasked) || !is_in_order(o, NULL, tid))
+            continue;
+        if (appends && !o->in_flight)
+            commit_idle(o);
+        waits = waits || o->unasked;
+    }
+    return waits;
+}
+
 struct handle *order_content(const struct inode *in, struct handle *h, pid_t tid)
 {
     if (h && (!h->writable || h->failed || h->broken || edits_are_whole(&h->edits)))

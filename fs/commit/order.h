@@ -26,6 +26,9 @@ struct handle *order_has_written(const struct inode *in, const struct handle *h,
 
 /* Begins the commits that have to come before a use. True: they are on their way. */
 bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid);
+/* The same before the file is opened for reading. Only appends are committed for that: a script
+ * finds the lines of its own log, and `sed -i` or `gzip` do not lose them. */
+bool order_before_open(const struct inode *in, pid_t tid);
 /* The open file that has the new content which the thread is to read or change; else `h`. */
 struct handle *order_content(const struct inode *in, struct handle *h, pid_t tid);
 /* Has to be called before each write and truncation. Gives the open file that takes the edit, which

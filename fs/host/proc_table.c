@@ -167,8 +167,8 @@ enum proc_table proc_look_for_writer(const struct proc_file *f, pid_t tid, unsig
     assert(tid > 0 && *f->dev);
     snprintf(path, sizeof path, "/proc/%d/fd", (int)tid);
     fd_dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd_dir < 0) /* /proc with hidepid says ENOENT of a process that lives */
-        return (errno == ENOENT || errno == ESRCH) && !proc_exists(tid) ? PROC_GONE : PROC_UNKNOWN;
+    if (fd_dir < 0) /* the directory of an exiting process is root's; hidepid hides that of a living one */
+        return proc_is_exiting(tid) ? PROC_GONE : PROC_UNKNOWN;
     if (look_on(f, fd_dir, tid, BRIEF_FIRST, &others, &seen)) {
         const long closed = brief ? closed_by(tid) : -1;
 

@@ -196,7 +196,7 @@ static void do_line(struct replay *r, char *line, const struct asker *a)
             (*w[0] == 'l' ? replay_queue_hold : replay_queue_let_go)(&r->queue, ino);
         answer(a, err, 0);
     } else if (!strcmp(w[0], "own")) {
-        answer(a, 0, (int64_t)(HASH_COUNT(r->silent) + r->queue.n + r->crew.n_busy));
+        answer(a, 0, (int64_t)(HASH_COUNT(r->silent) + HASH_COUNT(r->closing) + r->queue.n + r->crew.n_busy));
     } else if (!strcmp(w[0], "queued")) {
         answer(a, 0, (int64_t)(r->queue.n + r->crew.n_busy + (atomic_load(&r->mail_bytes) > 0) + r->behind + r->stock_due + (r->stock != NULL)));
     } else {

@@ -52,3 +52,12 @@ teardown() { leave_cluster_test; }
     exec {stream}<&-
     [[ $first == *conf/a* && $second == *conf/b* ]] || fail "the stream says: $first, $second"
 }
+
+@test "a writer that is killed publishes nothing, and health stays as it is" {
+    echo old >"$M1/killed"
+    run sh -c 'exec >"$0"; echo part; kill $$' "$M1/killed"
+    holds "$M2/killed" 'old\n'
+    sh -c 'exec >"$0"; echo whole' "$M1/killed"
+    holds "$M2/killed" 'whole\n'
+    same "complaints" "$(grep -c SYS_PTRACE "$M1/.quorum/health")" 0
+}

@@ -21,11 +21,12 @@ prefixed() { sed -E "s#^(rename|exchange) ([^ ]+) #\1 t$BATS_TEST_NUMBER/\2 t$BA
 # remote TEXT: another member's changes, a line each.
 remote() { prefixed <<<"$1" | within 60 inject >/dev/null; }
 told() { wait_until "${1:-20}" bash -c '[ "$(inject queued)" = 0 ]'; }
+own_told() { wait_until 20 bash -c '[ "$(inject own)" = 0 ]'; } # also this member's own commits
 metric() { sed -n "s/^quorumfs_$1 //p" "$MNT/.quorum/metrics"; }
 
 record() { # record OUT WATCHED...: until `recorded`
     rm -f "$1.ready"
-    wait_until 20 bash -c '[ "$(inject own)" = 0 ]' # the commits of the test's setup have been told
+    own_told # the commits of the test's setup
     events "$@" 3>&- 5<&- &
     recorder=$!
     wait_until 10 test -e "$1.ready"

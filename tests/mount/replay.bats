@@ -77,9 +77,9 @@ load ../lib/replay
 
 @test "fsync and O_SYNC are told when they are committed" {
     echo old >f
-    local before=$(metric replayed_total)
     actor_start A
     record "$S/events" "$T"
+    local before=$(metric replayed_total)
     A open 3 f w
     A write 3 new
     A fsync 3
@@ -90,12 +90,11 @@ load ../lib/replay
 }
 
 @test "a close is told although another process has inherited the open file" {
-    local before=$(metric replayed_total)
     record "$S/events" "$T"
     bash -c 'exec 5>f; sleep 60 & echo $! >pid; echo v >&5; exec 5>&-' 3>&-
     local holder=$(cat pid)
     others_see f 'v\n'
-    wait_until 5 bash -c "[ \$(sed -n 's/^quorumfs_replayed_total //p' $MNT/.quorum/metrics) -gt $before ]"
+    own_told
     recorded
     kill $holder
     grep -q $'f\tCLOSE_WRITE' "$S/events"

@@ -77,7 +77,7 @@ load ../lib/replay
     remote 'unlock a'; told
     recorded
     same "in b" "$(grep -P '^2\tf' "$S/events" | cut -f 3 | paste -sd' ')" 'CREATE MODIFY CLOSE_WRITE'
-    same "in a, last" "$(tail -1 "$S/events")" $'1\tf\tCLOSE_WRITE'
+    same "in a, last" "$(grep -vP 'local\tMODIFY' "$S/events" | tail -1)" $'1\tf\tCLOSE_WRITE'
 }
 
 @test "what nobody can watch is left out" {

@@ -153,3 +153,24 @@ assert os.pread(fd, 99, 0) == b"v2"'
     rm "$S/go"
     actor_end B
 }
+
+@test "a shell that appends to its own new output publishes no part of it" {
+    put f 'old\n'
+    in_bash_and_dash expect_revisions 0 'sh -c "exec >f; echo a; echo b >>f; kill \$\$" || true'
+    in_bash_and_dash expect_revisions 1 'exec >f; echo a; echo b >>f; echo c >>/dev/stdout'
+    holds f 'a\nb\nc\n'
+}
+
+@test "a group is one revision while a stranger has the file open for writing" {
+    put f 'old\n'
+    actor_start A setsid
+    A open 3 f wa
+    expect_revisions 1 'exec 3>f; echo a >&3; echo b >&3; exec 3>&-'
+    holds f 'a\nb\n'
+}
+
+@test "a script finds the lines that it has appended to its log" {
+    put f 'old\n'
+    x 'exec >>f; echo a; sed -i s/a/A/ f'
+    holds f 'old\nA\n'
+}
