@@ -153,12 +153,14 @@ void replay_view_getattr(fuse_req_t req, fuse_ino_t node)
     reply_attr(req, node);
 }
 
-/* Answers with the attributes that have been set already. */
+/* Answers with the attributes that have been set already. IN_MODIFY must not come behind a local
+ * removal of the name. The kernel has locked the file, so none comes between this answer and the event. */
 void replay_view_setattr(fuse_req_t req, fuse_ino_t node)
 {
     const struct replay_frame *f = frame_of(req);
+    const struct replay_binding *own = (const struct replay_binding *)(const void *)f->list.data;
 
-    if (!f->item)
+    if (!f->item || (f->kind == REPLAY_MODIFY && f->n_own && moved_away(fs_of(req)->replay, f, own)))
         fuse_reply_err(req, ECANCELED);
     else
         reply_attr(req, node);

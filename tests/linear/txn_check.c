@@ -582,8 +582,9 @@ static void expect_no_cycle(const char *what)
 
 static void check_sums(void)
 {
-    const struct item **sums = calloc((size_t)h.keys + 1, sizeof *sums);
+    static const struct item **sums; /* no leak if `wrong` ends the program */
 
+    sums = calloc((size_t)h.keys + 1, sizeof *sums);
     for (int i = 0; sums && i < h.n; i++)
         for (int j = 0; h.txns[i].happened && j < h.txns[i].n_items; j++) {
             const struct item *it = &h.txns[i].items[j];
