@@ -20,11 +20,11 @@ enum { NAME_SIZE = 1024 }; /* FUSE takes no longer name */
 /* The kernel refuses a structure of size 0 with EINVAL. A filter gives another error. */
 static bool has_openat2(void)
 {
-    static enum { UNTRIED, THERE, MISSING } state;
+    const int error = errno;
+    const bool has = syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno == EINVAL;
 
-    if (state == UNTRIED)
-        state = syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno == EINVAL ? THERE : MISSING;
-    return state == THERE && !FAILPOINT("replayer.openat2");
+    errno = error;
+    return has;
 }
 
 static int close_failing(int fd, int error)
@@ -100,9 +100,11 @@ int replayer_open(int dir, const char *path, int flags, mode_t mode)
                                  .mode = mode,
                                  .resolve =
                                      RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+    const bool refused = FAILPOINT("replayer.openat2");
+    const int fd = refused ? -1 : (int)syscall(SYS_openat2, dir, path, &how, sizeof how);
 
     assert(*path != '/' && (!(flags & O_CREAT) || (flags & O_EXCL)));
-    if (!has_openat2())
-        return open_by_steps(dir, path, flags, mode);
-    return (int)syscall(SYS_openat2, dir, path, &how, sizeof how);
+    if (fd >= 0 || (!refused && has_openat2()))
+        return fd;
+    return open_by_steps(dir, path, flags, mode);
 }
