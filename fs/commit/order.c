@@ -73,36 +73,41 @@ void order_end(struct handle *h)
 
 /* ---- The rules ---- */
 
-bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid)
+static bool edits_old_content(const struct edits *e)
 {
-    bool waits = h && h->unasked && !holder_lock_of(h); /* or it could keep another use waiting */
+    return e->n && !edits_are_whole(e);
+}
+
+static bool only_appends(const struct edits *e)
+{
+    return e->n == 1 && e->list[0].kind == STORE_EDIT_APPEND;
+}
+
+/* Commits the script's other open files whose edits are `due`. True: commits are on their way. */
+static bool commit_earlier(const struct inode *in, const struct handle *h, pid_t tid,
+                           bool (*due)(const struct edits *e))
+{
+    bool waits = false;
 
     for (struct handle *o = handle_first(in); o; o = handle_next(o)) {
-        const bool edits_old = o->edits.n && !edits_are_whole(&o->edits);
-
-        if (!(edits_old || o->unasked) || !is_in_order(o, h, tid))
+        if (!(due(&o->edits) || o->unasked) || !is_in_order(o, h, tid))
             continue;
-        if (edits_old && !o->in_flight)
+        if (!o->in_flight)
             commit_idle(o);
         waits = waits || o->in_flight;
     }
     return waits;
 }
 
+/* An open file also waits for its own such commit, or it could keep another use waiting. */
+bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid)
+{
+    return commit_earlier(in, h, tid, edits_old_content) || (h && h->unasked && !holder_lock_of(h));
+}
+
 bool order_before_open(const struct inode *in, pid_t tid)
 {
-    bool waits = false;
-
-    for (struct handle *o = in->creation ? NULL : handle_first(in); o; o = handle_next(o)) {
-        const bool appends = o->edits.n == 1 && o->edits.list[0].kind == STORE_EDIT_APPEND;
-
-        if (!(appends || o->unasked) || !is_in_order(o, NULL, tid))
-            continue;
-        if (appends && !o->in_flight)
-            commit_idle(o);
-        waits = waits || o->unasked;
-    }
-    return waits;
+    return !in->creation && commit_earlier(in, NULL, tid, only_appends);
 }
 
 struct handle *order_content(const struct inode *in, struct handle *h, pid_t tid)
