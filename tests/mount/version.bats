@@ -108,6 +108,8 @@ assert torn == 0, "%d torn" % torn'
 # bats test_tags=long
 @test "who asks for the size all the time is never told one that a writer has not committed" {
     needs_quorumfs
+    local rounds=$(rounds_of 100 2000)
+    [ -z "${QUORUMFS_FAILPOINTS:-}" ] || rounds=100 # the kernel may keep nothing, and then each stat is a request
     put f "$(printf 'a%.0s' {1..50})"
     within 60 python3 -c '
 import os, sys, time
@@ -128,7 +130,7 @@ while not ended[0]:
     sizes.update(os.stat("f").st_size for _ in range(1000))
     ended = os.waitpid(writer, os.WNOHANG)
 assert ended[1] == 0, ended
-assert sizes == {50}, sizes' "$(rounds_of 100 2000)"
+assert sizes == {50}, sizes' "$rounds"
 }
 
 # ---- Files that stay open ---------------------------------------------------------------------------------------------------------------
