@@ -161,12 +161,49 @@ static void attr_get_seen(fuse_req_t req, const struct caller_request *what, str
     attr_reply(req, what->node, seen.fd, NULL, true, what->keep_s);
 }
 
-void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
+static void attr_get_now(fuse_req_t req, fuse_ino_t node, double keep_s)
 {
     if (asker_matters(inode_find(fs_of(req), node), fuse_req_ctx(req)->pid))
         caller_see(req, &(struct caller_request){.node = node, .keep_s = keep_s}, attr_get_seen);
     else
         attr_reply(req, node, PROC_BY_PATH, NULL, true, keep_s);
+}
+
+/* A GETATTR that waits for the commit of a lock's holder. */
+struct attr_later {
+    fuse_req_t req;
+    fuse_ino_t node;
+};
+
+static void attr_get_later(struct fs *fs, void *data, int err)
+{
+    struct attr_later *l = data;
+
+    (void)err; /* the holder is told of that */
+    if (fs->stage == FS_STOPPED)
+        fuse_reply_err(l->req, fs_errno(QE_SHUTDOWN));
+    else
+        attr_get_now(l->req, l->node, 0);
+    free(l);
+}
+
+/* commit/late.c has let the request pass. But a lock may have been granted while it waited for a barrier. */
+void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
+{
+    struct inode *in = inode_find(fs_of(req), node);
+    struct attr_later *l;
+
+    if (!in || !locked_before_size(in, fuse_req_ctx(req)->pid, NULL)) {
+        attr_get_now(req, node, keep_s);
+        return;
+    }
+    l = malloc(sizeof *l);
+    if (!l) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    *l = (struct attr_later){req, node};
+    commit_locked(handle_first(in), attr_get_later, l);
 }
 
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)

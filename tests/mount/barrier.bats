@@ -323,6 +323,7 @@ requests_of() { # requests_of COMMAND...: how many requests it makes, and what t
 }
 
 @test "the kernel keeps names and attributes on a member that is alone, and forgets them when the cluster grows" {
+    needs_linux 6.16 "epochs, so it keeps no names"
     put f 'x'
     off shared
     stat f >/dev/null

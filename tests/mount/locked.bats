@@ -307,6 +307,7 @@ E
 }
 
 @test "counters in a shared mapping, each under its own lock, lose nothing" {
+    needs_shared_mappings
     within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 20 300)" "$T"
 }
 
@@ -364,6 +365,7 @@ commits_fail() {
 }
 
 @test "each holder is told when the pages of a shared mapping are lost" {
+    needs_shared_mappings
     put f '0 0'
     actor_start A
     actor_start B setsid
