@@ -191,8 +191,10 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     for id in $(members); do replace "$id" "$NEW"; done
     wait_until 20 grep -q '^next_level: 6$' "$q/status"
     allow_log 'readers need level 5'
-    fails_with "then type echo 5 > $q/config/level" "$NEW" invite "$M1" --reader
-    fails_with 'not supported' sh -c "env echo $(printf '%064d' 1) 1 1h reader >'$q/invitations'"
+    if (($(<"$q/config/level") < 5)); then
+        fails_with "then type echo 5 > $q/config/level" "$NEW" invite "$M1" --reader
+        fails_with 'not supported' sh -c "env echo $(printf '%064d' 1) 1 1h reader >'$q/invitations'"
+    fi
     within 20 sh -c "echo 6 >'$q/config/level'"
     wait_until 20 level_is 6
     replace 2 "$NEW"

@@ -7,7 +7,7 @@ set -euo pipefail
 
 # What the program and the tests use. What these packages depend on comes with them.
 wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname debianutils
-    libc-bin ncurses-base netbase util-linux mount procps iproute2 e2fsprogs attr fuse3 bats busybox
+    bsdutils libc-bin ncurses-base netbase util-linux mount procps iproute2 e2fsprogs attr fuse3 bats busybox
     inotify-tools git make patch rsync vim strace perl openssl curl sqlite3 cpio libarchive-tools
     systemd python3 python3-yaml python3-etcd3 python3-hpack etcd-client
     libraft2 libuv1 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libhttp-parser2.9 libcmocka0

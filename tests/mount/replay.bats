@@ -60,7 +60,8 @@ load ../lib/replay
     in_both 'touch f' 'touch f' 'touch f' f
     in_both 'mkdir e' 'python3 -c "import os; os.utime(\"e\")"' 'touch e' e
     in_both : 'chmod 700 d' 'chmod d 700'
-    in_both 'touch f' 'setfattr -n user.a -v b f' 'setxattr f user.a b' f
+    # The tmpfs of an older kernel has no such attributes.
+    ! linux_is_at_least 6.6 || in_both 'touch f' 'setfattr -n user.a -v b f' 'setxattr f user.a b' f
     in_both : 'chmod 755 .' 'chmod . 755'
 }
 

@@ -22,6 +22,7 @@ load ../lib/replay
 }
 
 @test "a mapping shows a holder's write whose commit waits, also after another holder's truncation" {
+    needs_shared_mappings
     held_daemon
     put f '0 0'
     actor_start A

@@ -204,6 +204,7 @@ python3 p.py'
 }
 
 @test "python: mmap of a file for reading" {
+    needs_shared_mappings
     as_on_disk 'echo hello > f; python3 -c "
 import mmap
 with open(\"f\", \"rb\") as f, mmap.mmap(f.fileno(), 0, access=mmap.ACCESS_READ) as m: print(m[:])"'
