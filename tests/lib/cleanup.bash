@@ -8,7 +8,8 @@ abort_connection() { # abort_connection MOUNTPOINT
     local n
     n=$(connection_of "$1")
     [ -n "$n" ] || return 0
-    [ -d "/sys/fs/fuse/connections/$n" ] || mount -t fusectl none /sys/fs/fuse/connections || return 1
+    # mount(8) looks for "none" in its working directory, which may be in the mount that hangs.
+    [ -d "/sys/fs/fuse/connections/$n" ] || env -C / mount -t fusectl none /sys/fs/fuse/connections || return 1
     echo 1 >"/sys/fs/fuse/connections/$n/abort"
 }
 
