@@ -14,11 +14,11 @@ target_sources(qfs_fs PRIVATE
     admin/status.c
     ask.c
     door.c
+    errors.c
     keys/answer.c
     keys/behind.c
     keys/contend.c
     keys/encode.c
-    keys/errors.c
     keys/keepalive.c
     keys/keyspace.c
     keys/kv.c

@@ -87,7 +87,7 @@ void rpc_reply(struct rpc_call *call, const ProtobufCMessage *response);
 void rpc_reply_encoded(struct rpc_call *call, struct buf *bytes);
 /* The answer of an RPC_PAGE. It is JSON if it begins with a brace, else plain text. */
 void rpc_reply_page(struct rpc_call *call, int http_status, const char *text);
-/* Ends the call with etcd's error for a code of err.h that replica or the store gave. */
+/* Ends the call with etcd's error for a code of err.h or errors.h. */
 void rpc_fail(struct rpc_call *call, int err);
 
 #endif

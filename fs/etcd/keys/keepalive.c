@@ -24,7 +24,7 @@ struct renewals {
 static void end_call(struct renewals *s, int err)
 {
     if (err)
-        keys_fail(s->call, err);
+        rpc_fail(s->call, err);
     else
         rpc_finish(s->call, RPC_OK, NULL);
     s->call = NULL;
@@ -123,7 +123,7 @@ static void on_message(struct rpc_call *call, const ProtobufCMessage *message)
     struct renewals *s = rpc_data(call);
 
     if (!s && !(s = calloc(1, sizeof *s))) {
-        keys_fail(call, QE_NOMEM);
+        rpc_fail(call, QE_NOMEM);
         return;
     }
     s->call = call;

@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #include "fs/etcd/door_parts.h"
+#include "fs/etcd/errors.h"
 #include "store/keys.h"
 
 /* The request and the response of a method. */
@@ -95,34 +96,6 @@ void task_await_newest(struct task *task, task_cb then);
 void task_keep(struct task *task, int64_t rev);
 void task_keep_nothing(struct task *task);
 void tasks_update_keep(struct door *door);
-
-/* ---- errors.c ---- */
-
-enum {                        /* besides the codes of err.h */
-       KEYS_NO_LEADER = -200, /* nothing was submitted */
-       KEYS_OFF = -201,
-       KEYS_READ_ONLY = -202,
-       KEYS_NO_KEY = -203,
-       KEYS_HAS_VALUE = -204,
-       KEYS_HAS_LEASE = -205,
-       KEYS_BAD_SORT = -206,
-       KEYS_DUPLICATE = -207,
-       KEYS_TOO_MANY_STEPS = -208,
-       KEYS_TTL_TOO_LARGE = -209,
-       KEYS_ANSWER_TOO_LARGE = -210,
-       KEYS_BAD_COMPARE = -211,
-       KEYS_LOCK_LOST = -212,
-       KEYS_NOBODY_LEADS = -213,
-       KEYS_NOT_LEADER = -214,
-       KEYS_LEADER_MISSING = -215,
-};
-struct keys_error {
-    enum rpc_code code;
-    const char *text;
-};
-/* Of the store's codes those count that STORE_OP_KV has. */
-struct keys_error keys_error_of(struct door *door, int err);
-void keys_fail(struct rpc_call *call, int err);
 
 /* ---- keyspace.c ---- */
 

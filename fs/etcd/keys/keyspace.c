@@ -58,7 +58,7 @@ void keys_reply_header(struct rpc_call *call, int64_t rev)
 
     encode_header(&e, rpc_door(call), rev);
     if (e.err)
-        keys_fail(call, QE_TIMEDOUT); /* something may have been written */
+        rpc_fail(call, QE_TIMEDOUT); /* something may have been written */
     else
         rpc_reply_encoded(call, &e.bytes);
     buf_fini(&e.bytes);
@@ -198,6 +198,11 @@ void keyspace_turn_ends(struct door *door)
 void keyspace_changed(struct door *door)
 {
     watchers_changed(door->keyspace->watchers);
+}
+
+bool keyspace_turns_on(struct door *door)
+{
+    return door->keyspace->turns_on;
 }
 
 void keyspace_closing(struct door *door)

@@ -13,6 +13,8 @@ int keyspace_open(struct door *door);
 void keyspace_turn_ends(struct door *door);
 /* The store has changed. Any thread, between keyspace_open and keyspace_close. */
 void keyspace_changed(struct door *door);
+/* Whether the door still tries to turn the keys on. */
+bool keyspace_turns_on(struct door *door);
 /* On the loop, after all calls were canceled. The loop goes on until keyspace_idle holds. */
 void keyspace_closing(struct door *door);
 bool keyspace_idle(struct door *door);

@@ -44,7 +44,7 @@ static void reply(struct lease_call *c, int64_t rev)
 {
     encode_header(&c->out, c->task.door, rev);
     if (c->task.err || c->out.err)
-        keys_fail(c->task.call, c->task.err ? c->task.err : c->out.err);
+        rpc_fail(c->task.call, c->task.err ? c->task.err : c->out.err);
     else
         rpc_reply_encoded(c->task.call, &c->out.bytes);
     buf_fini(&c->out.bytes);

@@ -28,7 +28,7 @@ void queue_finish(struct queue_call *q, int err, struct buf *answer)
     struct rpc_call *call = q->task.call;
 
     if (err)
-        rpc_finish(call, RPC_UNKNOWN, keys_error_of(q->task.door, err).text);
+        rpc_finish(call, RPC_UNKNOWN, rpc_error_of(q->task.door, err).text);
     else if (answer)
         rpc_reply_encoded(call, answer);
     else

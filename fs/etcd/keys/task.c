@@ -14,7 +14,7 @@ void *task_for_call(struct rpc_call *call, size_t size)
 
     assert(size >= sizeof *task);
     if (!task) {
-        keys_fail(call, QE_NOMEM);
+        rpc_fail(call, QE_NOMEM);
         return NULL;
     }
     task->door = rpc_door(call);
@@ -26,7 +26,7 @@ void *task_for_call(struct rpc_call *call, size_t size)
 void task_fail(struct task *task, int err)
 {
     task_keep_nothing(task);
-    keys_fail(task->call, err);
+    rpc_fail(task->call, err);
     free(task);
 }
 

@@ -125,7 +125,7 @@ static void watcher_failed(struct watcher *w, int err, int64_t floor)
     else if (err == KEYS_OFF) /* the client lists anew, and is told why that fails */
         r.compact_revision = r.rev + 1;
     else
-        r.reason = keys_error_of(door, err).text;
+        r.reason = rpc_error_of(door, err).text;
     respond(sw->stream, &r);
     forget(sw);
 }
@@ -186,14 +186,14 @@ static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
         return "mvcc: duplicate watch ID provided on the WatchStream";
     err = store_kv_may_watch(door->reader, &w->user, &w->range);
     if (err)
-        return keys_error_of(door, err).text;
+        return rpc_error_of(door, err).text;
     if (sw->id == 0) {
         while (find(s, s->next_id))
             s->next_id++;
         sw->id = s->next_id++;
     }
     HASH_ADD(hh, s->watchers, id, sizeof sw->id, sw);
-    return sw->hh.tbl ? NULL : keys_error_of(door, QE_NOMEM).text;
+    return sw->hh.tbl ? NULL : rpc_error_of(door, QE_NOMEM).text;
 }
 
 static void start(struct stream_watcher *sw, const struct store_kv_span *span)
@@ -294,7 +294,7 @@ static void end_stream(struct watch_stream *s, int err)
     DL_DELETE(ks->streams, s);
     if (!ks->streams)
         door_timer_stop(rpc_door(s->call)->loop, &ks->streams_tick);
-    keys_fail(s->call, err);
+    rpc_fail(s->call, err);
     free(s);
 }
 
@@ -358,7 +358,7 @@ static void on_message(struct rpc_call *call, const ProtobufCMessage *message)
     int err = 0;
 
     if (!s) {
-        keys_fail(call, QE_NOMEM);
+        rpc_fail(call, QE_NOMEM);
         return;
     }
     if (r->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST) {

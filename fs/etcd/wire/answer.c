@@ -316,34 +316,3 @@ void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
         call_wake(call); /* to give its input back */
     call->conn->protocol->has_output(call);
 }
-
-void rpc_fail(struct rpc_call *call, int err)
-{
-    char text[128];
-
-    switch (err) {
-    case QE_TIMEDOUT:
-        rpc_finish(call, RPC_UNAVAILABLE, TEXT_TIMED_OUT);
-        break;
-    case QE_SHUTDOWN:
-        rpc_finish(call, RPC_UNAVAILABLE, TEXT_STOPPED);
-        break;
-    case QE_ACCES:
-        rpc_finish(call, RPC_PERMISSION_DENIED, "etcdserver: permission denied");
-        break;
-    case QE_NOSPC:
-    case QE_DISKFULL:
-        rpc_finish(call, RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded");
-        break;
-    case QE_NOMEM:
-    case QE_BUSY:
-        rpc_finish(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
-        break;
-    case QE_CORRUPT:
-        rpc_finish(call, RPC_DATA_LOSS, "etcdserver: corrupt cluster");
-        break;
-    default:
-        snprintf(text, sizeof text, "quorumfs: %s", qfs_strerror(err));
-        rpc_finish(call, RPC_FAILED_PRECONDITION, text);
-    }
-}

@@ -1,13 +1,16 @@
 /* Errors as clients get them. They match both the code and the text, so etcd's are spelled as
  * there. Our own begin with "quorumfs: ". */
-#include "fs/etcd/keys/keys_parts.h"
+#include "fs/etcd/errors.h"
+
+#include "fs/etcd/keys/keyspace.h"
+#include "store/keys.h"
 
 #define ETCD "etcdserver: "
 #define OWN "quorumfs: "
 
 static const struct {
     int err;
-    struct keys_error error;
+    struct rpc_error error;
 } errors[] = {
     {KEYS_NO_KEY, {RPC_INVALID_ARGUMENT, ETCD "key is not provided"}},
     {QE_NOENT, {RPC_INVALID_ARGUMENT, ETCD "key not found"}},
@@ -27,6 +30,7 @@ static const struct {
     {QE_NOSPC, {RPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
     {QE_DISKFULL, {RPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
     {QE_NOMEM, {RPC_RESOURCE_EXHAUSTED, ETCD "too many requests"}},
+    {QE_BUSY, {RPC_RESOURCE_EXHAUSTED, ETCD "too many requests"}},
     {QE_COMPACTED, {RPC_OUT_OF_RANGE, ETCD "mvcc: required revision has been compacted"}},
     {QE_RANGE, {RPC_OUT_OF_RANGE, ETCD "mvcc: required revision is a future revision"}},
     {KEYS_NO_LEADER, {RPC_UNAVAILABLE, ETCD "no leader"}},
@@ -50,34 +54,34 @@ static const struct {
     {KEYS_LEADER_MISSING, {RPC_UNKNOWN, "\"leader\" field must be provided"}},
 };
 
-static struct keys_error why_off(struct door *door)
+static struct rpc_error why_off(struct door *door)
 {
     struct store_glance glance;
 
     replica_glance(door->replica, &glance);
     if (glance.level < STORE_KEYS_LEVEL)
-        return (struct keys_error){RPC_FAILED_PRECONDITION,
-                                   OWN "etcd's API needs level 4 of the cluster: upgrade all "
-                                       "members, then write 4 to .quorum/config/level"};
-    if (door->keyspace->turns_on || glance.keys) /* it works in a moment, or with a quorum */
-        return (struct keys_error){RPC_UNAVAILABLE, ETCD "no leader"};
-    return (struct keys_error){RPC_FAILED_PRECONDITION,
-                               OWN "etcd's keys are off: write on to .quorum/config/etcd-keys"};
+        return (struct rpc_error){RPC_FAILED_PRECONDITION,
+                                  OWN "etcd's API needs level 4 of the cluster: upgrade all "
+                                      "members, then write 4 to .quorum/config/level"};
+    if (keyspace_turns_on(door) || glance.keys) /* it works in a moment, or with a quorum */
+        return (struct rpc_error){RPC_UNAVAILABLE, ETCD "no leader"};
+    return (struct rpc_error){RPC_FAILED_PRECONDITION,
+                              OWN "etcd's keys are off: write on to .quorum/config/etcd-keys"};
 }
 
-struct keys_error keys_error_of(struct door *door, int err)
+struct rpc_error rpc_error_of(struct door *door, int err)
 {
     if (err == KEYS_OFF || err == QE_NOTSUP)
         return why_off(door);
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
         if (errors[i].err == err)
             return errors[i].error;
-    return (struct keys_error){RPC_INTERNAL, qfs_strerror(err)};
+    return (struct rpc_error){RPC_INTERNAL, qfs_strerror(err)};
 }
 
-void keys_fail(struct rpc_call *call, int err)
+void rpc_fail(struct rpc_call *call, int err)
 {
-    const struct keys_error error = keys_error_of(rpc_door(call), err);
+    const struct rpc_error error = rpc_error_of(rpc_door(call), err);
 
     rpc_finish(call, error.code, error.text);
 }

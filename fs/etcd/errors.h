@@ -1,0 +1,33 @@
+/* The errors of all services, and what a client gets for each. */
+#ifndef QFS_FS_ETCD_ERRORS_H
+#define QFS_FS_ETCD_ERRORS_H
+
+#include "fs/etcd/rpc.h"
+
+enum {                        /* besides the codes of err.h */
+       KEYS_NO_LEADER = -200, /* nothing was submitted */
+       KEYS_OFF = -201,
+       KEYS_READ_ONLY = -202,
+       KEYS_NO_KEY = -203,
+       KEYS_HAS_VALUE = -204,
+       KEYS_HAS_LEASE = -205,
+       KEYS_BAD_SORT = -206,
+       KEYS_DUPLICATE = -207,
+       KEYS_TOO_MANY_STEPS = -208,
+       KEYS_TTL_TOO_LARGE = -209,
+       KEYS_ANSWER_TOO_LARGE = -210,
+       KEYS_BAD_COMPARE = -211,
+       KEYS_LOCK_LOST = -212,
+       KEYS_NOBODY_LEADS = -213,
+       KEYS_NOT_LEADER = -214,
+       KEYS_LEADER_MISSING = -215,
+};
+
+struct rpc_error {
+    enum rpc_code code;
+    const char *text;
+};
+/* A code of err.h has the meaning that it has for STORE_OP_KV. rpc_fail ends a call with this. */
+struct rpc_error rpc_error_of(struct door *door, int err);
+
+#endif
