@@ -120,6 +120,7 @@ add_library(qfs_fs STATIC
     fresh/lookup.c
     fresh/moves.c
     fresh/walk.c
+    host/accounts.c
     host/device.c
     host/drops.c
     host/errmap.c

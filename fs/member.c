@@ -6,6 +6,7 @@
 #include <sys/signalfd.h>
 
 #include "fs/control/majority.h"
+#include "fs/host/accounts.h"
 #include "store/base/log.h"
 
 enum { LOCK_WAIT_MS = 10000 }; /* for an old process that is about to let go of DIR */
@@ -93,7 +94,9 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     options->asks = !opt->reads_leased;
     options->behind_ms = opt->reads_leased ? opt->behind_ms : 0;
     options->feeds = opt->feeds;
-    err = replica_start(options, LOCK_WAIT_MS, out, why);
+    err = accounts_start();
+    if (!err)
+        err = replica_start(options, LOCK_WAIT_MS, out, why);
     if (err)
         return err;
     replica_status(*out, &status);

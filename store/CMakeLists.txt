@@ -25,6 +25,7 @@ set_source_files_properties(${STORE_GEN}/command.pb-c.c PROPERTIES COMPILE_OPTIO
 add_library(qfs_store STATIC
     apply.c
     attr.c
+    author.c
     bookmark.c
     check.c
     check_keys.c

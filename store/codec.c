@@ -222,6 +222,7 @@ int command_decode(struct arena *a, struct store_bytes data, struct store_comman
                                   .n_ops = in->n_ops};
     if (!ops || !out->comm || !decode_conditions(a, in, out) || !decode_cause(a, &in->cause, &out->cause))
         return a->exhausted ? QE_NOMEM : QE_FORMAT;
+    author_of(bytes_of(&in->comm), &out->author);
     for (size_t i = 0; i < in->n_ops; i++)
         if (!decode_op(a, in->ops[i], &ops[i]))
             return a->exhausted ? QE_NOMEM : QE_FORMAT;
@@ -325,7 +326,7 @@ static int encode_with(struct arena *a, const struct store_command *cmd, struct 
 {
     Qfs__Command c = QFS__COMMAND__INIT;
     Qfs__Op *ops = arena_alloc(a, (cmd->n_ops + 1) * sizeof *ops);
-    const char *comm = cmd->comm ? cmd->comm : "?";
+    uint8_t signature[SIGNATURE_MAX];
     size_t size;
     int err;
 
@@ -340,7 +341,7 @@ static int encode_with(struct arena *a, const struct store_command *cmd, struct 
     c.uid = cmd->uid;
     c.gid = cmd->gid;
     c.pid = cmd->pid;
-    c.comm = data_of((struct store_bytes){comm, strnlen(comm, 15)});
+    c.comm = data_of((struct store_bytes){signature, author_sign(cmd, signature)});
     if (cmd->cause)
         c.cause = data_of((struct store_bytes){cmd->cause, strlen(cmd->cause)});
     c.n_ops = cmd->n_ops;

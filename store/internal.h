@@ -18,7 +18,8 @@ enum {
     STORE_EDITS_MAX = 1 << 20,      /* edits of an operation */
     STORE_ENTRY_MAX = 64 << 20,     /* bytes of a log entry */
     STORE_VER_COST = 64,            /* what a version counts in hist_bytes besides name, content, xattrs */
-    ACTOR_NUMBERS = 12, ACTOR_MAX = ACTOR_NUMBERS + 15, /* bytes of the column ver.actor */
+    COMM_SIZE = 16, SIGNATURE_MAX = COMM_SIZE + STORE_AUTHOR_BYTES, /* bytes of a signature: author.c */
+    ACTOR_NUMBERS = 12, ACTOR_MAX = ACTOR_NUMBERS + SIGNATURE_MAX, /* bytes of the column ver.actor */
     STORE_CHECKPOINT_FRAMES = 1000, /* WAL frames at which a checkpoint pays; writers wait for it */
     STORE_WRITE_OUT_FRAMES = 128,   /* so many new ones are sent on their way to the disk */
     WAL_FRAME_SIZE = 4096 + 24,
@@ -206,6 +207,11 @@ struct txn {
     int64_t key_events, key_bytes; /* rows of kv_log in its revision; the bytes of their keys */
     bool has_savepoint;
 };
+
+/* Writes the signature of a command, and returns its length. */
+size_t author_sign(const struct store_command *cmd, uint8_t out[SIGNATURE_MAX]);
+/* The names in a signature, which may be any bytes. They point into it. If it has none, `out` stays. */
+void author_of(struct store_bytes signature, struct store_author *out);
 
 void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
 /* QE_NOENT when there is no row. A deleted inode is loaded too, with live false. node_fini in every case. */

@@ -39,7 +39,7 @@ static const char *const steps[STORE_LEVEL + 1] = {
     [3] = "",
     [4] = "ALTER TABLE meta ADD COLUMN kv_from INTEGER NOT NULL DEFAULT 0;"    /* replicated: keys are on since this revision; 0: off */
           "ALTER TABLE meta ADD COLUMN next_lease INTEGER NOT NULL DEFAULT 0;" /* replicated: leases that were granted by number */
-          "ALTER TABLE ver ADD COLUMN actor BLOB;" /* replicated: who renamed or changed attributes; else NULL: node.c */
+          "ALTER TABLE ver ADD COLUMN actor BLOB;" /* replicated: who renamed, changed attributes or began a revision: node.c */
           "CREATE TABLE kv("             /* etcd's keys. The row of a deleted one is local: it goes with its event */
           "key BLOB PRIMARY KEY NOT NULL,"
           "id INTEGER NOT NULL,"         /* replicated: its newest event; mod_revision << 20 | n */

@@ -297,29 +297,30 @@ static void bind_version(struct store *s, sqlite3_stmt *q, const struct node *n,
     bind_lease(q, 24, n->lease);
 }
 
-/* The column `actor`: member, uid and pid as little-endian numbers of 32 bits, then the command's name. */
-static void bind_actor(sqlite3_stmt *q, int i, const struct store_command *cmd, uint8_t actor[ACTOR_MAX])
+/* The column `actor`: member, uid and pid as little-endian numbers of 32 bits, then the command's
+ * name. With `signs`, its whole signature stands there (author.c). */
+static void bind_actor(sqlite3_stmt *q, int i, const struct store_command *cmd, bool signs, uint8_t actor[ACTOR_MAX])
 {
-    const size_t len = strnlen(cmd->comm, ACTOR_MAX - ACTOR_NUMBERS);
+    const size_t len = author_sign(cmd, actor + ACTOR_NUMBERS);
 
     le32_put(actor, cmd->member);
     le32_put(actor + 4, cmd->uid);
     le32_put(actor + 8, (uint32_t)cmd->pid);
-    memcpy(actor + ACTOR_NUMBERS, cmd->comm, len);
-    bind_b(q, i, actor, ACTOR_NUMBERS + len);
+    bind_b(q, i, actor, ACTOR_NUMBERS + (signs ? len : strnlen(cmd->comm, COMM_SIZE - 1)));
 }
 
 static int put_version(struct store *s, struct txn *t, struct node *n, int64_t prev, int op, const struct store_bytes *content)
 {
     const struct store_command *cmd = t->cmd;
     const enum stmt carry = s->st.level < 4 ? STMT_VER_CARRY : STMT_VER_CARRY_4;
-    sqlite3_stmt *q = conn_stmt(&s->conn, content ? STMT_VER_INSERT : carry);
+    const bool signs = s->st.level >= STORE_AUTHOR_LEVEL && sub_of(n->seq) == 0;
+    sqlite3_stmt *q = conn_stmt(&s->conn, !content ? carry : signs ? STMT_VER_INSERT_6 : STMT_VER_INSERT);
     uint8_t actor[ACTOR_MAX];
     int err = 0;
 
     bind_version(s, q, n, prev, op, cmd->cause);
-    if (!content && carry == STMT_VER_CARRY_4)
-        bind_actor(q, 25, cmd, actor);
+    if (content ? signs : carry == STMT_VER_CARRY_4)
+        bind_actor(q, content ? 30 : 25, cmd, signs, actor);
     if (content) {
         bind_i(q, 25, cmd->member);
         bind_i(q, 26, cmd->uid);

@@ -537,7 +537,7 @@ static int actor_of(struct conn *c, int64_t seq, struct store_writer *out)
         err = QE_NOENT;
     } else {
         *out = (struct store_writer){.member = le32_get(bytes), .uid = le32_get(bytes + 4), .pid = (int32_t)le32_get(bytes + 8)};
-        memcpy(out->comm, bytes + ACTOR_NUMBERS, actor.len - ACTOR_NUMBERS);
+        memcpy(out->comm, bytes + ACTOR_NUMBERS, actor.len < ACTOR_NUMBERS + COMM_SIZE ? actor.len - ACTOR_NUMBERS : COMM_SIZE - 1);
     }
     conn_reset(q);
     return err;

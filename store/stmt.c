@@ -66,6 +66,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
                                  "FROM node n WHERE ino > ?1 ORDER BY ino LIMIT ?2", READ},
 
     [STMT_VER_INSERT] = {"INSERT INTO ver(" VER_COLUMNS ") VALUES(" VER_VALUES ", ?25, ?26, ?27, ?28, ?29)", WRITE},
+    [STMT_VER_INSERT_6] = {"INSERT INTO ver(" VER_COLUMNS ", actor) VALUES(" VER_VALUES ", ?25, ?26, ?27, ?28, ?29, ?30)", WRITE | LEVEL_6},
     /* The new row keeps content and writer of the row before. */
     [STMT_VER_CARRY] = {"INSERT INTO ver(" VER_COLUMNS ") SELECT " VER_VALUES ", w_member, w_uid, w_pid, w_comm, value FROM ver "
                         "WHERE seq = ?4", WRITE},
@@ -81,6 +82,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_VER_XATTR] = {"SELECT xattr FROM ver WHERE seq = ?1", READ},
     [STMT_VER_WRITER] = {"SELECT w_member, w_uid, w_pid, w_comm FROM ver WHERE seq = ?1", READ},
     [STMT_VER_ACTOR] = {"SELECT actor FROM ver WHERE seq = ?1", READ | LEVEL_4},
+    [STMT_VER_FIRST] = {"SELECT seq, ctime FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ},
+    [STMT_VER_FIRST_6] = {"SELECT seq, ctime, actor FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ | LEVEL_6},
     [STMT_VER_HIST] = {"SELECT seq, hist FROM ver WHERE seq < ?1 ORDER BY seq DESC LIMIT 1", READ},
     [STMT_VER_NEXT] = {"SELECT seq, cause FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ},
     [STMT_VER_SCAN] = {"SELECT seq, ino, op, prev, vseq, size, parent, name, old_parent, old_name FROM ver WHERE seq >= ?1 AND seq < ?2 "

@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "store/author.h"
 #include "store/base/buf.h"
 #include "store/base/err.h"
 #include "store/constants.h"
@@ -270,7 +271,7 @@ struct store_condition {
  * operations or staged ones fails, result.ino is the number of the condition (CANCELED) or
  * operation that failed, from 1.
  *
- * replica fills in session, seq, acked and member, and time_ns if it is 0. */
+ * replica fills in session, seq, acked, member, the author's host and role, and time_ns if it is 0. */
 struct store_command {
     uint64_t session;  /* 0 only for STORE_OP_SESSION */
     uint64_t seq;      /* 1, 2, … in the session; applied at most once, in order; of STORE_OP_SESSION: its nonce, below 2^63 */
@@ -280,6 +281,7 @@ struct store_command {
     uint32_t uid, gid; /* who */
     int32_t pid;
     const char *comm;  /* at most 15 bytes, "?" when unknown */
+    struct store_author author; /* the names that the history keeps */
     const char *cause; /* why, when it is not a plain call: for the event stream; at most STORE_CAUSE_MAX bytes of UTF-8; NULL */
     const struct store_op *ops;
     size_t n_ops;
@@ -653,11 +655,6 @@ int store_path(struct store_reader *r, uint64_t ino, struct buf *out);
 int store_name(struct store_reader *r, uint64_t ino, uint64_t *parent, struct buf *name);
 uint64_t store_name_hash(uint64_t parent, const void *name, size_t len); /* for tables in memory; it is never stored */
 
-struct store_writer { /* who made the last commit of an inode */
-    uint32_t member, uid;
-    int32_t pid;
-    char comm[16];
-};
 int store_writer(struct store_reader *r, int64_t at, uint64_t ino, struct store_writer *out);
 
 /* The history of a name, whichever inodes were bound to it. `path` is relative to the root,

@@ -1,7 +1,8 @@
 /* A worker reads blocks of events as the feed does, and shows what a stream would show. A line has
  * these columns, with tabs between them; a column that is not known is empty:
  *
- *     revision, time, event, path, old path, member, uid, pid, command, cause
+ *     revision, time, event, path, old path, member, uid, pid, command, cause,
+ *     and the names of the author, in the order of enum store_author_name
  *
  * One open looks at a bounded number of events. So the last line is "end" and the revision up to
  * which the file is complete. */
@@ -30,8 +31,8 @@ struct log_job {
     struct feed_filter filter;
     struct feed_sight sight;
     struct store_today today;
-    struct store_reader *reader; /* the worker's */
-    int64_t timed_rev, time_ns; /* the revision that was looked at last, and its time; 0: unknown */
+    struct store_reader *reader;    /* the worker's */
+    struct store_revision revision; /* the one that was looked at last */
     struct buf lines;
 };
 
@@ -57,46 +58,6 @@ bool log_range_parse(const char *name, struct log_range *out)
 
 /* ---- On a worker's thread ---- */
 
-/* The first time at which the revision was there, to a tenth of a second. 0: unknown. */
-static int64_t search_time(struct store_reader *reader, int64_t rev)
-{
-    int64_t before = 0, at = INT64_MAX;
-
-    while (at - before > NS_PER_S / 1000) {
-        const int64_t middle = before + (at - before) / 2;
-        int64_t then = 0;
-        const int err = store_rev_at(reader, middle, &then);
-
-        if (err && err != QE_NOENT && err != QE_STALE)
-            return 0;
-        if (!err && then >= rev)
-            at = middle;
-        else
-            before = middle;
-    }
-    return at;
-}
-
-/* The time of a revision is the ctime of what it changed. A removed directory has none. */
-static int64_t time_of(struct log_job *job, const struct feed_block *b, const struct feed_event *e)
-{
-    const char *path = (const char *)b->text.data + e->now.path;
-    struct store_version end;
-    struct store_attr attr;
-
-    if (job->timed_rev == e->rev)
-        return job->time_ns;
-    job->timed_rev = e->rev;
-    if (!store_getattr(job->reader, e->rev, e->ino, &attr))
-        job->time_ns = attr.ctime_ns;
-    else if (e->now.len <= FEED_PATH_MAX &&
-             !store_version(job->reader, path, e->now.len, e->rev, true, &end))
-        job->time_ns = end.attr.ctime_ns;
-    else
-        job->time_ns = search_time(job->reader, e->rev);
-    return job->time_ns;
-}
-
 /* As with user.quorum.writer, the reader needs the permission to read the file. */
 static bool find_writer(struct log_job *job, const struct feed_event *e, struct store_writer *out)
 {
@@ -111,28 +72,45 @@ static bool find_writer(struct log_job *job, const struct feed_event *e, struct 
     return store_actor(job->reader, e->rev, e->sub, e->op, out) == 0;
 }
 
-static int append_writer(struct log_job *job, const struct feed_event *e)
+/* `w` is NULL if the writer is not shown. */
+static int append_writer(const struct store_writer *w, struct buf *out)
 {
-    struct store_writer w;
     int err;
 
-    if (!find_writer(job, e, &w))
-        return buf_printf(&job->lines, "\t\t\t\t");
-    err = buf_printf(&job->lines, "\t%" PRIu32 "\t%" PRIu32 "\t%" PRId32 "\t", w.member, w.uid,
-                     w.pid);
-    return err ? err : feed_append_name(w.comm, strnlen(w.comm, sizeof w.comm), &job->lines);
+    if (!w)
+        return buf_printf(out, "\t\t\t\t");
+    err = buf_printf(out, "\t%" PRIu32 "\t%" PRIu32 "\t%" PRId32 "\t", w->member, w->uid, w->pid);
+    return err ? err : feed_append_name(w->comm, strnlen(w->comm, sizeof w->comm), out);
+}
+
+/* `author` is NULL if the writer is not shown. */
+static int append_author(const struct store_author *author, struct buf *out)
+{
+    int err = 0;
+
+    for (int i = 0; !err && i < STORE_AUTHOR_NAMES; i++) {
+        err = buf_append(out, "\t", 1);
+        if (!err && author)
+            err = feed_append_name(author->name[i], strlen(author->name[i]), out);
+    }
+    return err;
 }
 
 static int append_line(struct log_job *job, const struct feed_block *b, size_t i,
                        enum feed_seen seen)
 {
     const struct feed_event *e = &b->events[i];
-    const int64_t ns = time_of(job, b, e);
+    struct store_revision *r = &job->revision;
     struct buf *out = &job->lines;
-    int err = buf_printf(out, "%" PRId64 "\t", e->rev);
+    struct store_writer w;
+    const bool shown = find_writer(job, e, &w);
+    int err = r->rev == e->rev ? 0 : store_revision_after(job->reader, e->rev - 1, r);
 
-    if (!err && ns > 0)
-        err = buf_printf(out, "%" PRId64 ".%09" PRId64, ns / NS_PER_S, ns % NS_PER_S);
+    if (!err)
+        err = buf_printf(out, "%" PRId64 "\t", e->rev);
+    if (!err && r->time_ns > 0)
+        err =
+            buf_printf(out, "%" PRId64 ".%09" PRId64, r->time_ns / NS_PER_S, r->time_ns % NS_PER_S);
     if (!err)
         err = buf_printf(out, "\t%s", feed_word(b, i, seen));
     if (!err)
@@ -140,10 +118,12 @@ static int append_line(struct log_job *job, const struct feed_block *b, size_t i
     if (!err)
         err = seen == FEED_BOTH ? feed_append_path(b, &e->was, out) : buf_printf(out, "\t");
     if (!err)
-        err = append_writer(job, e);
+        err = append_writer(shown ? &w : NULL, out);
     if (!err)
-        err = buf_printf(out, "\t%.*s\n", (int)e->cause_len, (const char *)b->text.data + e->cause);
-    return err;
+        err = buf_printf(out, "\t%.*s", (int)e->cause_len, (const char *)b->text.data + e->cause);
+    if (!err)
+        err = append_author(shown ? &r->author : NULL, out);
+    return err ? err : buf_append(out, "\n", 1);
 }
 
 /* Takes from the block's directories the rights that the user lacks today. feed_sees then hides

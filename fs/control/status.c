@@ -50,6 +50,13 @@ static const char *how_reads_go(struct fs *fs, const struct control_facts *f)
     return f->is_reader ? "recent" : f->status.read_lease ? "leased" : "idle";
 }
 
+static int64_t history_since_s(struct fs *fs, int64_t compacted)
+{
+    struct store_revision oldest;
+
+    return store_revision_after(fs->reader, compacted, &oldest) ? 0 : oldest.time_ns / 1000000000;
+}
+
 void control__facts(struct fs *fs, struct control_facts *out)
 {
     out->is_reader = replica_is_reader(fs->replica);
@@ -61,6 +68,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->dropped_writes = atomic_load(&fs->dropped_writes);
+    out->history_since_s = history_since_s(fs, out->glance.compacted);
     out->may_fail = may_fail(fs);
     out->next_level = out->is_reader ? 0 : control__higher_level(fs);
     out->reads = how_reads_go(fs, out);
@@ -114,6 +122,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"depth", NULL, own->depth},
         {"lag", NULL, (int64_t)own->lag},
         {"dropped_writes", NULL, (int64_t)f->dropped_writes},
+        {"history_since", NULL, f->history_since_s},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

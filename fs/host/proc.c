@@ -93,6 +93,13 @@ void proc_comm(pid_t pid, char out[16])
             *p = '?';
 }
 
+bool proc_login(pid_t pid, uid_t *out)
+{
+    char text[16];
+
+    return pid > 0 && proc_kept_read(pid, PROC_LOGINUID, text, sizeof text) > 0 && sscanf(text, "%u", out) == 1 && *out != (uid_t)-1;
+}
+
 bool proc_is_dying(pid_t tid)
 {
     char text[PROC_STATUS_MAX];

@@ -38,6 +38,8 @@ struct proc_id proc_identify(pid_t tid);
 static inline bool proc_is_same(struct proc_id a, struct proc_id b) { return a.tgid && a.tgid == b.tgid && a.start == b.start; }
 /* The command name of a process, at most 15 bytes; "?" when unknown. */
 void proc_comm(pid_t pid, char out[16]);
+/* The user who logged in and started a process; sudo and su do not change it. False: unknown. */
+bool proc_login(pid_t pid, uid_t *out);
 /* Whether the thread has gone, or a SIGKILL waits for it: nobody will look at an answer. The kernel
  * turns every fatal signal into a SIGKILL. */
 bool proc_is_dying(pid_t tid);

@@ -29,7 +29,7 @@ static void kept_clear(struct kept *k)
  * thread that had the same descriptor before. */
 static int kept_open(pid_t tid, enum proc_kept_file which)
 {
-    static const char *const names[PROC_KEPT_FILES] = {"syscall", "stat", "comm"};
+    static const char *const names[PROC_KEPT_FILES] = {"syscall", "stat", "comm", "loginuid"};
     char path[64];
 
     snprintf(path, sizeof path, "/proc/%d/%s", (int)tid, names[which]);

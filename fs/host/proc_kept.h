@@ -5,7 +5,7 @@
 
 #include <sys/types.h>
 
-enum proc_kept_file { PROC_SYSCALL, PROC_STAT, PROC_COMM, PROC_KEPT_FILES };
+enum proc_kept_file { PROC_SYSCALL, PROC_STAT, PROC_COMM, PROC_LOGINUID, PROC_KEPT_FILES };
 
 /* Reads a file of a thread, as a string. Returns its length, or -1 with errno. Any thread. */
 ssize_t proc_kept_read(pid_t tid, enum proc_kept_file which, char *out, size_t size);

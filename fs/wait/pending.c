@@ -16,6 +16,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -23,6 +24,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "fs/host/accounts.h"
 #include "fs/host/drops.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
@@ -389,21 +391,47 @@ static struct pending *pending_wait_replica(struct fs *fs, const struct pending_
     return fs->stage != FS_STOPPED ? pending_wait(fs, call) : pending_refuse(fs, call, QE_SHUTDOWN);
 }
 
+struct user_names {
+    char user[ACCOUNTS_NAME_SIZE], login[ACCOUNTS_NAME_SIZE];
+};
+
+/* A copy of the command with the names of its user, which are kept in `names`. A login whose name
+ * is not known is given by its number. */
+static struct store_command with_names(const struct store_command *cmd, struct user_names *names)
+{
+    struct store_command named = *cmd;
+    uid_t login;
+
+    if (accounts_name(cmd->uid, names->user))
+        named.author.name[STORE_AUTHOR_USER] = names->user;
+    if (!proc_login(cmd->pid, &login) || login == cmd->uid)
+        return named;
+    if (!accounts_name(login, names->login))
+        snprintf(names->login, sizeof names->login, "%u", login);
+    named.author.name[STORE_AUTHOR_LOGIN] = names->login;
+    return named;
+}
+
 void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data)
 {
     struct pending *p = pending_wait_replica(fs, &(struct pending_call){.news = news, .settle = settle, .data = data});
+    struct user_names names;
+    struct store_command named;
 
     assert(cmd->comm); /* there is no request to take it from */
     if (!p)
         return;
     p->command = true;
-    replica_submit_patiently(fs->replica, &p->request, cmd);
+    named = with_names(cmd, &names);
+    replica_submit_patiently(fs->replica, &p->request, &named);
 }
 
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call)
 {
     const struct fuse_ctx *ctx = call->req ? fuse_req_ctx(call->req) : NULL;
     struct pending *p = pending_wait_replica(fs, call);
+    struct user_names names;
+    struct store_command named;
     char comm[16];
 
     if (!p)
@@ -418,7 +446,8 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
     p->command = true;
     if (call->req)
         fs->pending->hooks->hold(fs, &p->hold, cmd);
-    replica_submit(fs->replica, &p->request, cmd);
+    named = with_names(cmd, &names);
+    replica_submit(fs->replica, &p->request, &named);
 }
 
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)

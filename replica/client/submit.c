@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "replica/member.h"
 #include "replica/net/frame.h"
@@ -91,6 +92,7 @@ static int enqueue(struct replica *r, struct replica_request *req, const struct 
     const struct replica_request *oldest = s->proposed.head ? s->proposed.head : s->waiting.head;
     bool session = req->priv.command.flags & SUBMIT_SESSION;
     struct buf *bytes = &req->priv.command.bytes;
+    struct utsname machine;
     int err = refusal(r, req->priv.command.flags);
 
     if (err)
@@ -99,6 +101,8 @@ static int enqueue(struct replica *r, struct replica_request *req, const struct 
     c.session = session ? 0 : s->session;
     c.acked = session || !s->session ? 0 : (oldest ? oldest->priv.command.seq : c.seq) - 1;
     c.member = r->id.member_id;
+    c.author.name[STORE_AUTHOR_HOST] = uname(&machine) ? NULL : machine.nodename;
+    c.author.name[STORE_AUTHOR_ROLE] = r->id.is_reader ? "reader" : "member";
     c.time_ns = cmd->time_ns ? cmd->time_ns : clock_realtime_ns();
     err = store_command_encode(&c, bytes);
     if (!err && !session && !s->session) {

@@ -110,6 +110,14 @@ lone_member() {
     same "the reader's own write" "$(cat "$R/$T/g")" one
 }
 
+@test "the log names a reader's host on a member, and a member's host on a reader" {
+    write_on r1 "$T/f" reader
+    write_on 2 "$T/f" member
+    caught_up r1
+    q log "$M2/$T/f" | grep -F "root on $HOSTNAME (reader $(reader_id r1)), "
+    q log "$R/$T/f" | grep -F "root on $HOSTNAME (member 2), "
+}
+
 @test "flock excludes a member and a reader" {
     write_on 1 "$T/lock" ''
     caught_up r1

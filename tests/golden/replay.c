@@ -78,7 +78,7 @@ int main(int argc, char **argv)
     struct golden_record record;
 
     kit_make_dir(&r.kit);
-    if (kit_create(&r.kit) || kit_open(&r.kit))
+    if (kit_create_for_golden(&r.kit) || kit_open(&r.kit))
         fail_at(&r, "there is no store");
     while (fread(&record, sizeof record, 1, stdin) == 1)
         take(&r, &record);

@@ -17,6 +17,8 @@ fs/host/proc_kept.c: static struct kept {
 fs/host/proc_kept.c: static pthread_mutex_t kept_lock =
 fs/host/proc_table.c: static struct known_mount known[KNOWN_MOUNTS];
 fs/host/proc_table.c: static pthread_mutex_t known_lock =
+the users of the machine are the same for all mounts
+fs/host/accounts.c: static struct accounts {
 a replayer is a process of its own
 fs/inotify/replayer.c: static int kept_root =
 fs/inotify/replayer_root.c: static struct {

@@ -504,7 +504,7 @@ int main(int argc, char **argv)
     run.a.level = run.b.level = 1;
     kit_make_dir(&run.a);
     kit_make_dir(&run.b);
-    if (kit_create(&run.a) || kit_create(&run.b) || kit_open(&run.a) || kit_open(&run.b))
+    if (kit_create_for_golden(&run.a) || kit_create_for_golden(&run.b) || kit_open(&run.a) || kit_open(&run.b))
         FAIL("create");
     model_init(&run.m, run.a.time_ns, 11, 12);
     generate_init(&run.g, seed, run.a.time_ns);

@@ -30,7 +30,7 @@ void pair_init(struct pair *p, uint64_t seed)
     kit_make_dir(&p->a);
     kit_make_dir(&p->b);
     p->time_ns = p->a.time_ns;
-    if (kit_create(&p->a) || kit_create(&p->b) || kit_open(&p->a) || kit_open(&p->b))
+    if (kit_create_for_golden(&p->a) || kit_create_for_golden(&p->b) || kit_open(&p->a) || kit_open(&p->b))
         PAIR_FAIL(p, "create");
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # quorumfs log and quorumfs diff, and .quorum/log, which they read.
-# shellcheck disable=SC2030,SC2031 # setup gives each test its own $r
+# shellcheck disable=SC2016,SC2030,SC2031 # setup gives each test its own $r
 load ../lib/harness
 load ../lib/commands
 setup_file() { mount_file; }
@@ -41,6 +41,50 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     same --last "$(revisions d --last 1)" "$(rev)"
     same --since "$(revisions d/b --since $((r + 3)))" $(($(rev) - 1))
     ends_with 1 'is not in the tree' quorumfs log mistyped
+}
+
+@test "the time that log prints names that revision" {
+    local revision time
+    for time in 1 2 3; do echo $time >f && mkdir d && rmdir d; done
+    quorumfs log . | awk '/^revision/ { print $2, $3 }' >"$S/times"
+    same revisions "$(wc -l <"$S/times")" 10
+    while read -r revision time; do
+        same "$time" "$(quorumfs diff --json "$time" | json 'j["from_revision"]')" "$revision"
+    done <"$S/times"
+}
+
+@test "log shows the login behind sudo and the message, as text, to those who see the writer" {
+    [ -e /proc/self/loginuid ] || skip "this kernel keeps no logins"
+    mkdir "$S/src" && (umask 077 && echo 1 >"$S/src/f")
+    (echo 1 >/proc/self/loginuid && quorumfs publish "$S/src/f" f -m $'new key\nrevision 1\e[2J')
+    same log "$(quorumfs log f | sed -E '1s/^[^ ]* [^ ]*  [^ ]*  //; s/\[[0-9]+\]//')" \
+        "$(id -nu 1) as root on $HOSTNAME (member 1), quorumfs  (txn)
+    # new key
+    # revision 1\\033[2J
+    put      $t/f"
+    same JSON "$(quorumfs log --json f | json 'j["writer"]["login"], j["message"].split()[1]')" "$(id -nu 1) key"
+    ! as_user log f | grep -e key -e root || false
+    ends_with 2 'has 256 bytes' quorumfs publish "$S/src/f" g -m "$(printf %256s x)"
+    absent g
+}
+
+@test "names outlive a restore on another host and a renamed user; status says how far history reaches" {
+    local began=$EPOCHSECONDS
+    echo 1 >f && mv f g
+    quorumfs backup "$MNT" "$S/b.db"
+    quorumfs init "$S/data" --from "$S/b.db"
+    sed 's/^root:/boss:/' /etc/passwd >"$S/passwd"
+    printf '#!/bin/bash\nexec unshare --uts bash -c "hostname beta && exec \\"\\$@\\"" - %q "$@"\n' "$QUORUMFS" >"$S/on-beta"
+    chmod +x "$S/on-beta"
+    QUORUMFS=$S/on-beta DIR=$S/data MNT=$S/new daemon_start
+    echo 2 >"$S/new/$t/g"
+    same writers "$(within 30 unshare -m bash -c 'mount --bind "$0" /etc/passwd && "$@"' "$S/passwd" \
+        "$QUORUMFS" log --json --last 3 "$S/new/$t" | json 'j["writer"]["user"], j["writer"]["host"]' | xargs)" \
+        "root beta root $HOSTNAME root $HOSTNAME"
+    echo "$r" >"$S/new/.quorum/compact"
+    (($(setting_of "$S/new/.quorum/status" history_since) >= began))
+    quorumfs status "$S/new" | grep -Eq "history: back to 20[-0-9 :]+, revision $r\$"
+    MNT=$S/new daemon_stop
 }
 
 @test "log -f shows the last revisions, oldest first, and then new ones" {

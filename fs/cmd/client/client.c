@@ -33,6 +33,7 @@ static const struct option options[] = {
     [CLIENT_TIMEOUT] = {"timeout", required_argument, NULL, CODE(TIMEOUT)},
     [CLIENT_READERS] = {"readers", no_argument, NULL, CODE(READERS)},
     [CLIENT_READER] = {"reader", required_argument, NULL, CODE(READER)},
+    [CLIENT_MESSAGE] = {"message", required_argument, NULL, 'm'},
     [CLIENT_OPTIONS] = {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, 'V'},
     {0},
@@ -232,7 +233,7 @@ static int take_arguments(struct client *c, int argc, char *const argv[])
     opterr = 0;
     while (!status && !c->run) {
         const int at = optind;
-        const int code = getopt_long(argc, argv, "-:nfphV", options, NULL);
+        const int code = getopt_long(argc, argv, "-:nfphVm:", options, NULL);
 
         if (code == -1) {
             status = take_rest(c, argv + optind);

@@ -23,6 +23,7 @@ enum client_option {
     CLIENT_TIMEOUT,
     CLIENT_READERS,
     CLIENT_READER,
+    CLIENT_MESSAGE,
     CLIENT_OPTIONS
 };
 

@@ -7,6 +7,9 @@
 
 #define JSON_HELP "  --json          prints JSON\n"
 #define DRY_RUN_HELP "  -n, --dry-run   says what would be done, and changes nothing\n"
+#define MESSAGE_HELP \
+    "  -m, --message WHY\n                  is kept with the revision, and quorumfs log shows " \
+    "it\n"
 #define MOUNT_HELP \
     "  --mount MOUNTPOINT\n" \
     "                  default: the mount of the working directory, or the only one\n"
@@ -34,11 +37,11 @@ static const struct client_command commands[] = {
      .run = client_publish,
      .needed = {"SRC", "DEST"},
      .max_words = 2,
-     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON),
-     .usage = "SRC DEST [-n] [--json]",
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE),
+     .usage = "SRC DEST [-m WHY] [-n] [--json]",
      .summary = "Makes DEST in the tree a copy of the directory or file SRC, in one revision.",
      .text = "What SRC does not have is removed from DEST. A file that is the same is not "
-             "written.\n" DRY_RUN_HELP JSON_HELP MOUNT_HELP PATH_HELP},
+             "written.\n" MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP PATH_HELP},
     {.name = "log",
      .run = client_log,
      .max_words = 1,
@@ -67,11 +70,11 @@ static const struct client_command commands[] = {
      .run = client_rollback,
      .needed = {"PATH", "REV"},
      .max_words = 2,
-     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON),
-     .usage = "PATH REV [-n] [--json]",
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE),
+     .usage = "PATH REV [-m WHY] [-n] [--json]",
      .summary = "Puts a file or directory back as it was at REV, in one revision.",
      .text = "PATH may have been removed since. A rollback is a new revision, so it can be "
-             "undone.\n" DRY_RUN_HELP JSON_HELP MOUNT_HELP REV_HELP PATH_HELP},
+             "undone.\n" MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP REV_HELP PATH_HELP},
     {.name = "lock",
      .run = client_lock,
      .needed = {"NAME"},

@@ -10,7 +10,7 @@
 
 #include "fs/cmd/client/place.h"
 
-/* The columns of a line. Later releases may append more. */
+/* The columns of a line. The names of the author follow, unless the member is an older one. */
 enum { REV, TIME, WHAT, PATH, OLD_PATH, MEMBER, UID, PID, COMMAND, CAUSE, COLUMNS };
 
 /* Undoes the escapes of a column, in place. */
@@ -50,6 +50,8 @@ static bool parse(const char *line, struct event *e)
     e->pid = strtoll(column[PID], NULL, 10);
     e->command = unescape(column[COMMAND]);
     e->cause = column[CAUSE];
+    for (int i = 0; i < STORE_AUTHOR_NAMES; i++)
+        e->author.name[i] = rest ? unescape(strsep(&rest, "\t")) : "";
     return true;
 }
 

@@ -3,6 +3,7 @@
 #define QFS_FS_EVENTS_H
 
 #include "fs/cmd/client/client.h"
+#include "store/store.h"
 
 struct event {
     char *line; /* owned; the other strings point into it */
@@ -15,6 +16,7 @@ struct event {
     bool has_writer;
     int64_t member, uid, pid;
     const char *command;
+    struct store_author author; /* a name that is not known is "" */
 };
 
 struct events {

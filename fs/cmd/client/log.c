@@ -30,13 +30,14 @@ struct log {
     int64_t since;      /* only revisions behind it are shown */
     int64_t left;       /* so many may still be shown */
     int64_t oldest;     /* of the revisions that were found; 0: none */
+    int64_t level;      /* of the cluster */
     bool counts;        /* revisions are only counted */
     struct known_name users[REMEMBERED], hosts[REMEMBERED];
 };
 
 /* ---- One revision ---- */
 
-static const char *user_of(struct log *l, int64_t uid)
+static const char *user_today(struct log *l, int64_t uid)
 {
     struct known_name *k = &l->users[(uint64_t)uid % REMEMBERED];
 
@@ -48,31 +49,72 @@ static const char *user_of(struct log *l, int64_t uid)
     return k->name;
 }
 
-static const char *host_of(struct log *l, int64_t member)
+static const char *user_of(struct log *l, const struct event *e)
 {
-    struct known_name *k = &l->hosts[(uint64_t)member % REMEMBERED];
+    const char *kept = e->author.name[STORE_AUTHOR_USER];
 
-    if (!k->name || k->id != member) {
+    return *kept ? kept : user_today(l, e->uid);
+}
+
+/* Below level 6 a revision has only the number of its member, so today's name is shown. A restore
+ * gives the numbers to other machines, but it also raises the level. */
+static const char *host_of(struct log *l, const struct event *e)
+{
+    struct known_name *k = &l->hosts[(uint64_t)e->member % REMEMBERED];
+
+    if (l->level >= STORE_AUTHOR_LEVEL || *e->author.name[STORE_AUTHOR_HOST])
+        return e->author.name[STORE_AUTHOR_HOST];
+    if (!k->name || k->id != e->member) {
         const char *host = place_read(l->c, l->c->control,
-                                      client_format(l->c, "members/%" PRId64 "/host", member));
+                                      client_format(l->c, "members/%" PRId64 "/host", e->member));
 
-        *k = (struct known_name){member, host ? host : ""};
+        *k = (struct known_name){e->member, host ? host : ""};
     }
     return k->name;
 }
 
+static const char *role_of(const struct event *e)
+{
+    return strcmp(e->author.name[STORE_AUTHOR_ROLE], "reader") ? "member" : "reader";
+}
+
+/* Prints nothing for a name that is not known. */
+static void print_name(const char *before, const char *name, const char *after)
+{
+    if (!*name)
+        return;
+    fputs(before, stdout);
+    show_name("", name, "");
+    fputs(after, stdout);
+}
+
 static void print_writer(struct log *l, const struct event *e)
 {
-    if (*user_of(l, e->uid))
-        show_name("", user_of(l, e->uid), "");
-    else
+    const char *const *names = e->author.name;
+
+    print_name("", names[STORE_AUTHOR_LOGIN], " as ");
+    print_name("", names[STORE_AUTHOR_ETCD_USER], " as ");
+    print_name("", user_of(l, e), "");
+    if (!*user_of(l, e))
         printf("uid %" PRId64, e->uid);
-    if (*host_of(l, e->member))
-        printf(" on %s (member %" PRId64 "), ", host_of(l, e->member), e->member);
-    else
-        printf(" on member %" PRId64 ", ", e->member);
+    print_name(" from ", names[STORE_AUTHOR_ETCD_ADDRESS], "");
+    print_name(" on ", host_of(l, e), "");
+    printf(*host_of(l, e) ? " (%s %" PRId64 "), " : " on %s %" PRId64 ", ", role_of(e), e->member);
     show_name("", e->command, "");
     printf("[%" PRId64 "]", e->pid);
+}
+
+/* Each line is marked, so that a message cannot pass for an event or a revision. */
+static void print_message(const char *text)
+{
+    while (*text) {
+        const size_t len = strcspn(text, "\n");
+
+        printf("    # ");
+        show_line(text, len);
+        putchar('\n');
+        text += len + (text[len] == '\n');
+    }
 }
 
 static void print_event(const struct event *e)
@@ -111,7 +153,7 @@ static void print_text(struct log *l, const struct event *events, size_t n)
 
     printf("revision %" PRId64, events->rev);
     if (time_ns)
-        printf("  %s", show_time(time_ns, time));
+        printf("  %s", show_exact_time(time_ns, time));
     if (writer) {
         printf("  ");
         print_writer(l, writer);
@@ -122,8 +164,16 @@ static void print_text(struct log *l, const struct event *events, size_t n)
         putchar(')');
     }
     putchar('\n');
+    if (writer)
+        print_message(writer->author.name[STORE_AUTHOR_MESSAGE]);
     for (size_t i = 0; i < n; i++)
         print_event(&events[i]);
+}
+
+static void set_if_known(struct json_object *object, const char *key, const char *text)
+{
+    if (*text)
+        show_json_text(object, key, text);
 }
 
 static struct json_object *writer_json(struct log *l, const struct event *e)
@@ -131,11 +181,15 @@ static struct json_object *writer_json(struct log *l, const struct event *e)
     struct json_object *writer = show_json_object();
 
     show_json_number(writer, "member", e->member);
-    show_json_text(writer, "host", host_of(l, e->member));
+    show_json_text(writer, "host", host_of(l, e));
+    show_json_text(writer, "role", role_of(e));
     show_json_number(writer, "uid", e->uid);
-    show_json_text(writer, "user", user_of(l, e->uid));
+    show_json_text(writer, "user", user_of(l, e));
     show_json_number(writer, "pid", e->pid);
     show_json_text(writer, "command", e->command);
+    set_if_known(writer, "login", e->author.name[STORE_AUTHOR_LOGIN]);
+    set_if_known(writer, "etcd_user", e->author.name[STORE_AUTHOR_ETCD_USER]);
+    set_if_known(writer, "etcd_address", e->author.name[STORE_AUTHOR_ETCD_ADDRESS]);
     return writer;
 }
 
@@ -148,11 +202,11 @@ static void print_json(struct log *l, const struct event *events, size_t n)
 
     show_json_number(all, "revision", events->rev);
     if (time_ns)
-        show_json_text(all, "time", show_time(time_ns, time));
+        show_json_text(all, "time", show_exact_time(time_ns, time));
     if (writer)
         show_json_set(all, "writer", writer_json(l, writer));
-    if (*events->cause)
-        show_json_text(all, "cause", events->cause);
+    set_if_known(all, "cause", events->cause);
+    set_if_known(all, "message", writer ? writer->author.name[STORE_AUTHOR_MESSAGE] : "");
     for (const struct event *e = events; e < events + n; e++) {
         struct json_object *one = show_json_object();
 
@@ -294,6 +348,8 @@ static int prepare(struct log *l, int64_t *head, int64_t *compacted)
         status = revision_head(c, head);
     if (!status)
         status = place_status(c, "compacted", compacted);
+    if (!status)
+        status = place_status(c, "level", &l->level);
     if (!c->option[CLIENT_SINCE])
         l->since = *compacted;
     if (c->option[CLIENT_FOLLOW] && !c->option[CLIENT_SINCE] && !c->option[CLIENT_LAST])

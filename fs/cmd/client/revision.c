@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/side.h"
 #include "fs/settings/value.h"
@@ -99,12 +100,19 @@ static bool parse_time(struct client *c, const char *text, int64_t *ns)
     return true;
 }
 
+static const char *name_of_time(struct client *c, int64_t ns)
+{
+    const time_t seconds = ns < 0 ? 0 : (time_t)(ns / SECOND_NS);
+    char utc[32];
+    struct tm tm;
+
+    strftime(utc, sizeof utc, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
+    return client_format(c, "%s.%09" PRId64 "Z", utc, ns < 0 ? 0 : ns % SECOND_NS);
+}
+
 /* NULL: the text is not understood. */
 static const char *name_in_at(struct client *c, const char *text)
 {
-    char utc[32];
-    struct tm tm;
-    time_t seconds;
     int64_t ns;
 
     if (is_number(text))
@@ -113,13 +121,79 @@ static const char *name_in_at(struct client *c, const char *text)
         return "head-0";
     if (!strncasecmp(text, "head", 4) && (text[4] == '-' || text[4] == '~') && is_number(text + 5))
         return client_format(c, "head-%lld", strtoll(text + 5, NULL, 10));
-    if (!parse_time(c, text, &ns))
-        return NULL;
-    ns = ns < 0 ? 0 : ns;
-    seconds = (time_t)(ns / SECOND_NS);
-    strftime(utc, sizeof utc, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
-    return client_format(c, "%s.%09" PRId64 "Z", utc, ns % SECOND_NS);
+    return parse_time(c, text, &ns) ? name_of_time(c, ns) : NULL;
 }
+
+/* The revision to which a link of at/ leads. 0 or an errno. */
+static int read_link(struct client *c, const char *name, int64_t *out)
+{
+    char target[32] = "";
+
+    if (readlink(client_format(c, "%s/at/%s", c->control, name), target, sizeof target - 1) < 0)
+        return errno;
+    *out = strtoll(target, NULL, 10);
+    return 0;
+}
+
+/* ---- A time that the log has printed ----
+ *
+ * at/ knows times to a tenth of a second, by the leader's clock. The log has the exact time of the
+ * writer's clock. So the log is searched around that time, in wider and wider windows. */
+
+/* Whether the text has the form of show_exact_time. */
+static bool is_exact_time(const char *text, int64_t *ns)
+{
+    const char *dot = strchr(text, '.');
+
+    return dot && strspn(dot + 1, DIGITS) == 9 && parse_date(text, ns);
+}
+
+/* `out` gets the revision behind `after` whose time is `ns`. If there is none, it stays 0. */
+static int search_between(struct client *c, int64_t ns, int64_t after, int64_t last, int64_t *out)
+{
+    int status = 0;
+
+    while (!status && after < last) {
+        struct events events = {0};
+
+        status = events_read_some(c, "", &after, last, &events);
+        for (size_t i = 0; !status && i < events.n; i++) {
+            const struct event *e = &events.list[i];
+
+            if (e->time_ns != ns)
+                continue;
+            if (*out && *out != e->rev)
+                status = client_fail(
+                    c, "revisions %" PRId64 " and %" PRId64 " have the same time: give the number",
+                    *out, e->rev);
+            *out = e->rev;
+        }
+        events_free(&events);
+    }
+    return status;
+}
+
+static int search_log(struct client *c, int64_t ns, int64_t *out)
+{
+    static const int64_t windows_ms[] = {300, 5000, 60000};
+    int64_t oldest = 0, head = 0;
+    int status = revision_head(c, &head);
+
+    if (!status)
+        status = place_status(c, "compacted", &oldest);
+    for (size_t i = 0; !status && !*out && i < sizeof windows_ms / sizeof *windows_ms; i++) {
+        int64_t after = oldest, last = head;
+        int error;
+
+        (void)read_link(c, name_of_time(c, ns - windows_ms[i] * 1000000), &after);
+        error = read_link(c, name_of_time(c, ns + windows_ms[i] * 1000000), &last);
+        if (!error || error == ERANGE) /* ERANGE: the window ends in the future */
+            status = search_between(c, ns, after, last, out);
+    }
+    return status;
+}
+
+/* ---- Revisions ---- */
 
 static int explain(struct client *c, const char *text, int error)
 {
@@ -141,21 +215,25 @@ static int explain(struct client *c, const char *text, int error)
 int revision_find(struct client *c, const char *text, bool from_begin, int64_t *out)
 {
     const char *name = name_in_at(c, text);
-    char target[32] = "";
+    int64_t ns, logged = 0;
+    int error, status;
 
     if (!name)
         return client_usage(c,
                             "bad revision \"%s\": allowed are a number, head-N, "
                             "a time like \"2026-11-22 10:00\", and \"10m ago\"",
                             text);
-    if (readlink(client_format(c, "%s/at/%s", c->control, name), target, sizeof target - 1) > 0)
-        *out = strtoll(target, NULL, 10);
-    else if (errno == EINVAL && is_number(name)) /* it is there, and is no link */
+    if (is_exact_time(text, &ns) && (status = search_log(c, ns, &logged)))
+        return status;
+    error = logged ? 0 : read_link(c, name, out);
+    if (logged)
+        *out = logged;
+    else if (error == EINVAL && is_number(name)) /* it is there, and is no link */
         *out = strtoll(name, NULL, 10);
-    else if (errno == ENOENT && from_begin)
+    else if (error == ENOENT && from_begin)
         *out = 1;
-    else
-        return explain(c, text, errno);
+    else if (error)
+        return explain(c, text, error);
     return 0;
 }
 

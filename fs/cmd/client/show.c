@@ -112,7 +112,7 @@ void show_error(const char *sentence)
     free(line);
 }
 
-const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE])
+static const char *write_time(int64_t ns, bool exact, char out[SHOW_TIME_SIZE])
 {
     const time_t seconds = (time_t)(ns / 1000000000);
     struct tm tm = {0};
@@ -120,9 +120,21 @@ const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE])
 
     localtime_r(&seconds, &tm);
     len = strftime(out, SHOW_TIME_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
+    if (exact)
+        len += (size_t)snprintf(out + len, SHOW_TIME_SIZE - len, ".%09d", (int)(ns % 1000000000));
     snprintf(out + len, SHOW_TIME_SIZE - len, "%c%02d:%02d", tm.tm_gmtoff < 0 ? '-' : '+',
              (int)(labs(tm.tm_gmtoff) / 3600 % 100), (int)(labs(tm.tm_gmtoff) / 60 % 60));
     return out;
+}
+
+const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE])
+{
+    return write_time(ns, false, out);
+}
+
+const char *show_exact_time(int64_t ns, char out[SHOW_TIME_SIZE])
+{
+    return write_time(ns, true, out);
 }
 
 /* ---- JSON ---- */

@@ -9,7 +9,7 @@
 
 struct json_object;
 
-enum { SHOW_TIME_SIZE = 40 };
+enum { SHOW_TIME_SIZE = 64 };
 
 /* Prints prefix, name and suffix as one word. If the name has a blank or an odd character, the word
  * stands in double quotes, with the escapes of C. git and patch(1) use the same form. */
@@ -22,6 +22,8 @@ void show_line(const char *line, size_t len);
 void show_error(const char *sentence);
 /* The local time as `date -Is` writes it. Returns `out`. */
 const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE]);
+/* The same with nine digits of the second. */
+const char *show_exact_time(int64_t ns, char out[SHOW_TIME_SIZE]);
 
 /* These end the program if memory runs out. */
 struct json_object *show_json_object(void);

@@ -169,6 +169,17 @@ static void print_notes(const struct client *c, const struct report *r)
         printf("  note: upgrade the readers first, since some would stop at that level\n");
 }
 
+static void print_history(const struct report *r)
+{
+    const time_t since = (time_t)number_of(r, "history_since");
+    char text[SHOW_TIME_SIZE];
+    struct tm tm;
+
+    if (since && localtime_r(&since, &tm) && strftime(text, sizeof text, "%F %R", &tm))
+        printf("  history: back to %s, revision %" PRId64 "\n", text,
+               number_of(r, "compacted") > 1 ? number_of(r, "compacted") : 1);
+}
+
 static void print_text(const struct client *c, const struct report *r)
 {
     printf("%s: %s, revision %" PRId64, c->mount, *r->problems ? "NOT HEALTHY" : "healthy",
@@ -182,6 +193,7 @@ static void print_text(const struct client *c, const struct report *r)
         print_notes(c, r);
         print_members(r);
     }
+    print_history(r);
     print_fleet(r);
     if (r->readers.n)
         readers_print(&r->readers);

@@ -18,9 +18,26 @@
 
 enum { BLOCK_BYTES = 128 << 10 };
 
+static int set_message(struct client_txn *t, const char *message)
+{
+    struct client *c = t->c;
+    const int error = place_write(c, t->dir, "message", message);
+
+    if (error == EINVAL)
+        return client_usage(c, "the message has %zu bytes: allowed are %d", strlen(message),
+                            STORE_AUTHOR_NAME_MAX);
+    if (error == EOPNOTSUPP)
+        return client_fail(c, "a message needs level %d: see Upgrading in quorumfs(8)",
+                           STORE_AUTHOR_LEVEL);
+    if (error == ENOENT)
+        return place_too_old(c);
+    return error ? client_txn_fail(t, "write", "message", error) : 0;
+}
+
 int client_txn_begin(struct client *c, struct client_txn *t)
 {
     char *dir = client_format(c, "%s/txn/%s-XXXXXX", c->control, c->command->name);
+    int status;
 
     *t = (struct client_txn){.c = c, .dir = dir, .tree = {.root = -1, .top = ""}};
     if (!mkdtemp(dir))
@@ -31,7 +48,8 @@ int client_txn_begin(struct client *c, struct client_txn *t)
     t->tree.root = open(client_format(c, "%s/tree", dir), O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (t->tree.root < 0)
         return client_fail(c, "cannot open %s/tree: %s", dir, client_strerror(errno));
-    return place_status(c, "revision", &t->seen);
+    status = c->option[CLIENT_MESSAGE] ? set_message(t, c->option[CLIENT_MESSAGE]) : 0;
+    return status ? status : place_status(c, "revision", &t->seen);
 }
 
 void client_txn_end(struct client_txn *t)

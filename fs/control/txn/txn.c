@@ -31,7 +31,7 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
-enum { FILE_DIR, FILE_COMMIT, FILE_REQUIRE, FILE_STATUS, FILE_TAR, FILES, FIRST_NODE = 16 };
+enum { FILE_DIR, FILE_COMMIT, FILE_REQUIRE, FILE_STATUS, FILE_TAR, FILE_MESSAGE, FILES, FIRST_NODE = 16 };
 enum {
     IDLE_LOOK_MS = 10000,       /* how often txn_tick looks for unused transactions */
     VIEWS_FEW = 40,             /* view numbers with the failpoint txn.views */
@@ -45,7 +45,8 @@ struct txn_waiter { /* a write to `commit` that waits for the result */
 
 static const struct { const char *name; mode_t mode; } files[FILES] = {
     [FILE_DIR] = {NULL, S_IFDIR | 0700}, [FILE_COMMIT] = {"commit", S_IFREG | 0200}, [FILE_REQUIRE] = {"require", S_IFREG | 0600},
-    [FILE_STATUS] = {"status", S_IFREG | 0400}, [FILE_TAR] = {"tree.tar", S_IFREG | 0200}};
+    [FILE_STATUS] = {"status", S_IFREG | 0400}, [FILE_TAR] = {"tree.tar", S_IFREG | 0200},
+    [FILE_MESSAGE] = {"message", S_IFREG | 0600}};
 
 int txn_errno(int err)
 {
@@ -224,6 +225,8 @@ static int read_file(struct txn *t, int file, struct buf *out)
 {
     if (file == FILE_REQUIRE)
         return buf_append(out, t->require.data, t->require.len);
+    if (file == FILE_MESSAGE && *t->message)
+        return buf_printf(out, "%s\n", t->message);
     if (file != FILE_STATUS)
         return 0;
     switch (t->state) {
@@ -611,6 +614,30 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
         txn_commit_start(t, req);
 }
 
+/* Replies: the size. Errors: EINVAL: the text is too long, or has a NUL; EOPNOTSUPP: the level keeps
+ * no messages; ESTALE: the commit has begun. */
+static void write_message(fuse_req_t req, struct txn *t, const char *data, size_t size)
+{
+    struct store_glance g;
+    size_t len = size;
+
+    while (len > 0 && (data[len - 1] == '\n' || data[len - 1] == '\r'))
+        len--;
+    replica_glance(t->fs->replica, &g);
+    if (t->state != TXN_OPEN) {
+        fuse_reply_err(req, ESTALE);
+    } else if (g.level < STORE_AUTHOR_LEVEL) {
+        fuse_reply_err(req, EOPNOTSUPP);
+    } else if (len >= sizeof t->message || memchr(data, 0, len)) {
+        control__failed(t->fs, fuse_req_ctx(req)->uid, "txn/NAME/message", "allowed are 255 bytes of text");
+        fuse_reply_err(req, EINVAL);
+    } else {
+        memcpy(t->message, data, len);
+        t->message[len] = 0;
+        fuse_reply_write(req, size);
+    }
+}
+
 static void txn_view_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct control_file *f = (const struct control_file *)(uintptr_t)fi->fh;
@@ -628,6 +655,8 @@ static void txn_view_write(fuse_req_t req, fuse_ino_t node, const char *data, si
         fuse_reply_err(req, EBADF);
     else if (file == FILE_REQUIRE)
         txn_require_write(req, t, data, size);
+    else if (file == FILE_MESSAGE)
+        write_message(req, t, data, size);
     else
         write_commit(req, t, data, size);
 }

@@ -1,5 +1,5 @@
-/* Transactions: the directories .quorum/txn/NAME, with the files commit, require, status and
- * tree.tar, and the writable tree tree/. This header is private to fs/control.
+/* Transactions: the directories .quorum/txn/NAME, with the files commit, require, status,
+ * message and tree.tar, and the writable tree tree/. This header is private to fs/control.
  *
  * A transaction shows the whole tree as of the revision at which it began: its "picture". Changes
  * that processes make in tree/ are staged: this member keeps them in memory and shows them over the
@@ -134,6 +134,8 @@ struct txn {
     size_t n_counted;          /* how many operations the commit will have, at most */
     size_t bytes;              /* staged */
     size_t view_bytes;         /* of the nodes' `view` */
+
+    char message[STORE_AUTHOR_NAME_MAX + 1]; /* why the change is made, for the history */
 
     /* What was written to `require`. */
     struct buf require;        /* the lines as text */

@@ -537,7 +537,7 @@ static void send(struct txn_commit *c, const struct store_op *ops, size_t n_ops,
                  pending_settle_cb settle)
 {
     struct store_command cmd = {.uid = c->uid, .gid = c->gid, .pid = c->pid, .comm = c->comm, .cause = "txn", .ops = ops, .n_ops = n_ops,
-                                .conditions = conditions, .n_conditions = n_conditions};
+                                .conditions = conditions, .n_conditions = n_conditions, .author.name[STORE_AUTHOR_MESSAGE] = c->t->message};
 
     pending_submit_patiently(c->t->fs, &cmd, PENDING_INJECTED, settle, c);
 }

@@ -49,6 +49,13 @@ int kit_create(struct kit *k)
     return create(k, true);
 }
 
+int kit_create_for_golden(struct kit *k)
+{
+    k->settings[k->n_settings][0] = "retain";
+    k->settings[k->n_settings++][1] = "revisions:100000,bytes:2G";
+    return kit_create(k);
+}
+
 int kit_create_quietly(struct kit *k)
 {
     return create(k, false);

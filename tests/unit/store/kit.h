@@ -40,6 +40,7 @@ void kit_init(struct kit *k);       /* makes, opens, starts a session, reserves 
 void kit_fini(struct kit *k);
 void kit_make_dir(struct kit *k);   /* only the directory */
 int kit_create(struct kit *k);      /* store_create; prints why it failed */
+int kit_create_for_golden(struct kit *k); /* with the settings that golden logs begin with, whatever the defaults are */
 int kit_create_quietly(struct kit *k);
 int kit_open(struct kit *k);
 void kit_close(struct kit *k);

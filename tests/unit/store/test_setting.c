@@ -82,6 +82,7 @@ static void a_new_store_has_them_all(void **state)
 
     for (size_t i = 0; i < n; i++)
         assert_setting(k, defs[i].name, defs[i].initial);
+    assert_setting(k, "retain", "revisions:3000000,bytes:2G"); /* a week of four revisions a second has 2,419,200 */
     assert_int_equal(kit_glance(k).quota, INT64_C(2) << 30);
     assert_int_equal(kit_glance(k).max_value, 1 << 20);
 }
