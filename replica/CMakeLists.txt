@@ -12,6 +12,7 @@ add_library(qfs_replica STATIC
     network.c
     start.c
     status.c
+    wipe.c
     apply/applier.c
     apply/copy.c
     apply/disk.c

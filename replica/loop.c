@@ -262,6 +262,7 @@ void loop_tick(struct replica *r)
     network_tick(r);
     install_tick(r, now);
     copy_tick(r, now);
+    wipe_tick(r, now);
     loop_step(r);
 }
 
@@ -283,6 +284,7 @@ static void reader_tick(struct replica *r)
     keepalive_beat(r, now);
     barrier_tick(r, now);
     install_tick(r, now);
+    wipe_tick(r, now);
     if (++r->loop.beats % (1000 / BEAT_MS))
         return;
     dir_look(r);

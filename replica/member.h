@@ -48,6 +48,7 @@
 #include "replica/quorum/tenure.h"
 #include "replica/quorum/transfer.h"
 #include "replica/replica.h"
+#include "replica/wipe.h"
 
 enum {
     MEMBER_SEGMENT_BYTES = 8 << 20,   /* of one raft log segment: small by default */
@@ -152,6 +153,7 @@ struct replica {
     struct admit admit;           /* guests that become members */
     struct copies copies;         /* of our database, for others */
     struct install install;       /* of another's database, in place of ours */
+    struct wipe wipe;             /* of what history has forgotten */
     struct replica_request end;   /* the end of our session, proposed by replica_stop */
 
     /* Under `lock`. */

@@ -71,6 +71,8 @@ int replica_warnings(struct replica *r, struct buf *out)
     if (!err)
         err = put_line(out, r->fleet.warning);
     pthread_mutex_unlock(&r->fleet.lock);
+    if (!err)
+        err = put_line(out, wipe_warning(r));
     for (unsigned i = 0; !err && i < REPLICA_OWNER_WARNINGS; i++)
         err = put_line(out, atomic_load(&r->owner_warnings[i]));
     if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)

@@ -44,6 +44,7 @@ add_library(qfs_store STATIC
     events.c
     export.c
     fleet.c
+    frozen.c
     hash.c
     history.c
     install.c
@@ -86,6 +87,7 @@ add_library(qfs_store STATIC
     value.c
     verify.c
     whole.c
+    wipe.c
     xattr.c
     ${STORE_GEN}/schema.c
     ${STORE_GEN}/command.pb-c.c)

@@ -2,24 +2,26 @@
  *
  *     store thread    store_export_begin: a checkpoint brings all that is committed into the database file. Until the copy is done no
  *                     checkpoint runs: commits go to the WAL and the file stays as it is, at one revision.
- *     any thread      store_export_copy: reads the file from its begin to its end, through a descriptor that the store keeps for life
- *                     (closing another one would drop the locks that SQLite has in this process).
+ *     any thread      store_export_copy: reads the rows through a descriptor that the store keeps for life (closing another one would
+ *                     drop the locks that SQLite has in this process), and writes them to a new database.
  *     any thread      store_export_end: checkpoints may run again.
  *
  * The WAL grows meanwhile. When it reaches STORE_EXPORT_WAL_FACTOR times its limit, writing matters more: store_maintain takes the file
- * back, the copy sees that after the piece it was reading, and fails with QE_AGAIN.
+ * back, the copy sees that after the page it was reading, and fails with QE_AGAIN.
  *
- * The copy says in its header that it has a rollback journal and not a WAL: it is one file, for any program. */
+ * A copy has nothing that is compacted: no free page, and no row that the store has yet to delete. It has a rollback journal and not a
+ * WAL: it is one file, for any program. */
+#include <endian.h>
 #include <errno.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "store/base/failpoint.h"
-#include "store/internal.h"
+#include "store/base/fds.h"
+#include "store/compact.h"
+#include "store/frozen.h"
 
-enum { PIECE = 1 << 20, HEADER_WRITE_VERSION = 18, HEADER_READ_VERSION = 19, ROLLBACK_JOURNAL = 1 };
+enum { PAGE = 4096, ASK_EVERY = 256 /* pages */ };
 
 /* One word tells how many copies are under way and how often the file was taken back from them. */
 enum { COUNT_BITS = 8 };
@@ -40,9 +42,22 @@ static int whole_checkpoint(struct store *s)
     return rc ? conn_error(&s->conn, rc) : 0;
 }
 
+/* A copy packs its rows at least as tightly as the database does, but for a few inner pages. */
+int export_bytes(struct conn *c, int64_t *bytes)
+{
+    int64_t pages = 0, free_pages = 0;
+    int err = conn_pragma(c, "PRAGMA page_count", &pages);
+
+    if (!err)
+        err = conn_pragma(c, "PRAGMA freelist_count", &free_pages);
+    pages -= free_pages;
+    *bytes = (pages + pages / 128 + 2) * PAGE;
+    return err;
+}
+
 int store_export_begin(struct store *s, struct store_export *out)
 {
-    struct stat st;
+    int64_t bytes = 0;
     int err = 0;
 
     if (exports(s) == 0)
@@ -51,11 +66,16 @@ int store_export_begin(struct store *s, struct store_export *out)
         err = QE_BUSY;
     else if (s->st.applied != s->export_applied || s->st.rev != s->export_rev)
         err = QE_AGAIN; /* the file is kept at an older revision; when that copy is done there will be a newer one */
-    if (!err && fstat(s->copy_fd, &st))
-        err = QE_IO;
+    if (!err)
+        err = export_bytes(&s->conn, &bytes);
     if (err)
         return err;
-    *out = (struct store_export){.rev = s->st.rev, .hash = hash_state(&s->st), .bytes = st.st_size, .turn = turn_of(atomic_load(&s->exports))};
+    *out = (struct store_export){.rev = s->st.rev, .hash = hash_state(&s->st), .bytes = bytes, .turn = turn_of(atomic_load(&s->exports))};
+    if (exports(s) == 0) /* later slices of a compaction go to the WAL */
+        s->export_compacts = s->st.compact_from < s->st.compacted;
+    out->compacts = s->export_compacts;
+    out->expected_bytes = bytes;
+    out->level = s->st.level;
     store_position(s, &out->position);
     s->export_applied = s->st.applied;
     s->export_rev = s->st.rev;
@@ -79,49 +99,118 @@ void export_revoke(struct store *s)
         ;
 }
 
-static int errno_code(void)
+/* ---- Copying ------------------------------------------------------------------------------------------------------------- */
+
+struct copying {
+    struct store *s;
+    const struct store_export *x;
+    bool (*go_on)(void *data);
+    void *data;
+    unsigned reads;
+};
+
+static int check_wanted(void *data)
 {
-    return errno == ENOSPC || errno == EDQUOT || errno == EFBIG ? QE_DISKFULL : errno == ENOMEM ? QE_NOMEM : QE_IO;
+    struct copying *c = data;
+
+    return c->go_on && c->reads++ % ASK_EVERY == 0 && !c->go_on(c->data) ? QE_SHUTDOWN : 0;
 }
 
-static int read_piece(struct store *s, const struct store_export *x, int64_t off, uint8_t *to, size_t *len)
+static int check_unchanged(void *data)
 {
-    size_t want = x->bytes - off < PIECE ? (size_t)(x->bytes - off) : PIECE;
-    ssize_t n;
+    const struct copying *c = data;
 
-    for (*len = 0; *len < want; *len += (size_t)n) {
-        n = pread(s->copy_fd, to + *len, want - *len, off + (int64_t)*len);
-        if (n <= 0)
-            return QE_IO; /* the file does not become shorter */
-    }
-    return turn_of(atomic_load(&s->exports)) == x->turn ? 0 : QE_AGAIN;
+    return turn_of(atomic_load(&c->s->exports)) == c->x->turn ? check_wanted(data) : QE_AGAIN;
 }
 
-static int write_piece(int fd, const uint8_t *from, size_t len)
+static int copy_rows(struct copying *c, int fd)
 {
-    for (size_t done = 0; done < len;) {
-        ssize_t n = write(fd, from + done, len - done);
+    struct frozen from = {.fd = c->s->copy_fd, .check = check_unchanged, .data = c};
+    struct conn conn;
+    const int err = frozen_open(&from, &conn);
 
-        if (n < 0 && errno != EINTR)
-            return errno_code();
-        done += n > 0 ? (size_t)n : 0;
-    }
-    return 0;
+    return frozen_close(&from, err ? err : frozen_vacuum_into(&from, fd));
 }
 
-int store_export_copy(struct store *s, const struct store_export *x, int fd, bool (*go_on)(void *data), void *data)
+/* Finishes the compaction in a first copy, and copies what is left. */
+static int copy_compacted(struct copying *c, int first_fd, int fd)
 {
-    uint8_t *piece = malloc(PIECE);
-    size_t len = 0;
-    int err = piece ? 0 : QE_NOMEM;
+    struct frozen first = {.fd = first_fd, .check = check_wanted, .data = c};
+    struct store *t = store_new();
+    int err;
 
-    for (int64_t off = 0; !err && off < x->bytes; off += (int64_t)len) {
-        err = go_on && !go_on(data) ? QE_SHUTDOWN : read_piece(s, x, off, piece, &len);
-        if (!err && off == 0)
-            piece[HEADER_WRITE_VERSION] = piece[HEADER_READ_VERSION] = ROLLBACK_JOURNAL;
-        if (!err)
-            err = write_piece(fd, piece, len);
+    if (!t)
+        return QE_NOMEM;
+    err = frozen_open(&first, &t->conn);
+    t->conn.level = c->x->level;
+    if (!err)
+        err = conn_prepare(&t->conn, CONN_WRITER);
+    if (!err)
+        err = store_reload(t);
+    while (!err && compact_pending(t))
+        err = compact_slice(t, INT64_MAX);
+    err = frozen_close(&first, err ? err : frozen_vacuum_into(&first, fd));
+    store_free(t);
+    return err;
+}
+
+int store_export_copy(struct store *s, struct store_export *x, int fd, bool (*go_on)(void *data), void *data)
+{
+    struct copying c = {.s = s, .x = x, .go_on = go_on, .data = data};
+    struct stat st;
+    int first_fd = -1, err = x->compacts ? fds_unnamed(s->dir, &first_fd) : 0;
+
+    if (!err)
+        err = copy_rows(&c, x->compacts ? first_fd : fd);
+    if (!err && x->compacts)
+        err = copy_compacted(&c, first_fd, fd);
+    if (first_fd >= 0)
+        close(first_fd);
+    if (!err && (fstat(fd, &st) || ftruncate(fd, st.st_size))) /* frees what the caller has reserved behind the end */
+        err = QE_IO;
+    if (!err)
+        x->bytes = st.st_size;
+    return err;
+}
+
+/* ---- Padding ------------------------------------------------------------------------------------------------------------- */
+
+/* SQLite's file format: the header has the number of pages, the first trunk of the list of free pages, and their number. A trunk has the
+ * next trunk, a count, and so many other free pages. One page of a large file is reserved for locks. All numbers are big-endian. */
+enum { HEADER_PAGES = 28, TRUNK_LEAVES = PAGE / 4 - 8, LOCK_PAGE = (1 << 30) / PAGE + 1 };
+
+static int write_words(int fd, const uint32_t *words, size_t n, int64_t offset)
+{
+    const ssize_t len = (ssize_t)(n * sizeof *words), done = pwrite(fd, words, (size_t)len, offset);
+
+    return done == len ? 0 : done >= 0 || errno == ENOSPC || errno == EDQUOT ? QE_DISKFULL : QE_IO;
+}
+
+int store_export_pad(struct store_export *x, int fd)
+{
+    const uint32_t pages = (uint32_t)(x->expected_bytes / PAGE);
+    uint32_t trunk = 0, n_free = 0;
+    int err = 0;
+
+    if (x->compacts || x->bytes >= x->expected_bytes)
+        return 0;
+    if (ftruncate(fd, x->expected_bytes))
+        return QE_IO;
+    for (uint32_t page = (uint32_t)(x->bytes / PAGE) + 1; !err && page <= pages; page++) {
+        uint32_t words[2 + TRUNK_LEAVES] = {htobe32(trunk)}, n = 0;
+
+        if (page == LOCK_PAGE)
+            continue;
+        trunk = page;
+        while (n < TRUNK_LEAVES && page < pages && page + 1 != LOCK_PAGE)
+            words[2 + n++] = htobe32(++page);
+        words[1] = htobe32(n);
+        n_free += 1 + n;
+        err = write_words(fd, words, 2 + n, (int64_t)(trunk - 1) * PAGE);
     }
-    free(piece);
+    if (!err)
+        err = write_words(fd, (uint32_t[]){htobe32(pages), htobe32(trunk), htobe32(n_free)}, 3, HEADER_PAGES);
+    if (!err)
+        x->bytes = x->expected_bytes;
     return err;
 }

@@ -148,6 +148,7 @@ int store_switch(struct store *s, struct buf *why)
     pthread_mutex_unlock(&s->where);
     s->installed_at = cur.installed_at;
     s->checkpoint_retry = 0;
+    s->rewritten_for = 0;
     err = store_open_database(s, &cur, why);
     if (!err && strcmp(old, path) != 0)
         remove_database(old); /* readers that are in the middle of something have it open */

@@ -53,6 +53,7 @@ struct state {
     int64_t quota, max_value;            /* settings that decide results */
     int64_t n_leases, n_locks, n_held;   /* rows of lease and lock; those of lock that are held */
     int64_t n_readers;                   /* rows of fleet */
+    uint64_t wipe;                       /* local: store_wipe_wanted */
     int64_t session_ttl_ns;              /* a setting that others want to know */
 };
 
@@ -119,6 +120,7 @@ struct events { /* of locks, leases, sessions and readers */
 struct store_glance_atomics {
     _Atomic int64_t rev, compacted, live_bytes, quota, max_value, session_ttl_ns, hist_bytes, n_files, n_dirs, n_symlinks, n_leases, n_locks, level, closed, keys;
     _Atomic int64_t n_readers;
+    _Atomic uint64_t wipe;
 };
 
 struct store {
@@ -154,6 +156,8 @@ struct store {
     bool broken;                 /* what is in memory could not be read again after a failure */
     uint64_t export_applied;     /* position of the file while a copy is made */
     int64_t export_rev;
+    bool export_compacts;        /* the file has rows that are compacted */
+    uint64_t rewritten_for;      /* the wipe that only lacks its checkpoint; 0: none */
 
     /* Any thread. */
     struct store_glance_atomics glance;
@@ -439,6 +443,7 @@ int bookmarks_lowest(struct conn *c, int64_t above, int64_t *out);
 /* ---- Copies (export.c) --------------------------------------------------------------------------------------------------- */
 
 int exports(const struct store *s);  /* how many are under way */
+int export_bytes(struct conn *c, int64_t *bytes); /* store_export_bytes */
 void export_revoke(struct store *s); /* the copies under way fail: checkpoints may run */
 
 /* ---- Commands (codec.c) --------------------------------------------------------------------------------------------------- */

@@ -25,6 +25,7 @@
  * | | | A range leaves out what its user may not read (kv_scan.c, kv_perm.c). |
  * | | | A key has an event when its readers change. A rename counts its entries first (kv_follow.c). |
  * | | | The first row of a revision has the names of its author, in ver.actor (author.c). |
+ * | | | STORE_COMPACT_WIPE (retain.c). |
  *
  * A new level needs: its row here, its step in level.c, golden logs (tests/golden/record.sh). */
 #ifndef QFS_STORE_LEVEL_H

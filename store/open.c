@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "store/compact.h"
 #include "store/level.h"
 
 /* ---- The row meta -------------------------------------------------------------------------------------------------------- */
@@ -173,6 +174,7 @@ void glance_publish(struct store *s)
     atomic_store_explicit(&g->level, st->level, memory_order_relaxed);
     atomic_store_explicit(&g->closed, st->closed, memory_order_relaxed);
     atomic_store_explicit(&g->keys, st->kv_from != 0, memory_order_relaxed);
+    atomic_store(&g->wipe, st->wipe);
     atomic_store_explicit(&g->rev, st->rev, memory_order_release);
 }
 
@@ -232,6 +234,8 @@ int store_reload(struct store *s)
         err = lives_load(s);
     if (!err)
         err = fleet_load(s);
+    if (!err)
+        err = wipe_load(s);
     s->broken = err != 0;
     return err;
 }

@@ -449,16 +449,12 @@ int store_list_rev(struct store_reader *r, uint64_t dir, int64_t *rev)
 
 int store_export_bytes(struct store_reader *r, int64_t *bytes)
 {
-    int64_t pages = 0, page_bytes = 0;
     int err = reader_open(r);
 
     if (err)
         return err;
-    err = conn_pragma(&r->conn, "PRAGMA page_count", &pages);
-    if (!err)
-        err = conn_pragma(&r->conn, "PRAGMA page_size", &page_bytes);
+    err = export_bytes(&r->conn, bytes);
     reader_close_at(r);
-    *bytes = pages * page_bytes;
     return err;
 }
 

@@ -38,14 +38,24 @@ static int raise_clients_floor(struct state *st, int64_t rev)
     return 0;
 }
 
+/* It takes a revision, so that the one before may go although keys are on. */
+static int forget_all(struct store *s, struct txn *t)
+{
+    t->takes_rev = true;
+    s->st.compacted = s->st.rev;
+    s->st.hist_base = s->st.hist_total;
+    return wipe_ask(s, t->index);
+}
+
 int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
     const int64_t rev = at_most(s, op->rev);
     int64_t base;
     int err;
 
-    (void)t;
     (void)ino;
+    if (s->st.level >= STORE_WIPE_LEVEL && op->flags & STORE_COMPACT_WIPE)
+        return forget_all(s, t);
     if (op->rev > s->st.rev)
         return QE_RANGE;
     if (s->st.level >= STORE_KEYS_2_LEVEL && op->flags & STORE_COMPACT_FOR_CLIENTS)

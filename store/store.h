@@ -22,6 +22,7 @@
 #include "store/base/buf.h"
 #include "store/base/err.h"
 #include "store/constants.h"
+#include "store/copies.h"
 #include "store/fleet.h"
 
 struct store;
@@ -404,14 +405,6 @@ int store_open(const struct store_options *options, struct store **out, struct b
 void store_close(struct store *s);                 /* after all its readers are closed; NULL is fine */
 const char *store_errmsg(const struct store *s);   /* detail of the last failure of this store; borrowed until the next call */
 
-struct store_position { /* where in the raft log this database is */
-    uint64_t applied;      /* index of the last applied or lifted-to entry */
-    uint64_t term;         /* its term */
-    uint32_t crc;          /* CRC of its payload; 0 after a lift */
-    uint64_t installed_at; /* the index at which this database was installed; 0: no install is under way */
-    uint64_t epoch;
-    uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
-};
 void store_position(const struct store *s, struct store_position *out);
 /* Whether an entry of that term, with this command (NULL: it has none), is the one that was
  * applied last. `crc`: of the command; 0: none, or damaged. Any thread. */
@@ -521,53 +514,6 @@ int64_t store_compact_half(struct store *s, int64_t *passed);
 /* Room in the database file that what comes next is written to, before the file grows:
  * compaction does not make it smaller. */
 int64_t store_reusable_bytes(struct store *s);
-
-/* ---- Copies -------------------------------------------------------------------------------------------------------------- */
-
-enum { STORE_EXPORTS_MAX = 4 }; /* at once */
-struct store_export { /* a copy under way */
-    int64_t rev;                    /* the one revision that it shows, */
-    struct store_position position; /* the place in the log, */
-    uint64_t hash;                  /* and the state hash */
-    int64_t bytes;                  /* its size */
-    uint64_t turn;                  /* the store's own */
-};
-/* The store thread: from now until the end the database file stays as it is, and what is
- * committed goes to the WAL. QE_AGAIN: not at this moment (a reader of old frames, or a copy of
- * an older revision under way), try again soon; QE_BUSY: STORE_EXPORTS_MAX. */
-int store_export_begin(struct store *s, struct store_export *out);
-/* Writes the copy to a descriptor, front to back, in constant memory: a SQLite database in one
- * file, with the tables of schema.sql and the views files and history. Any thread. `go_on` (may
- * be NULL) is asked once a MiB. QE_AGAIN: writers needed the WAL before this was done;
- * QE_DISKFULL; QE_SHUTDOWN: go_on said no; QE_IO. */
-int store_export_copy(struct store *s, const struct store_export *x, int fd, bool (*go_on)(void *data), void *data);
-/* Due after each begin that succeeded, before store_close. Any thread. */
-void store_export_end(struct store *s, const struct store_export *x);
-
-/* ---- Installing a copy from another member (install.c) ------------------------------------------------------------------- */
-
-enum { STORE_STAGE_NAME_SIZE = 64 };
-struct store_copy { /* what the member that made the copy says of it */
-    uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
-    uint64_t applied, term;
-    int64_t rev;
-    uint64_t hash;
-};
-/* The file in DIR that a copy is to be written to; what an interrupted install left there may be
- * overwritten. 0, or as store_open. */
-int store_stage_name(const char *dir, char out[STORE_STAGE_NAME_SIZE]);
-/* Verifies every invariant and that it is the copy that was announced, gives it this member's
- * epoch, makes it durable. QE_CORRUPT with a sentence: not to be used. Takes a while. Any
- * thread. */
-int store_stage_verify(const char *dir, const char *name, const struct store_copy *expect, uint64_t epoch, struct buf *why);
-/* CURRENT names it from now on, with installed_at. */
-int store_stage_commit(const char *dir, const char *name, uint64_t applied, uint64_t epoch, struct buf *why);
-void store_stage_drop(const char *dir, const char *name); /* removes a file that CURRENT does not name */
-/* The store thread: goes on with the database that CURRENT names now; readers follow at their
- * next transaction, and the old one goes. On an error the store is of no use any more. */
-int store_switch(struct store *s, struct buf *why);
-/* The store thread: raft has come to installed_at, which is erased from CURRENT. */
-int store_installed(struct store *s);
 
 /* ---- Glances (any thread, no lock, no SQL) ------------------------------------------------------------------------------- */
 

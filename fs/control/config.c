@@ -110,6 +110,16 @@ int control__read_compact(struct fs *fs, const char *child, struct buf *out)
     return buf_printf(out, "%lld\n", (long long)g.compacted);
 }
 
+static int command_wipe(const struct store_glance *g, struct control_command *cmd, struct buf *why)
+{
+    if (g->level < STORE_WIPE_LEVEL) {
+        buf_printf(why, "wipe needs level %d, and the cluster is at level %d", STORE_WIPE_LEVEL, (int)g->level);
+        return QE_NOTSUP;
+    }
+    cmd->op = (struct store_op){.kind = STORE_OP_COMPACT, .flags = STORE_COMPACT_WIPE};
+    return 0;
+}
+
 /* If a write has several lines, the latest revision counts. If it is compacted already, there is
  * nothing to do. */
 int control__command_compact(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
@@ -119,14 +129,16 @@ int control__command_compact(struct fs *fs, const char *child, const char *line,
     long long rev;
 
     (void)child;
+    replica_glance(fs->replica, &g);
+    if (!strcmp(line, "wipe"))
+        return command_wipe(&g, cmd, why);
     errno = 0;
     rev = strtoll(line, &end, 10);
     if (!isdigit((unsigned char)*line) || *end || errno) {
-        buf_printf(why, "bad revision \"%.40s\": allowed is a number", line);
+        buf_printf(why, "bad revision \"%.40s\": allowed is a number, or wipe", line);
         return QE_INVAL;
     }
-    replica_glance(fs->replica, &g);
-    if (rev > g.compacted && rev > cmd->op.rev)
+    if (rev > g.compacted && rev > cmd->op.rev && !cmd->op.flags)
         cmd->op = (struct store_op){.kind = STORE_OP_COMPACT, .rev = rev};
     return 0;
 }

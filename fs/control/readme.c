@@ -23,7 +23,7 @@ static const char text[] =
     "  txn/NAME/    a transaction: mkdir begins it; change tree/ (private), or tar c DIR > tree.tar; echo > commit: all or nothing;\n"
     "               status says which; `exists PATH`, `version PATH = N` and others in require; rmdir abandons it\n"
     "  leases/NAME/ mkdir grants a lease (60 s; ttl); touch, or an open `alive`, renews it; what is put below keys/ goes with it\n"
-    "  compact      the revision up to which history is forgotten; root may write a later one\n"
+    "  compact      the revision up to which history is forgotten; root may write a later one, or wipe\n"
     "  bookmarks/NAME/revision  holds that back for a slow reader: mkdir bookmarks/NAME, then write where you are\n"
     "\n"
     "A write is one or more whole lines, each a command, and write(2) says whether it took effect; why: the reason if yours was refused.\n"

@@ -85,6 +85,10 @@ static int make_run(struct fs *fs, struct store_reader *reader, void *data)
     if (!err)
         err = replica_export(fs->replica, m->fd, go_on, fs, &x);
     m->bytes = x.bytes;
+    if (!err) /* programs have been told its size before */
+        err = store_export_pad(&x, m->fd);
+    replica_passing(fs->replica, (err ? 0 : x.bytes) - m->bytes);
+    m->bytes = err ? 0 : x.bytes;
     return err;
 }
 

@@ -537,6 +537,11 @@ static void work(struct replica *r, struct applier_item *items, size_t n)
     case APPLIER_SWITCH:
         install_switch(r);
         break;
+    case APPLIER_WIPE:
+        err = r->hooks->wipe(r, items[0].index);
+        if (err)
+            fail(r, "wipe the database", err);
+        break;
     }
 }
 

@@ -17,7 +17,7 @@
 enum { APPLIER_STRIDE = 1024 }; /* the state is told at each multiple of so many entries */
 
 enum applier_kind { APPLIER_ENTRY, APPLIER_BARRIER, APPLIER_SYNC, APPLIER_EXPORT, APPLIER_EXPORT_END,
-                    APPLIER_SWITCH /* to the database that was fetched */ };
+                    APPLIER_SWITCH /* to the database that was fetched */, APPLIER_WIPE };
 
 struct applier_sync { /* made durable up to here; lives on the waiter's side */
     uint64_t index, term;  /* asked for */
@@ -30,7 +30,7 @@ struct applier_sync { /* made durable up to here; lives on the waiter's side */
 
 struct applier_item {
     enum applier_kind kind;
-    uint64_t index, term;            /* ENTRY, SYNC */
+    uint64_t index, term;            /* ENTRY, SYNC, WIPE */
     struct store_bytes data;         /* ENTRY: libraft's memory, which lives until a marker above it is durable */
     void *owned;                     /* ENTRY: a reader has `data` here, which the store thread frees; else NULL */
     int64_t queued_ns;               /* ENTRY: when it was committed */

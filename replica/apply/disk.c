@@ -23,17 +23,11 @@
  * no more entries, and falls behind until there is room. That is later than a leader with the same
  * disk refuses writes, so deletions still find a majority. If the entries that it has taken do not fit
  * into the database, the store thread waits for room (try_again in applier.c). */
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
 #include "replica/member.h"
 #include "store/base/clock.h"
-#include "store/base/failpoint.h"
+#include "store/base/fds.h"
 #include "store/base/log.h"
 
 #define SEGMENT ((int64_t)MEMBER_SEGMENT_BYTES)
@@ -199,28 +193,9 @@ void replica_passing(struct replica *r, int64_t bytes)
         atomic_fetch_sub(&r->passed_bytes, bytes);
 }
 
-/* Where the file system has no O_TMPFILE. */
-static int open_and_unlink(const char *dir)
-{
-    char path[PATH_MAX];
-    int fd;
-
-    if ((size_t)snprintf(path, sizeof path, "%s/snapshot.XXXXXX", dir) >= sizeof path)
-        return -1;
-    fd = mkostemp(path, O_CLOEXEC);
-    if (fd >= 0)
-        (void)unlink(path);
-    return fd;
-}
-
 int replica_passing_file(struct replica *r, int *fd)
 {
-    const bool no_tmpfile = FAILPOINT("replica.passing.named");
-
-    *fd = no_tmpfile ? -1 : open(r->dir.path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (*fd < 0 && (no_tmpfile || errno == EOPNOTSUPP || errno == EISDIR))
-        *fd = open_and_unlink(r->dir.path);
-    return *fd >= 0 ? 0 : errno == ENOSPC ? QE_DISKFULL : QE_IO;
+    return fds_unnamed(r->dir.path, fd);
 }
 
 int disk_suffices(const char *dir, struct buf *why)

@@ -38,15 +38,15 @@ static int begin(struct replica *r, struct store_export *x, bool (*go_on)(void *
 }
 
 /* A copy must not take the room that the member itself needs: the log and the WAL grow meanwhile. */
-static int make_room(int fd, int64_t bytes)
+static int make_room(int fd, const struct store_export *x)
 {
     struct statvfs fs;
 
     if (fstatvfs(fd, &fs) || fs.f_blocks == 0)
-        return 0; /* no file: a pipe, a socket */
-    if ((int64_t)(fs.f_bavail * fs.f_frsize) < bytes + EXPORT_SPARE_BYTES)
+        return 0; /* the write itself will tell */
+    if ((int64_t)(fs.f_bavail * fs.f_frsize) < x->bytes * (x->compacts ? 2 : 1) + EXPORT_SPARE_BYTES)
         return QE_DISKFULL;
-    if (fallocate(fd, 0, 0, bytes) && errno == ENOSPC)
+    if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, x->bytes) && errno == ENOSPC)
         return QE_DISKFULL;
     return 0;
 }
@@ -67,15 +67,16 @@ int replica_export(struct replica *r, int fd, bool (*go_on)(void *data), void *d
         err = begin(r, out, go_on, data);
         if (err)
             break;
-        err = make_room(fd, out->bytes);
+        err = make_room(fd, out);
         if (!err) {
-            replica_passing(r, out->bytes);
+            const int64_t taken = out->bytes * (out->compacts ? 2 : 1);
+
+            replica_passing(r, taken);
             err = store_export_copy(r->store, out, fd, go_on, data);
-            if (err)
-                replica_passing(r, -out->bytes);
+            replica_passing(r, (err ? 0 : out->bytes) - taken);
         }
         end(r, out);
-        if (err != QE_AGAIN || ftruncate(fd, 0) || lseek(fd, 0, SEEK_SET))
+        if (err != QE_AGAIN || ftruncate(fd, 0))
             break;
     }
     if (err)

@@ -187,6 +187,15 @@ out:
     return err;
 }
 
+void dir_remove_file(const char *dir, const char *name)
+{
+    char *path = dir_join(dir, name);
+
+    if (path)
+        (void)unlink(path);
+    free(path);
+}
+
 int dir_read_file(const char *dir, const char *name, size_t max, struct buf *out)
 {
     char *path = dir_join(dir, name);

@@ -95,6 +95,7 @@ int64_t dir_free_bytes(const char *path, int64_t *size); /* for an ordinary user
 int64_t dir_passing_bytes(const char *path); /* taken by what grows and shrinks by itself: the log, SQLite's WAL, the ballast */
 int dir_sync(const char *path);           /* fsync of a directory: 0, QE_IO */
 int dir_write_file(const char *dir, const char *name, const void *data, size_t len, struct buf *why); /* atomically, durably */
+void dir_remove_file(const char *dir, const char *name); /* if it is there */
 int dir_read_file(const char *dir, const char *name, size_t max, struct buf *out); /* QE_NOENT, QE_RANGE, QE_IO, QE_NOMEM */
 
 #endif

@@ -156,6 +156,23 @@ void recent_close(struct recent *c)
 
 /* ---- Use ---- */
 
+static void turn(struct recent *c)
+{
+    swap(c);
+    cut(&c->newer, 0);
+    c->newer.after = c->last;
+}
+
+void recent_turn(struct recent *c, const char *dir)
+{
+    if (c->newer.fd >= 0) {
+        turn(c);
+        return;
+    }
+    dir_remove_file(dir, DIR_RECENT "0");
+    dir_remove_file(dir, DIR_RECENT "1");
+}
+
 int recent_add(struct recent *c, const struct relay_entry *e)
 {
     struct recent_file *f = &c->newer;
@@ -163,11 +180,8 @@ int recent_add(struct recent *c, const struct relay_entry *e)
     const struct iovec parts[] = {{head, sizeof head},
                                   {(void *)(uintptr_t)e->data.data, e->data.len}};
 
-    if (f->size >= RECENT_BYTES) {
-        swap(c);
-        cut(f, 0);
-        f->after = c->last;
-    }
+    if (f->size >= RECENT_BYTES)
+        turn(c);
     le64_put(head + AT_BEFORE, c->last);
     le64_put(head + AT_INDEX, e->index);
     le64_put(head + AT_TERM, e->term);

@@ -7,7 +7,7 @@
 
 #include "replica/relay/relay.h"
 
-enum { RECENT_BYTES = 4 << 20 };
+enum { RECENT_BYTES = 4 << 20, RECENT_FILES = 2 };
 
 struct recent_file {
     int fd;         /* -1: not open */
@@ -31,6 +31,8 @@ void recent_init(struct recent *c);
 int recent_open(struct recent *c, const char *dir, const struct store_position *applied);
 void recent_close(struct recent *c);
 void recent_reset(struct recent *c, uint64_t last); /* forgets all: the next entry follows `last` */
+/* Empties the older file, which takes the next entries. If the files are not open, removes them. */
+void recent_turn(struct recent *c, const char *dir);
 int recent_add(struct recent *c,
                const struct relay_entry *e); /* QE_DISKFULL, QE_NOMEM: not added */
 /* As `first` and `next` of struct relay_host. */

@@ -28,7 +28,7 @@
 #include "store/base/failpoint.h"
 
 enum {
-    TRAILING_MIN = 16,        /* entries kept below a marker; never 0, which means "install" to raft_uv */
+    TRAILING_MIN = 16,        /* entries kept below a marker, unless it is forced; never 0, which means "install" to raft_uv */
     HURRY_DIVISOR = 2,        /* when the disk is low markers come after so small a part of the log */
     TRAILING_DIVISOR = 8,     /* of the marker's bytes are kept for followers that are a little behind */
     NEVER = UINT_MAX,         /* a threshold that is not reached */
@@ -593,7 +593,13 @@ static uint64_t marker_bytes(const struct guard *g)
 
 bool guard_marker_is_due(const struct guard *g)
 {
-    return g->log_bytes >= marker_bytes(g) && !g->snapshotting;
+    return (g->forced || g->log_bytes >= marker_bytes(g)) && !g->snapshotting;
+}
+
+void guard_marker_force(struct guard *g, uint64_t drop_upto)
+{
+    g->forced = true;
+    g->drop_upto = drop_upto;
 }
 
 /* libraft counts entries, which may be 100 bytes or 16 MiB. So its threshold is either out of
@@ -623,7 +629,7 @@ static uint64_t lowest_match(const struct guard *g, bool there)
 void guard_marker_begun(struct guard *g)
 {
     uint64_t bytes = 0, index = raft_last_index(g->raft), few = marker_bytes(g) / TRAILING_DIVISOR;
-    const uint64_t all_have = lowest_match(g, false), present_have = lowest_match(g, true);
+    const uint64_t all_have = lowest_match(g, false), present_have = lowest_match(g, true), applied = raft_last_applied(g->raft);
     unsigned n = 0;
 
     raft_set_snapshot_threshold(g->raft, NEVER);
@@ -635,7 +641,11 @@ void guard_marker_begun(struct guard *g)
         if (bytes > few && bytes > keep && bytes > g->readers_bytes)
             break;
     }
-    raft_set_snapshot_trailing(g->raft, n < TRAILING_MIN ? TRAILING_MIN : n);
+    n = n < TRAILING_MIN ? TRAILING_MIN : n;
+    if (g->forced && applied > g->drop_upto && applied - g->drop_upto < n)
+        n = (unsigned)(applied - g->drop_upto);
+    g->forced = false;
+    raft_set_snapshot_trailing(g->raft, n);
 }
 
 /* ---- Setup and glances --------------------------------------------------------------------------------------------------- */

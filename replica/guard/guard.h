@@ -139,6 +139,8 @@ struct guard {
     uint64_t keep_bytes;               /* leader: so much of the log may be kept for members that lack it */
     uint64_t away_bytes;               /* and so much for those of them that do not answer */
     uint64_t readers_bytes;            /* so much is kept in any case, for readers that are behind */
+    bool forced;                       /* a marker is due, however short the log is */
+    uint64_t drop_upto;                /* that one keeps no entry up to here, whoever lacks it */
     struct buf why;                    /* the sentence of a refused start */
 };
 
@@ -198,5 +200,6 @@ void guard_member_gone(struct guard *g, raft_id id);
 void guard_marker_begun(struct guard *g);
 bool guard_marker_is_due(const struct guard *g);
 void guard_marker_consider(struct guard *g);
+void guard_marker_force(struct guard *g, uint64_t drop_upto); /* one begins with the next entry that is applied */
 
 #endif

@@ -2,9 +2,17 @@
 
 #include <ctype.h>
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "store/base/err.h"
+#include "store/base/failpoint.h"
 
 void fds_close(unsigned first, unsigned last)
 {
@@ -24,4 +32,28 @@ void fds_close(unsigned first, unsigned last)
     }
     if (d)
         closedir(d);
+}
+
+/* Where the file system has no O_TMPFILE. */
+static int open_and_unlink(const char *dir)
+{
+    char path[PATH_MAX];
+    int fd;
+
+    if ((size_t)snprintf(path, sizeof path, "%s/snapshot.XXXXXX", dir) >= sizeof path)
+        return -1;
+    fd = mkostemp(path, O_CLOEXEC);
+    if (fd >= 0)
+        (void)unlink(path);
+    return fd;
+}
+
+int fds_unnamed(const char *dir, int *fd)
+{
+    const bool no_tmpfile = FAILPOINT("replica.passing.named");
+
+    *fd = no_tmpfile ? -1 : open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (*fd < 0 && (no_tmpfile || errno == EOPNOTSUPP || errno == EISDIR))
+        *fd = open_and_unlink(dir);
+    return *fd >= 0 ? 0 : errno == ENOSPC ? QE_DISKFULL : QE_IO;
 }

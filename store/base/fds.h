@@ -10,4 +10,7 @@
  * Linux 5.9, and under older seccomp profiles. For a process with one thread. */
 void fds_close(unsigned first, unsigned last);
 
+/* Opens an empty file without a name in that directory. 0, QE_DISKFULL or QE_IO: then *fd is -1. */
+int fds_unnamed(const char *dir, int *fd);
+
 #endif

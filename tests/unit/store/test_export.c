@@ -17,7 +17,7 @@
 
 /* ---- Helpers ------------------------------------------------------------------------------------------------------------- */
 
-static int copy_to(struct kit *k, const struct store_export *x, char path[80])
+static int copy_to(struct kit *k, struct store_export *x, char path[80])
 {
     int fd, err;
 
@@ -118,6 +118,66 @@ static void its_views_show_tree_and_history(void **state)
     assert_sql(path, "SELECT DISTINCT writer_command FROM history WHERE event = 'put'", "test");
 }
 
+static bool has_secret(const char *path)
+{
+    static char bytes[8 << 20];
+    const int fd = open(path, O_RDONLY);
+    const ssize_t n = read(fd, bytes, sizeof bytes);
+
+    assert_in_range(n, 1, sizeof bytes - 1);
+    close(fd);
+    return memmem(bytes, (size_t)n, "SECRET", 6) != NULL;
+}
+
+static void it_has_nothing_that_is_compacted_though_the_store_still_has(void **state)
+{
+    struct kit *k = *state;
+    static char big[900000] = "SECRET";
+    struct store_export x;
+    char path[80];
+
+    assert_int_equal(kit_put_bytes(k, ROOT, "f", big, sizeof big), 0);
+    assert_int_equal(kit_put(k, ROOT, "f", "SECRET"), 0);
+    assert_int_equal(kit_put(k, ROOT, "f", "public"), 0);
+    for (int step = 0; step < 3; step++) { /* in history; compacted; deleted */
+        bool more;
+
+        if (step == 1)
+            assert_int_equal(kit_compact(k, k->res.rev), 0);
+        if (step == 2)
+            assert_int_equal(store_maintain(k->s, 10000, true, &more), 0);
+        assert_int_equal(store_export_begin(k->s, &x), 0);
+        assert_int_equal(x.compacts, step == 1);
+        assert_int_equal(copy_to(k, &x, path), 0);
+        store_export_end(k->s, &x);
+        assert_int_equal(has_secret(path), step == 0);
+        assert_int_equal(x.bytes > (int64_t)sizeof big, step == 0);
+        assert_sql(path, "SELECT CAST(content AS TEXT) FROM files WHERE path = '/f'", "public");
+    }
+}
+
+static void a_padded_copy_is_a_sound_database_of_the_expected_size(void **state)
+{
+    static const int64_t more_pages[] = {1, 1017, 1018, 300000 /* beyond the page for locks */};
+    struct kit *k = *state;
+
+    for (size_t i = 0; i < sizeof more_pages / sizeof *more_pages; i++) {
+        struct store_export x;
+        char path[80];
+        int fd;
+
+        assert_int_equal(store_export_begin(k->s, &x), 0);
+        assert_int_equal(copy_to(k, &x, path), 0);
+        store_export_end(k->s, &x);
+        x.expected_bytes = x.bytes + 4096 * more_pages[i];
+        fd = open(path, O_RDWR);
+        assert_int_equal(store_export_pad(&x, fd), 0);
+        assert_true(lseek(fd, 0, SEEK_END) == x.expected_bytes);
+        close(fd);
+        assert_sql(path, "PRAGMA integrity_check", "ok");
+    }
+}
+
 /* ---- Failure ------------------------------------------------------------------------------------------------------------- */
 
 static void a_reader_of_old_frames_puts_it_off(void **state)
@@ -187,7 +247,7 @@ static void a_copy_can_be_given_up_and_says_when_the_disk_is_full(void **state)
 {
     struct kit *k = *state;
     struct store_export x;
-    int full = open("/dev/full", O_WRONLY);
+    int full = open("/dev/full", O_RDWR);
 
     assert_int_equal(store_export_begin(k->s, &x), 0);
     assert_int_equal(store_export_copy(k->s, &x, full, never, NULL), QE_SHUTDOWN);
@@ -201,6 +261,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KIT_TEST(a_copy_is_one_revision_while_writers_go_on),
         KIT_TEST(its_views_show_tree_and_history),
+        KIT_TEST(it_has_nothing_that_is_compacted_though_the_store_still_has),
+        KIT_TEST(a_padded_copy_is_a_sound_database_of_the_expected_size),
         KIT_TEST(a_reader_of_old_frames_puts_it_off),
         KIT_TEST(several_copies_share_a_revision_or_wait),
         KIT_TEST(writers_are_not_held_up_by_a_copy_for_ever),
