@@ -127,6 +127,7 @@ int store_kv_range(struct store_reader *r, struct store_kv_view *view,
                    const struct store_range *range, struct store_bytes from, store_kv_cb cb,
                    void *data);
 int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out); /* appends */
+int store_kv_value_size(struct store_reader *r, int64_t seq, size_t *size);
 int store_kv_holds(struct store_reader *r, struct store_kv_view *view,
                    const struct store_step *compare, bool *holds);
 

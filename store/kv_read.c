@@ -90,6 +90,16 @@ int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out)
     return kv_value(conn_of(r), seq, out);
 }
 
+int store_kv_value_size(struct store_reader *r, int64_t seq, size_t *size)
+{
+    struct store_attr file;
+    const int err = kv_file(conn_of(r), seq, &file);
+
+    if (!err)
+        *size = (size_t)file.size;
+    return err;
+}
+
 /* ---- Events ---- */
 
 int64_t store_kv_position(int64_t rev)

@@ -19,6 +19,7 @@ target_sources(qfs_fs PRIVATE
     keys/behind.c
     keys/contend.c
     keys/encode.c
+    keys/hash_kv.c
     keys/keepalive.c
     keys/keyspace.c
     keys/kv.c
@@ -29,6 +30,7 @@ target_sources(qfs_fs PRIVATE
     keys/queue.c
     keys/range.c
     keys/range_tree.c
+    keys/reads.c
     keys/sweep.c
     keys/tail.c
     keys/task.c

@@ -16,7 +16,7 @@
 #include "store/base/log.h"
 
 #define SECOND INT64_C(1000000000)
-enum { COMPLAINTS_BURST = 20 };
+enum { COMPLAINTS_BURST = 20, NO_SPACE_ALARM_S = 60 };
 
 struct life {
     struct door door;
@@ -52,6 +52,15 @@ bool door_is_leaderless(struct door *door)
         return err == QE_TIMEDOUT;
     replica_status(door->replica, &status); /* a read-only reader always gives that error */
     return !status.leader;
+}
+
+void door_note_no_space(struct door *door)
+{
+    struct store_glance glance;
+
+    replica_glance(door->replica, &glance);
+    door->no_space.until_ns = door_loop_now(door->loop) + NO_SPACE_ALARM_S * SECOND;
+    door->no_space.room = glance.quota - glance.live_bytes;
 }
 
 void door_complain(struct door *door, const char *format, ...)

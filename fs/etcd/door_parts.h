@@ -29,6 +29,10 @@ struct door {
     size_t n_snapshots;     /* that are being made or sent */
     atomic_bool closing;    /* any thread: long jobs give up */
     int64_t quiet_until_ns; /* door_complain */
+    struct {                /* the last write that the quota has refused */
+        int64_t until_ns;   /* it is an alarm so long, */
+        int64_t room;       /* unless the quota has more bytes left than these */
+    } no_space;
 };
 
 /* Who a client is. */
@@ -44,6 +48,9 @@ const struct door_client *door_client(const struct rpc_call *call);
 
 /* Whether no leader has been heard of for a while. */
 bool door_is_leaderless(struct door *door);
+
+/* The quota has refused a write. */
+void door_note_no_space(struct door *door);
 
 /* The header of a response. Any thread. */
 void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHeader *out);

@@ -43,15 +43,46 @@ teardown() { leave_test; }
     has "$(post maintenance/status '' -H 'Origin: http://localhost')" 'Origin header are refused'
 }
 
-@test "the hash follows the tree, and only the newest revision has one" {
-    local before
-    before=$(ctl endpoint hashkv)
-    same "the hash, asked again" "$(ctl endpoint hashkv --rev "$(rev)")" "$before"
-    put f one
-    [ "$(ctl endpoint hashkv)" != "$before" ]
-    fails_with "only the newest revision" ctl endpoint hashkv --rev 1
+hash_kv() { ctl endpoint hashkv "$@" | cut -d, -f2; }
+
+@test "HashKV follows the keys, and an old revision keeps its hash" {
+    local before old
+    head -c 700K /dev/urandom | tee a b c >d # more than one page
+    old=$(rev)
+    before=$(hash_kv)
+    echo more >>d
+    [ "$(hash_kv)" != "$before" ]
+    rm a b c d
+    same "the old hash" "$(hash_kv --rev "$old")" "$before"
     fails_with "future revision" ctl endpoint hashkv --rev 1000000
+    ctl compact "$(rev)"
+    fails_with "has been compacted" ctl endpoint hashkv --rev "$old"
     has "$(ctl defrag)" Finished
+}
+
+@test "HashKV tells a user nothing about a key that it may not read" {
+    local before
+    chmod 755 .
+    before=$(as_user 1234 hash_kv)
+    (umask 077 && echo secret >f)
+    same "the hash" "$(as_user 1234 hash_kv)" "$before"
+    chmod 644 f
+    [ "$(as_user 1234 hash_kv)" != "$before" ]
+}
+
+@test "a put that the quota refuses is an alarm until there is more room" {
+    echo 1M >"$MNT/.quorum/config/quota"
+    head -c 600K /dev/zero >big
+    has "$(ctl endpoint status -w fields)" "\"DBSize\" : $(sed -n 's/^bytes: //p' "$MNT/.quorum/status")"$'\n'
+    same alarms "$(ctl alarm list)" ""
+    fails_with "space exceeded" ctl put /second <big
+    same alarms "$(ctl alarm list)" "memberID:1 alarm:NOSPACE "
+    ctl alarm disarm
+    same "alarms after disarm" "$(ctl alarm list)" ""
+    fails_with "space exceeded" ctl put /second <big
+    rm big
+    same "alarms with more room" "$(ctl alarm list)" ""
+    echo 2G >"$MNT/.quorum/config/quota"
 }
 
 @test "a full quota is an alarm while it lasts" {

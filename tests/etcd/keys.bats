@@ -35,6 +35,10 @@ entries() { find . -mindepth 1 | wc -l; }
 # bats test_tags=long
 @test "3,000 callers join the queue of a lock and leave it at little cost" { keys long_queue; }
 
+@test "a large answer is whole, and one that is too large is refused before it is made" {
+    keys large_answers
+}
+
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }

@@ -359,6 +359,24 @@ def long_queue() -> None:
     expect(f"{spent:.2f} s of the door's thread are less than 1 s", spent < 1, True)
 
 
+def peak_megabytes() -> int:
+    with open(MOUNT + ".pid") as file, open(f"/proc/{int(file.read())}/status") as status:
+        return next(int(line.split()[1]) >> 10 for line in status if line.startswith("VmHWM"))
+
+
+def large_answers() -> None:
+    put(["a"], "x" * 1_000_000)
+    gets = [{"request_range": {"key": b64(PREFIX + "a")}}] * 40
+    before = peak_megabytes()
+    refusal = json.load(send("kv/txn", {"success": [{"request_txn": {"success": gets}}] * 30}))
+    expect("1,200 values", "larger than 1 GiB" in refusal["error"], True)
+    grown = peak_megabytes() - before
+    expect(f"{grown}M more memory are less than 400M", grown < 400, True)
+    answers = call("kv/txn", {"success": gets})["responses"]
+    values = [answer["response_range"]["kvs"][0]["value"] for answer in answers]
+    expect("40 values are whole", values == [b64("x" * 1_000_000)] * 40, True)
+
+
 def empty_dirs() -> None:
     put_many(1100, "{}/key")
     call("kv/deleterange", ALL)

@@ -1,4 +1,4 @@
-/* Status, Alarm, Defragment and the hashes. */
+/* Status, Alarm, Defragment and Hash. */
 #include <string.h>
 
 #include "fs/etcd/admin/admin.h"
@@ -21,6 +21,9 @@ bool admin_lacks_space(struct door *door)
 
     replica_glance(door->replica, &glance);
     slack = glance.quota / 100 < QUOTA_SLACK_MAX ? glance.quota / 100 : QUOTA_SLACK_MAX;
+    if (door_loop_now(door->loop) < door->no_space.until_ns &&
+        glance.quota - glance.live_bytes <= door->no_space.room)
+        return true;
     return glance.live_bytes + slack >= glance.quota ||
            replica_writable(door->replica) == QE_DISKFULL;
 }
@@ -40,7 +43,7 @@ static void status(struct rpc_call *call, const ProtobufCMessage *request)
     door_header(door, glance.rev, &header);
     response.header = &header;
     response.version = response.storageversion = ADMIN_ETCD_VERSION;
-    response.dbsize = response.dbsizeinuse = glance.live_bytes + glance.hist_bytes;
+    response.dbsize = response.dbsizeinuse = glance.live_bytes; /* what the quota counts */
     response.dbsizequota = glance.quota;
     response.leader = member.leader;
     response.raftindex = member.commit;
@@ -57,7 +60,7 @@ static void status(struct rpc_call *call, const ProtobufCMessage *request)
     rpc_reply(call, &response.base);
 }
 
-/* An alarm lasts as long as its cause. So there is nothing to disarm. */
+/* An alarm lasts as long as its cause. Disarming only forgets that a put was refused. */
 static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
 {
     const Etcdserverpb__AlarmRequest *request = (const Etcdserverpb__AlarmRequest *)message;
@@ -73,6 +76,9 @@ static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
                    "quorumfs: an alarm cannot be raised by hand: it lasts as long as its cause");
         return;
     }
+    if (!get && request->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE &&
+        door_client(call)->privileged)
+        door->no_space.until_ns = 0;
     replica_status(door->replica, &member);
     for (Etcdserverpb__AlarmType type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
          get && type <= ETCDSERVERPB__ALARM_TYPE__CORRUPT; type++) {
@@ -101,49 +107,20 @@ static void defragment(struct rpc_call *call, const ProtobufCMessage *request)
     rpc_reply(call, &response.base);
 }
 
-/* False: the call is finished. */
-static bool hash_of_head(struct rpc_call *call, Etcdserverpb__ResponseHeader *header, uint32_t *out)
-{
-    uint64_t hash = 0;
-    int64_t rev = 0;
-    const int err = store_shown_hash(rpc_door(call)->reader, &rev, &hash);
-
-    if (err)
-        rpc_fail(call, err);
-    door_header(rpc_door(call), rev, header);
-    *out = (uint32_t)(hash ^ hash >> 32);
-    return !err;
-}
-
 static void hash(struct rpc_call *call, const ProtobufCMessage *request)
 {
     Etcdserverpb__HashResponse response = ETCDSERVERPB__HASH_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
+    uint64_t of_tree = 0;
+    int64_t rev = 0;
+    const int err = store_shown_hash(rpc_door(call)->reader, &rev, &of_tree);
 
     (void)request;
+    door_header(rpc_door(call), rev, &header);
     response.header = &header;
-    if (hash_of_head(call, &header, &response.hash))
-        rpc_reply(call, &response.base);
-}
-
-static void hash_kv(struct rpc_call *call, const ProtobufCMessage *message)
-{
-    const int64_t wanted = ((const Etcdserverpb__HashKVRequest *)message)->revision;
-    Etcdserverpb__HashKVResponse response = ETCDSERVERPB__HASH_KVRESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header;
-    struct store_glance glance;
-
-    if (!hash_of_head(call, &header, &response.hash))
-        return;
-    replica_glance(rpc_door(call)->replica, &glance);
-    response.header = &header;
-    response.hash_revision = header.revision;
-    response.compact_revision = glance.compacted ? glance.compacted + 1 : -1;
-    if (wanted > header.revision)
-        rpc_finish(call, RPC_OUT_OF_RANGE,
-                   "etcdserver: mvcc: required revision is a future revision");
-    else if (wanted > 0 && wanted < header.revision)
-        rpc_finish(call, RPC_FAILED_PRECONDITION, "quorumfs: only the newest revision has a hash");
+    response.hash = (uint32_t)(of_tree ^ of_tree >> 32);
+    if (err)
+        rpc_fail(call, err);
     else
         rpc_reply(call, &response.base);
 }
@@ -170,10 +147,5 @@ const struct rpc_method admin_methods[] = {
      .request = &etcdserverpb__hash_request__descriptor,
      .response = &etcdserverpb__hash_response__descriptor,
      .message = hash},
-    {.path = "/etcdserverpb.Maintenance/HashKV",
-     .json_paths = {"maintenance/hashkv"},
-     .request = &etcdserverpb__hash_kvrequest__descriptor,
-     .response = &etcdserverpb__hash_kvresponse__descriptor,
-     .message = hash_kv},
     {0},
 };

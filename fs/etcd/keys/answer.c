@@ -4,12 +4,14 @@
 
 /* A transaction of a reader holds back the WAL. So a long read begins another one after so much. */
 enum { PAUSE_ROWS = 8192, PAUSE_BYTES = 8 << 20 };
+/* A larger answer is measured before it is made, so that a refusal takes little memory. */
+enum { UNMEASURED_MAX = 32 << 20 };
 
 /* ---- Reading ---- */
 
 static int begin(struct answer *a)
 {
-    int err = keys_read_begin(a->reader, &a->span);
+    int err = task_is_abandoned(a->task) ? QE_INTR : keys_read_begin(a->reader, &a->span);
 
     a->rows_since_pause = 0;
     a->bytes_at_pause = a->out.bytes.len;
@@ -22,7 +24,7 @@ static int check_size(const struct answer *a)
         return a->out.err;
     if (a->on_loop && a->out.bytes.len > LOOP_BYTES)
         return QE_AGAIN;
-    return a->out.bytes.len > ANSWER_BYTES_MAX ? KEYS_ANSWER_TOO_LARGE : 0;
+    return a->out.bytes.len + a->out.measured > ANSWER_BYTES_MAX ? KEYS_ANSWER_TOO_LARGE : 0;
 }
 
 static bool pause_is_due(struct answer *a)
@@ -213,19 +215,34 @@ static int answer_txn(struct answer *a, const Etcdserverpb__TxnRequest *txn)
     return err;
 }
 
+static int answer_once(struct answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
+{
+    int err;
+
+    a->changes = 0;
+    a->rows_left = a->on_loop ? LOOP_ROWS : INT64_MAX;
+    err = a->reads_nothing ? 0 : begin(a);
+    if (!err && !a->base)
+        a->oldest = a->base = a->span.rev;
+    if (!err)
+        err = alone ? answer_op(a, txn->success[0]) : answer_txn(a, txn);
+    store_read_end(a->reader);
+    encode_header(&a->out, a->task->door, revision_now(a));
+    return err ? err : a->out.err;
+}
+
 int answer_make(struct answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
 {
     int err;
 
     a->wrote = a->base != 0;
     a->oldest = a->wrote ? a->base : INT64_MAX;
-    a->rows_left = a->on_loop ? LOOP_ROWS : INT64_MAX;
-    err = a->reads_nothing ? 0 : begin(a);
-    if (!err && !a->wrote)
-        a->oldest = a->base = a->span.rev;
-    if (!err)
-        err = alone ? answer_op(a, txn->success[0]) : answer_txn(a, txn);
-    store_read_end(a->reader);
-    encode_header(&a->out, a->door, revision_now(a));
-    return err ? err : a->out.err;
+    a->out.measures_from = UNMEASURED_MAX;
+    err = answer_once(a, txn, alone);
+    if (err || !a->out.measured)
+        return err;
+    err = check_size(a);
+    a->out.measures_from = a->out.measured = 0;
+    buf_clear(&a->out.bytes);
+    return err ? err : answer_once(a, txn, alone);
 }

@@ -11,7 +11,7 @@
 
 struct answer {
     /* The caller's. */
-    struct door *door;
+    const struct task *task;
     struct store_reader *reader;
     bool on_loop;                  /* QE_AGAIN beyond LOOP_ROWS or LOOP_BYTES */
     bool reads_nothing;            /* only puts, which show nothing */

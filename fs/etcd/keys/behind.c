@@ -6,8 +6,7 @@
 
 enum {
     ROWS_A_TURN = 8 * LOOP_ROWS,
-    ROWS_AN_EVENT = 4, /* what an event counts that is encoded, */
-    BYTES_A_ROW = 512, /* and its bytes */
+    ROWS_AN_EVENT = 4, /* what an event counts that is encoded */
 };
 
 struct round {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 enum { VARINT_MAX = 10, WIRE_VARINT = 0, WIRE_LENGTH = 2 };
+enum { KV_FIELDS_MIN = 10 }; /* bytes of a KeyValue besides its key and value */
 
 static size_t put_varint(uint8_t *to, uint64_t number)
 {
@@ -95,11 +96,25 @@ static void encode_value(struct encoder *e, int64_t seq, struct store_reader *re
         encode_close(e, opened);
 }
 
+static void measure_kv(struct encoder *e, const struct store_kv *kv, struct store_reader *reader)
+{
+    size_t size = reader ? kv->value.len : 0;
+
+    if (!e->err && reader && !size && kv->seq)
+        e->err = store_kv_value_size(reader, kv->seq, &size);
+    e->measured += KV_FIELDS_MIN + kv->key.len + size;
+}
+
 void encode_kv(struct encoder *e, unsigned field, const struct store_kv *kv,
                struct store_reader *reader)
 {
-    const size_t opened = encode_open(e, field);
+    size_t opened;
 
+    if (e->measures_from && e->bytes.len >= e->measures_from) {
+        measure_kv(e, kv, reader);
+        return;
+    }
+    opened = encode_open(e, field);
     encode_bytes(e, 1, kv->key);
     encode_number(e, 2, kv->create_rev);
     encode_number(e, 3, kv->mod_rev);

@@ -9,6 +9,9 @@
 struct encoder { /* all zeros at first */
     struct buf bytes;
     int err; /* the first error; nothing is written after it */
+    /* Unless this is 0, encode_kv only measures a key once `bytes` is so long. */
+    size_t measures_from;
+    size_t measured; /* about so many bytes are missing therefore */
 };
 
 /* As in proto3, these two leave out what is 0 or empty. */

@@ -17,6 +17,7 @@
 enum {
     LOOP_ROWS = 1000,       /* a read of more rows would hold up the loop */
     LOOP_BYTES = 1 << 20,   /* likewise an answer of more bytes */
+    BYTES_A_ROW = 512,      /* so many bytes of an answer count as a row */
     SMALL_BYTES = 16 << 10, /* an answer up to this size never waits for others */
     ANSWER_BYTES_MAX = 1 << 30,
     STREAM_UNSENT_MAX = 1 << 20, /* beyond it a stream gets nothing more until its client reads */
@@ -55,6 +56,7 @@ static inline bool stream_has_room(const struct rpc_call *call)
 
 struct task;
 typedef void (*task_cb)(struct task *task);
+typedef int (*task_read_cb)(struct task *task, struct store_reader *reader);
 
 /* It stays at its address while it waits. `then` always runs, on the loop. */
 struct task {
@@ -68,6 +70,10 @@ struct task {
     struct task *prev, *next;
     struct replica_request request;
     struct door_mail mail;
+    /* The rest is for reads.c. */
+    task_read_cb read;
+    struct door_job job;
+    struct task *prev_read, *next_read;
 };
 /* Allocates a struct of `size` zeros that begins with a task, as the data of the call. NULL: the
  * call has failed. */
@@ -97,21 +103,38 @@ void task_keep(struct task *task, int64_t rev);
 void task_keep_nothing(struct task *task);
 void tasks_update_keep(struct door *door);
 
+/* ---- reads.c ---- */
+
+/* Calls `then` at once, or later if this turn of the loop has read enough. */
+void task_read_short(struct task *task, task_cb then);
+/* Calls `then` after the short reads that wait already. */
+void task_defer(struct task *task, task_cb then);
+/* Counts rows that were read on the loop. */
+void task_spend(struct task *task, int64_t rows);
+/* Runs `read` on a worker, and then `then` with its result. That is QE_INTR if the task is
+ * abandoned before a worker is free. */
+void task_read_long(struct task *task, task_read_cb read, task_cb then);
+/* Whether its call was canceled or, if it has none, the door closes. Any thread. */
+bool task_is_abandoned(const struct task *task);
+void reads_turn_ends(struct door *door);
+
 /* ---- keyspace.c ---- */
 
 enum { TOLD_UIDS_MAX = 256 };
 
 struct keyspace {
     struct task *keeping; /* a list of the tasks that keep a revision */
-    size_t n_waiting;     /* tasks that wait for the member */
+    size_t n_waiting;     /* tasks that wait for the member, or for a read */
     int64_t kept;         /* what the store was told last */
     bool keep_may_rise;
     bool closing;
     bool turns_on; /* it has yet to turn the keys on, with the next two */
     struct task turning_on;
     struct door_timer retry;
-    struct kv_call *long_reads; /* a list of those that wait for a worker */
-    int n_long_reads;           /* at work */
+    int64_t rows_spent;      /* by the short reads of this turn */
+    struct task *deferred;   /* a list of those that wait for a later turn */
+    struct task *long_reads; /* a list of those that wait for a worker */
+    int n_long_reads;        /* at work */
     struct list_memo *memo;
     struct watchers *watchers;
     struct watch_stream *streams; /* a list */
@@ -134,9 +157,8 @@ int64_t keys_revision(struct door *door); /* the newest one */
 /* ---- The services ---- */
 
 extern const struct rpc_method kv_methods[], watch_methods[], lease_methods[], keepalive_methods[],
-    contend_methods[], observe_methods[];
+    contend_methods[], observe_methods[], hash_kv_methods[];
 
-void kv_start_long_reads(struct door *door);
 void watch_report_progress(struct door *door);
 
 /* lease.c: looks a lease up by its number, in a transaction of its own. QE_NODATA: there is none.

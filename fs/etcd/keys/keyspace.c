@@ -18,8 +18,8 @@
 enum { RETRY_MS = 200 };
 
 const struct rpc_method *const keyspace_methods[] = {
-    kv_methods,      watch_methods,   lease_methods, keepalive_methods,
-    contend_methods, observe_methods, NULL};
+    kv_methods,      watch_methods,   lease_methods,   keepalive_methods,
+    contend_methods, observe_methods, hash_kv_methods, NULL};
 
 int keys_read_begin(struct store_reader *reader, struct store_kv_span *span)
 {
@@ -191,7 +191,7 @@ void keyspace_turn_ends(struct door *door)
 
     if (watchers_serve(ks->watchers))
         watch_report_progress(door);
-    kv_start_long_reads(door);
+    reads_turn_ends(door);
     tasks_update_keep(door);
 }
 
@@ -223,7 +223,7 @@ void keyspace_close(struct door *door)
 
     if (!ks)
         return;
-    assert(!ks->keeping && !ks->streams && !ks->long_reads);
+    assert(!ks->keeping && !ks->streams && !ks->long_reads && !ks->deferred);
     replica_keep(door->replica, INT64_MAX);
     memo_free(ks->memo);
     watchers_close(ks->watchers);

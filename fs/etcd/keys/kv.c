@@ -4,12 +4,9 @@
  * is new enough. Either way the answer is read from the store (answer.h): on the loop, or, if that
  * turns out to be long, on a worker. */
 #include <stdlib.h>
-#include <utlist.h>
 
 #include "fs/etcd/keys/answer.h"
 #include "fs/etcd/keys/plan.h"
-
-enum { LONG_READS_MAX = 2 }; /* at work at once */
 
 struct kv_call {
     struct task task;
@@ -21,18 +18,16 @@ struct kv_call {
     struct store_user user;
     int64_t oldest_rev; /* as in the plan */
     bool shows_state;
-    int64_t base; /* the revision before its write; 0: it only reads */
-    struct door_job job;
+    int64_t base;        /* the revision before its write; 0: it only reads */
     struct buf answer;   /* a worker's */
     struct buf left_out; /* as in the answer */
-    struct kv_call *prev, *next;
 };
 
 /* ---- Answering ---- */
 
 static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_loop)
 {
-    struct answer a = {.door = c->task.door,
+    struct answer a = {.task = &c->task,
                        .reader = reader,
                        .on_loop = on_loop,
                        .reads_nothing = c->base && !c->shows_state,
@@ -40,6 +35,8 @@ static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_l
                        .user = &c->user};
     int err = answer_make(&a, c->txn, c->txn == &c->alone.txn);
 
+    if (on_loop)
+        task_spend(&c->task, LOOP_ROWS - a.rows_left + (int64_t)a.out.bytes.len / BYTES_A_ROW);
     if (err)
         buf_fini(&a.out.bytes);
     c->answer = a.out.bytes;
@@ -63,45 +60,20 @@ static void finish(struct kv_call *c, int err)
     free(c);
 }
 
-static void read_long(struct door_job *job, struct store_reader *reader)
+static int read_long(struct task *task, struct store_reader *reader)
 {
-    struct kv_call *c = DOOR_OWNER(job, struct kv_call, job);
-
-    c->task.err = read_answer(c, reader, false);
+    return read_answer((struct kv_call *)task, reader, false);
 }
 
-static void long_read_done(struct door_job *job)
+static void long_read_done(struct task *task)
 {
-    struct kv_call *c = DOOR_OWNER(job, struct kv_call, job);
-
-    c->task.door->keyspace->n_long_reads--;
-    finish(c, c->task.err);
+    finish((struct kv_call *)task, task->err);
 }
 
-void kv_start_long_reads(struct door *door)
-{
-    struct keyspace *ks = door->keyspace;
-
-    while (ks->long_reads && ks->n_long_reads < LONG_READS_MAX) {
-        struct kv_call *c = ks->long_reads;
-
-        if (!rpc_is_canceled(c->task.call) && rpc_unsent_all(door) > DOOR_UNSENT_MAX)
-            break;
-        DL_DELETE(ks->long_reads, c);
-        if (rpc_is_canceled(c->task.call)) {
-            finish(c, QE_INTR);
-            continue;
-        }
-        c->job = (struct door_job){.run = read_long, .done = long_read_done};
-        ks->n_long_reads++;
-        door_work(door, &c->job);
-    }
-}
-
-static void answer(struct task *task)
+static void answer_on_loop(struct task *task)
 {
     struct kv_call *c = (struct kv_call *)task;
-    int err = task->err ? task->err : read_answer(c, task->door->reader, true);
+    int err = read_answer(c, task->door->reader, true);
 
     /* While many answers are unsent, only small ones are added at once. */
     if (!err && c->answer.len > SMALL_BYTES && rpc_unsent_all(task->door) > DOOR_UNSENT_MAX) {
@@ -114,11 +86,25 @@ static void answer(struct task *task)
     }
     if (!task->keeps)
         task_keep(task, c->oldest_rev);
-    DL_APPEND(task->door->keyspace->long_reads, c);
+    task_read_long(task, read_long, long_read_done);
+}
+
+static void answer(struct task *task)
+{
+    struct kv_call *c = (struct kv_call *)task;
+
+    if (task->err)
+        finish(c, task->err);
+    else if (c->base && !c->shows_state)
+        answer_on_loop(task);
+    else
+        task_read_short(task, answer_on_loop);
 }
 
 static void applied(struct task *task)
 {
+    if (task->err == QE_NOSPC)
+        door_note_no_space(task->door);
     if (!task->err)
         ((struct kv_call *)task)->base = task->rev - (int64_t)task->ino;
     answer(task);

@@ -18,7 +18,6 @@ struct lease_call {
     struct store_lease lease;
     bool with_keys;
     bool ending; /* a command of this call has deleted some of its files */
-    struct door_job job;
     struct encoder out;
 };
 
@@ -168,18 +167,9 @@ static void call_revoke(struct rpc_call *call, const ProtobufCMessage *message)
 
 /* ---- Lists, on a worker: a transaction for each page ---- */
 
-static void listed(struct door_job *job)
+static void listed(struct task *task)
 {
-    struct lease_call *c = DOOR_OWNER(job, struct lease_call, job);
-
-    reply(c, c->task.rev);
-}
-
-static void list_on_worker(struct lease_call *c,
-                           void (*run)(struct door_job *job, struct store_reader *reader))
-{
-    c->job = (struct door_job){.run = run, .done = listed};
-    door_work(c->task.door, &c->job);
+    reply((struct lease_call *)task, task->rev);
 }
 
 struct page {
@@ -214,16 +204,18 @@ static bool list_key(void *data, uint64_t ino)
     return ++p->n < LIST_PAGE;
 }
 
-static void list_keys(struct door_job *job, struct store_reader *reader)
+static int list_keys(struct task *task, struct store_reader *reader)
 {
-    struct lease_call *c = DOOR_OWNER(job, struct lease_call, job);
+    struct lease_call *c = (struct lease_call *)task;
     struct page p = {.c = c, .reader = reader, .n = LIST_PAGE};
+    int err = 0;
 
-    while (!c->task.err && p.n == LIST_PAGE && !(c->task.err = store_read_begin(reader, NULL))) {
+    while (!err && p.n == LIST_PAGE && !(err = store_read_begin(reader, NULL))) {
         p.n = 0;
-        c->task.err = store_lease_files(reader, c->lease.id, p.last_ino, list_key, &p);
+        err = store_lease_files(reader, c->lease.id, p.last_ino, list_key, &p);
         store_read_end(reader);
     }
+    return err;
 }
 
 static bool list_lease(void *data, const struct store_lease *lease)
@@ -258,20 +250,22 @@ static void encode_leases(struct encoder *out, struct listed_lease *leases, size
     }
 }
 
-static void list_leases(struct door_job *job, struct store_reader *reader)
+static int list_leases(struct task *task, struct store_reader *reader)
 {
-    struct lease_call *c = DOOR_OWNER(job, struct lease_call, job);
+    struct lease_call *c = (struct lease_call *)task;
     struct page p = {.c = c, .n = LIST_PAGE};
+    int err = 0;
 
-    while (!c->task.err && p.n == LIST_PAGE) {
+    while (!err && p.n == LIST_PAGE) {
         char after[sizeof p.last_name];
 
         memcpy(after, p.last_name, sizeof after);
         p.n = 0;
-        c->task.err = store_leases(reader, after, list_lease, &p);
+        err = store_leases(reader, after, list_lease, &p);
     }
     encode_leases(&c->out, (void *)p.leases.data, p.leases.len / sizeof(struct listed_lease));
     buf_fini(&p.leases);
+    return err;
 }
 
 static void leases_newest(struct task *task)
@@ -279,7 +273,10 @@ static void leases_newest(struct task *task)
     task->rev = keys_revision(task->door);
     if (!task->err && !keys_are_on(task->door))
         task->err = KEYS_OFF;
-    list_on_worker((struct lease_call *)task, list_leases);
+    if (task->err)
+        listed(task);
+    else
+        task_read_long(task, list_leases, listed);
 }
 
 static void call_leases(struct rpc_call *call, const ProtobufCMessage *message)
@@ -308,7 +305,7 @@ static void counted(struct task *task)
     if (gone || task->err || !c->with_keys)
         reply(c, task->rev);
     else
-        list_on_worker(c, list_keys);
+        task_read_long(task, list_keys, listed);
 }
 
 static void count_newest(struct task *task)

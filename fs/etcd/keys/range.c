@@ -78,7 +78,7 @@ static int list_key(void *data, const struct store_kv *kv)
 static int list_in_order(struct listing *l, const struct store_range *range, int64_t rev)
 {
     struct answer *a = l->a;
-    struct list_memo *memo = a->door->keyspace->memo;
+    struct list_memo *memo = a->task->door->keyspace->memo;
     struct list_name name = {rev ? rev : a->base, *range, a->user};
     const bool is_page = l->limit < INT64_MAX && range->end.len && !a->wrote &&
                          !has_filters(l->request) && !l->request->count_only;

@@ -106,7 +106,7 @@ struct rpc_call {
 
     bool started;  /* the service has had a message */
     bool finished; /* the service has ended it */
-    bool canceled;
+    atomic_bool canceled;
     bool silent; /* its service gets no more callbacks */
     bool queued; /* it is in wire.ready */
 

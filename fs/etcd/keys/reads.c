@@ -1,0 +1,111 @@
+/* Keeps reads from holding up the loop.
+ *
+ * One read on the loop looks at LOOP_ROWS rows at most. A longer one goes to a worker. The short
+ * reads of a turn share a budget, and those beyond it wait for a later turn, in order. */
+#include <utlist.h>
+
+#include "fs/etcd/keys/keys_parts.h"
+
+enum {
+    TURN_ROWS = 8 * LOOP_ROWS,
+    LONG_READS_MAX = 2, /* at work at once */
+};
+
+bool task_is_abandoned(const struct task *task)
+{
+    return task->call ? rpc_is_canceled(task->call) : atomic_load(&task->door->closing);
+}
+
+/* ---- Short reads ---- */
+
+void task_spend(struct task *task, int64_t rows)
+{
+    task->door->keyspace->rows_spent += rows;
+}
+
+void task_defer(struct task *task, task_cb then)
+{
+    task->then = then;
+    DL_APPEND2(task->door->keyspace->deferred, task, prev_read, next_read);
+    task->door->keyspace->n_waiting++;
+}
+
+void task_read_short(struct task *task, task_cb then)
+{
+    const struct keyspace *ks = task->door->keyspace;
+
+    if (ks->deferred || ks->rows_spent >= TURN_ROWS)
+        task_defer(task, then);
+    else
+        then(task);
+}
+
+static void run_deferred(struct keyspace *ks)
+{
+    while (ks->deferred && ks->rows_spent < TURN_ROWS) {
+        struct task *task = ks->deferred;
+
+        DL_DELETE2(ks->deferred, task, prev_read, next_read);
+        ks->n_waiting--;
+        ks->rows_spent++;
+        task->then(task);
+    }
+}
+
+/* ---- Long reads ---- */
+
+static void read_on_worker(struct door_job *job, struct store_reader *reader)
+{
+    struct task *task = DOOR_OWNER(job, struct task, job);
+
+    task->err = task->read(task, reader);
+}
+
+static void long_read_done(struct door_job *job)
+{
+    struct task *task = DOOR_OWNER(job, struct task, job);
+
+    task->door->keyspace->n_long_reads--;
+    task->door->keyspace->n_waiting--;
+    task->then(task);
+}
+
+void task_read_long(struct task *task, task_read_cb read, task_cb then)
+{
+    task->read = read;
+    task->then = then;
+    DL_APPEND2(task->door->keyspace->long_reads, task, prev_read, next_read);
+    task->door->keyspace->n_waiting++;
+}
+
+static void start_long_reads(struct door *door)
+{
+    struct keyspace *ks = door->keyspace;
+
+    while (ks->long_reads && ks->n_long_reads < LONG_READS_MAX) {
+        struct task *task = ks->long_reads;
+        const bool is_abandoned = task_is_abandoned(task);
+
+        if (!is_abandoned && rpc_unsent_all(door) > DOOR_UNSENT_MAX)
+            break;
+        DL_DELETE2(ks->long_reads, task, prev_read, next_read);
+        ks->n_long_reads++;
+        task->job = (struct door_job){.run = read_on_worker, .done = long_read_done};
+        task->err = QE_INTR;
+        if (is_abandoned)
+            long_read_done(&task->job);
+        else
+            door_work(door, &task->job);
+    }
+}
+
+void reads_turn_ends(struct door *door)
+{
+    struct keyspace *ks = door->keyspace;
+
+    run_deferred(ks);
+    start_long_reads(door);
+    ks->rows_spent = 0;
+    if (ks->deferred)
+        door_loop_wake(door->loop);
+}
