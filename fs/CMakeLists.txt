@@ -69,7 +69,6 @@ add_library(qfs_fs STATIC
     control/local.c
     control/locks.c
     control/log.c
-    control/majority.c
     control/members.c
     control/metrics.c
     control/nodes.c
@@ -147,6 +146,9 @@ add_library(qfs_fs STATIC
     inotify/replayer.c
     inotify/replayer_open.c
     inotify/replayer_root.c
+    report/health.c
+    report/majority.c
+    report/series.c
     settings/kind.c
     settings/opts.c
     settings/opts_load.c

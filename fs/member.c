@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <sys/signalfd.h>
 
-#include "fs/control/majority.h"
 #include "fs/host/accounts.h"
+#include "fs/report/majority.h"
 #include "store/base/log.h"
 
 enum { LOCK_WAIT_MS = 10000 }; /* for an old process that is about to let go of DIR */

@@ -164,6 +164,7 @@ struct replica {
 
     /* Any thread. */
     _Atomic int role;             /* RAFT_*, as of the last look */
+    _Atomic uint64_t leaders_seen; /* terms in which one was known */
     _Atomic uint32_t leader;      /* who leads; 0: not known */
     _Atomic uint64_t term, commit, last_index, snapshot_index, log_bytes; /* copies of raft's, made by the loop */
     _Atomic uint64_t raft_applied; /* index of the last entry of any type that libraft has handed on */

@@ -298,6 +298,7 @@ struct replica_status {
     const char *role;        /* "leader" "follower" "candidate" "standby" "reader" "stopped" */
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     uint64_t term, commit, applied, last_index, snapshot_index;
+    uint64_t leaders_seen;   /* terms in which this member has known a leader, since its start */
     uint32_t n_members, n_voters;
     uint64_t log_bytes;      /* kept in libraft's memory since the last marker snapshot */
     uint64_t n_waiting;      /* submitted and not answered */

@@ -14,6 +14,7 @@
 #include "replica/dir/segment.h"
 #include "replica/dir/transport.h"
 #include "replica/member.h"
+#include "replica/quorum/known_urls.h"
 #include "replica/join/reach.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -480,6 +481,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         disk_measure(r, clock_boottime_ns());
     } else if (!err) {
         disk_prepare(r);
+        known_urls_read(&r->standing, r->dir.path);
     }
     if (!err)
         err = number_start(r, why);

@@ -104,6 +104,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->leader = atomic_load(&r->submit.leaderless) ? 0 : atomic_load(&r->leader);
     memcpy(out->cluster_id, r->id.cluster_id, sizeof out->cluster_id);
     out->term = atomic_load(&r->term);
+    out->leaders_seen = atomic_load(&r->leaders_seen);
     out->commit = atomic_load(&r->commit);
     out->applied = atomic_load(&r->applier.applied);
     out->last_index = atomic_load(&r->last_index);

@@ -2,11 +2,9 @@
 #include <string.h>
 
 #include "fs/control/tree.h"
+#include "fs/report/health.h"
 #include "fs/settings/value.h"
 #include "store/keys.h"
-
-#define NEEDS_LEVEL \
-    "etcd's keys need level 4: upgrade all members, then write 4 to .quorum/config/level"
 
 int control__read_etcd_keys(struct fs *fs, struct buf *out)
 {
@@ -30,18 +28,8 @@ int control__command_etcd_keys(struct fs *fs, const char *line, struct control_c
     if (g.level >= STORE_KEYS_LEVEL) {
         cmd->op = (struct store_op){.kind = STORE_OP_KEYS, .flags = on};
     } else if (on) {
-        buf_printf(why, NEEDS_LEVEL);
+        buf_printf(why, HEALTH_KEYS_NEED_LEVEL);
         return QE_NOTSUP;
     }
     return 0;
-}
-
-void control__warn_etcd_keys(struct fs *fs, const struct store_glance *g, struct buf *out)
-{
-    if (!fs->door || g->keys)
-        return;
-    buf_printf(out, "etcd's clients are refused, since %s\n",
-               g->level < STORE_KEYS_LEVEL
-                   ? NEEDS_LEVEL
-                   : "etcd's keys are off: write on to .quorum/config/etcd-keys");
 }

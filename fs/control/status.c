@@ -10,36 +10,19 @@
 #include "fs/cmd/mounts.h"
 #include "fs/commit/close.h"
 #include "fs/control/control.h"
-#include "fs/control/majority.h"
 #include "fs/control/tree.h"
+#include "fs/report/health.h"
 #include "fs/settings/kind.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 
-enum {
-    QUOTA_NEARLY_PERCENT = 90,          /* `health` warns from here on */
-    BEHIND_ENTRIES = 1000,              /* a reader that lacks more is behind, as a member is */
-    FIELDS_MAX = 48,
-};
+enum { FIELDS_MAX = 48 };
 
 struct status_field {
     const char *name;
     const char *text; /* NULL: a number */
     int64_t number;
 };
-
-static int may_fail(struct fs *fs)
-{
-    struct replica_member *all;
-    size_t n;
-    int spare;
-
-    if (replica_is_reader(fs->replica) || replica_members(fs->replica, &all, &n))
-        return -1;
-    spare = majority_spare(all, n, fs->member);
-    free(all);
-    return spare;
-}
 
 static const char *how_reads_go(struct fs *fs, const struct control_facts *f)
 {
@@ -69,7 +52,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->dropped_writes = atomic_load(&fs->dropped_writes);
     out->history_since_s = history_since_s(fs, out->glance.compacted);
-    out->may_fail = may_fail(fs);
+    out->may_fail = health_may_fail(fs->replica);
     out->next_level = out->is_reader ? 0 : control__higher_level(fs);
     out->reads = how_reads_go(fs, out);
 }
@@ -203,73 +186,9 @@ void control_warn(struct fs *fs)
                      "it lacks the capability SYS_PTRACE");
 }
 
-/* Appends a line for each trouble with the members. */
-static int members_health(struct fs *fs, const struct control_facts *f, struct buf *out)
-{
-    struct replica_member *all;
-    size_t n;
-
-    if ((f->status.n_members > 1 || f->fleet.known) && !*fs->opt->listen)
-        buf_printf(out, "this member has no network: its setting listen is empty\n");
-    if (replica_members(fs->replica, &all, &n))
-        return QE_NOMEM;
-    for (size_t i = 0; i < n; i++) {
-        if (all[i].id == f->status.member && strcmp(all[i].state, "ok") != 0)
-            buf_printf(out, "this member is %s: it lacks %" PRIu64 " log entries\n", all[i].state, all[i].lag);
-        else if (!strcmp(all[i].state, "unreachable"))
-            buf_printf(out, "member %" PRIu32 " is unreachable at \"%s\"%s%s\n", all[i].id, all[i].address, *all[i].why ? ": " : "", all[i].why);
-        for (const char *line = all[i].warnings, *end; (end = strchr(line, '\n')); line = end + 1)
-            buf_printf(out, "member %" PRIu32 ": %.*s\n", all[i].id, (int)(end - line), line);
-    }
-    if (!f->status.leader && majority_lacks(all, n, f->status.member, out))
-        buf_printf(out, "\n");
-    free(all);
-    return 0;
-}
-
-/* Appends a line if the reader cannot keep up. replica_warnings has said whether it is cut off. */
-static int reader_health(struct fs *fs, const struct control_facts *f, struct buf *out)
-{
-    const struct replica_place *own = &f->fleet.own;
-
-    if (own->lag > BEHIND_ENTRIES && buf_printf(out, "this reader is behind: it lacks %" PRIu64 " log entries\n", own->lag))
-        return QE_NOMEM;
-    if (own->depth && f->status.leader && own->lag <= BEHIND_ENTRIES)
-        return 0;
-    return buf_printf(out, "%s\n", fs->opt->reads_local ? "reads may show an old state" : "reads-behind cannot be kept, so reads wait or fail");
-}
-
-/* A size as it is written in settings, like 196M. */
-static const char *size_text(int64_t bytes, char out[24])
-{
-    int unit = bytes < 1 << 20 ? 0 : bytes < INT64_C(10) << 30 ? 1 : 2;
-
-    snprintf(out, 24, "%" PRId64 "%c", bytes >> (10 * (unit + 1)), "KMG"[unit]);
-    return out;
-}
-
-/* Appends a line for each trouble, or `ok`. */
 int control__read_health(struct fs *fs, const char *child, struct buf *out)
 {
-    struct control_facts f;
-    char size[24], quota[24];
-    int err;
-
     (void)child;
-    control__facts(fs, &f);
     control_warn(fs);
-    err = replica_warnings(fs->replica, out);
-    if (!err && !f.status.leader)
-        err = buf_printf(out, "no leader is known\n");
-    if (!err)
-        err = f.is_reader ? reader_health(fs, &f, out) : members_health(fs, &f, out);
-    if (err)
-        return err;
-    err = replica_writable(fs->replica);
-    if (err && err != QE_ROFS && !f.status.alarm[0])
-        buf_printf(out, "writes are refused: %s\n", qfs_strerror(err));
-    if (f.glance.live_bytes / QUOTA_NEARLY_PERCENT >= f.glance.quota / 100)
-        buf_printf(out, "the quota is nearly used up: %s of %s\n", size_text(f.glance.live_bytes, size), size_text(f.glance.quota, quota));
-    control__warn_etcd_keys(fs, &f.glance, out);
-    return out->len ? 0 : buf_printf(out, "ok\n");
+    return health_text(fs->replica, fs->opt, out);
 }

@@ -96,7 +96,6 @@ int control__command_config(struct fs *fs, const char *child, const char *line, 
 /* level.c: config/level, without its newline */
 int control__read_etcd_keys(struct fs *fs, struct buf *out);
 int control__command_etcd_keys(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why);
-void control__warn_etcd_keys(struct fs *fs, const struct store_glance *g, struct buf *out); /* a line for `health`, if a door cannot serve */
 int control__read_level(struct fs *fs, struct buf *out);
 int control__command_level(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why);
 int control__higher_level(struct fs *fs); /* that the cluster could be raised to now; 0: none */

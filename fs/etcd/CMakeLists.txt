@@ -9,6 +9,7 @@ target_link_libraries(qfs_etcd_codec PUBLIC qfs_flags PkgConfig::PROTOBUFC)
 
 target_sources(qfs_fs PRIVATE
     admin/members.c
+    admin/metrics.c
     admin/probes.c
     admin/snapshot.c
     admin/status.c

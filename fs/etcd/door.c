@@ -154,9 +154,9 @@ static void *door_main(void *data)
 
 static int add_services(struct door *door)
 {
-    const struct rpc_method *const own[] = {admin_methods, admin_member_methods,
-                                            admin_probes,  admin_snapshot_methods,
-                                            who_methods,   NULL};
+    const struct rpc_method *const own[] = {
+        admin_methods, admin_member_methods, admin_probes, admin_snapshot_methods,
+        admin_metrics, who_methods,          NULL};
     int err = wire_add_methods(door->wire, keyspace_methods);
 
     return err ? err : wire_add_methods(door->wire, own);

@@ -32,5 +32,7 @@ struct door_stats {
 };
 /* As of the end of the last turn. Any thread. */
 void door_stats(struct door *door, struct door_stats *out);
+/* Appends them as metrics. Any thread. */
+void door_series(struct door *door, struct buf *out);
 
 #endif

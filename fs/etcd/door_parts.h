@@ -26,12 +26,14 @@ struct door {
     struct who *who;              /* users */
     /* Each kind of slow work has threads of its own, so that it delays no other kind. */
     struct workers_pool *readers, *passwords, *snapshots;
-    size_t n_snapshots;     /* that are being made or sent */
-    atomic_bool closing;    /* any thread: long jobs give up */
-    int64_t quiet_until_ns; /* door_complain */
-    struct {                /* the last write that the quota has refused */
-        int64_t until_ns;   /* it is an alarm so long, */
-        int64_t room;       /* unless the quota has more bytes left than these */
+    bool is_busy;            /* short reads have used up this turn, or wait for a later one */
+    size_t n_snapshots;      /* that are being made or sent */
+    atomic_bool closing;     /* any thread: long jobs give up */
+    int64_t n_failed_writes; /* that found no leader, or timed out */
+    int64_t quiet_until_ns;  /* door_complain */
+    struct {                 /* the last write that the quota has refused */
+        int64_t until_ns;    /* it is an alarm so long, */
+        int64_t room;        /* unless the quota has more bytes left than these */
     } no_space;
 };
 

@@ -390,7 +390,8 @@ static bool is_ours(const char *name)
                !strcmp(name + consumed, "-journal") || !strcmp(name + consumed, ".tmp");
     return !strcmp(name, "raft") || !strcmp(name, DIR_OLD_LOG) || !strcmp(name, "CURRENT") || !strcmp(name, "CURRENT.tmp") || !strcmp(name, "ballast") ||
            !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp") ||
-           !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT);
+           !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT) || !strcmp(name, DIR_URLS) ||
+           !strcmp(name, DIR_URLS ".tmp");
 }
 
 enum replica_dir_state dir_state(const char *path, struct buf *what)

@@ -8,6 +8,7 @@
  *   member.pem      the key of this member, and the certificates of it (keys.h)
  *   recent.0, .1    a reader's newest entries (fleet/recent.h). A reader has no log and no ballast
  *   parent          who has fed a reader last (fleet/last_parent.h)
+ *   urls            where clients reach the other members (quorum/known_urls.h)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
@@ -38,6 +39,7 @@
 #define DIR_JOIN "join"
 #define DIR_RECENT "recent."
 #define DIR_PARENT "parent"
+#define DIR_URLS "urls"
 enum { DIR_KEYS_MAX = 64 << 10 };
 enum { DIR_BALLAST_BYTES = 32 << 20 }; /* not below the WAL's hard limit: a checkpoint must fit into it */
 

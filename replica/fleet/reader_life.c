@@ -111,6 +111,10 @@ static void publish(struct replica *r)
 {
     const struct relay *n = &r->fleet.relay;
 
+    if (r->submit.leader && n->news.term != r->loop.led_term) {
+        r->loop.led_term = n->news.term;
+        atomic_fetch_add(&r->leaders_seen, 1);
+    }
     atomic_store(&r->leader, r->submit.leader);
     atomic_store(&r->term, n->news.term);
     atomic_store(&r->commit, n->news.upto > n->upto ? n->news.upto : n->upto);

@@ -20,6 +20,7 @@ static void note_leader(struct replica *r)
         return;
     r->loop.led_by = leader;
     r->loop.led_term = term;
+    atomic_fetch_add(&r->leaders_seen, 1);
     log_info("replica", "member %" PRIu64 " leads term=%" PRIu64, (uint64_t)leader, term);
 }
 

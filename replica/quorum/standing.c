@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 
 #include "replica/member.h"
+#include "replica/quorum/known_urls.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
@@ -127,14 +128,22 @@ static void take_warnings(struct standing_member *m, const Qfs__Standing *said)
         m->unreached[m->n_unreached] = said->unreached[m->n_unreached];
 }
 
-/* A list that is too long would be wrong if it was cut. */
-static void take_urls(struct standing_member *m, const Qfs__Standing *said)
+/* Returns whether they have changed. A list that is too long would be wrong if it was cut. A member
+ * that starts names no URLs at first, so only a lasting silence about them counts. */
+static bool take_urls(struct standing_member *m, const Qfs__Standing *said)
 {
     const size_t len = said->urls.len < sizeof m->urls ? said->urls.len : 0;
+    char urls[sizeof m->urls];
 
     for (size_t i = 0; i < len; i++)
-        m->urls[i] = (char)(said->urls.data[i] < ' ' || said->urls.data[i] > '~' ? '?' : said->urls.data[i]);
-    m->urls[len] = 0;
+        urls[i] = (char)(said->urls.data[i] < ' ' || said->urls.data[i] > '~' ? '?' : said->urls.data[i]);
+    urls[len] = 0;
+    if (len)
+        m->n_without_urls = 0;
+    if (!strcmp(urls, m->urls) || (!len && ++m->n_without_urls < STANDING_WITHOUT_URLS))
+        return false;
+    strcpy(m->urls, urls);
+    return true;
 }
 
 int replica_tell_urls(struct replica *r, const char *urls)
@@ -309,6 +318,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     const Qfs__Standing *m = message->standing;
     struct standing *s = &r->standing;
     struct standing_member *member;
+    bool has_new_urls = false;
     uint64_t odd = 0;
 
     if (message->kind_case != QFS__PEER_MESSAGE__KIND_STANDING)
@@ -319,7 +329,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         hear(r, member, m->applied);
         member->installing = m->installing;
         take_warnings(member, m);
-        take_urls(member, m);
+        has_new_urls = take_urls(member, m);
         take_about(&member->about, m->host, m->release);
         take_connections(r);
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
@@ -327,6 +337,8 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         odd = compare(r);
     }
     pthread_mutex_unlock(&s->lock);
+    if (has_new_urls)
+        known_urls_write(s, r->dir.path);
     if (odd)
         stop_as_odd(r, odd);
     return true;

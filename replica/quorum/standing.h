@@ -26,6 +26,7 @@ enum {
     STANDING_POINTS = 16,     /* kept of each member: those of the last minutes, or of the last few thousand entries */
     STANDING_PERIOD_MS = 1000,
     STANDING_SILENT_MS = 3500, /* after that a member counts as not reachable */
+    STANDING_WITHOUT_URLS = 15, /* after so many messages without URLs, a member has none any more */
 };
 
 struct standing_point { /* the state after the entry at this index */
@@ -53,6 +54,7 @@ struct standing_member {
     unsigned n_unreached;
     char warnings[REPLICA_WARNINGS_SIZE];  /* as it said: whole lines without control characters */
     char urls[REPLICA_URLS_SIZE];          /* as it said: printable ASCII */
+    unsigned n_without_urls;               /* messages since it last named them */
     struct replica_about about;
     bool refused;            /* it does not let us in, or we do not want it */
     char said[160];          /* why there is no connection to it; "" */

@@ -17,7 +17,7 @@ teardown() { leave_test; }
     has "$said" '"Version" : "3.6.0"'
     has "$said" '"Leader" : 1'
     has "$said" "\"Revision\" : $(rev)"$'\n'
-    has "$(ctl member list)" "1, started, member1, , http://$ETCD, false"
+    has "$(ctl member list)" "1, started, member1, http://localhost:0, http://$ETCD, false"
 }
 
 @test "the pages for health checks answer over HTTP/1.0, 1.1 and 2" {
@@ -28,6 +28,7 @@ teardown() { leave_test; }
     done
     same readyz "$(get /readyz)" ok
     same livez "$(get /livez)" ok
+    same "a whole URL" "$(get / --request-target "http://$ETCD/livez?verbose")" ok
 }
 
 @test "a call that is not served names our way" {
@@ -35,8 +36,21 @@ teardown() { leave_test; }
         ctl member remove 5
     fails_with "lines of the file .etcd-users" ctl role list
     has "$(post auth/user/add '{}' -w ' %{http_code}')" '"code":12,'
-    has "$(get /metrics -w ' %{http_code}')" '.quorum/metrics"} 404'
+    has "$(get /v2/keys -w ' %{http_code}')" 'API is served"} 404'
     has "$(get /v3/maintenance/status)" 'calls are made with POST'
+}
+
+@test "/metrics has our series and those of etcd's alert rules" {
+    local denied='grpc_server_handled_total{grpc_code="PermissionDenied",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
+    fails_with "permission denied" as_user 1234 ctl put /a b
+    has "$(as_user 1234 post kv/put '{"key":"L2E="}')" "permission denied"
+    same "denied puts" "$(series "$denied")" 2
+    same "the revision" "$(series quorumfs_revision)" "$(rev)"
+    same "health" "$(series quorumfs_healthy)" 1
+    same "a leader" "$(series etcd_server_has_leader)" 1
+    same "the size" "$(series etcd_mvcc_db_total_size_in_bytes)" "$(series quorumfs_live_bytes)"
+    same "series that come twice" "$(get /metrics | grep -v '^# HELP' | sed 's/ [^ ]*$//' | sort | uniq -d)" ""
+    (($(series etcd_disk_wal_fsync_duration_seconds_count) > 0))
 }
 
 @test "a web page has no access" {

@@ -29,7 +29,8 @@ headless() { sed -E 's/"header":\{[^}]*\},?//g'; }
     local compare
     get /v3beta/kv/put -d "{\"key\":\"${KEY//=/}\",\"value\":\"-_8\",\"lease\":null,\"x\":{\"y\":[1]}}"
     holds key '\xfb\xff'
-    for compare in "\"target\":\"MOD\",\"mod_revision\":$(rev)" "\"target\":2,\"modRevision\":\"$(rev)\""; do
+    for compare in "\"target\":\"MOD\",\"mod_revision\":$(rev)" "\"target\":2,\"modRevision\":\"$(rev)\"" \
+        "\"target\":2,\"mod_revision\":$(rev)0e-1"; do
         same "$compare" "$(post kv/txn "{\"compare\":[{\"key\":\"$KEY\",$compare}],
             \"success\":[{\"requestRange\":{\"key\":\"$KEY\",\"countOnly\":true}}]}" | headless)" \
             '{"succeeded":true,"responses":[{"response_range":{"count":"1"}}]}'
@@ -44,7 +45,12 @@ headless() { sed -E 's/"header":\{[^}]*\},?//g'; }
     done
     has "$(post kv/put "{\"key\":\"$KEY\",\"lease\":7}" -w ' %{http_code}')" 'lease not found"} 404'
     has "$(post kv/put '{"key":"a b"}')" '\"key\" is \"a b\", but has to be a string in base64'
+    has "$(post kv/range "{\"key\":\"$KEY\",\"limit\":15e-1}")" 'has to be a whole number'
+    has "$(post watch "{\"create_request\":{\"key\":\"$KEY\"}} [")" \
+        '{"error":{"code":3,"grpc_code":3,"http_code":400,"message":"quorumfs: '
 }
+
+@test "a refusal over HTTP/2 resets its stream only if the body goes on" { rude late_body; }
 
 @test "a large value goes in and comes out" {
     head -c 1000000 /dev/urandom >"$S/value"

@@ -20,15 +20,27 @@ client_urls() { ctl member list | awk -F', ' '{ printf "%s=%s ", $1, $5 }'; }
     same "healthy members" "$(ctl endpoint status --cluster | grep -c 3.6.0)" 3
 }
 
+@test "a member that has restarted still names the URL of one that is down" {
+    becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
+    wait_until 30 grep -q "^3 " "$QFS_ROOT/d1/urls"
+    all_killed
+    on 1 daemon_launch
+    wait_until 30 get /livez
+    has "$(post cluster/member/list '')" "\"clientURLs\":[\"http://$E3\"]"
+}
+
 moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '{"header"'* ]]; }
 
 @test "the leader is moved by root, to a member that exists" {
-    local next
+    local next changes=etcd_server_leader_changes_seen_total before
+    before=$(series $changes)
     next=$(others "$(leader)" | head -1)
     has "$(as_user 1234 post maintenance/transfer-leadership "{\"targetID\":$next}")" '"code":7'
     has "$(post maintenance/transfer-leadership '{"targetID":"9"}')" 'bad leader transferee'
     wait_until 30 moves_to "$next"
     becomes "the leader" "$next" leader
+    has_counted() { (($(series $changes) > before)); }
+    wait_until 30 has_counted
 }
 
 @test "a token of one member is good at the others" {
@@ -61,6 +73,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     for page in readyz readyz/linearizable_read 'health?serializable=true0'; do
         same "$page" "$(get "/$page" -o /dev/null -w '%{http_code}')" 503
     done
+    same "a leader" "$(series etcd_server_has_leader)" 0
     rude leaderless
 }
 

@@ -360,6 +360,20 @@ def health_watch() -> None:
     expect("the end of the stream", client.outcomes.get(stream), None)
 
 
+def late_body() -> None:
+    """curl shows a reset in place of the response, if its small body was not sent yet."""
+    client = Http2()
+    head = hpack.Encoder().encode([(":method", "POST"), (":path", "/v3/unknown")])
+    for stream, flags, wanted in (1, END_STREAM, None), (3, 0, "reset 0"):
+        client.sock.sendall(frame(HEADERS, END_HEADERS, stream, head))
+        while client.read() != DATA:
+            pass
+        client.sock.sendall(frame(DATA, flags, stream, b"{}"))
+        client.ping()
+        client.ping()
+        expect(f"stream {stream}", client.outcomes.get(stream), wanted)
+
+
 def logins() -> None:
     """As after a restart: many clients log in at once."""
     socks = [connect() for _ in range(400)]

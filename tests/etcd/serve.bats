@@ -77,6 +77,12 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     has "$(post cluster/member/list '')" '"clientURLs":["https://a.example:2379","http://[::1]:1"]'
 }
 
+@test "a member with only a Unix socket names it, and has metrics without a mount" {
+    serve_start --etcd "unix://$S/socket"
+    has "$(post cluster/member/list '' --unix-socket "$S/socket")" "\"clientURLs\":[\"unix://$S/socket\"]"
+    has "$(get /metrics --unix-socket "$S/socket")" $'\nquorumfs_healthy 1\n'
+}
+
 @test "a snapshot of etcdctl is restored, and a damaged one is refused" {
     daemon_start --etcd "http://$ETCD"
     head -c 1000000 /dev/urandom | tee value "$MNT/f" >"$MNT/g"

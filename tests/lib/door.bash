@@ -89,3 +89,6 @@ rude() { within 60 "$DEBIAN_PYTHON" "$QFS_LIB/../etcd/rude.py" "$1" "$ETCD" "${@
 
 # door_metric NAME: quorumfs_etcd_NAME of the member at $MNT.
 door_metric() { sed -n "s/^quorumfs_etcd_$1 //p" "$MNT/.quorum/metrics"; }
+
+# series NAME: the value of that series of GET /metrics at $ETCD.
+series() { get /metrics | awk -v name="$1" '$1 == name { print $2 }'; }

@@ -8,7 +8,7 @@
 #define ADMIN_ETCD_VERSION "3.6.0"
 
 extern const struct rpc_method admin_methods[], admin_member_methods[], admin_snapshot_methods[];
-extern const struct rpc_method admin_probes[];
+extern const struct rpc_method admin_probes[], admin_metrics[];
 
 /* Tells the other members at which URLs clients reach this one. QE_INVAL with a sentence. */
 int admin_advertise(struct door *door, struct buf *why);

@@ -31,25 +31,34 @@ static void own_host(struct door *door, char *out, size_t size)
         snprintf(out, size, "localhost");
 }
 
-int admin_advertise(struct door *door, struct buf *why)
+static int add_urls(struct door *door, const char *list, bool with_sockets, struct buf *urls)
 {
-    const bool given = *door->opt->etcd_advertise;
-    const char *list = given ? door->opt->etcd_advertise : door->opt->etcd;
     char host[STORE_ADDRESS_MAX + 1];
-    struct buf urls = {0};
     struct url url;
     int err = 0;
 
     own_host(door, host, sizeof host);
     while (!err && !url_next(&list, &url)) {
-        const char *blank = urls.len ? " " : "";
+        const char *blank = urls->len ? " " : "";
 
         if (url.scheme != URL_UNIX && is_wildcard(url.host))
-            err = buf_printf(&urls, "%s%s://%s:%s", blank,
-                             url.scheme == URL_HTTP ? "http" : "https", host, url.port);
-        else if (given || url.scheme != URL_UNIX)
-            err = buf_printf(&urls, "%s%s", blank, url.text);
+            err = buf_printf(urls, "%s%s://%s:%s", blank, url.scheme == URL_HTTP ? "http" : "https",
+                             host, url.port);
+        else if (with_sockets || url.scheme != URL_UNIX)
+            err = buf_printf(urls, "%s%s", blank, url.text);
     }
+    return err;
+}
+
+int admin_advertise(struct door *door, struct buf *why)
+{
+    const bool given = *door->opt->etcd_advertise;
+    struct buf urls = {0};
+    int err = add_urls(door, given ? door->opt->etcd_advertise : door->opt->etcd, given, &urls);
+
+    /* A client that follows the list would be left without any address. */
+    if (!err && urls.len == 0)
+        err = add_urls(door, door->opt->etcd, true, &urls);
     if (!err)
         err = replica_tell_urls(door->replica, buf_cstr(&urls));
     if (!err)
@@ -81,10 +90,12 @@ static void fill_entry(struct entry *entry, struct replica_member *from)
     member->id = from->id;
     snprintf(entry->name, sizeof entry->name, "%s%u", is_reader ? "reader" : "member", from->id);
     member->name = entry->name;
-    snprintf(entry->peer, sizeof entry->peer, "quorumfs://%s", from->address);
+    /* Clients want a peer URL that they can parse, although nothing of HTTP is served there. */
+    snprintf(entry->peer, sizeof entry->peer, "http://%s",
+             *from->address ? from->address : "localhost:0");
     entry->peers[0] = entry->peer;
     member->peerurls = entry->peers;
-    member->n_peerurls = *from->address != 0;
+    member->n_peerurls = 1;
     member->clienturls = entry->urls;
     while (member->n_clienturls < URLS_MAX && (url = strsep(&rest, " ")))
         if (*url)

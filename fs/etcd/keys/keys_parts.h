@@ -66,6 +66,7 @@ struct task {
     int64_t rev;
     uint64_t ino;
     task_cb then;
+    bool writes;   /* it waits for a command of its client */
     int64_t keeps; /* a revision; 0: none */
     struct task *prev, *next;
     struct replica_request request;

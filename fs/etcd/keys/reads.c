@@ -21,6 +21,8 @@ bool task_is_abandoned(const struct task *task)
 void task_spend(struct task *task, int64_t rows)
 {
     task->door->keyspace->rows_spent += rows;
+    if (task->door->keyspace->rows_spent >= TURN_ROWS)
+        task->door->is_busy = true;
 }
 
 void task_defer(struct task *task, task_cb then)
@@ -32,9 +34,7 @@ void task_defer(struct task *task, task_cb then)
 
 void task_read_short(struct task *task, task_cb then)
 {
-    const struct keyspace *ks = task->door->keyspace;
-
-    if (ks->deferred || ks->rows_spent >= TURN_ROWS)
+    if (task->door->is_busy)
         task_defer(task, then);
     else
         then(task);
@@ -106,6 +106,7 @@ void reads_turn_ends(struct door *door)
     run_deferred(ks);
     start_long_reads(door);
     ks->rows_spent = 0;
-    if (ks->deferred)
+    door->is_busy = ks->deferred != NULL;
+    if (door->is_busy)
         door_loop_wake(door->loop);
 }

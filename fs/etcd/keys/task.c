@@ -43,6 +43,9 @@ static void resume(struct door_mail *mail)
     struct task *task = DOOR_OWNER(mail, struct task, mail);
 
     task->door->keyspace->n_waiting--;
+    if (task->writes && (task->err == QE_TIMEDOUT || task->err == KEYS_NO_LEADER))
+        task->door->n_failed_writes++;
+    task->writes = false;
     task->then(task);
 }
 
@@ -115,6 +118,7 @@ void task_submit_command(struct task *task, const struct store_command *cmd, tas
 {
     const int err = refusal(task->door);
 
+    task->writes = task->call != NULL;
     if (err)
         task_resume(task, err, then);
     else

@@ -264,10 +264,20 @@ static int http_status_of(enum rpc_code code)
     }
 }
 
+/* Within a stream the error is an object. etcd 3.6 names its code `code`, and 3.5 `grpc_code`. */
+static int put_error_field(const struct rpc_call *call, const char *text, struct buf *out)
+{
+    if (!call->has_sent)
+        return json_quote(text, strlen(text), out);
+    return buf_printf(out, "{\"code\":%d,\"grpc_code\":%d,\"http_code\":%d,\"message\":",
+                      (int)call->code, (int)call->code, http_status_of(call->code)) ||
+           json_quote(text, strlen(text), out) || buf_printf(out, "}");
+}
+
 static void append_json_error(struct rpc_call *call, const char *text)
 {
     struct buf json = {0};
-    const bool failed = buf_printf(&json, "{\"error\":") || json_quote(text, strlen(text), &json) ||
+    const bool failed = buf_printf(&json, "{\"error\":") || put_error_field(call, text, &json) ||
                         buf_printf(&json, ",\"code\":%d,\"message\":", (int)call->code) ||
                         json_quote(text, strlen(text), &json) ||
                         buf_printf(&json, call->has_sent ? "}\n" : "}");
@@ -302,6 +312,8 @@ void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
         return;
     call->ended = true;
     call->code = code;
+    if (call->outcomes)
+        call->outcomes[code]++;
     door_timer_stop(call->wire->door->loop, &call->deadline);
     if (!call->out.len)
         call->out_since_ns = door_loop_now(call->wire->door->loop);

@@ -151,6 +151,8 @@ void call_detach(struct rpc_call *call)
     conn->n_calls--;
     DL_DELETE(conn->calls, call);
     call->conn = NULL;
+    if (!call->ended && call->outcomes)
+        call->outcomes[RPC_CANCELED]++;
     call->ended = true;
     cancel(call);
     if (!call_is_served(call) && !call->queued)
@@ -364,12 +366,16 @@ static bool must_wait(struct rpc_call *call)
     return true;
 }
 
-static bool has_had_its_turn(struct conn *conn)
+/* While reads wait, a connection adds one call a turn. So it cannot fill their queue. */
+static bool has_had_its_turn(const struct rpc_call *call)
 {
+    struct conn *conn = call->conn;
+    const bool is_rationed = call->wire->door->is_busy && !(call->method->flags & RPC_UNCOUNTED);
+
     if (conn->turn != conn->wire->turn)
         conn->n_delivered = 0;
     conn->turn = conn->wire->turn;
-    return conn->n_delivered >= MESSAGES_PER_TURN;
+    return conn->n_delivered >= (is_rationed ? 1 : MESSAGES_PER_TURN);
 }
 
 static void attend_input(struct rpc_call *call)
@@ -382,7 +388,7 @@ static void attend_input(struct rpc_call *call)
     while (takes_input(call) && !call->held) {
         if (must_wait(call)) {
             call->held = true;
-        } else if (has_had_its_turn(call->conn)) {
+        } else if (has_had_its_turn(call)) {
             call->held = true;
             call_wake(call);
         } else if (next_message(call, &request)) {

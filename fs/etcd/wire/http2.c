@@ -59,6 +59,14 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
+/* The response is complete before its request. This tells the client to send no more. */
+static int stop_request(nghttp2_session *session, int32_t stream)
+{
+    return nghttp2_submit_rst_stream(session, 0, stream, NGHTTP2_NO_ERROR)
+               ? NGHTTP2_ERR_CALLBACK_FAILURE
+               : 0;
+}
+
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
     struct conn *conn = data;
@@ -86,6 +94,9 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     }
     if (call && frame->hd.flags & NGHTTP2_FLAG_END_STREAM)
         call_input_ends(call);
+    else if (call && call->body == BODY_JSON &&
+             nghttp2_session_get_stream_local_close(session, call->stream) == 1)
+        return stop_request(session, call->stream);
     return 0;
 }
 
@@ -194,17 +205,19 @@ static int send_frame(nghttp2_session *session, nghttp2_frame *frame, const uint
     return out->len >= WIRE_WRITE_SIZE ? NGHTTP2_ERR_PAUSE : 0;
 }
 
-/* When a response is complete before its request, the client is told to send no more. */
+/* A client of JSON may be about to send its body, and curl would show the reset in place of the
+ * response. So on_frame resets such a stream only when more of it comes. */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
+    const struct rpc_call *call =
+        nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+
     (void)data;
     if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
-        !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) ||
+        !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) || (call && call->body == BODY_JSON) ||
         nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) != 0)
         return 0;
-    return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_NO_ERROR)
-               ? NGHTTP2_ERR_CALLBACK_FAILURE
-               : 0;
+    return stop_request(session, frame->hd.stream_id);
 }
 
 static int respond(struct rpc_call *call)

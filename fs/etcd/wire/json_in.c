@@ -75,6 +75,15 @@ static bool decimal(const char *text, size_t len, bool is_signed, uint64_t *out)
     return !errno && end == text + len;
 }
 
+/* For a number with an exponent, like 1e2. From 2^53 on, a double may not be what was written. */
+static bool whole_number(double number, bool is_signed, uint64_t *out)
+{
+    if (!(number < 0x1p53 && number > (is_signed ? -0x1p53 : -1)))
+        return false;
+    *out = (uint64_t)(int64_t)number;
+    return (double)(int64_t)number == number;
+}
+
 static bool integer(json_object *value, bool is_signed, uint64_t *out)
 {
     const json_type type = json_object_get_type(value);
@@ -87,6 +96,8 @@ static bool integer(json_object *value, bool is_signed, uint64_t *out)
         (json_object_get_int64(value) == INT64_MIN || json_object_get_uint64(value) == UINT64_MAX))
         return false;
     text = json_object_get_string(value);
+    if (text && type == json_type_double && strpbrk(text, "eE"))
+        return whole_number(json_object_get_double(value), is_signed, out);
     return text && decimal(text,
                            type == json_type_string ? (size_t)json_object_get_string_len(value)
                                                     : strlen(text),

@@ -1,5 +1,6 @@
 /* From the headers of a request to its method and its client. */
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,10 +9,13 @@
 #include <uthash.h>
 
 #include "fs/etcd/wire/wire_parts.h"
+#include "fs/report/series.h"
 
 struct route {
     const char *path; /* that of gRPC or a page begins with a slash; that of JSON does not */
     const struct rpc_method *method;
+    struct route *counted; /* the route of gRPC, which counts the calls of JSON, too */
+    int64_t outcomes[RPC_CODES];
     UT_hash_handle hh;
 };
 
@@ -63,6 +67,23 @@ void head_begin(struct request_head *head)
     head->timeout_ms = -1;
 }
 
+/* A request may name a whole URL in place of its path (RFC 9112, 3.2.2). */
+static void take_target(struct request_head *head, const char *target, size_t len)
+{
+    const char *end = target + len, *query = memchr(target, '?', len);
+
+    if (query) {
+        copy_printable(head->query, WIRE_PATH_MAX, query + 1, (size_t)(end - query - 1));
+        end = query;
+    }
+    if (begins(target, len, "http://") || begins(target, len, "https://")) {
+        target = (const char *)memchr(target, '/', len) + 2;
+        while (target < end && *target != '/')
+            target++;
+    }
+    copy_printable(head->path, WIRE_PATH_MAX, target, (size_t)(end - target));
+}
+
 void head_add(struct request_head *head, const char *name, size_t name_len, const char *value,
               size_t len)
 {
@@ -73,12 +94,7 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
         name_len -= sizeof metadata - 1;
     }
     if (is(name, name_len, ":path")) {
-        const char *query = memchr(value, '?', len);
-
-        copy_printable(head->path, WIRE_PATH_MAX, value, query ? (size_t)(query - value) : len);
-        if (query)
-            copy_printable(head->query, WIRE_PATH_MAX, query + 1,
-                           (size_t)(value + len - query - 1));
+        take_target(head, value, len);
     } else if (is(name, name_len, ":method")) {
         head->verb = is(value, len, "POST")                               ? VERB_POST
                      : is(value, len, "GET") || is(value, len, "OPTIONS") ? VERB_GET
@@ -102,7 +118,9 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
 
 /* ---- Methods ---- */
 
-static int add_route(struct wire *wire, const char *path, const struct rpc_method *method)
+/* `*counted` is NULL for the first route of a method, and then becomes that route. */
+static int add_route(struct wire *wire, const char *path, const struct rpc_method *method,
+                     struct route **counted)
 {
     struct route *route = calloc(1, sizeof *route);
 
@@ -110,6 +128,7 @@ static int add_route(struct wire *wire, const char *path, const struct rpc_metho
         return QE_NOMEM;
     route->path = path;
     route->method = method;
+    route->counted = *counted = *counted ? *counted : route;
     HASH_ADD_KEYPTR(hh, wire->routes, path, (unsigned)strlen(path), route);
     if (route->hh.tbl)
         return 0;
@@ -123,9 +142,11 @@ int wire_add_methods(struct wire *wire, const struct rpc_method *const *tables)
 
     for (; *tables; tables++)
         for (const struct rpc_method *method = *tables; !err && method->path; method++) {
-            err = add_route(wire, method->path, method);
+            struct route *counted = NULL;
+
+            err = add_route(wire, method->path, method, &counted);
             for (size_t i = 0; !err && i < 2 && method->json_paths[i]; i++)
-                err = add_route(wire, method->json_paths[i], method);
+                err = add_route(wire, method->json_paths[i], method, &counted);
         }
     return err;
 }
@@ -141,6 +162,38 @@ void routes_free(struct wire *wire)
     }
 }
 
+static void add_outcomes(const struct route *route, struct buf *out)
+{
+    static const char *const codes[RPC_CODES] = {
+        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+        "DataLoss", "Unauthenticated"};
+    static const char *const types[] = {[0] = "unary",
+                                        [RPC_STREAMS_IN] = "client_stream",
+                                        [RPC_STREAMS_OUT] = "server_stream",
+                                        [RPC_STREAMS_IN | RPC_STREAMS_OUT] = "bidi_stream"};
+    const char *service = route->path + 1, *name = strchr(service, '/') + 1;
+    const char *type = types[route->method->flags & (RPC_STREAMS_IN | RPC_STREAMS_OUT)];
+
+    for (int code = 0; code < RPC_CODES; code++)
+        if (code == RPC_OK || route->outcomes[code])
+            buf_printf(out,
+                       "grpc_server_handled_total{grpc_code=\"%s\",grpc_method=\"%s\",grpc_service="
+                       "\"%.*s\",grpc_type=\"%s\"} %" PRId64 "\n",
+                       codes[code], name, (int)(name - 1 - service), service, type,
+                       route->outcomes[code]);
+}
+
+void wire_series(const struct wire *wire, struct buf *out)
+{
+    series_head(out, "grpc_server_handled_total", "counter",
+                "Calls that have ended, by gRPC and by JSON.");
+    for (const struct route *route = wire->routes; route; route = route->hh.next)
+        if (route->counted == route && !(route->method->flags & RPC_PAGE))
+            add_outcomes(route, out);
+}
+
 /* What stands behind the version in a path of the gateway, or NULL. */
 static const char *json_path(const char *path)
 {
@@ -152,7 +205,7 @@ static const char *json_path(const char *path)
     return NULL;
 }
 
-static const struct rpc_method *find_method(struct wire *wire, const struct request_head *head)
+static struct route *find_route(struct wire *wire, const struct request_head *head)
 {
     const bool page = !head->grpc && head->verb == VERB_GET;
     const char *path = head->grpc || page ? head->path : json_path(head->path);
@@ -160,7 +213,7 @@ static const struct rpc_method *find_method(struct wire *wire, const struct requ
 
     if (path && *head->path == '/' && (page || head->verb == VERB_POST))
         HASH_FIND(hh, wire->routes, path, (unsigned)strlen(path), route);
-    return route && page == !!(route->method->flags & RPC_PAGE) ? route->method : NULL;
+    return route && page == !!(route->method->flags & RPC_PAGE) ? route : NULL;
 }
 
 static void refuse_unknown(struct rpc_call *call, const struct request_head *head)
@@ -172,7 +225,6 @@ static void refuse_unknown(struct rpc_call *call, const struct request_head *hea
         {"auth", "users are lines of the file .etcd-users, and the owners and modes of files say "
                  "what they may do"},
         {"downgrade", ".quorum/config/level says which releases can be members"},
-        {"/metrics", "the metrics are in .quorum/metrics"},
         {"/v2", "only version 3 of etcd's API is served"},
     };
     const bool api = head->grpc || json_path(head->path);
@@ -216,9 +268,11 @@ static bool find_client(struct rpc_call *call, const char *token)
 void route_call(struct rpc_call *call, const struct request_head *head)
 {
     struct wire *wire = call->wire;
+    const struct route *route = find_route(wire, head);
 
     call->body = head->grpc ? BODY_GRPC : BODY_JSON;
-    call->method = find_method(wire, head);
+    call->method = route ? route->method : NULL;
+    call->outcomes = route ? route->counted->outcomes : NULL;
     call->needs_leader = head->needs_leader;
     if (head->origin) {
         refuse(call, RPC_FAILED_PRECONDITION,

@@ -22,6 +22,8 @@ bool wire_has_work(const struct wire *wire);
 /* Who a client is has changed. Calls that waited for that go on, and those of former users end. */
 void wire_review(struct wire *wire);
 void wire_stats(const struct wire *wire, struct door_stats *out);
+/* Appends the metric that counts how the calls of each method have ended. */
+void wire_series(const struct wire *wire, struct buf *out);
 
 /* Stops listening, ends all calls, and tells their services. New calls are refused. */
 void wire_end_calls(struct wire *wire);

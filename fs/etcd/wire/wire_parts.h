@@ -19,6 +19,7 @@ enum {
     WIRE_WRITE_SIZE = 256 << 10, /* likewise */
     WIRE_PATH_MAX = 127,
     WIRE_TOKEN_MAX = 511,
+    RPC_CODES = RPC_UNAUTHENTICATED + 1,
 };
 
 #define TEXT_TOO_MANY "etcdserver: too many requests"
@@ -79,6 +80,7 @@ struct rpc_call {
     struct wire *wire;
     struct conn *conn; /* NULL: the protocol has let go of it */
     const struct rpc_method *method;
+    int64_t *outcomes; /* the counters of its method, by enum rpc_code; NULL: it has none */
     struct client *client;
     void *data;
     enum call_body body;

@@ -1,4 +1,4 @@
-#include "fs/control/majority.h"
+#include "fs/report/majority.h"
 
 #include <string.h>
 
