@@ -21,6 +21,7 @@ target_sources(qfs_fs PRIVATE
     keys/contend.c
     keys/encode.c
     keys/hash_kv.c
+    keys/interests.c
     keys/keepalive.c
     keys/keyspace.c
     keys/kv.c
@@ -32,6 +33,8 @@ target_sources(qfs_fs PRIVATE
     keys/range.c
     keys/range_tree.c
     keys/reads.c
+    keys/roster.c
+    keys/round.c
     keys/sweep.c
     keys/tail.c
     keys/task.c

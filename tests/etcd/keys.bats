@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# What watchers and long lists promise (keys.py), and what becomes of empty directories.
+# What watchers and long lists promise (keys.py, crowds.py), and what becomes of empty directories.
 
 load ../lib/harness
 load ../lib/cluster
@@ -10,7 +10,9 @@ teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }
 
-keys() { K=${T#"$MNT"} within 200 "$DEBIAN_PYTHON" -B "$BATS_TEST_DIRNAME/keys.py" "$1" 3>&-; }
+client() { K=${T#"$MNT"} within 200 "$DEBIAN_PYTHON" -B "$BATS_TEST_DIRNAME/$1.py" "${@:2}" 3>&-; }
+keys() { client keys "$@"; }
+crowds() { client crowds "$@"; }
 entries() { find . -mindepth 1 | wc -l; }
 
 @test "a watcher that is slow, or begins in the past, gets each event once" { keys slow; }
@@ -18,8 +20,7 @@ entries() { find . -mindepth 1 | wc -l; }
 @test "random requests get the answers and events of a model of etcd, and the tree keeps its past" {
     local before
     before=$(cat "$MNT/.quorum/compact")
-    K=${T#"$MNT"} within 200 "$DEBIAN_PYTHON" -B "$BATS_TEST_DIRNAME/model.py" \
-        "$(rounds_of 1000 20000)" "${QFS_SEED:-1}" 3>&-
+    client model "$(rounds_of 1000 20000)" "${QFS_SEED:-1}"
     same "compacted in the tree" "$(cat "$MNT/.quorum/compact")" "$before"
 }
 
@@ -29,11 +30,29 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "a canceled watcher gets no more events, and the others of its stream do" { keys cancel; }
 
-# bats test_tags=long
-@test "10,000 watchers of other ranges add little to a large delete" { keys many_ranges; }
+@test "watchers that resume at different revisions get each event once" {
+    crowds resuming "${QFS_SEED:-1}" "$(rounds_of 600 25000)"
+}
+
+@test "a long queue hands its lock on in order, while callers leave and join" { crowds long_queue; }
+
+@test "the leader of a long queue is the first key that the user may read" {
+    chmod 755 .
+    crowds hidden_in_long_queue
+}
 
 # bats test_tags=long
-@test "3,000 callers join the queue of a lock and leave it at little cost" { keys long_queue; }
+@test "10,000 watchers of other ranges add little to a large delete" { crowds many_ranges; }
+
+# bats test_tags=long
+@test "2,500 watchers get their events of a large revision at little cost, also from the past" {
+    crowds one_event_each
+}
+
+# bats test_tags=long
+@test "6,000 callers join the queue of a lock, and leave it or get the lock, at little cost" {
+    crowds cost_of_queue
+}
 
 @test "a large answer is whole, and one that is too large is refused before it is made" {
     keys large_answers

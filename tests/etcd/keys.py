@@ -7,8 +7,6 @@ import fcntl
 import http.client
 import json
 import os
-import pathlib
-import resource
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -317,46 +315,6 @@ def cancel() -> None:
     for name in "ab":
         put([name])
         expect("who gets the event", watch.next()["watch_id"], "5")
-
-
-def door_seconds() -> float:
-    with open(MOUNT + ".pid") as file:
-        for task in pathlib.Path(f"/proc/{int(file.read())}/task").iterdir():
-            if (task / "comm").read_text() == "qfs-etcd\n":
-                return sum(map(int, (task / "stat").read_text().split()[13:15])) / 100
-    sys.exit("the door has no thread")
-
-
-def many_ranges() -> None:
-    ranges = [(f"{PREFIX}n/{i}/", f"{PREFIX}n/{i}0") for i in range(10_000)]
-    requests = [{"create_request": {"key": b64(k), "range_end": b64(end)}} for k, end in ranges]
-    put_many(20_000, "bulk/{}")
-    watch = Watch(*requests, key=b64(PREFIX + "none"), range_end="")
-    for _ in requests:
-        watch.next()
-    before = door_seconds()
-    call("kv/deleterange", ALL)
-    put(["n/77/x"])
-    expect("who gets the event", watch.next()["watch_id"], "78")
-    spent = door_seconds() - before
-    expect(f"{spent:.2f} s of the door's thread are less than 1 s", spent < 1, True)
-
-
-def long_queue() -> None:
-    """Each caller has a connection, and all of them leave at once."""
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    name = {"name": b64(PREFIX + "l")}
-    call("lock/lock", name)
-    watch, before = Watch(), door_seconds()
-    callers = [http.client.HTTPConnection(os.environ["ETCD"]) for _ in range(3000)]
-    for caller in callers:
-        caller.request("POST", "/v3/lock/lock", json.dumps(name))
-    watch.events(len(callers))
-    for caller in reversed(callers):
-        caller.close()
-    expect("what happens then", {kind for _, kind, _ in watch.events(len(callers))}, {"DELETE"})
-    spent = door_seconds() - before
-    expect(f"{spent:.2f} s of the door's thread are less than 1 s", spent < 1, True)
 
 
 def peak_megabytes() -> int:

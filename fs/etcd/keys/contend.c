@@ -8,7 +8,10 @@
 #include "fs/etcd/keys/encode.h"
 #include "fs/etcd/keys/queue.h"
 
-enum { OWN_LEASE_S = 60 }; /* of a caller that names no lease */
+enum {
+    OWN_LEASE_S = 60, /* of a caller that names no lease */
+    ROWS_A_LOOK = 16, /* what it counts besides the keys of the queue */
+};
 
 struct contender {
     struct queue_call q;
@@ -71,7 +74,9 @@ static int note_create_rev(void *data, const struct store_kv *kv)
     return 0;
 }
 
-/* `before` gets the key that the contender waits for. */
+static void look(struct task *task);
+
+/* `before` gets the key that the contender waits for. QE_AGAIN: it will look again. */
 static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before)
 {
     struct store_reader *reader = c->q.task.door->reader;
@@ -86,6 +91,7 @@ static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before
     *rev = view.rev = span.rev;
     err =
         store_kv_range(reader, &view, &own, (struct store_bytes){0}, note_create_rev, &create_rev);
+    task_spend(&c->q.task, ROWS_A_LOOK);
     if (!c->create_rev)
         c->create_rev = create_rev;
     if (!err && (!create_rev || create_rev != c->create_rev))
@@ -97,7 +103,7 @@ static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before
     if (!err)
         err = queue_find_recent(&c->q, &span, create_rev, before);
     if (!err && !before->seq)
-        err = queue_find(&c->q, span.rev, create_rev, before);
+        err = queue_find(&c->q, &span, rev, create_rev, before, look);
     store_read_end(reader);
     return err;
 }
@@ -112,6 +118,8 @@ static void look(struct task *task)
     int64_t rev = 0;
     int err = task->err ? task->err : read_queue(c, &rev, &before);
 
+    if (err == QE_AGAIN)
+        return;
     if (err)
         give_up(c, err);
     else if (before.seq)
@@ -120,12 +128,17 @@ static void look(struct task *task)
         win(c, rev);
 }
 
+static void look_soon(struct task *task)
+{
+    task_read_short(task, look);
+}
+
 static void woken(struct task *task)
 {
     if (task->err || rpc_is_canceled(task->call))
-        look(task);
+        look_soon(task);
     else
-        task_await_newest(task, look);
+        task_await_newest(task, look_soon);
 }
 
 /* A candidate whose key is there already proclaims its value, if that is another one. */
@@ -163,7 +176,8 @@ static void enter(struct task *task)
     if (err)
         give_up(c, err);
     else
-        queue_submit_if(&c->q, put.range.key, 0, &put, c->campaign ? &proclaiming : NULL, look);
+        queue_submit_if(&c->q, put.range.key, 0, &put, c->campaign ? &proclaiming : NULL,
+                        look_soon);
     buf_fini(&proclaiming);
 }
 

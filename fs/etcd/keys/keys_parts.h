@@ -71,7 +71,7 @@ struct task {
     struct task *prev, *next;
     struct replica_request request;
     struct door_mail mail;
-    /* The rest is for reads.c. */
+    /* The rest is for its reads. */
     task_read_cb read;
     struct door_job job;
     struct task *prev_read, *next_read;
@@ -137,6 +137,8 @@ struct keyspace {
     struct task *long_reads; /* a list of those that wait for a worker */
     int n_long_reads;        /* at work */
     struct list_memo *memo;
+    struct roster *rosters; /* a table */
+    size_t roster_bytes;
     struct watchers *watchers;
     struct watch_stream *streams; /* a list */
     struct door_timer streams_tick;

@@ -9,8 +9,15 @@ struct observer {
     bool stalled;                  /* it goes on when its client has read that */
 };
 
+static void look(struct task *task);
+
+static void look_soon(struct task *task)
+{
+    task_read_short(task, look);
+}
+
 /* The leader as of task->rev, or as of the newest revision, which task->rev becomes. `out` stays
- * empty if there is none, or if the client knows it. */
+ * empty if there is none, or if the client knows it. QE_AGAIN: it will look again. */
 static int read_leader(struct observer *o, struct encoder *out)
 {
     struct task *task = &o->q.task;
@@ -23,7 +30,7 @@ static int read_leader(struct observer *o, struct encoder *out)
         return err;
     if (task->rev < span.kept)
         task->rev = span.rev;
-    err = queue_find(&o->q, task->rev, 0, &leader);
+    err = queue_find(&o->q, &span, &task->rev, 0, &leader, look);
     if (!err && leader.seq &&
         (leader.create_rev != o->told_create || leader.mod_rev != o->told_rev)) {
         o->told_create = leader.create_rev;
@@ -35,16 +42,13 @@ static int read_leader(struct observer *o, struct encoder *out)
     return err ? err : out->err;
 }
 
-static void look(struct task *task);
-
 static void await_next(struct observer *o)
 {
     struct queue_call *q = &o->q;
 
     o->stalled = !stream_has_room(q->task.call);
     if (!o->stalled)
-        queue_await(q, (struct store_range){bytes_in(&q->prefix), bytes_in(&q->end)}, q->task.rev,
-                    look);
+        queue_await(q, queue_range(q), q->task.rev, look_soon);
 }
 
 static void look(struct task *task)
@@ -55,6 +59,9 @@ static void look(struct task *task)
 
     if (!err)
         err = read_leader(o, &e);
+    if (err == QE_AGAIN)
+        return;
+    task_spend(task, 1 + (int64_t)(e.bytes.len / BYTES_A_ROW));
     if (!err && !o->follows && e.bytes.len == 0)
         err = KEYS_NOBODY_LEADS;
     if (err || !o->follows) {
@@ -70,7 +77,7 @@ static void look(struct task *task)
 static void look_newest(struct task *task)
 {
     task->rev = 0;
-    look(task);
+    look_soon(task);
 }
 
 static void begin(struct rpc_call *call, const ProtobufCMessage *message, bool follows)

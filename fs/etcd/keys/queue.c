@@ -2,7 +2,16 @@
 
 #include <stdlib.h>
 
-enum { RECENT_REVISIONS = 8, RECENT_EVENTS = 64 };
+enum {
+    SHORT_ROWS = 128, /* a longer queue gets a roster */
+    RECENT_REVISIONS = 8,
+    RECENT_EVENTS = 64,
+};
+
+struct store_range queue_range(const struct queue_call *q)
+{
+    return (struct store_range){bytes_in(&q->prefix), bytes_in(&q->end)};
+}
 
 void *queue_for_call(struct rpc_call *call, size_t size, ProtobufCBinaryData name)
 {
@@ -19,7 +28,12 @@ void *queue_for_call(struct rpc_call *call, size_t size, ProtobufCBinaryData nam
         queue_finish(q, QE_NOMEM, NULL);
         return NULL;
     }
-    return q;
+    q->roster =
+        roster_ref(q->task.door, &(struct store_range){bytes_in(&q->prefix), bytes_in(&q->end)});
+    if (q->roster)
+        return q;
+    queue_finish(q, QE_NOMEM, NULL);
+    return NULL;
 }
 
 /* In etcd these services are clients of the others, and pass their errors on as text. */
@@ -33,6 +47,7 @@ void queue_finish(struct queue_call *q, int err, struct buf *answer)
         rpc_reply_encoded(call, answer);
     else
         keys_reply_header(call, q->task.rev);
+    roster_unref(q->roster);
     buf_fini(&q->prefix);
     buf_fini(&q->end);
     buf_fini(&q->key);
@@ -62,19 +77,80 @@ static int consider(void *data, const struct store_kv *kv)
     return buf_append(&f->q->found, kv->key.data, kv->key.len);
 }
 
-int queue_find(struct queue_call *q, int64_t rev, int64_t before, struct store_kv *out)
+/* QE_2BIG: the queue is long. */
+static int find_in_store(struct queue_call *q, int64_t rev, struct store_kv *out)
 {
-    const struct store_user user = user_of(door_client(q->task.call));
-    const struct store_range range = {bytes_in(&q->prefix), bytes_in(&q->end)};
-    struct store_kv_view view = {.rev = rev, .user = &user, .rows_left = STORE_KV_ROWS_MAX};
-    struct finding f = {q, before, out};
+    const struct store_range range = queue_range(q);
+    struct store_kv_view view = {.rev = rev, .user = &q->search.user, .rows_left = SHORT_ROWS};
+    struct finding f = {q, q->search.before, out};
     int err;
 
     *out = (struct store_kv){0};
     err =
         store_kv_range(q->task.door->reader, &view, &range, (struct store_bytes){0}, consider, &f);
-    out->key = bytes_in(&q->found);
+    task_spend(&q->task, SHORT_ROWS - view.rows_left);
     return err;
+}
+
+/* Whether there is no such key, if the roster has none. For the first key that holds only as of
+ * the roster's revision, and only if the keys that it has are all hidden from the user. */
+static bool roster_is_enough(const struct queue_call *q)
+{
+    const int64_t rev = roster_revision(q->roster);
+
+    if (q->search.before)
+        return rev >= q->search.before;
+    return rev >= q->asked_rev && !roster_has_lost_keys(q->roster);
+}
+
+/* QE_NOENT: the roster cannot tell. */
+static int find_in_roster(struct queue_call *q, const struct store_kv_span *span, int64_t *rev,
+                          struct store_kv *out)
+{
+    const struct store_range range = queue_range(q);
+    int err = roster_revision(q->roster) ? 0 : QE_NOENT;
+
+    if (!err)
+        err = store_kv_may_watch(q->task.door->reader, &q->search.user, &range);
+    if (!err)
+        err = roster_find(q->roster, &q->task, span, &q->search, out);
+    if (err == QE_NOENT && roster_is_enough(q)) {
+        *rev = q->search.before ? span->rev : roster_revision(q->roster);
+        *out = (struct store_kv){0};
+        return 0;
+    }
+    if (err)
+        return err;
+    *rev = span->rev;
+    buf_clear(&q->found);
+    return buf_append(&q->found, out->key.data, out->key.len);
+}
+
+int queue_find(struct queue_call *q, const struct store_kv_span *span, int64_t *rev, int64_t before,
+               struct store_kv *out, task_cb again)
+{
+    int err;
+
+    q->search.user = user_of(door_client(q->task.call));
+    q->search.before = before;
+    if (!q->asked_rev)
+        q->asked_rev = span->rev;
+    /* An observer that is behind gets each change while the queue is short. */
+    err = *rev < span->rev ? find_in_store(q, *rev, out) : QE_2BIG;
+    if (err == QE_2BIG)
+        err = find_in_roster(q, span, rev, out);
+    if (err == QE_NOENT) {
+        *rev = span->rev;
+        err = find_in_store(q, *rev, out);
+    }
+    out->key = bytes_in(&q->found);
+    if (err == QE_AGAIN)
+        task_defer(&q->task, again);
+    else if (err == QE_2BIG)
+        roster_renew(q->roster, &q->task, again);
+    else
+        q->asked_rev = 0;
+    return err == QE_2BIG ? QE_AGAIN : err;
 }
 
 struct recent {
@@ -87,7 +163,7 @@ static int consider_event(void *data, const struct store_kv_event *e)
     struct recent *r = data;
     struct queue_call *q = r->finding.q;
     const struct store_user user = user_of(door_client(q->task.call));
-    const struct store_range range = {bytes_in(&q->prefix), bytes_in(&q->end)};
+    const struct store_range range = queue_range(q);
     struct store_kv_event seen = *e;
 
     if (e->now.mod_rev >= r->finding.before || r->events_left-- == 0)
@@ -119,6 +195,7 @@ int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, in
 
     *out = (struct store_kv){0};
     err = store_kv_events(reader, store_kv_position(first), consider_event, &r);
+    task_spend(&q->task, RECENT_EVENTS - r.events_left);
     if (err || !out->seq)
         return err;
     out->key = bytes_in(&q->found);

@@ -6,6 +6,7 @@
 #ifndef QFS_FS_ETCD_KEYS_QUEUE_H
 #define QFS_FS_ETCD_KEYS_QUEUE_H
 
+#include "fs/etcd/keys/roster.h"
 #include "fs/etcd/keys/watchers.h"
 
 struct queue_call {
@@ -13,6 +14,9 @@ struct queue_call {
     struct buf prefix, end; /* the range of the queue */
     struct buf key;         /* the caller's own */
     struct buf found;       /* the key that queue_find has found */
+    struct roster *roster;  /* counted */
+    struct roster_search search;
+    int64_t asked_rev; /* the newest revision when queue_find was first asked; 0: it has answered */
     struct watcher watcher;
     task_cb woken;
 };
@@ -23,9 +27,16 @@ void *queue_for_call(struct rpc_call *call, size_t size, ProtobufCBinaryData nam
  */
 void queue_finish(struct queue_call *q, int err, struct buf *answer);
 
-/* Within a transaction: the first key of the queue as of `rev`, or, with `before`, the last one
- * that was created before that revision. Its key is q->found. out->seq 0: there is none. */
-int queue_find(struct queue_call *q, int64_t rev, int64_t before, struct store_kv *out);
+struct store_range queue_range(const struct queue_call *q);
+
+/* Within a transaction: the first key of the queue, or, with `before`, a key that was created
+ * before that revision; as a rule the last such one. Its key is q->found. out->seq 0: there is
+ * none.
+ *
+ * The answer is as of `*rev`, which a long queue moves on. QE_AGAIN: the queue is long, and the
+ * task will go on with `again`, which has to ask once more. */
+int queue_find(struct queue_call *q, const struct store_kv_span *span, int64_t *rev, int64_t before,
+               struct store_kv *out, task_cb again);
 /* Within a transaction: a key of the queue that was created shortly before `create_rev`, and is
  * still there. It reads few rows, so out->seq 0 does not mean that there is none. */
 int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, int64_t create_rev,

@@ -1,9 +1,10 @@
 /* Hands new events to the current watchers, one revision at a time.
  *
  * First the keys of a revision are read, and the interests that they touch are noted. Then each
- * watcher of those gets its response. An event is encoded once, however many get it. A revision
- * that is too large for this makes its watchers fall behind, so that they read it one after the
- * other. */
+ * watcher of those gets its response. An event is encoded once, however many get it.
+ *
+ * A revision may overdraw the budget of a turn. If that is not enough, it is too large: its keys
+ * are read over several turns, and the watchers that it has not served fall behind. */
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -11,8 +12,10 @@
 #include "fs/etcd/keys/watchers_parts.h"
 
 enum {
-    ENCODED_MAX = 8 << 20,  /* bytes of the events of one revision */
-    OVERLAPS_MAX = 1000000, /* of one revision; beyond it all watchers fall behind */
+    ENCODED_MAX = 8 << 20, /* bytes of the events of one revision */
+    ROWS_A_TURN = 4 * LOOP_ROWS,
+    OVERDRAFT_ROWS = 16 * LOOP_ROWS,
+    ROWS_A_RESPONSE = 2,
 };
 
 struct held_event {
@@ -32,12 +35,16 @@ struct tail {
     int64_t rev;
     struct interest *touched; /* a list */
     bool too_large;
-    size_t n_overlaps;         /* how often an event has touched one more interest than its first */
     struct held_event *events; /* owned */
     size_t n_events, cap_events;
     struct buf keys;
     struct encoder encoded, response;
 };
+
+static void check_budget(struct tail *t)
+{
+    t->too_large = t->too_large || t->rows_left < -OVERDRAFT_ROWS;
+}
 
 /* ---- Sending ---- */
 
@@ -91,17 +98,19 @@ static int make_response(struct tail *t, const struct watcher *w)
     int err = 0;
 
     buf_clear(&t->response.bytes);
+    t->rows_left -= t->too_large ? 0 : (int64_t)(t->n_events / FINDS_A_ROW);
     for (size_t i = 0; !err && !t->too_large && i < t->n_events; i++) {
         struct held_event *held = &t->events[i];
         struct store_kv_event event = event_of(t, held);
 
-        err = watcher_sees(t->all, w, &event);
+        err = watcher_sees(t->all, w, &event, &t->rows_left);
         if (err == QE_NOENT)
             err = 0;
         else if (!err && event.now.seq == held->event.now.seq)
             add_to_response(t, held, w->with_old && event.was.seq);
         else if (!err) /* to this user it is a deletion */
             add_own_event(t, &event, w->with_old);
+        check_budget(t);
     }
     return err ? err : t->response.err;
 }
@@ -122,7 +131,8 @@ static void serve_interest(struct tail *t, struct interest *interest)
             watcher_make_behind(t->all, w, true);
         else if (t->response.bytes.len)
             w->hooks->events(w, t->rev, bytes_in(&t->response.bytes));
-        t->rows_left--;
+        t->rows_left -= ROWS_A_RESPONSE + (int64_t)(t->response.bytes.len / BYTES_A_ROW / 4);
+        check_budget(t);
     }
 }
 
@@ -141,7 +151,6 @@ static void end_revision(struct tail *t, bool whole)
     if (whole && t->rev)
         t->all->rev = t->rev;
     t->too_large = false;
-    t->n_overlaps = 0;
     t->n_events = 0;
     buf_clear(&t->keys);
     buf_clear(&t->encoded.bytes);
@@ -149,29 +158,56 @@ static void end_revision(struct tail *t, bool whole)
 
 /* ---- Reading ---- */
 
-static void touch(struct tail *t, struct interest *interest)
+static void touch(void *list, struct interest *interest)
 {
+    struct interest **touched = list;
+
     if (interest->touched)
         return;
     interest->touched = true;
-    interest->next_touched = t->touched;
-    t->touched = interest;
+    interest->next_touched = *touched;
+    *touched = interest;
 }
 
-static void touch_range(void *data, struct range_node *node)
+/* The watcher may have missed the first part of the revision. */
+void tail_note_joined(struct watchers *all, struct interest *interest)
 {
-    touch(data, DOOR_OWNER(node, struct interest, node));
+    if (all->paused.position)
+        touch(&all->paused.touched, interest);
 }
 
-/* Returns how many interests have the key. */
-static size_t touch_interests(struct tail *t, struct store_bytes key)
+/* Takes over what the last turn has left. Returns the position at which to go on. */
+static int64_t resume(struct tail *t)
 {
-    struct interest *interest;
+    struct watchers *all = t->all;
+    const int64_t position = all->paused.position;
 
-    HASH_FIND(hh, t->all->keys, key.data, key.len, interest);
-    if (interest)
-        touch(t, interest);
-    return (interest != NULL) + range_tree_find(t->all->range_tree, key, touch_range, t);
+    if (!position)
+        return store_kv_position(all->rev + 1);
+    t->rev = all->paused.rev;
+    t->touched = all->paused.touched;
+    t->too_large = true;
+    memset(&all->paused, 0, sizeof all->paused);
+    return position;
+}
+
+static int pause_at(struct tail *t, int64_t position)
+{
+    t->all->paused.position = position;
+    t->all->paused.rev = t->rev;
+    t->all->paused.touched = t->touched;
+    t->touched = NULL;
+    t->rev = 0;
+    t->at_end = false;
+    return STORE_KV_STOP;
+}
+
+void tail_forget(struct watchers *all)
+{
+    struct tail t = {.all = all};
+
+    resume(&t);
+    end_revision(&t, false);
 }
 
 static int hold(struct tail *t, const struct store_kv_event *e)
@@ -197,13 +233,12 @@ static int take_event(void *data, const struct store_kv_event *e)
         }
         t->rev = e->now.mod_rev;
     }
-    t->rows_left--;
-    n_touched = touch_interests(t, e->now.key);
+    if (t->rows_left < -OVERDRAFT_ROWS)
+        return pause_at(t, e->position);
+    n_touched = interests_find(&t->all->current, e->now.key, touch, &t->touched);
+    t->rows_left -= 1 + (int64_t)(n_touched / FINDS_A_ROW);
     if (n_touched == 0)
         return 0;
-    t->n_overlaps += n_touched - 1;
-    if (t->n_overlaps > OVERLAPS_MAX)
-        return QE_2BIG;
     t->too_large = t->too_large || t->n_events == LOOP_ROWS;
     return t->too_large ? 0 : hold(t, e);
 }
@@ -211,8 +246,8 @@ static int take_event(void *data, const struct store_kv_event *e)
 int tail_read(struct watchers *all, const struct store_kv_span *span)
 {
     struct tail t = {
-        .all = all, .reader = all->door->reader, .rows_left = 4 * LOOP_ROWS, .at_end = true};
-    int err = store_kv_events(t.reader, store_kv_position(all->rev + 1), take_event, &t);
+        .all = all, .reader = all->door->reader, .rows_left = ROWS_A_TURN, .at_end = true};
+    int err = store_kv_events(t.reader, resume(&t), take_event, &t);
 
     end_revision(&t, !err);
     if (!err && t.at_end && span->rev > all->rev)

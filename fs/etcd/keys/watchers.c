@@ -9,65 +9,17 @@
 enum {
     WATCHERS_MAX = 100000,
     RANGE_BYTES_MAX = 64 << 20, /* of all watchers */
-    TICK_MS = 500,              /* no hook tells when keys are turned off */
+    ROWS_OF_RIGHTS = 4,
+    TICK_MS = 500, /* no hook tells when keys are turned off */
 };
 
-/* ---- Interests ---- */
-
-static struct interest *interest_new(const struct store_range *range, size_t *len)
-{
-    const uint32_t key_len = (uint32_t)range->key.len;
-    struct interest *interest;
-
-    *len = key_len + (range->end.len ? range->end.len + sizeof key_len : 0);
-    interest = calloc(1, sizeof *interest + *len);
-    if (!interest)
-        return NULL;
-    interest->range.key = (struct store_bytes){interest->bytes, key_len};
-    interest->range.end = (struct store_bytes){interest->bytes + key_len, range->end.len};
-    memcpy(interest->bytes, range->key.data, key_len);
-    if (range->end.len) {
-        memcpy(interest->bytes + key_len, range->end.data, range->end.len);
-        memcpy(interest->bytes + *len - sizeof key_len, &key_len, sizeof key_len);
-    }
-    return interest;
-}
-
-static struct interest *interest_in(struct watchers *all, const struct store_range *range)
-{
-    struct interest **table = range->end.len ? &all->ranges : &all->keys, *found;
-    size_t len;
-    struct interest *interest = interest_new(range, &len);
-
-    if (!interest)
-        return NULL;
-    HASH_FIND(hh, *table, interest->bytes, len, found);
-    if (!found)
-        HASH_ADD_KEYPTR(hh, *table, interest->bytes, len, interest);
-    if (found || !interest->hh.tbl) {
-        free(interest);
-        return found;
-    }
-    interest->node.range = &interest->range;
-    if (range->end.len)
-        all->range_tree = range_tree_add(all->range_tree, &interest->node);
-    return interest;
-}
+/* ---- States ---- */
 
 void interest_release(struct watchers *all, struct interest *interest)
 {
-    if (interest->watchers || interest->touched)
-        return;
-    if (interest->range.end.len) {
-        HASH_DEL(all->ranges, interest);
-        all->range_tree = range_tree_remove(all->range_tree, &interest->node);
-    } else {
-        HASH_DEL(all->keys, interest);
-    }
-    free(interest);
+    if (!interest->watchers && !interest->touched)
+        interests_remove(&all->current, interest);
 }
-
-/* ---- States ---- */
 
 static void leave_state(struct watchers *all, struct watcher *w)
 {
@@ -75,18 +27,20 @@ static void leave_state(struct watchers *all, struct watcher *w)
         DL_DELETE(w->interest->watchers, w);
         interest_release(all, w->interest);
     } else if (w->state == WATCHER_BEHIND) {
-        if (w == all->behind) {
+        DL_DELETE(all->behind, w);
+    } else if (w->state == WATCHER_IN_ROUND) {
+        if (w == all->round.watchers) {
             buf_fini(&all->reading.events.bytes);
             memset(&all->reading, 0, sizeof all->reading);
         }
-        DL_DELETE(all->behind, w);
+        DL_DELETE(all->round.watchers, w);
     }
     w->state = WATCHER_STOPPED;
 }
 
 int watcher_make_current(struct watchers *all, struct watcher *w)
 {
-    struct interest *interest = interest_in(all, &w->range);
+    struct interest *interest = interests_get(&all->current, &w->range);
 
     assert(w->state != WATCHER_CURRENT && w->next_rev > all->rev);
     if (!interest)
@@ -95,6 +49,7 @@ int watcher_make_current(struct watchers *all, struct watcher *w)
     w->state = WATCHER_CURRENT;
     w->interest = interest;
     DL_APPEND(interest->watchers, w);
+    tail_note_joined(all, interest);
     return 0;
 }
 
@@ -102,6 +57,8 @@ void watcher_make_behind(struct watchers *all, struct watcher *w, bool has_room)
 {
     if (w->state == WATCHER_CURRENT && w->next_rev <= all->rev)
         w->next_rev = all->rev + 1;
+    if (w->state != WATCHER_IN_ROUND)
+        w->waits_since = all->n_rounds;
     leave_state(all, w);
     w->state = has_room ? WATCHER_BEHIND : WATCHER_STALLED;
     if (has_room)
@@ -123,8 +80,10 @@ int watcher_start(struct watchers *all, struct watcher *w, int64_t newest)
     assert(w->state == WATCHER_STOPPED && w->next_rev > 0);
     if (watchers_are_full(all) || all->range_bytes + bytes > RANGE_BYTES_MAX)
         return QE_NOMEM;
-    if (all->n == 0)
+    if (all->n == 0) {
+        tail_forget(all);
         all->rev = newest;
+    }
     if (w->next_rev <= all->rev)
         watcher_make_behind(all, w, true);
     else if (watcher_make_current(all, w))
@@ -154,12 +113,15 @@ void watcher_fail(struct watchers *all, struct watcher *w, int err, int64_t floo
     w->hooks->failed(w, err, floor);
 }
 
-int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e)
+int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e,
+                 int64_t *rows_left)
 {
     int err;
 
     if (e->now.mod_rev < w->next_rev || !store_range_has(&w->range, e->now.key))
         return QE_NOENT;
+    if (w->user.uid) /* the rights are those of each directory above the key */
+        *rows_left -= ROWS_OF_RIGHTS + (int64_t)e->now.key.len / 2;
     err = store_kv_event_for(all->door->reader, &w->user, &w->range, e);
     if (err == QE_NOENT || err == QE_PERM)
         keys_tell_left_out(all->door, w->user.uid, e->now.key);
@@ -176,17 +138,25 @@ bool span_has_events(const struct store_kv_span *span, int64_t rev)
 /* Each finds out by itself what it has missed. */
 static void all_fall_behind(struct watchers *all)
 {
-    while (all->keys)
-        watcher_make_behind(all, all->keys->watchers, true);
-    while (all->ranges)
-        watcher_make_behind(all, all->ranges->watchers, true);
+    const struct interest *interest;
+
+    tail_forget(all);
+    while ((interest = interests_any(&all->current)))
+        watcher_make_behind(all, interest->watchers, true);
 }
 
 static void all_fail(struct watchers *all, int err)
 {
     all_fall_behind(all);
+    while (all->round.watchers)
+        watcher_fail(all, all->round.watchers, err, 0);
     while (all->behind)
         watcher_fail(all, all->behind, err, 0);
+}
+
+static bool some_are_behind(const struct watchers *all)
+{
+    return all->behind || all->round.watchers;
 }
 
 bool watchers_serve(struct watchers *all)
@@ -195,24 +165,26 @@ bool watchers_serve(struct watchers *all)
     struct store_kv_span span;
     int err;
 
-    if (all->n == 0 || (!atomic_exchange(&all->changed, false) && !all->behind))
+    if (all->n == 0 || (!atomic_exchange(&all->changed, false) && !some_are_behind(all)))
         return true;
     err = keys_read_begin(reader, &span);
     if (err) {
         all_fail(all, err);
         return true;
     }
-    if ((all->keys || all->ranges) &&
+    if (interests_any(&all->current) &&
         (!span_has_events(&span, all->rev + 1) || tail_read(all, &span)))
         all_fall_behind(all);
-    if (!all->keys && !all->ranges)
+    if (!interests_any(&all->current)) {
+        tail_forget(all);
         all->rev = span.rev;
+    }
     behind_serve(all, &span);
     store_read_end(reader);
     all->door->keyspace->keep_may_rise = true;
     if (all->rev < span.rev)
         all->changed = true;
-    if (all->rev < span.rev || all->behind)
+    if (all->rev < span.rev || some_are_behind(all))
         door_loop_wake(all->door->loop);
     return all->rev >= span.rev;
 }
@@ -265,6 +237,10 @@ int watchers_open(struct door *door)
 
 void watchers_close(struct watchers *all)
 {
-    assert(!all || all->n == 0);
+    if (!all)
+        return;
+    assert(all->n == 0);
+    tail_forget(all);
+    round_end(&all->round);
     free(all);
 }

@@ -1,8 +1,8 @@
 /* Watchers: each gets the events of a range of keys, from a revision on, in order and without gaps.
  *
  * The loop reads the new events once, and hands them to the watchers that are current (tail.c). A
- * watcher that begins in the past, or that has no room for more, is behind. Those read the events
- * by themselves, in turn, until they are current again (behind.c). */
+ * watcher that begins in the past, or that has no room for more, is behind. Those are served in
+ * rounds (round.c, behind.c), until they are current again. */
 #ifndef QFS_FS_ETCD_KEYS_WATCHERS_H
 #define QFS_FS_ETCD_KEYS_WATCHERS_H
 
@@ -20,7 +20,13 @@ struct watcher_hooks {
     void (*failed)(struct watcher *w, int err, int64_t floor);
 };
 
-enum watcher_state { WATCHER_STOPPED, WATCHER_CURRENT, WATCHER_BEHIND, WATCHER_STALLED };
+enum watcher_state {
+    WATCHER_STOPPED,
+    WATCHER_CURRENT,
+    WATCHER_BEHIND,
+    WATCHER_IN_ROUND,
+    WATCHER_STALLED
+};
 
 struct watcher {
     /* The owner sets these before watcher_start. The range has to last until it is stopped. */
@@ -32,8 +38,9 @@ struct watcher {
     bool one_revision; /* `events` gets one revision at a time, also of the past */
     /* The rest is the watchers' own. */
     enum watcher_state state;
-    struct interest *interest;   /* CURRENT */
-    struct watcher *prev, *next; /* CURRENT: of the same interest. BEHIND: in the queue */
+    struct interest *interest;   /* CURRENT, IN_ROUND */
+    struct watcher *prev, *next; /* CURRENT: of the same interest. Else of its state */
+    int64_t waits_since;         /* BEHIND, IN_ROUND: the number of a round */
 };
 
 int watchers_open(struct door *door);

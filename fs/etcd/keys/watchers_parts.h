@@ -1,21 +1,24 @@
-/* What watchers.c, tail.c and behind.c share. */
+/* What watchers.c, tail.c, round.c and behind.c share. */
 #ifndef QFS_FS_ETCD_KEYS_WATCHERS_PARTS_H
 #define QFS_FS_ETCD_KEYS_WATCHERS_PARTS_H
 
 #include "fs/etcd/keys/encode.h"
-#include "fs/etcd/keys/range_tree.h"
+#include "fs/etcd/keys/interests.h"
 #include "fs/etcd/keys/watchers.h"
-#include "fs/hash.h"
 
-/* A range that current watchers have. */
-struct interest {
-    struct store_range range;
-    struct watcher *watchers; /* a list; empty only while it is touched */
-    bool touched;             /* by the revision that is being read */
-    struct interest *next_touched;
-    struct range_node node; /* of one with an end */
-    UT_hash_handle hh;      /* by `bytes` */
-    uint8_t bytes[];        /* the key; with an end also the end, and the key's length */
+enum { FINDS_A_ROW = 16 }; /* so many ranges that have a key are found in the time of one row */
+
+struct round {                /* all zeros between two rounds */
+    struct watcher *watchers; /* a list of those that are still to be served */
+    size_t n_to_enlist;       /* from the head of the queue */
+    struct interests interests;
+    size_t n_runs;               /* of all of them */
+    int64_t first_rev, last_rev; /* the runs are complete for these revisions */
+    int64_t position;            /* where the scan goes on */
+    int64_t event_rev;           /* of the last event that it has seen */
+    int64_t n_events;            /* that it has seen */
+    int64_t allowance;           /* the scan ends when events and runs are as many */
+    bool is_closed;              /* it has ended */
 };
 
 struct watchers {
@@ -25,28 +28,55 @@ struct watchers {
     size_t range_bytes; /* of all watchers */
     int64_t rev;        /* current watchers have all events up to here */
     struct door_timer tick;
-    struct interest *keys, *ranges; /* tables of those without an end, and with one */
-    struct range_node *range_tree;  /* has the same as `ranges` */
-    struct watcher *behind;         /* a queue */
-    struct {              /* how far the first of the queue has come with its next response */
+    struct interests current;
+    struct {              /* of a revision that tail.c has read in part */
+        int64_t position; /* where it goes on; 0: there is none */
+        int64_t rev;
+        struct interest *touched; /* a list */
+    } paused;
+    struct watcher *behind; /* a queue of those that wait for the next round */
+    int64_t n_rounds;
+    struct round round;
+    struct {              /* how far the first of the round has come with its next response */
         int64_t position; /* 0: it has not begun */
         int64_t last_rev; /* of the events that it has */
         struct encoder events;
     } reading;
 };
 
+/* ---- watchers.c ---- */
+
 int watcher_make_current(struct watchers *all, struct watcher *w);
 /* It goes to the end of the queue, or, without `has_room`, waits for watcher_resume. */
 void watcher_make_behind(struct watchers *all, struct watcher *w, bool has_room);
 void watcher_fail(struct watchers *all, struct watcher *w, int err, int64_t floor);
-/* Makes `e` what the watcher gets of it. QE_NOENT: nothing. Other errors end the watcher. */
-int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e);
+/* Makes `e` what the watcher gets of it, and takes the work off `rows_left`. QE_NOENT: it gets
+ * nothing. Other errors end the watcher. */
+int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e,
+                 int64_t *rows_left);
 void interest_release(struct watchers *all, struct interest *interest); /* if nobody needs it */
 /* Whether the events from `rev` on can be read. */
 bool span_has_events(const struct store_kv_span *span, int64_t rev);
 
-/* Both work within a transaction, for a while. */
+/* ---- tail.c ---- */
+
+/* Works within a transaction, for a while. */
 int tail_read(struct watchers *all, const struct store_kv_span *span);
+/* The interest has a new watcher. */
+void tail_note_joined(struct watchers *all, struct interest *interest);
+/* Gives up the revision in which it has paused, if there is one. */
+void tail_forget(struct watchers *all);
+
+/* ---- round.c ---- */
+
+/* Begins a round if none is under way, and brings its runs up to date. Works within a transaction,
+ * and takes the work off `rows_left`. QE_AGAIN: its watchers cannot be served yet. */
+int round_prepare(struct watchers *all, int64_t *rows_left);
+void round_end(struct round *round); /* it has no watchers any more */
+
+/* ---- behind.c ---- */
+
+/* Works within a transaction, for a while. */
 void behind_serve(struct watchers *all, const struct store_kv_span *span);
 
 #endif

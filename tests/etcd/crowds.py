@@ -1,0 +1,205 @@
+"""crowds.py CASE: many watchers or callers at once, by JSON. ETCD, MNT and K say where."""
+
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import random
+import resource
+import sys
+from collections.abc import Iterator
+
+from keys import ALL, MOUNT, PREFIX, Message, Watch
+from keys import as_nobody, b64, call, expect, name_of, put, put_many, revision, send
+
+Event = tuple[int, str, str]
+LOCK = {"name": b64(PREFIX + "l")}
+
+
+def door_seconds() -> float:
+    with open(MOUNT + ".pid") as file:
+        for task in pathlib.Path(f"/proc/{int(file.read())}/task").iterdir():
+            if (task / "comm").read_text() == "qfs-etcd\n":
+                return sum(map(int, (task / "stat").read_text().split()[13:15])) / 100
+    sys.exit("the door has no thread")
+
+
+@contextlib.contextmanager
+def door_takes_less_than(seconds: float) -> Iterator[None]:
+    before = door_seconds()
+    yield
+    spent = door_seconds() - before
+    expect(f"{spent:.2f} s of the door's thread are less than {seconds} s", spent < seconds, True)
+
+
+def creation(first: str, end: str = "", **options: object) -> Message:
+    range_end = b64(PREFIX + end) if end else ""
+    return {"create_request": {"key": b64(PREFIX + first), "range_end": range_end, **options}}
+
+
+def watch_all(requests: list[Message]) -> Watch:
+    """One stream, in which the watchers have the ids from 1 on."""
+    return Watch(*requests, key=b64(PREFIX + "none"), range_end="")
+
+
+def events_by_id(watch: Watch, n: int) -> dict[int, list[Event]]:
+    """Reads n events. Checks that no revision is split over two responses of a watcher."""
+    seen: dict[int, list[Event]] = {}
+    while n > 0:
+        response = watch.next()
+        expect("canceled", response.get("canceled"), None)
+        events = [
+            (int(event["kv"]["mod_revision"]), event.get("type", "PUT"), name_of(event["kv"]))
+            for event in response.get("events", [])
+        ]
+        earlier = seen.setdefault(int(response["watch_id"]), [])
+        if earlier and events:
+            expect("a later revision", earlier[-1][0] < events[0][0], True)
+        earlier += events
+        n -= len(events)
+    return seen
+
+
+def many_ranges() -> None:
+    put_many(20_000, "bulk/{}")
+    watch = watch_all([creation(f"n/{i}/", f"n/{i}0") for i in range(10_000)])
+    for _ in range(10_000):
+        watch.next()
+    with door_takes_less_than(1):
+        call("kv/deleterange", ALL)
+        put(["n/77/x"])
+        expect("who gets the event", watch.next()["watch_id"], "78")
+
+
+def one_event_each() -> None:
+    """A large revision has one event for each of many watchers. Then as many resume before it."""
+    first = put(["first"])
+    names = put_many(25_000)[::10]
+    watch = watch_all([creation(name) for name in names])
+    for _ in names:
+        watch.next()
+    with door_takes_less_than(1):
+        rev = revision(call("kv/deleterange", ALL))
+        wanted = {i + 1: [(rev, "DELETE", name)] for i, name in enumerate(names)}
+        expect("the deletions", events_by_id(watch, len(names)), wanted)
+    with door_takes_less_than(1):
+        watch = watch_all(
+            [creation(name, start_revision=first, filters=["NOPUT"]) for name in names]
+        )
+        expect("the deletions, from the past", events_by_id(watch, len(names)), wanted)
+
+
+def resuming() -> None:
+    """Watchers of random ranges begin at random revisions, while the writes go on."""
+    rng, n_keys = random.Random(sys.argv[2]), int(sys.argv[3])
+    names = [f"{i:05}" for i in range(n_keys)]
+    log: list[Event] = []
+
+    def write_all() -> None:
+        order = rng.sample(names, n_keys)
+        while order:
+            some = [order.pop() for _ in range(min(rng.choice((1, 60, 128)), len(order)))]
+            rev = put(some)
+            log.extend((rev, "PUT", name) for name in some)
+
+    def delete_all() -> None:
+        rev = revision(call("kv/deleterange", ALL))
+        log.extend((rev, "DELETE", name) for name in names)
+
+    write_all()
+    watchers = []
+    for _ in range(60):
+        at = rng.randrange(n_keys)
+        end = at + rng.choice((1, 3, 40, n_keys // 4))
+        watchers.append((f"{at:05}", f"{end:05}", rng.choice(log)[0]))
+    requests = [creation(first, end, start_revision=rev) for first, end, rev in watchers]
+    early = watch_all(requests)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        deleting = pool.submit(delete_all)
+        meanwhile = watch_all(requests)
+        deleting.result()
+    write_all()
+    wanted = {
+        i + 1: [event for event in log if first <= event[2] < end and event[0] >= rev]
+        for i, (first, end, rev) in enumerate(watchers)
+    }
+    for watch in early, meanwhile, watch_all(requests):
+        seen = events_by_id(watch, sum(map(len, wanted.values())))
+        for i, events in wanted.items():
+            expect(f"the events of watcher {i}, {watchers[i - 1]}", seen[i], events)
+
+
+def queue_up(n: int) -> dict[str, http.client.HTTPConnection]:
+    """Each caller of the lock has a connection. Returns them by their keys, in their order."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    watch, callers = Watch(filters=["NODELETE"]), {}
+    for _ in range(n):
+        caller = http.client.HTTPConnection(os.environ["ETCD"], timeout=100)
+        caller.request("POST", "/v3/lock/lock", json.dumps(LOCK))
+        callers[watch.events(1)[0][2]] = caller
+    watch.lines.close()
+    return callers
+
+
+def hand_over(held: str, callers: dict[str, http.client.HTTPConnection]) -> str:
+    """Each gets the lock in its turn, and not before. Returns the key of the last."""
+    for name, caller in callers.items():
+        released = revision(call("lock/unlock", {"key": b64(PREFIX + held)}))
+        won = json.load(caller.getresponse())
+        expect("the next holder", (name_of(won), revision(won) >= released), (name, True))
+        held = name
+    return held
+
+
+def long_queue() -> None:
+    """Callers leave from the middle and the end, and others join."""
+    held = name_of(call("lock/lock", LOCK))
+    callers = queue_up(200)
+    observed = send("election/observe", LOCK)
+    expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), held)
+    watch, names = Watch(), list(callers)
+    leaving = names[20:50] + names[-5:]
+    for name in leaving:
+        callers.pop(name).close()
+    watch.events(len(leaving))
+    held = hand_over(held, {name: callers.pop(name) for name in names[:10]})
+    expect("the leader", name_of(call("election/leader", LOCK)["kv"]), held)
+    while name_of(json.loads(observed.readline())["result"]["kv"]) != held:
+        pass
+    hand_over(held, callers | queue_up(5))
+
+
+def hidden_in_long_queue() -> None:
+    """Keys that a user may not read do not count for it, until it may."""
+    os.mkdir("l", 0o755)
+    os.mkdir("l/hidden", 0o755)
+    names = put_many(400, "l/hidden/{:03}")
+    os.chmod("l/hidden", 0o700)
+    with as_nobody():
+        expect("nobody", json.load(send("election/leader", LOCK))["error"], "election: no leader")
+    put(["l/open"])
+    with as_nobody():
+        observed = send("election/observe", LOCK)
+    expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), "l/open")
+    os.chmod("l/hidden", 0o755)
+    expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), names[0])
+
+
+def cost_of_queue() -> None:
+    held = name_of(call("lock/lock", LOCK))
+    with door_takes_less_than(2):
+        callers = queue_up(6000)
+    with door_takes_less_than(1):
+        watch = Watch()
+        for name in list(callers)[:2999:-1]:
+            callers.pop(name).close()
+        expect("what happens then", {kind for _, kind, _ in watch.events(3000)}, {"DELETE"})
+        watch.lines.close()
+    with door_takes_less_than(1.5):
+        hand_over(held, callers)
+
+
+if __name__ == "__main__":
+    globals()[sys.argv[1]]()
