@@ -31,6 +31,9 @@ COMMAND = 'etcdctl get --prefix "" --write-out json'
 OF_ONE_KEY = {errno.EFBIG, errno.ENAMETOOLONG, errno.EACCES, errno.EISDIR, errno.ENOTDIR,
               errno.EEXIST, errno.ELOOP}
 
+# These files in the root have the users and roles. They are no keys.
+RULES = (b".etcd-users", b".etcd-roles", b".etcd-auth")
+
 
 class Key(NamedTuple):
     name: bytes
@@ -146,7 +149,7 @@ def files_of_old_names(root: bytes, keys: list[Key]) -> dict[bytes, Key]:
     own = {key.parts() for key in keys}
     old = (key._replace(mapped=False) for key in keys)
     files = {place(root, key, set()): key for key in old
-             if key.parts() not in own and key.parts() != (b".etcd-users",) and not problem(key)}
+             if key.parts() not in own and key.parts()[0] not in RULES and not problem(key)}
     return {path: key for path, key in files.items()
             if os.path.isfile(path) and not os.path.islink(path)}
 

@@ -88,7 +88,8 @@ def find_files(directory: bytes, prefix: bytes) -> tuple[dict[bytes, bytes], int
     for where, names, leaves in os.walk(directory, onerror=fail):
         if where == directory:
             names[:] = [name for name in names if name != b".quorum"]
-            leaves = [name for name in leaves if not mapped or name != b".etcd-users"]
+            rules = (b".etcd-users", b".etcd-roles", b".etcd-auth")
+            leaves = [name for name in leaves if not mapped or name not in rules]
         names.sort()
         for name in sorted(leaves) + [n for n in names if os.path.islink(os.path.join(where, n))]:
             path = os.path.join(where, name)

@@ -129,7 +129,7 @@ static void mount_on_changed(void *data, const struct store_change *changes, siz
     pages_changed(&m->fs, changes, n);
     sharing_changed(&m->fs, changes, n);
     recall_changed(&m->fs, changes, n);
-    door_changed(m->fs.door);
+    door_changed(m->fs.door, changes, n, changes[n - 1].rev);
 }
 
 /* The store's thread. */
@@ -156,7 +156,7 @@ static void mount_on_installed(void *data, int64_t rev)
     locks_installed(&m->fs);
     feed_changed(&m->fs, rev);
     replay_installed(&m->fs, rev);
-    door_changed(m->fs.door);
+    door_changed(m->fs.door, NULL, 0, rev);
 }
 
 /* The store's thread. */

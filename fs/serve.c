@@ -26,14 +26,12 @@ struct server {
 
 static void on_changed(void *data, const struct store_change *changes, size_t n)
 {
-    (void)changes, (void)n;
-    door_changed(((struct server *)data)->door);
+    door_changed(((struct server *)data)->door, changes, n, changes[n - 1].rev);
 }
 
 static void on_installed(void *data, int64_t rev)
 {
-    (void)rev;
-    door_changed(((struct server *)data)->door);
+    door_changed(((struct server *)data)->door, NULL, 0, rev);
 }
 
 static void on_fatal(void *data, int err, const char *why)

@@ -68,6 +68,7 @@ add_library(qfs_replica STATIC
     join/join.c
     join/join_mark.c
     join/own_key.c
+    join/signature.c
     join/reach.c
     net/address.c
     net/frame.c

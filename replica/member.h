@@ -183,6 +183,8 @@ struct replica {
     bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
     const char *_Atomic owner_warnings[REPLICA_OWNER_WARNINGS]; /* replica_warn; NULL: none */
+    struct replica_certificate owner_certificate; /* replica_tell_certificate; under `lock` */
+    _Atomic int64_t owner_certificate_end_s;      /* its end, for who takes no lock */
     _Atomic bool stopping;        /* replica_stop was called */
     struct hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time;
 };

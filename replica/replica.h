@@ -23,6 +23,15 @@ struct replica_tls {
 /* Whether a member can start with these files: 0, or QE_INVAL with a sentence that names the file. */
 int replica_tls_ok(const struct replica_tls *files, struct buf *why);
 
+struct replica_certificate { /* one that the owner of the member shows to its own clients */
+    int64_t end_s;     /* the first end in its chain, in seconds since 1970; 0: there is none */
+    bool has_begun;
+    char warning[256]; /* "", or a sentence for health */
+};
+/* Reads such files by the same rules for another protocol, into an SSL_CTX of OpenSSL. QE_INVAL with a sentence; QE_NOMEM. Any thread. */
+struct ssl_ctx_st;
+int replica_tls_use(const struct replica_tls *files, struct ssl_ctx_st *context, struct replica_certificate *out, struct buf *why);
+
 /* ---- Making a data directory --------------------------------------------------------------------------------------------- */
 
 enum { REPLICA_VOTERS_MAX = 7 };
@@ -308,7 +317,7 @@ struct replica_status {
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
     bool damaged;            /* the database is damaged, or the members' states differ: `alarm` says which */
     char alarm[160];         /* "" or one sentence: what is wrong */
-    int64_t certificate_end_s; /* the first end in the chain of tls-cert, in seconds since 1970; 0: there is none */
+    int64_t certificate_end_s; /* the first end in the chains of tls-cert and of the owner's certificate, in seconds since 1970; 0: there is none */
     struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time; /* submit..answer, entry..applied, log
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
@@ -321,6 +330,8 @@ int replica_warnings(struct replica *r, struct buf *out);
 enum { REPLICA_OWNER_WARNINGS = 5, REPLICA_WARNINGS_SIZE = 1024 };
 /* Sets the owner's warning number `i`. The sentence has to last. Any thread, cheap. */
 void replica_warn(struct replica *r, unsigned i, const char *sentence);
+/* That certificate counts in replica_warnings and replica_status from now on. Any thread. */
+void replica_tell_certificate(struct replica *r, const struct replica_certificate *certificate);
 enum { REPLICA_URLS_SIZE = 512 };
 /* Sets the URLs at which clients reach this member, with blanks between them. The other members are
  * told. QE_RANGE: they are too long. Any thread. */
@@ -371,6 +382,14 @@ void replica_change(struct replica *r, struct replica_request *req, enum replica
 /* This member gets another key, by which the others know it from then on. QE_BUSY: it has had many since a member went away, which has to come
  * back first, or be removed. Any thread. */
 int replica_new_key(struct replica *r);
+
+/* Signs a text with this machine's key. QE_TIMEDOUT: it has none yet, since it has never had a
+ * quorum; QE_NOMEM. Any thread. */
+enum { REPLICA_SIGNATURE_SIZE = 100 };
+int replica_sign(struct replica *r, struct store_bytes text, uint8_t out[REPLICA_SIGNATURE_SIZE]);
+/* Whether this machine or a member has signed the text with its present key. A reader also trusts
+ * the readers that may write if it may. Any thread, with its own reader. */
+bool replica_trusts(struct replica *r, struct store_reader *reader, struct store_bytes text, const uint8_t signature[REPLICA_SIGNATURE_SIZE]);
 
 /* ---- Readers: mounts outside raft's configuration (relay/README.md) ------------------------------------------------------- */
 

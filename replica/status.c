@@ -64,9 +64,11 @@ int replica_warnings(struct replica *r, struct buf *out)
     err = put_line(out, text);
     pthread_mutex_lock(&r->lock);
     memcpy(text, r->authority.said, sizeof text);
-    pthread_mutex_unlock(&r->lock);
     if (!err)
         err = put_line(out, text);
+    if (!err)
+        err = put_line(out, r->owner_certificate.warning);
+    pthread_mutex_unlock(&r->lock);
     pthread_mutex_lock(&r->fleet.lock);
     if (!err)
         err = put_line(out, r->fleet.warning);
@@ -84,6 +86,21 @@ int replica_warnings(struct replica *r, struct buf *out)
 void replica_warn(struct replica *r, unsigned i, const char *sentence)
 {
     atomic_store_explicit(&r->owner_warnings[i], sentence, memory_order_relaxed);
+}
+
+void replica_tell_certificate(struct replica *r, const struct replica_certificate *certificate)
+{
+    pthread_mutex_lock(&r->lock);
+    r->owner_certificate = *certificate;
+    pthread_mutex_unlock(&r->lock);
+    atomic_store(&r->owner_certificate_end_s, certificate->end_s);
+}
+
+static int64_t first_certificate_end(struct replica *r)
+{
+    const int64_t own = atomic_load(&r->authority.end_s), owners = atomic_load(&r->owner_certificate_end_s);
+
+    return !own || (owners && owners < own) ? owners : own;
 }
 
 bool replica_recent(struct replica *r)
@@ -121,7 +138,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
     out->damaged = store_damage(r->store) != STORE_SOUND || atomic_load(&r->diverged);
     find_alarm(r, out->alarm, sizeof out->alarm);
-    out->certificate_end_s = atomic_load(&r->authority.end_s);
+    out->certificate_end_s = first_certificate_end(r);
     hist_copy(&r->commit_time, &out->commit_time);
     hist_copy(&r->apply_time, &out->apply_time);
     hist_copy(&r->fsync_time, &out->fsync_time);

@@ -41,14 +41,23 @@ target_sources(qfs_fs PRIVATE
     keys/watch.c
     keys/watchers.c
     loop.c
-    who/auth.c
     who/client.c
+    who/edit.c
+    who/lines.c
+    who/login.c
+    who/manage.c
+    who/permit.c
+    who/roles.c
+    who/rules.c
+    who/show.c
     who/socket.c
+    who/token.c
     who/users.c
     who/who.c
     wire/answer.c
     wire/call.c
     wire/conn.c
+    wire/gate.c
     wire/http1.c
     wire/http2.c
     wire/json_in.c

@@ -36,7 +36,7 @@ struct replica_request *ask_new(struct rpc_call *call, const ProtobufCMessage *r
     struct ask *ask = malloc(sizeof *ask);
 
     if (!ask) {
-        rpc_fail(call, QE_NOMEM);
+        answered(call, request, QE_NOMEM);
         return NULL;
     }
     *ask = (struct ask){.req.cb = on_answer,

@@ -7,7 +7,7 @@
 /* On the loop. `err` is the member's answer. It has to finish the call, now or later. */
 typedef void (*ask_answered)(struct rpc_call *call, const ProtobufCMessage *request, int err);
 
-/* Returns the request to hand to the member. NULL: out of memory, and the call is finished. */
+/* Returns the request to hand to the member. NULL: out of memory, and `answered` has had that. */
 struct replica_request *ask_new(struct rpc_call *call, const ProtobufCMessage *request,
                                 ask_answered answered);
 /* Whether the store is known to have all that was committed before. Never on a reader. */

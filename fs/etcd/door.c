@@ -78,10 +78,25 @@ void door_complain(struct door *door, const char *format, ...)
     log_warn("etcd", "%s", line);
 }
 
-void door_changed(struct door *door)
+struct store_command door_command(const struct rpc_call *call)
+{
+    const struct door_client *client = door_client(call);
+    const struct caller *caller = rpc_caller(call);
+
+    return (struct store_command){
+        .uid = client->uid,
+        .gid = client->gid,
+        .pid = client->pid,
+        .comm = "etcd-client",
+        .author.name = {[STORE_AUTHOR_ETCD_USER] = client->name,
+                        [STORE_AUTHOR_ETCD_ADDRESS] = caller ? caller->address : NULL}};
+}
+
+void door_changed(struct door *door, const struct store_change *changes, size_t n, int64_t rev)
 {
     if (!door)
         return;
+    who_changed(door->who, changes, n, rev);
     pthread_mutex_lock(&life_of(door)->lock);
     if (life_of(door)->hears_changes)
         keyspace_changed(door);
@@ -115,6 +130,7 @@ static void take_turn(struct life *life, bool at_once)
     replica_hold();
     door_loop_handle(door->loop);
     wire_attend(door->wire);
+    who_look(door);
     keyspace_turn_ends(door);
     replica_release(door->replica);
     wire_flush(door->wire);
@@ -136,7 +152,8 @@ static void begin_to_stop(struct door_mail *mail)
 static bool is_done(struct door *door)
 {
     return atomic_load(&door->closing) && wire_idle(door->wire) && !workers_busy(door->readers) &&
-           !workers_busy(door->passwords) && !workers_busy(door->snapshots) && keyspace_idle(door);
+           !workers_busy(door->passwords) && !workers_busy(door->snapshots) &&
+           !workers_busy(door->lease_checks) && keyspace_idle(door);
 }
 
 static void *door_main(void *data)
@@ -155,8 +172,9 @@ static void *door_main(void *data)
 static int add_services(struct door *door)
 {
     const struct rpc_method *const own[] = {
-        admin_methods, admin_member_methods, admin_probes, admin_snapshot_methods,
-        admin_metrics, who_methods,          NULL};
+        admin_methods,          admin_member_methods, admin_probes,
+        admin_snapshot_methods, admin_metrics,        login_methods,
+        show_methods,           manage_methods,       NULL};
     int err = wire_add_methods(door->wire, keyspace_methods);
 
     return err ? err : wire_add_methods(door->wire, own);
@@ -168,6 +186,8 @@ static int start_workers(struct door *door)
 
     if (!err)
         err = workers_start(door, "qfs-etcd-crypt", 1, &door->passwords);
+    if (!err)
+        err = workers_start(door, "qfs-etcd-lease", 1, &door->lease_checks);
     return err ? err : workers_start(door, "qfs-etcd-copy", 1, &door->snapshots);
 }
 
@@ -198,7 +218,7 @@ int door_start(struct door *door, struct replica *replica, struct buf *why)
         return err;
     life->has_keyspace = true;
     hear_changes(life, true);
-    door_changed(door); /* for what came in between */
+    keyspace_changed(door); /* for what came in between */
     if (pthread_create(&life->thread, NULL, door_main, life))
         return QE_NOMEM;
     life->runs = true;
@@ -223,6 +243,7 @@ void door_stop(struct door *door)
     if (life->has_keyspace)
         keyspace_close(door);
     workers_stop(door->snapshots);
+    workers_stop(door->lease_checks);
     workers_stop(door->passwords);
     workers_stop(door->readers);
     if (door->reader)

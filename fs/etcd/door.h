@@ -22,8 +22,9 @@ int door_start(struct door *door, struct replica *replica, struct buf *why);
 /* Ends all calls and connections, and waits until the member has answered what was submitted. */
 void door_stop(struct door *door);
 
-/* The store has changed. Any thread. */
-void door_changed(struct door *door);
+/* The store has changed, up to revision `rev`. `changes` is NULL if anything may have. Any thread.
+ */
+void door_changed(struct door *door, const struct store_change *changes, size_t n, int64_t rev);
 
 struct door_stats {
     int64_t connections, calls, request_bytes, unsent_bytes; /* now */

@@ -24,8 +24,9 @@ struct door {
     char urls[REPLICA_URLS_SIZE]; /* for MemberList, with blanks between them */
     struct wire *wire;            /* listeners, connections and calls */
     struct who *who;              /* users */
+    bool rights_changed;          /* since the last turn: watchers have to be checked again */
     /* Each kind of slow work has threads of its own, so that it delays no other kind. */
-    struct workers_pool *readers, *passwords, *snapshots;
+    struct workers_pool *readers, *passwords, *snapshots, *lease_checks;
     bool is_busy;            /* short reads have used up this turn, or wait for a later one */
     size_t n_snapshots;      /* that are being made or sent */
     atomic_bool closing;     /* any thread: long jobs give up */
@@ -42,11 +43,19 @@ struct door_client {
     uint32_t uid, gid;
     const uint32_t *groups; /* all of them, `gid` too */
     size_t n_groups;
-    int32_t pid;     /* 0: not known */
-    bool privileged; /* it is root, or the member's user */
+    int32_t pid;      /* 0: not known */
+    const char *name; /* in .etcd-users; NULL: it is known by its socket, or by etcd-user */
+    /* Its roles say what it may do, and the gate has checked them. To the store it is root. */
+    bool by_roles;
+    bool privileged; /* it is root or the member's user, or has the role root; the loop's */
 };
 /* It lives as long as the call, and other threads may read it. Not for RPC_ANONYMOUS. */
 const struct door_client *door_client(const struct rpc_call *call);
+/* Whether the client's roles let it read a range. True for a client without roles. */
+struct store_range;
+bool door_may_read(const struct rpc_call *call, const struct store_range *range);
+/* A command of the call's client, without operations. */
+struct store_command door_command(const struct rpc_call *call);
 
 /* Whether no leader has been heard of for a while. */
 bool door_is_leaderless(struct door *door);

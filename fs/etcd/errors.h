@@ -23,6 +23,30 @@ enum {                        /* besides the codes of err.h */
        KEYS_LEADER_MISSING = -215,
 };
 
+enum {
+    AUTH_NO_NAME = -300,
+    AUTH_BAD_TOKEN,
+    AUTH_FAILED,
+    AUTH_NOT_ENABLED,
+    AUTH_NO_ROOT,
+    AUTH_NO_ROOT_ROLE,
+    AUTH_USER_EXISTS,
+    AUTH_NO_USER,
+    AUTH_ROLE_EXISTS,
+    AUTH_NO_ROLE,
+    AUTH_NO_ROLE_NAME,
+    AUTH_NO_PERMISSION,
+    AUTH_ROLE_NOT_GRANTED,
+    AUTH_PERMISSION_NOT_GRANTED,
+    AUTH_BAD_CHANGE,
+    AUTH_SWITCHED,
+    AUTH_LONG_NAME,
+    AUTH_BAD_PASSWORD,
+    AUTH_HAS_UID,
+    AUTH_FILE_FULL,
+    AUTH_FILE_UNFIT,
+};
+
 struct rpc_error {
     enum rpc_code code;
     const char *text;

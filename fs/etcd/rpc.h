@@ -64,6 +64,7 @@ struct door *rpc_door(const struct rpc_call *call);
 void *rpc_data(const struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
 bool rpc_is_canceled(const struct rpc_call *call); /* any thread */
+const ProtobufCMessageDescriptor *rpc_response_type(const struct rpc_call *call);
 bool rpc_is_json(const struct rpc_call *call);
 struct caller *rpc_caller(const struct rpc_call *call); /* of its connection; NULL: it has left */
 /* Whether the URL of an RPC_PAGE has that parameter, like "exclude=NOSPACE". */

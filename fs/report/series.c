@@ -106,7 +106,8 @@ static void add_member(const struct replica_status *s, struct buf *out)
     series_gauge(out, "quorumfs_commands_waiting", "Commands that were submitted and not answered.",
                  (int64_t)s->n_waiting);
     series_gauge(out, "quorumfs_certificate_end_timestamp_seconds",
-                 "The first end in the chain of tls-cert; 0 without one.", s->certificate_end_s);
+                 "The first end in the chains of tls-cert and etcd-cert; 0 without them.",
+                 s->certificate_end_s);
     series_gauge(out, "quorumfs_resident_memory_bytes", "Resident memory of this member.",
                  series_resident_bytes());
     series_gauge(out, "quorumfs_disk_free_bytes", "Free bytes on the disk of the data directory.",

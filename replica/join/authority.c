@@ -1,6 +1,5 @@
 #include "replica/join/authority.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +19,6 @@ static void judge_again(struct replica *r)
 
 static const int64_t READ_EVERY_NS = INT64_C(10) * 1000000000;
 static const int64_t JUDGE_EVERY_NS = INT64_C(60) * 1000000000; /* a connection ends that much after its certificate */
-
-static const int64_t AUTHORITY_WARN_S = 30 * 86400;
 
 static const char *copy_path(const char *path)
 {
@@ -125,42 +122,6 @@ static void have_read(uv_work_t *work, int status)
 
 /* ---- What is said about them ------------------------------------------------------------------------------------------------ */
 
-/* With a tenth of its time left, whoever renews a certificate has not done so. Those of authorities
- * last for years, and a month is enough. Returns the one that ends first among such, or -1. */
-static int find_ending(const struct pki_dates *d, int64_t now)
-{
-    int found = -1;
-
-    for (int i = 0; i < (int)d->n; i++) {
-        int64_t tenth = (d->chain[i].until - d->chain[i].from) / 10, ahead = i > 0 && tenth > AUTHORITY_WARN_S ? AUTHORITY_WARN_S : tenth;
-
-        if (now >= d->chain[i].until - ahead && (found < 0 || d->chain[i].until < d->chain[found].until))
-            found = i;
-    }
-    return found;
-}
-
-static void say_dates(const struct authority *a, const struct pki_dates *d, char *text, size_t size)
-{
-    const int64_t now = time(NULL);
-    const int i = find_ending(d, now);
-    char which[200];
-
-    for (size_t k = 0; k < d->n; k++)
-        if (d->chain[k].from > now)
-            snprintf(text, size, "the certificate \"%s\" has not begun by the clock of this machine", d->chain[k].subject);
-    if (i < 0)
-        return;
-    if (i == 0)
-        snprintf(which, sizeof which, "the certificate in \"%.100s\"", a->files.cert);
-    else
-        snprintf(which, sizeof which, "the certificate \"%s\", above that in \"%.100s\",", d->chain[i].subject, a->files.cert);
-    if (now >= d->chain[i].until)
-        snprintf(text, size, "%s has ended", which);
-    else
-        snprintf(text, size, "%s ends in %" PRId64 " hours", which, (d->chain[i].until - now) / 3600);
-}
-
 /* For health and metrics. */
 static void say(struct replica *r)
 {
@@ -168,13 +129,10 @@ static void say(struct replica *r)
     char text[sizeof a->said] = "";
     struct pki_dates dates;
     struct store_glance g;
-    int64_t end = 0;
 
     store_glance(r->store, &g);
     pki_dates(a->pki, &dates);
-    for (size_t i = 0; i < dates.n; i++)
-        end = i == 0 || dates.chain[i].until < end ? dates.chain[i].until : end;
-    atomic_store(&a->end_s, end);
+    atomic_store(&a->end_s, pki_first_end(&dates));
     if (!g.closed && !r->closing.wanted)
         snprintf(text, sizeof text, "tls-ca and tls-cert have no effect, since the cluster is open: write yes to .quorum/config/closed");
     else if (a->doubts > 1)
@@ -182,7 +140,7 @@ static void say(struct replica *r)
     else if (dates.fault)
         snprintf(text, sizeof text, "the certificate in \"%.100s\" is not of an authority in tls-ca: %s", a->files.cert, dates.fault);
     else
-        say_dates(a, &dates, text, sizeof text);
+        pki_say_dates(&dates, a->files.cert, text, sizeof text);
     pthread_mutex_lock(&r->lock);
     memcpy(a->said, text, sizeof a->said);
     pthread_mutex_unlock(&r->lock);

@@ -36,7 +36,16 @@ static int use(struct replica *r)
     struct own_key *o = &r->own_key;
     int err = keys_print(o->keys.key, o->print);
 
-    return err ? err : tls_side_new(&o->keys, r->authority.pki, &o->side);
+    if (!err)
+        err = tls_side_new(&o->keys, r->authority.pki, &o->side);
+    if (err)
+        return err;
+    EVP_PKEY_up_ref(o->keys.key);
+    pthread_mutex_lock(&r->lock);
+    EVP_PKEY_free(o->signer);
+    o->signer = o->keys.key;
+    pthread_mutex_unlock(&r->lock);
+    return 0;
 }
 
 int own_key_open(struct replica *r, struct buf *why)
@@ -58,6 +67,7 @@ int own_key_open(struct replica *r, struct buf *why)
 void own_key_fini(struct replica *r)
 {
     tls_side_free(r->own_key.side);
+    EVP_PKEY_free(r->own_key.signer);
     keys_fini(&r->own_key.keys);
 }
 

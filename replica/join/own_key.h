@@ -17,6 +17,7 @@
 struct own_key {
     struct keys keys;        /* owned; without a key: there is none yet */
     struct tls_side *side;   /* owned; the same, for connections */
+    EVP_PKEY *signer;        /* counted; the same, for any thread; under replica.lock */
     uint8_t print[STORE_KEY_SIZE];
     struct replica_request req; /* tells it, while `telling` */
     _Atomic bool telling;

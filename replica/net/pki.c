@@ -1,6 +1,7 @@
 #include "replica/net/pki.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -16,13 +17,17 @@
 enum {
     FILE_MAX = 4 << 20,    /* Debian's list of all public authorities has 0.2 MB */
     CHAIN_BYTES_MAX = 8192, /* what is shown, without the keys' own: others take 16 KiB in all */
+    OTHER_CHAIN_MAX = 32,  /* of a certificate that is not for the members */
     TIME_TEXT = 24,
 };
+
+static const int64_t AUTHORITY_WARN_S = 30 * 86400;
 
 struct pki {
     X509_STORE *authorities; /* owned; NULL: others need no certificate */
     EVP_PKEY *key;           /* owned; the machine's */
-    X509 *chain[PKI_CHAIN_MAX]; /* owned; the machine's certificate first */
+    bool for_members;        /* their handshake limits the chain */
+    X509 *chain[OTHER_CHAIN_MAX]; /* owned; the machine's certificate first */
     size_t n;                /* 0: there is nothing to show */
     uint8_t print[32];       /* SHA-256 of all that was read */
 };
@@ -187,13 +192,13 @@ static int read_chain(struct pki *p, const char *path, EVP_MD_CTX *print, struct
     int err = read_text(path, print, &text, why), bytes = 0;
 
     if (!err)
-        err = take_certificates(path, &text, p->chain, PKI_CHAIN_MAX, &p->n, why);
+        err = take_certificates(path, &text, p->chain, p->for_members ? PKI_CHAIN_MAX : OTHER_CHAIN_MAX, &p->n, why);
     buf_fini(&text);
     for (size_t i = 0; i < p->n; i++)
         bytes += i2d_X509(p->chain[i], NULL);
     if (!err && p->n == 0)
         buf_printf(why, "\"%s\" has no certificate (PEM, or one in DER)", path);
-    else if (bytes > CHAIN_BYTES_MAX)
+    else if (p->for_members && bytes > CHAIN_BYTES_MAX)
         buf_printf(why, "the certificates in \"%s\" take %d bytes, and others accept %d: leave out those of the authority itself", path, bytes, CHAIN_BYTES_MAX);
     return err ? err : why->len ? QE_INVAL : 0;
 }
@@ -236,12 +241,16 @@ static int read_all(struct pki *p, const struct replica_tls *f, EVP_MD_CTX *prin
     return err;
 }
 
-int pki_read(const struct replica_tls *files, struct pki **out, struct buf *why)
+static int read_files(const struct replica_tls *files, bool for_members, struct pki **out, struct buf *why)
 {
     EVP_MD_CTX *print = EVP_MD_CTX_new();
     struct pki *p = calloc(1, sizeof *p);
-    int err = !p || !print || !EVP_DigestInit_ex2(print, EVP_sha256(), NULL) ? QE_NOMEM : read_all(p, files, print, why);
+    int err = p && print && EVP_DigestInit_ex2(print, EVP_sha256(), NULL) ? 0 : QE_NOMEM;
 
+    if (!err) {
+        p->for_members = for_members;
+        err = read_all(p, files, print, why);
+    }
     if (!err && !EVP_DigestFinal_ex(print, p->print, NULL))
         err = QE_NOMEM;
     EVP_MD_CTX_free(print);
@@ -253,6 +262,11 @@ int pki_read(const struct replica_tls *files, struct pki **out, struct buf *why)
     }
     *out = p;
     return err;
+}
+
+int pki_read(const struct replica_tls *files, struct pki **out, struct buf *why)
+{
+    return read_files(files, true, out, why);
 }
 
 void pki_free(struct pki *p)
@@ -352,6 +366,94 @@ void pki_dates(const struct pki *p, struct pki_dates *out)
         subject_text(cert, out->chain[out->n].subject, sizeof out->chain[0].subject);
     }
     sk_X509_pop_free(way, X509_free);
+}
+
+/* With a tenth of its time left, whoever renews a certificate has not done so. Those of authorities
+ * last for years, and a month is enough. Returns the one that ends first among such, or -1. */
+static int find_ending(const struct pki_dates *d, int64_t now)
+{
+    int found = -1;
+
+    for (int i = 0; i < (int)d->n; i++) {
+        int64_t tenth = (d->chain[i].until - d->chain[i].from) / 10, ahead = i > 0 && tenth > AUTHORITY_WARN_S ? AUTHORITY_WARN_S : tenth;
+
+        if (now >= d->chain[i].until - ahead && (found < 0 || d->chain[i].until < d->chain[found].until))
+            found = i;
+    }
+    return found;
+}
+
+void pki_say_dates(const struct pki_dates *d, const char *path, char *text, size_t size)
+{
+    const int64_t now = time(NULL);
+    const int i = find_ending(d, now);
+    char which[200];
+
+    for (size_t k = 0; k < d->n; k++)
+        if (d->chain[k].from > now)
+            snprintf(text, size, "the certificate \"%s\" has not begun by the clock of this machine", d->chain[k].subject);
+    if (i < 0)
+        return;
+    if (i == 0)
+        snprintf(which, sizeof which, "the certificate in \"%.100s\"", path);
+    else
+        snprintf(which, sizeof which, "the certificate \"%s\", above that in \"%.100s\",", d->chain[i].subject, path);
+    if (now >= d->chain[i].until)
+        snprintf(text, size, "%s has ended", which);
+    else
+        snprintf(text, size, "%s ends in %" PRId64 " hours", which, (d->chain[i].until - now) / 3600);
+}
+
+int64_t pki_first_end(const struct pki_dates *d)
+{
+    int64_t end = 0;
+
+    for (size_t i = 0; i < d->n; i++)
+        end = i == 0 || d->chain[i].until < end ? d->chain[i].until : end;
+    return end;
+}
+
+/* ---- For other protocols -------------------------------------------------------------------------------------------------- */
+
+/* An authority in the file counts by itself, also if another one has signed it. */
+static bool use_authorities(X509_STORE *authorities, SSL_CTX *context)
+{
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(authorities);
+    bool ok = all && X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+
+    SSL_CTX_set1_cert_store(context, authorities);
+    for (int i = 0; ok && i < sk_X509_num(all); i++)
+        ok = SSL_CTX_add_client_CA(context, sk_X509_value(all, i));
+    sk_X509_pop_free(all, X509_free);
+    return ok;
+}
+
+static bool use_all(const struct pki *p, SSL_CTX *context)
+{
+    bool ok = !p->n || (SSL_CTX_use_certificate(context, p->chain[0]) && SSL_CTX_use_PrivateKey(context, p->key));
+
+    for (size_t i = 1; ok && i < p->n; i++)
+        ok = SSL_CTX_add1_chain_cert(context, p->chain[i]);
+    return ok && (!p->authorities || use_authorities(p->authorities, context));
+}
+
+int replica_tls_use(const struct replica_tls *files, SSL_CTX *context, struct replica_certificate *out, struct buf *why)
+{
+    struct pki_dates dates;
+    struct pki *p;
+    int err = read_files(files, false, &p, why);
+
+    if (!err && p && !use_all(p, context)) {
+        buf_printf(why, "OpenSSL refuses the certificates: %s", openssl_reason());
+        err = QE_INVAL;
+    }
+    pki_dates(p, &dates);
+    *out = (struct replica_certificate){.end_s = pki_first_end(&dates), .has_begun = true};
+    for (size_t i = 0; i < dates.n; i++)
+        out->has_begun = out->has_begun && dates.chain[i].from <= time(NULL);
+    pki_say_dates(&dates, files->cert, out->warning, sizeof out->warning);
+    pki_free(p);
+    return err;
 }
 
 /* ---- Those of others ------------------------------------------------------------------------------------------------------ */

@@ -44,5 +44,8 @@ struct pki_dates {
     const char *fault; /* why tls-ca does not accept them, dates aside; NULL: it does, or there is none */
 };
 void pki_dates(const struct pki *p, struct pki_dates *out);
+int64_t pki_first_end(const struct pki_dates *d); /* 0: there is no certificate */
+/* Writes a sentence if a certificate has not begun, has ended, or ends soon. `path` is the file of the first one. */
+void pki_say_dates(const struct pki_dates *d, const char *path, char *text, size_t size);
 
 #endif

@@ -5,7 +5,9 @@ set(QFS_ETCD_TESTS
     gateway
     keys
     members
+    roles
     rude
+    tokens
     users
     serve)
 

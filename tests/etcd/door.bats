@@ -34,8 +34,7 @@ teardown() { leave_test; }
 @test "a call that is not served names our way" {
     fails_with "Unimplemented desc = quorumfs: \"/etcdserverpb.Cluster/MemberRemove\" is not served" \
         ctl member remove 5
-    fails_with "lines of the file .etcd-users" ctl role list
-    has "$(post auth/user/add '{}' -w ' %{http_code}')" '"code":12,'
+    has "$(post cluster/member/add '{}' -w ' %{http_code}')" '"code":12,'
     has "$(get /v2/keys -w ' %{http_code}')" 'API is served"} 404'
     has "$(get /v3/maintenance/status)" 'calls are made with POST'
 }

@@ -43,15 +43,6 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     wait_until 30 has_counted
 }
 
-@test "a token of one member is good at the others" {
-    local token
-    (umask 077 && echo "ann:1234:1234:$(openssl passwd -6 secret)" >"$M1/.etcd-users")
-    token=$(ETCD=$E2 post auth/authenticate '{"name":"ann","password":"secret"}' | cut -d'"' -f22)
-    cat "$M3/.etcd-users" >/dev/null
-    has "$(ETCD=$E3 post auth/status '' -H "Authorization: $token")" '"enabled":true'
-    rm "$M1/.etcd-users"
-}
-
 @test "calls that wait have deadlines and a limit, and are ended when their member stops" {
     member_pause 2
     member_pause 3

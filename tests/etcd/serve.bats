@@ -45,6 +45,15 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     as_user 1235 ctl alarm list
 }
 
+@test "a user that the member's namespace does not map does not pass for the member's own" {
+    local own="setpriv --reuid=65534 --regid=65534 --clear-groups unshare --user --map-current-user"
+    $own true || skip "ordinary users get no user namespace here"
+    AS=$own serve_start --etcd "http://$ETCD,unix:$S/socket"
+    has "$(as_user 4321 post maintenance/alarm '')" 'user name is empty'
+    has "$(as_user 4321 post maintenance/alarm '' --unix-socket "$S/socket")" 'user name is empty'
+    expect_log 'not mapped into the user namespace'
+}
+
 @test "a bad setting is refused before a cluster is made" {
     refused 'bad value "127.0.0.1:2379" for etcd' --etcd 127.0.0.1:2379
     refused 'bad value "http://localhost:70000"' --etcd http://localhost:70000
@@ -52,7 +61,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     refused 'bad value "unix:socket"' --etcd unix:socket
     refused 'has no TLS: use https, or set etcd-insecure' --etcd "http://0.0.0.0:${ETCD#*:}"
     refused 'etcd-cert is not set' --etcd "https://$ETCD"
-    refused "cannot use \"$S/none\" as etcd-cert: No such file" --etcd "https://$ETCD" \
+    refused "etcd-cert, etcd-key or etcd-ca: cannot read \"$S/none\": No such file" --etcd "https://$ETCD" \
         --etcd-cert "$S/none"
     refused 'no such user' --etcd "http://$ETCD" --etcd-user no-such-user
     fails_with 'would be hidden by the mount' quorumfs mount "$DIR" "$MNT" --etcd "unix:$MNT/socket"

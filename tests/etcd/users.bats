@@ -7,14 +7,6 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/door
 
-# certificate FILE NAME [AUTHORITY [IS_AUTHORITY]]
-certificate() {
-    local by=()
-    [ -z "${3:-}" ] || by=(-CA "$PKI/$3.pem" -CAkey "$PKI/$3.key" -addext "basicConstraints=CA:${4:-false}")
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$2" "${by[@]}" \
-        -addext subjectAltName=IP:127.0.0.1 -keyout "$PKI/$1.key" -out "$PKI/$1.pem" 2>/dev/null
-}
-
 setup_file() {
     root_file
     export PKI=$QFS_ROOT/pki ETCD TLS HASH USERS=$MNT/.etcd-users
@@ -48,8 +40,6 @@ taken_for() {
 showing() {
     ETCD=https://$TLS taken_for --cacert "$PKI/ca.pem" --cert "$PKI/$1.pem" --key "$PKI/$1.key" "${@:2}"
 }
-
-token_of() { post auth/authenticate "{\"name\":\"$1\",\"password\":\"$2\"}" | sed -n 's/.*"token":"\(.*\)"}/\1/p'; }
 
 @test "a client is the user of its socket" {
     same "root on loopback" "$(taken_for)" root
@@ -114,24 +104,6 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
     has "$(taken_for -H "Authorization: $token")" 'invalid auth token'
 }
 
-# bats test_tags=long
-@test "a token that is in use outlasts its end, and one that is not does not" {
-    local cluster ends used unused
-    users "ann:1234:1234:$HASH\nbob:1234:1234:$HASH\n"
-    cluster=$(post maintenance/alarm '' | cut -d'"' -f6)
-    ends=$((EPOCHSECONDS + 3))
-    token_for() { # token_for NAME_IN_HEX: as a member makes it
-        printf '%s.%s.' "$1" $ends
-        printf '%s %s %x 1234 1234' "$1" $ends "$cluster" | openssl sha256 -r -hmac "$HASH" | cut -d' ' -f1
-    }
-    has_ended() { ((EPOCHSECONDS > ends)); }
-    used=$(token_for 616e6e) unused=$(token_for 626f62)
-    same "before its end" "$(taken_for -H "Authorization: $used")" other
-    wait_until 20 has_ended
-    same "after its end" "$(taken_for -H "Authorization: $used")" other
-    has "$(taken_for -H "Authorization: $unused")" 'invalid auth token'
-}
-
 @test "many logins at once wait for their turn" {
     users "ann:1234:1234:$HASH\n"
     rude logins
@@ -193,4 +165,23 @@ subject() { showing admin --verbose | sed -n 's/^\* *subject: //p'; }
     same "at first" "$(subject)" CN=first
     certificate door second ca
     becomes "the subject" CN=second subject
+}
+
+health_has() { grep -q "$1" "$MNT/.quorum/health"; }
+
+# bats test_tags=long
+@test "health tells of a certificate that has ended, and of one that is damaged" {
+    local end='s/^quorumfs_certificate_end_timestamp_seconds //p'
+    allow_log 'keeps the old certificates|has ended'
+    cp "$PKI/door.pem" good.pem
+    (($(sed -n "$end" "$MNT/.quorum/metrics") > EPOCHSECONDS))
+    openssl req -new -key "$PKI/door.key" -subj /CN=ended |
+        openssl x509 -req -CA "$PKI/ca.pem" -CAkey "$PKI/ca.key" -days 0 -out "$PKI/door.pem"
+    wait_until 20 health_has 'door.pem" has ended'
+    (($(sed -n "$end" "$MNT/.quorum/metrics") <= EPOCHSECONDS))
+    { cat good.pem && sed 3d "$PKI/ca.pem"; } >"$PKI/door.pem"
+    wait_until 20 health_has 'door.pem" is damaged: only 1 of 2'
+    { printf '\xef\xbb\xbf' && sed 's/^/  /; s/$/\r/' good.pem; } >"$PKI/door.pem"
+    wait_until 20 health_has '^ok$'
+    same "with the file from another editor" "$(showing ann)" root
 }

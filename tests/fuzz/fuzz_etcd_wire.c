@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "fs/etcd/who/rules.h"
 #include "fs/etcd/wire/wire_parts.h"
 #include "store/base/log.h"
 #include "tests/fuzz/fuzz.h"
@@ -63,6 +64,29 @@ int __wrap_replica_writable(struct replica *r)
 {
     (void)r;
     return 0;
+}
+
+uint64_t __wrap_replica_reached(struct replica *r);
+uint64_t __wrap_replica_reached(struct replica *r)
+{
+    (void)r;
+    return 0;
+}
+
+bool __wrap_replica_barrier_needed(struct replica *r);
+bool __wrap_replica_barrier_needed(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
+/* There are no users and roles. */
+int __wrap_rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev);
+int __wrap_rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev)
+{
+    (void)door, (void)old, (void)out;
+    *rev = 1;
+    return QE_EXIST;
 }
 
 /* ---- Services ---- */

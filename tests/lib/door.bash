@@ -84,6 +84,17 @@ get() {
 # post CALL JSON [OPTION of curl...]: a call of the JSON gateway, like kv/range. Prints the body.
 post() { get "/v3/$1" --data-binary "$2" "${@:3}"; }
 
+# token_of NAME PASSWORD: prints nothing if the login fails.
+token_of() { post auth/authenticate "{\"name\":\"$1\",\"password\":\"$2\"}" | sed -n 's/.*"token":"\(.*\)"}/\1/p'; }
+
+# certificate FILE NAME [AUTHORITY [IS_AUTHORITY]]: makes $PKI/FILE.pem and .key.
+certificate() {
+    local by=()
+    [ -z "${3:-}" ] || by=(-CA "$PKI/$3.pem" -CAkey "$PKI/$3.key" -addext "basicConstraints=CA:${4:-false}")
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$2" "${by[@]}" \
+        -addext subjectAltName=IP:127.0.0.1 -keyout "$PKI/$1.key" -out "$PKI/$1.pem" 2>/dev/null
+}
+
 # rude CASE [ARGUMENT...]: a client that misbehaves.
 rude() { within 60 "$DEBIAN_PYTHON" "$QFS_LIB/../etcd/rude.py" "$1" "$ETCD" "${@:2}" 3>&-; }
 

@@ -163,6 +163,8 @@ extern const struct rpc_method kv_methods[], watch_methods[], lease_methods[], k
     contend_methods[], observe_methods[], hash_kv_methods[];
 
 void watch_report_progress(struct door *door);
+/* Cancels the watchers that the roles of their clients no longer allow. */
+void watch_check_rights(struct door *door);
 
 /* lease.c: looks a lease up by its number, in a transaction of its own. QE_NODATA: there is none.
  */

@@ -189,6 +189,9 @@ void keyspace_turn_ends(struct door *door)
 {
     struct keyspace *ks = door->keyspace;
 
+    if (door->rights_changed)
+        watch_check_rights(door);
+    door->rights_changed = false;
     if (watchers_serve(ks->watchers))
         watch_report_progress(door);
     reads_turn_ends(door);

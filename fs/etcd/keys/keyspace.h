@@ -20,5 +20,7 @@ void keyspace_closing(struct door *door);
 bool keyspace_idle(struct door *door);
 /* After the door's thread has ended. The member still runs. */
 void keyspace_close(struct door *door);
+/* 0, or why a command is known to fail now. */
+int keyspace_may_write(struct door *door);
 
 #endif

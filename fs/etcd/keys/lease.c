@@ -36,7 +36,7 @@ int lease_find(struct door *door, int64_t number, struct store_lease *out, int64
 
 bool lease_is_of(const struct store_lease *lease, const struct door_client *client)
 {
-    return client->privileged || client->uid == lease->owner;
+    return client->privileged || client->by_roles || client->uid == lease->owner;
 }
 
 static void reply(struct lease_call *c, int64_t rev)

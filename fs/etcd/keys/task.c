@@ -5,6 +5,7 @@
 
 #include "fs/etcd/ask.h"
 #include "fs/etcd/keys/keys_parts.h"
+#include "fs/etcd/keys/keyspace.h"
 #include "fs/etcd/keys/watchers.h"
 #include "store/base/le.h"
 
@@ -105,7 +106,7 @@ void task_await_newest(struct task *task, task_cb then)
 
 /* ---- Commands ---- */
 
-static int refusal(struct door *door)
+int keyspace_may_write(struct door *door)
 {
     const int err = replica_writable(door->replica);
 
@@ -116,7 +117,7 @@ static int refusal(struct door *door)
 
 void task_submit_command(struct task *task, const struct store_command *cmd, task_cb then)
 {
-    const int err = refusal(task->door);
+    const int err = keyspace_may_write(task->door);
 
     task->writes = task->call != NULL;
     if (err)
@@ -127,14 +128,11 @@ void task_submit_command(struct task *task, const struct store_command *cmd, tas
 
 struct store_command task_command(const struct task *task, const struct store_op *op)
 {
-    const struct door_client *client = door_client(task->call);
+    struct store_command cmd = door_command(task->call);
 
-    return (struct store_command){.uid = client->uid,
-                                  .gid = client->gid,
-                                  .pid = client->pid,
-                                  .comm = "etcd-client",
-                                  .ops = op,
-                                  .n_ops = 1};
+    cmd.ops = op;
+    cmd.n_ops = 1;
+    return cmd;
 }
 
 void task_submit(struct task *task, const struct store_op *op, task_cb then)

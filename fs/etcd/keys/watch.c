@@ -7,6 +7,9 @@
 #include "fs/etcd/keys/watchers.h"
 #include "fs/hash.h"
 
+/* clientv3 matches this whole text. */
+#define TEXT_DENIED "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
+
 enum {
     NO_WATCH = -1,
     TICK_MS = 1000,
@@ -180,6 +183,8 @@ static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
     const struct watcher *w = &sw->watcher;
     int err;
 
+    if (!door_may_read(s->call, &w->range))
+        return TEXT_DENIED;
     if (!store_range_has(&w->range, w->range.key))
         return "mvcc: watcher range is empty";
     if (sw->id && (sw->id == NO_WATCH || find(s, sw->id)))
@@ -244,6 +249,22 @@ static void cancel(struct watch_stream *s, int64_t id)
     forget(sw);
     respond(
         s, &(struct response){.rev = keys_revision(rpc_door(s->call)), .id = id, .canceled = true});
+}
+
+void watch_check_rights(struct door *door)
+{
+    for (struct watch_stream *s = door->keyspace->streams; s; s = s->next) {
+        struct response r = {.rev = keys_revision(door), .canceled = true, .reason = TEXT_DENIED};
+        struct stream_watcher *sw, *next;
+
+        HASH_ITER(hh, s->watchers, sw, next) {
+            if (door_may_read(s->call, &sw->watcher.range))
+                continue;
+            r.id = sw->id;
+            respond(s, &r);
+            forget(sw);
+        }
+    }
 }
 
 /* ---- Progress ---- */

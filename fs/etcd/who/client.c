@@ -65,8 +65,41 @@ void client_unref(struct client *client)
 {
     if (!client || --client->refs)
         return;
+    rights_unref(client->rights);
+    free(client->passed);
+    free((void *)client->is.name);
     free((void *)client->is.groups);
     free(client);
+}
+
+struct client *client_of_user(const struct who *who, struct user *user)
+{
+    struct client *client = user->client;
+
+    if (client)
+        return client;
+    client = client_new(who, user->uid, user->groups[0], user->groups, user->n_groups);
+    if (!client || !(client->is.name = strdup(user->name))) {
+        client_unref(client);
+        return NULL;
+    }
+    client->is.by_roles = user->by_roles;
+    user->client = client;
+    client_renew(user);
+    return client;
+}
+
+void client_renew(const struct user *user)
+{
+    struct client *client = user->client;
+
+    if (!user->by_roles)
+        return;
+    client->is.privileged = user_has_role(user, ROLE_ROOT);
+    rights_unref(client->rights);
+    free(client->passed);
+    client->rights = NULL;
+    client->passed = NULL;
 }
 
 /* A user that the machine does not know has no group of its own. This may wait for a directory

@@ -9,8 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/etcd/who/who_parts.h"
+
+enum { OVERFLOW_ID = 65534 }; /* the default of the kernel */
 
 struct endpoint { /* an IPv4 address is that, also if the socket shows it as one of IPv6 */
     uint8_t family;
@@ -93,9 +96,51 @@ static bool owner_of_peer(struct who *who, int fd, const struct sockaddr *peer, 
     return true;
 }
 
+/* The ranges of an id map in /proc have no overlap, so a map is whole if their lengths add up. A
+ * kernel without user namespaces has no maps. */
+static uint32_t unmapped_id(const char *map_path, const char *overflow_path)
+{
+    FILE *file = fopen(map_path, "re");
+    unsigned long long mapped = 0;
+    uint32_t id = OVERFLOW_ID;
+    char line[64];
+
+    if (!file)
+        return errno == ENOENT && !access("/proc/self", F_OK) ? UINT32_MAX : id;
+    while (fgets(line, sizeof line, file))
+        mapped += strrchr(line, ' ') ? strtoull(strrchr(line, ' '), NULL, 10) : 0;
+    fclose(file);
+    if (mapped >= UINT32_MAX)
+        return UINT32_MAX;
+    file = fopen(overflow_path, "re");
+    if (file && fgets(line, sizeof line, file))
+        id = (uint32_t)strtoul(line, NULL, 10);
+    if (file)
+        fclose(file);
+    return id;
+}
+
+void socket_find_unmapped(struct who *who)
+{
+    who->unmapped_uid = unmapped_id("/proc/self/uid_map", "/proc/sys/kernel/overflowuid");
+    who->unmapped_gid = unmapped_id("/proc/self/gid_map", "/proc/sys/kernel/overflowgid");
+}
+
+/* A group that is not mapped must not pass for the one with the overflow id. No file has the id
+ * that it gets here. */
+static gid_t mapped_group(const struct who *who, gid_t gid)
+{
+    return gid == who->unmapped_gid ? (gid_t)-1 : gid;
+}
+
 /* As the mount: without allow_other it is for its own user. Root could become that user anyway. */
 static bool lets_in(const struct door *door, uint32_t uid, struct caller *out)
 {
+    if (uid == door->who->unmapped_uid) {
+        out->lacks = "its user is not mapped into the user namespace of this member, or cannot be "
+                     "told from such users; it needs a name, or this member needs etcd-user";
+        return false;
+    }
     out->forbidden = !door->opt->allow_other && uid != 0 && uid != door->who->own_uid;
     out->lacks = out->forbidden
                      ? "other users need the option allow_other, or a name in .etcd-users"
@@ -118,8 +163,12 @@ static void connects_locally(struct door *door, int fd, struct caller *out)
     if (!lets_in(door, peer.uid, out))
         return;
     groups = malloc(size + 1);
-    if (groups && !getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size))
-        out->by_socket = client_new(door->who, peer.uid, peer.gid, groups, size / sizeof *groups);
+    if (groups && !getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size)) {
+        for (size_t i = 0; i < size / sizeof *groups; i++)
+            groups[i] = mapped_group(door->who, groups[i]);
+        out->by_socket = client_new(door->who, peer.uid, mapped_group(door->who, peer.gid), groups,
+                                    size / sizeof *groups);
+    }
     if (out->by_socket)
         out->by_socket->is.pid = peer.pid;
     free(groups);
@@ -130,7 +179,6 @@ void who_connects(struct door *door, int fd, struct caller *out)
     struct sockaddr_storage storage = {0};
     struct sockaddr *peer = (struct sockaddr *)&storage;
     socklen_t len = sizeof storage;
-    char host[INET6_ADDRSTRLEN + 1] = "?";
     uint32_t uid;
 
     if (getpeername(fd, peer, &len)) {
@@ -142,8 +190,8 @@ void who_connects(struct door *door, int fd, struct caller *out)
         connects_locally(door, fd, out);
         return;
     }
-    getnameinfo(peer, len, host, sizeof host, NULL, 0, NI_NUMERICHOST);
-    snprintf(out->from, sizeof out->from, "a client at %s", host);
+    getnameinfo(peer, len, out->address, sizeof out->address, NULL, 0, NI_NUMERICHOST);
+    snprintf(out->from, sizeof out->from, "a client at %s", out->address);
     if (door->who->etcd_user)
         out->by_socket = client_ref(door->who->etcd_user);
     else if (!who_is_loopback(peer))

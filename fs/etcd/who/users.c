@@ -5,18 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/base/err.h"
-
-enum { LINE_MAX_LEN = 2047, DIGEST_MIN = 22 /* letters behind the salt; MD5 has the fewest */ };
-
-static char *trimmed(char *text)
-{
-    size_t len = strlen(text += strspn(text, " \t"));
-
-    while (len && isblank((unsigned char)text[len - 1]))
-        text[--len] = 0;
-    return text;
-}
+enum { DIGEST_MIN = 22 }; /* letters behind the salt; MD5 has the fewest */
 
 /* Cuts the last field off. From the right, since the name of a certificate may have colons. */
 static char *last_field(char *line)
@@ -26,7 +15,7 @@ static char *last_field(char *line)
     if (!colon)
         return NULL;
     *colon = 0;
-    return trimmed(colon + 1);
+    return colon + 1;
 }
 
 static bool parse_id(const char *text, uint32_t *out)
@@ -38,105 +27,177 @@ static bool parse_id(const char *text, uint32_t *out)
     return isdigit((unsigned char)*text) && !*end && n < UINT32_MAX;
 }
 
-/* The hash is the key of the user's tokens, so it must not be one that can be guessed. */
-static bool is_real_hash(const char *hash)
+bool users_is_hash(const char *hash)
 {
-    return *hash == '$' && strlen(hash) <= USERS_HASH_MAX &&
+    return *hash == '$' && strlen(hash) <= USERS_HASH_MAX && !strpbrk(hash, ": \t\r\n") &&
            strchr(hash + 1, '$') != strrchr(hash, '$') && strchr(hash + 1, '$') &&
            strlen(strrchr(hash, '$') + 1) >= DIGEST_MIN &&
            crypt_checksalt(hash) != CRYPT_SALT_INVALID;
 }
 
-/* Returns what is wrong with the line, or NULL. */
-static const char *parse_line(char *line, struct user *out)
+/* These three return what is wrong with the line, or NULL. */
+static const char *parse_ids(const char *uid, char *groups, struct user *out)
 {
-    char *hash = last_field(line), *groups = last_field(line), *uid = last_field(line), *group;
-    const char *name = trimmed(line);
-
-    *out = (struct user){0};
-    if (!hash || !groups || !uid)
-        return "it is not NAME:UID:GID,...:HASH";
-    if (!*name || strlen(name) > USERS_NAME_MAX)
+    if (!*out->name || strlen(out->name) > USERS_NAME_MAX)
         return "a name has 1 to 128 bytes";
     if (!parse_id(uid, &out->uid))
         return "its UID is no number";
-    while ((group = strsep(&groups, ",")))
+    for (char *group; (group = strsep(&groups, ","));)
         if (out->n_groups == USERS_GROUPS_MAX ||
-            !parse_id(trimmed(group), &out->groups[out->n_groups++]))
+            !parse_id(lines_trim(group), &out->groups[out->n_groups++]))
             return "its groups are not 1 to 64 numbers";
-    strcpy(out->name, name);
-    if (is_real_hash(hash))
-        strcpy(out->hash, hash);
-    else if (strlen(hash) > 1 && *hash != '!' && *hash != '*')
-        return "its HASH is neither one of crypt(3), as from openssl passwd -6, nor *";
     return NULL;
+}
+
+/* The roles move one byte to the front, onto the end of the empty UID. That makes room for the
+ * empty string behind them. */
+static const char *parse_roles(char *name, char *roles, struct user *out)
+{
+    static const char fault[] = "a name has 1 to 128 bytes, and each % has two hex digits";
+    char *to = roles - 1;
+
+    out->by_roles = true;
+    out->n_groups = 1;
+    out->roles = to;
+    if (!lines_unescape_name(name))
+        return fault;
+    for (char *rest = *lines_trim(roles) ? roles : NULL; rest;) {
+        char *role = lines_trim(strsep(&rest, ","));
+        size_t size;
+
+        if (!lines_unescape_name(role))
+            return fault;
+        size = strlen(role) + 1;
+        to = (char *)memmove(to, role, size) + size;
+    }
+    *to = 0;
+    return NULL;
+}
+
+static const char *parse_line(char *line, struct user *out)
+{
+    char *hash = last_field(line), *list = last_field(line), *uid = last_field(line);
+    char *name = lines_trim(line);
+
+    if (!hash || !list || !uid)
+        return "it is neither NAME:UID:GID,...:HASH nor NAME::ROLE,...:HASH";
+    hash = lines_trim(hash);
+    uid = lines_trim(uid);
+    *out = (struct user){.name = name, .hash = users_is_hash(hash) ? hash : "", .roles = ""};
+    if (!*out->hash && strlen(hash) > 1 && *hash != '!' && *hash != '*')
+        return "its HASH is neither one of crypt(3), as from openssl passwd -6, nor *";
+    return *uid ? parse_ids(uid, list, out) : parse_roles(name, list, out);
 }
 
 static int by_name(const void *a, const void *b)
 {
-    return strcmp(a, b); /* a user begins with its name */
+    return strcmp(((const struct user *)a)->name, ((const struct user *)b)->name);
 }
 
-static void drop_ambiguous(struct users *users, struct buf *faults)
+static int by_standing(const void *one, const void *other)
 {
-    size_t kept = 0;
+    const struct user *a = one, *b = other;
 
-    for (size_t i = 0, end; i < users->n; i = end) {
-        for (end = i + 1; end < users->n && !by_name(&users->all[i], &users->all[end]);)
-            end++;
-        if (end == i + 1)
-            users->all[kept++] = users->all[i];
-        else if (!faults->len)
-            buf_printf(faults, "\"%s\" has several lines, and none of them counts",
-                       users->all[i].name);
-    }
-    users->n = kept;
+    return a->is_ambiguous != b->is_ambiguous ? a->is_ambiguous - b->is_ambiguous : by_name(a, b);
+}
+
+/* Sorts the users, and sets those aside whose name has several lines. */
+static void sort(struct users *users, struct buf *faults)
+{
+    struct user *all = users->all;
+
+    qsort(all, users->n, sizeof *all, by_name);
+    for (size_t i = 1; i < users->n; i++)
+        if (!by_name(&all[i - 1], &all[i]))
+            all[i - 1].is_ambiguous = all[i].is_ambiguous = true;
+    qsort(all, users->n, sizeof *all, by_standing);
+    for (; users->n && all[users->n - 1].is_ambiguous; users->n--)
+        users->n_ambiguous++;
+    if (users->n_ambiguous && !faults->len)
+        buf_printf(faults, "\"%s\" has several lines, and none of them counts", all[users->n].name);
 }
 
 int users_parse(const uint8_t *text, size_t len, struct users *out, struct buf *faults)
 {
-    size_t cap = 0, at = len >= 3 && !memcmp(text, "\xEF\xBB\xBF", 3) ? 3 : 0;
+    struct lines lines;
+    size_t cap = 0, n_others = 0;
+    int err = lines_open(&lines, text, len, faults);
 
-    *out = (struct users){0};
-    if (len && memchr(text, 0, len)) {
-        buf_printf(faults, "it is no text in UTF-8");
-        return QE_INVAL;
-    }
-    for (unsigned number = 1; at < len; number++) {
-        char copy[LINE_MAX_LEN + 1] = "", *line;
-        const char *fault = "it is too long";
-        size_t n = 0;
+    *out = (struct users){.strings = lines.copy};
+    for (char *line; !err && (line = lines_next(&lines));) {
+        struct user user;
+        const char *fault = parse_line(line, &user);
 
-        while (at + n < len && text[at + n] != '\n' && text[at + n] != '\r')
-            n++;
-        memcpy(copy, text + at, n < LINE_MAX_LEN ? n : LINE_MAX_LEN);
-        at += n + 1 + (at + n + 1 < len && text[at + n] == '\r' && text[at + n + 1] == '\n');
-        line = trimmed(copy);
-        if (!*line || *line == '#')
-            continue;
-        if (ARRAY_RESERVE(out->all, cap, out->n + 1))
-            return QE_NOMEM;
-        if (n <= LINE_MAX_LEN)
-            fault = parse_line(line, &out->all[out->n]);
-        if (!fault)
-            out->n++;
-        else if (!faults->len)
-            buf_printf(faults, "line %u does not count: %s", number, fault);
+        user.place = lines.place;
+        n_others += fault || !user.by_roles;
+        if (fault)
+            lines_refuse(&lines, fault, faults);
+        else if (!(err = ARRAY_RESERVE(out->all, cap, out->n + 1)))
+            out->all[out->n++] = user;
     }
+    out->only_roles = out->n && !n_others;
     if (out->n)
-        qsort(out->all, out->n, sizeof *out->all, by_name);
-    drop_ambiguous(out, faults);
-    return 0;
+        sort(out, faults);
+    return err;
+}
+
+void users_free(struct users *users)
+{
+    free(users->all);
+    free(users->strings);
+    *users = (struct users){0};
 }
 
 struct user *users_find(const struct users *users, const char *name)
 {
-    return users->n ? bsearch(name, users->all, users->n, sizeof *users->all, by_name) : NULL;
+    const struct user key = {.name = name};
+
+    return users->n ? bsearch(&key, users->all, users->n, sizeof key, by_name) : NULL;
+}
+
+bool users_are_many(const struct users *users, const char *name)
+{
+    const struct user key = {.name = name};
+
+    return users->n_ambiguous &&
+           bsearch(&key, users->all + users->n, users->n_ambiguous, sizeof key, by_name);
 }
 
 bool users_are_equal(const struct user *a, const struct user *b)
 {
-    return !strcmp(a->name, b->name) && !strcmp(a->hash, b->hash) && a->uid == b->uid &&
-           a->n_groups == b->n_groups &&
+    return !strcmp(a->name, b->name) && !strcmp(a->hash, b->hash) && a->by_roles == b->by_roles &&
+           a->uid == b->uid && a->n_groups == b->n_groups &&
            !memcmp(a->groups, b->groups, a->n_groups * sizeof *a->groups);
+}
+
+bool user_has_role(const struct user *user, const char *name)
+{
+    USER_EACH_ROLE(user, role)
+        if (!strcmp(role, name))
+            return true;
+    return false;
+}
+
+static int print_role(const char *role, bool *first, struct buf *out)
+{
+    const int err = *first ? 0 : buf_printf(out, ",");
+
+    *first = false;
+    return err ? err : lines_escape_name(role, out);
+}
+
+int user_print(const struct user *user, const char *with, const char *without, struct buf *out)
+{
+    bool first = true;
+    int err = user->by_roles ? lines_escape_name(user->name, out) || buf_printf(out, "::")
+                             : buf_printf(out, "%s:%u:", user->name, user->uid);
+
+    for (size_t i = 0; !err && !user->by_roles && i < user->n_groups; i++)
+        err = buf_printf(out, "%s%u", i ? "," : "", user->groups[i]);
+    USER_EACH_ROLE(user, role)
+        if (!err && (!without || strcmp(role, without) != 0))
+            err = print_role(role, &first, out);
+    if (!err && with)
+        err = print_role(with, &first, out);
+    return err || buf_printf(out, ":%s\n", *user->hash ? user->hash : "*") ? QE_NOMEM : 0;
 }

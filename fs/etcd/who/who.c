@@ -1,140 +1,81 @@
-/* Decides who the client of a call is, and keeps the users of .etcd-users up to date. */
+/* Decides who the client of a call is, and keeps users and roles up to date. */
 #include <linux/netlink.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/etcd/who/who_parts.h"
 #include "fs/etcd/wire/wire.h"
 
-#define USERS_FILE ".etcd-users"
 #define TOKEN_CHECKED_FOR_NS INT64_C(10000000000)
-enum { USERS_FILE_MAX = 256 << 10 };
 
-const struct refusal who_bad_token = {RPC_UNAUTHENTICATED, "etcdserver: invalid auth token"};
-static const struct refusal nameless = {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty"};
-static const struct refusal denied = {RPC_PERMISSION_DENIED, "etcdserver: permission denied"};
-static const struct refusal no_memory = {RPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"};
+/* ---- Changes of the rules ---- */
 
-/* ---- The file ---- */
-
-static bool is_trusted(const struct who *who, uint32_t uid)
+static bool is_of_rules(uint64_t parent, struct store_bytes name)
 {
-    return uid == 0 || uid == who->own_uid;
+    return parent == STORE_ROOT_INO && name.len > strlen(RULES_PREFIX) &&
+           !memcmp(name.data, RULES_PREFIX, strlen(RULES_PREFIX));
 }
 
-/* Why the file does not count, or NULL. */
-static const char *unfit(const struct who *who)
+void who_changed(struct who *who, const struct store_change *changes, size_t n, int64_t rev)
 {
-    if (!S_ISREG(who->file.mode))
-        return "it is no regular file";
-    if (!is_trusted(who, who->file.uid))
-        return "it belongs neither to root nor to this member's user";
-    if (who->file.mode & 066)
-        return "others may read or write it; chmod 600 mends that";
-    if (!is_trusted(who, who->root.uid) || (who->root.mode & 022 && !(who->root.mode & S_ISVTX)))
-        return "others may replace it, since they may write to the root directory";
-    return who->file.size > USERS_FILE_MAX ? "it is larger than 256K" : NULL;
+    bool matters = !changes;
+
+    for (size_t i = 0; !matters && i < n; i++)
+        matters = changes[i].ino == STORE_ROOT_INO ||
+                  is_of_rules(changes[i].parent, changes[i].name) ||
+                  is_of_rules(changes[i].old_parent, changes[i].old_name);
+    if (matters)
+        atomic_store(&who->changed_rev, rev);
 }
 
-/* Users whose line is the same keep their client. Those of the others are revoked. */
-static void replace_users(struct door *door, struct users *users)
+/* Users whose password and ids are the same keep their client. Those of the others are revoked. */
+static void hand_clients_over(const struct users *old, const struct users *users)
 {
-    struct users *old = &door->who->users;
-    bool revoked = false;
-
     for (size_t i = 0; i < old->n; i++) {
-        struct user *was = &old->all[i], *is = users_find(users, was->name);
+        struct user *was = &old->all[i], *is = was->client ? users_find(users, was->name) : NULL;
 
         if (is && users_are_equal(is, was)) {
             is->client = was->client;
+            client_renew(is);
         } else if (was->client) {
-            revoked = was->client->revoked = true;
+            was->client->revoked = true;
             client_unref(was->client);
         }
     }
-    free(old->all);
-    *old = *users;
-    if (revoked)
-        wire_review(door->wire);
-}
-
-static int read_users(struct door *door, struct users *out)
-{
-    const char *reason = unfit(door->who);
-    struct buf text = {0}, faults = {0};
-    int err = reason ? QE_INVAL
-                     : store_content(door->reader, STORE_HEAD, door->who->file.ino, &text, NULL);
-
-    if (!err)
-        err = users_parse(text.data, text.len, out, &faults);
-    if (err)
-        door_complain(door, USERS_FILE " does not count: %s",
-                      reason       ? reason
-                      : faults.len ? buf_cstr(&faults)
-                                   : qfs_strerror(err));
-    else if (faults.len)
-        door_complain(door, USERS_FILE ": %s", buf_cstr(&faults));
-    buf_fini(&text);
-    buf_fini(&faults);
-    return err;
-}
-
-static bool same(const struct store_attr *a, const struct store_attr *b)
-{
-    return a->ino == b->ino && a->mode == b->mode && a->uid == b->uid && a->content == b->content;
-}
-
-/* Returns the error of the store or the machine, after which the file is looked at again. */
-static int look_at_file(struct door *door, struct users *users, bool *changed)
-{
-    struct who *who = door->who;
-    struct store_attr file = {0}, root = {0};
-    int err = store_lookup(door->reader, STORE_HEAD, STORE_ROOT_INO, USERS_FILE, strlen(USERS_FILE),
-                           &file);
-
-    if (!err)
-        err = store_getattr(door->reader, STORE_HEAD, STORE_ROOT_INO, &root);
-    if (err == QE_NOENT)
-        file = root = (struct store_attr){0};
-    else if (err)
-        return err;
-    root.content = 0;
-    *changed = !who->looked_at_rev || !same(&file, &who->file) || !same(&root, &who->root);
-    if (!*changed)
-        return 0;
-    who->file = file;
-    who->root = root;
-    err = file.ino ? read_users(door, users) : 0;
-    who->state = !file.ino ? USERS_NONE : err ? USERS_UNFIT : USERS_OK;
-    return err == QE_INVAL ? 0 : err;
 }
 
 void who_look(struct door *door)
 {
     struct who *who = door->who;
-    struct users users = {0};
-    struct store_glance glance;
-    bool changed = true;
+    const int64_t changed_rev = atomic_load(&who->changed_rev);
+    struct rules rules;
     int64_t rev = 0;
     int err;
 
-    replica_glance(door->replica, &glance);
-    if (glance.rev == who->looked_at_rev)
+    if (changed_rev == who->seen_rev)
         return;
-    err = store_read_begin(door->reader, &rev);
-    if (!err) {
-        err = look_at_file(door, &users, &changed);
-        store_read_end(door->reader);
-    }
-    who->looked_at_rev = err ? 0 : rev;
-    if (err) {
-        who->state = USERS_UNFIT;
-        users.n = 0;
-    }
-    if (changed)
-        replace_users(door, &users);
+    err = rules_read(door, who->rules.root.ino ? &who->rules : NULL, &rules, &rev);
+    who->rules_err = err == QE_EXIST ? 0 : err;
+    if (!who->rules_err && rev >= changed_rev)
+        who->seen_rev = changed_rev;
+    if (err) /* after a failure the old rules stay for running calls, and new calls fail */
+        return;
+    hand_clients_over(&who->rules.users, &rules.users);
+    rules_free(&who->rules);
+    who->rules = rules;
+    door->rights_changed = true;
+    wire_review(door->wire);
+}
+
+/* Without a leader nothing can have changed, and a serializable read has to work. */
+bool who_needs_barrier(struct door *door, const char *token)
+{
+    const uint64_t reached = replica_reached(door->replica); /* before the store is read */
+
+    who_look(door);
+    return (*token || door->who->rules.enabled) &&
+           !rules_are_current(door, &door->who->rules, reached) && !door_is_leaderless(door);
 }
 
 /* ---- Calls ---- */
@@ -147,8 +88,9 @@ static void forget_token(struct caller *caller)
     caller->token = NULL;
 }
 
-static const struct refusal *by_token(struct door *door, struct caller *caller, const char *token,
-                                      struct client **out)
+/* These two give a client without a reference. */
+static int by_token(struct door *door, struct caller *caller, const char *token,
+                    struct client **out)
 {
     const int64_t now_ns = door_loop_now(door->loop);
     struct user *user;
@@ -159,46 +101,69 @@ static const struct refusal *by_token(struct door *door, struct caller *caller, 
         user = token_user(door, token);
         caller->token_checked_ns = now_ns;
         if (!user)
-            return &who_bad_token;
+            return AUTH_BAD_TOKEN;
         if (!client_of_user(door->who, user) || !(caller->token = strdup(token)))
-            return &no_memory;
+            return QE_NOMEM;
         caller->by_token = client_ref(user->client);
     }
-    *out = client_ref(caller->by_token);
-    return NULL;
+    *out = caller->by_token;
+    return 0;
 }
 
-static const struct refusal *by_certificate(struct door *door, const struct caller *caller,
-                                            struct client **out)
+static int by_certificate(struct door *door, const struct caller *caller, struct client **out)
 {
-    struct user *user = users_find(&door->who->users, caller->common_name);
+    struct user *user = users_find(&door->who->rules.users, caller->common_name);
 
     if (!user) {
-        door_complain(door, "refused %s: " USERS_FILE " has no line that counts for \"%.200s\"",
+        door_complain(door, "refused %s: .etcd-users has no line that counts for \"%.200s\"",
                       caller->from, caller->common_name);
-        return &denied;
+        return QE_ACCES;
     }
-    if (!client_of_user(door->who, user))
-        return &no_memory;
-    *out = client_ref(user->client);
-    return NULL;
+    *out = client_of_user(door->who, user);
+    return *out ? 0 : QE_NOMEM;
 }
 
-const struct refusal *who_calls(struct door *door, struct caller *caller, const char *token,
-                                struct client **out)
+static int by_socket(struct door *door, const struct caller *caller, struct client **out)
 {
-    if (*token || caller->common_name)
-        who_look(door);
-    if (*token)
-        return by_token(door, caller, token, out);
-    if (caller->common_name && door->who->state != USERS_NONE)
-        return by_certificate(door, caller, out);
+    if (door->who->rules.enabled) {
+        door_complain(door, "refused %s: authentication is enabled, and it has given no name",
+                      caller->from);
+        return AUTH_NO_NAME;
+    }
     if (!caller->by_socket) {
         door_complain(door, "refused %s: %s", caller->from, caller->lacks);
-        return caller->forbidden ? &denied : &nameless;
+        return caller->forbidden ? QE_ACCES : AUTH_NO_NAME;
     }
-    *out = client_ref(caller->by_socket);
-    return NULL;
+    *out = caller->by_socket;
+    return 0;
+}
+
+int who_calls(struct door *door, struct caller *caller, const char *token, struct client **out)
+{
+    const struct rules *rules = &door->who->rules;
+    struct client *client = NULL;
+    int err;
+
+    who_look(door);
+    err = door->who->rules_err;
+    if (!err && rules->by_name && *token)
+        err = by_token(door, caller, token, &client);
+    else if (!err && rules->by_name && caller->common_name)
+        err = by_certificate(door, caller, &client);
+    if (!err && (!client || who_still_counts(door, client)))
+        err = by_socket(door, caller, &client);
+    if (!err)
+        *out = client_ref(client);
+    return err;
+}
+
+int who_still_counts(const struct door *door, const struct client *client)
+{
+    const bool enabled = door->who->rules.enabled;
+
+    if (client->revoked)
+        return AUTH_BAD_TOKEN;
+    return (enabled ? !client->is.name : client->is.by_roles) ? AUTH_SWITCHED : 0;
 }
 
 void who_leaves(struct caller *caller)
@@ -219,7 +184,9 @@ int who_open(struct door *door, struct buf *why)
     if (!who)
         return QE_NOMEM;
     who->own_uid = geteuid();
+    who->changed_rev = 1;
     who->diag = socket(AF_NETLINK, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    socket_find_unmapped(who);
     err = *name ? client_of_setting(who, name, &who->etcd_user) : 0;
     if (err == QE_NOENT)
         buf_printf(why,
@@ -233,10 +200,11 @@ void who_close(struct who *who)
 {
     if (!who)
         return;
-    for (size_t i = 0; i < who->users.n; i++)
-        client_unref(who->users.all[i].client);
-    free(who->users.all);
+    for (size_t i = 0; i < who->rules.users.n; i++)
+        client_unref(who->rules.users.all[i].client);
+    rules_free(&who->rules);
     tokens_forget(who);
+    free(who->known);
     for (size_t i = 0; i < ACCOUNTS_KEPT; i++)
         client_unref(who->accounts[i].client);
     client_unref(who->etcd_user);

@@ -1,29 +1,35 @@
-/* Who a client is. The first of these counts: its token, the common name of its certificate, the
- * credentials of its Unix socket, the setting etcd-user, and the owner of its socket on loopback.
- */
+/* Who a client is, and what its roles allow.
+ *
+ * The first of these counts: its token, the common name of its certificate, the credentials of its
+ * Unix socket, the setting etcd-user, and the owner of its socket on loopback. While authentication
+ * is enabled, only the first two count. */
 #ifndef QFS_FS_ETCD_WHO_H
 #define QFS_FS_ETCD_WHO_H
 
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include "fs/etcd/door_parts.h"
 
-/* A user with groups. Connections and calls share it. */
+/* A user. Connections and calls share it. */
 struct client {
     struct door_client is;
     unsigned refs;
-    bool incomplete; /* its groups are being looked up; wire_review tells the end of that */
-    bool revoked;    /* its line of .etcd-users has changed */
+    bool incomplete;       /* its groups are being looked up; wire_review tells the end of that */
+    bool revoked;          /* its password or ids have changed, or it was deleted */
+    struct rights *rights; /* of its roles; NULL: they were not asked for since a change */
+    struct passed_lease *passed; /* permit.c; owned; NULL: none */
 };
 void client_unref(struct client *client); /* NULL is fine */
 
 /* What a connection says about its client. */
 struct caller {
-    char from[80];            /* for the log */
-    struct client *by_socket; /* NULL: its socket does not let it in */
-    const char *lacks;        /* then: why not, for the log */
-    bool forbidden;           /* then: its user is known, and has no access */
-    char *common_name;        /* of its certificate; owned; NULL: it has none */
+    char from[80];                      /* for the log */
+    char address[INET6_ADDRSTRLEN + 1]; /* "": it uses a Unix socket */
+    struct client *by_socket;           /* NULL: its socket does not let it in */
+    const char *lacks;                  /* then: why not, for the log */
+    bool forbidden;                     /* then: its user is known, and has no access */
+    char *common_name;                  /* of its certificate; owned; NULL: it has none */
     /* The token that was checked last. */
     char *token;
     struct client *by_token;
@@ -33,12 +39,6 @@ struct caller {
     size_t n_logins;
 };
 
-struct refusal {
-    enum rpc_code code;
-    const char *text;
-};
-extern const struct refusal who_bad_token;
-
 /* Makes door->who. Fails with a sentence if etcd-user is nobody. */
 int who_open(struct door *door, struct buf *why);
 void who_close(struct who *who);
@@ -46,15 +46,21 @@ void who_close(struct who *who);
 /* A socket was accepted. `out` must be all zeros. */
 void who_connects(struct door *door, int fd, struct caller *out);
 void who_leaves(struct caller *caller);
-/* The client of a call, with a reference. `token` may be "". Returns NULL, or why there is none. */
-const struct refusal *who_calls(struct door *door, struct caller *caller, const char *token,
-                                struct client **out);
-/* Reads .etcd-users again if it has changed. Cheap. */
+/* Whether who_calls should wait for a barrier, since users and roles may have changed elsewhere. */
+bool who_needs_barrier(struct door *door, const char *token);
+/* The client of a call, with a reference. `token` may be "". 0, or an error for rpc_error_of. */
+int who_calls(struct door *door, struct caller *caller, const char *token, struct client **out);
+/* 0, or why the client's streams have to end. */
+int who_still_counts(const struct door *door, const struct client *client);
+
+/* As door_changed. Any thread. */
+void who_changed(struct who *who, const struct store_change *changes, size_t n, int64_t rev);
+/* Reads users and roles again if they have changed. Cheap. */
 void who_look(struct door *door);
 
 bool who_is_loopback(const struct sockaddr *address);
 
-/* Authenticate and AuthStatus. */
-extern const struct rpc_method who_methods[];
+/* The service Auth: logins, what shows users and roles, and what changes them. */
+extern const struct rpc_method login_methods[], show_methods[], manage_methods[];
 
 #endif

@@ -2,8 +2,14 @@
 #ifndef QFS_FS_ETCD_WHO_PARTS_H
 #define QFS_FS_ETCD_WHO_PARTS_H
 
-#include "fs/etcd/who/users.h"
+#include "fs/etcd/errors.h"
+#include "fs/etcd/who/rules.h"
 #include "fs/etcd/who/who.h"
+
+/* A row of a table of methods, up to its flags. */
+#define AUTH_METHOD(name, json_path, type) \
+    "/etcdserverpb.Auth/" name, {json_path}, &etcdserverpb__##type##_request__descriptor, \
+        &etcdserverpb__##type##_response__descriptor
 
 enum { ACCOUNTS_KEPT = 16 };
 
@@ -12,22 +18,26 @@ struct account { /* a user of this machine, whose groups were looked up lately *
     int64_t since_ns;
 };
 
-enum users_state { USERS_NONE, USERS_OK, USERS_UNFIT /* there is a file, and it does not count */ };
-
 struct who {
     uint32_t own_uid;
+    /* The kernel shows these ids for users and groups that the member's namespace does not map.
+     * UINT32_MAX: it maps all. */
+    uint32_t unmapped_uid, unmapped_gid;
     struct client *etcd_user; /* NULL: it is not set */
     int diag;                 /* a netlink socket, or -1 */
     uint32_t diag_sequence;
     struct account accounts[ACCOUNTS_KEPT];
 
-    enum users_state state;
-    struct users users;
-    int64_t looked_at_rev;
-    struct store_attr file, root; /* as they were when `users` was read */
+    struct rules rules;
+    int rules_err;               /* of the last look */
+    _Atomic int64_t changed_rev; /* any thread: the last revision that may have changed them */
+    int64_t seen_rev;            /* the `changed_rev` that `rules` has; 0: none */
+
     size_t n_authenticating;
     uint64_t login_round;           /* rises whenever no password waits to be checked */
+    struct known_passwords *known;  /* the passwords' worker's; owned; NULL: none yet */
     struct used_token *used_tokens; /* a table; the one that was used last comes last */
+    struct change *changes;         /* a list of calls; the first one is at work */
 };
 
 /* ---- client.c ---- */
@@ -40,13 +50,37 @@ struct client *client_ref(struct client *client);
 int client_of_setting(const struct who *who, const char *text, struct client **out);
 /* A user of this machine. It may be incomplete. NULL: out of memory. */
 struct client *client_of_account(struct door *door, uint32_t uid);
-
-/* ---- auth.c ---- */
-
 /* NULL: out of memory. The user keeps the reference. */
 struct client *client_of_user(const struct who *who, struct user *user);
+/* The user's roles may have changed. */
+void client_renew(const struct user *user);
+
+/* ---- socket.c ---- */
+
+void socket_find_unmapped(struct who *who);
+
+/* ---- token.c ---- */
+
+int token_make(struct door *door, const struct user *user, struct buf *out);
 /* NULL: the token is not valid now. Else it counts as used, which lets it last longer. */
 struct user *token_user(struct door *door, const char *token);
 void tokens_forget(struct who *who);
+
+/* ---- show.c ---- */
+
+/* The header of a response of Auth. */
+void show_header(struct door *door, Etcdserverpb__ResponseHeader *out);
+
+/* ---- edit.c ---- */
+
+struct edit {         /* what a call makes of the files */
+    const char *hash; /* in: of its password; "": none */
+    bool changes[RULES_N];
+    bool removes[RULES_N];
+    struct buf texts[RULES_N];
+};
+/* 0, or an error for rpc_fail. edit_fini is due in each case. */
+int edit_make(const struct rules *rules, const ProtobufCMessage *request, struct edit *edit);
+void edit_fini(struct edit *edit);
 
 #endif

@@ -33,6 +33,11 @@ bool rpc_is_canceled(const struct rpc_call *call)
     return call->canceled;
 }
 
+const ProtobufCMessageDescriptor *rpc_response_type(const struct rpc_call *call)
+{
+    return call->method->response;
+}
+
 bool rpc_is_json(const struct rpc_call *call)
 {
     return call->body == BODY_JSON;
@@ -109,6 +114,7 @@ static void call_free(struct rpc_call *call)
 {
     limits_count_request(call, 0);
     call->wire->stats.calls--;
+    gate_forget(call);
     client_unref(call->client);
     arena_clear(&call->arena);
     buf_fini(&call->in);
@@ -358,7 +364,7 @@ static void tell_input_ended(struct rpc_call *call)
 
 static bool must_wait(struct rpc_call *call)
 {
-    if (call->paused || (call->client && call->client->incomplete))
+    if (call->paused || call->gate || (call->client && call->client->incomplete))
         return true;
     if (!limits_hold_back(call))
         return false;
@@ -380,8 +386,6 @@ static bool has_had_its_turn(const struct rpc_call *call)
 
 static void attend_input(struct rpc_call *call)
 {
-    ProtobufCMessage *request;
-
     if (call->held) /* that time was not the client's */
         call->in_since_ns = door_loop_now(call->wire->door->loop);
     call->held = false;
@@ -391,9 +395,11 @@ static void attend_input(struct rpc_call *call)
         } else if (has_had_its_turn(call)) {
             call->held = true;
             call_wake(call);
-        } else if (next_message(call, &request)) {
+        } else if (call->is_at_gate || next_message(call, &call->request)) {
             call->conn->n_delivered++;
-            deliver(call, request);
+            call->is_at_gate = !gate_lets_pass(call);
+            if (!call->is_at_gate)
+                deliver(call, call->request);
         } else {
             if (call->in_ended && !call->ended)
                 tell_input_ended(call);

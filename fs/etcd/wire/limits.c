@@ -184,7 +184,6 @@ static void tick(struct door_timer *timer)
     struct wire *wire = DOOR_OWNER(timer, struct wire, tick);
     const int64_t now = door_loop_now(wire->door->loop);
 
-    who_look(wire->door);
     if (now - wire->swept_ns >= SWEEP_MS * WIRE_MS) {
         wire->swept_ns = now;
         sweep(wire, now);

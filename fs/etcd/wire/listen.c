@@ -237,6 +237,7 @@ int wire_listen(struct wire *wire, struct buf *why)
                    strerror(failure));
         return QE_IO;
     }
+    tls_server_start(wire->tls);
     return 0;
 }
 

@@ -222,8 +222,6 @@ static void refuse_unknown(struct rpc_call *call, const struct request_head *hea
         const char *word, *way;
     } ways[] = {
         {"member", "members are added by quorumfs init --join, and changed in .quorum/members"},
-        {"auth", "users are lines of the file .etcd-users, and the owners and modes of files say "
-                 "what they may do"},
         {"downgrade", ".quorum/config/level says which releases can be members"},
         {"/v2", "only version 3 of etcd's API is served"},
     };
@@ -251,17 +249,7 @@ static void refuse(struct rpc_call *call, enum rpc_code code, const char *text)
 /* False: the call has ended. */
 static bool find_client(struct rpc_call *call, const char *token)
 {
-    struct door *door = call->wire->door;
-    struct conn *conn = call->conn;
-    const struct refusal *refusal = who_calls(door, &conn->caller, token, &call->client);
-
-    if (refusal) {
-        refuse(call, refusal->code, refusal->text);
-    } else if (!conn_admit(conn)) {
-        door_complain(door, "refused %s: there are %zu connections already", conn->caller.from,
-                      call->wire->limits.connections);
-        refuse(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
-    }
+    gate_enter(call, token);
     return !call->ended;
 }
 

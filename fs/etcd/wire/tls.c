@@ -1,9 +1,10 @@
 /* TLS, by OpenSSL. It reads and writes memory, not the socket: conn.c does that, once a turn.
  *
  * The files of the certificates are read again when they change, so that a renewal needs no
- * restart. */
+ * restart. They are also read every ten seconds, so that `health` tells when they end. */
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -12,7 +13,7 @@
 #include "fs/etcd/workers.h"
 #include "store/base/log.h"
 
-enum { RECORD_MAX = 16 << 10, LOOK_MS = 1000, N_FILES = 3 };
+enum { RECORD_MAX = 16 << 10, LOOK_MS = 1000, LOOKS_PER_READ = 10, N_FILES = 3 };
 
 struct stamp { /* tells whether a file has changed */
     int64_t ino, size, s, ns;
@@ -22,12 +23,15 @@ struct tls_server {
     struct door *door;
     SSL_CTX *context;
     BIO_METHOD *method;
-    int64_t looked_ns;
-    bool looking;
+    struct replica_certificate certificate; /* of `context` */
+    struct door_timer timer;
     /* The job's, while it is looking. A worker reads the files, since they may be on a mount. */
     struct door_job job;
     struct stamp stamps[N_FILES];
+    unsigned n_looks; /* since the files have changed */
+    bool is_outdated; /* `context` is not what the files have */
     SSL_CTX *renewed;
+    struct replica_certificate read; /* of `renewed` */
     struct buf why;
 };
 
@@ -53,13 +57,6 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* OpenSSL would ask the terminal. */
-static int no_passphrase(char *out, int size, int writing, void *data)
-{
-    (void)out, (void)size, (void)writing, (void)data;
-    return -1;
-}
-
 static const char *failure(void)
 {
     const unsigned long err = ERR_peek_error();
@@ -69,21 +66,12 @@ static const char *failure(void)
     return text ? text : "unknown error";
 }
 
-static bool use_authorities(SSL_CTX *context, const char *path)
-{
-    if (!SSL_CTX_load_verify_file(context, path))
-        return false;
-    /* An authority in the file counts by itself, also if another one has signed it. */
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
-    SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(path));
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-    return true;
-}
-
 /* NULL with a sentence. Any thread. */
-static SSL_CTX *make_context(const struct fs_options *opt, struct buf *why)
+static SSL_CTX *make_context(const struct fs_options *opt, struct replica_certificate *certificate,
+                             struct buf *why)
 {
-    const char *key = *opt->etcd_key ? opt->etcd_key : opt->etcd_cert;
+    const struct replica_tls files = {opt->etcd_ca, opt->etcd_cert, opt->etcd_key};
+    struct buf fault = {0};
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
 
     if (!context)
@@ -96,16 +84,12 @@ static SSL_CTX *make_context(const struct fs_options *opt, struct buf *why)
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, NULL);
-    SSL_CTX_set_default_passwd_cb(context, no_passphrase);
-    if (!SSL_CTX_use_certificate_chain_file(context, opt->etcd_cert))
-        buf_printf(why, "cannot use \"%s\" as etcd-cert: %s", opt->etcd_cert, failure());
-    else if (!SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) ||
-             !SSL_CTX_check_private_key(context))
-        buf_printf(why, "cannot use \"%s\" as the key of etcd-cert: %s", key, failure());
-    else if (*opt->etcd_ca && !use_authorities(context, opt->etcd_ca))
-        buf_printf(why, "cannot use \"%s\" as etcd-ca: %s", opt->etcd_ca, failure());
-    else
+    if (*opt->etcd_ca)
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    if (!replica_tls_use(&files, context, certificate, &fault))
         return context;
+    buf_printf(why, "cannot use etcd-cert, etcd-key or etcd-ca: %s", buf_cstr(&fault));
+    buf_fini(&fault);
     SSL_CTX_free(context);
     return NULL;
 }
@@ -134,35 +118,63 @@ static void look_at_files(struct door_job *job, struct store_reader *reader)
     struct tls_server *server = DOOR_OWNER(job, struct tls_server, job);
 
     (void)reader;
-    if (files_changed(server))
-        server->renewed = make_context(server->door->opt, &server->why);
+    if (files_changed(server)) {
+        server->is_outdated = true;
+        server->n_looks = 0;
+    }
+    /* The files are written one after the other, so a failure counts from the second look on. */
+    if (server->n_looks++ % LOOKS_PER_READ > (server->is_outdated ? 1 : 0))
+        return;
+    server->renewed = make_context(server->door->opt, &server->read, &server->why);
+    if (server->renewed && server->is_outdated && !server->read.has_begun) {
+        buf_printf(&server->why, "%s", server->read.warning);
+        SSL_CTX_free(server->renewed);
+        server->renewed = NULL;
+    }
 }
 
 static void looked(struct door_job *job)
 {
     struct tls_server *server = DOOR_OWNER(job, struct tls_server, job);
+    struct replica_certificate *own = &server->certificate;
 
     if (server->renewed) {
         SSL_CTX_free(server->context);
         server->context = server->renewed;
-        log_info("etcd", "uses the new certificates");
-    } else if (server->why.len) {
-        log_warn("etcd", "keeps the old certificates: %s", buf_cstr(&server->why));
+        if (server->is_outdated)
+            log_info("etcd", "uses the new certificates");
+        if (*server->read.warning && (server->is_outdated || !*own->warning))
+            log_warn("etcd", "%s", server->read.warning);
+        *own = server->read;
+        server->is_outdated = false;
+    } else if (server->why.len && server->n_looks > 1) {
+        snprintf(own->warning, sizeof own->warning, "%s", buf_cstr(&server->why));
+        if (server->n_looks == 2)
+            log_warn("etcd", "keeps the old certificates: %s", buf_cstr(&server->why));
     }
     server->renewed = NULL;
-    server->looking = false;
     buf_fini(&server->why);
+    replica_tell_certificate(server->door->replica, own);
+    door_timer_start(server->door->loop, &server->timer, LOOK_MS);
 }
 
-static void look_soon(struct tls_server *server)
+static void look(struct door_timer *timer)
 {
-    const int64_t now = door_loop_now(server->door->loop);
+    struct tls_server *server = DOOR_OWNER(timer, struct tls_server, timer);
 
-    if (server->looking || now - server->looked_ns < LOOK_MS * WIRE_MS)
+    if (!atomic_load(&server->door->closing))
+        workers_add(server->door->passwords, &server->job);
+}
+
+void tls_server_start(struct tls_server *server)
+{
+    if (!server)
         return;
-    server->looking = true;
-    server->looked_ns = now;
-    workers_add(server->door->passwords, &server->job);
+    if (*server->certificate.warning)
+        log_warn("etcd", "%s", server->certificate.warning);
+    replica_tell_certificate(server->door->replica, &server->certificate);
+    server->timer.fire = look;
+    door_timer_start(server->door->loop, &server->timer, LOOK_MS);
 }
 
 /* ---- Memory in place of a socket ---- */
@@ -217,7 +229,7 @@ int tls_server_open(struct wire *wire, struct buf *why)
     BIO_meth_set_write_ex(server->method, memory_write);
     BIO_meth_set_ctrl(server->method, memory_control);
     files_changed(server);
-    server->context = make_context(wire->door->opt, why);
+    server->context = make_context(wire->door->opt, &server->certificate, why);
     return server->context ? 0 : QE_INVAL;
 }
 
@@ -225,6 +237,7 @@ void tls_server_close(struct tls_server *server)
 {
     if (!server)
         return;
+    door_timer_stop(server->door->loop, &server->timer);
     SSL_CTX_free(server->context);
     BIO_meth_free(server->method);
     free(server);
@@ -238,7 +251,6 @@ bool tls_begin(struct conn *conn)
     struct tls_session *tls = conn->tls = calloc(1, sizeof *tls);
     BIO *bio;
 
-    look_soon(server);
     if (!tls)
         return false;
     tls->ssl = SSL_new(server->context);

@@ -41,7 +41,7 @@ bool wire_has_work(const struct wire *wire)
 
 bool wire_idle(const struct wire *wire)
 {
-    return !wire->n_served;
+    return !wire->n_served && !wire->n_at_gate;
 }
 
 void wire_stats(const struct wire *wire, struct door_stats *out)
@@ -66,12 +66,9 @@ static void review(struct conn *conn)
     struct rpc_call *call;
 
     DL_FOREACH(conn->calls, call) {
-        if (!call->client || call->ended)
-            continue;
-        /* A call that may have written must not be told that nothing happened. */
-        if (call->client->revoked && (!call->started || call->method->flags & RPC_STREAMS_OUT))
-            call_abort(call, who_bad_token.code, who_bad_token.text);
-        else if (call->held)
+        if (!call->ended)
+            gate_review(call);
+        if (!call->ended && call->held)
             call_wake(call);
     }
 }

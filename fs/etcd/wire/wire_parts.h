@@ -18,7 +18,7 @@ enum {
     WIRE_READ_SIZE = 128 << 10,  /* of one socket in one turn */
     WIRE_WRITE_SIZE = 256 << 10, /* likewise */
     WIRE_PATH_MAX = 127,
-    WIRE_TOKEN_MAX = 511,
+    WIRE_TOKEN_MAX = 639,
     RPC_CODES = RPC_UNAUTHENTICATED + 1,
 };
 
@@ -74,6 +74,8 @@ struct conn {
     struct conn *prev, *next, *next_dirty;
 };
 
+enum gate_step { GATE_NEW, GATE_HAS_NEWEST, GATE_HAS_LOOKED }; /* how far a message has come */
+
 enum call_body { BODY_GRPC, BODY_JSON };
 
 struct rpc_call {
@@ -96,6 +98,11 @@ struct rpc_call {
     size_t request_bytes; /* what `in` and `arena` are counted as */
     int64_t in_since_ns;  /* when the message began that is not complete */
     bool in_ended, in_end_told, paused, held;
+
+    ProtobufCMessage *request; /* the last message, in `arena` */
+    bool is_at_gate;           /* the service has not had that message yet */
+    struct gate_wait *gate;    /* what the call waits for there; NULL: nothing */
+    enum gate_step gate_step;
 
     struct queue out;
     int64_t out_since_ns; /* when its client last took something, or had nothing to take */
@@ -139,6 +146,7 @@ struct wire {
     struct rpc_call *ready, **ready_end;
     size_t n_waiting; /* calls that count as waiting */
     size_t n_served;  /* calls that a service has */
+    size_t n_at_gate; /* barriers and jobs that gate.c waits for */
     size_t request_bytes, unsent;
     struct door_stats stats;
     struct door_timer tick;
@@ -191,6 +199,16 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
 void route_call(struct rpc_call *call, const struct request_head *head);
 void routes_free(struct wire *wire);
 
+/* ---- gate.c ---- */
+
+/* Finds the call's client, now or later, or ends the call with the reason why not. */
+void gate_enter(struct rpc_call *call, const char *token);
+/* Whether the service may have call->request now. If not, the call has ended, or is woken later. */
+bool gate_lets_pass(struct rpc_call *call);
+/* Users or roles have changed. Ends the call if it is no longer allowed. */
+void gate_review(struct rpc_call *call);
+void gate_forget(struct rpc_call *call); /* it is freed */
+
 /* ---- call.c ---- */
 
 struct rpc_call *call_new(struct conn *conn); /* NULL: out of memory */
@@ -240,6 +258,7 @@ void http2_setup_free(struct wire *wire);
 /* ---- tls.c ---- */
 
 int tls_server_open(struct wire *wire, struct buf *why);
+void tls_server_start(struct tls_server *server); /* when the member runs; NULL is fine */
 void tls_server_close(struct tls_server *server);
 bool tls_begin(struct conn *conn);
 void tls_end(struct conn *conn);

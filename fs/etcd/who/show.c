@@ -1,0 +1,193 @@
+/* The calls of Auth that show users and roles. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/etcd/ask.h"
+#include "fs/etcd/who/who_parts.h"
+
+void show_header(struct door *door, Etcdserverpb__ResponseHeader *out)
+{
+    struct store_glance glance;
+
+    replica_glance(door->replica, &glance);
+    door_header(door, glance.rev, out);
+}
+
+struct names {
+    char **all; /* protobuf-c has no const members */
+    size_t n, cap;
+    int err;
+};
+
+static void add_name(struct names *names, const char *name)
+{
+    if (!names->err && !(names->err = ARRAY_RESERVE(names->all, names->cap, names->n + 1)))
+        names->all[names->n++] = (char *)(uintptr_t)name;
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* UserGet, UserList and RoleList have responses of the same form. */
+static int reply_names(struct rpc_call *call, struct names *names)
+{
+    Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+
+    invariant(rpc_response_type(call)->sizeof_message == sizeof response);
+    if (names->n)
+        qsort(names->all, names->n, sizeof *names->all, by_text);
+    show_header(rpc_door(call), &header);
+    response.base.descriptor = rpc_response_type(call);
+    response.header = &header;
+    response.roles = names->all;
+    response.n_roles = names->n;
+    if (!names->err)
+        rpc_reply(call, &response.base);
+    free(names->all);
+    return names->err;
+}
+
+/* ---- The calls. Each returns an error, or 0 when it has replied. ---- */
+
+static int user_get(struct rpc_call *call, const struct rules *rules, const char *name)
+{
+    const struct door_client *client = door_client(call);
+    const struct user *user = users_find(&rules->users, name);
+    struct names names = {0};
+
+    if (!client->privileged && (!client->name || strcmp(client->name, name) != 0))
+        return QE_ACCES;
+    if (!user)
+        return AUTH_NO_USER;
+    USER_EACH_ROLE(user, role)
+        add_name(&names, role);
+    return reply_names(call, &names);
+}
+
+static int user_list(struct rpc_call *call, const struct rules *rules)
+{
+    struct names names = {0};
+
+    for (size_t i = 0; i < rules->users.n; i++)
+        add_name(&names, rules->users.all[i].name);
+    return reply_names(call, &names);
+}
+
+static int role_list(struct rpc_call *call, const struct rules *rules)
+{
+    const struct grant *all = rules->roles.all;
+    struct names names = {0};
+
+    for (size_t i = 0; i < rules->roles.n; i++)
+        if (i == 0 || strcmp(all[i].role, all[i - 1].role) != 0)
+            add_name(&names, all[i].role);
+    return reply_names(call, &names);
+}
+
+static ProtobufCBinaryData data_of(struct store_bytes bytes)
+{
+    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
+}
+
+static int reply_grants(struct rpc_call *call, const struct grant *grants, size_t n)
+{
+    Etcdserverpb__AuthRoleGetResponse response = ETCDSERVERPB__AUTH_ROLE_GET_RESPONSE__INIT;
+    Etcdserverpb__Permission *all = calloc(n, sizeof *all), **list = calloc(n, sizeof *list);
+    Etcdserverpb__ResponseHeader header;
+    const int err = all && list ? 0 : QE_NOMEM;
+
+    for (size_t i = 0; !err && i < n; i++) {
+        if (!grants[i].may)
+            continue;
+        etcdserverpb__permission__init(&all[i]);
+        all[i].permtype = (Etcdserverpb__Permission__Type)(grants[i].may - 1);
+        all[i].key = data_of(grants[i].range.key);
+        all[i].range_end = data_of(grants[i].range.end);
+        list[response.n_perm++] = &all[i];
+    }
+    show_header(rpc_door(call), &header);
+    response.header = &header;
+    response.perm = list;
+    if (!err)
+        rpc_reply(call, &response.base);
+    free(all);
+    free(list);
+    return err;
+}
+
+static int role_get(struct rpc_call *call, const struct rules *rules, const char *name)
+{
+    static const struct grant everything = {.may = ROLE_READ | ROLE_WRITE, .range.end = {"", 1}};
+    const struct door_client *client = door_client(call);
+    const struct user *user = client->name ? users_find(&rules->users, client->name) : NULL;
+    size_t n;
+    const struct grant *grants = roles_find(&rules->roles, name, &n);
+
+    if (!client->privileged && (!user || !user_has_role(user, name)))
+        return QE_ACCES;
+    if (!grants)
+        return AUTH_NO_ROLE;
+    return strcmp(name, ROLE_ROOT) ? reply_grants(call, grants, n)
+                                   : reply_grants(call, &everything, 1);
+}
+
+static int status(struct rpc_call *call, const struct rules *rules)
+{
+    Etcdserverpb__AuthStatusResponse response = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
+    Etcdserverpb__ResponseHeader header;
+
+    show_header(rpc_door(call), &header);
+    response.header = &header;
+    response.enabled = rules->enabled;
+    response.authrevision = 1;
+    for (size_t i = 0; i < RULES_N; i++)
+        if ((uint64_t)rules->files[i].attr.mod_rev > response.authrevision)
+            response.authrevision = (uint64_t)rules->files[i].attr.mod_rev;
+    rpc_reply(call, &response.base);
+    return 0;
+}
+
+static int show_now(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    const ProtobufCMessageDescriptor *type = request->descriptor;
+    const struct rules *rules = &rpc_door(call)->who->rules;
+
+    if (type == &etcdserverpb__auth_status_request__descriptor)
+        return status(call, rules);
+    if (type == &etcdserverpb__auth_user_get_request__descriptor)
+        return user_get(call, rules, ((const Etcdserverpb__AuthUserGetRequest *)request)->name);
+    if (type == &etcdserverpb__auth_role_get_request__descriptor)
+        return role_get(call, rules, ((const Etcdserverpb__AuthRoleGetRequest *)request)->role);
+    if (!door_client(call)->privileged)
+        return QE_ACCES;
+    return type == &etcdserverpb__auth_user_list_request__descriptor ? user_list(call, rules)
+                                                                     : role_list(call, rules);
+}
+
+static void show_newest(struct rpc_call *call, const ProtobufCMessage *request, int err)
+{
+    who_look(rpc_door(call));
+    if (!err)
+        err = rpc_door(call)->who->rules_err;
+    if (!err)
+        err = show_now(call, request);
+    if (err)
+        rpc_fail(call, err);
+}
+
+static void show(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    ask_barrier(call, request, show_newest);
+}
+
+const struct rpc_method show_methods[] = {
+    {AUTH_METHOD("AuthStatus", "auth/status", auth_status), .message = show},
+    {AUTH_METHOD("UserGet", "auth/user/get", auth_user_get), .message = show},
+    {AUTH_METHOD("UserList", "auth/user/list", auth_user_list), .message = show},
+    {AUTH_METHOD("RoleGet", "auth/role/get", auth_role_get), .message = show},
+    {AUTH_METHOD("RoleList", "auth/role/list", auth_role_list), .message = show},
+    {0},
+};

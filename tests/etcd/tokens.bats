@@ -1,0 +1,102 @@
+#!/usr/bin/env bats
+# Users and tokens on several machines: which machine takes whose token, and changes at the same time.
+
+load ../lib/harness
+load ../lib/cluster
+load ../lib/readers
+load ../lib/door
+
+# reader_with_door NAME [OPTION of invite...]: its door is ${E<NAME>}.
+reader_with_door() {
+    local address
+    reader_join "$1" "$(reader_line "${@:2}")" >/dev/null
+    address=127.0.0.1:$(door_port)
+    export "E$1=$address"
+    echo "etcd = http://$address" >>"$QFS_ROOT/d$1/quorumfs.conf"
+    readers_start "$1"
+}
+
+setup_file() {
+    door_cluster_file 3
+    allow_readers
+    allow_log 'etcd: refused'
+    reader_with_door rw
+    reader_with_door ro --read-only
+    export HASH
+    HASH=$(openssl passwd -5 pw)
+    (umask 077 && echo "root::root:$HASH" >"$QFS_ROOT/m1/.etcd-users")
+    ctl auth enable
+}
+teardown_file() { readers_end && cluster_file_end; }
+
+at() { local door=E$1 && ETCD=${!door} "${@:2}"; }
+as() { post "$2" "{${3:-}}" -H "Authorization: $1"; } # as TOKEN CALL FIELDS
+
+# takers TOKEN: the machines that take it.
+takers() {
+    local name
+    for name in 1 2 rw ro; do
+        [[ $(at "$name" as "$1" auth/status) != *'"enabled":true'* ]] || printf '%s ' "$name"
+    done
+}
+
+@test "a token counts only where its maker has all the rights that it gives" {
+    same "of a member" "$(takers "$(at 3 token_of root pw)")" "1 2 rw ro "
+    same "of a reader" "$(takers "$(at rw token_of root pw)")" "rw ro "
+    same "of a read-only reader" "$(takers "$(at ro token_of root pw)")" "ro "
+}
+
+# claim END: what a copy of the tree is enough for: a token of root without its signature.
+claim() {
+    local cluster
+    cluster=$(post maintenance/status '' | cut -d'"' -f6)
+    printf '726f6f74.%s.' "$1"
+    printf '726f6f74 %s %x 1 0 0' "$1" "$cluster" | openssl sha256 -r -hmac "$HASH" | cut -d' ' -f1
+}
+
+# signed CLAIM ID MACHINE: with the key of that machine.
+signed() {
+    local key=$QFS_ROOT/d$3/member.pem text=$QFS_ROOT/text
+    printf 'quorumfs signs for its owner: %s.' "$1" >"$text"
+    printf '%s.%02x000000' "$1" "$2"
+    {
+        openssl pkey -in "$key" -pubout -outform DER | tail -c 32
+        openssl pkeyutl -sign -rawin -inkey "$key" -in "$text"
+    } | od -An -v -tx1 | tr -d ' \n'
+}
+
+@test "the hash of a password makes no token without a member's key" {
+    local claim token
+    claim=$(claim $((EPOCHSECONDS + 600))) token=$(token_of root pw)
+    same "with the key of a member" "$(takers "$(signed "$claim" 3 3)")" "1 2 rw ro "
+    same "without a signature" "$(takers "$claim")" ""
+    same "with that of another token" "$(takers "$claim.${token##*.}")" ""
+    same "with the key of a reader" "$(takers "$(signed "$claim" 3 ro)")" ""
+}
+
+# bats test_tags=long
+@test "a token that is in use outlasts its end, and one that is not does not" {
+    local ends=$((EPOCHSECONDS + 3)) token
+    has_ended() { ((EPOCHSECONDS > ends)); }
+    token=$(signed "$(claim $ends)" 3 3)
+    has "$(at 2 as "$token" auth/status)" enabled
+    wait_until 20 has_ended
+    same "after its end" "$(takers "$token")" "2 "
+}
+
+@test "changes through several machines at once are all kept, and count everywhere at once" {
+    local token name i calls=()
+    token=$(token_of root pw)
+    for name in 1 2 3 rw; do
+        for i in 1 2 3 4; do
+            at $name as "$token" auth/role/add "\"name\":\"r$name$i\"" >>"$QFS_ROOT/said" &
+            calls+=($!)
+        done
+    done
+    wait "${calls[@]}"
+    same "successes" "$(grep -o '{"header"' "$QFS_ROOT/said" | wc -l)" 16
+    same "roles" "$(sort -u "$QFS_ROOT/m2/.etcd-roles" | wc -l)" 16
+    has "$(at ro as "$token" auth/role/add '"name":"more"')" 'read-only'
+    as "$token" auth/user/add "\"name\":\"ann\",\"hashedPassword\":\"$(printf %s "$HASH" | base64 -w0)\""
+    has "$(at 3 as "$(at 2 token_of ann pw)" auth/user/get '"name":"ann"')" '{"header"'
+}
