@@ -13,6 +13,7 @@ add_library(qfs_fs STATIC
     cmd/client/client.c
     cmd/client/commands.c
     cmd/client/compare.c
+    cmd/client/config.c
     cmd/client/diff.c
     cmd/client/events.c
     cmd/client/lock.c
@@ -24,6 +25,7 @@ add_library(qfs_fs STATIC
     cmd/client/readers.c
     cmd/client/revision.c
     cmd/client/scratch.c
+    cmd/client/served.c
     cmd/client/show.c
     cmd/client/side.c
     cmd/client/status.c
@@ -78,6 +80,7 @@ add_library(qfs_fs STATIC
     control/reply.c
     control/rows.c
     control/snapshot.c
+    control/socket.c
     control/status.c
     control/sweep.c
     control/table.c

@@ -40,6 +40,7 @@ _quorumfs_argument() {
     case ${words[1]} in
         status | invite | stop) allowed=$(_quorumfs_mounts) ;;
         mount | init) allowed=DIR ;;
+        config) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
         lock)
             allowed=$(_quorumfs_mounts | while read -r mount; do
                 timeout 1 ls -b "$mount/.quorum/locks"

@@ -1,4 +1,5 @@
-/* The door's thread does the work. This one only waits for the end. */
+/* The threads of the door and of the control socket do the work. This one only waits for the end.
+ */
 #include "fs/serve.h"
 
 #include <errno.h>
@@ -9,6 +10,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/control/socket.h"
 #include "fs/etcd/door.h"
 #include "fs/member.h"
 #include "fs/settings/reach.h"
@@ -18,6 +20,7 @@ struct server {
     struct fs_options *opt;
     struct replica *replica;
     struct door *door;
+    struct control_socket *control;
     int signals;         /* signalfd */
     int fatal;           /* eventfd: the member has to stop */
     char why_fatal[512]; /* set before `fatal` is written */
@@ -64,6 +67,8 @@ static int start(struct server *server, struct buf *why)
     err = door_make(server->opt, &server->door, why);
     if (!err)
         err = member_start(server->opt, &options, &server->replica, why);
+    if (!err)
+        err = control_socket_open(server->opt, server->replica, &server->control, why);
     return err ? err : door_start(server->door, server->replica, why);
 }
 
@@ -72,6 +77,7 @@ static void stop(struct server *server)
     if (server->replica) {
         replica_leaving(server->replica);
         door_stop(server->door);
+        control_socket_close(server->control);
         replica_stop(server->replica);
     }
     door_free(server->door);

@@ -1,5 +1,6 @@
 #!/bin/sh
 # What the container runs: makes the data directory the first time, then mounts it in the foreground.
+# With the argument `serve` it mounts nothing, and serves etcd's API.
 #
 #   DATA   the data directory   (default /var/lib/quorumfs/data, on a volume)
 #   MOUNT  where the tree shows (default /mnt/q; bind it with shared propagation so that the host and other containers see it)
@@ -16,5 +17,6 @@ if { [ ! -e "$data/CURRENT" ] || [ -e "$data/init" ]; } && [ -n "${INIT:-}" ]; t
     # shellcheck disable=SC2086
     "$quorumfs" init "$data" $INIT
 fi
+[ "${1:-}" != serve ] || exec "$quorumfs" serve -o "nocreate${OPTIONS:+,$OPTIONS}" "$data"
 mkdir -p "$mount" 2>/dev/null || true # a dead mount of an earlier life is there, but cannot be looked at
 exec "$quorumfs" mount -f -o "nocreate${OPTIONS:+,$OPTIONS}" "$data" "$mount"

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/cmd/client/served.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
 #include "fs/control/text.h"
@@ -360,6 +361,54 @@ const struct control_view control__members_view = {
     .rmdir = members_rmdir,
     .unlink = members_unlink,
 };
+
+/* ---- By paths, without a mount ---- */
+
+/* 0: there is no such node. */
+static fuse_ino_t node_of_path(const char *path)
+{
+    const size_t len = strcspn(path, "/");
+    char name[16];
+
+    snprintf(name, sizeof name, "%.*s", len < sizeof name ? (int)len : 0, path);
+    for (int i = FILE_DIR; i < N_FILES && parse_id(name); i++)
+        if (!strcmp(files[i].name, path + len + (path[len] == '/')))
+            return member_node(parse_id(name), i);
+    return 0;
+}
+
+int control__read_members_path(struct fs *fs, const char *path, struct buf *out)
+{
+    struct replica_member *all;
+    size_t n;
+    int err;
+
+    if (*path)
+        return node_of_path(path) ? member_read(fs, node_of_path(path), out) : QE_NOENT;
+    err = replica_members(fs->replica, &all, &n);
+    if (err)
+        return err;
+    for (size_t i = 0; i < n && !err; i++)
+        err = buf_printf(out, "%" PRIu32 "\n", all[i].id);
+    free(all);
+    return err;
+}
+
+int control__members_path_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
+{
+    fuse_ino_t node = node_of_path(*(const char **)data);
+
+    if (!node)
+        return QE_NOENT;
+    if (is_writable(node))
+        return (file_of(node) == FILE_KEY ? key_line : role_line)(fs, &node, line, cmd, why);
+    if (file_of(node) != FILE_DIR || strcmp(line, SERVED_REMOVE))
+        return QE_ACCES;
+    cmd->change = REPLICA_CHANGE_REMOVE;
+    cmd->member = id_of(node);
+    cmd->to = STORE_MEMBER_LEAVING;
+    return control__members_only(fs, why);
+}
 
 /* ---- leader ---- */
 

@@ -49,6 +49,15 @@ static int append_reader(struct buf *out, struct replica_presence *p)
     return err ? err : control__append_line(out, *p->warning ? " " : "", p->warning);
 }
 
+int control__print_roll(struct replica_roll *roll, struct buf *out)
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < roll->n; i++)
+        err = append_reader(out, &roll->list[i]);
+    return err;
+}
+
 static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
                         void *data)
 {
@@ -56,8 +65,8 @@ static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     struct buf text = {0};
 
     (void)fs, (void)rev, (void)ino;
-    for (size_t i = 0; req && !err && i < call->roll.n; i++)
-        err = append_reader(&text, &call->roll.list[i]);
+    if (req && !err)
+        err = control__print_roll(&call->roll, &text);
     if (req && !err) {
         control__reply_text(req, call->node, &call->fi, &text);
     } else {

@@ -9,7 +9,7 @@
  * (i + 2) << 16 | (j + 1). Rows and children are fixed while the program runs, so no table of nodes
  * is needed.
  *
- * FUSE loop only. */
+ * FUSE loop only, but for what socket.c calls. */
 #ifndef QFS_FS_CONTROL_TREE_H
 #define QFS_FS_CONTROL_TREE_H
 
@@ -45,6 +45,7 @@ struct control_row {
     const char *(*child)(size_t i, mode_t *mode);
     bool newest;       /* open(2) for reading waits for all that was committed before */
     bool members_only; /* a reader refuses writes to it */
+    bool without_mount; /* socket.c serves it, too: its functions use only opt, replica, reader, member and started_ns of `fs` */
     enum fs_view view; /* the view whose root the row is; the functions are NULL. 0: none */
 };
 
@@ -113,6 +114,7 @@ int control__command_compact(struct fs *fs, const char *child, const char *line,
 
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 int control__command_readers(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
+int control__print_roll(struct replica_roll *roll, struct buf *out); /* appends the content of that file */
 /* 0 on a member. On a reader QE_PERM, with a sentence. */
 int control__members_only(struct fs *fs, struct buf *why);
 
@@ -141,6 +143,10 @@ struct control_lines {
     int (*line)(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why);
 };
 void control__write_lines(fuse_req_t req, const struct control_lines *to, const char *data, size_t size);
+/* Takes all lines of one write. The last one may lack its newline. */
+int control__take_lines(struct fs *fs, const struct control_lines *to, const char *data, size_t size, struct control_command *cmd, struct buf *why);
+/* For control_lines.line. `data` is the struct control_ref of a file that can be written. */
+int control__row_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why);
 
 /* Functions for control_lines.line, which the fuzzer calls as well. `data`: the bookmark's name; a
  * pointer to the lease's id. */
@@ -171,6 +177,10 @@ void control__release(fuse_req_t req, const struct fuse_file_info *fi);
 void control__reply_bytes(fuse_req_t req, const struct buf *b, size_t size, off_t off);
 
 /* ---- Others ---- */
+
+/* members.c, for socket.c. `path` is below members/; "" is the list of ids. `data` points to such a path. */
+int control__read_members_path(struct fs *fs, const char *path, struct buf *out);
+int control__members_path_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why);
 
 /* members.c: asks the cluster for a change of its members. `call` gets the result. */
 struct pending_call;

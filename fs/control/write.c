@@ -12,9 +12,7 @@
 
 enum { WRITE_BYTES_MAX = 64 * 1024 };
 
-/* Takes all lines. The last one may lack its newline. */
-static int take_lines(struct fs *fs, const struct control_lines *to, const char *data, size_t size, struct control_command *cmd,
-                      struct buf *why)
+int control__take_lines(struct fs *fs, const struct control_lines *to, const char *data, size_t size, struct control_command *cmd, struct buf *why)
 {
     char *text, *rest, *line;
     int err = 0;
@@ -90,7 +88,7 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     struct buf why = {0};
     struct store_command cmd = {.ops = &taken.op, .n_ops = 1};
     struct pending_call call = {.req = req, .settle = written_settle};
-    int err = to->line ? take_lines(fs, to, data, size, &taken, &why) : QE_ACCES;
+    int err = to->line ? control__take_lines(fs, to, data, size, &taken, &why) : QE_ACCES;
 
     assert(!taken.change || !taken.op.kind); /* a file's function makes one or the other */
     if (!err && taken.op.kind)
@@ -111,7 +109,7 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     buf_fini(&why);
 }
 
-static int row_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
+int control__row_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
 {
     const struct control_ref *ref = data;
     const int err = ref->row->members_only ? control__members_only(fs, why) : 0;
@@ -122,7 +120,7 @@ static int row_line(struct fs *fs, void *data, const char *line, struct control_
 void control__write(fuse_req_t req, const struct control_ref *ref, const char *data, size_t size)
 {
     struct control_ref row = *ref;
-    struct control_lines to = {.data = &row, .line = ref->row && ref->row->command ? row_line : NULL};
+    struct control_lines to = {.data = &row, .line = ref->row && ref->row->command ? control__row_line : NULL};
     char file[2 * STORE_NAME_MAX];
 
     snprintf(file, sizeof file, "%s%s%s", ref->row ? ref->row->name : "", ref->child ? "/" : "", ref->child ? ref->child : "");

@@ -13,6 +13,7 @@
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
  *   join            from the first try to join a cluster until one has succeeded (join_mark.h)
+ *   control         the socket of quorumfs serve (fs's)
  *   quorumfs.conf   member settings, log: the log (both fs's)
  *
  * Functions run on the caller's thread and share nothing. */

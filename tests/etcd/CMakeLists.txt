@@ -1,5 +1,6 @@
 # etcd's API, with real clients and with clients that misbehave.
 set(QFS_ETCD_TESTS
+    alone
     clients
     door
     gateway

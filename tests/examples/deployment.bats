@@ -16,7 +16,7 @@ teardown() {
 @test "systemd accepts the units" {
     mkdir -p "$S/units"
     local unit
-    for unit in quorumfs config-reload; do
+    for unit in quorumfs quorumfs-serve config-reload; do
         cp "$QFS_EXAMPLES/systemd/$unit@.service" "$S/units/$unit@q.service"
     done
     cp "$QFS_EXAMPLES/systemd/config-reload@.path" "$S/units/config-reload@q.path"
@@ -25,9 +25,9 @@ teardown() {
     ! systemd-analyze verify --man=no --recursive-errors=no "$S/units"/* 2>&1 | grep -F "$S/units" | grep -v 'Unit is bound to inactive\|not found' || false
 }
 
-# unit_start: what systemd does to start quorumfs@q, with other paths: it waits until the program says that it is ready, or has ended.
+# unit_start [UNIT]: what systemd does to start quorumfs@q, with other paths: it waits until the program says that it is ready, or has ended.
 unit_start() {
-    sed "s|/usr/bin/quorumfs|$QUORUMFS|; s|/var/lib/quorumfs/%i|$S/data|; s|/mnt/%i|$MNT|" "$QFS_EXAMPLES/systemd/quorumfs@.service" >"$S/unit"
+    sed "s|/usr/bin/quorumfs|$QUORUMFS|; s|/var/lib/quorumfs/%i|$S/data|; s|/mnt/%i|$MNT|" "$QFS_EXAMPLES/systemd/${1:-quorumfs}@.service" >"$S/unit"
     within 60 python3 - "$S/unit" "$S/notify" 3>&- <<'E'
 import os, socket, subprocess, sys
 lines = [line.rstrip("\n").partition("=") for line in open(sys.argv[1]) if "=" in line and line[0] != "#"]
@@ -63,6 +63,18 @@ E
     holds "$MNT/f" 'kept\n'
     unmount "$MNT"
     wait_until 20 flock -n "$S/data/lock" true
+}
+
+@test "the unit and the container serve without a mount" {
+    export QUORUMFS_ETCD=unix:$S/socket
+    fails_with "does not exist" env DATA="$S/data" "$QFS_EXAMPLES/container/entrypoint.sh" serve
+    DATA=$S/data INIT="--quota 5M" "$QFS_EXAMPLES/container/entrypoint.sh" serve 2>"$S/log" 3>&- &
+    "$QUORUMFS" status "$S/data" --wait --timeout 30s
+    "$QUORUMFS" stop "$S/data"
+    wait $!
+    unit_start quorumfs-serve
+    same quota "$("$QUORUMFS" config quota --mount "$S/data")" 5M
+    "$QUORUMFS" stop "$S/data"
 }
 
 @test "quickstart runs where the examples are installed without the source, and what it says can be typed again and again" {

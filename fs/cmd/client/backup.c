@@ -108,7 +108,7 @@ static int copy_snapshot(struct backup *b, int to)
     int from, status;
 
     progress_begin(&progress);
-    from = open(client_format(c, "%s/snapshot.db", c->control), O_RDONLY | O_CLOEXEC);
+    from = place_open(c, c->control, "snapshot.db");
     if (from < 0) {
         status = client_fail(c, "cannot make a backup of %s: %s", c->mount, why_no_snapshot(errno));
     } else {
@@ -171,7 +171,7 @@ int client_backup(struct client *c)
     int copy;
 
     if (!status)
-        status = place_find_mount(c, c->n_words > 1 ? c->words[0] : NULL);
+        status = place_find_member(c, c->n_words > 1 ? c->words[0] : NULL);
     if (status)
         return status;
     /* When this is read, the member has all that the cluster has committed. */

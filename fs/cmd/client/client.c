@@ -131,6 +131,9 @@ const char *client_strerror(int error)
     case ECONNABORTED:
     case ESHUTDOWN:
         return "the member has ended";
+    case ESRCH:
+        return "no quorumfs serve runs on this data directory; name a mounted member by its mount "
+               "point";
     default:
         return strerror(error);
     }

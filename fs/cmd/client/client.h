@@ -38,8 +38,10 @@ struct client {
     struct buf *why;
 
     /* place.h fills these in. */
-    const char *mount;   /* the root of the tree */
-    const char *control; /* its .quorum */
+    const char *mount;   /* the root of the tree, or the data directory if `is_served` */
+    const char *control; /* its .quorum, or a stand-in for that */
+    bool is_served;      /* the member has no mount: served.h */
+    const char *reason;  /* that the member gave when it refused the last request; NULL: none */
 
     struct buf kept; /* pointers that client_end frees */
 };
@@ -89,6 +91,8 @@ int client_time(struct client *c, enum client_option option, int64_t *out_ns);
 
 int client_announce(struct client *c);
 int client_backup(struct client *c);
+int client_config(struct client *c);
+int client_control(struct client *c);
 int client_diff(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);

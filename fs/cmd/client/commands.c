@@ -13,6 +13,7 @@
 #define MOUNT_HELP \
     "  --mount MOUNTPOINT\n" \
     "                  default: the mount of the working directory, or the only one\n"
+#define DIR_HELP "\nFor a member of quorumfs serve, give its data directory as MOUNTPOINT.\n"
 #define PATH_HELP \
     "\nOutside of a mount, a relative path in the tree begins at the root of the tree.\n"
 #define REV_HELP \
@@ -32,7 +33,7 @@ static const struct client_command commands[] = {
              "  --reader NAME   the same for one, by name or id; exit status 1 unless it is ok\n"
              "  --json          prints a line of JSON for each mount\n"
              "  --wait          waits until the tree is mounted and the cluster is healthy\n"
-             "  --timeout TIME  gives up waiting after that time, as 30s\n"},
+             "  --timeout TIME  gives up waiting after that time, as 30s\n" DIR_HELP},
     {.name = "publish",
      .run = client_publish,
      .needed = {"SRC", "DEST"},
@@ -109,7 +110,7 @@ static const struct client_command commands[] = {
      .usage = "[MOUNTPOINT] FILE [--json]",
      .summary = "Writes a verified copy of the tree and its history to FILE.",
      .text = "If FILE is a directory, the copy gets a name with the date and the revision.\n"
-             "To restore it: quorumfs init DIR --from FILE\n" JSON_HELP},
+             "To restore it: quorumfs init DIR --from FILE\n" JSON_HELP DIR_HELP},
     {.name = "remove",
      .run = client_remove,
      .needed = {"MEMBER"},
@@ -117,17 +118,32 @@ static const struct client_command commands[] = {
      .options = TAKES(MOUNT) | TAKES(DRY_RUN),
      .usage = "MEMBER [-n]",
      .summary = "Takes a member or a reader out of the cluster for good.",
-     .text =
-         "MEMBER is a number, a host name or an address, as quorumfs status shows them.\n"
-         "A reader is given by its number or name.\n"
-         "It is refused if the other members would have no majority.\n" DRY_RUN_HELP MOUNT_HELP},
+     .text = "MEMBER is a number, a host name or an address, as quorumfs status shows them.\n"
+             "A reader is given by its number or name.\n"
+             "It is refused if the other members would have no majority.\n" DRY_RUN_HELP MOUNT_HELP
+                 DIR_HELP},
+    {.name = "config",
+     .run = client_config,
+     .max_words = 2,
+     .options = TAKES(MOUNT),
+     .usage = "[NAME [VALUE]]",
+     .summary = "Shows the settings, or changes one of the cluster.",
+     .text = "Without NAME it shows all, and without VALUE one.\n" MOUNT_HELP DIR_HELP},
+    {.name = "control",
+     .run = client_control,
+     .needed = {"FILE"},
+     .max_words = 2,
+     .options = TAKES(MOUNT),
+     .usage = "FILE [LINE]",
+     .summary = "Shows a control file, or writes a line to it.",
+     .text = "FILE is a path below .quorum, like health or members/2/role.\n" MOUNT_HELP DIR_HELP},
     {.name = "stop",
      .run = client_stop,
      .max_words = 1,
      .usage = "[MOUNTPOINT]",
      .summary = "Ends the member and unmounts its tree, also if the tree is in use.",
      .text = "It returns when the member has ended. The member stays in the cluster.\n"
-             "Without MOUNTPOINT: the mount of the working directory, or the only one.\n"},
+             "Without MOUNTPOINT: the mount of the working directory, or the only one.\n" DIR_HELP},
     {0},
 };
 

@@ -1,13 +1,11 @@
 /* The list of members, and `quorumfs remove`. */
 #include "fs/cmd/client/members.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
@@ -30,19 +28,17 @@ static bool read_member(struct client *c, const char *name, struct listed_member
 
 int members_list(struct client *c, struct listed_members *out)
 {
-    struct dirent **names;
-    const int n = scandir(client_format(c, "%s/members", c->control), &names, NULL, versionsort);
+    const char *const *names = place_list(c, "members");
+    size_t n = 0;
 
     *out = (struct listed_members){0};
-    if (n < 0)
+    if (!names)
         return errno;
-    out->list = client_keep(c, calloc((size_t)n + 1, sizeof *out->list));
-    for (int i = 0; i < n; i++) {
-        if (*names[i]->d_name != '.' && read_member(c, names[i]->d_name, &out->list[out->n]))
-            out->n++;
-        free(names[i]);
-    }
-    free(names);
+    while (names[n])
+        n++;
+    out->list = client_keep(c, calloc(n + 1, sizeof *out->list));
+    for (; *names; names++)
+        out->n += read_member(c, *names, &out->list[out->n]);
     return 0;
 }
 
@@ -160,7 +156,8 @@ static int remove_member(struct client *c, const struct listed_member *m)
 
     if (place_status(c, "member", &self))
         return OPTS_EXIT_FAILED;
-    if (rmdir(client_format(c, "%s/members/%" PRId64, c->control, m->id)) == 0)
+    errno = place_remove_member(c, m->id);
+    if (errno == 0)
         return 0;
     /* A member stops when it hears that it was removed, often before it has answered. */
     if (m->id == self &&
@@ -189,7 +186,7 @@ int client_remove(struct client *c)
     const struct listed_reader *reader = NULL;
     struct listed_members all = {0};
     size_t left = 0;
-    int status = place_find_mount(c, NULL), error;
+    int status = place_find_member(c, NULL), error;
 
     if (!status && readers_is_this_one(c))
         status = client_fail(c, "cannot remove \"%s\": %s", c->words[0], readers_strerror(EPERM));

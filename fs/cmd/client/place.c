@@ -1,12 +1,16 @@
 #include "fs/cmd/client/place.h"
 
+#include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/served.h"
 #include "fs/cmd/mounts.h"
 
 /* ---- Paths as text ---- */
@@ -203,6 +207,30 @@ int place_find_mount(struct client *c, const char *path)
     return settle(c, place_mount_of(c, absolute), path);
 }
 
+/* Who may not enter it hears that, and not that it is no mount. */
+bool place_take_directory(struct client *c, const char *path)
+{
+    const char *absolute = *path ? place_absolute(c, path) : NULL;
+
+    if (!absolute || place_mount_of(c, absolute) || access(path, F_OK) ||
+        (access(client_format(c, "%s/raft/epoch", path), F_OK) && errno != EACCES))
+        return false;
+    c->mount = path;
+    c->control = client_format(c, "%s/" SERVED_SOCKET, path);
+    c->is_served = true;
+    return true;
+}
+
+int place_find_member(struct client *c, const char *path)
+{
+    path = path ? path : c->option[CLIENT_MOUNT];
+    if (!path || !place_take_directory(c, path))
+        return place_find_mount(c, path);
+    if (place_read(c, c->control, "leader"))
+        return 0;
+    return client_fail(c, "%s: %s", path, client_strerror(errno));
+}
+
 /* Whether a path says where it begins: with "/", "." or "..". */
 static bool is_anchored(const char *path)
 {
@@ -264,9 +292,24 @@ int place_read_all(int fd, struct buf *out)
     }
 }
 
+/* The path of a control file, as the socket takes it. */
+static const char *served_path(struct client *c, const char *dir, const char *name)
+{
+    assert(place_is_within(dir, c->control));
+    return client_format(c, "%s/%s", dir, name) + strlen(c->control) + 1;
+}
+
+int place_open(struct client *c, const char *dir, const char *name)
+{
+    c->reason = NULL;
+    if (c->is_served)
+        return served_ask(c, served_path(c, dir, name), NULL);
+    return open(client_format(c, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC);
+}
+
 const char *place_read(struct client *c, const char *dir, const char *name)
 {
-    const int fd = open(client_format(c, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC);
+    const int fd = place_open(c, dir, name);
     struct buf text = {0};
     const char *kept = NULL;
     int error = fd < 0 ? errno : place_read_all(fd, &text);
@@ -285,12 +328,83 @@ const char *place_read(struct client *c, const char *dir, const char *name)
 int place_write(struct client *c, const char *dir, const char *name, const char *line)
 {
     const char *text = client_format(c, "%s\n", line);
-    const int fd = open(client_format(c, "%s/%s", dir, name), O_WRONLY | O_CLOEXEC);
-    const int error = fd < 0 || write(fd, text, strlen(text)) < 0 ? errno : 0;
+    const int fd = c->is_served ? served_ask(c, served_path(c, dir, name), text)
+                                : open(client_format(c, "%s/%s", dir, name), O_WRONLY | O_CLOEXEC);
+    const int error = fd < 0 || (!c->is_served && write(fd, text, strlen(text)) < 0) ? errno : 0;
 
+    if (fd < 0 && !c->is_served)
+        c->reason = client_strerror(error); /* .quorum/why knows only of writes */
     if (fd >= 0)
         close(fd);
     return error;
+}
+
+void place_ask_why(struct client *c, const char *file)
+{
+    const char *why = c->is_served || c->reason ? NULL : place_read(c, c->control, "why");
+    const char *head = client_format(c, "%s: ", file);
+
+    if (why && !strncmp(why, head, strlen(head)))
+        c->reason = why + strlen(head);
+}
+
+static int is_visible(const struct dirent *entry)
+{
+    return *entry->d_name != '.';
+}
+
+static int by_version(const void *a, const void *b)
+{
+    return strverscmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* A line for each name. NULL: errno says why not. */
+static const char *read_directory(struct client *c, const char *dir)
+{
+    struct dirent **entries;
+    const int n = scandir(client_format(c, "%s/%s", c->control, dir), &entries, is_visible, NULL);
+    const char *lines = "";
+
+    if (n < 0)
+        return NULL;
+    for (int i = 0; i < n; i++) {
+        lines = client_format(c, "%s%s\n", lines, entries[i]->d_name);
+        free(entries[i]);
+    }
+    free(entries);
+    return lines;
+}
+
+const char *const *place_list(struct client *c, const char *dir)
+{
+    const char *lines = c->is_served ? place_read(c, c->control, dir) : read_directory(c, dir);
+    const char **names;
+    char *rest = NULL;
+    size_t n = 0;
+
+    if (!lines)
+        return NULL;
+    names = client_keep(c, calloc(strlen(lines) + 1, sizeof *names));
+    for (char *text = client_format(c, "%s", lines); (names[n] = strtok_r(text, "\n", &rest)); n++)
+        text = NULL;
+    qsort(names, n, sizeof *names, by_version);
+    return names;
+}
+
+int place_remove_member(struct client *c, int64_t id)
+{
+    const char *dir = client_format(c, "members/%" PRId64, id);
+
+    if (c->is_served)
+        return place_write(c, c->control, dir, SERVED_REMOVE);
+    return rmdir(client_format(c, "%s/%s", c->control, dir)) ? errno : 0;
+}
+
+const char *place_how_to_set(struct client *c, const char *name, const char *value)
+{
+    if (c->is_served)
+        return client_format(c, "quorumfs config %s %s --mount %s", name, value, c->mount);
+    return client_format(c, "echo %s > %s/config/%s", value, c->control, name);
 }
 
 int place_too_old(struct client *c)

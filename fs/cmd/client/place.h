@@ -14,8 +14,13 @@
  * asking its member, which may have died. */
 int place_find_mount(struct client *c, const char *path);
 
-/* The same for a path that need not exist. `out` gets it from the root of the tree, as "a/b"; the
- * root is "". `follow`: if it ends in a symbolic link, the target is meant. */
+/* The same for a command that also works without a mount: `path` may be a data directory. */
+int place_find_member(struct client *c, const char *path);
+/* Sets c->mount and c->control if `path` is a data directory, and says so. */
+bool place_take_directory(struct client *c, const char *path);
+
+/* The same as place_find_mount for a path that need not exist. `out` gets it from the root of the
+ * tree, as "a/b"; the root is "". `follow`: if it ends in a symbolic link, the target is meant. */
 int place_find_path(struct client *c, const char *path, bool follow, const char **out);
 
 /* The root of the tree in which an absolute path lies, by its text alone. NULL: there is none. */
@@ -32,10 +37,20 @@ char *place_join(const char *dir, const char *name);
 
 /* Appends all that can be read from a descriptor. 0 or an errno. */
 int place_read_all(int fd, struct buf *out);
+/* Opens a file for reading. -1: errno says why not. */
+int place_open(struct client *c, const char *dir, const char *name);
 /* The text of a file, without its last newline. NULL: errno says why not. */
 const char *place_read(struct client *c, const char *dir, const char *name);
 /* Writes a line to a control file. 0 or an errno. */
 int place_write(struct client *c, const char *dir, const char *name, const char *line);
+/* Sets c->reason after a write to that control file has failed, if the member tells one. */
+void place_ask_why(struct client *c, const char *file);
+/* The names in a directory of control files, and then NULL. NULL: errno says why not. */
+const char *const *place_list(struct client *c, const char *dir);
+/* rmdir of a member's directory. 0 or an errno. */
+int place_remove_member(struct client *c, int64_t id);
+/* The command that gives a setting of the cluster a value, for messages. */
+const char *place_how_to_set(struct client *c, const char *name, const char *value);
 /* A number of .quorum/status. */
 int place_status(struct client *c, const char *field, int64_t *out);
 /* Says that the member lacks what this command needs. */

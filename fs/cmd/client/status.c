@@ -153,7 +153,7 @@ static void print_place(const struct report *r)
     putchar('\n');
 }
 
-static void print_notes(const struct client *c, const struct report *r)
+static void print_notes(struct client *c, const struct report *r)
 {
     const int64_t voters = number_of(r, "voters"), level = number_of(r, "next_level");
 
@@ -163,8 +163,9 @@ static void print_notes(const struct client *c, const struct report *r)
                voters, voters - 1);
     if (level)
         printf("  note: all members know level %" PRId64 ", and the cluster is at %" PRId64
-               ": echo %" PRId64 " > %s/config/level (quorumfs(8), UPGRADING)\n",
-               level, number_of(r, "level"), level, c->control);
+               ": %s (quorumfs(8), UPGRADING)\n",
+               level, number_of(r, "level"),
+               place_how_to_set(c, "level", client_format(c, "%" PRId64, level)));
     if (number_of(r, "readers_fed") && number_of(r, "readers_level") < level)
         printf("  note: upgrade the readers first, since some would stop at that level\n");
 }
@@ -180,7 +181,7 @@ static void print_history(const struct report *r)
                number_of(r, "compacted") > 1 ? number_of(r, "compacted") : 1);
 }
 
-static void print_text(const struct client *c, const struct report *r)
+static void print_text(struct client *c, const struct report *r)
 {
     printf("%s: %s, revision %" PRId64, c->mount, *r->problems ? "NOT HEALTHY" : "healthy",
            number_of(r, "revision"));
@@ -254,7 +255,7 @@ static const char *why_unread(int error)
     if (error == ENOTCONN)
         return "the process of this mount has died, or has stopped because its member was removed "
                "or has failed: its log says which";
-    return strerror(error);
+    return error == ESRCH ? client_strerror(error) : strerror(error);
 }
 
 /* Makes the roll call, if an option asks for it. Returns NULL, or why it has failed. */
@@ -348,10 +349,12 @@ static pid_t start_child(struct client *c, const char *failure, int *from)
     }
     dup2(ends[1], STDOUT_FILENO);
     close(ends[1]);
-    if (failure)
+    if (failure) {
         print_failure(c, failure);
-    else
+    } else {
+        place_take_directory(c, c->mount);
         healthy = print_report(c);
+    }
     _exit(fflush(stdout) || !healthy);
 }
 
@@ -421,7 +424,9 @@ static bool look_at_all(struct client *c, struct buf *out)
     if (mounts_each(note_mount, &f))
         client_explain(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
     else if (f.n == 0)
-        client_explain(c, "no quorumfs is mounted on this machine");
+        client_explain(
+            c,
+            "no quorumfs is mounted on this machine; for quorumfs serve, name its data directory");
     for (size_t i = 0; i < f.n; i++) {
         if (i > 0 && !c->option[CLIENT_JSON])
             buf_printf(out, "\n");

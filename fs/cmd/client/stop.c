@@ -34,7 +34,7 @@ static int end_process(struct client *c, pid_t pid)
 int client_stop(struct client *c)
 {
     int64_t pid = 0, namespace = 0;
-    int status = place_find_mount(c, c->words[0]);
+    int status = place_find_member(c, c->words[0]);
 
     if (status)
         return status;
