@@ -83,7 +83,8 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
         "root beta root $HOSTNAME root $HOSTNAME"
     echo "$r" >"$S/new/.quorum/compact"
     (($(setting_of "$S/new/.quorum/status" history_since) >= began))
-    quorumfs status "$S/new" | grep -Eq "history: back to 20[-0-9 :]+, revision $r\$"
+    on_terminal "$QUORUMFS status $S/new" | tr -d '\r' | grep -Eq "history: back to 20[-0-9 :]+, revision $r\$"
+    same JSON "$(quorumfs status --json "$S/new" | json 'j["compacted"], j["history_since"] > 0')" "$r True"
     MNT=$S/new daemon_stop
 }
 

@@ -29,7 +29,8 @@ struct report {
     struct json_object *status; /* of status.json; an older mount has fewer fields */
     const char *problems;       /* a line for each */
     struct listed_members members;
-    bool called; /* there was a roll call */
+    bool on_terminal; /* a person reads the text, and not a script */
+    bool called;      /* there was a roll call */
     struct listed_readers readers;
 };
 
@@ -170,6 +171,8 @@ static void print_notes(struct client *c, const struct report *r)
         printf("  note: upgrade the readers first, since some would stop at that level\n");
 }
 
+/* Scripts compare the whole first line, and read the table up to the end of the output. So only a
+ * terminal gets this line. Scripts find the same in --json. */
 static void print_history(const struct report *r)
 {
     const time_t since = (time_t)number_of(r, "history_since");
@@ -194,7 +197,8 @@ static void print_text(struct client *c, const struct report *r)
         print_notes(c, r);
         print_members(r);
     }
-    print_history(r);
+    if (r->on_terminal)
+        print_history(r);
     print_fleet(r);
     if (r->readers.n)
         readers_print(&r->readers);
@@ -272,13 +276,14 @@ static const char *call_readers(struct client *c, struct report *r)
 }
 
 /* True: the cluster is healthy, and so is each reader that --reader names. */
-static bool print_report(struct client *c)
+static bool print_report(struct client *c, bool on_terminal)
 {
     const char *failure;
     const char *status = place_read(c, c->control, "status.json");
     struct report r = {.problems = status ? place_read(c, c->control, "health") : NULL};
     int error = r.problems ? members_list(c, &r.members) : errno;
 
+    r.on_terminal = on_terminal;
     r.status = r.problems && !error ? json_tokener_parse(status) : NULL;
     if (!r.problems || !json_object_is_type(r.status, json_type_object)) {
         print_failure(c, why_unread(error ? error : EBADMSG));
@@ -335,6 +340,7 @@ static bool collect(int fd, struct buf *out)
  * in *from the pipe; -1: errno says why there is none. */
 static pid_t start_child(struct client *c, const char *failure, int *from)
 {
+    const bool on_terminal = isatty(STDOUT_FILENO);
     int ends[2];
     pid_t child;
     bool healthy = false;
@@ -353,7 +359,7 @@ static pid_t start_child(struct client *c, const char *failure, int *from)
         print_failure(c, failure);
     } else {
         place_take_directory(c, c->mount);
-        healthy = print_report(c);
+        healthy = print_report(c, on_terminal);
     }
     _exit(fflush(stdout) || !healthy);
 }
