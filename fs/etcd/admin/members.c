@@ -90,12 +90,13 @@ static void fill_entry(struct entry *entry, struct replica_member *from)
     member->id = from->id;
     snprintf(entry->name, sizeof entry->name, "%s%u", is_reader ? "reader" : "member", from->id);
     member->name = entry->name;
-    /* Clients want a peer URL that they can parse, although nothing of HTTP is served there. */
+    /* Clients want a member to have a peer URL that they can parse, although nothing of HTTP is
+     * served there. A reader is nobody's peer. */
     snprintf(entry->peer, sizeof entry->peer, "http://%s",
              *from->address ? from->address : "localhost:0");
     entry->peers[0] = entry->peer;
     member->peerurls = entry->peers;
-    member->n_peerurls = 1;
+    member->n_peerurls = is_reader ? 0 : 1;
     member->clienturls = entry->urls;
     while (member->n_clienturls < URLS_MAX && (url = strsep(&rest, " ")))
         if (*url)
