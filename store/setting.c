@@ -218,10 +218,10 @@ int settings_load(struct store *s)
     return err ? err : load_number(s, "session-ttl", durations, &s->st.session_ttl_ns);
 }
 
-/* The canonical value that setting i begins with. */
-static int initial_value(const struct store_initial *initial, size_t i, struct buf *value)
+/* The canonical value of setting i in `initial`, or `otherwise` if it is not given there. */
+static int initial_value(const struct store_initial *initial, size_t i, const char *otherwise, struct buf *value)
 {
-    int err = buf_printf(value, "%s", defs[i].initial);
+    int err = buf_printf(value, "%s", otherwise);
 
     for (size_t k = 0; k < initial->n_settings && !err; k++)
         if (!strcmp(initial->settings[k][0], defs[i].name))
@@ -238,7 +238,7 @@ int settings_initial(struct conn *c, const struct store_initial *initial, uint64
     for (size_t i = 0; i < N_DEFS && !err; i++) {
         struct buf value = {0};
 
-        err = initial_value(initial, i, &value);
+        err = initial_value(initial, i, defs[i].initial, &value);
         if (!err)
             err = put(c, defs[i].name, buf_cstr(&value));
         *hash += hash_setting(defs[i].name, buf_cstr(&value));
@@ -249,12 +249,16 @@ int settings_initial(struct conn *c, const struct store_initial *initial, uint64
 
 int settings_describe(const struct store_initial *initial, struct buf *out)
 {
+    /* A restore takes its settings from the copy, so its cluster id must not depend on the defaults of
+     * a release. These words stand for the settings that are not given. They never change. */
+    static const char *const not_given[] = {"2G", "1M", "10s", "revisions:100000,bytes:2G", "100ms", "1000ms"};
+    _Static_assert(sizeof not_given / sizeof *not_given == N_DEFS, "one for each of defs");
     int err = 0;
 
     for (size_t i = 0; i < N_DEFS && !err; i++) {
         struct buf value = {0};
 
-        err = initial_value(initial, i, &value);
+        err = initial_value(initial, i, initial->from ? not_given[i] : defs[i].initial, &value);
         if (!err)
             err = buf_printf(out, "%s = %s\n", defs[i].name, buf_cstr(&value));
         buf_fini(&value);

@@ -44,9 +44,9 @@ refused_as() { [[ $(outcome "$1") == *"$2"* ]] || fail "$1: expected '$2', seen 
 
 # ---- --key ----
 
-cluster_of() { # cluster_of FILE: the id of the cluster that init makes with this key file
+cluster_of() { # cluster_of FILE [OPTION...]: the id of the cluster that init makes with this key file
     rm -rf "$S/data"
-    "$QUORUMFS" init "$S/data" --id 1 --cluster 127.0.0.1:1 --key "$1" >"$S/said" &&
+    "$QUORUMFS" init "$S/data" --id 1 --cluster 127.0.0.1:1 --key "$@" >"$S/said" &&
         grep '^cluster' "$S/said"
 }
 
@@ -61,8 +61,8 @@ cluster_of() { # cluster_of FILE: the id of the cluster that init makes with thi
 @test "of a secret of one's own every byte counts, as in earlier releases, and a mark is named" {
     local id
     echo 'a passphrase with Blanks and Capitals' >"$S/own"
-    id=$(cluster_of "$S/own")
-    # The id also has the store's format in it, so it changes with each level. This is level 6.
+    # The id also has the settings and the store's format in it. These are those of release 0.3.0.
+    id=$(cluster_of "$S/own" --retain revisions:100000,bytes:2G)
     same cluster "${id:0:40}" 'cluster 7279ad76956ad88feead63ba91ebe8dd'
     { printf '\357\273\277'; cat "$S/own"; } >"$S/saved"
     [[ $(cluster_of "$S/saved" 2>&1) == *'has a byte order mark'* ]]

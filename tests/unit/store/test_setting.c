@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "store/base/err.h"
+#include "store/base/hex.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -165,6 +166,18 @@ static void apply_refuses_what_is_bad(void **state)
     assert_int_equal(store_setting(k->r, "none", &(struct buf){0}), QE_NOENT);
 }
 
+/* Machines that restore one copy with different releases have to meet. This is the id of 0.3.0. */
+static void the_id_of_a_restore_does_not_follow_the_defaults(void **state)
+{
+    struct store_initial initial = {.from = "/dev/null"};
+    char id[HEX_SIZE(STORE_CLUSTER_ID_SIZE)];
+
+    (void)state;
+    assert_int_equal(store_initial_cluster_id(&initial, ""), 0);
+    hex_put(initial.cluster_id, sizeof initial.cluster_id, id);
+    assert_string_equal(id, "55d1677cd2ccf10abb9c56d32abf03ca");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +190,7 @@ int main(void)
         KIT_TEST(a_heartbeat_has_to_be_below_the_election_timeout),
         KIT_TEST(an_unknown_name_is_refused_with_all_names),
         KIT_TEST(apply_refuses_what_is_bad),
+        cmocka_unit_test(the_id_of_a_restore_does_not_follow_the_defaults),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
