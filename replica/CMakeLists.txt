@@ -46,8 +46,10 @@ add_library(qfs_replica STATIC
     dir/segment.c
     dir/starts.c
     dir/transport.c
+    fleet/blank.c
+    fleet/contacts.c
     fleet/fleet.c
-    fleet/last_parent.c
+    fleet/port.c
     fleet/post.c
     fleet/reader.c
     fleet/reader_life.c

@@ -205,7 +205,7 @@ static void damage_look(struct replica *r)
     if (damage == STORE_UNREADABLE)
         member_fail(r, "the database in \"%s\" is damaged, and cannot be read", r->dir.pin.name);
     else if (damage == STORE_DAMAGED && !r->damaged)
-        log_error("replica", "the database in \"%s\" is damaged: what that concerns cannot be read; quorumfs check says what", r->dir.path);
+        log_error("replica", "the database in \"%s\" is damaged: what that concerns cannot be read; quorumfs check says what", r->dir.pin.name);
     r->damaged = damage != STORE_SOUND;
 }
 
@@ -289,7 +289,6 @@ static void reader_tick(struct replica *r)
         return;
     dir_look(r);
     disk_measure(r, now);
-    damage_look(r);
     authority_tick(r, now);
 }
 

@@ -126,7 +126,7 @@ enum replica_dir_state replica_dir_state(const char *dir, struct buf *what);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
-enum { REPLICA_FEEDS_NONE = -1, REPLICA_FEEDS_MAX = 256 };
+enum { REPLICA_FEEDS_NONE = -1, REPLICA_FEEDS_MAX = 256, REPLICA_SEEDS_SIZE = 1024 };
 
 struct replica_options {
     const char *dir;
@@ -137,6 +137,7 @@ struct replica_options {
     struct replica_tls tls;  /* borrowed for replica_start; read again while it runs */
     bool asks;               /* this member takes no read leases: each read asks the leader */
     int feeds;               /* how many readers this one feeds; 0: 64 on a member, 16 on a reader; REPLICA_FEEDS_NONE */
+    const char *seeds;       /* a reader: more places to look for a member, as HOST:PORT,HOST:PORT; borrowed for replica_start. May be NULL */
     int behind_ms;           /* a reader: how old the state may be that replica_recent accepts; 0: it never does */
     void *data;              /* handed to the hooks */
     /* While it starts: `listen` is a name that the cluster has not heard of yet, and

@@ -324,19 +324,37 @@ static int start_raft(struct replica *r, struct buf *why)
     return err;
 }
 
-static int start_reader(struct replica *r, struct buf *why)
+static int load_reader(struct replica *r, struct buf *why)
 {
     unsigned election_ms, heartbeat_ms;
-    int err = read_settings(r, &election_ms, &heartbeat_ms, why);
+    const int err = open_store(r, why);
+
+    return err ? err : read_settings(r, &election_ms, &heartbeat_ms, why);
+}
+
+/* A reader's database is only a copy. */
+static int open_reader_store(struct replica *r, struct buf *why)
+{
+    int err = load_reader(r, why);
+
+    if (err != QE_CORRUPT && err != QE_NOCLUSTER)
+        return err;
+    store_close(r->store);
+    r->store = NULL;
+    err = blank_make(r, why);
+    return err ? err : load_reader(r, why);
+}
+
+static int start_reader(struct replica *r, struct buf *why)
+{
+    int err = authority_open(r, why);
 
     atomic_store(&r->role, RAFT_FOLLOWER);
-    if (!err)
-        err = authority_open(r, why);
     if (!err)
         err = own_key_open(r, why);
     if (!err)
         err = fleet_reader_open(r, &r->guard.store, why);
-    r->opt.listen = r->opt.advertise = NULL; /* the caller's */
+    r->opt.listen = r->opt.advertise = r->opt.seeds = NULL; /* the caller's */
     return err;
 }
 
@@ -493,7 +511,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
     if (!err && !r->id.is_reader)
         err = segment_examine(r->dir.raft, r->id.cluster_id, why);
     if (!err)
-        err = open_store(r, why);
+        err = r->id.is_reader ? open_reader_store(r, why) : open_store(r, why);
     if (!err) {
         err = loop_init(r, why);
         loop_made = err == 0;

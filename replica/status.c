@@ -43,6 +43,8 @@ static void find_alarm(struct replica *r, char *out, size_t size)
         snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is room");
     else if (atomic_load(&r->disk_full))
         snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
+    else if (r->id.is_reader && store_damage(r->store) != STORE_SOUND)
+        snprintf(out, size, "the database is damaged: what that concerns fails with EIO here, until this reader has fetched another one");
     else if (store_damage(r->store) != STORE_SOUND)
         snprintf(out, size, "the database is damaged: what that concerns fails with EIO here; quorumfs check says what");
     else if (pin_is_moved(&r->dir))

@@ -14,8 +14,7 @@ int compact_slice(struct store *s, int64_t until_ns);
 /* All that is left of a deleted inode whose end, row `seq`, is at or before the compacted revision. */
 int compact_dead(struct store *s, uint64_t ino, int64_t seq);
 
-/* wipe.c: the entry at `index` asks for a wipe; reads whether one is still to be done. */
+/* wipe.c: the entry at `index` asks for a wipe. */
 int wipe_ask(struct store *s, uint64_t index);
-int wipe_load(struct store *s);
 
 #endif

@@ -65,6 +65,10 @@ int store_wipe(struct store *s, uint64_t wanted, int64_t room_bytes);
 
 /* ---- Installing a copy from another member (install.c) ---- */
 
+/* The database has members, and no tree yet. Looking up a name and listing a directory are QE_IO,
+ * so that nobody takes it for an empty tree. It makes no copies. Any thread, cheap. */
+bool store_is_blank(const struct store *s);
+
 enum { STORE_STAGE_NAME_SIZE = 64 };
 struct store_copy { /* what the member that made the copy says of it */
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];

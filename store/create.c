@@ -77,6 +77,10 @@ static int fill(struct store *s, const struct store_initial *initial)
     s->st.next_member = 1;
     if (!err)
         err = members_initial(s, initial);
+    if (initial->next_member > s->st.next_member)
+        s->st.next_member = initial->next_member;
+    if (!err && initial->blank)
+        err = notes_write(s, NOTE_BLANK);
     if (!err)
         err = put_root(s, initial);
     if (err)

@@ -60,7 +60,9 @@ int store_export_begin(struct store *s, struct store_export *out)
     int64_t bytes = 0;
     int err = 0;
 
-    if (exports(s) == 0)
+    if (s->st.blank)
+        err = QE_BUSY;
+    else if (exports(s) == 0)
         err = FAILPOINT("store.export") ? QE_IO : whole_checkpoint(s);
     else if (exports(s) >= STORE_EXPORTS_MAX)
         err = QE_BUSY;

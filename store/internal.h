@@ -54,6 +54,7 @@ struct state {
     int64_t n_leases, n_locks, n_held;   /* rows of lease and lock; those of lock that are held */
     int64_t n_readers;                   /* rows of fleet */
     uint64_t wipe;                       /* local: store_wipe_wanted */
+    bool blank;                          /* local: store_is_blank */
     int64_t session_ttl_ns;              /* a setting that others want to know */
 };
 
@@ -121,6 +122,7 @@ struct store_glance_atomics {
     _Atomic int64_t rev, compacted, live_bytes, quota, max_value, session_ttl_ns, hist_bytes, n_files, n_dirs, n_symlinks, n_leases, n_locks, level, closed, keys;
     _Atomic int64_t n_readers;
     _Atomic uint64_t wipe;
+    _Atomic bool blank;
 };
 
 struct store {
@@ -443,6 +445,9 @@ int bookmarks_lowest(struct conn *c, int64_t above, int64_t *out);
 /* ---- Copies (export.c) --------------------------------------------------------------------------------------------------- */
 
 int exports(const struct store *s);  /* how many are under way */
+/* open.c: local notes in the header of the database (user_version). */
+enum note { NOTE_NONE, NOTE_WIPE, NOTE_BLANK };
+int notes_write(struct store *s, enum note note);
 int export_bytes(struct conn *c, int64_t *bytes); /* store_export_bytes */
 void export_revoke(struct store *s); /* the copies under way fail: checkpoints may run */
 

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "store/compact.h"
 #include "store/level.h"
 
 /* ---- The row meta -------------------------------------------------------------------------------------------------------- */
@@ -175,6 +174,7 @@ void glance_publish(struct store *s)
     atomic_store_explicit(&g->closed, st->closed, memory_order_relaxed);
     atomic_store_explicit(&g->keys, st->kv_from != 0, memory_order_relaxed);
     atomic_store(&g->wipe, st->wipe);
+    atomic_store(&g->blank, st->blank);
     atomic_store_explicit(&g->rev, st->rev, memory_order_release);
 }
 
@@ -213,6 +213,29 @@ static int load_last_time(struct store *s)
     return 0;
 }
 
+int notes_write(struct store *s, enum note note)
+{
+    char sql[40];
+
+    snprintf(sql, sizeof sql, "PRAGMA user_version = %d", (int)note);
+    return conn_exec(&s->conn, sql);
+}
+
+static int notes_load(struct store *s)
+{
+    int64_t note = NOTE_NONE;
+    const int err = conn_pragma(&s->conn, "PRAGMA user_version", &note);
+
+    s->st.wipe = note != NOTE_WIPE ? 0 : s->st.applied ? s->st.applied : 1;
+    s->st.blank = note == NOTE_BLANK;
+    return err;
+}
+
+bool store_is_blank(const struct store *s)
+{
+    return atomic_load(&s->glance.blank);
+}
+
 int store_reload(struct store *s)
 {
     struct state st = s->st;
@@ -235,7 +258,7 @@ int store_reload(struct store *s)
     if (!err)
         err = fleet_load(s);
     if (!err)
-        err = wipe_load(s);
+        err = notes_load(s);
     s->broken = err != 0;
     return err;
 }

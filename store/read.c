@@ -207,6 +207,8 @@ int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void
     uint64_t ino;
     int err;
 
+    if (store_is_blank(r->store))
+        return QE_IO;
     if (may_remember(r, at) && recent_lookup(&r->recent, &r->store->stamps, parent, bytes, out))
         return 0;
     err = reader_open_at(r, &at);
@@ -304,7 +306,7 @@ int store_list(struct store_reader *r, int64_t at, uint64_t dir, const void *aft
 {
     struct store_attr attr;
     struct content_at where;
-    int err = reader_open_at(r, &at);
+    int err = store_is_blank(r->store) ? QE_IO : reader_open_at(r, &at);
 
     if (err)
         return err;

@@ -376,6 +376,8 @@ struct store_initial {
     const char *from;
     int64_t bump;            /* is added to the revision of `from`, or to 1, at most STORE_BUMP_MAX; those between never exist */
     bool keys;               /* an empty tree begins with etcd's keys on */
+    bool blank;              /* it only stands in until a copy is installed: see store_is_blank */
+    int64_t next_member;     /* of a blank one: ids below this have been given out */
     bool closed_as_from;     /* the cluster is open if that of `from` was, and else closed: PERM if the members have no keys */
     /* Called first with the copy of such a directory's database: brings it up to what is known to
      * follow, with store_apply. NULL: nothing does. */

@@ -14,16 +14,7 @@
 int wipe_ask(struct store *s, uint64_t index)
 {
     s->st.wipe = index;
-    return conn_exec(&s->conn, "PRAGMA user_version = 1");
-}
-
-int wipe_load(struct store *s)
-{
-    int64_t asked = 0;
-    const int err = conn_pragma(&s->conn, "PRAGMA user_version", &asked);
-
-    s->st.wipe = !asked ? 0 : s->st.applied ? s->st.applied : 1;
-    return err;
+    return notes_write(s, NOTE_WIPE);
 }
 
 uint64_t store_wipe_wanted(const struct store *s)
@@ -96,7 +87,7 @@ int store_wipe(struct store *s, uint64_t wanted, int64_t room_bytes)
     }
     err = FAILPOINT("store.wipe") ? QE_IO : empty_wal(s);
     if (!err)
-        err = conn_exec(&s->conn, "PRAGMA user_version = 0");
+        err = notes_write(s, NOTE_NONE);
     if (err)
         return err;
     s->st.wipe = s->rewritten_for = 0;

@@ -201,6 +201,23 @@ static int set_urls(char **out, const char *value)
     return err;
 }
 
+/* Addresses with commas or blanks between them. */
+static int set_addresses(char **out, const char *value)
+{
+    char all[REPLICA_SEEDS_SIZE] = "", word[STORE_ADDRESS_MAX + 1], address[STORE_ADDRESS_MAX + 1];
+
+    for (size_t used = 0, len; *(value += strspn(value, ", \t")); value += len) {
+        len = strcspn(value, ", \t");
+        snprintf(word, sizeof word, "%.*s", (int)len, value);
+        if (len >= sizeof word || !value_address(word, address))
+            return QE_INVAL;
+        used += (size_t)snprintf(all + used, sizeof all - used, "%s%s", used ? "," : "", address);
+        if (used >= sizeof all)
+            return QE_INVAL;
+    }
+    return set_text(out, all);
+}
+
 static int set_max_txn_ops(struct fs_options *o, const char *value)
 {
     const unsigned long n = strtoul(value, NULL, 10);
@@ -236,6 +253,7 @@ static int show_etcd_insecure(const struct fs_options *o, struct buf *out)
     { \
         return buf_printf(out, "%s", o->field); \
     }
+TEXT_SETTING(seeds, set_addresses)
 TEXT_SETTING(tls_ca, set_path)
 TEXT_SETTING(tls_cert, set_path)
 TEXT_SETTING(tls_key, set_path)
@@ -261,6 +279,8 @@ static const struct opts_row rows[] = {
     {"reads-behind", "1s", "a time from 0 to 10m, like 1s or 200ms", "how old the state may be that a read on a reader shows", set_behind, show_behind},
     {"feeds", "", "a number from 0 to 256, or nothing for 64 on a member and 16 on a reader", "how many readers this machine passes changes on to",
      set_feeds, show_feeds},
+    {"seeds", "", "a list of HOST or HOST:PORT, up to 1000 bytes, or nothing", "where a reader looks for members if those that it knows are gone", set_seeds,
+     show_seeds},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
@@ -475,6 +495,7 @@ void opts_free(struct fs_options *o)
     free(o->kernel_opts);
     free(o->listen);
     free(o->advertise);
+    free(o->seeds);
     free(o->tls_ca);
     free(o->tls_cert);
     free(o->tls_key);

@@ -59,6 +59,7 @@ struct fs_options {
     bool reads_leased;  /* reads = leased */
     int behind_ms;      /* reads-behind */
     int feeds;          /* as in replica_options */
+    char *seeds;        /* as in replica_options */
     bool insecure;
     bool links_copy;    /* hard-links = copy */
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */

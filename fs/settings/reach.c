@@ -24,6 +24,7 @@
 #include "store/base/log.h"
 
 #define PORT_ANY "0.0.0.0:7400" /* for a member without `listen`: only the port counts */
+#define PORT_ANY_6 "[::]:7400"
 
 /* Replaces a setting as if this value had been typed. */
 static int settle(struct fs_options *o, char **field, const char *name, const char *value, const char *where)
@@ -67,12 +68,13 @@ bool reach_goes_out(const struct fs_options *o)
     return o->insecure || *o->key || replica_is_invitation(o->join) || reach_is_closed(o);
 }
 
-/* A newcomer without `listen` listens on the interface that leads to the cluster. A reader can do
- * without a port: it gets none if it wants none, or if that one is taken. */
+/* A newcomer without `listen` listens on the interface that leads to the cluster. A reader listens on
+ * all, since its address may change. It gets no port if it wants none, or if that one is taken. */
 static int settle_newcomer(struct fs_options *o, struct buf *why)
 {
     char member[STORE_ADDRESS_MAX + 1], own[STORE_ADDRESS_MAX + 1];
     const bool reader = replica_invites_readers(o->join);
+    struct buf beyond = {0};
     int err;
 
     if (reader && (o->feeds == REPLICA_FEEDS_NONE || opts_is_given(o, "listen")))
@@ -80,6 +82,9 @@ static int settle_newcomer(struct fs_options *o, struct buf *why)
     err = replica_join_address(o->join, member, sizeof member, why);
     if (!err)
         err = replica_own_address(member, PORT_ANY, own, sizeof own, why);
+    if (!err && reader && replica_may_listen(own, false, &beyond) == QE_PERM)
+        snprintf(own, sizeof own, "%s", *own == '[' ? PORT_ANY_6 : PORT_ANY);
+    buf_fini(&beyond);
     if (err || (reader && replica_port_is_taken(own)))
         return err;
     return settle(o, &o->listen, "listen", own, "--join");

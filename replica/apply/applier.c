@@ -140,7 +140,7 @@ void applier_answer(struct replica *r, struct request_list *barriers)
     store_glance(r->store, &glance);
     while ((req = request_pop(barriers)) != NULL) {
         hist_add(&r->barrier_time, clock_boottime_ns() - req->priv.submitted_ns);
-        req->cb(req, 0, glance.rev, 0);
+        req->cb(req, atomic_load(&r->applier.broken) ? QE_IO : 0, glance.rev, 0);
     }
 }
 
@@ -213,6 +213,16 @@ static void discard(struct replica *r)
 
 /* ---- Applying (store thread) --------------------------------------------------------------------------------------------- */
 
+/* Whether to go on after this error. A reader can, with another database. */
+static bool awaits_copy(struct replica *r, int err)
+{
+    if (err != QE_CORRUPT || !r->id.is_reader)
+        return false;
+    if (!atomic_exchange(&r->applier.broken, true))
+        log_error("replica", "the database in \"%s\" is damaged: this reader fetches another one", r->dir.pin.name);
+    return true;
+}
+
 static void result_cb(void *data, const struct store_result *result)
 {
     struct replica *r = data;
@@ -276,10 +286,10 @@ static void members_cb(void *data)
 
     if (!err)
         err = member_table_load(&r->members, r->applier.reader);
-    if (err)
-        member_fail(r, "cannot read the table of members: %s", qfs_strerror(err));
-    else
+    if (!err)
         loop_members_changed(r);
+    else if (!awaits_copy(r, err))
+        member_fail(r, "cannot read the table of members: %s", qfs_strerror(err));
 }
 
 /* The row of one reader has come or gone. Id 0: any may have. */
@@ -290,10 +300,10 @@ static void fleet_cb(void *data, uint32_t id)
 
     if (!err)
         err = id ? fleet_table_update(&r->readers, r->applier.reader, id) : fleet_table_load(&r->readers, r->applier.reader);
-    if (err)
-        member_fail(r, "cannot read the table of readers: %s", qfs_strerror(err));
-    else
+    if (!err)
         loop_members_changed(r);
+    else if (!awaits_copy(r, err))
+        member_fail(r, "cannot read the table of readers: %s", qfs_strerror(err));
 }
 
 static void pause_ms(long ms)
@@ -308,6 +318,8 @@ static void fail(struct replica *r, const char *doing, int err)
 {
     const char *detail = store_errmsg(r->store);
 
+    if (awaits_copy(r, err))
+        return;
     member_fail(r, "cannot %s: %s%s%s%s", doing, qfs_strerror(err), err == QE_DISKFULL ? "; " DIR_REMEDY_ROOM : "", *detail ? ": " : "", detail);
 }
 
@@ -363,6 +375,8 @@ static bool maintain(struct replica *r, int slice_ms, bool idle)
     bool more = false;
     int err;
 
+    if (atomic_load(&r->applier.broken))
+        return false;
     do {
         start = clock_boottime_ns();
         err = store_maintain(r->store, slice_ms, idle, &more);
@@ -379,7 +393,7 @@ static bool maintain(struct replica *r, int slice_ms, bool idle)
  * it for a moment. */
 static void shorten_wal(struct replica *r)
 {
-    while (store_wal_full(r->store) && !member_failed(r)) {
+    while (store_wal_full(r->store) && !member_failed(r) && !atomic_load(&r->applier.broken)) {
         maintain(r, NO_SLICE, false);
         if (store_wal_full(r->store))
             pause_ms(WAL_FULL_PAUSE_MS);
@@ -435,7 +449,7 @@ static void apply_batch(struct replica *r, const struct applier_item *items, siz
     int64_t now;
 
     pass_over_applied(r, &items, &n);
-    if (n == 0)
+    if (n == 0 || atomic_load(&r->applier.broken))
         return;
     for (size_t i = 0; i < n; i++)
         entries[i] = (struct store_entry){items[i].index, items[i].term, items[i].data};
@@ -457,6 +471,7 @@ void applier_installed(struct replica *r, uint64_t index)
 {
     uint64_t pushed = atomic_load(&r->applier.pushed);
 
+    atomic_store(&r->applier.broken, false);
     r->applier.last_entry = index;
     while (index > pushed && !atomic_compare_exchange_weak(&r->applier.pushed, &pushed, index))
         ;

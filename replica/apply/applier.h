@@ -45,6 +45,7 @@ struct applier {
     uint64_t last_entry;             /* store thread only: index of the newest entry that it applied in this run */
     struct store_reader *reader;     /* store thread only: for the hash of a marker */
     int64_t compact_asked_ns;        /* store thread only: when compaction was last looked at */
+    _Atomic bool broken;             /* a reader's database is damaged: nothing is written until another one is installed */
     _Atomic bool needs_room;         /* the thread waits for room on the disk */
 
     /* Under `lock`. */

@@ -379,8 +379,7 @@ static bool is_neutral(const char *name)
     return false;
 }
 
-/* What init makes. */
-static bool is_ours(const char *name)
+static bool is_of_database(const char *name)
 {
     int consumed = 0;
     unsigned n;
@@ -388,10 +387,16 @@ static bool is_ours(const char *name)
     if (sscanf(name, "state-%u.db%n", &n, &consumed) == 1 && consumed > 0)
         return !name[consumed] || !strcmp(name + consumed, "-wal") || !strcmp(name + consumed, "-shm") ||
                !strcmp(name + consumed, "-journal") || !strcmp(name + consumed, ".tmp");
-    return !strcmp(name, "raft") || !strcmp(name, DIR_OLD_LOG) || !strcmp(name, "CURRENT") || !strcmp(name, "CURRENT.tmp") || !strcmp(name, "ballast") ||
+    return !strcmp(name, "CURRENT") || !strcmp(name, "CURRENT.tmp");
+}
+
+/* What init makes. */
+static bool is_ours(const char *name)
+{
+    return is_of_database(name) || !strcmp(name, "raft") || !strcmp(name, DIR_OLD_LOG) || !strcmp(name, "ballast") ||
            !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp") ||
            !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT) || !strcmp(name, DIR_URLS) ||
-           !strcmp(name, DIR_URLS ".tmp");
+           !strcmp(name, DIR_URLS ".tmp") || !strcmp(name, DIR_MEMBERS) || !strcmp(name, DIR_MEMBERS ".tmp");
 }
 
 enum replica_dir_state dir_state(const char *path, struct buf *what)
@@ -451,6 +456,11 @@ static int remove_files(const char *path, bool (*mine)(const char *name), struct
     }
     closedir(d);
     return err;
+}
+
+int dir_remove_database(const char *dir, struct buf *why)
+{
+    return remove_files(dir, is_of_database, why);
 }
 
 int dir_remove_log(const char *raft_dir, struct buf *why)

@@ -7,7 +7,8 @@
  *   state-N.db      the database (store's), with -wal and -shm
  *   member.pem      the key of this member, and the certificates of it (keys.h)
  *   recent.0, .1    a reader's newest entries (fleet/recent.h). A reader has no log and no ballast
- *   parent          who has fed a reader last (fleet/last_parent.h)
+ *   parent          who has fed a reader last, and whom else it has met (fleet/contacts.h)
+ *   members         what a reader knows of them without its database (fleet/blank.c)
  *   urls            where clients reach the other members (quorum/known_urls.h)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
@@ -41,6 +42,7 @@
 #define DIR_RECENT "recent."
 #define DIR_PARENT "parent"
 #define DIR_URLS "urls"
+#define DIR_MEMBERS "members"
 enum { DIR_KEYS_MAX = 64 << 10 };
 enum { DIR_BALLAST_BYTES = 32 << 20 }; /* not below the WAL's hard limit: a checkpoint must fit into it */
 
@@ -78,6 +80,7 @@ int dir_wipe(const struct dir *d, struct buf *why);
 /* After an init that failed, with the lock held, of a directory without a cluster: as it was
  * before. What cannot be removed stays marked. */
 void dir_unmake(const struct dir *d);
+int dir_remove_database(const char *dir, struct buf *why); /* CURRENT, and all that it may name */
 int dir_remove_log(const char *raft_dir, struct buf *why); /* all of it; a missing one is fine */
 int dir_mark_init(const struct dir *d, bool on, struct buf *why);
 

@@ -7,7 +7,9 @@
  *   reader.c       a reader: entries go to its store, and its side of common/upstream.h
  *   reader_life.c  a reader: its start, its timers, its status
  *   recent.c       a reader: the newest entries, for its children
- *   last_parent.c  a reader: whom it calls first after a start
+ *   contacts.c     a reader: whom it calls after a start
+ *   port.c         a reader: listens for children
+ *   blank.c        a reader: starts although its database is damaged
  *
  * All belongs to the loop, unless a field says otherwise. */
 #ifndef QFS_REPLICA_FLEET_H
@@ -19,6 +21,7 @@
 
 #include "replica/common/request.h"
 #include "replica/common/upstream.h"
+#include "replica/fleet/contacts.h"
 #include "replica/fleet/recent.h"
 #include "replica/net/link.h"
 #include "replica/net/peer.h"
@@ -53,17 +56,29 @@ struct fleet_roll {
     int64_t until_ns;
 };
 
-struct fleet_reader {
-    struct recent recent;            /* open if it feeds others */
-    int64_t way_ns;                  /* when it last had a way to a leader */
-    int64_t no_room_ns;              /* when an entry last could not be kept */
-    bool had_way;                    /* since the start */
-    uint64_t copied;                 /* the index of the last copy that was installed */
-    unsigned failures;               /* of install.c, at the last look */
-    uint32_t saved;                  /* the parent in DIR/parent */
-    unsigned port;                   /* at which it listens; 0: none */
+struct fleet_port {
+    char listen[PEER_ADDRESS_SIZE];
     char address[PEER_ADDRESS_SIZE]; /* where others find it; "": each connection tells */
-    char portless[320];              /* why it feeds nobody although it should; "": it does */
+    unsigned number;                 /* at which it listens; 0: none */
+    unsigned places;                 /* for children, when it does */
+    char trouble[320];               /* why it does not, although it should; "" */
+    int64_t looked_ns;               /* when it was last tried */
+    uv_work_t work;                  /* under way while `looking` */
+    bool looking;
+    bool is_free; /* the result of that */
+};
+
+struct fleet_reader {
+    struct recent recent; /* open if it feeds others */
+    int64_t way_ns;       /* when it last had a way to a leader */
+    int64_t no_room_ns;   /* when an entry last could not be kept */
+    bool had_way;         /* since the start */
+    uint64_t copied;      /* the index of the last copy that was installed */
+    unsigned failures;    /* of install.c, at the last look */
+    struct contacts contacts;
+    char seeds[REPLICA_SEEDS_SIZE];
+    int64_t prepare_ns; /* when to call blank_prepare again; 0: it has worked */
+    struct fleet_port port;
     struct relay_point points[FLEET_POINTS]; /* under fleet.lock: its own, as a ring */
     unsigned next_point;
 };
@@ -139,6 +154,17 @@ void roll_step(struct replica *r, int64_t now_ns);
 void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
 void roll_close(struct replica *r);
 
+/* ---- port.c, blank.c ---- */
+
+void port_open(struct replica *r, unsigned places);
+void port_beat(struct replica *r, int64_t now_ns);
+
+bool blank_prepare(struct replica *r); /* notes what blank_make needs. False: it cannot now */
+/* Replaces the database, which is not open. `why` says what is wrong with it, and gets a sentence.
+ */
+int blank_make(struct replica *r, struct buf *why);
+unsigned blank_kind(struct replica *r); /* enum store_invite_kind of a reader that is blank */
+
 /* ---- reader.c, reader_life.c ---- */
 
 extern const struct relay_host fleet_reader_host;
@@ -147,6 +173,7 @@ extern const struct upstream fleet_reader_upstream;
 int fleet_reader_open(struct replica *r, const struct store_position *at, struct buf *why);
 void fleet_reader_step(struct replica *r);
 void fleet_reader_beat(struct replica *r, int64_t now_ns);
+bool fleet_reader_is_damaged(struct replica *r);
 void fleet_reader_members_changed(struct replica *r);
 void fleet_reader_point(struct replica *r, uint64_t index, int64_t rev,
                         uint64_t hash); /* store thread */

@@ -87,7 +87,7 @@ static void fetch_copy(void *data, uint64_t needed, bool astray)
 {
     struct replica *r = data;
 
-    if (astray)
+    if (astray && !fleet_reader_is_damaged(r))
         log_error("relay", "the state of this reader is not that of the cluster: it serves nothing "
                            "until it has the database of a member");
     r->install.replaces = astray;
@@ -262,6 +262,24 @@ static size_t members(void *data, struct relay_peer *out, size_t max)
     return n;
 }
 
+/* The seeds, and the readers that this one has met. */
+static size_t others(void *data, struct relay_peer *out, size_t max)
+{
+    const struct fleet_reader *reader = &((struct replica *)data)->fleet.reader;
+    size_t n = 0;
+
+    for (const char *seed = reader->seeds; *seed && n < max; seed += *seed == ',') {
+        const int len = (int)strcspn(seed, ",");
+
+        out[n].id = RELAY_ANY_MEMBER;
+        snprintf(out[n++].address, sizeof out->address, "%.*s", len, seed);
+        seed += len;
+    }
+    for (size_t i = 0; i < CONTACTS_MAX && n < max; i++)
+        out[n++] = reader->contacts.list[i];
+    return n;
+}
+
 const struct relay_host fleet_reader_host = {
     .send = sockets_send,
     .queued = sockets_queued,
@@ -270,6 +288,7 @@ const struct relay_host fleet_reader_host = {
     .next = next,
     .mail = take_mail,
     .members = members,
+    .others = others,
     .connect = sockets_connect,
     .address = sockets_address,
     .can_take = can_take,

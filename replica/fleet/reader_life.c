@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "replica/fleet/fleet.h"
-#include "replica/fleet/last_parent.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
 
 enum { PLACES = 16 };
+static const int64_t PREPARE_AGAIN_NS = 10000000000;
 static const int64_t WAYLESS_NS = 3000000000; /* at least; then requests fail at once */
 
 /* ---- The state ---- */
@@ -39,6 +39,23 @@ static void compare_state(struct replica *r)
         relay_go_astray(&r->fleet.relay);
 }
 
+/* A database that is of no use has to be replaced. One with some damage is served until a member is
+ * in sight. */
+static void mend(struct replica *r)
+{
+    const enum store_damage damage = store_damage(r->store);
+
+    if (store_is_blank(r->store) || atomic_load(&r->applier.broken) || damage == STORE_UNREADABLE ||
+        (damage == STORE_DAMAGED && relay_has_way(&r->fleet.relay)))
+        relay_go_astray(&r->fleet.relay);
+}
+
+bool fleet_reader_is_damaged(struct replica *r)
+{
+    return store_is_blank(r->store) || atomic_load(&r->applier.broken) ||
+           store_damage(r->store) != STORE_SOUND;
+}
+
 /* ---- Time ---- */
 
 static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t size)
@@ -47,7 +64,12 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
     const struct relay *n = &f->relay;
 
     *out = 0;
-    if (n->astray)
+    if (n->astray && fleet_reader_is_damaged(r))
+        snprintf(out, size, "the database of this reader is damaged: it %s%s",
+                 n->parent.link ? "fetches that of a member"
+                                : "looks for a member, to fetch another one; ",
+                 n->parent.link ? "" : f->said);
+    else if (n->astray)
         snprintf(out, size,
                  "the state of this reader is not that of the cluster: it serves "
                  "nothing until it has the database of a member");
@@ -59,7 +81,7 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
     else if (n->stream == RELAY_COPIES)
         snprintf(out, size, "this reader is far behind: it fetches the database of a member");
     else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * INT64_C(1000000) && f->reader.had_way)
-        snprintf(out, size, "%s", f->reader.portless);
+        snprintf(out, size, "%s", f->reader.port.trouble);
     else if (!n->parent.link)
         snprintf(out, size, "this reader has no way to a member%s%s", *f->said ? ": " : "",
                  f->said);
@@ -136,6 +158,27 @@ void fleet_reader_step(struct replica *r)
     barrier_step(r);
 }
 
+/* The members are in the database, so of those only the parent is noted. */
+static void note_contacts(struct replica *r)
+{
+    const struct relay *n = &r->fleet.relay;
+    struct contacts *c = &r->fleet.reader.contacts;
+    struct store_fleet_row row;
+
+    if (!n->parent.link || n->astray)
+        return;
+    contacts_note_parent(c, &n->parent.peer);
+    for (size_t i = 1; i < CONTACTS_MAX; i++)
+        if (c->list[i].id && !fleet_table_get(&r->readers, c->list[i].id, &row))
+            contacts_drop(c, i);
+    if (fleet_table_get(&r->readers, n->search.first.id, &row))
+        contacts_note(c, &n->search.first);
+    for (const struct relay_child *child = n->children; child; child = child->next)
+        if (child->seated)
+            contacts_note(c, &child->peer);
+    contacts_write(c, r->dir.path);
+}
+
 void fleet_reader_beat(struct replica *r, int64_t now_ns)
 {
     struct fleet *f = &r->fleet;
@@ -146,16 +189,17 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
                   r->dir.pin.name);
     sockets_tick(r, now_ns);
     compare_state(r);
+    mend(r);
     if (f->reader.failures != r->install.failures && !r->install.wants_bytes)
         relay_copy_failed(&f->relay);
     f->reader.failures = r->install.failures;
     relay_tick(&f->relay);
     fleet_reader_step(r);
     show(r, now_ns);
-    if (f->relay.parent.link && f->relay.parent.peer.id != f->reader.saved) {
-        f->reader.saved = f->relay.parent.peer.id;
-        last_parent_write(r->dir.path, &f->relay.parent.peer);
-    }
+    note_contacts(r);
+    port_beat(r, now_ns);
+    if (f->reader.prepare_ns && now_ns >= f->reader.prepare_ns) /* the disk was full */
+        f->reader.prepare_ns = blank_prepare(r) ? 0 : now_ns + PREPARE_AGAIN_NS;
 }
 
 void fleet_reader_members_changed(struct replica *r)
@@ -165,7 +209,8 @@ void fleet_reader_members_changed(struct replica *r)
     int64_t next_id;
     size_t n;
 
-    if (fleet_table_removed(&r->readers, r->id.member_id))
+    r->fleet.reader.prepare_ns = blank_prepare(r) ? 0 : clock_boottime_ns() + PREPARE_AGAIN_NS;
+    if (!store_is_blank(r->store) && fleet_table_removed(&r->readers, r->id.member_id))
         member_fail_removed(r, 0, "this reader was removed from the cluster");
     if (member_table_copy(&r->members, &rows, &n, &next_id))
         return; /* only the status is old then */
@@ -178,96 +223,15 @@ void fleet_reader_members_changed(struct replica *r)
 
 /* ---- The start ---- */
 
-/* No member calls a reader. */
-static enum peer_standing no_address(void *data, uint32_t id, char *out, size_t size)
-{
-    (void)data, (void)id, (void)size;
-    *out = 0;
-    return PEER_UNKNOWN;
-}
-
-static size_t no_members(void *data, uint32_t *ids, size_t max)
-{
-    (void)data, (void)ids, (void)max;
-    return 0;
-}
-
-static enum trust no_trust(void *data, const struct tls *t, const struct trust_cert *chain,
-                           size_t n, char *text, size_t size)
-{
-    (void)data, (void)t, (void)chain, (void)n;
-    snprintf(text, size, "a reader listens here, and no member");
-    return TRUST_NONE;
-}
-
-static bool is_closed(void *data)
-{
-    (void)data;
-    return true;
-}
-
-static int level(void *data)
-{
-    struct store_glance g;
-
-    store_glance(((struct replica *)data)->store, &g);
-    return (int)g.level;
-}
-
-static int open_port(struct replica *r, const struct store_position *at, struct buf *why)
-{
-    const struct peer_hooks hooks = {.data = r,
-                                     .address = no_address,
-                                     .members = no_members,
-                                     .trust = no_trust,
-                                     .closed = is_closed,
-                                     .level = level,
-                                     .judge_reader = sockets_judge,
-                                     .reader = sockets_accept};
-    struct peer_config config = {
-        .member_id = r->id.member_id, .listen = r->opt.listen, .side = r->own_key.side};
-    struct fleet_reader *reader = &r->fleet.reader;
-    int err = recent_open(&reader->recent, r->dir.path, at);
-
-    memcpy(config.cluster_id, r->id.cluster_id, sizeof config.cluster_id);
-    if (err)
-        buf_printf(why, "cannot open \"%s/" DIR_RECENT "0\": %s", r->dir.path, qfs_strerror(err));
-    else
-        err = peer_open(&r->loop.uv, &config, &hooks, &r->network.peers, why);
-    if (err)
-        return err;
-    reader->port = peer_port(r->network.peers);
-    snprintf(reader->address, sizeof reader->address, "%s",
-             member_address(r->opt.listen, r->opt.advertise));
-    return 0;
-}
-
-/* The port only serves others. Without it this reader goes on as one that feeds nobody. */
-static void listen_for_children(struct replica *r, const struct store_position *at)
-{
-    struct fleet_reader *reader = &r->fleet.reader;
-    struct buf why = {0};
-
-    if (open_port(r, at, &why)) {
-        pin_translate(&r->dir, &why);
-        snprintf(reader->portless, sizeof reader->portless,
-                 "this reader feeds no others: %.180s; correct listen and mount again "
-                 "(0.0.0.0 fits any address), or set feeds = 0",
-                 buf_cstr(&why));
-        log_warn("relay", "%s", reader->portless);
-        r->fleet.relay.places = 0;
-        recent_close(&reader->recent);
-    }
-    buf_fini(&why);
-}
-
 int fleet_reader_open(struct replica *r, const struct store_position *at, struct buf *why)
 {
     struct fleet *f = &r->fleet;
-    struct store_fleet_row own;
-    struct relay_peer parent;
+    struct store_fleet_row own = {.kind = 0};
+    unsigned places;
 
-    if (!fleet_table_get(&r->readers, r->id.member_id, &own)) {
+    if (store_is_blank(r->store)) {
+        own.kind = blank_kind(r);
+    } else if (!fleet_table_get(&r->readers, r->id.member_id, &own)) {
         buf_printf(why,
                    "reader %" PRIu32 " was removed from the cluster: join with an empty directory",
                    r->id.member_id);
@@ -276,15 +240,17 @@ int fleet_reader_open(struct replica *r, const struct store_position *at, struct
     fleet_open(r, &fleet_reader_host, PLACES);
     f->relay.kind = own.kind;
     r->submit.read_only = own.kind & STORE_INVITE_READ_ONLY;
-    if (own.kind & STORE_INVITE_LEAF || !r->opt.listen || !*r->opt.listen)
-        f->relay.places = 0;
-    if (f->relay.places > 0)
-        listen_for_children(r, at);
-    last_parent_read(r->dir.path, &parent);
-    f->reader.saved = parent.id;
+    places =
+        own.kind & STORE_INVITE_LEAF || !r->opt.listen || !*r->opt.listen ? 0 : f->relay.places;
+    f->relay.places = 0;
+    snprintf(f->reader.seeds, sizeof f->reader.seeds, "%s", r->opt.seeds ? r->opt.seeds : "");
+    contacts_read(&f->reader.contacts, r->dir.path);
     f->reader.way_ns = clock_boottime_ns();
     fleet_reader_members_changed(r);
-    relay_start(&f->relay, at->applied, at->crc, &parent);
+    relay_start(&f->relay, at->applied, at->crc, &f->reader.contacts.list[0]);
+    if (places > 0)
+        port_open(r, places);
+    mend(r);
     publish(r);
     show(r, f->reader.way_ns);
     return 0;

@@ -22,6 +22,7 @@ struct relay_link {
     struct link *link;
     struct relay_peer peer; /* with an address if we have called it */
     size_t arriving;        /* link_arriving at the last tick */
+    bool is_member;         /* else it is a reader */
     bool greeted;
     bool failed; /* a message could not be sent, so no later one is */
 };
@@ -67,15 +68,17 @@ static bool is_member(struct replica *r, uint32_t id)
     return member_table_get(&r->members, id, &row);
 }
 
-/* Whether the other side is who it should be. */
-static bool is_trusted(const struct relay_link *l, char *text, size_t size)
+/* Any member will do where one is expected, also one that is newer than our table. `member` gets
+ * its id. */
+static bool is_trusted(const struct relay_link *l, uint32_t *member, char *text, size_t size)
 {
     const struct tls *t = link_tls(l->link);
     struct trust_cert chain[KEYS_CHAIN_MAX];
     struct replica *r = l->r;
     size_t n;
 
-    if (!is_member(r, l->peer.id))
+    *member = l->peer.id;
+    if (!l->is_member)
         return judge_reader(r, t, l->peer.id, text, size) == PEER_WELCOME;
     n = tls_chain(t, chain);
     if (n > 0 && memcmp(chain[0].name.cluster, r->id.cluster_id, sizeof r->id.cluster_id) != 0) {
@@ -83,10 +86,10 @@ static bool is_trusted(const struct relay_link *l, char *text, size_t size)
         return false;
     }
     snprintf(text, size, "another one answers there");
-    return member_table_judge(&r->members, r->id.cluster_id, chain, n, text, size) ==
-               TRUST_MEMBER &&
-           chain[0].name.member == l->peer.id &&
-           authority_accepts(r->authority.pki, t, l->peer.address, text, size);
+    if (member_table_judge(&r->members, r->id.cluster_id, chain, n, text, size) != TRUST_MEMBER)
+        return false;
+    *member = chain[0].name.member;
+    return authority_accepts(r->authority.pki, t, l->peer.address, text, size);
 }
 
 /* ---- The end of a connection ---- */
@@ -107,9 +110,13 @@ void sockets_close(void *data, struct relay_link *l)
 static void note_failure(const struct relay_link *l, const char *why)
 {
     struct fleet *f = &l->r->fleet;
+    char who[24] = "a member";
 
-    snprintf(f->said, sizeof f->said, "%s %" PRIu32 " at \"%.60s\": %.100s",
-             is_member(l->r, l->peer.id) ? "member" : "reader", l->peer.id, l->peer.address, why);
+    if (!l->is_member && l != f->relay.parent.link && *f->said)
+        return; /* what a member has said tells more */
+    if (l->peer.id != RELAY_ANY_MEMBER)
+        snprintf(who, sizeof who, "%s %" PRIu32, l->is_member ? "member" : "reader", l->peer.id);
+    snprintf(f->said, sizeof f->said, "%s at \"%.60s\": %.100s", who, l->peer.address, why);
     for (char *c = f->said; *c; c++)
         if (*c < ' ' || *c > '~')
             *c = '?';
@@ -160,12 +167,15 @@ static bool is_removed(const struct relay_link *l, char *text, size_t size)
     struct store_fleet_row row;
 
     snprintf(text, size, "it was removed from the cluster");
-    return !fleet_table_get(&l->r->readers, l->peer.id, &row) && !is_member(l->r, l->peer.id);
+    return l->is_member ? member_table_removed(&l->r->members, l->peer.id)
+                        : !fleet_table_get(&l->r->readers, l->peer.id, &row);
 }
 
 static bool is_distrusted(const struct relay_link *l, char *text, size_t size)
 {
-    return l->greeted && !is_trusted(l, text, size);
+    uint32_t id;
+
+    return l->greeted && !is_trusted(l, &id, text, size);
 }
 
 void sockets_cut_removed(struct replica *r)
@@ -230,7 +240,7 @@ static void take_welcome(struct relay_link *l, const Qfs__Welcome *w)
 {
     struct replica *r = l->r;
 
-    if (w->refusal == PEER_REFUSED_REMOVED && is_member(r, l->peer.id))
+    if (w->refusal == PEER_REFUSED_REMOVED && l->is_member)
         member_fail_removed(r, l->peer.id, "this reader was removed from the cluster");
     if (w->refusal) {
         end(l, w->text);
@@ -270,12 +280,14 @@ static void on_up(void *data)
     struct replica *r = l->r;
     const struct versions own = own_versions(r);
     Qfs__Hello hello = QFS__HELLO__INIT;
+    uint32_t id;
     char text[160];
 
-    if (!is_trusted(l, text, sizeof text)) {
+    if (!is_trusted(l, &id, text, sizeof text)) {
         end(l, text);
         return;
     }
+    l->peer.id = id;
     hello.version = own.lowest;
     hello.newest = own.newest;
     hello.raft = own.raft;
@@ -291,7 +303,7 @@ static bool may_be_parent(struct replica *r, uint32_t id)
     struct store_fleet_row row;
 
     if (!fleet_table_get(&r->readers, id, &row))
-        return is_member(r, id);
+        return id == RELAY_ANY_MEMBER || is_member(r, id);
     return !(row.kind & STORE_INVITE_LEAF) && relay_may_feed(row.kind, r->fleet.relay.kind);
 }
 
@@ -305,6 +317,7 @@ struct relay_link *sockets_connect(void *data, const struct relay_peer *to)
         return NULL;
     l->r = r;
     l->peer = *to;
+    l->is_member = to->id == RELAY_ANY_MEMBER || is_member(r, to->id);
     if (link_connect(&r->loop.uv, to->address, false, r->own_key.side, &hooks, 1u << FRAME_WELCOME,
                      &l->link)) {
         free(l);
@@ -334,15 +347,15 @@ void sockets_accept(void *data, struct link *link, uint32_t id)
 /* A reader that listens on all interfaces is found at the address from which it calls. */
 void sockets_address(void *data, struct relay_link *l, char *out, size_t size)
 {
-    const struct fleet_reader *reader = &((struct replica *)data)->fleet.reader;
+    const struct fleet_port *own = &((struct replica *)data)->fleet.reader.port;
     char *port;
 
-    if (*reader->address) {
-        snprintf(out, size, "%s", reader->address);
+    if (*own->address) {
+        snprintf(out, size, "%s", own->address);
         return;
     }
     link_own_text(l->link, out, size);
     port = strrchr(out, ':');
     if (port)
-        snprintf(port, size - (size_t)(port - out), ":%u", reader->port);
+        snprintf(port, size - (size_t)(port - out), ":%u", own->number);
 }

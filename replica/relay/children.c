@@ -10,6 +10,7 @@ enum {
     CALLERS_MAX = 64,       /* that have connected, and have no place */
     CHILD_SILENT_MS = 5000, /* then its place is free again */
     REFERRALS = 3,
+    MEMBERS_NAMED = 8, /* in a reader's referral */
 };
 
 struct relay_child *relay__child(const struct relay *n, const struct relay_link *link)
@@ -138,6 +139,8 @@ void relay_sum_add(struct relay_sum *to, const struct relay_sum *more)
 void relay__take_report(struct relay_child *c, const Qfs__Report *report)
 {
     c->sum = relay_sum_of(report);
+    if (*report->address && !(c->kind & STORE_INVITE_LEAF)) /* it may have got its port late */
+        relay__take_peer(&c->peer, c->peer.id, report->address);
     c->free = *c->peer.address && report->free < RELAY_FULL ? report->free : RELAY_FULL;
 }
 
@@ -208,7 +211,7 @@ static bool takes(struct relay *n, const struct relay_child *c, const Qfs__Seek 
         return false;
     if (n->is_top)
         return n->news.leader || seek->returns;
-    if (n->astray || !relay_may_feed(n->kind, c->kind) || lacks(n, seek))
+    if (n->astray || seek->needs_member || !relay_may_feed(n->kind, c->kind) || lacks(n, seek))
         return false;
     if (relay__rule(n, RELAY_NO_LOOP) && relay__is_on_way(n, c->peer.id))
         return false;
@@ -255,12 +258,17 @@ static void refer(struct relay *n, const struct relay_child *caller, const Qfs__
 {
     Qfs__Referral m = QFS__REFERRAL__INIT;
     uint32_t ids[REFERRALS];
-    char *addresses[REFERRALS];
+    char *addresses[REFERRALS], *member_addresses[MEMBERS_NAMED];
+    struct relay_peer members[MEMBERS_NAMED];
     struct relay_child *c;
 
     m.id = ids;
     m.address = addresses;
     m.lacks = lacks(n, seek);
+    m.member = member_addresses;
+    m.n_member = n->is_top ? 0 : n->host->members(n->data, members, MEMBERS_NAMED);
+    for (size_t i = 0; i < m.n_member; i++)
+        member_addresses[i] = members[i].address;
     while (m.n_id < REFERRALS && (c = nearest(n, caller, &m)) != NULL) {
         ids[m.n_id++] = c->peer.id;
         addresses[m.n_address++] = c->peer.address;

@@ -136,6 +136,7 @@ void relay__adopt(struct relay *n, struct relay_link *link, const struct relay_p
 
 void relay__parent_tick(struct relay *n, int64_t now_ms)
 {
+    char address[STORE_ADDRESS_MAX + 1] = "";
     Qfs__Report report;
 
     if (!n->parent.link)
@@ -144,6 +145,9 @@ void relay__parent_tick(struct relay *n, int64_t now_ms)
     if (now_ms - n->report_ms < RELAY_REPORT_MS && report.fed == n->told_fed &&
         report.free == n->told_free)
         return;
+    if (n->places > 0 && n->told_free == RELAY_FULL && report.free != RELAY_FULL)
+        n->host->address(n->data, n->parent.link, address, sizeof address);
+    report.address = address;
     n->report_ms = now_ms;
     n->told_fed = report.fed;
     n->told_free = report.free;

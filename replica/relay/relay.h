@@ -27,6 +27,8 @@ enum {
     RELAY_FULL = 255,              /* as the distance to a free place: there is none */
 };
 
+#define RELAY_ANY_MEMBER UINT32_MAX /* as an id: whichever answers at that address */
+
 struct relay_link; /* a connection; the host defines it */
 
 struct relay_peer {
@@ -84,6 +86,8 @@ struct relay_host {
 
     /* A reader. */
     size_t (*members)(void *data, struct relay_peer *out, size_t max);
+    /* Those that may know the members, if these are no longer where they were. May be NULL. */
+    size_t (*others)(void *data, struct relay_peer *out, size_t max);
     /* relay_connected or relay_closed follows. NULL: that one cannot be the parent. */
     struct relay_link *(*connect)(void *data, const struct relay_peer *to);
     void (*address)(void *data, struct relay_link *link, char *out, size_t size); /* our own */

@@ -2,6 +2,7 @@
  * names some of its children. A round that finds nothing is repeated after a pause. A reader that
  * still has a parent keeps it until another one has taken it. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "replica/relay/parts.h"
 
@@ -14,7 +15,7 @@ enum {
 };
 
 /* Whom the members name comes after all members. */
-enum { RANK_NEAR, RANK_MEMBER, RANK_LEADER = RELAY_WAY_MAX, RANK_LAST };
+enum { RANK_NEAR, RANK_MEMBER, RANK_LEADER = RELAY_WAY_MAX, RANK_LAST, RANK_OTHER };
 
 /* ---- Whether to search ---- */
 
@@ -49,8 +50,8 @@ static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
 {
     const bool has_parent = relay__parent_speaks(n);
 
-    if (now_ms < n->search.returns_until_ms ||
-        (n->search.reason == RELAY_RETURNS && n->search.link))
+    if (!n->astray && (now_ms < n->search.returns_until_ms ||
+                       (n->search.reason == RELAY_RETURNS && n->search.link)))
         return RELAY_RETURNS;
     if (n->stream == RELAY_NEEDS_MEMBER)
         return RELAY_BEHIND;
@@ -76,6 +77,12 @@ static bool insists(const struct relay_search *s)
 
 /* ---- A round ---- */
 
+static bool is_same(const struct relay_peer *listed, const struct relay_peer *peer)
+{
+    return peer->id == RELAY_ANY_MEMBER ? strcmp(listed->address, peer->address) == 0
+                                        : listed->id == peer->id;
+}
+
 /* A parent that advises to go is asked as well: it names its children. A silent one is asked last,
  * since only the connection to it may be dead. */
 static void add(struct relay *n, const struct relay_peer *peer, unsigned rank)
@@ -90,7 +97,7 @@ static void add(struct relay *n, const struct relay_peer *peer, unsigned rank)
         rank = RANK_LAST;
     }
     for (unsigned i = 0; i < s->n; i++)
-        if (s->list[i].peer.id == peer->id)
+        if (is_same(&s->list[i].peer, peer))
             return;
     s->list[s->n++] = (struct relay_candidate){.peer = *peer, .rank = rank};
 }
@@ -111,6 +118,15 @@ static void add_members(struct relay *n)
     }
 }
 
+static void add_others(struct relay *n)
+{
+    struct relay_peer others[REFERRED_MAX];
+    const size_t count = n->host->others ? n->host->others(n->data, others, REFERRED_MAX) : 0;
+
+    for (size_t i = 0; i < count; i++)
+        add(n, &others[i], RANK_OTHER);
+}
+
 static void begin_round(struct relay *n)
 {
     struct relay_search *s = &n->search;
@@ -123,6 +139,8 @@ static void begin_round(struct relay *n)
         add(n, &s->first, RANK_NEAR);
     if (s->reason != RELAY_RETURNS)
         add_members(n);
+    if (s->reason == RELAY_LOST || s->reason == RELAY_BEHIND || s->reason == RELAY_WAYLESS)
+        add_others(n);
 }
 
 void relay__search_end(struct relay *n)
@@ -229,6 +247,7 @@ void relay_connected(struct relay *n, struct relay_link *link)
     seek.address = address;
     seek.returns = n->search.reason == RELAY_RETURNS;
     seek.insists = insists(&n->search);
+    seek.needs_member = n->search.reason == RELAY_BEHIND;
     seek.report = &report;
     relay__send(n, link, MESSAGE(SEEK, seek, &seek));
 }
@@ -261,6 +280,10 @@ static void take_referral(struct relay *n, const Qfs__Referral *m)
         if (s->reason != RELAY_BEHIND && s->n_asked < REFERRED_MAX)
             add(n, &peer, rank == RANK_NEAR && s->n_asked == 1 ? RANK_NEAR : rank + 2);
     }
+    for (size_t i = 0; rank == RANK_OTHER && i < m->n_member && i < REFERRED_MAX; i++) {
+        relay__take_peer(&peer, RELAY_ANY_MEMBER, m->member[i]);
+        add(n, &peer, RANK_MEMBER);
+    }
     if (m->lacks && s->rounds < INSIST_ROUNDS)
         turn_to_members(s);
     s->returns_until_ms = 0;
@@ -278,6 +301,8 @@ void relay__search_message(struct relay *n, const Qfs__PeerMessage *m)
         take_referral(n, m->referral);
     if (m->kind_case != QFS__PEER_MESSAGE__KIND_BEAT)
         return;
+    if (m->beat->n_way > 0) /* another member may have taken over the address */
+        peer.id = m->beat->way[m->beat->n_way - 1];
     s->link = NULL;
     s->returns_until_ms = 0;
     s->reason = RELAY_CONTENT;

@@ -40,6 +40,7 @@ config/quota 644 file
 config/reads 444 file
 config/reads-behind 444 file
 config/retain 644 file
+config/seeds 444 file
 config/session-ttl 644 file
 config/timeout 444 file
 config/tls-ca 444 file
