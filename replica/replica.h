@@ -107,8 +107,13 @@ struct replica_invite { /* a member, for those who are invited */
 /* Makes an invitation: the line that a newcomer gets, and the id for STORE_OP_INVITE. It counts
  * from that command on. Any thread. */
 int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line);
+struct replica_carried { /* settings of a reader that its line brings along */
+    bool reads_local;
+    uint32_t forget_after_s; /* 0: never */
+};
 /* The same for readers. replica_join with such a line makes the directory of a reader. */
-int replica_invite_readers(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line);
+int replica_invite_readers(const struct replica_invite *members, size_t n, const struct replica_carried *carried, uint8_t id[STORE_KEY_SIZE], struct buf *line);
+struct replica_carried replica_invitation_carries(const char *text); /* nothing, unless it is a whole line for readers */
 bool replica_invites_readers(const char *text); /* it is such a line */
 bool replica_is_invitation(const char *text); /* and no address */
 /* Where a member is: the first that an invitation names, or the address itself. */

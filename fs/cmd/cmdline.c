@@ -174,7 +174,8 @@ static int take_own_option(struct cmdline *c, const char *name, const char *valu
     const struct { enum opts_command command; const char *name; char **to; } options[] = {
         {OPTS_INIT, "cluster", &c->o->cluster_list}, {OPTS_INIT, "token", &c->o->token}, {OPTS_INIT, "from", &c->o->from},
         {OPTS_INIT, "join", &c->o->join}, {OPTS_INIT, "closed", &c->o->closed}, {OPTS_INIT, "key", &c->o->key}, {OPTS_INVITE, "for", &c->o->invite_for},
-        {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}, {OPTS_INIT, "join-file", &c->o->join_file}};
+        {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}, {OPTS_INIT, "join-file", &c->o->join_file},
+        {OPTS_INVITE, "reads", &c->o->invite_reads}};
 
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         if (options[i].command != c->command || strcmp(name, options[i].name) != 0)

@@ -41,12 +41,13 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "  --bump-revision N\n"
      "               the revision jumps ahead by N, so that no fencing token comes twice; default with --from: 1000000000\n"},
     {OPTS_INVITE, "invite",
-     "quorumfs invite [MOUNTPOINT] [--reader [--leaf] [--read-only]] [--for TIME] [--uses N]\n",
+     "quorumfs invite [MOUNTPOINT] [--reader [--leaf] [--read-only] [--reads local]] [--for TIME] [--uses N]\n",
      "Prints a line with which another machine joins the cluster that is mounted there.\n"
      "  --reader     as a reader: it mounts the tree and does not vote, so there can be thousands.\n"
      "               Root of its machine can read and change the whole tree\n"
      "  --leaf       the reader feeds no other readers\n"
      "  --read-only  the reader changes nothing, and takes no locks\n"
+     "  --reads      local: the reader goes on serving while it is cut off, however old its files are\n"
      "  --for        how long it can be used; default 1h\n"
      "  --uses       by how many machines; default 1\n"},
     {OPTS_CHECK, "check",

@@ -383,6 +383,8 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
     }
     buf_clear(why);
     status = secret_read_invitation(o, why);
+    if (!status && joined_take_carried(o))
+        status = OPTS_EXIT_FAILED;
     if (!status)
         status = check_and_make(o, l, why);
     if (status && (*o->join || o->join_file)) /* the next line of a script would mount it */

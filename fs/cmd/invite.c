@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "fs/cmd/client/members.h"
 #include "fs/cmd/client/place.h"
@@ -73,7 +74,7 @@ static int may_invite(struct client *c, const struct fs_options *o)
     return 0;
 }
 
-static int invite(struct client *c, const struct fs_options *o)
+static int invite(struct client *c, const struct fs_options *o, const struct replica_carried *carried)
 {
     struct replica_invite hosts[HOSTS_MAX];
     uint8_t id[STORE_KEY_SIZE];
@@ -83,7 +84,7 @@ static int invite(struct client *c, const struct fs_options *o)
 
     if (n == 0)
         return client_fail(c, "no member has an address that others can reach: mount one with the setting listen");
-    err = o->invite_kind ? replica_invite_readers(hosts, n, id, &line) : replica_invite(hosts, n, id, &line);
+    err = o->invite_kind ? replica_invite_readers(hosts, n, carried, id, &line) : replica_invite(hosts, n, id, &line);
     if (err)
         client_explain(c, "cannot make an invitation: %s", qfs_strerror(err));
     else if ((err = announce(c, id, o)) != 0)
@@ -108,10 +109,22 @@ static int find_member(struct client *c, const char *typed)
     return client_fail(c, "%s: %s", typed, errno == ENOENT || errno == ENOTDIR ? "no quorumfs is mounted there" : client_strerror(errno));
 }
 
+/* Checks the settings that the line is to bring along. 0 or an exit status. */
+static int take_carried(struct client *c, const struct fs_options *o, struct replica_carried *out)
+{
+    *out = (struct replica_carried){.reads_local = o->invite_reads};
+    if (o->invite_reads && !o->invite_kind)
+        return client_usage(c, "--reads needs --reader: give a member its settings with quorumfs init");
+    if (o->invite_reads && strcasecmp(o->invite_reads, "local") != 0)
+        return client_usage(c, "bad value \"%s\" for --reads: an invitation carries only local", o->invite_reads);
+    return 0;
+}
+
 int invite_run(struct fs_options *o, struct buf *why)
 {
     static const struct client_command command = {.name = "invite"};
     struct client c = {.command = &command, .why = why};
+    struct replica_carried carried;
     char *end = NULL;
     int64_t ns;
     const long max_uses = kind_max_uses(o->invite_kind);
@@ -130,11 +143,13 @@ int invite_run(struct fs_options *o, struct buf *why)
                    o->invite_kind ? "" : "; more machines join with --reader");
         return OPTS_EXIT_USAGE;
     }
-    status = find_member(&c, o->mountpoint);
+    status = take_carried(&c, o, &carried);
+    if (!status)
+        status = find_member(&c, o->mountpoint);
     if (!status)
         status = may_invite(&c, o);
     if (!status)
-        status = invite(&c, o);
+        status = invite(&c, o, &carried);
     client_end(&c);
     return status;
 }

@@ -7,6 +7,15 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
+int joined_take_carried(struct fs_options *o)
+{
+    const struct replica_carried carried = replica_invitation_carries(o->join);
+
+    if (carried.reads_local && !opts_is_given(o, "reads"))
+        return opts_give(o, "reads", "local", "--join");
+    return 0;
+}
+
 /* The line does not say what its invitation allows. The reader's row in the new database does. */
 static int read_kind(const char *dir, uint32_t id, unsigned *kind)
 {
@@ -54,6 +63,8 @@ void joined_tell_reader(const struct fs_options *o, uint32_t id)
     printf("joined the cluster as reader %" PRIu32 " in %s\n", id, o->dir);
     printf("root of this machine can read %sthe whole tree, whatever the modes of its files\n",
            kind & STORE_INVITE_READ_ONLY ? "" : "and change ");
+    if (o->reads_local)
+        printf("reads = local: reads go on while this reader is cut off, and may be of any age\n");
     if (no_port)
         printf("this reader opens no port and feeds no other readers: %s\n", no_port);
     else if (!err)

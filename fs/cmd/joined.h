@@ -4,6 +4,9 @@
 
 #include "fs/settings/opts.h"
 
+/* Notes the settings that the line of --join brings along, unless they were typed. 0 or QE_NOMEM.
+ */
+int joined_take_carried(struct fs_options *o);
 void joined_tell_reader(const struct fs_options *o, uint32_t id);
 
 #endif

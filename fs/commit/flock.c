@@ -32,6 +32,7 @@
 #include "fs/host/proc.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
+#include "store/base/log.h"
 #include "store/base/failpoint.h"
 
 enum { IDLE_COMMIT_MS = 1000, SIGNAL_LOOK_MS = 100 };
@@ -179,11 +180,22 @@ static void asking_granted(struct file_lock *l)
     handle_unref(h); /* RELEASE ends the lock before the open file is freed */
 }
 
+/* SQLite only says "disk I/O error", so the log says once what to do. */
+static void explain_read_only(struct fs *fs)
+{
+    if (!fs->locks->told_read_only)
+        log_warn("lock", "a read-only reader takes no locks, not even to read: give such a program a revision, as in "
+                         "sqlite3 'file:MOUNTPOINT/.quorum/at/head/FILE?immutable=1'");
+    fs->locks->told_read_only = true;
+}
+
 static void asking_done(struct fs *fs, void *data, int err, int64_t token)
 {
     struct file_lock *l = data;
 
-    (void)fs, (void)token;
+    (void)token;
+    if (err == QE_ROFS && !l->whole && !l->exclusive)
+        explain_read_only(fs);
     if (!l->whole && err != QE_TIMEDOUT)
         l->lock = NULL; /* freed by locks.c */
     if (!err) {

@@ -13,6 +13,7 @@ struct lock_table {
     uint64_t last_owner;       /* the newest handle.lock_owner */
     int64_t ticked_ns;         /* when flock_tick last looked */
     bool ranges_used;          /* somebody has taken an fcntl lock on this mount */
+    bool told_read_only; /* the log has said why a reader refuses locks */
 };
 
 /* ---- flock_held.c ---- */

@@ -496,6 +496,7 @@ void opts_free(struct fs_options *o)
     free(o->listen);
     free(o->advertise);
     free(o->seeds);
+    free(o->invite_reads);
     free(o->tls_ca);
     free(o->tls_cert);
     free(o->tls_key);

@@ -37,6 +37,7 @@ struct fs_options {
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     char *invite_for;  /* invite --for: a time; "" */
     char *invite_uses; /* invite --uses: a number; "" */
+    char *invite_reads; /* invite --reads; NULL */
     unsigned invite_kind; /* invite --reader, --leaf, --read-only: enum store_invite_kind */
     char *from;        /* init --from: a snapshot; "" */
     char *bump;        /* init --bump-revision: a number; "" */

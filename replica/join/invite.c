@@ -13,7 +13,8 @@ static const char prefix[] = "qfs1", prefix_of_readers[] = "qfr1"; /* the kind a
 static const char digits[] = "abcdefghijklmnopqrstuvwxyz234567";
 
 enum { HOST_NAME_LONG = 31 }; /* one that begins as an invitation does, and has no dot, is shorter */
-enum { BYTES_MAX = KEYS_SECRET_SIZE + 1 + INVITE_MEMBERS_MAX * (INVITE_KEY_SIZE + 1 + STORE_ADDRESS_MAX) + 4 };
+enum { CARRIED_BYTES = 5 };
+enum { BYTES_MAX = KEYS_SECRET_SIZE + 1 + CARRIED_BYTES + INVITE_MEMBERS_MAX * (INVITE_KEY_SIZE + 1 + STORE_ADDRESS_MAX) + 4 };
 
 static bool begins_with(const char *text, const char *begin)
 {
@@ -77,7 +78,7 @@ static size_t take_text(const char *text, uint8_t out[BYTES_MAX])
 
 static int take_members(struct invite *out, const uint8_t *at, const uint8_t *end)
 {
-    for (out->n = 0; at < end; out->n++) {
+    for (out->n = 0; at < end && end - at != CARRIED_BYTES; out->n++) {
         struct invite_member *m = &out->members[out->n];
         size_t len = at + INVITE_KEY_SIZE < end ? at[INVITE_KEY_SIZE] : 0;
 
@@ -90,7 +91,8 @@ static int take_members(struct invite *out, const uint8_t *at, const uint8_t *en
             return QE_INVAL;
         at += INVITE_KEY_SIZE + 1 + len;
     }
-    return out->n ? 0 : QE_INVAL;
+    out->carried = at < end ? (struct replica_carried){at[0] == 1, le32_get(at + 1)} : (struct replica_carried){0};
+    return out->n && (at == end || at[0] <= 1) ? 0 : QE_INVAL;
 }
 
 int invite_read(const char *line, struct invite *out, struct buf *why)
@@ -110,7 +112,16 @@ int invite_read(const char *line, struct invite *out, struct buf *why)
     return err;
 }
 
-static int make_line(const char *begin, const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+static int put_carried(const struct replica_carried *carried, struct buf *out)
+{
+    uint8_t bytes[CARRIED_BYTES] = {carried->reads_local};
+
+    le32_put(bytes + 1, carried->forget_after_s);
+    return carried->reads_local || carried->forget_after_s ? buf_append(out, bytes, sizeof bytes) : 0;
+}
+
+/* `carried`: NULL for members. */
+static int make_line(const struct replica_invite *members, size_t n, const struct replica_carried *carried, uint8_t id[STORE_KEY_SIZE], struct buf *line)
 {
     uint8_t secret[KEYS_SECRET_SIZE], crc[4];
     struct buf bytes = {0};
@@ -134,11 +145,13 @@ static int make_line(const char *begin, const struct replica_invite *members, si
         if (!err)
             err = buf_append(&bytes, members[i].address, len);
     }
+    if (!err && carried)
+        err = put_carried(carried, &bytes);
     le32_put(crc, crc32c(0, bytes.data, bytes.len));
     if (!err)
         err = buf_append(&bytes, crc, sizeof crc);
     if (!err)
-        err = buf_printf(line, "%s", begin);
+        err = buf_printf(line, "%s", carried ? prefix_of_readers : prefix);
     if (!err)
         err = put_text(bytes.data, bytes.len, line);
     if (bytes.data)
@@ -150,12 +163,25 @@ static int make_line(const char *begin, const struct replica_invite *members, si
 
 int replica_invite(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
 {
-    return make_line(prefix, members, n, id, line);
+    return make_line(members, n, NULL, id, line);
 }
 
-int replica_invite_readers(const struct replica_invite *members, size_t n, uint8_t id[STORE_KEY_SIZE], struct buf *line)
+int replica_invite_readers(const struct replica_invite *members, size_t n, const struct replica_carried *carried, uint8_t id[STORE_KEY_SIZE], struct buf *line)
 {
-    return make_line(prefix_of_readers, members, n, id, line);
+    return make_line(members, n, carried, id, line);
+}
+
+struct replica_carried replica_invitation_carries(const char *text)
+{
+    struct replica_carried carried = {0};
+    struct buf why = {0};
+    struct invite i;
+
+    if (replica_invites_readers(text) && !invite_read(text, &i, &why))
+        carried = i.carried;
+    OPENSSL_cleanse(&i, sizeof i);
+    buf_fini(&why);
+    return carried;
 }
 
 int replica_join_address(const char *member, char *out, size_t size, struct buf *why)

@@ -1,5 +1,13 @@
 /* invite: the line with which a machine joins a closed cluster. It has the secret of an invitation, and a few members: where they are, and
- * the begin of what their keys are known by. Whoever has the line can join once; nobody can play the cluster to him. */
+ * the begin of what their keys are known by. Whoever has the line can join once; nobody can play the cluster to him.
+ *
+ *   bytes   what
+ *   16      the secret
+ *   17 + N  for each member: the begin of its key, the length N of its address, the address
+ *   0 or 5  settings of a reader: 1 for reads = local or else 0, and forget-after in seconds
+ *   4       CRC-32C of all before
+ *
+ * Numbers are little-endian. A line without settings has none of those bytes, so that 0.3.0 can read it. */
 #ifndef QFS_REPLICA_INVITE_H
 #define QFS_REPLICA_INVITE_H
 
@@ -15,6 +23,7 @@ struct invite {
         char address[STORE_ADDRESS_MAX + 1];
     } members[INVITE_MEMBERS_MAX];
     unsigned n;
+    struct replica_carried carried;
 };
 
 /* Whatever was added on the way does no harm: blanks, line ends, quotes. QE_INVAL with a sentence. */

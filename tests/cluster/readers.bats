@@ -242,6 +242,31 @@ lone_member() {
     fails_with 'no such reader' q remove 5 --mount "$M1"
 }
 
+@test "a line carries reads = local, so files stay when the cluster goes, and sqlite3 is told how to read" {
+    local line mount=$QFS_ROOT/mrstays
+    allow_log 'takes no locks|serving .* before it has caught up'
+    lone_member
+    sqlite3 "$L/app.db" 'CREATE TABLE t(v); INSERT INTO t VALUES(42)'
+    fails_with 'carries only local' reader_line --reads leased
+    fails_with '--reads needs --reader' q invite "$L" --reads local
+    line=$(reader_line --read-only --reads local --uses 2)
+    reader_join rtyped "$line" --reads leased >/dev/null
+    same "what was typed" "$(grep ^reads "$QFS_ROOT/drtyped/quorumfs.conf")" 'reads = leased'
+    has "$(reader_join rstays "$line")" 'may be of any age'
+    readers_start rstays
+    fails_with 'I/O error' sqlite3 "$mount/app.db" 'SELECT v FROM t'
+    grep -q 'immutable=1' "$mount.log"
+    same sqlite3 "$(sqlite3 "file:$mount/.quorum/at/head/app.db?immutable=1" 'SELECT v FROM t')" 42
+    write_on "$LONE" f kept
+    caught_up rstays
+    member_end "$LONE"
+    readers_end rstays
+    QUORUMFS_TIMEOUT=200ms members_start rstays
+    file_is rstays f kept
+    same "sqlite3 without a cluster" \
+        "$(sqlite3 "file:$mount/.quorum/at/$(said_by rstays revision)/app.db?immutable=1" 'SELECT v FROM t')" 42
+}
+
 @test "a reader that is away leaves the cluster healthy, and catches up when it is back" {
     member_kill r1
     write_on 1 "$T/f" missed
