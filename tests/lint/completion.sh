@@ -30,7 +30,7 @@ mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 wanted=('announce backup check config control diff help init invite lock log mount publish remove rollback serve status stop version' help 'help mount' 'mount data' 'mount --reads leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
     [11]='log --follow --json --last --mount --patch --since' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
-    'init data --join-file cert' 'invite --read-only --reader')
+    'init data --join-file cert' 'invite --read-only --reader --reads')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done
