@@ -163,6 +163,8 @@ static int set_ttl(struct store *s, struct txn *t, const struct store_op *op, ui
     is = was;
     is.ttl_ns = op->rev;
     is.left_ns = 0;
+    if (s->st.level >= STORE_KEYS_2_LEVEL && op->last > LEASE_ENDING && op->last < op->rev)
+        is.left_ns = op->last;
     is.renewed = t->index;
     err = lease_put(s, &was, &is);
     if (err)

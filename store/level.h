@@ -26,6 +26,7 @@
  * | | | A key has an event when its readers change. A rename counts its entries first (kv_follow.c). |
  * | | | The first row of a revision has the names of its author, in ver.actor (author.c). |
  * | | | STORE_COMPACT_WIPE (retain.c). |
+ * | | | STORE_LEASE_TTL may say how much of the TTL is left (lease.c). |
  *
  * A new level needs: its row here, its step in level.c, golden logs (tests/golden/record.sh). */
 #ifndef QFS_STORE_LEVEL_H

@@ -131,7 +131,8 @@ unsigned store_op_traits(enum store_op_kind kind); /* any thread */
  * GRANT: `name`, and the TTL in ns as `rev`, at least 1 s. The command's user owns the lease.
  *   Its id is the revision of the command, and result.ino. EXIST; NOSPC.
  * GRANT_NUMBERED (level 4) is the same for a name of store_lease_name_of, but takes no revision.
- * TTL: `rev` is the new TTL. The lease begins anew. No revision.
+ * TTL: `rev` is the new TTL. The lease begins anew. From level 6 on, a `last` between 1 and the TTL
+ *   is the ns that it has left until it is renewed. No revision.
  * REVOKE deletes all attached files in the command's revision, with the cause "revoked NAME";
  *   without files there is no revision. At most STORE_LEASE_FILES_MAX go at a time. result.ino
  *   is how many are left: the caller asks again until it is 0.

@@ -123,7 +123,7 @@ static void set_deadline(struct lessor *l, struct life *life, int64_t at_ns)
         heap_move(&l->heap, &life->node, at_ns);
 }
 
-/* How long a lease lives when a new leader begins to count. */
+/* How long a lease lives when a leader begins to count it, or has changed its TTL. */
 static int64_t whole(const struct life *life)
 {
     return life->left_ns ? life->left_ns : life->ttl_ns;
@@ -159,7 +159,7 @@ static int take_lease(struct lessor *l, const struct store_life_event *e, int64_
     life->left_ns = e->left_ns;
     if (l->counts && (fresh || e->renewed)) {
         life->ending = false; /* the store refuses an end that was decided on before */
-        set_deadline(l, life, now_ns + life->ttl_ns);
+        set_deadline(l, life, now_ns + whole(life));
     }
     check(l, life);
     return 0;

@@ -395,6 +395,15 @@ static void checkpoints_are_one_for_many(void **state)
     assert_int_equal(lessor_points(&l, now), 0);
 }
 
+static void a_new_ttl_may_come_with_the_time_that_is_left(void **state)
+{
+    (void)state;
+    lessor_begin(&l, now);
+    grant(7, 600 * MIN);
+    tell(STORE_LIFE_LEASE, 7, 60 * MIN, 2 * MIN, true);
+    ends_at(7, now + 2 * MIN);
+}
+
 /* A new leader would give it what the checkpoint said: so that goes first. */
 static void a_renewal_after_a_checkpoint_waits_for_another(void **state)
 {
@@ -608,6 +617,7 @@ int main(int argc, char **argv)
         TEST(an_end_that_fails_is_proposed_again_and_not_taken_back), TEST(a_lease_of_many_files_is_ended_in_parts),
         TEST(a_new_ttl_wins_against_an_end_under_way), TEST(what_is_not_there_is_gone), TEST(short_leases_have_no_checkpoints),
         TEST(leases_that_are_kept_have_no_checkpoints), TEST(a_long_lease_is_checkpointed_now_and_then), TEST(checkpoints_are_one_for_many),
+        TEST(a_new_ttl_may_come_with_the_time_that_is_left),
         TEST(a_renewal_after_a_checkpoint_waits_for_another), TEST(a_renewal_while_a_checkpoint_is_under_way_waits),
         TEST(a_lease_that_goes_leaves_no_wish), TEST(none_ends_early),
     };

@@ -175,6 +175,33 @@ static void a_new_ttl_renews(void **state)
     assert_true(kit_glance(k).rev == rev);
 }
 
+/* What a lease has left after it got a TTL of 10 s with that rest. */
+static int64_t left_after(struct kit *k, int64_t left)
+{
+    struct store_op op = {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_TTL, .rev = 10 * S, .last = left};
+    struct store_lease l;
+
+    assert_int_equal(grant(k, "a", 600 * S), 0);
+    op.ino = k->res.ino;
+    assert_int_equal(kit_op(k, &op), 0);
+    assert_int_equal(store_lease(k->r, "a", &l), 0);
+    assert_int_equal(revoke(k, l.id), 0);
+    return l.left_ns;
+}
+
+static void a_new_ttl_may_say_how_much_is_left(void **state)
+{
+    assert_int_equal(left_after(*state, 4 * S), 4 * S);
+    assert_int_equal(left_after(*state, 10 * S), 0);
+    assert_int_equal(left_after(*state, 1), 0);
+    assert_int_equal(left_after(*state, -S), 0);
+}
+
+static void a_new_ttl_is_whole_at_lower_levels(void **state)
+{
+    assert_int_equal(left_after(*state, 4 * S), 0);
+}
+
 static void files_are_attached_and_let_go(void **state)
 {
     struct kit *k = *state;
@@ -427,6 +454,8 @@ int main(void)
         KIT_TEST(a_lease_is_granted_by_name),
         KIT_TEST(leases_are_listed),
         KIT_TEST(a_new_ttl_renews),
+        KIT_TEST(a_new_ttl_may_say_how_much_is_left),
+        KIT_TEST_AT_1(a_new_ttl_is_whole_at_lower_levels),
         KIT_TEST(files_are_attached_and_let_go),
         KIT_TEST(the_end_deletes_the_files_in_one_revision),
         KIT_TEST(the_end_counts_as_a_change_of_the_directory),
