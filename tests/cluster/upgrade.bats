@@ -187,6 +187,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 @test "the newest level is reached from that of any release while programs write" {
     local id q=$M1/.quorum
     [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
+    [ "$(cat "$q/config/level")" -lt 6 ] || skip "that release has the newest level"
     load_begins
     for id in $(members); do replace "$id" "$NEW"; done
     wait_until 20 grep -q '^next_level: 6$' "$q/status"
@@ -199,6 +200,35 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     wait_until 20 level_is 6
     replace 2 "$NEW"
     load_ends
+}
+
+# The old release makes a cluster of its own here, so that all of the directory is as it wrote it.
+@test "users with passwords of an earlier release log in, and get roles beside them" {
+    local DIR=$QFS_ROOT/alone MNT=$QFS_ROOT/alone-mount token
+    "$OLD" --help 2>&1 | grep -qw serve || skip "that release does not serve etcd's API"
+    allow_log 'etcd: refused'
+    ETCD=127.0.0.1:$(door_port)
+    QUORUMFS=$OLD QUORUMFS_ETCD=http://$ETCD daemon_start
+    install -d -o 1234 -m 700 "$MNT/app"
+    (umask 077 && printf '%s\n' "root:0:0:$(openssl passwd -6 top)" "a:b%20:1234:1234:$(openssl passwd -5 pw)" \
+        "ann:1234:1234,27:$(openssl passwd -6 pw)" >"$MNT/.etcd-users")
+    ctl --user ann:pw put /app/conf old
+    ctl --user root:top put /secret v
+    token=$(token_of ann pw)
+    daemon_stop
+    QUORUMFS_ETCD=http://$ETCD daemon_start
+    same "the old value" "$(ctl --user ann:pw get /app/conf --print-value-only)" old
+    ctl --user 'a:b%20' --password pw put /app/conf new
+    same "its owner" "$(stat -c %u "$MNT/app/conf")" 1234
+    fails_with 'permission denied' ctl --user ann:pw get /secret
+    fails_with 'invalid user ID or password' ctl --user ann:top get /app/conf
+    has "$(post kv/range '{"key":"AA=="}' -H "Authorization: $token")" 'invalid auth token' # clients log in again
+    ctl --user root:top user add bob:pw && ctl --user root:top user grant-role bob root
+    ctl --user root:top auth enable
+    same "with a role" "$(ctl --user bob:pw get /secret --print-value-only)" v
+    same "with a UID" "$(ctl --user ann:pw get /app/conf --print-value-only)" new
+    daemon_stop
+    within 60 "$NEW" check "$DIR"
 }
 
 @test "the first release refuses what is above its level, and harms nothing" {
