@@ -1,6 +1,16 @@
 add_library(qfs_fs STATIC
     hash.c
     member.c
+    migrate/batch.c
+    migrate/bolt.c
+    migrate/channel.c
+    migrate/follow.c
+    migrate/image.c
+    migrate/keys.c
+    migrate/leases.c
+    migrate/migrate.c
+    migrate/remote.c
+    migrate/users.c
     mount.c
     ops.c
     serve.c

@@ -14,7 +14,7 @@ _quorumfs_values() {
     text=$(awk -v name="$2" '/^ ? ?[^ ]/ { on = $1 == name } on { $1 = $1; printf " %s", $0 }' <<<"$1")
     if [[ $text =~ \ (([a-z]+,\ )*)([a-z]+)\ or\ ([a-z]+)(;|$) ]]; then
         echo "${BASH_REMATCH[1]//,/} ${BASH_REMATCH[3]} ${BASH_REMATCH[4]}"
-    elif [[ $text == *' path of a file'* || $2 == @(from|key|join-file) ]]; then
+    elif [[ $text == *' path of a file'* || $2 == @(from|join-file|?(to-)@(key|cert|cacert)) ]]; then
         echo FILE
     elif [[ $text =~ \;\ default\ (.*) ]]; then
         echo "${BASH_REMATCH[1]}"
@@ -66,7 +66,7 @@ _quorumfs_words() {
         allowed=$(_quorumfs_mounts)
     elif [[ ${words[1]} == status && $prev == --reader ]]; then
         allowed=$(_quorumfs_readers)
-    elif [[ $prev == --?* && $prev != *=* && $prev != --@(json|wait|dry-run|follow|patch|reader|readers|leaf|read-only) ]]; then
+    elif [[ $prev == --?* && $prev != *=* && $prev != --@(json|wait|dry-run|follow|patch|reader|readers|leaf|read-only|once|replace) ]]; then
         allowed=$(_quorumfs_values "$help" "${prev#--}")
     elif [[ $word == --*=* || $prev == -o && $word == *=* ]]; then
         name=${word%%=*} word=${word#*=}

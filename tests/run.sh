@@ -15,12 +15,12 @@ PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager pu
 packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-dev libuv1-dev
     libsqlite3-dev libssl-dev libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev
     libinih-dev libjson-c-dev libarchive-dev libnghttp2-dev libhttp-parser-dev libcrypt-dev lowdown
-    libcmocka-dev etcd-client python3-etcd3 python3-hpack curl
+    libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl
     clang-format clang-tidy shellcheck black mypy pyflakes3 man-db groff-base bash-completion
     bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-yaml systemd
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
-packages_of_hunt=(clang libclang-rt-14-dev etcd-server dpkg-dev file lintian
+packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
     gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs)
 
 root=$(cd "$(dirname "$0")/.." && pwd)

@@ -77,6 +77,9 @@ static const struct {
       OWN "a password has at most 511 bytes, and a hashed one is of crypt(3), in base64"}},
     {AUTH_HAS_UID,
      {RPC_FAILED_PRECONDITION, OWN "this user has a UID in .etcd-users, so it can have no roles"}},
+    {AUTH_NO_MOVE,
+     {RPC_FAILED_PRECONDITION, OWN "a move needs level 6 of the cluster: upgrade all members, "
+                                   "then write 6 to .quorum/config/level"}},
     {AUTH_FILE_FULL,
      {RPC_FAILED_PRECONDITION, OWN ".etcd-users or .etcd-roles would be larger than 1M"}},
     {AUTH_FILE_UNFIT,

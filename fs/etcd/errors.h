@@ -45,6 +45,7 @@ enum {
     AUTH_HAS_UID,
     AUTH_FILE_FULL,
     AUTH_FILE_UNFIT,
+    AUTH_NO_MOVE,
 };
 
 struct rpc_error {

@@ -6,6 +6,7 @@ set(QFS_ETCD_TESTS
     gateway
     keys
     members
+    migrate
     roles
     rude
     tokens

@@ -19,6 +19,7 @@ function(qfs_fuzz name)
     set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 900)
 endfunction()
 
+qfs_fuzz(bolt qfs_fs)
 qfs_fuzz(entry qfs_store)
 qfs_fuzz(control qfs_fs)
 qfs_fuzz(etcd_json qfs_fs)

@@ -65,7 +65,7 @@ order() {
     done
 }
 order replica 'replica.h member.h' dir guard net relay common apply client quorum join fleet
-order fs 'fs.h hash.h' settings cmd host report etcd wait file inotify stream commit tree fresh control
+order fs 'fs.h hash.h' settings cmd host report etcd migrate wait file inotify stream commit tree fresh control
 
 # replica/member.h declares all of a member, so the includes do not show who uses what. The names do.
 [ ! -d replica/dir ] || forbid replica/dir 'replica/member\.h' 'replica/dir knows no member'

@@ -24,7 +24,7 @@ done
 # No word is lost on the way from Markdown to the screen.
 words_of() { tr -cs '[:alnum:]' '\n' | tr '[:upper:]' '[:lower:]' | sort -u; }
 while IFS=: read -r source page; do
-    lost=$(comm -23 <(sed -E '/^`{3}/d; s/\]\([^)]*\)//g' "fs/manual/$source" | words_of) \
+    lost=$(comm -23 <(sed -E '/^ *`{3}/d; s/\]\([^)]*\)//g' "fs/manual/$source" | words_of) \
         <(groff -Kutf8 -Tascii -t -man -P-cbou "$pages/$page" | words_of))
     [ -z "$lost" ] || complain "$page lacks these words of $source: $lost"
 done < <(grep -oE '[a-z-]+\.md:[a-z-]+\.[1-8]' fs/manual/CMakeLists.txt)

@@ -24,6 +24,16 @@ enum client_option {
     CLIENT_READERS,
     CLIENT_READER,
     CLIENT_MESSAGE,
+    CLIENT_CACERT,
+    CLIENT_CERT,
+    CLIENT_KEY,
+    CLIENT_USER,
+    CLIENT_TO_CACERT,
+    CLIENT_TO_CERT,
+    CLIENT_TO_KEY,
+    CLIENT_TO_USER,
+    CLIENT_ONCE,
+    CLIENT_REPLACE,
     CLIENT_OPTIONS
 };
 
@@ -96,6 +106,7 @@ int client_control(struct client *c);
 int client_diff(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);
+int client_migrate(struct client *c); /* fs/migrate */
 int client_publish(struct client *c);
 int client_remove(struct client *c);
 int client_rollback(struct client *c);

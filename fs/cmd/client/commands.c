@@ -137,6 +137,23 @@ static const struct client_command commands[] = {
      .usage = "FILE [LINE]",
      .summary = "Shows a control file, or writes a line to it.",
      .text = "FILE is a path below .quorum, like health or members/2/role.\n" MOUNT_HELP DIR_HELP},
+    {.name = "migrate",
+     .run = client_migrate,
+     .needed = {"OLD", "NEW"},
+     .max_words = 2,
+     .options = TAKES(CACERT) | TAKES(CERT) | TAKES(KEY) | TAKES(USER) | TAKES(TO_CACERT) |
+                TAKES(TO_CERT) | TAKES(TO_KEY) | TAKES(TO_USER) | TAKES(ONCE) | TAKES(REPLACE),
+     .usage = "OLD NEW [--once] [--replace] [OPTION]...",
+     .summary = "Moves the keys, leases, users and roles of an etcd into a new cluster.",
+     .text = "OLD is a list of URLs, or a file of etcdctl snapshot save. It is only read.\n"
+             "NEW is a list of URLs at which members serve etcd's API.\n"
+             "It follows a running etcd until Ctrl-C, and ends by comparing both sides.\n"
+             "  --once          does not follow\n"
+             "  --replace       takes a NEW that has keys, and deletes what OLD lacks\n"
+             "  --cacert FILE, --cert FILE, --key FILE, --user NAME[:PASSWORD]\n"
+             "                  for OLD, as with etcdctl\n"
+             "  --to-cacert FILE, --to-cert FILE, --to-key FILE, --to-user NAME[:PASSWORD]\n"
+             "                  the same for NEW\n"},
     {.name = "stop",
      .run = client_stop,
      .max_words = 1,

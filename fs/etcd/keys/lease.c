@@ -14,7 +14,7 @@ enum { TTL_MIN_S = 2, LIST_PAGE = 8192 };
 struct lease_call {
     struct task task;
     int64_t number;
-    int64_t ttl_s;
+    int64_t ttl_s, left_s;
     struct store_lease lease;
     bool with_keys;
     bool ending; /* a command of this call has deleted some of its files */
@@ -90,6 +90,13 @@ static void granted(struct task *task)
     reply(c, task->rev);
 }
 
+static int64_t within_limits(int64_t ttl_s)
+{
+    const int64_t most = STORE_LEASE_TTL_MAX / SECOND_NS;
+
+    return ttl_s < TTL_MIN_S ? TTL_MIN_S : ttl_s > most ? most : ttl_s;
+}
+
 static void call_grant(struct rpc_call *call, const ProtobufCMessage *message)
 {
     const Etcdserverpb__LeaseGrantRequest *r = (const Etcdserverpb__LeaseGrantRequest *)message;
@@ -99,15 +106,56 @@ static void call_grant(struct rpc_call *call, const ProtobufCMessage *message)
     if (!c)
         return;
     c->number = r->id;
-    c->ttl_s = r->ttl < TTL_MIN_S ? TTL_MIN_S : r->ttl;
-    if (c->ttl_s > STORE_LEASE_TTL_MAX / SECOND_NS)
-        c->ttl_s = STORE_LEASE_TTL_MAX / SECOND_NS;
+    c->ttl_s = within_limits(r->ttl);
     if (!err && c->number == 0)
         err = lease_draw_number(&c->number);
     if (err)
         task_fail(&c->task, err);
     else
         lease_grant(&c->task, c->number, c->ttl_s, granted);
+}
+
+/* ---- SetLease ---- */
+
+static void was_set(struct task *task)
+{
+    if (task->err == QE_STALE && lease_find(task->door, ((struct lease_call *)task)->number,
+                                            &(struct store_lease){0}, &task->rev) == QE_NODATA)
+        task->err = QE_NODATA;
+    reply((struct lease_call *)task, task->rev);
+}
+
+static void set_newest(struct task *task)
+{
+    struct lease_call *c = (struct lease_call *)task;
+    const int err =
+        task->err ? task->err : lease_find(task->door, c->number, &c->lease, &task->rev);
+    const struct store_op op = {.kind = STORE_OP_LEASE,
+                                .flags = STORE_LEASE_TTL,
+                                .ino = c->lease.id,
+                                .rev = c->ttl_s * SECOND_NS,
+                                .last = c->left_s * SECOND_NS};
+
+    if (err)
+        task_fail(task, err);
+    else
+        task_submit(task, &op, was_set);
+}
+
+static void call_set(struct rpc_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__SetLeaseRequest *r = (const Etcdserverpb__SetLeaseRequest *)message;
+    struct lease_call *c = task_for_call(call, sizeof *c);
+
+    if (!c)
+        return;
+    c->number = r->id;
+    c->ttl_s = within_limits(r->ttl);
+    c->left_s = r->remaining > 0 && r->remaining < c->ttl_s ? r->remaining : 0;
+    if (door_client(call)->privileged)
+        task_await_newest(&c->task, set_newest);
+    else
+        task_fail(&c->task, QE_ACCES);
 }
 
 /* ---- Revoke ---- */
@@ -352,5 +400,6 @@ const struct rpc_method lease_methods[] = {
      {"lease/leases", "kv/lease/leases"},
      MESSAGES(lease_leases),
      .message = call_leases},
+    {"/quorumfs.Move/SetLease", {NULL}, MESSAGES(set_lease), .message = call_set},
     {0},
 };

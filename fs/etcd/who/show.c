@@ -30,7 +30,7 @@ static int by_text(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* UserGet, UserList and RoleList have responses of the same form. */
+/* UserGet, UserList, RoleList and Prepare have responses of the same form. */
 static int reply_names(struct rpc_call *call, struct names *names)
 {
     Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
@@ -73,6 +73,21 @@ static int user_list(struct rpc_call *call, const struct rules *rules)
 
     for (size_t i = 0; i < rules->users.n; i++)
         add_name(&names, rules->users.all[i].name);
+    return reply_names(call, &names);
+}
+
+/* For quorumfs migrate, which leaves the users with a UID alone. */
+static int prepare_move(struct rpc_call *call, const struct rules *rules)
+{
+    struct store_glance glance;
+    struct names names = {0};
+
+    replica_glance(rpc_door(call)->replica, &glance);
+    if (glance.level < STORE_KEYS_2_LEVEL)
+        return AUTH_NO_MOVE;
+    for (size_t i = 0; i < rules->users.n; i++)
+        if (!rules->users.all[i].by_roles)
+            add_name(&names, rules->users.all[i].name);
     return reply_names(call, &names);
 }
 
@@ -163,6 +178,8 @@ static int show_now(struct rpc_call *call, const ProtobufCMessage *request)
         return role_get(call, rules, ((const Etcdserverpb__AuthRoleGetRequest *)request)->role);
     if (!door_client(call)->privileged)
         return QE_ACCES;
+    if (type == &etcdserverpb__prepare_request__descriptor)
+        return prepare_move(call, rules);
     return type == &etcdserverpb__auth_user_list_request__descriptor ? user_list(call, rules)
                                                                      : role_list(call, rules);
 }
@@ -189,5 +206,10 @@ const struct rpc_method show_methods[] = {
     {AUTH_METHOD("UserList", "auth/user/list", auth_user_list), .message = show},
     {AUTH_METHOD("RoleGet", "auth/role/get", auth_role_get), .message = show},
     {AUTH_METHOD("RoleList", "auth/role/list", auth_role_list), .message = show},
+    {"/quorumfs.Move/Prepare",
+     {NULL},
+     &etcdserverpb__prepare_request__descriptor,
+     &etcdserverpb__prepare_response__descriptor,
+     .message = show},
     {0},
 };

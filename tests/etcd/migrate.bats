@@ -1,0 +1,250 @@
+#!/usr/bin/env bats
+# quorumfs migrate, from a real etcd and from its snapshot.
+
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+
+setup_file() {
+    root_file
+    allow_log 'etcd: refused'
+    export PKI=$QFS_ROOT/pki
+    mkdir "$PKI"
+    certificate ca authority && certificate server server ca && certificate root root ca
+}
+teardown_file() { nothing_left; }
+
+# Each test has an empty cluster at $NEW, which ctl talks to. old_start makes an etcd at $OLD.
+setup() {
+    S=$QFS_ROOT/s$BATS_TEST_NUMBER
+    DIR=$S/data ETCD=127.0.0.1:$(door_port) OLD=127.0.0.1:$(door_port)
+    NEW=http://$ETCD OLD_OPTIONS=() OLD_PID='' MOVER=''
+    mkdir "$S"
+    "$QUORUMFS" init "$DIR" --bump-revision 100000 --max-txn-ops 100
+    serve_start
+}
+
+teardown() {
+    [ -z "$MOVER" ] || kill -9 "$MOVER" || true
+    [ -z "$OLD_PID" ] || old_stop
+    serve_stop && log_check
+}
+
+# old_start SCHEME [OPTION of etcd...]
+old_start() {
+    local peer
+    peer=http://127.0.0.1:$(door_port) OLD=$1://$OLD
+    [ "$1" = http ] || OLD_OPTIONS=(--cacert "$PKI/ca.pem" --cert "$PKI/root.pem" --key "$PKI/root.key")
+    etcd --data-dir "$S/etcd" --listen-client-urls "$OLD" --advertise-client-urls "$OLD" \
+        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer" \
+        --bcrypt-cost 4 --heartbeat-interval 20 --election-timeout 200 --max-txn-ops 1000 "${@:2}" \
+        >"$S/etcd.out" 2>&1 3>&- &
+    OLD_PID=$!
+    wait_until 20 old get ready
+}
+
+old_stop() {
+    kill "$OLD_PID"
+    wait "$OLD_PID" || true
+    OLD_PID=''
+}
+
+old() { ETCD=$OLD ctl "${OLD_OPTIONS[@]}" "$@"; }
+grant() { old lease grant "$1" | cut -d' ' -f2; }
+migrate() { within 60 "$QUORUMFS" migrate "$@" 3>&-; }
+
+# put_many PREFIX N [OPTION of put]: in one revision of the old etcd.
+put_many() { { echo && seq -f "put $1%g value ${3:-}" "$2" && echo && echo; } | old txn >/dev/null; }
+
+# keys_of COMMAND...: all keys of a side, with their values and leases.
+keys_of() { "$@" get --prefix '' -w fields | grep -E '^"(Key|Value|Lease)"'; }
+
+# time_of LEASE: its TTL and the seconds that it has left, on the new side.
+time_of() { ctl "${@:2}" lease timetolive "$1" | sed 's/.*TTL(\(.*\)s), remaining(\(.*\)s)/\1 \2/'; }
+
+# follow ARGUMENT...: starts a move, and waits until it follows.
+follow() {
+    "$QUORUMFS" migrate "$@" >"$S/out" 2>&1 3>&- &
+    MOVER=$!
+    wait_until 20 grep -q . "$S/out"
+    has "$(cat "$S/out")" 'follows the old etcd'
+}
+
+follow_end() {
+    kill -TERM "$MOVER"
+    wait "$MOVER" || fail "the move has failed: $(cat "$S/out")"
+    MOVER=''
+}
+
+secure_old() {
+    old user add root:top && old role add root && old user grant-role root root
+    old role add app && old role grant-permission app readwrite --prefix /app/
+    old user add 'ann:gräße' && old user grant-role ann app
+    old auth enable
+}
+
+@test "an etcd with TLS and roles is followed, and its clients go on with their passwords and leases" {
+    local lease gone revision
+    old_start https --cert-file "$PKI/server.pem" --key-file "$PKI/server.key" \
+        --trusted-ca-file "$PKI/ca.pem" --client-cert-auth
+    lease=$(grant 3000) gone=$(grant 3000)
+    put_many /app/leased 1000 "--lease=$lease"
+    put_many /gone/ 200 "--lease=$gone"
+    old put /app/leased1/below '' && old put 'odd key~' $'\x01\n'
+    secure_old
+    old user add bob:old
+    follow "$OLD" "$NEW" "${OLD_OPTIONS[@]}"
+    old lease revoke "$gone"
+    old put /app/late v
+    becomes "a later change" v ctl get /app/late --print-value-only
+    old user delete bob && old role grant-permission app read 'odd key~'
+    revision=$(old get x -w fields | grep Revision)
+    follow_end
+    has "$(cat "$S/out")" '1003 keys, 1 leases, 2 users, 2 roles; authentication is enabled'
+    same "the old revision" "$(old get x -w fields | grep Revision)" "$revision"
+    same keys "$(keys_of ctl --user root:top)" "$(keys_of old)"
+    same "the role" "$(ctl --user root:top role get app)" "$(old role get app)"
+    has "$(ctl --user 'ann:gräße' lease keep-alive --once "$lease")" 'TTL(3000)'
+    fails_with 'permission denied' ctl --user 'ann:gräße' put 'odd key~' v
+    fails_with 'invalid user ID or password' ctl --user bob:old get /app/late
+    has "$(ctl --user root:top watch /app/late --rev "${revision##* }" 2>&1 || true)" compacted
+}
+
+has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1/') < $2)); }
+
+# bats test_tags=long
+@test "a lease does not end during the move, and then has the time that it had left" {
+    local long short ttl left
+    old_start http
+    long=$(grant 600) short=$(grant 2)
+    old put /short v --lease "$short"
+    etcdctl --endpoints "$OLD" lease keep-alive "$short" >/dev/null 3>&- &
+    local keeper=$!
+    follow "$OLD" "$NEW"
+    wait_until 20 has_less_than "$long" 594
+    same "the key of a lease that is renewed" "$(ctl get /short --print-value-only)" v
+    follow_end
+    kill "$keeper"
+    read -r ttl left < <(time_of "$long")
+    ((ttl == 600 && left > 500 && left < 595)) || fail "TTL $ttl, $left left"
+    becomes "that key" '' ctl get /short
+}
+
+@test "a snapshot is moved with its leases and passwords, and lock holders keep their order" {
+    local first second keys ttl left
+    old_start http
+    second=$(grant 3000) first=$(grant 3000)
+    old put "/app/lock/$first" '' --lease "$first" && old put "/app/lock/$second" '' --lease "$second"
+    put_many /app/k 500 && old put /app/k1 newer && old del /app/k2
+    head -c 300000 /dev/zero | old put /app/large
+    keys=$(keys_of old)
+    secure_old
+    old --user root:top snapshot save "$S/snap.db"
+    old_stop
+    head -c -4096 "$S/snap.db" >"$S/cut.db"
+    fails_with 'is damaged, or cut off' migrate "$S/cut.db" "$NEW"
+    fails_with 'is no snapshot of etcd 3' migrate "$PKI/ca.pem" "$NEW"
+    has "$(migrate "$S/snap.db" "$NEW")" '502 keys, 2 leases, 2 users, 2 roles'
+    same keys "$(keys_of ctl --user root:top)" "$keys"
+    same "the holder" "$(ctl --user 'ann:gräße' get --prefix /app/lock/ --sort-by CREATE --limit 1)" "/app/lock/$first"
+    read -r ttl left < <(time_of "$first" --user root:top)
+    ((ttl == 3000 && left > 2500 && left <= 3000)) || fail "TTL $ttl, $left left"
+    has "$(migrate "$S/etcd/member/snap/db" "$NEW" --replace --to-user root <<<$'top\r')" '502 keys'
+}
+
+@test "a cluster with keys is taken only with --replace, which deletes what the etcd lacks" {
+    local lease
+    old_start http
+    old put /both old
+    lease=$(ctl lease grant 3000 | cut -d' ' -f2)
+    ctl put /both new && ctl put /only v && ctl user add own:pw && ctl role add own
+    fails_with 'has keys already' migrate "$OLD" "$NEW" --once
+    same "after the refusal" "$(ctl get /both --print-value-only)" new
+    migrate "$OLD" "$NEW" --once --replace
+    same keys "$(keys_of ctl)" "$(keys_of old)"
+    same "users and roles" "$(ctl user list && ctl role list)" ''
+    has "$(ctl lease timetolive "$lease")" expired
+}
+
+# bats test_tags=long
+@test "users with a UID stay, and one that the etcd has too is refused" {
+    old_start http
+    old put /k v
+    serve_stop
+    QUORUMFS_ETCD=$NEW daemon_start
+    (umask 077 && echo 'kube:0:0:*' >"$MNT/.etcd-users")
+    migrate "$OLD" "$NEW" --once --replace
+    old user add kube:pw
+    fails_with 'has a user "kube", and the new cluster has one with a UID' migrate "$OLD" "$NEW" --once --replace
+    holds "$MNT/.etcd-users" 'kube:0:0:*\n'
+    daemon_stop
+    serve_start
+}
+
+@test "a move that cannot work says why, and claims no success" {
+    old_start http
+    old put /k v
+    fails_with 'NEW comes second' migrate "$NEW" "$OLD" --once --replace
+    fails_with 'the same cluster' migrate "$NEW" "$NEW" --once --replace
+    fails_with 'belong to different clusters' migrate "$OLD" "$NEW,$OLD"
+    fails_with 'Connection refused' migrate "http://127.0.0.1:$(door_port)" "$NEW"
+    fails_with 'a running etcd is given as http://HOST:PORT' migrate "${OLD#*//}" "$NEW"
+    fails_with 'bad address' migrate "$OLD" "$ETCD"
+    fails_with 'has no https' migrate "$OLD" "$NEW" --cacert "$PKI/ca.pem"
+    secure_old
+    fails_with 'the move needs root there: see --user' migrate "$OLD" "$NEW"
+    fails_with 'the move needs root there: see --user' migrate "$OLD" "$NEW" --user 'ann:gräße'
+    fails_with 'invalid user ID or password' migrate "$OLD" "$NEW" --user root:wrong
+    same "what was written" "$(ctl get --prefix '' && ctl user list)" ''
+    old --user root:top put "/$(printf '%020000d' 0)" v
+    fails_with 'cannot write the key "/0000' migrate "$OLD" "$NEW" --user root:top --once
+}
+
+# bats test_tags=long
+@test "changes that the etcd has compacted away are found by comparing" {
+    old_start http
+    old put /a 1 && old put /b 1
+    follow "$OLD" "$NEW"
+    ctl put /b wrong && ctl put /c wrong
+    kill -STOP "$MOVER"
+    old_stop
+    OLD=${OLD#*//} old_start http
+    old del /a && old put /d 1 && old put /d 2 && old compact 6
+    kill -CONT "$MOVER"
+    becomes keys "$(keys_of old)" keys_of ctl
+    ctl put /d wrong
+    follow_end
+    same keys "$(keys_of ctl)" "$(keys_of old)"
+}
+
+# bats test_tags=long
+@test "a cluster that has TLS and a root of its own is reached, also when root gets the old password" {
+    local new
+    old_start http
+    old put /app/k v
+    secure_old
+    ctl user add root:first && ctl user grant-role root root && ctl auth enable
+    serve_stop
+    new=https://127.0.0.1:$(door_port)
+    serve_start --etcd "$new" --etcd-cert "$PKI/server.pem" --etcd-key "$PKI/server.key"
+    fails_with 'certificate' migrate "$OLD" "$new" --once --user root:top --to-user root:first
+    fails_with 'see --to-user' migrate "$OLD" "$new" --once --user root:top --to-cacert "$PKI/ca.pem"
+    migrate "$OLD" "https://127.0.0.1:$(door_port),$new" --once --user root:top \
+        --to-cacert "$PKI/ca.pem" --to-user root:first
+    same "the key" "$(ETCD=$new ctl --cacert "$PKI/ca.pem" --user root:top get /app/k --print-value-only)" v
+}
+
+# bats test_tags=long
+@test "the move fails while a client still writes to the etcd" {
+    local writer
+    old_start http
+    put_many /k 1000
+    while [ ! -e "$S/stop" ]; do
+        ETCD=$OLD post kv/put '{"key":"L2J1c3k="}' >/dev/null
+    done 3>&- &
+    writer=$!
+    is_refused() { fails_with 'clients still write to the old etcd: "/busy"' migrate "$OLD" "$NEW" --once --replace; }
+    wait_until 20 is_refused || { touch "$S/stop" && false; }
+    touch "$S/stop" && wait "$writer"
+    has "$(migrate "$OLD" "$NEW" --once --replace)" '1001 keys'
+}
