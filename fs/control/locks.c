@@ -335,6 +335,7 @@ static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     }
     fi->fh = (uintptr_t)f;
     fi->direct_io = 1;
+    fi->noflush = 1; /* a process that has inherited it can end while the member is stopped */
     f->fi = *fi;
     f->node = node;
     if (f->writable) {

@@ -42,7 +42,7 @@ job_ends_with() {
 }
 
 @test "lock excludes others, gives up after --timeout, and passes a signal on" {
-    background lock "$name" -- "${waits_for_end[@]}"
+    background lock "$name" -- sh -c 'echo $$ >begun; exec sleep 600' # a child would keep the lock
     wait_until 10 test -s begun
     ! flock -n "$lock" true || false
     ends_with 75 'held by another' quorumfs lock "$name" --timeout 0 -- touch ran
@@ -61,6 +61,81 @@ job_ends_with() {
     quorumfs lock "$name" --limit 2 --timeout 0 -- true
     touch end
     job_ends_with 0
+}
+
+is_held() { ends_with 75 'held by another' quorumfs lock --mount "$MNT" "$name" --timeout 0 -- true; }
+
+@test "the lock is held until the last descendant has ended, also after kill -9 and a change of user" {
+    local signal
+    for signal in TERM KILL; do
+        rm -f begun end
+        background lock --mount "$MNT" "$name" -- python3 -c 'import subprocess, sys; subprocess.run(sys.argv[1:])' \
+            setpriv --reuid 4321 "${waits_for_end[@]}"
+        wait_until 10 test -s begun
+        kill -"$signal" "$job"
+        job_ends_with $((128 + $(kill -l "$signal")))
+        is_held
+        touch end
+        quorumfs lock --mount "$MNT" "$name" -- test ! -e "/proc/$(cat begun)"
+    done
+    rm end
+    same "a command that goes into the background" \
+        "$(quorumfs lock --mount "$MNT" "$name" -- sh -c '"$@" >/dev/null 2>&1 & echo left' - "${waits_for_end[@]}" 2>&1)" left
+    is_held
+    touch end
+    quorumfs lock --mount "$MNT" "$name" -- true
+}
+
+@test "each signal reaches the command once, and the wrapper dies as the command does" {
+    within 60 python3 - "$QUORUMFS" lock --mount "$MNT" "$name" -- 3>&- <<'END'
+import os, signal as s, subprocess, sys
+tells = """import os, signal as s
+s.pthread_sigmask(s.SIG_BLOCK, s.valid_signals() - {s.SIGINT})
+s.signal(s.SIGINT, s.SIG_DFL)
+s.pthread_sigmask(s.SIG_UNBLOCK, {s.SIGINT})
+print(0, flush=True)
+while True: print(int(s.sigwait(s.valid_signals() - {s.SIGINT})), flush=True)"""
+job = subprocess.Popen(sys.argv[1:] + ["python3", "-c", tells], stdout=subprocess.PIPE, start_new_session=True)
+assert int(job.stdout.readline()) == 0
+for send, number in (os.killpg, s.SIGRTMIN), (os.kill, s.SIGWINCH), (os.kill, s.SIGALRM), (os.kill, s.SIGRTMAX):
+    send(job.pid, number)
+    assert (seen := int(job.stdout.readline())) == number, (seen, number)
+job.send_signal(s.SIGINT)
+assert (status := job.wait()) == -s.SIGINT, status
+END
+}
+
+@test "lock --limit skips no job while a place is free" {
+    flock "$lock.queue" timeout 60 "$QUORUMFS" lock --mount "$MNT" "$name" --limit 2 --timeout 0 -- touch ran 3>&-
+    [ -e ran ]
+}
+
+@test "announce puts its file back, and takes it along when it was replaced" {
+    background announce "$T/d/f" first -- "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    ends_with 1 '' quorumfs announce "$T/d/f" second -- false
+    becomes value first cat "$T/d/f"
+    sed -i s/first/edited/ "$T/d/f"
+    touch end
+    job_ends_with 0
+    absent "$T/d/f"
+    echo kept >"$T/plain"
+    ends_with 127 'cannot run "nonesuch"' quorumfs announce "$T/plain" v -- nonesuch
+    holds "$T/plain" 'kept\n'
+}
+
+# bats test_tags=long
+@test "announce passes a signal on while the member is stopped" {
+    background announce "$T/f" v -- sh -c 'trap "touch got" USR1; echo $$ >begun; until [ -e end ]; do sleep 0.05; done'
+    wait_until 10 test -s begun
+    kill -STOP "$(daemon_pid)"
+    wait_until 10 eval 'grep -qs request_wait "/proc/$(pgrep -P "$job")"/task/*/wchan' && kill -USR1 "$job" &&
+        wait_until 10 test -e got || true
+    cp got got-in-time || true
+    kill -CONT "$(daemon_pid)"
+    touch end
+    job_ends_with 0
+    [ -e got-in-time ]
 }
 
 @test "a lost lock ends the command and all that it started, also what ignores SIGTERM" {

@@ -1,17 +1,22 @@
 /* `quorumfs announce`. The file is attached to a lease, which lives while its file `alive` is open.
- * The command inherits that descriptor, so the file stays if only this process is killed. */
+ * The command inherits that descriptor, so the file stays if only its keeper is killed. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "fs/cmd/client/child.h"
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/place.h"
+
+enum { LOOK_MS = 1000 }; /* between two looks at the file */
 
 static const int64_t SECOND_NS = 1000000000;
 
@@ -21,6 +26,7 @@ struct announcement {
     int64_t ttl_ns;
     char *lease; /* its directory; the last six characters differ from one lease to the next */
     int alive;   /* -1: there is no lease */
+    int done;    /* an eventfd that ends the watcher */
 };
 
 /* The functions below return 0 or an errno. */
@@ -85,35 +91,82 @@ static int announce(struct announcement *a)
     return error;
 }
 
-static bool is_announced(const struct announcement *a)
+static bool has_lease(const struct announcement *a)
 {
     return a->alive >= 0 && poll(&(struct pollfd){a->alive, 0, 0}, 1, 0) == 0;
 }
 
-/* The lease ends if the member is cut off or mounted anew. The command goes on meanwhile. */
-static void keep_announced(struct announcement *a, struct child *child)
+/* 0: the file has a lease, which may be that of another announcer. ENODATA: it has none. */
+static int look_at_file(const struct announcement *a)
 {
+    const char *file = client_format(a->c, "%s/%s", a->c->mount, a->path);
+
+    return getxattr(file, "user.quorum.lease", NULL, 0) < 0 ? errno : 0;
+}
+
+/* The lease ends if the member is cut off or mounted anew. The file may be removed or replaced.
+ * EEXIST: there was nothing to do. */
+static int repair(struct announcement *a)
+{
+    int error;
+
+    if (!has_lease(a)) {
+        withdraw(a);
+        return access(a->c->control, F_OK) ? ENOTCONN : announce(a);
+    }
+    error = look_at_file(a);
+    if (error != ENOENT && error != ENODATA)
+        return error ? error : EEXIST;
+    error = make_directories(a);
+    return error ? error : put(a);
+}
+
+/* A thread, because no call returns while the member is stopped. */
+static void *watch_file(void *data)
+{
+    struct announcement *a = data;
     bool warned = false;
 
-    while (!child_wait(child, SECOND_NS)) {
-        int error;
+    while (poll(&(struct pollfd){a->done, POLLIN, 0}, 1, LOOK_MS) <= 0) {
+        const size_t mark = client_mark(a->c);
+        const int error = repair(a);
+        const bool fails = error && error != EEXIST;
 
-        if (is_announced(a))
-            continue;
-        withdraw(a);
-        error = access(a->c->control, F_OK) ? ENOTCONN : announce(a);
-        if (error && !warned)
+        if (fails && !warned)
             client_warn("\"%s\" is not announced for now: %s", a->path, client_strerror(error));
-        else if (!error)
+        else if (!error || (!fails && warned))
             client_warn("\"%s\" is announced again", a->path);
-        warned = error != 0;
+        warned = fails;
+        client_release(a->c, mark);
     }
+    return NULL;
+}
+
+static int keep(struct child *child, void *data)
+{
+    struct announcement *a = data;
+    pthread_t watcher = 0;
+    int error;
+
+    a->done = eventfd(0, EFD_CLOEXEC);
+    error = a->done < 0 ? errno : pthread_create(&watcher, NULL, watch_file, a);
+    if (error)
+        client_warn("\"%s\" will not be put back if it is lost: %s", a->path, strerror(error));
+    while (!child_wait(child, 60 * SECOND_NS))
+        ;
+    if (!error) {
+        (void)eventfd_write(a->done, 1);
+        pthread_join(watcher, NULL);
+    }
+    if (has_lease(a) && look_at_file(a) == ENODATA) /* it was replaced since the last look */
+        (void)put(a);
+    withdraw(a);
+    return 0;
 }
 
 int client_announce(struct client *c)
 {
     struct announcement a = {.c = c, .ttl_ns = 10 * SECOND_NS, .alive = -1};
-    struct child child;
     int error, status = client_time(c, CLIENT_TTL, &a.ttl_ns);
 
     if (!status && a.ttl_ns < SECOND_NS)
@@ -121,6 +174,8 @@ int client_announce(struct client *c)
                               c->option[CLIENT_TTL]);
     if (!status)
         status = place_find_path(c, c->words[0], true, &a.path);
+    if (!status)
+        status = child_check(c); /* or a mistyped COMMAND would cost the file that is there */
     if (status)
         return status;
     a.lease = client_format(c, "%s/leases/service-XXXXXX", c->control);
@@ -128,11 +183,5 @@ int client_announce(struct client *c)
     if (error)
         return client_fail(c, "\"%s\" cannot be announced: %s", c->words[0],
                            client_strerror(error));
-    status = child_start(c, &child, false, a.alive);
-    if (!status) {
-        keep_announced(&a, &child);
-        status = child.status;
-    }
-    withdraw(&a);
-    return status;
+    return child_run(c, a.alive, false, keep, &a);
 }

@@ -265,15 +265,25 @@ static int take_arguments(struct client *c, int argc, char *const argv[])
     return 0;
 }
 
+static char *const *copy_arguments(struct client *c, int argc, char *const argv[])
+{
+    char **copy = client_keep(c, calloc((size_t)argc + 1, sizeof *copy));
+
+    for (int i = 0; i < argc; i++)
+        copy[i] = client_keep(c, strdup(argv[i]));
+    return copy;
+}
+
 int client_main(int argc, char *const argv[], struct buf *why)
 {
     const bool help = !strcmp(argv[1], "help");
-    struct client c = {.command = client_find(argv[help ? 2 : 1]), .why = why};
+    struct client c = {.command = client_find(argv[help ? 2 : 1]), .argv = argv, .why = why};
     int status;
 
     assert(c.command);
     signal(SIGCHLD, SIG_DFL); /* if it is ignored, the exit status of a child is lost */
-    status = help ? print_help(c.command) : take_arguments(&c, argc - 1, argv + 1);
+    status = help ? print_help(c.command)
+                  : take_arguments(&c, argc - 1, copy_arguments(&c, argc, argv) + 1);
     if (!status)
         status = c.command->run(&c);
     if (fflush(stdout) || ferror(stdout))

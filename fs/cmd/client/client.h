@@ -41,6 +41,7 @@ enum { CLIENT_WORDS_MAX = 2 };
 
 struct client {
     const struct client_command *command;
+    char *const *argv;                   /* of the process; all else points into a copy of it */
     const char *words[CLIENT_WORDS_MAX]; /* the arguments that are no options; NULL: not given */
     int n_words;
     char *const *run;                   /* the COMMAND of lock and announce */

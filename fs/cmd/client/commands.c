@@ -86,6 +86,7 @@ static const struct client_command commands[] = {
      .summary = "Runs COMMAND while it holds a lock of the whole cluster.",
      .text = "COMMAND finds the fencing token in QUORUMFS_TOKEN. The exit status is that of "
              "COMMAND.\n"
+             "The lock is held until all that COMMAND has started has ended.\n"
              "If the lock is lost, COMMAND is ended, and the exit status is 1.\n"
              "  --limit N       lets N commands run at once; all of them give the same N\n"
              "  --value TEXT    is what others read in .quorum/locks/NAME meanwhile\n"

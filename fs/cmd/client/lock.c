@@ -37,6 +37,7 @@ struct lock {
     int64_t places;     /* 0: no --limit */
     int64_t timeout_ns; /* -1: none */
     int64_t deadline_ns;
+    int64_t session_ttl_ns;
     int fd;
     int done; /* an eventfd that ends the watcher */
     _Atomic bool lost;
@@ -145,6 +146,11 @@ static int take(struct lock *l)
     error = errno;
     if (l->timeout_ns > 0)
         set_alarm(0);
+    /* A busy queue does not mean that all places are taken. */
+    if (l->places && l->fd < 0 && error == EAGAIN) {
+        l->fd = open_free_place(l);
+        error = errno;
+    }
     if (l->fd >= 0)
         return 0;
     if (error != EAGAIN)
@@ -159,8 +165,11 @@ static int take(struct lock *l)
 static int prepare(struct lock *l)
 {
     const char *value = l->c->option[CLIENT_VALUE];
+    const char *ttl = place_read(l->c, l->c->control, "config/session-ttl");
     char token[32] = "";
 
+    if (!ttl || !value_time(ttl, &l->session_ttl_ns))
+        return client_fail(l->c, "cannot read the setting session-ttl: %s", client_strerror(errno));
     if (value && write(l->fd, client_format(l->c, "%s\n", value), strlen(value) + 1) < 0)
         return client_fail(l->c, "cannot set the value of the lock \"%s\": %s", l->name,
                            client_strerror(errno));
@@ -186,10 +195,10 @@ static void *watch_lock(void *data)
     return NULL;
 }
 
-/* Returns why the lock is lost, or NULL when the command has ended. A member renews its session
+/* Returns why the lock is lost, or NULL when the job has ended. A member renews its session
  * after a third of session-ttl, so one that is silent for half of it has the lock still. Ticks are
  * counted, not time: this process may have been stopped itself. */
-static const char *hold(struct lock *l, struct child *child, int64_t session_ttl_ns)
+static const char *hold(struct lock *l, struct child *child)
 {
     const int64_t tick_ns = TICK_MS * INT64_C(1000000);
     unsigned answers = l->answers;
@@ -200,30 +209,25 @@ static const char *hold(struct lock *l, struct child *child, int64_t session_ttl
         answers = l->answers;
         if (l->lost)
             return "the member has ended, or was cut off from the others";
-        if (silent * tick_ns >= session_ttl_ns / 2)
+        if (silent * tick_ns >= l->session_ttl_ns / 2)
             return "the member does not answer";
     }
     return NULL;
 }
 
-static int run(struct lock *l)
+static int keep(struct child *child, void *data)
 {
-    const char *ttl = place_read(l->c, l->c->control, "config/session-ttl"), *lost;
-    struct child child;
+    struct lock *l = data;
     pthread_t watcher = 0;
-    int64_t ttl_ns;
+    const char *lost;
     int error;
 
-    if (!ttl || !value_time(ttl, &ttl_ns))
-        return client_fail(l->c, "cannot read the setting session-ttl: %s", client_strerror(errno));
-    if (child_start(l->c, &child, true, -1))
-        return OPTS_EXIT_FAILED;
     l->done = eventfd(0, EFD_CLOEXEC);
     error = l->done < 0 ? errno : pthread_create(&watcher, NULL, watch_lock, l);
-    lost = error ? strerror(error) : hold(l, &child, ttl_ns);
+    lost = error ? strerror(error) : hold(l, child);
     if (lost) {
         client_warn("the lock \"%s\" is lost, so \"%s\" is ended: %s", l->name, l->c->run[0], lost);
-        child_end(&child);
+        child_end(child);
     }
     if (!error) {
         (void)eventfd_write(l->done, 1);
@@ -231,7 +235,8 @@ static int run(struct lock *l)
     }
     if (l->done >= 0)
         close(l->done);
-    return lost ? OPTS_EXIT_FAILED : child.status;
+    close(l->fd);
+    return lost ? OPTS_EXIT_FAILED : 0;
 }
 
 /* ---- Arguments ---- */
@@ -275,7 +280,7 @@ int client_lock(struct client *c)
     if (!status)
         status = prepare(&l);
     if (!status)
-        status = run(&l);
+        return child_run(c, l.fd, true, keep, &l);
     if (l.fd >= 0)
         close(l.fd);
     return status;

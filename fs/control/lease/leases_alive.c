@@ -182,6 +182,7 @@ static void alive_reply(fuse_req_t req, struct alive *a, struct fuse_file_info *
 
     fi->fh = (uintptr_t)a;
     fi->direct_io = 1;
+    fi->noflush = 1; /* a process that has inherited it can end while the member is stopped */
     fi->nonseekable = 1;
     if (text_opened(fs, node, fi, a->says, strlen(a->says)))
         fuse_reply_err(req, ENOMEM);
