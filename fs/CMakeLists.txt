@@ -52,6 +52,7 @@ add_library(qfs_fs STATIC
     cmd/mounts.c
     cmd/preflight.c
     cmd/progress.c
+    cmd/replace.c
     cmd/secret.c
     commit/close.c
     commit/commit.c

@@ -95,6 +95,7 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     options->behind_ms = opt->reads_leased ? opt->behind_ms : 0;
     options->feeds = opt->feeds;
     options->seeds = opt->seeds;
+    options->forget_after_s = opt->forget_after_s;
     err = accounts_start();
     if (!err)
         err = replica_start(options, LOCK_WAIT_MS, out, why);

@@ -45,6 +45,7 @@ add_library(qfs_replica STATIC
     dir/salvage.c
     dir/segment.c
     dir/starts.c
+    dir/successor.c
     dir/transport.c
     fleet/blank.c
     fleet/contacts.c
@@ -55,6 +56,7 @@ add_library(qfs_replica STATIC
     fleet/reader_life.c
     fleet/recent.c
     fleet/roll.c
+    fleet/seen.c
     fleet/sockets.c
     fleet/top.c
     guard/guard.c
@@ -72,6 +74,7 @@ add_library(qfs_replica STATIC
     join/own_key.c
     join/signature.c
     join/reach.c
+    join/rejoin.c
     net/address.c
     net/frame.c
     net/link.c

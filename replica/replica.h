@@ -88,6 +88,7 @@ struct replica_join {
     const char *advertise;   /* as in replica_options; for a `listen` on all interfaces the address from which `member` is reached will do */
     bool insecure;           /* addresses other than loopback are allowed, although there is no TLS */
     struct replica_tls tls;  /* as in replica_options */
+    uint32_t forget_after_s; /* as in replica_options */
 };
 /* Asks the cluster to take a new member in, fetches the database, and makes its directory; it
  * catches up, and is made a voter, when it is started. `id` gets its id. A call that fails or is
@@ -95,6 +96,18 @@ struct replica_join {
  * the same member, also if the invitation is used up by then. Errors as replica_init's, and QE_TIMEDOUT, QE_PERM (not loopback), QE_INVAL
  * (refused), with a sentence. Waits. */
 int replica_join(const struct replica_join *join, uint32_t *id, struct buf *why);
+
+enum replica_fit {
+    REPLICA_FIT_UNKNOWN, /* no member of the line could be asked */
+    REPLICA_FIT_WELL,
+    REPLICA_FIT_NOT,     /* the line is another cluster's, or the reader has no way back into its own */
+    REPLICA_FIT_SOON,    /* replica_replace has been called, and the next start shows it */
+};
+/* Whether the reader in `dir`, which may be running, belongs to the cluster of a line for readers. `why` gets a sentence, also
+ * without an error. QE_PERM: the directory is a member's. Waits for a few seconds at most. */
+int replica_fit(const struct replica_join *join, enum replica_fit *out, struct buf *why);
+/* replica_join for such a directory. The old reader stays whole until the new one is. `in_use`: it runs, and stops now. */
+int replica_replace(const struct replica_join *join, uint32_t *id, bool *in_use, struct buf *why);
 
 /* For a join that was refused before replica_join: makes a missing or empty directory
  * REPLICA_DIR_JOINING all the same, if it can. */
@@ -132,6 +145,8 @@ enum replica_dir_state replica_dir_state(const char *dir, struct buf *what);
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
 enum { REPLICA_FEEDS_NONE = -1, REPLICA_FEEDS_MAX = 256, REPLICA_SEEDS_SIZE = 1024 };
+enum { REPLICA_FEEDS_OF_MEMBER = 64, REPLICA_FEEDS_SPARE = 64 /* more, for readers that find no other place */ };
+enum { REPLICA_FORGET_MIN_S = 2, REPLICA_FORGET_MAX_S = 366 * 86400 };
 
 struct replica_options {
     const char *dir;
@@ -143,6 +158,7 @@ struct replica_options {
     bool asks;               /* this member takes no read leases: each read asks the leader */
     int feeds;               /* how many readers this one feeds; 0: 64 on a member, 16 on a reader; REPLICA_FEEDS_NONE */
     const char *seeds;       /* a reader: more places to look for a member, as HOST:PORT,HOST:PORT; borrowed for replica_start. May be NULL */
+    uint32_t forget_after_s; /* a reader: the members remove it when it has been away for so long; 0: never */
     int behind_ms;           /* a reader: how old the state may be that replica_recent accepts; 0: it never does */
     void *data;              /* handed to the hooks */
     /* While it starts: `listen` is a name that the cluster has not heard of yet, and
@@ -422,6 +438,16 @@ struct replica_fleet {
     } own;
 };
 void replica_fleet(struct replica *r, struct replica_fleet *out); /* any thread */
+
+struct replica_sighting { /* what this member has heard of a reader */
+    uint32_t id;
+    int64_t seen_s;          /* the time of day of its last word; 0: there was none */
+    int64_t away_s;          /* for so long it has certainly been away since */
+    uint32_t forget_after_s; /* 0: never, or it has not told this member */
+};
+/* Calls back under a lock, until the callback returns an error. Any thread. */
+typedef int (*replica_sighting_cb)(void *data, const struct replica_sighting *s);
+int replica_sightings(struct replica *r, replica_sighting_cb cb, void *data);
 
 struct replica_presence { /* a reader, and what it has answered to a roll call */
     uint32_t id;

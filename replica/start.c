@@ -13,6 +13,7 @@
 
 #include "replica/dir/segment.h"
 #include "replica/dir/transport.h"
+#include "replica/dir/successor.h"
 #include "replica/member.h"
 #include "replica/quorum/known_urls.h"
 #include "replica/join/reach.h"
@@ -42,6 +43,7 @@ static const struct member_hooks member_hooks = {
     .compact = room_compact,
     .wipe = wipe_database,
     .send = post_send,
+    .seen = seen_note,
     .session = replica_session,
     .warnings = replica_warnings,
     .failed = answer_all,
@@ -159,6 +161,8 @@ static int open_dir(struct replica *r, int lock_wait_ms, struct buf *why)
     if (state != REPLICA_DIR_READY)
         return QE_NOCLUSTER;
     err = dir_lock(&r->dir, lock_wait_ms, why);
+    if (!err)
+        err = successor_take(&r->dir, why);
     if (!err)
         err = dir_identity_read(&r->dir, &r->id, why); /* it says best what a directory without a log lacks */
     return err ? err : pin_dir(&r->dir, why);

@@ -175,7 +175,7 @@ static int take_own_option(struct cmdline *c, const char *name, const char *valu
         {OPTS_INIT, "cluster", &c->o->cluster_list}, {OPTS_INIT, "token", &c->o->token}, {OPTS_INIT, "from", &c->o->from},
         {OPTS_INIT, "join", &c->o->join}, {OPTS_INIT, "closed", &c->o->closed}, {OPTS_INIT, "key", &c->o->key}, {OPTS_INVITE, "for", &c->o->invite_for},
         {OPTS_INVITE, "uses", &c->o->invite_uses}, {OPTS_INIT, "bump-revision", &c->o->bump}, {OPTS_INIT, "join-file", &c->o->join_file},
-        {OPTS_INVITE, "reads", &c->o->invite_reads}};
+        {OPTS_INVITE, "reads", &c->o->invite_reads}, {OPTS_INVITE, "forget-after", &c->o->invite_forget}};
 
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         if (options[i].command != c->command || strcmp(name, options[i].name) != 0)
@@ -208,8 +208,9 @@ static int take_long(struct cmdline *c, const char *arg)
         return usage(c, "unknown option \"%s\"; see quorumfs --help", arg);
     snprintf(name, sizeof name, "%.*s", (int)(len - 2), arg + 2);
     snprintf(where, sizeof where, "--%s", name);
-    if (c->command == OPTS_INVITE && kind_of_option(name)) {
+    if ((c->command == OPTS_INVITE && kind_of_option(name)) || (c->command == OPTS_INIT && !strcmp(name, "replace"))) {
         c->o->invite_kind |= kind_of_option(name);
+        c->o->replace = c->command == OPTS_INIT;
         return eq ? usage(c, "option \"%s\" takes no value; see quorumfs --help", where) : 0;
     }
     value = eq ? eq + 1 : option_value(c, NULL);

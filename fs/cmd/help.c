@@ -27,7 +27,7 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "quorumfs init DIR --cluster HOST,HOST,... --key FILE [--id N] [--NAME VALUE]...\n"
      "quorumfs init DIR --id N --cluster 1=HOST:PORT,2=HOST:PORT,... [--token TEXT] [--NAME VALUE]...\n"
      "quorumfs init DIR --join INVITATION|HOST:PORT [--listen HOST:PORT] [--NAME VALUE]...\n"
-     "quorumfs init DIR --join-file FILE [--listen HOST:PORT] [--NAME VALUE]...\n"
+     "quorumfs init DIR --join-file FILE [--replace] [--listen HOST:PORT] [--NAME VALUE]...\n"
      "quorumfs init DIR --from SNAPSHOT.db|OLDDIR [--bump-revision N] [--NAME VALUE]...\n",
      "Makes the data directory DIR of a new cluster of one, or\n"
      "  --cluster    of one member of a new cluster; the list, and the token if there is one, are the same on every member\n"
@@ -35,19 +35,23 @@ static const struct { enum opts_command command; const char *name, *usage, *text
      "  --join       of a new member or reader of a running cluster: by the line that quorumfs invite has printed there,\n"
      "               or, if the cluster is open, by where any member of it listens\n"
      "  --join-file  the same with the line in a file, where other users do not see it; --join - reads standard input\n"
+     "  --replace    with a line for readers: a reader that is in DIR joins anew if it has to, as after a restore\n"
      "  --closed     yes: members speak TLS, and only who is invited can join. The default where other machines\n"
      "               can reach it, unless insecure = yes\n"
      "  --from       with the tree and the history of a snapshot, or of the data directory of a member that is not running\n"
      "  --bump-revision N\n"
      "               the revision jumps ahead by N, so that no fencing token comes twice; default with --from: 1000000000\n"},
     {OPTS_INVITE, "invite",
-     "quorumfs invite [MOUNTPOINT] [--reader [--leaf] [--read-only] [--reads local]] [--for TIME] [--uses N]\n",
+     "quorumfs invite [MOUNTPOINT] [--for TIME] [--uses N]\n"
+     "quorumfs invite [MOUNTPOINT] --reader [--leaf] [--read-only] [--reads local] [--forget-after TIME] ...\n",
      "Prints a line with which another machine joins the cluster that is mounted there.\n"
      "  --reader     as a reader: it mounts the tree and does not vote, so there can be thousands.\n"
      "               Root of its machine can read and change the whole tree\n"
      "  --leaf       the reader feeds no other readers\n"
      "  --read-only  the reader changes nothing, and takes no locks\n"
      "  --reads      local: the reader goes on serving while it is cut off, however old its files are\n"
+     "  --forget-after TIME\n"
+     "               the members remove the reader when it has been away for so long\n"
      "  --for        how long it can be used; default 1h\n"
      "  --uses       by how many machines; default 1\n"},
     {OPTS_CHECK, "check",

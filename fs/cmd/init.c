@@ -17,6 +17,7 @@
 #include "fs/cmd/checksum.h"
 #include "fs/cmd/preflight.h"
 #include "fs/cmd/progress.h"
+#include "fs/cmd/replace.h"
 #include "fs/cmd/secret.h"
 #include "fs/settings/reach.h"
 #include "fs/settings/value.h"
@@ -141,8 +142,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
 
 static int join_cluster(const struct fs_options *o, struct buf *why)
 {
-    const struct replica_join join = {.dir = o->dir, .member = o->join, .listen = o->listen, .advertise = o->advertise, .insecure = o->insecure,
-                                      .tls = {o->tls_ca, o->tls_cert, o->tls_key}};
+    const struct replica_join join = joined_request(o);
     struct progress progress = {.doing = "joining", .database = o->dir};
     uint32_t id;
     int err;
@@ -372,11 +372,13 @@ static int check_and_make(struct fs_options *o, struct member_list *l, struct bu
 
 static int run(struct fs_options *o, struct member_list *l, struct buf *why)
 {
+    bool has_cluster;
     int status;
 
     if (preflight_dir(&o->dir, why) || preflight_elsewhere(o->dir, why))
         return OPTS_EXIT_FAILED;
-    if (replica_dir_state(o->dir, why) == REPLICA_DIR_READY) {
+    has_cluster = replica_dir_state(o->dir, why) == REPLICA_DIR_READY;
+    if (has_cluster && !o->replace) {
         buf_clear(why);
         buf_printf(why, "\"%s\" has a cluster already: mount it, or move it away first", o->dir);
         return OPTS_EXIT_FAILED;
@@ -385,8 +387,12 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
     status = secret_read_invitation(o, why);
     if (!status && joined_take_carried(o))
         status = OPTS_EXIT_FAILED;
+    if (!status && o->replace && (!replica_invites_readers(o->join) || *o->from || *o->cluster_list)) {
+        buf_printf(why, "--replace needs --join with a line for readers, and neither --from nor --cluster");
+        status = OPTS_EXIT_USAGE;
+    }
     if (!status)
-        status = check_and_make(o, l, why);
+        status = has_cluster ? replace_run(o, why) : check_and_make(o, l, why);
     if (status && (*o->join || o->join_file)) /* the next line of a script would mount it */
         replica_join_failed(o->dir);
     return status;

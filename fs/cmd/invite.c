@@ -74,6 +74,21 @@ static int may_invite(struct client *c, const struct fs_options *o)
     return 0;
 }
 
+/* Leaves add no places. This takes all members to feed as many as this one does. */
+static void warn_of_leaves(struct client *c, const struct fs_options *o)
+{
+    const char *text = place_read(c, c->control, "config/feeds");
+    const int64_t feeds = text && *text ? strtol(text, NULL, 10) : REPLICA_FEEDS_OF_MEMBER;
+    int64_t members = 0, places;
+
+    if (!(o->invite_kind & STORE_INVITE_LEAF) || place_status(c, "members", &members))
+        return;
+    places = feeds ? members * (feeds + REPLICA_FEEDS_SPARE) : 0;
+    if (strtol(o->invite_uses, NULL, 10) > places)
+        client_warn("the members have room for about %" PRId64 " readers, and leaves feed nobody: for more, raise feeds on the members, "
+                    "or invite some readers without --leaf", places);
+}
+
 static int invite(struct client *c, const struct fs_options *o, const struct replica_carried *carried)
 {
     struct replica_invite hosts[HOSTS_MAX];
@@ -115,6 +130,10 @@ static int take_carried(struct client *c, const struct fs_options *o, struct rep
     *out = (struct replica_carried){.reads_local = o->invite_reads};
     if (o->invite_reads && !o->invite_kind)
         return client_usage(c, "--reads needs --reader: give a member its settings with quorumfs init");
+    if (o->invite_forget && !o->invite_kind)
+        return client_usage(c, "--forget-after needs --reader: a member is never forgotten");
+    if (o->invite_forget && !opts_forget_after(o->invite_forget, &out->forget_after_s))
+        return client_usage(c, "bad value \"%s\" for --forget-after: allowed is " OPTS_FORGET_ALLOWED, o->invite_forget);
     if (o->invite_reads && strcasecmp(o->invite_reads, "local") != 0)
         return client_usage(c, "bad value \"%s\" for --reads: an invitation carries only local", o->invite_reads);
     return 0;
@@ -150,6 +169,8 @@ int invite_run(struct fs_options *o, struct buf *why)
         status = may_invite(&c, o);
     if (!status)
         status = invite(&c, o, &carried);
+    if (!status)
+        warn_of_leaves(&c, o);
     client_end(&c);
     return status;
 }

@@ -7,13 +7,29 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
+struct replica_join joined_request(const struct fs_options *o)
+{
+    return (struct replica_join){.dir = o->dir,
+                                 .member = o->join,
+                                 .listen = o->listen,
+                                 .advertise = o->advertise,
+                                 .insecure = o->insecure,
+                                 .tls = {o->tls_ca, o->tls_cert, o->tls_key},
+                                 .forget_after_s = o->forget_after_s};
+}
+
 int joined_take_carried(struct fs_options *o)
 {
     const struct replica_carried carried = replica_invitation_carries(o->join);
+    char time[16];
+    int err = 0;
 
+    snprintf(time, sizeof time, "%" PRIu32 "s", carried.forget_after_s);
     if (carried.reads_local && !opts_is_given(o, "reads"))
-        return opts_give(o, "reads", "local", "--join");
-    return 0;
+        err = opts_give(o, "reads", "local", "--join");
+    if (!err && carried.forget_after_s && !opts_is_given(o, "forget-after"))
+        err = opts_give(o, "forget-after", time, "--join");
+    return err;
 }
 
 /* The line does not say what its invitation allows. The reader's row in the new database does. */
@@ -65,6 +81,9 @@ void joined_tell_reader(const struct fs_options *o, uint32_t id)
            kind & STORE_INVITE_READ_ONLY ? "" : "and change ");
     if (o->reads_local)
         printf("reads = local: reads go on while this reader is cut off, and may be of any age\n");
+    if (o->forget_after_s)
+        printf("the members remove this reader when it has been away for %" PRIu32 "s\n",
+               o->forget_after_s);
     if (no_port)
         printf("this reader opens no port and feeds no other readers: %s\n", no_port);
     else if (!err)

@@ -3,7 +3,9 @@
 #define QFS_FS_JOINED_H
 
 #include "fs/settings/opts.h"
+#include "replica/replica.h"
 
+struct replica_join joined_request(const struct fs_options *o); /* it borrows from `o` */
 /* Notes the settings that the line of --join brings along, unless they were typed. 0 or QE_NOMEM.
  */
 int joined_take_carried(struct fs_options *o);

@@ -112,6 +112,20 @@ void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
     replica_roll_call(fs->replica, &call->roll);
 }
 
+/* ---- readers-seen ---- */
+
+static int append_sighting(void *out, const struct replica_sighting *s)
+{
+    return buf_printf(out, "%" PRIu32 " %" PRId64 " %" PRId64 " %" PRIu32 "\n", s->id, s->seen_s,
+                      s->away_s, s->forget_after_s);
+}
+
+int control__read_readers_seen(struct fs *fs, const char *child, struct buf *out)
+{
+    (void)child;
+    return replica_sightings(fs->replica, append_sighting, out);
+}
+
 /* ---- Removing ---- */
 
 int control__command_readers(struct fs *fs, const char *child, const char *line,

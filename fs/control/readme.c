@@ -10,7 +10,7 @@ static const char text[] =
     "  health       `ok`, or a line for each thing that is wrong\n"
     "  metrics      counters and durations in Prometheus' text format\n"
     "  revision     the current revision of the tree; hash: `REVISION HASH` of this member's state, the same on all members\n"
-    "  leader       the id of the member that leads; root may write another:  echo 2 > leader; readers: a line for each reader\n"
+    "  leader       the id of the member that leads; root may write another:  echo 2 > leader; readers, readers-seen: all readers\n"
     "  members/N/   a member: address, host, release, role, state, applied, lag, key; root may write role, and rmdir removes the member\n"
     "  config/NAME  a setting; root may write those of the cluster:  echo 4G > config/quota; invitations: who may still join\n"
     "  locks/NAME   exec 9> locks/NAME waits until it is held; what is written is its value; cat: who leads; exec 9>&-: resigns\n"

@@ -23,6 +23,7 @@ static const struct control_row rows[] = {
     {.name = "members", .mode = S_IFDIR | 0755, .view = FS_VIEW_MEMBERS},
     {.name = "metrics", .mode = S_IFREG | 0444, .read = control__read_metrics},
     {.name = "readers", .mode = S_IFREG | 0600, .open = control__open_readers, .command = control__command_readers, .members_only = true, .without_mount = true},
+    {.name = "readers-seen", .mode = S_IFREG | 0400, .read = control__read_readers_seen, .without_mount = true},
     {.name = "revision", .mode = S_IFREG | 0444, .read = control__read_revision, .newest = true, .without_mount = true},
     {.name = "since", .mode = S_IFDIR | 0555, .view = FS_VIEW_SINCE},
     {.name = "snapshot.db", .mode = S_IFREG | 0600, .view = FS_VIEW_SNAPSHOT},

@@ -113,6 +113,7 @@ int control__command_compact(struct fs *fs, const char *child, const char *line,
 /* ---- readers.c ---- */
 
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+int control__read_readers_seen(struct fs *fs, const char *child, struct buf *out);
 int control__command_readers(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
 int control__print_roll(struct replica_roll *roll, struct buf *out); /* appends the content of that file */
 /* 0 on a member. On a reader QE_PERM, with a sentence. */

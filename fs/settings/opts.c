@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -131,6 +132,28 @@ static int set_feeds(struct fs_options *o, const char *value)
 static int show_feeds(const struct fs_options *o, struct buf *out)
 {
     return o->feeds ? buf_printf(out, "%d", o->feeds == REPLICA_FEEDS_NONE ? 0 : o->feeds) : 0;
+}
+
+bool opts_forget_after(const char *value, uint32_t *seconds)
+{
+    const int64_t second = 1000000000;
+    int64_t ns;
+
+    if (!value_time(value, &ns) || ns < REPLICA_FORGET_MIN_S * second || ns > REPLICA_FORGET_MAX_S * second)
+        return false;
+    *seconds = (uint32_t)((ns + second - 1) / second);
+    return true;
+}
+
+static int set_forget(struct fs_options *o, const char *value)
+{
+    o->forget_after_s = 0;
+    return !*value || opts_forget_after(value, &o->forget_after_s) ? 0 : QE_INVAL;
+}
+
+static int show_forget(const struct fs_options *o, struct buf *out)
+{
+    return o->forget_after_s ? buf_printf(out, "%" PRIu32 "s", o->forget_after_s) : 0;
 }
 
 static int set_reads(struct fs_options *o, const char *value)
@@ -279,6 +302,7 @@ static const struct opts_row rows[] = {
     {"reads-behind", "1s", "a time from 0 to 10m, like 1s or 200ms", "how old the state may be that a read on a reader shows", set_behind, show_behind},
     {"feeds", "", "a number from 0 to 256, or nothing for 64 on a member and 16 on a reader", "how many readers this machine passes changes on to",
      set_feeds, show_feeds},
+    {"forget-after", "", OPTS_FORGET_ALLOWED ", or nothing", "the members remove this reader when it has been away for so long", set_forget, show_forget},
     {"seeds", "", "a list of HOST or HOST:PORT, up to 1000 bytes, or nothing", "where a reader looks for members if those that it knows are gone", set_seeds,
      show_seeds},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
@@ -497,6 +521,7 @@ void opts_free(struct fs_options *o)
     free(o->advertise);
     free(o->seeds);
     free(o->invite_reads);
+    free(o->invite_forget);
     free(o->tls_ca);
     free(o->tls_cert);
     free(o->tls_key);

@@ -37,6 +37,8 @@ struct fs_options {
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     char *invite_for;  /* invite --for: a time; "" */
     char *invite_uses; /* invite --uses: a number; "" */
+    char *invite_forget; /* invite --forget-after; NULL */
+    bool replace;      /* init --replace */
     char *invite_reads; /* invite --reads; NULL */
     unsigned invite_kind; /* invite --reader, --leaf, --read-only: enum store_invite_kind */
     char *from;        /* init --from: a snapshot; "" */
@@ -60,6 +62,7 @@ struct fs_options {
     bool reads_leased;  /* reads = leased */
     int behind_ms;      /* reads-behind */
     int feeds;          /* as in replica_options */
+    uint32_t forget_after_s; /* forget-after; 0: never */
     char *seeds;        /* as in replica_options */
     bool insecure;
     bool links_copy;    /* hard-links = copy */
@@ -113,6 +116,9 @@ bool opts_is_cluster(const char *name); /* a setting of the cluster, not of a me
 /* Whether a canonical setting is a quota above 8G: that is allowed, but slow to send to a new
  * member. */
 bool opts_quota_is_large(const char *name, const char *value);
+/* Reads a value of forget-after. OPTS_FORGET_ALLOWED says what that may be. */
+#define OPTS_FORGET_ALLOWED "a time from 2s to 366d, like 1h"
+bool opts_forget_after(const char *value, uint32_t *seconds);
 /* Appends "id, listen, ...": the names of all settings. */
 void opts_list_names(struct buf *out);
 

@@ -23,6 +23,8 @@ struct member_hooks {
     /* On the loop of a member. As peer_send, to a member or to a reader. */
     int (*send)(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
                 size_t len);
+    /* On the loop of a member. As seen_note. */
+    void (*seen)(struct replica *r, uint32_t id, uint32_t forget_after_s, bool direct);
 
     /* On any thread. */
     uint64_t (*session)(struct replica *r);              /* as replica_session */

@@ -396,7 +396,8 @@ static bool is_ours(const char *name)
     return is_of_database(name) || !strcmp(name, "raft") || !strcmp(name, DIR_OLD_LOG) || !strcmp(name, "ballast") ||
            !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp") ||
            !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT) || !strcmp(name, DIR_URLS) ||
-           !strcmp(name, DIR_URLS ".tmp") || !strcmp(name, DIR_MEMBERS) || !strcmp(name, DIR_MEMBERS ".tmp");
+           !strcmp(name, DIR_URLS ".tmp") || !strcmp(name, DIR_MEMBERS) || !strcmp(name, DIR_MEMBERS ".tmp") ||
+           !strcmp(name, DIR_SEEN);
 }
 
 enum replica_dir_state dir_state(const char *path, struct buf *what)
@@ -417,7 +418,7 @@ enum replica_dir_state dir_state(const char *path, struct buf *what)
             init = true;
         else if (!strcmp(e->d_name, DIR_JOIN) || !strcmp(e->d_name, DIR_JOIN ".tmp"))
             join = true;
-        else if (is_ours(e->d_name))
+        else if (is_ours(e->d_name) || !strcmp(e->d_name, DIR_NEXT_READY) || !strcmp(e->d_name, DIR_NEXT_MOVING))
             ours = true;
         else if (!is_neutral(e->d_name) && !foreign) {
             foreign = true;

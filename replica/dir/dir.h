@@ -9,6 +9,8 @@
  *   recent.0, .1    a reader's newest entries (fleet/recent.h). A reader has no log and no ballast
  *   parent          who has fed a reader last, and whom else it has met (fleet/contacts.h)
  *   members         what a reader knows of them without its database (fleet/blank.c)
+ *   seen            when a member has last heard of each reader (fleet/seen.h)
+ *   next/           a reader's directory for another cluster (successor.h)
  *   urls            where clients reach the other members (quorum/known_urls.h)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
@@ -43,6 +45,10 @@
 #define DIR_PARENT "parent"
 #define DIR_URLS "urls"
 #define DIR_MEMBERS "members"
+#define DIR_SEEN "seen"
+#define DIR_NEXT "next"
+#define DIR_NEXT_READY "next.ready"
+#define DIR_NEXT_MOVING "next.moving"
 enum { DIR_KEYS_MAX = 64 << 10 };
 enum { DIR_BALLAST_BYTES = 32 << 20 }; /* not below the WAL's hard limit: a checkpoint must fit into it */
 

@@ -34,6 +34,7 @@ void fleet_close(struct replica *r)
     if (!f->open)
         return;
     f->open = false;
+    seen_close(r);
     relay_fini(&f->relay);
     uv_close((uv_handle_t *)&f->feed, NULL);
 }
@@ -41,6 +42,7 @@ void fleet_close(struct replica *r)
 void fleet_fini(struct replica *r)
 {
     post_fini(r);
+    seen_fini(r);
     recent_close(&r->fleet.reader.recent);
     pthread_mutex_destroy(&r->fleet.lock);
 }

@@ -4,6 +4,7 @@
  *   top.c          a member: entries from libraft's log, answers from its read barrier
  *   post.c         a member: mail of readers to the leader, and the way back
  *   roll.c         a member: asks all readers how they are
+ *   seen.c         a member: when each reader was last heard of
  *   reader.c       a reader: entries go to its store, and its side of common/upstream.h
  *   reader_life.c  a reader: its start, its timers, its status
  *   recent.c       a reader: the newest entries, for its children
@@ -23,11 +24,13 @@
 #include "replica/common/upstream.h"
 #include "replica/fleet/contacts.h"
 #include "replica/fleet/recent.h"
+#include "replica/fleet/seen.h"
 #include "replica/net/link.h"
 #include "replica/net/peer.h"
 #include "replica/relay/relay.h"
 
 enum { FLEET_POINTS = 16 };
+#define FLEET_REMEDY_ROOM "raise feeds on the members, or add readers that feed"
 
 struct fleet_top {
     struct replica_request barrier; /* for the questions of readers */
@@ -77,7 +80,8 @@ struct fleet_reader {
     unsigned failures;    /* of install.c, at the last look */
     struct contacts contacts;
     char seeds[REPLICA_SEEDS_SIZE];
-    int64_t prepare_ns; /* when to call blank_prepare again; 0: it has worked */
+    int64_t prepare_ns;   /* when to call blank_prepare again; 0: it has worked */
+    int64_t successor_ns; /* when it last looked for one */
     struct fleet_port port;
     struct relay_point points[FLEET_POINTS]; /* under fleet.lock: its own, as a ring */
     unsigned next_point;
@@ -93,11 +97,12 @@ struct fleet {
     char said[200];           /* why the last connection to a parent failed */
     struct fleet_top top;
     struct fleet_roll roll;
+    struct seen seen;
     struct fleet_reader reader;
 
     pthread_mutex_t lock; /* for these: */
     struct replica_fleet shown;
-    char warning[320]; /* of a reader; "" */
+    char warning[320]; /* or "" */
     bool closed;
 };
 

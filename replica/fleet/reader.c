@@ -240,6 +240,7 @@ static void called(void *data, const Qfs__RollCall *call)
     presence.parent = r->fleet.relay.parent.peer.id;
     presence.lag = relay_lag(&r->fleet.relay);
     presence.release = release;
+    presence.forget_after = r->opt.forget_after_s;
     presence.warning = warning;
     (void)send_mail(r, call->member, MESSAGE(PRESENCE, presence, &presence), NULL, 0);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/dir/successor.h"
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
@@ -11,6 +12,7 @@
 
 enum { PLACES = 16 };
 static const int64_t PREPARE_AGAIN_NS = 10000000000;
+static const int64_t SUCCESSOR_NS = 1000000000;
 static const int64_t WAYLESS_NS = 3000000000; /* at least; then requests fail at once */
 
 /* ---- The state ---- */
@@ -82,6 +84,8 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
         snprintf(out, size, "this reader is far behind: it fetches the database of a member");
     else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * INT64_C(1000000) && f->reader.had_way)
         snprintf(out, size, "%s", f->reader.port.trouble);
+    else if (!n->parent.link && n->search.crowded)
+        snprintf(out, size, "no machine has room to feed this reader: " FLEET_REMEDY_ROOM);
     else if (!n->parent.link)
         snprintf(out, size, "this reader has no way to a member%s%s", *f->said ? ": " : "",
                  f->said);
@@ -179,6 +183,15 @@ static void note_contacts(struct replica *r)
     contacts_write(c, r->dir.path);
 }
 
+static void look_for_successor(struct replica *r, int64_t now_ns)
+{
+    if (now_ns - r->fleet.reader.successor_ns < SUCCESSOR_NS)
+        return;
+    r->fleet.reader.successor_ns = now_ns;
+    if (successor_waits(&r->dir))
+        member_fail(r, "this reader has joined anew: mount it again");
+}
+
 void fleet_reader_beat(struct replica *r, int64_t now_ns)
 {
     struct fleet *f = &r->fleet;
@@ -198,6 +211,7 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
     show(r, now_ns);
     note_contacts(r);
     port_beat(r, now_ns);
+    look_for_successor(r, now_ns);
     if (f->reader.prepare_ns && now_ns >= f->reader.prepare_ns) /* the disk was full */
         f->reader.prepare_ns = blank_prepare(r) ? 0 : now_ns + PREPARE_AGAIN_NS;
 }
@@ -239,6 +253,7 @@ int fleet_reader_open(struct replica *r, const struct store_position *at, struct
     }
     fleet_open(r, &fleet_reader_host, PLACES);
     f->relay.kind = own.kind;
+    f->relay.forget_after_s = r->opt.forget_after_s;
     r->submit.read_only = own.kind & STORE_INVITE_READ_ONLY;
     places =
         own.kind & STORE_INVITE_LEAF || !r->opt.listen || !*r->opt.listen ? 0 : f->relay.places;

@@ -115,6 +115,7 @@ void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *pr
     struct fleet_roll *roll = &r->fleet.roll;
     struct replica_presence *p;
 
+    seen_note(r, mail->path[0], presence->forget_after, mail->n_path == 1);
     if (!roll->list || presence->number != roll->number)
         return;
     p = bsearch(&mail->path[0], roll->list, roll->n, sizeof *p, by_id);

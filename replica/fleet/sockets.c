@@ -251,6 +251,13 @@ static void take_welcome(struct relay_link *l, const Qfs__Welcome *w)
     relay_connected(&r->fleet.relay, l);
 }
 
+/* Also a reader that gets no place here is alive. */
+static void note_caller(const struct relay_link *l, const Qfs__PeerMessage *m)
+{
+    if (m->kind_case == QFS__PEER_MESSAGE__KIND_SEEK)
+        seen_note(l->r, l->peer.id, m->seek->forget_after, true);
+}
+
 static void on_frame(void *data, struct frame *f)
 {
     struct relay_link *l = data;
@@ -263,6 +270,8 @@ static void on_frame(void *data, struct frame *f)
         end(l, "it has sent a message that cannot be read");
         return;
     }
+    if (l->greeted && !r->id.is_reader)
+        note_caller(l, (Qfs__PeerMessage *)m);
     if (l->greeted)
         relay_message(&r->fleet.relay, l, (Qfs__PeerMessage *)m, f->payload, f->payload_len);
     else

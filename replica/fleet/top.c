@@ -1,12 +1,13 @@
 /* A member as a top of the relay. Its children get the committed entries of libraft's log, and its
  * own read barrier answers their questions. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 
-enum { PLACES = 64, SPARE = 64, NO_RESULT = 1 };
+enum { NO_RESULT = 1 };
 static const int64_t TELL_EVERY_NS = 1000000000, TOLD_COUNTS_NS = 2500000000;
 
 /* ---- Entries ---- */
@@ -189,11 +190,27 @@ static uint64_t log_for_readers(const struct replica *r)
     return least < most ? least : most;
 }
 
+static void warn_of_crowd(struct replica *r)
+{
+    struct fleet *f = &r->fleet;
+
+    pthread_mutex_lock(&f->lock);
+    snprintf(f->warning, sizeof f->warning, "%s",
+             relay_turns_away(&f->relay)
+                 ? "some readers find no machine with room to feed them: " FLEET_REMEDY_ROOM
+                 : "");
+    pthread_mutex_unlock(&f->lock);
+}
+
 void top_beat(struct replica *r, int64_t now_ns)
 {
     struct fleet *f = &r->fleet;
     struct standing_point agreed;
 
+    if (f->open) {
+        seen_beat(r, now_ns);
+        warn_of_crowd(r);
+    }
     if (!f->open ||
         (atomic_load(&r->readers.count) == 0 && f->shown.fed == 0 && !f->links && !f->roll.list)) {
         r->guard.readers_bytes = 0;
@@ -223,8 +240,9 @@ void top_open(struct replica *r)
                                            .ask = ask};
     struct fleet *f = &r->fleet;
 
-    fleet_open(r, &host, PLACES);
+    fleet_open(r, &host, REPLICA_FEEDS_OF_MEMBER);
+    seen_open(r);
     f->relay.is_top = true;
     f->top.places = f->relay.places;
-    f->relay.spare = f->top.places ? SPARE : 0;
+    f->relay.spare = f->top.places ? REPLICA_FEEDS_SPARE : 0;
 }

@@ -148,6 +148,7 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     a->is_reader = *m->reader;
     a->has_keys = (glance.closed || a->is_reader) && t && take_keys(t, a->keys);
     a->nonce = m->nonce;
+    a->forget_after_s = m->forget_after;
     snprintf(a->address, sizeof a->address, "%s", a->is_reader ? m->reader : m->address);
     add(r, a);
 }
@@ -208,6 +209,8 @@ void admit_step(struct replica *r)
         a->busy = false;
         if (!a->err)
             log_info("replica", "%s %" PRIu32 " joins", a->is_reader ? "reader" : "member", a->id);
+        if (!a->err && a->is_reader)
+            r->hooks->seen(r, a->id, a->forget_after_s, true);
         if (a->guest && !a->err)
             welcome(r, a);
         else if (a->guest)

@@ -20,6 +20,7 @@ struct admission { /* a guest that waits for its id */
     bool is_reader;
     char address[STORE_ADDRESS_MAX + 1]; /* of a reader: the name of its machine */
     uint64_t nonce;
+    uint32_t forget_after_s; /* of a reader */
     uint8_t keys[2 * STORE_KEY_SIZE];
     bool has_keys;
     _Atomic bool done;           /* answered; err and id may be read */

@@ -112,6 +112,18 @@ int invite_read(const char *line, struct invite *out, struct buf *why)
     return err;
 }
 
+bool invite_names(const struct invite *invite, const struct trust_cert *chain, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        for (unsigned k = 0; k < invite->n; k++)
+            if (!memcmp(chain[i].key, invite->members[k].key, INVITE_KEY_SIZE))
+                return true;
+        if (!chain[i].by_next)
+            return false;
+    }
+    return false;
+}
+
 static int put_carried(const struct replica_carried *carried, struct buf *out)
 {
     uint8_t bytes[CARRIED_BYTES] = {carried->reads_local};

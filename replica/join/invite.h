@@ -12,6 +12,7 @@
 #define QFS_REPLICA_INVITE_H
 
 #include "replica/dir/keys.h"
+#include "replica/net/trust.h"
 #include "replica/replica.h"
 
 enum { INVITE_MEMBERS_MAX = 3, INVITE_KEY_SIZE = 16 };
@@ -28,5 +29,7 @@ struct invite {
 
 /* Whatever was added on the way does no harm: blanks, line ends, quotes. QE_INVAL with a sentence. */
 int invite_read(const char *line, struct invite *out, struct buf *why);
+/* Whether these are the certificates of a member that the invitation names, or of one that these vouch for. */
+bool invite_names(const struct invite *invite, const struct trust_cert *chain, size_t n);
 
 #endif

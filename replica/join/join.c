@@ -80,31 +80,16 @@ static void send_message(struct join *j, const Qfs__PeerMessage *m)
 
 /* ---- What is asked ------------------------------------------------------------------------------------------------------- */
 
-/* Whether the other side is a member that the invitation names, or one that these vouch for. */
-static bool is_host(const struct join *j)
-{
-    struct trust_cert chain[KEYS_CHAIN_MAX];
-    size_t n = tls_chain(link_tls(j->link), chain);
-
-    for (size_t i = 0; i < n; i++) {
-        for (unsigned k = 0; k < j->invite.n; k++)
-            if (!memcmp(chain[i].key, j->invite.members[k].key, INVITE_KEY_SIZE))
-                return true;
-        if (!chain[i].by_next)
-            return false;
-    }
-    return false;
-}
-
 static void greet(void *data)
 {
     struct join *j = data;
     const struct versions own = versions_own(0);
     Qfs__Hello hello = QFS__HELLO__INIT;
+    struct trust_cert chain[KEYS_CHAIN_MAX];
     char text[160];
     int err;
 
-    if (j->side && !is_host(j)) {
+    if (j->side && !invite_names(&j->invite, chain, tls_chain(link_tls(j->link), chain))) {
         end(j, QE_PERM, "another one answers there than the invitation names", NULL);
         return;
     }
@@ -127,6 +112,7 @@ static void ask_for_id(struct join *j)
 
     *(j->id.is_reader ? &request.reader : &request.address) = j->address;
     request.nonce = j->nonce;
+    request.forget_after = j->opt->forget_after_s;
     send_message(j, MESSAGE(JOIN_REQUEST, join_request, &request));
 }
 

@@ -265,6 +265,9 @@ static void refer(struct relay *n, const struct relay_child *caller, const Qfs__
     m.id = ids;
     m.address = addresses;
     m.lacks = lacks(n, seek);
+    m.full = n->is_top && seek->insists && !has_place(n, caller, true);
+    if (m.full && seek->crowded)
+        n->turned_away_ms = relay__now_ms();
     m.member = member_addresses;
     m.n_member = n->is_top ? 0 : n->host->members(n->data, members, MEMBERS_NAMED);
     for (size_t i = 0; i < m.n_member; i++)
@@ -274,6 +277,13 @@ static void refer(struct relay *n, const struct relay_child *caller, const Qfs__
         addresses[m.n_address++] = c->peer.address;
     }
     relay__send(n, caller->link, MESSAGE(REFERRAL, referral, &m));
+}
+
+bool relay_turns_away(const struct relay *n)
+{
+    enum { LATELY_MS = 5000 }; /* longer than the pause between two rounds of a search */
+
+    return n->turned_away_ms && relay__now_ms() - n->turned_away_ms < LATELY_MS;
 }
 
 /* The first beat tells a caller that it has a place. */

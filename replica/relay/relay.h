@@ -153,6 +153,8 @@ struct relay_search {
     struct relay_peer
         first; /* is asked first: the last parent after a start, else the grandparent */
     int64_t returns_until_ms;
+    bool met_full;          /* a member has had no spare place, in this round */
+    bool crowded;           /* that was so in the last round */
     unsigned copies_failed; /* since one was last installed */
     int64_t lagged_ms;      /* when it last looked for a quicker parent */
 };
@@ -203,10 +205,11 @@ struct relay {
     void *data;
     uint32_t id;
     bool is_top;
-    unsigned kind;   /* a reader's enum store_invite_kind */
-    unsigned places; /* for children */
-    unsigned spare;  /* more, for those that find no other parent */
-    unsigned off;    /* tests: enum relay_rule */
+    unsigned kind;           /* a reader's enum store_invite_kind */
+    unsigned places;         /* for children */
+    unsigned spare;          /* more, for those that find no other parent */
+    uint32_t forget_after_s; /* a reader tells that to the members */
+    unsigned off;            /* tests: enum relay_rule */
     uint64_t random;
 
     uint64_t upto;          /* all entries up to here are at this node */
@@ -224,7 +227,8 @@ struct relay {
     struct relay_child *children; /* owned */
     unsigned n_children, n_seated;
     int64_t tick_ms, beat_ms, report_ms; /* when each was last done */
-    uint32_t told_fed, told_free;        /* in the last report */
+    int64_t turned_away_ms; /* a top: when it last had no place for a reader that finds none */
+    uint32_t told_fed, told_free; /* in the last report */
 
     struct relay_asker own;
     bool doubts; /* it has more than its new parent's top has named, and asks whether that is so */
@@ -263,6 +267,7 @@ void relay_roll_call(struct relay *n, const Qfs__RollCall *call);
 
 /* Children hear of another leader at once. They get the entries with relay_feed. */
 void relay_tell(struct relay *n, const struct relay_news *news);
+bool relay_turns_away(const struct relay *n); /* readers that find no other place, lately */
 void relay_answer(struct relay *n, uint64_t question, uint64_t index);
 void relay_questions_lost(struct relay *n); /* they are asked again with the next tick */
 

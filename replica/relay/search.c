@@ -163,6 +163,8 @@ static void end_round(struct relay *n, int64_t now_ms)
     const unsigned pause = least << (s->rounds < doublings ? s->rounds : doublings);
 
     relay__search_end(n);
+    s->crowded = s->met_full;
+    s->met_full = false;
     s->rounds += s->reason != RELAY_RETURNS;
     s->until_ms = now_ms + pause / 2 + relay__random(n, pause / 2);
 }
@@ -248,6 +250,8 @@ void relay_connected(struct relay *n, struct relay_link *link)
     seek.returns = n->search.reason == RELAY_RETURNS;
     seek.insists = insists(&n->search);
     seek.needs_member = n->search.reason == RELAY_BEHIND;
+    seek.forget_after = n->forget_after_s;
+    seek.crowded = n->search.crowded && !n->parent.link;
     seek.report = &report;
     relay__send(n, link, MESSAGE(SEEK, seek, &seek));
 }
@@ -284,6 +288,7 @@ static void take_referral(struct relay *n, const Qfs__Referral *m)
         relay__take_peer(&peer, RELAY_ANY_MEMBER, m->member[i]);
         add(n, &peer, RANK_MEMBER);
     }
+    s->met_full = s->met_full || m->full;
     if (m->lacks && s->rounds < INSIST_ROUNDS)
         turn_to_members(s);
     s->returns_until_ms = 0;
@@ -306,6 +311,7 @@ void relay__search_message(struct relay *n, const Qfs__PeerMessage *m)
     s->link = NULL;
     s->returns_until_ms = 0;
     s->reason = RELAY_CONTENT;
+    s->met_full = s->crowded = false;
     relay__search_end(n);
     relay__adopt(n, link, &peer, m->beat);
 }

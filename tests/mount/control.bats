@@ -28,6 +28,7 @@ config/etcd-key 444 file
 config/etcd-keys 644 file
 config/etcd-user 444 file
 config/feeds 444 file
+config/forget-after 444 file
 config/hard-links 444 file
 config/heartbeat 644 file
 config/id 444 file
@@ -67,6 +68,7 @@ members/1/role 644 file
 members/1/state 444 file
 metrics 444 file
 readers 600 file
+readers-seen 400 file
 revision 444 file
 since 555 directory
 snapshot.db 600 file

@@ -33,6 +33,7 @@ static const struct option options[] = {
     [CLIENT_TIMEOUT] = {"timeout", required_argument, NULL, CODE(TIMEOUT)},
     [CLIENT_READERS] = {"readers", no_argument, NULL, CODE(READERS)},
     [CLIENT_READER] = {"reader", required_argument, NULL, CODE(READER)},
+    [CLIENT_AWAY_FOR] = {"away-for", required_argument, NULL, CODE(AWAY_FOR)},
     [CLIENT_MESSAGE] = {"message", required_argument, NULL, 'm'},
     [CLIENT_CACERT] = {"cacert", required_argument, NULL, CODE(CACERT)},
     [CLIENT_CERT] = {"cert", required_argument, NULL, CODE(CERT)},

@@ -114,15 +114,15 @@ static const struct client_command commands[] = {
              "To restore it: quorumfs init DIR --from FILE\n" JSON_HELP DIR_HELP},
     {.name = "remove",
      .run = client_remove,
-     .needed = {"MEMBER"},
      .max_words = 1,
-     .options = TAKES(MOUNT) | TAKES(DRY_RUN),
-     .usage = "MEMBER [-n]",
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(AWAY_FOR),
+     .usage = "MEMBER|--away-for TIME [-n]",
      .summary = "Takes a member or a reader out of the cluster for good.",
      .text = "MEMBER is a number, a host name or an address, as quorumfs status shows them.\n"
              "A reader is given by its number or name.\n"
-             "It is refused if the other members would have no majority.\n" DRY_RUN_HELP MOUNT_HELP
-                 DIR_HELP},
+             "It is refused if the other members would have no majority.\n"
+             "  --away-for TIME  removes all readers that have been away for so long\n" DRY_RUN_HELP
+                 MOUNT_HELP DIR_HELP},
     {.name = "config",
      .run = client_config,
      .max_words = 2,

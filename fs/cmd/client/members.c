@@ -179,7 +179,7 @@ static int remove_member(struct client *c, const struct listed_member *m)
     }
 }
 
-int client_remove(struct client *c)
+static int remove_named(struct client *c)
 {
     const bool dry = c->option[CLIENT_DRY_RUN];
     const struct listed_member *m = NULL;
@@ -206,4 +206,15 @@ int client_remove(struct client *c)
     printf("%s %s; %zu voter%s left%s\n", dry ? "would remove" : "removed", describe(c, m), left,
            left == 1 ? " is" : "s are", left == 2 ? ", and neither may fail: add a third" : "");
     return 0;
+}
+
+int client_remove(struct client *c)
+{
+    if (c->option[CLIENT_AWAY_FOR] && c->n_words)
+        return client_usage(c, "MEMBER and --away-for exclude each other");
+    if (c->option[CLIENT_AWAY_FOR])
+        return readers_remove_away(c);
+    if (!c->n_words)
+        return client_usage(c, "MEMBER is missing; usage: quorumfs remove %s", c->command->usage);
+    return remove_named(c);
 }

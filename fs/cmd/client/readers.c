@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/show.h"
@@ -40,6 +41,33 @@ static bool is_named(const struct listed_reader *r, const char *word)
     return !strncasecmp(r->name, word, len) && (!r->name[len] || r->name[len] == '.');
 }
 
+static int by_id(const void *id, const void *reader)
+{
+    const int64_t a = *(const int64_t *)id,
+                  b = strtoll(((const struct listed_reader *)reader)->id, NULL, 10);
+
+    return a < b ? -1 : a > b;
+}
+
+static int add_sightings(struct client *c, struct listed_readers *all)
+{
+    const char *text = place_read(c, c->control, "readers-seen");
+
+    if (!text) /* a member of an older release lacks the file */
+        return errno == ENOENT ? 0 : errno;
+    for (char *rest = client_format(c, "%s", text); rest;) {
+        char *line = strsep(&rest, "\n");
+        const int64_t id = strtoll(line, &line, 10);
+        struct listed_reader *r = bsearch(&id, all->list, all->n, sizeof *r, by_id);
+
+        if (!r)
+            continue;
+        r->seen_s = strtoll(line, &line, 10);
+        r->away_s = strtoll(line, NULL, 10);
+    }
+    return 0;
+}
+
 int readers_list(struct client *c, const char *word, struct listed_readers *out)
 {
     const char *text = place_read(c, c->control, "readers");
@@ -56,7 +84,7 @@ int readers_list(struct client *c, const char *word, struct listed_readers *out)
             return EBADMSG;
         out->n += !word || is_named(&out->list[out->n], word);
     }
-    return 0;
+    return add_sightings(c, out);
 }
 
 const char *readers_strerror(int error)
@@ -79,6 +107,18 @@ static int widen(int width, const char *text)
     return (int)strlen(text) > width ? (int)strlen(text) : width;
 }
 
+static void print_last_seen(const struct listed_reader *r)
+{
+    const time_t seen = (time_t)r->seen_s;
+    char text[SHOW_TIME_SIZE];
+    struct tm tm;
+
+    if (seen && localtime_r(&seen, &tm) && strftime(text, sizeof text, "%F %R", &tm))
+        printf("  last seen %s", text);
+    else
+        printf("  never seen by this member");
+}
+
 void readers_print(const struct listed_readers *all)
 {
     int names = widen(0, "NAME"), kinds = widen(0, "INVITED AS");
@@ -92,9 +132,11 @@ void readers_print(const struct listed_readers *all)
     for (size_t i = 0; i < all->n; i++) {
         const struct listed_reader *r = &all->list[i];
 
-        printf("  %-7s %-*s  %-*s  %-8s %-7s %-6s %-9s  %s\n", r->id, names, r->name, kinds,
-               r->kind, r->state, r->parent, r->depth, strcmp(r->lag, "0") ? r->lag : "nothing",
-               r->release);
+        printf("  %-7s %-*s  %-*s  %-8s %-7s %-6s %-9s  %s", r->id, names, r->name, kinds, r->kind,
+               r->state, r->parent, r->depth, strcmp(r->lag, "0") ? r->lag : "nothing", r->release);
+        if (is_away(r))
+            print_last_seen(r);
+        putchar('\n');
         if (*r->warning)
             printf("    ! %s\n", r->warning);
     }
@@ -119,6 +161,8 @@ struct json_object *readers_json(const struct listed_readers *all)
             show_json_text(one, "release", r->release);
             show_json_text(one, "warning", r->warning);
         }
+        if (r->seen_s)
+            show_json_number(one, "last_seen", r->seen_s);
         show_json_append(list, one);
     }
     return list;
@@ -140,4 +184,33 @@ int readers_remove(struct client *c, const struct listed_reader *reader)
                            error == ENOENT ? "it is gone already" : client_strerror(error));
     printf("%s %s\n", dry ? "would remove" : "removed", name);
     return 0;
+}
+
+int readers_remove_away(struct client *c)
+{
+    struct listed_readers all;
+    int64_t ns = 0;
+    size_t removed = 0;
+    int status = client_time(c, CLIENT_AWAY_FOR, &ns), error;
+
+    if (!status && ns <= 0)
+        status =
+            client_usage(c, "bad value \"%s\" for --away-for: allowed is a time above 0, like 7d",
+                         c->option[CLIENT_AWAY_FOR]);
+    if (!status)
+        status = place_find_member(c, NULL);
+    if (status)
+        return status;
+    error = readers_list(c, NULL, &all);
+    if (error)
+        return client_fail(c, "cannot list the readers: %s", readers_strerror(error));
+    for (size_t i = 0; !status && i < all.n; i++) {
+        if (!is_away(&all.list[i]) || all.list[i].away_s <= (ns - 1) / 1000000000)
+            continue;
+        status = readers_remove(c, &all.list[i]);
+        removed++;
+    }
+    if (!removed)
+        printf("no reader has been away for so long\n");
+    return status;
 }

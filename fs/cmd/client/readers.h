@@ -10,7 +10,8 @@ struct json_object;
 
 struct listed_reader { /* its strings are the client's; "-": the reader has not answered */
     const char *id, *name, *kind, *state, *parent, *depth, *lag, *release;
-    const char *warning; /* or "" */
+    const char *warning;    /* or "" */
+    int64_t seen_s, away_s; /* as in .quorum/readers-seen; 0: not known */
 };
 
 struct listed_readers {
@@ -29,5 +30,6 @@ void readers_print(const struct listed_readers *all);
 struct json_object *readers_json(const struct listed_readers *all);
 /* Removes the reader, or only says so with -n. 0 or an exit status. */
 int readers_remove(struct client *c, const struct listed_reader *reader);
+int readers_remove_away(struct client *c); /* remove --away-for */
 
 #endif

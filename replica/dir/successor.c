@@ -1,0 +1,92 @@
+#include "replica/dir/successor.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "store/base/failpoint.h"
+
+static bool has(const struct dir *d, const char *name)
+{
+    char *path = dir_join(d->path, name);
+    const bool there = path && access(path, F_OK) == 0;
+
+    free(path);
+    return there;
+}
+
+static int fail(const struct dir *d, const char *name, struct buf *why)
+{
+    buf_printf(why, "cannot move \"%s/%s\": %s", d->path, name, strerror(errno));
+    return QE_IO;
+}
+
+static int move(const struct dir *d, const char *from, const char *to, struct buf *why)
+{
+    const int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int err = fd < 0 || renameat(fd, from, fd, to) || fsync(fd) ? fail(d, from, why) : 0;
+
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+int successor_seal(const struct dir *d, struct buf *why)
+{
+    return move(d, DIR_NEXT, DIR_NEXT_READY, why);
+}
+
+bool successor_waits(const struct dir *d)
+{
+    return has(d, DIR_NEXT_READY) || has(d, DIR_NEXT_MOVING);
+}
+
+/* The lock of DIR is held, so that file stays. */
+static int move_up(const struct dir *d, DIR *list, struct buf *why)
+{
+    const struct dirent *e;
+    int err = 0;
+
+    (void)unlinkat(dirfd(list), "lock", 0); /* if it stays, the rmdir fails */
+    while (!err && (e = readdir(list)) != NULL) {
+        char from[sizeof DIR_NEXT_MOVING + sizeof e->d_name];
+
+        if (e->d_name[0] == '.' || strcmp(e->d_name, "lock") == 0)
+            continue;
+        snprintf(from, sizeof from, DIR_NEXT_MOVING "/%s", e->d_name);
+        err = FAILPOINT("replica.successor.move") ? QE_IO : move(d, from, e->d_name, why);
+    }
+    return err;
+}
+
+static int empty_out(const struct dir *d, struct buf *why)
+{
+    char *path = dir_join(d->path, DIR_NEXT_MOVING);
+    DIR *list = path ? opendir(path) : NULL;
+    int err = list ? move_up(d, list, why) : fail(d, DIR_NEXT_MOVING, why);
+
+    if (list)
+        closedir(list);
+    if (list && !err && rmdir(path))
+        err = fail(d, DIR_NEXT_MOVING, why);
+    free(path);
+    return err ? err : dir_sync(d->path);
+}
+
+int successor_take(const struct dir *d, struct buf *why)
+{
+    int err = 0;
+
+    if (has(d, DIR_NEXT_READY)) {
+        err = dir_wipe(d, why);
+        if (!err)
+            err = FAILPOINT("replica.successor.wiped")
+                      ? QE_IO
+                      : move(d, DIR_NEXT_READY, DIR_NEXT_MOVING, why);
+    }
+    return err || !has(d, DIR_NEXT_MOVING) ? err : empty_out(d, why);
+}

@@ -1,0 +1,162 @@
+#!/usr/bin/env bats
+# Readers that are forgotten, find no room, or move to another cluster. Each test has a cluster of one.
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/readers
+
+setup_file() {
+    root_file && allow_readers && allow_coming_and_going || return 1
+    allow_log 'serving .* before it has caught up|was removed from the cluster|has joined anew'
+}
+teardown_file() { log_check && nothing_left; }
+setup() {
+    A=a$BATS_TEST_NUMBER R=r$BATS_TEST_NUMBER
+    M=$QFS_ROOT/m$A
+    export INVITER=$A
+    q init "$QFS_ROOT/d$A" --listen "127.0.0.1:$(free_port)" --closed yes "${PATIENT[@]}" >/dev/null
+    members_start "$A"
+    write_on "$A" f one
+}
+teardown() {
+    local rc=0
+    [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
+    readers_end || rc=1
+    ! member_runs "$A" || member_end "$A" || rc=1
+    log_check && return $rc
+}
+
+q() { within 60 "$QUORUMFS" "$@" 3>&-; }
+has() { [[ $1 == *"$2"* ]] || fail "expected '$2' in '$1'"; }
+again() { as_host "$R" "$QUORUMFS" init "$QFS_ROOT/d$R" --join "$1" --replace --feeds 0 2>&1; }
+names() { cut -d' ' -f2 "$M/.quorum/readers" | paste -sd' '; }
+away_for() { awk -v id="$1" '$1 == id {print $3}' "$M/.quorum/readers-seen"; }
+is_away_for() { (($(away_for "$1") >= $2)); }
+
+# restore: the member begins a new cluster from its backup, at the same address.
+restore() {
+    local listen
+    listen=$(cat "$M/.quorum/config/listen")
+    cp "$M/.quorum/snapshot.db" "$QFS_ROOT/$A.db"
+    member_end "$A"
+    rm -r "$QFS_ROOT/d$A"
+    q init "$QFS_ROOT/d$A" --from "$QFS_ROOT/$A.db" --listen "$listen" >/dev/null
+    members_start "$A"
+    write_on "$A" f two
+}
+
+# ---- init --replace ----
+
+@test "one line joins, leaves a sound reader alone, and moves a running one to a restored cluster" {
+    local old new
+    old=$(reader_line --reads local)
+    has "$(again "$old")" 'joined the cluster as reader 2'
+    readers_start "$R"
+    has "$(again "$old")" 'is a reader of this cluster already'
+    restore
+    run again "$old"
+    same "the status with the old line" "$status" 0
+    has "$output" 'stays as it is'
+    new=$(reader_line)
+    echo "revoke $(cut -d' ' -f1 "$M/.quorum/invitations")" >"$M/.quorum/invitations"
+    fails_with 'get a new line' again "$new"
+    file_is "$R" f one
+
+    new=$(reader_line)
+    fails_with 'another init is replacing it' flock "$QFS_ROOT/d$R" "$QUORUMFS" init "$QFS_ROOT/d$R" --join "$new" --replace
+    has "$(again "$new")" 'the running reader stops now'
+    on "$R" daemon_gone 1
+    umount -l "$QFS_ROOT/m$R"
+    has "$(again "$new")" 'has joined anew already'
+    readers_start "$R"
+    file_is "$R" f two
+    same "what is left" "$(compgen -G "$QFS_ROOT/d$R/next*")" ''
+    same "readers" "$(names)" "$R"
+
+    fails_with "only a reader's is replaced" q init "$QFS_ROOT/d$A" --join "$new" --replace
+    fails_with 'needs --join with a line for readers' q init "$QFS_ROOT/d$R" --join "$(q invite "$M")" --replace
+    fails_with 'has a cluster already' q init "$QFS_ROOT/d$R" --join "$new"
+}
+
+# bats test_tags=long
+@test "a reader that was removed or has lost its key joins anew, and a crash at any step harms nothing" {
+    local line point
+    needs_failpoints
+    line=$(reader_line --uses 9)
+    again "$line"
+    for point in join.committed=crash@1 successor.wiped=crash@1 successor.move=crash@{1,2,3,4}; do
+        q remove "$R" --mount "$M"
+        QUORUMFS_FAILPOINTS=replica.$point run again "$line"
+        [ "$status" != 0 ] || fail "no crash at $point"
+        again "$line"
+        readers_start "$R"
+        write_on "$R" f "$point"
+        file_is "$A" f "$point"
+        readers_end "$R"
+    done
+    echo damage >"$QFS_ROOT/d$R/member.pem"
+    has "$(again "$line")" 'its key is lost'
+    readers_start "$R"
+}
+
+# ---- Forgetting ----
+
+@test "bad times are refused, and leaves beyond the members' room get a warning" {
+    fails_with 'bad value "1s" for --forget-after' reader_line --forget-after 1s
+    fails_with '--forget-after needs --reader' q invite "$M" --forget-after 1h
+    fails_with 'bad value "0" for --away-for' q remove --away-for 0 --mount "$M"
+    fails_with 'exclude each other' q remove 2 --away-for 1h --mount "$M"
+    fails_with 'MEMBER is missing' q remove --mount "$M"
+    same "a warning" "$(reader_line --leaf --uses 128 2>&1 >/dev/null)" ''
+    has "$(reader_line --leaf --uses 129 2>&1 >/dev/null)" 'room for about 128 readers'
+    has "$(reader_join "$R" "$(reader_line --forget-after 1h)")" 'away for 3600s'
+    [[ $(cat "$M/.quorum/readers-seen") == "2 "[1-9]*" 0 3600" ]]
+}
+
+# bats test_tags=long
+@test "readers that are away are forgotten if they have asked for it, and else by remove --away-for" {
+    local line id
+    line=$(reader_line --forget-after 4s --uses 3)
+    readers_add rkept rgone
+    id=$(reader_id rgone)
+    for name in rlives rleaves rnever; do
+        reader_join "$name" "$line" >/dev/null
+        [ "$name" = rnever ] || readers_start "$name"
+    done
+    readers_end rgone
+    member_kill rleaves
+    becomes "the readers" 'rkept rgone rlives' names
+
+    wait_until 30 is_away_for "$id" 3
+    readers_end rlives
+    member_end "$A"
+    wait_until 30 is_past $((EPOCHSECONDS + 6)) # nobody can be heard meanwhile, so it does not count
+    QUORUMFS_TIMEOUT=100ms members_start rlives
+    members_start "$A"
+    is_away_for "$id" 3
+    wait_until 30 reader_is_fed rkept
+    [[ $(q status "$M" --readers) =~ rgone\ +reader\ +away[\ -]+last\ seen\ $(date +%Y) ]]
+    has "$(q status "$M" --reader rgone --json)" '"last_seen":'
+    same "a longer time" "$(q remove --away-for 1h --mount "$M")" 'no reader has been away for so long'
+    same "a dry run" "$(q remove --away-for 3s -n --mount "$M")" "would remove reader $id (rgone)"
+    same "remove" "$(q remove --away-for 3s --mount "$M")" "removed reader $id (rgone)"
+    becomes "the readers" 'rkept rlives' names
+}
+
+is_past() { ((EPOCHSECONDS > $1)); }
+
+# ---- Room ----
+
+# bats test_tags=long
+@test "when nobody has room to feed a reader, it says so, and so does the member" {
+    reader_join "$R" "$(reader_line --leaf)" >/dev/null
+    member_end "$A"
+    QUORUMFS_FEEDS=0 members_start "$A"
+    QUORUMFS_TIMEOUT=200ms members_start "$R"
+    wait_until 30 says "$R" 'no machine has room to feed this reader: raise feeds'
+    wait_until 30 says "$A" 'some readers find no machine with room'
+    member_end "$A"
+    wait_until 30 says "$R" 'no way to a member'
+    members_start "$A"
+    becomes "health" ok cat "$QFS_ROOT/m$R/.quorum/health"
+}
