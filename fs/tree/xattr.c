@@ -79,6 +79,8 @@ static int fact_get(struct fs *fs, int64_t at, uint64_t ino, const char *fact, s
     }
     if (!all && !strcmp(fact + 1, "lease"))
         return attach_get(fs, &a, out);
+    if (!all && !strcmp(fact + 1, "leased"))
+        return buf_printf(out, "%s", a.lease ? "yes" : "no");
     if (!all && strcmp(fact + 1, "writer"))
         return QE_NODATA;
     err = fact_writer(fs, at, ino, &writer);

@@ -29,7 +29,7 @@ teardown() {
     diff -r conf "$S/bad"
     same "revisions" $(($(rev) - before)) 2
 }
-@test "rollback brings back types, times and attributes, and takes away those that came" {
+@test "rollback brings back types and attributes, and takes away those that came" {
     local r
     mkdir -p 'c d'/{was-dir,kept,gone/deep}
     cd 'c d'
@@ -43,7 +43,7 @@ teardown() {
     touch was-dir was-file/f same
     setfattr -n user.note -v new same
     "$QFS_EXAMPLES/rollback.sh" . "$r"
-    same differences "$(rsync -aXcni --modify-window=-1 --delete "$MNT/.quorum/at/$r/${T##*/}/c d/" .)" ''
+    same differences "$(rsync -aXcni --no-times --delete "$MNT/.quorum/at/$r/${T##*/}/c d/" .)" ''
 }
 
 @test "rollback says what changed, and refuses what cannot be" {

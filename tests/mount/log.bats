@@ -157,11 +157,12 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     printf 'a\0' >binary && touch owner xattr && mkdir d
     r=$(rev)
     printf 'b\0' >binary && chown 1:2 owner && setfattr -n user.a -v b xattr && chmod 700 d
-    same diff "$(quorumfs diff "$r")" "diff --git a/$t/binary b/$t/binary
+    same diff "$(quorumfs diff "$r" 2>"$S/said")" "diff --git a/$t/binary b/$t/binary
 Binary files a/$t/binary and b/$t/binary differ
 # $t/d/: mode 0755 -> 0700
 # $t/owner: owner 0:0 -> 1:2
 # $t/xattr: extended attributes differ"
+    grep -q "will not apply: .* binary file \"$t/binary\"" "$S/said"
     printf '\e[2J\n' >escape
     on_terminal "'$QUORUMFS' diff head-1" | grep -qF '+\033[2J'
     quorumfs diff head-1 | grep -qF $'+\e[2J'

@@ -110,7 +110,7 @@ paused_before_commit() {
     quorumfs rollback -n a/b "$good" | grep -qx 'dry run: 4 to add, 0 to change, 0 to remove'
     absent a
     expect_revisions 1 "'$QUORUMFS' rollback a/b $good"
-    same differences "$(rsync -aXcniO --modify-window=-1 --delete "$MNT/.quorum/at/$good/$t/" .)" ''
+    same differences "$(rsync -aXcni --no-times --delete "$MNT/.quorum/at/$good/$t/" .)" ''
     echo 2 | tee a/b/f a/b/later
     setfattr -n user.later -v yes a/b/f
     same changes "$(quorumfs rollback --json a/b/f head-3 | json 'j["changes"]')" \
@@ -137,6 +137,64 @@ paused_before_commit() {
     holds app/f '1\n'
     same report "$(head -2 "$S/out")" "added    $t/app/f
 revision $(rev): 1 added, 0 changed, 0 removed"
+}
+
+@test "rollback gives a changed file a new time, and a second one finds nothing to do" {
+    local good
+    echo 1 | tee changed gone mode
+    touch -d 2020-01-01 changed gone mode
+    good=$(rev)
+    echo 2 >changed && rm gone && chmod 600 mode && touch "$S/before"
+    quorumfs rollback "$T" "$good"
+    same "files with a new time" "$(find . -type f ! -newermt 2021-01-01)" ./mode
+    [ ! "$S/before" -nt changed ]
+    same again "$(quorumfs rollback "$T" "$good")" "nothing differs at revision $(rev)"
+}
+
+@test "publish and rollback neither remove nor bring back a file with a lease, unless they are told to" {
+    local good leases=$MNT/.quorum/leases
+    mkdir "$leases/old" "$leases/new" app app/lock
+    echo good | tee app/conf app/lock/1 "$S/src/conf"
+    setfattr -n user.quorum.lease -v old app/lock/1
+    good=$(rev)
+    rmdir "$leases/old"
+    mkdir app/up && echo bad | tee app/conf app/up/2
+    setfattr -n user.quorum.lease -v new app/up/2
+    quorumfs rollback "$T/app" "$good" 2>"$S/said"
+    grep -q 'left 2 files with a lease' "$S/said"
+    same "after the rollback" "$(grep -r . app | sort | xargs)" 'app/conf:good app/up/2:bad'
+    same left "$(quorumfs publish --json "$S/src" "$T/app" | json 'j["leased"]')" 1
+    holds app/up/2 'bad\n'
+    touch "$S/src/up"
+    ends_with 1 "\"$t/app/up/2\" is excluded or has a lease" quorumfs publish "$S/src" "$T/app"
+    quorumfs rollback --leased "$T/app" "$good"
+    same "with --leased" "$(grep -r . app | sort | xargs)" 'app/conf:good app/lock/1:good'
+    rmdir "$leases/new"
+}
+
+@test "publish neither copies nor removes what is excluded, and keeps to --max-delete" {
+    mkdir -p "$S"/src/{.git,doc,sub/doc} app/old/tmp
+    touch "$S"/src/{f,f~,tmp,doc/a.md,sub/doc/a.md} app/{mine~,old/tmp/x,old/y}
+    mkfifo "$S/src/.git/pipe"
+    set -- "$S/src" "$T/app" --exclude .git --exclude '*~' --exclude '/doc/*.md' --exclude tmp/
+    ends_with 1 "would remove 1, such as \"$t/app/old/y\"" quorumfs publish "$@" --max-delete 0
+    ends_with 2 'bad value "" for --max-delete' quorumfs publish "$@" --max-delete ''
+    quorumfs publish "$@" --max-delete 1
+    same files "$(find app -type f | sort | xargs)" 'app/f app/mine~ app/old/tmp/x app/sub/doc/a.md app/tmp'
+}
+
+@test "a slip does not empty DEST, and -n foresees a refusal" {
+    local dest
+    mkdir app && touch app/old "$S/src/new"
+    for dest in .. ../. "$MNT//." "$T/../." "$MNT/./."; do
+        ends_with 2 'would replace the whole tree' quorumfs publish -n "$S/src" "$dest"
+    done
+    echo n | on_terminal "'$QUORUMFS' publish $S/src $T/app" | grep -q 'keeps nothing of .* removes 1 name'
+    same "after no" "$(ls app)" old
+    echo y | on_terminal "'$QUORUMFS' publish $S/src $T/app"
+    same "after yes" "$(ls app)" new
+    truncate -s 20M "$S/src/large"
+    ends_with 1 'max-value allows' quorumfs publish -n "$S/src" "$T/app"
 }
 
 @test "rollback follows no link of an old revision out of the tree" {

@@ -45,6 +45,9 @@ static const struct option options[] = {
     [CLIENT_TO_USER] = {"to-user", required_argument, NULL, CODE(TO_USER)},
     [CLIENT_ONCE] = {"once", no_argument, NULL, CODE(ONCE)},
     [CLIENT_REPLACE] = {"replace", no_argument, NULL, CODE(REPLACE)},
+    [CLIENT_EXCLUDE] = {"exclude", required_argument, NULL, CODE(EXCLUDE)},
+    [CLIENT_MAX_DELETE] = {"max-delete", required_argument, NULL, CODE(MAX_DELETE)},
+    [CLIENT_LEASED] = {"leased", no_argument, NULL, CODE(LEASED)},
     [CLIENT_OPTIONS] = {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, 'V'},
     {0},
@@ -155,14 +158,15 @@ const char *client_strerror(int error)
 int client_number(struct client *c, enum client_option option, int64_t max, int64_t *out)
 {
     const char *text = c->option[option];
+    const int min = option == CLIENT_MAX_DELETE ? 0 : 1;
     int64_t n;
 
     if (!text)
         return 0;
     n = strtoll(text, NULL, 10);
-    if (text[strspn(text, "0123456789")] || n < 1 || n > max)
-        return client_usage(c, "bad value \"%s\" for --%s: allowed is a number from 1 to %" PRId64,
-                            text, options[option].name, max);
+    if (!*text || text[strspn(text, "0123456789")] || n < min || n > max)
+        return client_usage(c, "bad value \"%s\" for --%s: allowed is a number from %d to %" PRId64,
+                            text, options[option].name, min, max);
     *out = n;
     return 0;
 }
@@ -204,6 +208,8 @@ static int take_option(struct client *c, int code, const char *typed)
             return client_usage(c, "option \"%s\" needs a value; see quorumfs help %s", typed,
                                 name);
         c->option[i] = options[i].has_arg ? optarg : "";
+        if (i == CLIENT_EXCLUDE)
+            c->excludes[c->n_excludes++] = optarg;
         return 0;
     }
     return client_usage(c, "%s takes no option \"%s\"; see quorumfs help %s", name, typed, name);
@@ -244,6 +250,7 @@ static int take_arguments(struct client *c, int argc, char *const argv[])
     const struct client_command *command = c->command;
     int status = 0;
 
+    c->excludes = client_keep(c, calloc((size_t)argc + 1, sizeof *c->excludes));
     opterr = 0;
     while (!status && !c->run) {
         const int at = optind;

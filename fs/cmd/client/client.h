@@ -25,6 +25,9 @@ enum client_option {
     CLIENT_READER,
     CLIENT_AWAY_FOR,
     CLIENT_MESSAGE,
+    CLIENT_EXCLUDE,
+    CLIENT_MAX_DELETE,
+    CLIENT_LEASED,
     CLIENT_CACERT,
     CLIENT_CERT,
     CLIENT_KEY,
@@ -47,6 +50,8 @@ struct client {
     int n_words;
     char *const *run;                   /* the COMMAND of lock and announce */
     const char *option[CLIENT_OPTIONS]; /* NULL: not given; "": given, and it has no value */
+    const char **excludes;              /* each value of --exclude */
+    size_t n_excludes;
     struct buf *why;
 
     /* place.h fills these in. */

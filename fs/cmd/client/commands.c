@@ -10,6 +10,8 @@
 #define MESSAGE_HELP \
     "  -m, --message WHY\n                  is kept with the revision, and quorumfs log shows " \
     "it\n"
+#define LEASED_HELP \
+    "  --leased        treats files with a lease like all others; default: leaves them\n"
 #define MOUNT_HELP \
     "  --mount MOUNTPOINT\n" \
     "                  default: the mount of the working directory, or the only one\n"
@@ -38,11 +40,16 @@ static const struct client_command commands[] = {
      .run = client_publish,
      .needed = {"SRC", "DEST"},
      .max_words = 2,
-     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE),
-     .usage = "SRC DEST [-m WHY] [-n] [--json]",
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE) | TAKES(EXCLUDE) |
+                TAKES(MAX_DELETE) | TAKES(LEASED),
+     .usage = "SRC DEST [-m WHY] [--exclude PATTERN]... [--max-delete N] [-n] [--json]",
      .summary = "Makes DEST in the tree a copy of the directory or file SRC, in one revision.",
      .text = "What SRC does not have is removed from DEST. A file that is the same is not "
-             "written.\n" MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP PATH_HELP},
+             "written.\n"
+             "  --exclude PATTERN\n"
+             "                  neither copies nor removes names that match, such as .git or '*~'\n"
+             "  --max-delete N  changes nothing if more than N names would be removed\n" LEASED_HELP
+                 MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP PATH_HELP},
     {.name = "log",
      .run = client_log,
      .max_words = 1,
@@ -71,11 +78,12 @@ static const struct client_command commands[] = {
      .run = client_rollback,
      .needed = {"PATH", "REV"},
      .max_words = 2,
-     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE),
+     .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE) | TAKES(LEASED),
      .usage = "PATH REV [-m WHY] [-n] [--json]",
      .summary = "Puts a file or directory back as it was at REV, in one revision.",
-     .text = "PATH may have been removed since. A rollback is a new revision, so it can be "
-             "undone.\n" MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP REV_HELP PATH_HELP},
+     .text =
+         "PATH may have been removed since. A rollback is a new revision, so it can be "
+         "undone.\n" LEASED_HELP MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP REV_HELP PATH_HELP},
     {.name = "lock",
      .run = client_lock,
      .needed = {"NAME"},

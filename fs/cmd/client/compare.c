@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -18,7 +19,31 @@ static const char *const kind_names[CHANGE_KINDS] = {"added", "changed", "remove
 void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type)
 {
     client_memory(ARRAY_RESERVE(changes->list, changes->cap, changes->n + 1) ? NULL : changes);
-    changes->list[changes->n++] = (struct change){client_memory(strdup(path)), kind, type};
+    changes->list[changes->n++] = (struct change){client_memory(strdup(path)), kind, type, false};
+}
+
+void changes_sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
+                  const void *data)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < changes->n; i++)
+        if (keeps(&changes->list[i], data))
+            changes->list[kept++] = changes->list[i];
+        else
+            free(changes->list[i].path);
+    changes->n = kept;
+}
+
+static bool is_made(const struct change *x, const void *data)
+{
+    (void)data;
+    return !x->spared;
+}
+
+void changes_drop_spared(struct changes *changes)
+{
+    changes_sift(changes, is_made, NULL);
 }
 
 void changes_print(const struct changes *changes)
@@ -96,10 +121,7 @@ static bool stats_differ(const struct comparison *k, const struct stat *a, const
 
     if (a->st_mode != b->st_mode || (!dir && a->st_size != b->st_size))
         return true;
-    if (k->owners && (a->st_uid != b->st_uid || a->st_gid != b->st_gid))
-        return true;
-    return k->times && !dir &&
-           (a->st_mtim.tv_sec != b->st_mtim.tv_sec || a->st_mtim.tv_nsec != b->st_mtim.tv_nsec);
+    return k->owners && (a->st_uid != b->st_uid || a->st_gid != b->st_gid);
 }
 
 /* Whether `all` has each attribute of `some`, with the same value. */
@@ -216,11 +238,40 @@ static int type_of(struct comparison *k, struct side *s, const char *path,
             return error == ENOENT ? 0 : compare_unreadable(k, s, path, error);
         *type = f.st.st_mode & S_IFMT;
     }
-    if (*type == S_IFREG || *type == S_IFDIR || *type == S_IFLNK)
+    return 0;
+}
+
+/* Only a directory of this machine can have other types, and that is a new side. */
+static int check_type(struct comparison *k, const char *path, mode_t type)
+{
+    if (!type || type == S_IFREG || type == S_IFDIR || type == S_IFLNK)
         return 0;
     return client_fail(k->c,
                        "\"%s\" is no file, directory or symbolic link: the tree has no others",
-                       name_for_message(k->c, s, path));
+                       name_for_message(k->c, k->new, path));
+}
+
+/* A pattern with a slash before its end is one for the path from the top of the source. Any other
+ * is one for the name. A slash at the end asks for a directory. */
+static bool is_excluded(const struct comparison *k, const char *path, bool is_dir)
+{
+    const char *below = path + strlen(k->new->top), *slash = strrchr(path, '/');
+    bool matches = false;
+
+    below += *below == '/';
+    for (size_t i = 0; !matches && i < k->c->n_excludes; i++) {
+        char *pattern = client_memory(strdup(k->c->excludes[i]));
+        const size_t len = strlen(pattern);
+        const size_t dot = strncmp(pattern, "./", 2) ? 0 : 1;
+
+        if (is_dir && len > 0 && pattern[len - 1] == '/')
+            pattern[len - 1] = 0;
+        matches = strchr(pattern, '/')
+                      ? !fnmatch(pattern + dot + (pattern[dot] == '/'), below, FNM_PATHNAME)
+                      : !fnmatch(pattern, slash ? slash + 1 : path, 0);
+        free(pattern);
+    }
+    return matches;
 }
 
 static int compare_typed(struct comparison *k, const char *path, mode_t was, mode_t is, bool deep);
@@ -234,8 +285,12 @@ static int compare_entry(struct comparison *k, const char *dir, const struct dir
 
     if (!status && new)
         status = type_of(k, k->new, path, new, &is);
-    if (!status)
+    if (!status && !is_excluded(k, path, was == S_IFDIR || is == S_IFDIR)) {
         status = compare_typed(k, path, was, is, true);
+    } else if (!status && was) {
+        changes_add(&k->changes, path, CHANGE_REMOVED, was);
+        k->changes.list[k->changes.n - 1].spared = true;
+    }
     free(path);
     return status;
 }
@@ -268,8 +323,10 @@ static int compare_directory(struct comparison *k, const char *path, bool in_old
 static int compare_typed(struct comparison *k, const char *path, mode_t was, mode_t is, bool deep)
 {
     bool differs = k->names_only || !was || !is;
-    int status = 0;
+    int status = check_type(k, path, is);
 
+    if (status)
+        return status;
     if (was && is && was != is) {
         status = compare_typed(k, path, was, 0, deep);
         return status ? status : compare_typed(k, path, 0, is, deep);

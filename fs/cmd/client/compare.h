@@ -14,6 +14,7 @@ struct change {
     char *path; /* owned; from the root of the tree */
     enum change_kind kind;
     mode_t type; /* S_IFREG, S_IFDIR or S_IFLNK */
+    bool spared; /* it is not to be made (spare.h) */
 };
 
 /* A directory comes before what is in it. A name that changes its type is removed, and then
@@ -28,7 +29,6 @@ struct comparison {
     struct side *old, *new;
     bool names_only;  /* whatever both sides have counts as changed, and is not looked at */
     bool owners;      /* owner and group count */
-    bool times;       /* the mtime counts, except that of a directory */
     bool lost_xattrs; /* an attribute that only the old side has counts */
     bool lenient;     /* what may not be read is a warning, and is counted in `unread` */
     size_t unread;
@@ -38,13 +38,19 @@ struct comparison {
     struct buf old_bytes, new_bytes;
 };
 
-/* Appends to k->changes. `deep`: with all that is below the path. 0 or an exit status. */
+/* Appends to k->changes. `deep`: with all that is below the path. A name that --exclude matches is
+ * not looked at: if the old side has it, it is listed as removed and spared. 0 or an exit status.
+ */
 int compare(struct comparison *k, const char *path, bool deep);
 /* Says that a path of a side cannot be read. Returns an exit status, or 0 after a warning. */
 int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error);
 void compare_fini(struct comparison *k);
 
 void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type);
+/* Leaves out the changes for which `keeps` is false. */
+void changes_sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
+                  const void *data);
+void changes_drop_spared(struct changes *changes);
 void changes_print(const struct changes *changes);
 struct json_object *changes_json(const struct changes *changes);
 

@@ -7,7 +7,7 @@
  *   3. The log of that revision says which files have really changed.
  *
  * publish compares only names in the first step. It sends all files, which is quicker than to read
- * the old ones. With -n there is no transaction, and the newest revision is the old side. */
+ * the old ones. -n does all but the commit, and then compares the files that both sides have. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -20,7 +20,9 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/spare.h"
 #include "fs/cmd/client/txn.h"
+#include "store/base/clock.h"
 
 struct copy {
     struct client *c;
@@ -30,8 +32,10 @@ struct copy {
     struct comparison k;
     struct progress progress;
     struct client_txn txn;
-    bool existed; /* the path, before */
-    int64_t rev;  /* of the commit; if nothing was committed, the newest one */
+    int64_t max_delete; /* -1: no limit */
+    size_t leased;      /* files that were left for their lease */
+    bool existed;       /* the path, before */
+    int64_t rev;        /* of the commit; if nothing was committed, the newest one */
 };
 
 /* ---- Comparing ---- */
@@ -77,20 +81,6 @@ static int add_parents(struct copy *p)
     return 0;
 }
 
-/* Leaves out the changes for which `keeps` is false. */
-static void sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
-                 const void *data)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < changes->n; i++)
-        if (keeps(&changes->list[i], data))
-            changes->list[kept++] = changes->list[i];
-        else
-            free(changes->list[i].path);
-    changes->n = kept;
-}
-
 static bool is_below_root(const struct change *x, const void *data)
 {
     (void)data;
@@ -114,8 +104,8 @@ static int find_changes(struct copy *p, struct side *dest)
     progress_begin(&p->progress);
     status = compare(&p->k, p->path, true);
     progress_end(&p->progress);
-    sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
-    return status;
+    changes_sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
+    return status ? status : spare_changes(&p->k, p->path, p->source_rev != 0, &p->leased);
 }
 
 /* ---- What an archive cannot do ---- */
@@ -161,51 +151,15 @@ static int remove_later_xattrs(struct copy *p, const struct change *x)
     return error;
 }
 
-/* As with an archive, the time of another user's file stays. A directory always gets its time: else
- * the commit would set it. 0 or an errno. */
-static int restore_time(struct copy *p, const char *path)
-{
-    struct side_entry e;
-    struct stat then, now;
-    int error = side_stat(&p->source, path, &e, &then);
-
-    if (!error)
-        error = side_stat(&p->txn.tree, path, &e, &now);
-    if (error)
-        return error == ENOENT ? 0 : error;
-    if (!S_ISDIR(now.st_mode) && now.st_mtim.tv_sec == then.st_mtim.tv_sec &&
-        now.st_mtim.tv_nsec == then.st_mtim.tv_nsec)
-        return 0;
-    if (!utimensat(e.dir, e.name, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, then.st_mtim},
-                   AT_SYMLINK_NOFOLLOW))
-        return 0;
-    return errno == EPERM ? 0 : errno;
-}
-
-/* An archive removes no attribute, and sets no time of what it leaves alone. `timed` is the
- * directory whose time was set last. */
+/* An archive removes no attribute. */
 static int finish_rollback(struct copy *p)
 {
-    const char *timed = "", *added = NULL;
-
     for (size_t i = 0; i < p->k.changes.n; i++) {
         const struct change *x = &p->k.changes.list[i];
-        const char *slash = strrchr(x->path, '/');
-        const int len = slash ? (int)(slash - x->path) : 0;
-        int error = 0;
+        const int error = x->kind == CHANGE_CHANGED ? remove_later_xattrs(p, x) : 0;
 
-        if (added && place_is_within(x->path, added))
-            continue;
-        if (x->kind == CHANGE_CHANGED && !(error = remove_later_xattrs(p, x)))
-            error = restore_time(p, x->path);
-        if (x->kind != CHANGE_CHANGED && len > 0 && (size_t)len >= strlen(p->path) &&
-            (strncmp(timed, x->path, (size_t)len) != 0 || timed[len])) {
-            timed = client_format(p->c, "%.*s", len, x->path);
-            error = restore_time(p, timed);
-        }
         if (error)
             return client_txn_fail(&p->txn, "put back", x->path, error);
-        added = x->kind == CHANGE_ADDED ? x->path : NULL;
     }
     return 0;
 }
@@ -242,13 +196,36 @@ static void keep_what_happened(struct copy *p)
     } else {
         if (events.n > 0)
             qsort(events.list, events.n, sizeof *events.list, by_path);
-        sift(&p->k.changes, has_happened, &events);
+        changes_sift(&p->k.changes, has_happened, &events);
     }
     events_free(&events);
 }
 
+/* What keep_what_happened is for the real run. */
+static int keep_what_would_happen(struct copy *p)
+{
+    struct side old = {.root = -1, .top = ""};
+    struct comparison k = {.c = p->c, .old = &old, .new = &p->source, .owners = p->k.owners};
+    int status = revision_open(p->c, p->rev, &old.root);
+
+    for (size_t i = 0; !status && p->k.names_only && i < p->k.changes.n; i++) {
+        struct change *x = &p->k.changes.list[i];
+        const size_t before = k.changes.n;
+
+        if (x->kind != CHANGE_CHANGED)
+            continue;
+        status = compare(&k, x->path, false);
+        x->spared = k.changes.n == before;
+    }
+    changes_drop_spared(&p->k.changes);
+    compare_fini(&k);
+    side_close(&old);
+    return status;
+}
+
 static int stage_and_commit(struct copy *p)
 {
+    const bool dry = p->c->option[CLIENT_DRY_RUN];
     struct comparison rest = p->k;
     size_t parents = 0;
     int status = make_parents(p, &parents);
@@ -262,57 +239,90 @@ static int stage_and_commit(struct copy *p)
         status = client_txn_stage(&p->txn, &rest);
     if (!status && p->source_rev)
         status = finish_rollback(p);
-    if (!status)
+    if (!status && !dry)
         status = client_txn_commit(&p->txn, &p->rev);
     progress_end(&p->progress);
+    if (!status && dry)
+        return keep_what_would_happen(p);
     if (!status)
         keep_what_happened(p);
     return status;
 }
 
-/* `publish conf /mnt/q` looks like cp(1), but would remove all else from the tree. */
-static int check_whole_tree(struct copy *p)
-{
-    const char *dest = p->c->words[1];
+/* ---- Guards against a slip ---- */
 
-    if (p->source_rev || *p->path || dest[strlen(dest) - 1] == '.')
-        return 0;
-    for (size_t i = 0; i < p->k.changes.n; i++)
-        if (p->k.changes.list[i].kind == CHANGE_REMOVED)
-            return client_usage(p->c,
-                                "this would replace the whole tree and remove \"%s\": name a "
-                                "directory in it as DEST, or write %s/. if you mean that",
-                                p->k.changes.list[i].path, p->c->mount);
-    return 0;
+/* MOUNTPOINT/. is the one way to ask for the whole tree. An unset variable, or a working directory
+ * that is the root, must not lead to it. */
+static bool means_whole_tree(struct copy *p)
+{
+    const char *dest = p->c->words[1], *name = strrchr(p->c->mount, '/') + 1;
+    const char *ending = client_format(p->c, "/%s/.", name),
+               *typed = client_format(p->c, "/%s", dest);
+
+    return strlen(typed) >= strlen(ending) &&
+           !strcmp(typed + strlen(typed) - strlen(ending), ending);
 }
 
-static int copy_really(struct copy *p)
+static int ask_before_emptying(struct copy *p, size_t removed)
+{
+    char answer[16] = "";
+
+    printf("This keeps nothing of ");
+    show_name("", p->c->words[1], "");
+    printf(", and removes %zu name%s. Go on? [y/N] ", removed, removed == 1 ? "" : "s");
+    fflush(stdout);
+    if (fgets(answer, sizeof answer, stdin) && (*answer == 'y' || *answer == 'Y'))
+        return 0;
+    return client_fail(p->c, "nothing was changed");
+}
+
+static int check_removals(struct copy *p)
+{
+    struct client *c = p->c;
+    const char *first = NULL;
+    size_t removed = 0, kept = 0;
+
+    for (size_t i = 0; i < p->k.changes.n; i++) {
+        const struct change *x = &p->k.changes.list[i];
+
+        if (x->kind == CHANGE_REMOVED && removed++ == 0)
+            first = x->path;
+        kept += x->kind == CHANGE_CHANGED && strcmp(x->path, p->path) != 0;
+    }
+    if (removed == 0)
+        return 0;
+    /* `publish conf /mnt/q` looks like cp(1), but would remove all else from the tree. */
+    if (!*p->path && !means_whole_tree(p))
+        return client_usage(c,
+                            "this would replace the whole tree and remove \"%s\": name a "
+                            "directory in it as DEST, or write %s/. if you mean that",
+                            first, c->mount);
+    if (p->max_delete >= 0 && removed > (size_t)p->max_delete)
+        return client_fail(c,
+                           "nothing was changed: this would remove %zu, such as \"%s\", and "
+                           "--max-delete allows %" PRId64,
+                           removed, first, p->max_delete);
+    if (kept > 0 || p->max_delete >= 0 || c->option[CLIENT_DRY_RUN] || c->option[CLIENT_JSON] ||
+        !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
+        return 0;
+    return ask_before_emptying(p, removed);
+}
+
+static int transact(struct copy *p)
 {
     int status = client_txn_begin(p->c, &p->txn);
 
     p->k.names_only = !p->source_rev;
     p->rev = p->txn.seen;
+    /* Programs such as BIND and make ignore a file whose time has gone back. */
+    p->txn.time_ns = p->source_rev ? clock_realtime_ns() : 0;
     if (!status)
         status = find_changes(p, &p->txn.tree);
-    if (!status)
-        status = check_whole_tree(p);
+    if (!status && !p->source_rev)
+        status = check_removals(p);
     if (!status && p->k.changes.n > 0)
         status = stage_and_commit(p);
     client_txn_end(&p->txn);
-    return status;
-}
-
-static int copy_dry(struct copy *p)
-{
-    struct side newest = {.root = -1, .top = ""};
-    int status = revision_head(p->c, &p->rev);
-
-    if (!status)
-        status = revision_open(p->c, p->rev, &newest.root);
-    if (!status)
-        status = find_changes(p, &newest);
-    side_close(&newest);
-    p->k.old = NULL;
     return status;
 }
 
@@ -327,6 +337,7 @@ static void report_json(const struct copy *p, bool commits)
         show_json_number(all, "from_revision", p->source_rev);
     show_json_number(all, "previous_revision", commits ? p->rev - 1 : p->rev);
     show_json_set(all, "changes", changes_json(&p->k.changes));
+    show_json_number(all, "leased", (int64_t)p->leased);
     show_json(all);
 }
 
@@ -340,6 +351,9 @@ static void report(const struct copy *p)
         return;
     }
     changes_print(&p->k.changes);
+    if (p->leased)
+        client_warn("left %zu file%s with a lease alone; --leased includes such files", p->leased,
+                    p->leased == 1 ? "" : "s");
     for (size_t i = 0; i < p->k.changes.n; i++)
         n[p->k.changes.list[i].kind]++;
     if (p->k.changes.n == 0)
@@ -364,10 +378,9 @@ static int copy(struct copy *p)
     p->k = (struct comparison){.c = p->c,
                                .new = &p->source,
                                .owners = geteuid() == 0,
-                               .times = p->source_rev != 0,
                                .lost_xattrs = p->source_rev != 0,
                                .progress = &p->progress};
-    status = p->c->option[CLIENT_DRY_RUN] ? copy_dry(p) : copy_really(p);
+    status = transact(p);
     if (!status)
         report(p);
     compare_fini(&p->k);
@@ -377,11 +390,13 @@ static int copy(struct copy *p)
 
 int client_publish(struct client *c)
 {
-    struct copy p = {.c = c};
+    struct copy p = {.c = c, .max_delete = -1};
     const char *typed = c->words[0];
     char *real, *name;
-    int status = place_find_path(c, c->words[1], true, &p.path);
+    int status = client_number(c, CLIENT_MAX_DELETE, INT32_MAX, &p.max_delete);
 
+    if (!status)
+        status = place_find_path(c, c->words[1], true, &p.path);
     if (status)
         return status;
     real = realpath(typed, NULL);

@@ -10,6 +10,7 @@ struct client_txn {
     const char *dir;  /* .quorum/txn/NAME */
     struct side tree; /* its view */
     int64_t seen;     /* a revision that is not before the one at which it began */
+    int64_t time_ns;  /* that all which is sent gets as its mtime; 0: that of the source */
 };
 
 int client_txn_begin(struct client *c, struct client_txn *t);

@@ -1,0 +1,75 @@
+#include "fs/cmd/client/spare.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/xattr.h>
+
+#include "fs/cmd/client/place.h"
+
+/* A member of an older release lacks the first attribute. It tells only of leases that still
+ * exist. */
+static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased)
+{
+    char file[32 + NAME_MAX], value[8] = "";
+    struct side_entry e;
+    int error = side_find(s, path, &e);
+
+    if (error)
+        return compare_unreadable(k, s, path, error);
+    snprintf(file, sizeof file, "/proc/self/fd/%d/%s", e.dir, e.name);
+    error = lgetxattr(file, "user.quorum.leased", value, sizeof value - 1) < 0 ? errno : 0;
+    *leased = error == ENODATA ? lgetxattr(file, "user.quorum.lease", NULL, 0) >= 0
+                               : !strcmp(value, "yes");
+    if (error == EACCES)
+        client_warn("you may not read \"%s\", so it counts as a file without a lease", path);
+    else if (error && error != ENODATA)
+        return compare_unreadable(k, s, path, error);
+    return 0;
+}
+
+/* publish writes what SRC has, so only its removals count. */
+static int touches_lease(struct comparison *k, const struct change *x, bool rolls_back,
+                         bool *leased)
+{
+    int status = 0;
+
+    if (x->kind == CHANGE_REMOVED || (rolls_back && x->kind == CHANGE_CHANGED))
+        status = has_lease(k, k->old, x->path, leased);
+    if (!status && !*leased && rolls_back && x->kind != CHANGE_REMOVED)
+        status = has_lease(k, k->new, x->path, leased);
+    return status;
+}
+
+/* The list is read from its end, so a directory comes after what is in it. */
+int spare_changes(struct comparison *k, const char *top, bool rolls_back, size_t *leased)
+{
+    const char *stays = NULL; /* the last name of the old side that was spared */
+    const char *added = NULL; /* the last name that is added */
+    int status = 0;
+
+    for (size_t i = k->changes.n; !status && i-- > 0;) {
+        struct change *x = &k->changes.list[i];
+
+        if (!x->spared && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
+            strcmp(x->path, top) != 0) {
+            status = touches_lease(k, x, rolls_back, &x->spared);
+            *leased += x->spared;
+        }
+        if (x->kind == CHANGE_ADDED && !x->spared)
+            added = x->path;
+        if (x->kind != CHANGE_REMOVED)
+            continue;
+        if (x->spared)
+            stays = x->path;
+        x->spared = stays && place_is_within(stays, x->path);
+        if (x->spared && added && !strcmp(added, x->path))
+            status = client_fail(k->c,
+                                 "nothing was changed: \"%s\" is to change its type, but \"%s\" is "
+                                 "excluded or has a lease (see --leased)",
+                                 x->path, stays);
+    }
+    changes_drop_spared(&k->changes);
+    return status;
+}

@@ -1,0 +1,13 @@
+/* What publish and rollback leave alone within a directory: names that --exclude matches, and files
+ * with a lease. Such a file is somebody's lock or address, and no configuration. */
+#ifndef QFS_FS_CLIENT_SPARE_H
+#define QFS_FS_CLIENT_SPARE_H
+
+#include "fs/cmd/client/compare.h"
+
+/* Takes them out of k->changes, with the removal of the directories in which they lie. `top` is the
+ * path that was compared. `rolls_back`: the new side is a revision, which has leases too. `leased`
+ * gets the number of files that were left for their lease. 0 or an exit status. */
+int spare_changes(struct comparison *k, const char *top, bool rolls_back, size_t *leased);
+
+#endif
