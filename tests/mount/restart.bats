@@ -147,14 +147,14 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     local maker
     daemon_stop
     daemon_with "fs.open=hold:$S/hold"
+    cd "$QFS_ROOT" # the shell looks into its working directory, and the daemon will not answer
     touch "$S/hold"
-    touch new 2>/dev/null 3>&- &
+    touch "$T/new" 2>/dev/null 3>&- &
     maker=$!
     waits $maker
     abort_connection "$MNT"
     rm "$S/hold"
     wait $maker || true
-    cd "$QFS_ROOT"
     daemon_gone 0
     umount -l "$MNT"
     daemon_start
