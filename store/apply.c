@@ -68,7 +68,7 @@ static int name_add(struct buf *names, const void *name, size_t len, struct stor
     return buf_append(names, name, len);
 }
 
-int change_add(struct store *s, struct txn *t, int op, const struct node *n)
+int change_add(struct store *s, struct txn *t, int op, const struct node *n, const struct store_bytes *content)
 {
     struct changes *list = &s->changes;
     struct store_change *c;
@@ -79,6 +79,10 @@ int change_add(struct store *s, struct txn *t, int op, const struct node *n)
     c = &list->list[list->n];
     *c = (struct store_change){.rev = t->rev, .op = op, .ino = n->ino, .parent = n->parent, .member = t->cmd->member,
                                .leased = n->lease != 0, .unasked = t->unasked, .fenced = t->fenced};
+    if (content && content->len) {
+        c->size = (int64_t)content->len;
+        c->last_byte = ((const uint8_t *)content->data)[content->len - 1];
+    }
     if (op == STORE_EV_PUT && n->create_rev == t->rev && n->version == 1)
         c->made = STORE_MADE_FILE;
     err = name_add(&list->names, n->name, n->name_len, &c->name);

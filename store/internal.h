@@ -413,7 +413,7 @@ int store_reload(struct store *s); /* st and sessions from the tables, after a r
 int store_begin(struct store *s);
 int store_commit(struct store *s);
 void store_abort(struct store *s);
-int change_add(struct store *s, struct txn *t, int op, const struct node *n);
+int change_add(struct store *s, struct txn *t, int op, const struct node *n, const struct store_bytes *content);
 
 /* ---- Old versions (history.c) -------------------------------------------------------------------------------------------- */
 

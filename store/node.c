@@ -434,7 +434,7 @@ static void next_version(struct txn *t, struct node *n)
 int node_save(struct store *s, struct txn *t, struct node *n, enum store_event_op op, const struct store_bytes *content)
 {
     int64_t prev = n->seq;
-    int err = change_add(s, t, (int)op, n);
+    int err = change_add(s, t, (int)op, n, content);
 
     assert(n->live && n->ino);
     if (!err)
@@ -466,7 +466,7 @@ int node_delete(struct store *s, struct txn *t, struct node *n)
     static const struct store_bytes nothing = {"", 0};
     int op = store_ino_kind(n->ino) == STORE_DIR ? STORE_EV_RMDIR : STORE_EV_DELETE;
     int64_t prev = n->seq;
-    int err = change_add(s, t, op, n);
+    int err = change_add(s, t, op, n, NULL);
 
     assert(n->live && n->bound && n->ino != STORE_ROOT_INO);
     if (!err)

@@ -434,6 +434,8 @@ struct store_change {
     uint64_t ino;
     uint64_t parent, old_parent; /* old_*: RENAME only */
     struct store_bytes name, old_name;
+    int64_t size;         /* PUT: of the new content; 0 in the changes that a fetched copy brought */
+    uint8_t last_byte;    /* of that content, if `size` is not 0 */
     uint32_t member;
     enum store_made made;
     bool leased;          /* the file is attached to a lease */

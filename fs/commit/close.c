@@ -158,6 +158,15 @@ static void close_undecided(fuse_req_t req, struct handle *h, uint64_t owner)
         close_decided(req, h, owner, false, false);
 }
 
+/* Then the descriptor that the look has found may be of that other open file. */
+static bool has_other_writer(const struct handle *h)
+{
+    for (const struct handle *o = h->in->handles; o; o = o->next)
+        if (o != h && o->writable && !o->released)
+            return true;
+    return false;
+}
+
 static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
@@ -165,7 +174,7 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
     bool due = h->dirty && (c->by_opener ? is_last_close(h, fuse_req_ctx(c->req)->pid, seen.table) : seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed));
     const bool killed = seen.killed && c->by_opener; /* the edits of another process that is killed are left to the opener, or to RELEASE */
 
-    if (seen.table == PROC_UNKNOWN || !c->by_opener || (!due && (h->next || h->in->handles != h)))
+    if (seen.table == PROC_UNKNOWN || !c->by_opener || (!due && has_other_writer(h)))
         leave_to_release(h);
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);

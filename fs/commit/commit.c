@@ -601,7 +601,7 @@ void commit_abandon(struct handle *h)
 {
     struct inode *in = h->in;
 
-    if (h->dirty) {
+    if (h->dirty && !creation_is_gone(in)) {
         holder_pages_lost(h, QE_IO);
         order_break(h, QE_IO);
         h->failed = QE_IO; /* the rest of its writes, put into the old content, would be a mixture */

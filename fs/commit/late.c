@@ -9,12 +9,13 @@
 #include "fs/commit/locked.h"
 #include "fs/commit/order.h"
 #include "fs/host/drops.h"
+#include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
 
 struct late_request {
     struct late_request *next;
     struct fuse_buf buf; /* owns its memory */
-    struct drops_cut cut;
+    struct drops_wait wait;
 };
 
 struct late {
@@ -72,112 +73,133 @@ static bool is_late(struct fs *fs, uint64_t node)
     return false;
 }
 
-/* The arguments of a request, as far as they are needed here. */
-union arguments {
-    struct fuse_read_in read;
-    struct fuse_write_in write;
-    struct fuse_getattr_in getattr;
-    struct fuse_setattr_in setattr;
-    struct fuse_open_in open;
-    struct fuse_copy_file_range_in copy;
+/* What a request does to a file of the live tree, as far as it is needed here. */
+struct use {
+    enum { USE_OTHER, USE_CONTENT, USE_SIZE, USE_CUT, USE_OPEN, USE_CREATE } kind;
+    pid_t tid;
+    struct handle *h;      /* the open file that it uses; NULL: it uses a name */
+    struct handle *source; /* of copy_file_range(2), or NULL */
+    int flags;             /* OPEN, CREATE: those of open(2) */
+    const char *name;      /* CREATE; borrowed from the request */
 };
 
-static bool waits_to_use(uint64_t fh)
+static struct handle *handle_of(uint64_t fh)
 {
-    return fh != REPLAY_FH && locked_before_use((struct handle *)(uintptr_t)fh);
+    return fh == REPLAY_FH ? NULL : (struct handle *)(uintptr_t)fh;
 }
 
-/* A truncation only has to come behind the edits of the others. So it waits until they are sent,
+/* Pages of mappings count as USE_OTHER. They never wait: the store thread may be waiting for them
+ * (pages.c). The kernel's requests are whole, and their names end with a NUL. */
+static struct use use_of(const struct fuse_in_header *header)
+{
+    const union {
+        struct fuse_read_in read;
+        struct fuse_write_in write;
+        struct fuse_getattr_in getattr;
+        struct fuse_setattr_in setattr;
+        struct fuse_open_in open;
+        struct fuse_create_in create;
+        struct fuse_copy_file_range_in copy;
+    } *a = (const void *)(header + 1);
+    struct use u = {.tid = (pid_t)header->pid};
+    const bool is_live = !fs_is_control(header->nodeid);
+
+    if (header->opcode == FUSE_COPY_FILE_RANGE) {
+        u.kind = USE_CONTENT;
+        u.source = is_live ? handle_of(a->copy.fh_in) : NULL;
+        u.h = fs_is_control(a->copy.nodeid_out) ? NULL : handle_of(a->copy.fh_out);
+    } else if (!is_live) {
+        return u;
+    } else if (header->opcode == FUSE_READ && (a->read.read_flags & FUSE_READ_LOCKOWNER)) {
+        u.kind = USE_CONTENT;
+        u.h = handle_of(a->read.fh);
+    } else if (header->opcode == FUSE_WRITE && !(a->write.write_flags & FUSE_WRITE_CACHE)) {
+        u.kind = USE_CONTENT;
+        u.h = handle_of(a->write.fh);
+    } else if (header->opcode == FUSE_GETATTR) {
+        u.kind = USE_SIZE;
+        u.h = a->getattr.getattr_flags & FUSE_GETATTR_FH ? handle_of(a->getattr.fh) : NULL;
+    } else if (header->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_SIZE)) {
+        u.kind = USE_CUT;
+        u.h = a->setattr.valid & FATTR_FH ? handle_of(a->setattr.fh) : NULL;
+    } else if (header->opcode == FUSE_OPEN) {
+        u.kind = USE_OPEN;
+        u.flags = (int)a->open.flags;
+    } else if (header->opcode == FUSE_CREATE) {
+        u.kind = USE_CREATE;
+        u.flags = (int)a->create.flags;
+        u.name = (const char *)(&a->create + 1);
+    }
+    return u;
+}
+
+/* Begins the commits that a request has to wait for under a lock.
+ *
+ * A truncation only has to come behind the edits of the others. So it waits until they are sent,
  * not until they are committed: the kernel writes no pages back until it is answered. */
-static bool waits_to_cut(struct inode *in, pid_t tid, const struct fuse_setattr_in *set)
+static bool waits_under_lock(struct inode *in, const struct use *u)
 {
-    if (!(set->valid & FATTR_FH))
-        return locked_before_cut(in, tid) && locked_has_unsent(in, NULL);
-    return waits_to_use(set->fh) && locked_has_unsent(in, (struct handle *)(uintptr_t)set->fh);
-}
-
-/* Begins the commits that a request for a file of the live tree has to wait for under a lock. Pages
- * of mappings never wait: the store thread may be waiting for them (pages.c). One switch. */
-static bool waits_under_lock(struct fs *fs, const struct fuse_in_header *h, const union arguments *a)
-{
-    struct inode *in = inode_find(fs, h->nodeid);
-
-    if (!in || fs_is_control(h->nodeid))
-        return false;
-    switch (h->opcode) {
-    case FUSE_READ:
-        return (a->read.read_flags & FUSE_READ_LOCKOWNER) && waits_to_use(a->read.fh);
-    case FUSE_WRITE:
-        return !(a->write.write_flags & FUSE_WRITE_CACHE) && waits_to_use(a->write.fh);
-    case FUSE_COPY_FILE_RANGE:
-        return waits_to_use(a->copy.fh_in) || (!fs_is_control(a->copy.nodeid_out) && waits_to_use(a->copy.fh_out));
-    case FUSE_GETATTR:
-        return locked_before_size(in, (pid_t)h->pid,
-                                  a->getattr.getattr_flags & FUSE_GETATTR_FH ? (struct handle *)(uintptr_t)a->getattr.fh : NULL);
-    case FUSE_SETATTR:
-        return (a->setattr.valid & FATTR_SIZE) && waits_to_cut(in, (pid_t)h->pid, &a->setattr);
-    case FUSE_OPEN:
-        return (a->open.flags & O_TRUNC) && locked_before_cut(in, (pid_t)h->pid);
+    switch (u->kind) {
+    case USE_CONTENT:
+        return (u->source && locked_before_use(u->source)) || (u->h && locked_before_use(u->h));
+    case USE_SIZE:
+        return in && locked_before_size(in, u->tid, u->h);
+    case USE_CUT:
+        return in && (u->h ? locked_before_use(u->h) : locked_before_cut(in, u->tid)) && locked_has_unsent(in, u->h);
+    case USE_OPEN:
+        return in && (u->flags & O_TRUNC) && locked_before_cut(in, u->tid);
     default:
         return false;
     }
 }
 
-/* The open file through which a request reads, writes or seeks, if it can write; else NULL. */
-static const struct handle *writer_used(const struct fuse_in_header *h, const union arguments *a)
+/* Begins the commits of what the caller's script has written before, by other open files. */
+static bool waits_for_script(const struct inode *in, const struct use *u)
 {
-    uint64_t fh = 0;
-
-    if (h->opcode == FUSE_READ && (a->read.read_flags & FUSE_READ_LOCKOWNER))
-        fh = a->read.fh;
-    else if (h->opcode == FUSE_WRITE && !(a->write.write_flags & FUSE_WRITE_CACHE))
-        fh = a->write.fh;
-    else if (h->opcode == FUSE_COPY_FILE_RANGE && !fs_is_control(a->copy.nodeid_out))
-        fh = a->copy.fh_out;
-    else if (h->opcode == FUSE_GETATTR && (a->getattr.getattr_flags & FUSE_GETATTR_FH))
-        fh = a->getattr.fh;
-    else if (h->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_FH))
-        fh = a->setattr.fh;
-    return fh && fh != REPLAY_FH && ((const struct handle *)(uintptr_t)fh)->writable ? (const struct handle *)(uintptr_t)fh : NULL;
+    if (u->h && u->h->writable)
+        return u->kind == USE_SIZE ? order_before_seek(u->h, u->tid) : order_before_use(u->h->in, u->h, u->tid);
+    if (in && u->kind == USE_CUT)
+        return order_before_use(in, NULL, u->tid);
+    return in && u->kind == USE_OPEN && (u->flags & O_ACCMODE) != O_WRONLY && order_before_open(in, u->tid, u->flags);
 }
 
-/* Begins the commits of what the caller's script has written before, by other open files. */
-static bool waits_for_script(struct fs *fs, const struct fuse_in_header *h, const union arguments *a)
+/* Begins the first commit of a new file that a second process is about to share. `in` is the file of
+ * an OPEN, and the directory of a CREATE. */
+static bool waits_for_maker(struct fs *fs, uint64_t node, const struct inode *in, const struct use *u)
 {
-    const struct handle *used = fs_is_control(h->nodeid) ? NULL : writer_used(h, a);
-    const bool cuts = !fs_is_control(h->nodeid) && h->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_SIZE);
-    const bool opens = !fs_is_control(h->nodeid) && h->opcode == FUSE_OPEN && (a->open.flags & O_ACCMODE) != O_WRONLY;
-    const struct inode *in = used ? used->in : cuts || opens ? inode_find(fs, h->nodeid) : NULL;
+    const struct creation *c;
 
-    return in && (opens ? order_before_open(in, (pid_t)h->pid) : order_before_use(in, used, (pid_t)h->pid));
+    if (u->kind != USE_CREATE)
+        return in && u->kind == USE_OPEN && order_before_sharing(in, u->tid, u->flags);
+    c = creation_find(fs, 0, in ? in->ino : node, u->name, PROC_ANY_SESSION);
+    return c && order_before_sharing(c->in, u->tid, u->flags);
 }
 
 static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
 {
-    union arguments arguments = {0};
-    struct fuse_in_header h;
-    size_t size;
+    const struct fuse_in_header *header = request->mem;
+    struct inode *in;
+    struct use u;
 
-    if (!atomic_load(&fs->n_open) || request->size < sizeof h)
+    if (!atomic_load(&fs->n_open) || request->size < sizeof *header || replay_is_worker_thread(fs, (pid_t)header->pid))
         return false;
-    memcpy(&h, request->mem, sizeof h);
-    if (replay_is_worker_thread(fs, (pid_t)h.pid))
-        return false;
-    if (fs->late->n && is_about_files(h.opcode) && is_late(fs, h.nodeid))
+    if (fs->late->n && is_about_files(header->opcode) && is_late(fs, header->nodeid))
         return true;
-    size = request->size - sizeof h;
-    memcpy(&arguments, (const char *)request->mem + sizeof h, size < sizeof arguments ? size : sizeof arguments);
-    return (flock_any(fs) && waits_under_lock(fs, &h, &arguments)) || waits_for_script(fs, &h, &arguments);
+    u = use_of(header);
+    if (u.kind == USE_OTHER)
+        return false;
+    in = fs_is_control(header->nodeid) ? NULL : inode_find(fs, header->nodeid);
+    return (flock_any(fs) && waits_under_lock(in, &u)) || waits_for_script(in, &u) || waits_for_maker(fs, header->nodeid, in, &u);
 }
 
-/* Notes a request that is kept, if it is a truncation. */
-static void note_cut(struct fs *fs, struct late_request *r)
+/* Notes a request that is kept, if it is a truncation or an lseek. */
+static void note_wait(struct fs *fs, struct late_request *r)
 {
-    const struct fuse_in_header *h = r->buf.mem;
-    const struct fuse_setattr_in *set = (const void *)(h + 1);
+    const struct fuse_in_header *header = r->buf.mem;
+    const struct use u = use_of(header);
 
-    if (h->opcode == FUSE_SETATTR && r->buf.size >= sizeof *h + sizeof *set && (set->valid & FATTR_SIZE))
-        drops_cut_begin(fs, &r->cut, h->nodeid);
+    if (u.kind == USE_CUT || (u.kind == USE_SIZE && u.h))
+        drops_wait_begin(fs, &r->wait, header->nodeid, u.kind == USE_CUT ? DROPS_CUT : DROPS_SEEK);
 }
 
 bool late_keep(struct fs *fs, const struct fuse_buf *request)
@@ -194,7 +216,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
         return false; /* out of memory: its caller may see the old content */
     }
     memcpy(r->buf.mem, request->mem, request->size);
-    note_cut(fs, r);
+    note_wait(fs, r);
     *fs->late->last = r;
     fs->late->last = &r->next;
     pending_awaited(fs, 1);
@@ -220,7 +242,7 @@ void late_serve(struct fs *fs)
             fs->late->last = &r->next;
         } else {
             pending_awaited(fs, -1);
-            drops_cut_end(fs, &r->cut);
+            drops_wait_end(fs, &r->wait);
             fuse_session_process_buf(fs->se, &r->buf);
             free(r->buf.mem);
             free(r);

@@ -1,5 +1,7 @@
 #include "fs/commit/order.h"
 
+#include <fcntl.h>
+
 #include "fs/commit/commit.h"
 #include "fs/file/holder.h"
 #include "fs/host/proc.h"
@@ -105,9 +107,39 @@ bool order_before_use(const struct inode *in, const struct handle *h, pid_t tid)
     return commit_earlier(in, h, tid, edits_old_content) || (h && h->unasked && !holder_lock_of(h));
 }
 
-bool order_before_open(const struct inode *in, pid_t tid)
+bool order_before_seek(const struct handle *h, pid_t tid)
 {
-    return !in->creation && commit_earlier(in, NULL, tid, only_appends);
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (o->unasked && (o == h ? !holder_lock_of(h) : is_in_order(o, h, tid)))
+            return true;
+    return false;
+}
+
+bool order_shares(int flags)
+{
+    return (flags & (O_ACCMODE | O_TRUNC | O_EXCL)) == O_RDWR;
+}
+
+bool order_before_open(const struct inode *in, pid_t tid, int flags)
+{
+    return !in->creation &&
+           commit_earlier(in, NULL, tid, order_shares(flags) ? edits_old_content : only_appends);
+}
+
+bool order_before_sharing(const struct inode *in, pid_t tid, int flags)
+{
+    bool waits = false;
+
+    if (!in->creation || !order_shares(flags))
+        return false;
+    for (struct handle *o = in->handles; o; o = o->next) {
+        if (!o->makes || !o->readable || edits_are_whole(&o->edits) || proc_is_in(tid, o->tgid))
+            continue;
+        if (o->dirty && creation_is_local(in))
+            commit_idle(o);
+        waits = waits || o->in_flight;
+    }
+    return waits;
 }
 
 struct handle *order_content(const struct inode *in, struct handle *h, pid_t tid)
@@ -118,6 +150,17 @@ struct handle *order_content(const struct inode *in, struct handle *h, pid_t tid
         if (edits_are_whole(&o->edits) && is_in_order(o, h, tid))
             return o;
     return h;
+}
+
+struct handle *order_last_writer(struct handle *h, pid_t tid)
+{
+    struct handle *writer = h;
+
+    for (struct handle *o = h->writable ? handle_first(h->in) : NULL; o; o = handle_next(o))
+        if (o->edits.n && !o->bare && is_in_order(o, h, tid) &&
+            (!writer->edits.n || handle_wrote_later(o, writer)))
+            writer = o;
+    return writer;
 }
 
 bool order_is_overtaken(int64_t bare, const struct store_attr *now)
@@ -134,11 +177,24 @@ static bool is_overtaken(const struct handle *h)
            order_is_overtaken(h->bare, &now);
 }
 
+void order_outdate(const struct inode *in, const struct handle *h, pid_t tid)
+{
+    for (struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (o->readable && o->writable && !o->follows && is_in_order(o, h, tid))
+            o->follows = true;
+}
+
+void order_opened(struct handle *h, pid_t tid)
+{
+    h->follows = h->readable && h->writable && order_has_written(h->in, h, tid);
+}
+
 int order_edit(const struct inode *in, struct handle **h, pid_t tid)
 {
     struct handle *user = *h, *owner = order_content(in, user, tid);
     int err = 0;
 
+    order_outdate(in, user, tid);
     for (struct handle *o = handle_first(in); o; o = handle_next(o))
         if (o->truncates && is_in_order(o, user, tid))
             o->truncates = false; /* the file was empty, so that O_TRUNC has nothing to remove */
@@ -164,6 +220,7 @@ bool order_empty(struct handle *h, pid_t tid)
 {
     bool any = false;
 
+    order_outdate(h->in, h, tid);
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
         if (!o->edits.n || !is_in_order(o, h, tid))
             continue;

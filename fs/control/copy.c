@@ -146,7 +146,7 @@ void copy_done(struct fs *fs, fuse_req_t req, int err, struct copy_making *m)
     }
     *c = (struct copy){.of = m->of, .fd = m->fd, .bytes = m->bytes, .uid = m->uid};
     if (n && !n->bytes) /* else it is opened again, through /proc, and may be open still */
-        kernel_raise_size(fs, m->node, m->bytes);
+        kernel_raise_size(fs, m->node, m->bytes, 0);
     if (n) {
         n->bytes = m->bytes;
         told_take(&m->of->told, proc_tgid(fuse_req_ctx(req)->pid), n->st_ino, m->bytes, &c->stops);

@@ -65,7 +65,7 @@ int text_opened(struct fs *fs, fuse_ino_t node, const struct fuse_file_info *fi,
         return QE_NOMEM;
     mine.counts = (fi->flags & O_ACCMODE) == O_RDONLY;
     if (t->n == 0)
-        kernel_raise_size(fs, node, (int64_t)len);
+        kernel_raise_size(fs, node, (int64_t)len, 0);
     mine.fits = mine.counts && t->n == 0;
     for (size_t i = 0; mine.counts && i < t->n; i++)
         mine.fits = mine.fits || (t->texts[i].fits && t->texts[i].len >= len);

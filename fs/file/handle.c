@@ -57,13 +57,14 @@ struct handle *handle_next(const struct handle *h)
 
 uint64_t handle_number(const struct inode *in, pid_t tid)
 {
+    const bool by_descriptor = in->real && !in->stands_in; /* no name leads to such an alias */
     const struct handle *h = handle_first(in);
     uint64_t number = in->node;
 
     while (h && h->number == in->node)
         h = handle_next(h);
     for (h = h ? handle_first(in) : NULL; h; h = handle_next(h)) {
-        if (h->released || !proc_is_in(tid, h->tgid))
+        if (h->released || (by_descriptor && h->in != in) || !proc_is_in(tid, h->tgid))
             continue;
         number = h->number;
         if (h->in == in)
@@ -287,6 +288,13 @@ static int handle_advance(struct handle *h)
 
 static int handle_make_view(struct handle *h);
 
+static int stored_attr(const struct handle *h, struct store_attr *attr)
+{
+    if (creation_is_private(h->fs, h->in) || h->fs->stage == FS_STOPPED)
+        return QE_NOENT;
+    return store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, attr);
+}
+
 /* The attributes of the version to which the open file can move. QE_NOENT: the store does not have the
  * file, or a commit is on its way whose edits were not kept. */
 static int newest_attr(const struct handle *h, struct store_attr *attr)
@@ -295,9 +303,7 @@ static int newest_attr(const struct handle *h, struct store_attr *attr)
 
     for (const struct sent_edits *s = h->sent; s; s = s->next)
         n_sent++;
-    if (n_sent != h->in_flight || creation_is_private(h->fs, h->in) || h->fs->stage == FS_STOPPED)
-        return QE_NOENT;
-    return store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, attr);
+    return n_sent == h->in_flight ? stored_attr(h, attr) : QE_NOENT;
 }
 
 int handle_catch_up(struct handle *h)
@@ -316,7 +322,10 @@ int64_t handle_newest_size(const struct handle *h)
 {
     struct store_attr attr;
 
-    return newest_attr(h, &attr) ? h->size : size_with_edits(h, attr.size);
+    if (!newest_attr(h, &attr))
+        return size_with_edits(h, attr.size);
+    /* The edits on their way are not known any more. Without a truncation they shorten nothing. */
+    return !h->cuts && !stored_attr(h, &attr) && attr.size > h->size ? attr.size : h->size;
 }
 
 void handle_sent(struct handle *h, struct sent_edits *sent)
@@ -337,6 +346,7 @@ void handle_settled(struct handle *h, struct sent_edits *sent)
     if (h->sent)
         LL_DELETE(h->sent, sent);
     h->in_flight--;
+    h->cuts = h->cuts && (h->in_flight || h->dirty);
     h->base_old = true;
 }
 
@@ -399,17 +409,25 @@ void handle_take_offer(struct handle *h, pid_t tid, size_t size)
         content_unref(c);
 }
 
-int handle_offer_edits(struct handle *h, pid_t tid, const struct handle *writer)
+/* The newest version with the edits of `writer` on top, for `h`. 0 or QE_*. */
+static int load_edited(const struct handle *h, const struct handle *writer, struct content **out)
 {
     struct store_attr attr;
-    struct content *edited;
-    int err = handle_offer(h, tid, &attr);
+    struct content *newest = NULL;
+    int err = content_load(h->fs, h->in, h->uid, &newest, &attr);
 
     if (!err)
-        err = content_edited(h->offer, &writer->edits, h->uid, &edited);
-    content_unref(h->offer);
-    h->offer = err ? NULL : edited;
+        err = content_edited(newest, &writer->edits, h->uid, out);
+    content_unref(newest);
     return err;
+}
+
+int handle_offer_edits(struct handle *h, pid_t tid, const struct handle *writer)
+{
+    content_unref(h->offer);
+    h->offer = NULL;
+    h->offered_to = tid;
+    return load_edited(h, writer, &h->offer);
 }
 
 /* Makes `view` from base and edits. */
@@ -432,13 +450,12 @@ static int handle_make_view(struct handle *h)
     return err;
 }
 
-/* A clean open file is about to get edits. They begin with the newest version if it was to move
- * there. */
+/* A clean open file is about to get edits. They begin with the newest version. */
 static int handle_first_edit(struct handle *h)
 {
     int err = handle_admit(h->fs, h->uid);
 
-    return !err && h->base_old && !h->in_flight ? handle_advance(h) : err;
+    return !err && !h->in_flight ? handle_catch_up(h) : err;
 }
 
 /* Something was changed through the open file just now. */
@@ -534,7 +551,7 @@ int handle_truncate(struct handle *h, int64_t size)
     count_view(h);
     size_changed(h->fs, h->in);
     h->size = size;
-    h->dirty = true;
+    h->dirty = h->cuts = true;
     h->truncates = false;
     h->bare = 0;
     h->kills_priv = h->uid != 0;
@@ -664,7 +681,7 @@ static void handle_slice(const struct buf *b, size_t size, off_t off, const void
 
 int handle_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
 {
-    struct content *c;
+    struct content *c = NULL;
     struct store_attr attr;
     int err = QE_NOENT;
 
@@ -672,7 +689,9 @@ int handle_read_page(struct handle *h, size_t size, off_t off, const void **data
         handle_slice(&h->view, size, off, data, len);
         return 0;
     }
-    if (!h->dirty && !(h->peeks && h->has_view) && !creation_is_hidden(h->fs, h->in))
+    if (h->dirty && !h->readable && !creation_is_hidden(h->fs, h->in))
+        err = load_edited(h, h, &c); /* it keeps no content of its own */
+    else if (!h->dirty && !(h->peeks && h->has_view) && !creation_is_hidden(h->fs, h->in))
         err = content_load(h->fs, h->in, h->uid, &c, &attr);
     if (err) /* it is shown edits, or the file was deleted: as read(2) */
         return err == QE_NOENT ? handle_read(h, size, off, data, len) : err;
@@ -691,6 +710,8 @@ int handle_read(struct handle *h, size_t size, off_t off, const void **data, siz
      * read from the begin again. */
     if (!h->dirty && (h->base_old || (!h->base && h->readable && !h->has_view) || (off == 0 && h->began && !h->in_flight)))
         err = handle_advance(h);
+    else if (h->follows)
+        err = handle_catch_up(h);
     if (!err && (h->edits.n || h->sent || !h->base))
         err = handle_make_view(h);
     if (err)

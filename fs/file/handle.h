@@ -53,6 +53,7 @@ struct handle {
     /* What is read. */
     struct content *base;  /* a reference; NULL: it cannot read, or there was no version yet */
     bool base_old;         /* the next read begins with the newest version */
+    bool follows;          /* every read does: its script has written by another open file (order.h) */
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
     bool was_read;         /* at all, in whichever version */
@@ -79,6 +80,7 @@ struct handle {
     int64_t bare;       /* not 0: its only edit is the O_TRUNC of its open(2), which found version `bare` - 1 */
     bool size_crossed;  /* since it was emptied, the kernel was told another size than its own: size.c */
     uint64_t line;      /* not 0: open files with the same number write one content: order.h */
+    bool cuts;          /* a truncation may be among its edits, or in its commits on their way */
     bool wrote;         /* a WRITE since the last commit */
     bool has_pages;     /* its edits, or commits on their way, have pages of a shared mapping */
     bool lent;          /* since the last commit another process than the opener has written */

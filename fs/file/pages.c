@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "fs/file/size.h"
 #include "fs/hash.h"
 #include "fs/host/drops.h"
 
@@ -11,6 +12,8 @@ struct mapped {
     uint64_t ino;    /* key: number in the store */
     fuse_ino_t *nodes; /* owned; the kernel's numbers: several if the file has aliases */
     size_t n, cap;
+    int64_t dropped_rev; /* the pages were dropped for this revision */
+    int64_t lost_size;   /* a writer's size that the kernel has forgotten; or 0 */
     UT_hash_handle hh;
 };
 
@@ -106,9 +109,55 @@ void pages_unmapped(struct fs *fs, const struct inode *in)
     pthread_mutex_unlock(&fs->pages->lock);
 }
 
+void pages_ended(struct fs *fs, const struct inode *in, int64_t end)
+{
+    const int64_t size = size_of_pages(in, end);
+    struct mapped *m;
+
+    if (size == end)
+        return;
+    pthread_mutex_lock(&fs->pages->lock);
+    HASH_FIND(hh, fs->pages->mapped, &in->ino, sizeof in->ino, m);
+    if (m && m->lost_size < size)
+        m->lost_size = size;
+    pthread_mutex_unlock(&fs->pages->lock);
+}
+
+/* Whether the kernel may take the file for shorter than the change has made it. Then a mapping would
+ * get SIGBUS, and an lseek(2) whose answer the drop has voided would find a wrong end. Under a lock the
+ * kernel has the holder's size, which may be newer still (size.h). */
+static bool needs_size(struct fs *fs, fuse_ino_t node, const struct store_change *change)
+{
+    bool needs = change->member != fs->member || change->unasked || drops_has_seek(fs, node);
+    struct mapped *m;
+
+    pthread_mutex_lock(&fs->pages->lock);
+    HASH_FIND(hh, fs->pages->mapped, &change->ino, sizeof change->ino, m);
+    needs = needs || (m && m->lost_size);
+    if (m && m->lost_size <= change->size && m->n == 1)
+        m->lost_size = 0;
+    pthread_mutex_unlock(&fs->pages->lock);
+    return needs && !change->fenced;
+}
+
+/* Whether the kernel may have pages of the file from before the change. It says so only once. */
+static bool has_old_pages(struct pages *c, const struct store_change *change)
+{
+    struct mapped *m;
+    bool has;
+
+    pthread_mutex_lock(&c->lock);
+    HASH_FIND(hh, c->mapped, &change->ino, sizeof change->ino, m);
+    has = m && m->dropped_rev < change->rev;
+    if (has)
+        m->dropped_rev = change->rev;
+    pthread_mutex_unlock(&c->lock);
+    return has;
+}
+
 /* The store thread, for which the FUSE loop never waits. It goes backwards, so that it misses no node
  * when one is removed meanwhile. */
-static void pages_drop(struct fs *fs, uint64_t ino)
+static void pages_drop(struct fs *fs, const struct store_change *change)
 {
     struct pages *c = fs->pages;
 
@@ -117,21 +166,23 @@ static void pages_drop(struct fs *fs, uint64_t ino)
         struct mapped *m;
 
         pthread_mutex_lock(&c->lock);
-        HASH_FIND(hh, c->mapped, &ino, sizeof ino, m);
+        HASH_FIND(hh, c->mapped, &change->ino, sizeof change->ino, m);
         left = !m ? 0 : m->n < left ? m->n : left;
         if (left)
             node = m->nodes[--left];
         pthread_mutex_unlock(&c->lock);
         if (node)
             drops_file(fs, node);
+        if (node && needs_size(fs, node, change)) /* the drop has waited for pages that were being read */
+            drops_raise_size(fs, node, change->size, change->last_byte);
     }
 }
 
+/* This mount's own commits count, too: a page may have been read while the commit was on its way.
+ * The last change of a file comes first, because only its size is true. */
 void pages_changed(struct fs *fs, const struct store_change *changes, size_t n)
 {
-    /* This mount's own commits count, too: a page may have been read while the commit was on its
-     * way. */
-    for (size_t i = 0; i < n && atomic_load(&fs->pages->n_mapped); i++)
-        if (changes[i].op == STORE_EV_PUT)
-            pages_drop(fs, changes[i].ino);
+    while (n-- && atomic_load(&fs->pages->n_mapped))
+        if (changes[n].op == STORE_EV_PUT && has_old_pages(fs->pages, &changes[n]))
+            pages_drop(fs, &changes[n]);
 }

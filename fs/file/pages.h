@@ -1,6 +1,6 @@
 /* Files that are mapped (mmap). All processes share the pages that the kernel has of such a file,
  * and see the newest content. So when a commit changes the file, by whichever member, the kernel is
- * told to drop them before anybody here hears of the commit. */
+ * told to drop them, and is told the new size, before anybody here hears of the commit. */
 #ifndef QFS_FS_PAGES_H
 #define QFS_FS_PAGES_H
 
@@ -16,6 +16,9 @@ void pages_changed(struct fs *fs, const struct store_change *changes, size_t n);
 /* The kernel may have pages of the file from now on. Has to be called again when in->ino has
  * changed. FUSE loop. */
 void pages_mapped(struct fs *fs, struct inode *in);
+/* A READ of pages is about to be answered with less than it has asked for. The kernel takes `end` for
+ * the size of the file then, also if a writer has made it longer. FUSE loop. */
+void pages_ended(struct fs *fs, const struct inode *in, int64_t end);
 void pages_unmapped(struct fs *fs, const struct inode *in); /* the kernel has forgotten it */
 
 #endif

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "fs/file/inode.h"
+#include "fs/host/drops.h"
 #include "fs/host/kernel.h"
 #include "fs/wait/pending.h"
 #include "store/base/clock.h"
@@ -45,14 +46,14 @@ void sharing_forget_names(struct fs *fs, const char *why)
  * size of before a commit, told to one process a moment ago, could outlive the new size that another one
  * asks for next. After this notification the kernel takes no answer to an earlier request any more.
  *
- * But it also voids the answer to an lseek(2) that waits for this very commit, which then goes by the old
- * size. Such an lseek can be behind a commit of another member (fresh/gate.c), or behind one under a lock
- * (commit/locked.h). So these are left out. The grant of a lock voids old answers by itself. */
+ * It also voids the answer to an lseek(2) that is on its way, which then goes by the old size. Such an lseek
+ * can follow a commit of another member, or one under a lock (commit/locked.h). So these are left out. The
+ * grant of a lock voids old answers by itself. */
 static void forget_sizes(struct fs *fs, const struct store_change *changes, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (changes[i].op == STORE_EV_PUT && changes[i].member == fs->member && !changes[i].unasked && !changes[i].fenced)
-            kernel_drop_attributes(fs, changes[i].ino);
+            drops_attributes(fs, changes[i].ino);
 }
 
 /* The kernel keeps attributes of directories for a moment, and does not see what other members do to them.
@@ -79,7 +80,7 @@ void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n
     forget_directories(fs, changes, n);
     for (size_t i = 0; i < n && atomic_load(&fs->inodes->recalls); i++)
         if (changes[i].unasked)
-            kernel_drop_attributes(fs, changes[i].ino);
+            drops_attributes(fs, changes[i].ino);
 }
 
 static void forget_attributes(struct fs *fs)

@@ -19,9 +19,7 @@ static const struct handle *last_writer(const struct inode *in)
     return writer;
 }
 
-/* A smaller size would make the kernel drop pages, also changed ones, and end the programs that use
- * them by SIGBUS. */
-static int64_t keeping_pages(const struct inode *in, int64_t size)
+int64_t size_of_pages(const struct inode *in, int64_t size)
 {
     for (const struct handle *h = in->mapped ? in->handles : NULL; h; h = h->next)
         if (has_written(h) && h->size > size)
@@ -44,7 +42,7 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
         h->size_crossed = h->size_crossed || (h->dirty && h->size != size);
     if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
         in->size_told = true;
-    return keeping_pages(in, size);
+    return size_of_pages(in, size);
 }
 
 /* The kernel takes an answer only when its caller runs again. By then the size may be old, and it

@@ -20,6 +20,9 @@ enum size_for {
 
 /* The size to put into an answer. `size` is what the caller would be told on its own account. */
 int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom);
+/* The size that the mappings of a file need, at least `size`. A smaller one would make the kernel
+ * drop pages, also changed ones, and end the programs that use them by SIGBUS. */
+int64_t size_of_pages(const struct inode *in, int64_t size);
 /* Has to be called when a request changes the size of a file, before that request is answered. If
  * the file is locked, the kernel takes no earlier answer from then on, for any of its nodes. */
 void size_changed(struct fs *fs, struct inode *in);

@@ -18,6 +18,7 @@
 #include "fs/fresh/lookup.h"
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
+#include "fs/host/drops.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
@@ -47,6 +48,7 @@ struct read {
     gate_open_cb open; /* OPEN: of a file, a directory or a control file */
     bool strict;       /* a recent state will not do: it prepares a write, or is of a control file */
     int64_t since_ns;  /* when the request began to wait */
+    struct drops_wait seek; /* SIZE: noted while it waits */
     int owed;          /* an earlier barrier of the same call has failed so; or 0 */
 };
 
@@ -188,6 +190,7 @@ static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
         pending_barrier_late(fs, req, settle, refuse_late, r);
         return;
     }
+    drops_wait_end(fs, &r->seek);
     if (req && !err)
         answer(req, r);
     free(r);
@@ -212,6 +215,8 @@ static void wait_for_barrier(fuse_req_t req, const struct read *want)
         settle(fs, req, r->owed, 0, 0, r);
         return;
     }
+    if (r->kind == READ_SIZE)
+        drops_wait_begin(fs, &r->seek, r->node, DROPS_SEEK);
     atomic_fetch_add(&fs->n_barriers, 1);
     pending_barrier_late(fs, req, settle, refuse_late, r);
 }
@@ -282,7 +287,8 @@ void gate_getattr_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
 
 void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (file_reads_anew(fi, size, off) && fs_of(req)->shared && reads_newest(req))
+    file_read_begins(fi, size);
+    if (file_reads_anew(fi, off) && fs_of(req)->shared && reads_newest(req))
         pass(req, &(struct read){.kind = READ_CONTENT, .node = node, .size = size, .off = off, .fi = *fi}, true);
     else
         file_read(req, node, size, off, fi);
@@ -292,10 +298,12 @@ void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
  * before that. After ESTALE the kernel looks them up again. */
 static void open_by_old_names(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    if (walk_must_repeat(req, node))
-        fuse_reply_err(req, ESTALE);
-    else
+    if (!walk_must_repeat(req, node)) {
         file_open(req, node, fi);
+        return;
+    }
+    file_send_back(fs_of(req), fuse_req_ctx(req)->pid);
+    fuse_reply_err(req, ESTALE);
 }
 
 /* A kernel that checks permissions asks for the attributes of a file before each OPEN, since it may

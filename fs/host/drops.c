@@ -14,13 +14,15 @@ enum { GRACE_NS = 50000000 };
 struct drops {
     pthread_mutex_t lock;   /* of all here, and of each struct drop */
     pthread_cond_t changed; /* a drop has ended, or a truncation has begun to wait */
-    struct drops_cut *cuts;
+    struct drops_wait *waits;
     size_t n_running;
 };
 
 struct drop {
     struct fs *fs;
     fuse_ino_t node;
+    int64_t size; /* not 0: it drops nothing, but raises the size */
+    uint8_t last_byte;
     bool done;
     bool left; /* its caller has gone on, so its thread frees it */
 };
@@ -66,7 +68,10 @@ static void *drop_main(void *data)
     struct drop *drop = data;
     struct drops *all = drop->fs->drops;
 
-    kernel_drop_file(drop->fs, drop->node);
+    if (drop->size)
+        kernel_raise_size(drop->fs, drop->node, drop->size, drop->last_byte);
+    else
+        kernel_drop_file(drop->fs, drop->node);
     pthread_mutex_lock(&all->lock);
     drop->done = true;
     if (drop->left)
@@ -77,12 +82,13 @@ static void *drop_main(void *data)
     return NULL;
 }
 
-static bool is_cut(const struct drops *all, fuse_ino_t node)
+static bool is_waiting(const struct drops *all, fuse_ino_t node, enum drops_call call)
 {
-    const struct drops_cut *cut;
+    const struct drops_wait *w = all->waits;
 
-    DL_SEARCH_SCALAR(all->cuts, cut, node, node);
-    return cut != NULL;
+    while (w && (w->node != node || w->call != call))
+        w = w->next;
+    return w != NULL;
 }
 
 /* Under the lock. It returns before the drop is done only if a truncation still waits. */
@@ -91,28 +97,28 @@ static void wait_for(struct drops *all, const struct drop *drop)
     while (!drop->done) {
         const int64_t until_ns = clock_boottime_ns() + GRACE_NS;
 
-        if (!is_cut(all, drop->node)) {
+        if (!is_waiting(all, drop->node, DROPS_CUT)) {
             pthread_cond_wait(&all->changed, &all->lock);
             continue;
         }
         while (!drop->done && cond_wait_until(&all->changed, &all->lock, until_ns))
             ;
-        if (is_cut(all, drop->node))
+        if (is_waiting(all, drop->node, DROPS_CUT))
             return;
     }
 }
 
 /* False: there is no memory or no thread for it. */
-static bool drop_on_thread(struct fs *fs, fuse_ino_t node)
+static bool drop_on_thread(struct drop what)
 {
-    struct drops *all = fs->drops;
+    struct drops *all = what.fs->drops;
     struct drop *drop = malloc(sizeof *drop);
     pthread_t thread;
     bool begun;
 
     if (!drop)
         return false;
-    *drop = (struct drop){.fs = fs, .node = node};
+    *drop = what;
     pthread_mutex_lock(&all->lock);
     begun = pthread_create(&thread, NULL, drop_main, drop) == 0;
     if (begun) {
@@ -122,7 +128,7 @@ static bool drop_on_thread(struct fs *fs, fuse_ino_t node)
     }
     if (begun && !drop->done) {
         drop->left = true;
-        kernel_drop_attributes(fs, node); /* its thread may not have run yet */
+        kernel_drop_attributes(what.fs, what.node); /* its thread may not have run yet */
     } else {
         free(drop);
     }
@@ -133,26 +139,57 @@ static bool drop_on_thread(struct fs *fs, fuse_ino_t node)
 void drops_file(struct fs *fs, fuse_ino_t node)
 {
     assert(!kernel_is_loop());
-    if (store_ino_kind(node) == STORE_DIR || !drop_on_thread(fs, node))
+    if (store_ino_kind(node) == STORE_DIR || !drop_on_thread((struct drop){.fs = fs, .node = node}))
         kernel_drop_file(fs, node);
 }
 
-void drops_cut_begin(struct fs *fs, struct drops_cut *cut, fuse_ino_t node)
+static bool has_waiting(struct fs *fs, fuse_ino_t node, enum drops_call call)
+{
+    bool has;
+
+    pthread_mutex_lock(&fs->drops->lock);
+    has = is_waiting(fs->drops, node, call);
+    pthread_mutex_unlock(&fs->drops->lock);
+    return has;
+}
+
+void drops_raise_size(struct fs *fs, fuse_ino_t node, int64_t size, uint8_t last_byte)
+{
+    const struct drop raise = {.fs = fs, .node = node, .size = size, .last_byte = last_byte};
+
+    assert(!kernel_is_loop());
+    if (size && !has_waiting(fs, node, DROPS_CUT) && !drop_on_thread(raise))
+        kernel_raise_size(fs, node, size, last_byte);
+}
+
+bool drops_has_seek(struct fs *fs, fuse_ino_t node)
+{
+    return has_waiting(fs, node, DROPS_SEEK);
+}
+
+void drops_attributes(struct fs *fs, fuse_ino_t node)
+{
+    if (!drops_has_seek(fs, node))
+        kernel_drop_attributes(fs, node);
+}
+
+void drops_wait_begin(struct fs *fs, struct drops_wait *w, fuse_ino_t node, enum drops_call call)
 {
     assert(node);
     pthread_mutex_lock(&fs->drops->lock);
-    cut->node = node;
-    DL_APPEND(fs->drops->cuts, cut);
+    w->node = node;
+    w->call = call;
+    DL_APPEND(fs->drops->waits, w);
     pthread_cond_broadcast(&fs->drops->changed);
     pthread_mutex_unlock(&fs->drops->lock);
 }
 
-void drops_cut_end(struct fs *fs, struct drops_cut *cut)
+void drops_wait_end(struct fs *fs, struct drops_wait *w)
 {
-    if (!cut->node)
+    if (!w->node)
         return;
     pthread_mutex_lock(&fs->drops->lock);
-    DL_DELETE(fs->drops->cuts, cut);
-    cut->node = 0;
+    DL_DELETE(fs->drops->waits, w);
+    w->node = 0;
     pthread_mutex_unlock(&fs->drops->lock);
 }

@@ -9,10 +9,16 @@
 
 #include "fs/fs.h"
 
-/* A truncation that waits for a command. It is a part of the record of its request. */
-struct drops_cut {
-    struct drops_cut *prev, *next;
+enum drops_call {
+    DROPS_CUT,  /* a SETATTR that sets the size */
+    DROPS_SEEK, /* the GETATTR of an lseek(2) */
+};
+
+/* A request that waits for a command. It is a part of the record of that request. */
+struct drops_wait {
+    struct drops_wait *prev, *next;
     fuse_ino_t node; /* 0: it is not noted */
+    enum drops_call call;
 };
 
 int drops_open(struct fs *fs);   /* 0 or QE_NOMEM */
@@ -22,9 +28,16 @@ bool drops_none(struct fs *fs);  /* no drop goes on, so none needs the FUSE loop
 /* As kernel_drop_file. While a truncation of the node waits, it may return before the pages are
  * gone. They go when the truncation has been answered. Not on the FUSE loop. */
 void drops_file(struct fs *fs, fuse_ino_t node);
+/* As kernel_raise_size, unless a truncation waits, which will set the size. Not on the FUSE loop.
+ */
+void drops_raise_size(struct fs *fs, fuse_ino_t node, int64_t size, uint8_t last_byte);
+bool drops_has_seek(struct fs *fs, fuse_ino_t node); /* whether an lseek(2) waits */
+/* As kernel_drop_attributes, unless an lseek(2) waits. The drop would void its answer, and it would
+ * go by an old size. That answer replaces the kernel's attributes anyway. */
+void drops_attributes(struct fs *fs, fuse_ino_t node);
 
-/* Have to be called around each wait of a SETATTR that sets the size. FUSE loop. */
-void drops_cut_begin(struct fs *fs, struct drops_cut *cut, fuse_ino_t node);
-void drops_cut_end(struct fs *fs, struct drops_cut *cut); /* a zeroed `cut` is ignored */
+/* Have to be called around each wait of such a request. FUSE loop. */
+void drops_wait_begin(struct fs *fs, struct drops_wait *w, fuse_ino_t node, enum drops_call call);
+void drops_wait_end(struct fs *fs, struct drops_wait *w); /* a zeroed `w` is ignored */
 
 #endif

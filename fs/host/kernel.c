@@ -25,9 +25,8 @@ void kernel_drop_file(struct fs *fs, fuse_ino_t node)
     fuse_lowlevel_notify_inval_inode(fs->se, node, 0, 0);
 }
 
-void kernel_raise_size(struct fs *fs, fuse_ino_t node, int64_t size)
+void kernel_raise_size(struct fs *fs, fuse_ino_t node, int64_t size, uint8_t byte)
 {
-    char byte = 0; /* nobody reads it: the kernel drops all pages of a file when it is opened */
     struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 
     last.buf[0].mem = &byte;

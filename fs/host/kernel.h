@@ -18,10 +18,12 @@ void kernel_drop_file(struct fs *fs, fuse_ino_t node);
  * locked it may be waiting for an answer. */
 void kernel_drop_name(struct fs *fs, fuse_ino_t dir, const char *name, size_t len);
 
-/* The kernel takes a file for at least so long. sendfile(2) and splice(2) end at the size that it
- * knows, and do not ask. Only before an OPEN is answered, and only if no program has the file open
- * for reading: the kernel locks a page, and a READ that waits for the loop may have locked it. */
-void kernel_raise_size(struct fs *fs, fuse_ino_t node, int64_t size);
+/* The kernel takes a file for at least so long. Mappings, sendfile(2) and splice(2) end at the size
+ * that it knows, and do not ask. `byte` goes into the kernel's page as the last one of the file. Any
+ * will do before an OPEN is answered, because the kernel then drops all pages. The kernel locks that
+ * page, and a READ that waits for the loop may have locked it. So the FUSE loop may call this only if
+ * no program has the file open for reading. */
+void kernel_raise_size(struct fs *fs, fuse_ino_t node, int64_t size, uint8_t byte);
 
 /* Whether a READ is for the kernel's pages, as by mmap(2), sendfile(2) and splice(2). One for
  * read(2) names the owner of the descriptor table. */

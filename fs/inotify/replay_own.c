@@ -36,6 +36,19 @@ void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint
     }
 }
 
+/* The kernel may have forgotten a closed file by now. Its directory can still be watched. */
+static uint64_t parent_of(struct replay *r, const struct replay_silent *s)
+{
+    struct buf name = {0};
+    uint64_t parent = s->parent;
+
+    if (!parent && !replay__is_known(r, s->ino) &&
+        store_name(r->fs->reader, s->ino, &parent, &name))
+        parent = 0; /* it was deleted */
+    buf_fini(&name);
+    return parent;
+}
+
 /* Adds items for the files of `silent`, if it is time. */
 static void tell_silent(struct replay *r, int64_t now_ns)
 {
@@ -48,7 +61,7 @@ static void tell_silent(struct replay *r, int64_t now_ns)
                                          .rev = s->rev,
                                          .applied_ns = s->applied_ns,
                                          .ino = s->ino,
-                                         .parent = s->parent};
+                                         .parent = parent_of(r, s)};
 
         HASH_DEL(r->silent, s);
         replay__add(r, &item, "", 0, "", 0);
@@ -56,32 +69,43 @@ static void tell_silent(struct replay *r, int64_t now_ns)
     }
 }
 
+static struct replay_closing *closing_of(const struct replay *r, uint64_t file)
+{
+    struct replay_closing *c;
+
+    HASH_FIND(hh, r->closing, &file, sizeof file, c);
+    return c;
+}
+
 void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev)
 {
     struct replay *r = fs->replay;
-    struct replay_closing *c;
+    struct replay_closing *c = closing_of(r, file);
 
-    if (!r->running)
+    if (c)
+        c->rev = rev;
+    if (c || !r->running)
         return;
-    replay__own_add(r, REPLAY_MODIFY, ino, 0, rev, clock_boottime_ns());
-    replay_released(fs, file);
     c = malloc(sizeof *c);
-    if (!c)
-        return; /* the release most probably comes at once, and tells */
-    *c = (struct replay_closing){
-        .file = file, .ino = ino, .rev = rev, .closed_ns = clock_boottime_ns()};
-    HASH_ADD(hh, r->closing, file, sizeof c->file, c);
-    if (!c->hh.tbl)
-        free(c);
+    if (c) {
+        *c = (struct replay_closing){
+            .file = file, .ino = ino, .rev = rev, .closed_ns = clock_boottime_ns()};
+        HASH_ADD(hh, r->closing, file, sizeof c->file, c);
+    }
+    if (c && c->hh.tbl)
+        return;
+    free(c); /* memory is short, so it cannot wait for the release */
+    replay__own_add(r, REPLAY_CONTENT, ino, 0, rev, clock_boottime_ns());
 }
 
+/* The kernel has sent IN_CLOSE_WRITE by now. So IN_MODIFY always comes behind it. */
 void replay_released(struct fs *fs, uint64_t file)
 {
-    struct replay_closing *c;
+    struct replay_closing *c = closing_of(fs->replay, file);
 
-    HASH_FIND(hh, fs->replay->closing, &file, sizeof file, c);
     if (!c)
         return;
+    replay__own_add(fs->replay, REPLAY_MODIFY, c->ino, 0, c->rev, c->closed_ns);
     HASH_DEL(fs->replay->closing, c);
     free(c);
 }

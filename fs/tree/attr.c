@@ -209,7 +209,8 @@ void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)
 {
     struct handle *used = (struct handle *)(uintptr_t)fi->fh;
-    struct handle *h = order_content(used->in, used, fuse_req_ctx(req)->pid);
+    const pid_t tid = fuse_req_ctx(req)->pid;
+    struct handle *h = order_last_writer(order_content(used->in, used, tid), tid);
     int err = locked_catch_up(h);
 
     if (err)
@@ -228,7 +229,7 @@ bool attr_is_gone(struct fs *fs, uint64_t ino)
 /* A SETATTR whose command is on its way. */
 struct attr_sent {
     fuse_ino_t node;
-    struct drops_cut cut;
+    struct drops_wait cut;
 };
 
 static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -239,7 +240,7 @@ static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     (void)rev, (void)ino;
     if (req && in && sent->cut.node)
         size_changed(fs, in);
-    drops_cut_end(fs, &sent->cut);
+    drops_wait_end(fs, &sent->cut);
     /* The file was deleted meanwhile, and what was set with it: on a disk that is no error. */
     if (req && err == QE_STALE && attr_is_gone(fs, inode_ino(fs, sent->node)))
         err = 0;
@@ -339,7 +340,7 @@ static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op
     }
     data->node = node;
     if (cuts)
-        drops_cut_begin(fs, &data->cut, node);
+        drops_wait_begin(fs, &data->cut, node, DROPS_CUT);
     if (set->ino != node) { /* an alias: the kernel may know the file by both numbers */
         call.changed[0] = node;
         call.changed[1] = set->ino;

@@ -18,6 +18,7 @@
 #include "fs/file/mirror.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
+#include "fs/file/size.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
@@ -73,6 +74,8 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
     if (!err && !creation_is_hidden(fs, in))
         err = handle_load(h);
+    if (!err)
+        order_opened(h, ctx->pid);
     if (!err && (flags & O_TRUNC) && (order_empty(h, ctx->pid) || h->size > 0)) {
         file_make_writer(h, ctx); /* O_RDONLY | O_TRUNC truncates too */
         err = handle_truncate(h, 0);
@@ -95,9 +98,7 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
     return err == QE_NOENT ? QE_STALE : err; /* after ESTALE the kernel looks the name up again */
 }
 
-/* Notes that a thread is told ESTALE by open(2), at which the kernel tries once more. False: the place for
- * that is taken by another thread, and this one must not be told so. */
-static bool send_back(struct fs *fs, pid_t tid)
+bool file_send_back(struct fs *fs, pid_t tid)
 {
     struct sent_back *s = &fs->inodes->sent_back[(unsigned)tid % SENT_BACK_MAX];
     int64_t now = clock_boottime_ns();
@@ -141,17 +142,19 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     bool again = came_back(fs, tid);
     int err = in ? 0 : QE_NOMEM;
 
-    if (!err && !again && seems_empty(in, fi->flags) && send_back(fs, tid))
+    if (!err && !again && seems_empty(in, fi->flags) && file_send_back(fs, tid))
         err = QE_STALE;
     if (!err)
         err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
     if (err) {
+        if (err == QE_STALE && !again)
+            file_send_back(fs, tid);
         fuse_reply_err(req, fs_errno(err));
         return;
     }
     if (!program_admits(h, fi->flags)) {
         file_drop(h);
-        fuse_reply_err(req, !again && send_back(fs, tid) ? ESTALE : ETXTBSY); /* a new lookup finds a stand-in */
+        fuse_reply_err(req, !again && file_send_back(fs, tid) ? ESTALE : ETXTBSY); /* a new lookup finds a stand-in */
         return;
     }
     file_info(h, fi);
@@ -276,7 +279,8 @@ int file_create_pending(fuse_req_t req, struct inode *in, const struct store_op 
     file_make_writer(h, fuse_req_ctx(req)); /* O_RDONLY | O_CREAT creates too */
     c->session = h->session;
     h->makes = h->dirty = true;
-    h->bare = (flags & O_TRUNC) != 0;
+    h->cuts = flags & O_TRUNC;
+    h->bare = h->cuts;
     handle_count(h);
     *out = h;
     return 0;
@@ -321,6 +325,19 @@ static int file_create_look(fuse_req_t req, uint64_t parent, const char *name, i
     return !err && (flags & O_EXCL) ? QE_EXIST : err;
 }
 
+/* The kernel takes the size in the answer to a CREATE even if the file has grown since, and drops
+ * the changed pages behind it. So a process that is to share an open file is sent back: the answer
+ * to a LOOKUP does no such harm. */
+static bool file_is_shared(struct fs *fs, uint64_t node, int flags)
+{
+    const struct inode *in = inode_find(fs, node);
+
+    for (const struct handle *h = in && order_shares(flags) ? in->handles : NULL; h; h = h->next)
+        if (h->readable && h->writable && !h->released)
+            return true;
+    return false;
+}
+
 static void file_create_again(fuse_req_t req, const struct making *m)
 {
     struct fuse_file_info fi = m->fi;
@@ -332,6 +349,7 @@ void file_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 {
     struct fs *fs = fs_of(req);
     struct store_op op = {.kind = STORE_OP_CREATE, .parent = inode_ino(fs, parent), .name = {name, strlen(name)}, .mode = mode & 07777};
+    const pid_t tid = fuse_req_ctx(req)->pid;
     struct store_attr attr;
     struct inode *in;
     struct handle *h;
@@ -340,6 +358,8 @@ void file_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 
     if (!err)
         err = file_create_look(req, op.parent, name, fi->flags, &node);
+    if (!err && file_is_shared(fs, node, fi->flags) && !came_back(fs, tid) && file_send_back(fs, tid))
+        err = QE_STALE;
     if (!err) {
         file_create_existing(req, node, fi, false);
         return;
@@ -390,30 +410,54 @@ bool file_shows_newest(const struct fuse_file_info *fi)
     return !edits_are_whole(&h->edits) && !h->lock_lost && !holder_lock_of(h);
 }
 
-bool file_reads_anew(const struct fuse_file_info *fi, size_t size, off_t off)
+void file_read_begins(const struct fuse_file_info *fi, size_t size)
 {
     if (!kernel_reads_page(fi))
         handle_end_choice(file_handle(fi), size);
+}
+
+bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
+{
     return !kernel_reads_page(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
+}
+
+/* The open file that serves a page which the kernel reads or writes through `mapper`. */
+static struct handle *file_pager(struct handle *mapper, bool writes)
+{
+    if (!mapper->in->mapped)
+        pages_mapped(mapper->fs, mapper->in);
+    return holder_locks(mapper->in) ? locked_pager(mapper, writes) : order_last_writer(mapper, mapper->tgid);
+}
+
+static int file_read_page(struct handle *mapper, size_t size, off_t off, const void **data, size_t *len)
+{
+    struct handle *h = file_pager(mapper, false);
+    int err = file_may_read(h);
+
+    if (!err)
+        err = program_read_page(h, size, off, data, len);
+    if (!err && *len < size)
+        pages_ended(h->fs, mapper->in, off + (off_t)*len);
+    return err ? err : mirror_note(mapper, off, size, *data, *len);
+}
+
+static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t off, const void **data, size_t *len)
+{
+    struct handle *h = order_content(used->in, used, tid);
+    int err = file_may_read(h);
+
+    handle_take_offer(h, tid, size);
+    return err ? err : handle_read(h, size, off, data, len);
 }
 
 void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const void *data;
     size_t len;
-    struct handle *h = kernel_reads_page(fi) ? locked_pager(file_handle(fi), false)
-                                             : order_content(file_handle(fi)->in, file_handle(fi), fuse_req_ctx(req)->pid);
-    int err = file_may_read(h);
+    int err = kernel_reads_page(fi) ? file_read_page(file_handle(fi), size, off, &data, &len)
+                                    : file_read_bytes(file_handle(fi), fuse_req_ctx(req)->pid, size, off, &data, &len);
 
     (void)node;
-    if (!kernel_reads_page(fi))
-        handle_take_offer(h, fuse_req_ctx(req)->pid, size);
-    if (kernel_reads_page(fi) && !file_handle(fi)->in->mapped)
-        pages_mapped(fs_of(req), file_handle(fi)->in);
-    if (!err)
-        err = (kernel_reads_page(fi) ? program_read_page : handle_read)(h, size, off, &data, &len);
-    if (!err && kernel_reads_page(fi))
-        err = mirror_note(file_handle(fi), off, size, data, len);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
@@ -450,19 +494,27 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
     }
 }
 
+/* How many bytes of a page belong to the file. The kernel writes a page up to the last size that it was
+ * told, which may be that of another version. A mapping never makes a file longer. */
+static size_t file_part_of(const struct handle *h, size_t size, off_t off)
+{
+    const int64_t left = size_of_pages(h->in, handle_newest_size(h)) - off;
+
+    return left <= 0 ? 0 : (uint64_t)left < size ? (size_t)left : size;
+}
+
 /* Pages of a shared mapping. Under a lock only the bytes that were changed in them are written. */
 static void file_put_page(fuse_req_t req, struct handle *mapper, const void *data, size_t size, off_t off)
 {
-    struct handle *h = locked_pager(mapper, true);
+    struct handle *h = file_pager(mapper, true);
     const bool locked = holder_locks(h->in);
     int err = file_may_write(h, fuse_req_ctx(req)->pid);
 
-    if (!mapper->in->mapped)
-        pages_mapped(h->fs, mapper->in);
     if (!err && locked)
         err = handle_catch_up(h); /* it takes part from now on */
+    order_outdate(h->in, h, h->tgid);
     if (!err)
-        err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : handle_write(h, data, size, off, true);
+        err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : handle_write(h, data, file_part_of(h, size, off), off, true);
     if (!err)
         err = mirror_note(mapper, off, size, data, size);
     if (err) {

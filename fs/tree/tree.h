@@ -48,9 +48,13 @@ void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, 
 void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, struct fuse_file_info *to, off_t to_off, size_t size);
 void file_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 
+/* Notes that a thread is told ESTALE by open(2), at which the kernel tries once more. False: the place for
+ * that is taken by another thread, and this one should not be told so. */
+bool file_send_back(struct fs *fs, pid_t tid);
 /* Whether the size that is asked for through this open file has to be the newest of the cluster. */
 bool file_shows_newest(const struct fuse_file_info *fi);
-bool file_reads_anew(const struct fuse_file_info *fi, size_t size, off_t off); /* the same for a READ; once before each */
+bool file_reads_anew(const struct fuse_file_info *fi, off_t off); /* the same for a READ */
+void file_read_begins(const struct fuse_file_info *fi, size_t size); /* has to be called first, for each READ */
 /* Has to be called before a thread writes or truncates through an open file. `empties`: it truncates
  * to 0, which mends an earlier failure. 0 or QE_*. */
 int file_may_change(struct handle *h, pid_t tid, bool empties);

@@ -201,18 +201,23 @@ P
     echo 1 >small
     within 20 python3 - <<'P'
 import errno, os
+def until_refused(call):
+    for n in range(20):
+        try:
+            call(n)
+        except OSError as e:
+            assert e.errno == errno.ENOMEM, e
+            return
+    raise AssertionError("20 are open, and none was refused")
 def hold(what, held):
-    try:
-        while len(held) < 100:
-            held.append(os.open("d" if what == "lists" else "f", os.O_RDONLY if what == "lists" else os.O_RDWR))
-            if what == "edits": # one content for all, but each has edits of its own
-                os.pwrite(held[-1], b"x", 0)
-            elif what == "sizes":
-                os.ftruncate(held[-1], 100000)
-    except OSError as e:
-        assert e.errno == errno.ENOMEM, e
-    print("%d open with %s" % (len(held), what))
-    assert len(held) < 20
+    if what == "lists":
+        return until_refused(lambda n: held.append(os.open("d", os.O_RDONLY)))
+    held += [os.open("f", os.O_RDWR) for _ in range(20)] # one content for all
+    if os.fork() == 0:
+        os.setsid() # the opener's own script would commit each edit before the next
+        until_refused(lambda n: os.pwrite(held[n], b"x", 0) if what == "edits" else os.ftruncate(held[n], 100000))
+        os._exit(0)
+    assert os.wait()[1] == 0, what
 for what in "edits", "sizes", "lists":
     held = []
     os.seteuid(65534)

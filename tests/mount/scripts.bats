@@ -25,6 +25,22 @@ teardown() {
     wait_until 10 grep -q CLOSE_WRITE "$S/events"
 }
 
+@test "also of new files that a watcher has looked for in vain, so that the kernel forgets them" {
+    watch "$S/events" -m -e modify,create --format '%e %f' .
+    within 60 python3 -c '
+import os, subprocess
+names = [f"f{i}" for i in range(40)]
+fds = [os.open(name, os.O_WRONLY | os.O_CREAT) for name in names]
+for fd in fds:
+    os.write(fd, b"new")
+assert subprocess.run(["cat", *names], start_new_session=True, capture_output=True).stdout == b""
+os.mkdir("before")
+for fd in fds:
+    os.close(fd)'
+    becomes "files with IN_MODIFY" 40 \
+        bash -c 'sed -n "/before/,\$p" "$0" | grep MODIFY | sort -u | wc -l' "$S/events"
+}
+
 @test "a descriptor that has written finds the end of the newest version" {
     put f 'H0 '
     actor_start A setsid
@@ -173,4 +189,58 @@ assert os.pread(fd, 99, 0) == b"v2"'
     put f 'old\n'
     x 'exec >>f; echo a; sed -i s/a/A/ f'
     holds f 'old\nA\n'
+}
+
+@test "a descriptor for reading and writing shows in the middle what its script has written" {
+    put f 'the old content'
+    actor_start A
+    A open 3 f +
+    A pread 3 0 3
+    A open 4 f w
+    A pwrite 4 4 new
+    A pread 3 4 99
+    same "by an earlier descriptor" "$(said)" 'new content'
+    A pwrite 4 4 odd
+    A open 5 f +
+    A pread 5 4 99
+    same "by a later one" "$(said)" 'odd content'
+}
+
+@test "lseek finds the end of what the script has written by another descriptor" {
+    local i
+    put f ''
+    actor_start A
+    A open 3 f w
+    A open 4 f wa
+    for i in $(seq 20); do
+        A write 4 x
+        A end 3
+        same end "$(said)" "$i"
+    done
+}
+
+@test "a mapping that was read while the file was short reaches the end of a later commit" {
+    put f short
+    within 60 python3 -c '
+import ctypes, mmap, os, subprocess
+libc = ctypes.CDLL(None)
+libc.mmap.restype = ctypes.c_void_p
+reader, writer = os.open("f", os.O_RDONLY), os.open("f", os.O_WRONLY)
+at = libc.mmap(None, 8192, mmap.PROT_READ, mmap.MAP_PRIVATE, reader, ctypes.c_long(0))
+os.pwrite(writer, b"far", 5000)
+assert ctypes.string_at(at, 5) == b"short"
+os.fsync(writer)
+assert ctypes.string_at(at + 5000, 3) == b"far"'
+}
+
+@test "a second process that opens a new file for reading and writing shares it with its maker" {
+    actor_start A setsid
+    actor_start B setsid
+    A open 3 f +c
+    A write 3 first
+    B open 3 f +c
+    B pread 3 0 99
+    same content "$(said)" first
+    A close 3
+    B close 3
 }

@@ -297,7 +297,7 @@ static void expect_versions(struct kit *k, const char *dir, const char *name, in
         else if (had && !any)
             snprintf(item, sizeof item, "%dx", (int)at);
         if (*item) {
-            snprintf(rest, sizeof rest, "%s%s%s", item, *out ? " " : "", out);
+            assert_true(snprintf(rest, sizeof rest, "%s%s%s", item, *out ? " " : "", out) < (int)sizeof rest);
             snprintf(out, size, "%s", rest);
         }
         had = has;
