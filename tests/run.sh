@@ -17,7 +17,7 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-
     libinih-dev libjson-c-dev libarchive-dev libnghttp2-dev libhttp-parser-dev libcrypt-dev lowdown
     libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl
     clang-format clang-tidy shellcheck black mypy pyflakes3 man-db groff-base bash-completion
-    bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-yaml systemd
+    bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-lmdb python3-yaml systemd
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian

@@ -27,6 +27,10 @@ programs() { # programs COUNT [JUDGE [TREE]]
     programs "$(rounds_of 8 200)" scripts "$QFS_ROOT/mr1/$T"
 }
 
+@test "so do random programs with several descriptors, threads and mappings" {
+    programs "$(rounds_of 6 150)" descriptors "$QFS_ROOT/mr1/$T"
+}
+
 # bats test_tags=long
 @test "also when a member is slow to apply" {
     member_stop 2

@@ -20,3 +20,21 @@ teardown() {
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/scripts.py" "$QFS_SEED" \
         "$(rounds_of 20 400)" "$S" "$T"
 }
+
+@test "so do random programs with several descriptors, threads and mappings" {
+    mount -t tmpfs none "$S"
+    within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/descriptors.py" "$QFS_SEED" \
+        "$(rounds_of 15 300)" "$S" "$T"
+}
+
+@test "processes that share a new LMDB database lose no transaction" {
+    local processes round
+    mount -t tmpfs none "$S"
+    needs_shared_mappings
+    for round in $(seq "$(rounds_of 1 20)"); do
+        for processes in 1 2 3; do
+            within 300 /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../programs/database.py" \
+                "$processes" 20 "$T/$round-$processes"
+        done
+    done
+}

@@ -7,6 +7,7 @@ import select
 import signal
 import subprocess
 import tempfile
+import time
 
 PATIENCE_S = 120
 
@@ -46,11 +47,14 @@ class Actor:
         os.write(self.commands, "\t".join(map(str, words)).encode() + b"\n")
 
     def answer(self) -> str:
-        line = b""
+        line, end = b"", time.monotonic() + PATIENCE_S
         while not line.endswith(b"\n"):
-            if not select.select([self.answers], [], [], PATIENCE_S)[0]:
+            if select.select([self.answers], [], [], 1)[0]:
+                line += os.read(self.answers, 1 << 17)
+            elif self.process and self.process.poll() is not None:
+                return f"it has ended with status {self.process.returncode}"
+            elif time.monotonic() > end:
                 return "no answer"
-            line += os.read(self.answers, 1 << 17)
         return line.decode().rstrip("\n")
 
     def call(self, *words: object) -> str:
@@ -59,8 +63,10 @@ class Actor:
 
     def end(self) -> None:
         """A forked actor must end before its parent, which keeps its pid from being reused."""
-        os.kill(self.pid, signal.SIGKILL)
         if self.process:
+            self.process.kill()
             self.process.wait()
+        else:
+            os.kill(self.pid, signal.SIGKILL)
         os.close(self.commands)
         os.close(self.answers)

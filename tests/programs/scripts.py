@@ -9,13 +9,12 @@ the reference does. Watchers in each tree must end with the final contents, too.
 The manual makes one exception: a writer that is killed leaves the old content.
 """
 
-import os
 import subprocess
 import sys
-import tempfile
 from random import Random
 
-from watchers import MASKS, PATIENCE_S, Watcher, serve, stale_watcher
+from trees import OLD, Trial, tree_of
+from watchers import PATIENCE_S, Watcher, serve
 
 SHELLS = [["dash"], ["bash"], ["busybox", "sh"]]
 FILES = ["a", "b"]
@@ -86,22 +85,6 @@ class Script:
         return f"{{ sh -c '{writer}' || :; }} 2>/dev/null | cat"
 
 
-def tree_of(directory: str) -> dict[str, bytes]:
-    tree = {}
-    for name in os.listdir(directory):
-        with open(f"{directory}/{name}", "rb") as file:
-            tree[name] = file.read()
-    return tree
-
-
-def catch_up(place: str) -> None:
-    """A reader may lag. After a look at the revision it shows all that was committed."""
-    while not os.path.exists(f"{place}/.quorum") and place != "/":
-        place = os.path.dirname(place)
-    with open(f"{place}/.quorum/revision") as file:
-        file.read()
-
-
 def run(script: Script, directory: str, watchers: list[Watcher]) -> str:
     """Returns what the script has complained of."""
     command = [*script.shell, "-c", "\n".join(script.lines)]
@@ -116,31 +99,9 @@ def run(script: Script, directory: str, watchers: list[Watcher]) -> str:
 
 def judge(script: Script, reference: str, trees: list[str]) -> str | None:
     """Says what is wrong."""
-    expected_in = tempfile.mkdtemp(dir=reference)
-    places = [f"{tree}/{os.path.basename(expected_in)}" for tree in trees]
-    os.mkdir(places[0])
-    for directory in expected_in, places[0]:
-        for name in FILES[0], KILLED:
-            with open(f"{directory}/{name}", "w") as file:
-                file.write("the old content, which is long\n")
-    old = tree_of(expected_in)[KILLED]
-    for place in places:
-        catch_up(place)
-    watchers = [Watcher(place, name) for place in places for name in MASKS]
-    try:
-        if complaint := run(script, expected_in, []) + run(script, places[0], watchers):
-            return complaint
-        expected = {**tree_of(expected_in), KILLED: old}
-        for place in places:
-            catch_up(place)
-            if (seen := tree_of(place)) != expected:
-                return f"{place}\n    seen     {seen}\n    expected {expected}"
-        if stale := stale_watcher(watchers, expected):
-            return f"{stale.name} in {stale.directory}\n    has {stale.tree()}\n    not {expected}"
-        return None
-    finally:
-        for watcher in watchers:
-            os.close(watcher.fd)
+    with Trial(reference, trees, [FILES[0], KILLED]) as trial:
+        complaint = run(script, trial.reference, []) + run(script, trial.places[0], trial.watchers)
+        return complaint or trial.differs_from({**tree_of(trial.reference), KILLED: OLD})
 
 
 def main() -> int:
