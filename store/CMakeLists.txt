@@ -55,6 +55,7 @@ add_library(qfs_store STATIC
     kv_op.c
     kv_perm.c
     kv_read.c
+    kv_regrant.c
     kv_scan.c
     kv_steps.c
     kv_table.c

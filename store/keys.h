@@ -148,6 +148,21 @@ int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
 int store_kv_event_for(struct store_reader *r, const struct store_user *user,
                        const struct store_range *range, struct store_kv_event *e);
 
+struct store_kv_regrant { /* other users may read some keys than before, and no event tells */
+    int64_t rev;
+    struct store_attr was, is;     /* of their directory */
+    struct store_range range;      /* of these keys; borrowed during the callback */
+    struct store_bytes lowest_key; /* that the directory can have; likewise */
+};
+typedef int (*store_kv_regrant_cb)(void *data, const struct store_kv_regrant *regrant);
+/* Finds those from `*position` up to `last_rev`, and moves the position on. The revision before it
+ * has to be kept. QE_AGAIN: `*rows_left` are used up. */
+int store_kv_regrants(struct store_reader *r, int64_t *position, int64_t last_rev,
+                      int64_t *rows_left, store_kv_regrant_cb cb, void *data);
+/* QE_PERM: the user may see other keys of the range than before. Else 0. */
+int store_kv_regrant_for(struct store_reader *r, const struct store_user *user,
+                         const struct store_range *range, const struct store_kv_regrant *regrant);
+
 int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out); /* NOENT */
 int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* NOENT: no key */
 /* Whether the user may list all directories above a file. 0 or QE_ACCES; always 0 below level 6. */

@@ -46,6 +46,8 @@ struct kv_locator { /* finds the keys of files; all zeros but for the first two 
     struct buf path, key;
 };
 int kv_locate(struct kv_locator *l, uint64_t ino); /* into l->key. QE_NOENT: it has none */
+/* The same for the lowest key that a file in the directory can have. It ends in a NUL. */
+int kv_locate_lowest(struct kv_locator *l, uint64_t dir);
 void kv_locator_fini(struct kv_locator *l);
 
 /* ---- kv_table.c ---- */
@@ -70,6 +72,8 @@ int kv_prune(struct store *s, bool *done); /* a slice of the events up to compac
 uint64_t hash_kv(struct store_bytes key, const struct kv_row *row); /* hash.c */
 
 /* ---- kv_follow.c ---- */
+
+enum { KV_REGRANTED_MAX = 10000 }; /* entries below directories whose readers have changed */
 
 /* Brings the keys up to what a command did to the tree: s->changes from `first` on. With
  * `may_refuse` it answers QE_XDEV beyond the limits, and the caller has to undo the command. */

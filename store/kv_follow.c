@@ -11,8 +11,6 @@
 
 #include "store/kv.h"
 
-enum { REGRANTED_MAX = 10000 }; /* entries below directories whose readers have changed */
-
 struct inos {
     uint64_t *list; /* owned */
     size_t n, cap;
@@ -113,12 +111,12 @@ static int note_if_regranted(struct follow *f, uint64_t dir, struct inos *dirs)
 }
 
 /* A chmod is never refused, and must not stop all writes for long. So beyond the limit no key below
- * the directories has an event. */
+ * the directories has an event. kv_regrant.c finds such a revision for the watchers. */
 static int find_regranted(struct follow *f, size_t first)
 {
     const struct changes *changes = &f->s->changes;
     struct inos dirs = {0};
-    struct listing l = {&dirs, &f->regranted, .entries_left = REGRANTED_MAX};
+    struct listing l = {&dirs, &f->regranted, .entries_left = KV_REGRANTED_MAX};
     int err = 0;
 
     for (size_t i = first; !err && i < changes->n; i++)

@@ -81,6 +81,17 @@ int kv_locate(struct kv_locator *l, uint64_t ino)
     return err ? err : kv_key_of_path(kv_bytes(&l->path), &l->key);
 }
 
+int kv_locate_lowest(struct kv_locator *l, uint64_t dir)
+{
+    const struct store_bytes nul = KV_TEXT("%%%00"); /* the name of a part that is one NUL */
+    int err = enter(l, dir);
+
+    if (err || l->too_deep)
+        return err ? err : QE_NOENT;
+    err = buf_append(&l->path, nul.data, nul.len);
+    return err ? err : kv_key_of_path(kv_bytes(&l->path), &l->key);
+}
+
 void kv_locator_fini(struct kv_locator *l)
 {
     buf_fini(&l->path);

@@ -131,6 +131,42 @@ def resuming() -> None:
             expect(f"the events of watcher {i}, {watchers[i - 1]}", seen[i], events)
 
 
+def large_chmod() -> None:
+    """It makes no events. Only the watchers whose rights it changes have to list anew."""
+    os.mkdir("d", 0o755)
+    put_many(10_001, "d/{}")
+    first = put(["e"]) + 1
+    requests = [creation("d/7"), creation("d/", "d0"), creation("e"), creation("a", "z")]
+    with as_nobody():
+        watch = watch_all(requests)
+    of_root = Watch()
+    for _ in requests:
+        watch.next()
+    os.chmod("d", 0o705)  # nothing changes for this user
+    rev = put(["d/7"])
+    expect("who gets the event", sorted(events_by_id(watch, 3)), [1, 2, 4])
+    expect("root's event", of_root.events(1), [(rev, "PUT", "d/7")])
+    for mode, canceled in (0o700, ["1", "2", "4"]), (0o755, ["1"]):
+        os.chmod("d", mode)
+        rev = revision(call("kv/range", {"key": b64(PREFIX + "e")}))
+        if mode == 0o755:
+            with as_nobody():
+                watch = watch_all([creation("a", "z", start_revision=rev)])
+            watch.next()
+        told = sorted(
+            (r["watch_id"], r.get("compact_revision")) for r in (watch.next() for _ in canceled)
+        )
+        expect(f"after chmod {mode:o}", told, [(i, str(rev + 1)) for i in canceled])
+    rev = put(["e"])
+    expect("root goes on", of_root.events(1), [(rev, "PUT", "e")])
+    with as_nobody():
+        expect(
+            "another range",
+            Watch(key=b64(PREFIX + "e"), start_revision=first).events(1),
+            [(rev, "PUT", "e")],
+        )
+
+
 def queue_up(n: int) -> dict[str, http.client.HTTPConnection]:
     """Each caller of the lock has a connection. Returns them by their keys, in their order."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)

@@ -42,6 +42,12 @@ entries() { find . -mindepth 1 | wc -l; }
 }
 
 # bats test_tags=long
+@test "a chmod of a directory with too many keys makes the watchers that it concerns list anew" {
+    chmod 755 .
+    crowds large_chmod
+}
+
+# bats test_tags=long
 @test "10,000 watchers of other ranges add little to a large delete" { crowds many_ranges; }
 
 # bats test_tags=long

@@ -85,6 +85,23 @@ static size_t find_run(const struct interest *interest, int64_t position)
     return low;
 }
 
+/* QE_PERM: the watcher has to list anew, as of reading.last_rev. Its events before that are of no
+ * use to it then. */
+static int check_regrants(struct turn *t)
+{
+    const struct watcher *w = t->w;
+    int err = 0;
+
+    for (const struct regrant *r = t->all->round.regrants; !err && r && r->is.rev >= w->next_rev;
+         r = r->next) {
+        err = store_kv_regrant_for(t->all->door->reader, &w->user, &w->range, &r->is);
+        t->rows_left -= ROWS_AN_EVENT + (int64_t)r->is.lowest_key.len;
+        if (err)
+            t->all->reading.last_rev = r->is.rev;
+    }
+    return err;
+}
+
 static int read_runs(struct turn *t)
 {
     const struct interest *interest = t->w->interest;
@@ -143,7 +160,7 @@ static void serve_first(struct turn *t, const struct store_kv_span *span)
         leave_round(all, w);
     else if (!all->reading.position && !w->hooks->has_room(w))
         watcher_make_behind(all, w, false);
-    else if ((err = read_runs(t)) != 0)
+    else if ((err = read_runs(t)) != 0 || (t->covered && (err = check_regrants(t)) != 0))
         watcher_fail(all, w, err, all->reading.last_rev + 1);
     else if (t->covered)
         respond(all, w, t->covered);
@@ -154,7 +171,7 @@ void behind_serve(struct watchers *all, const struct store_kv_span *span)
     struct turn t = {.all = all, .rows_left = ROWS_A_TURN};
 
     while ((all->behind || all->round.watchers) && t.rows_left > 0) {
-        const int err = round_prepare(all, &t.rows_left);
+        const int err = round_prepare(all, span, &t.rows_left);
 
         if (err == QE_AGAIN)
             break;

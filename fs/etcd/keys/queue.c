@@ -228,8 +228,10 @@ static void on_events(struct watcher *w, int64_t rev, struct store_bytes events)
 
 static void on_failed(struct watcher *w, int err, int64_t floor)
 {
+    const bool looks_anew = err == QE_COMPACTED || err == QE_PERM;
+
     (void)floor;
-    wake(DOOR_OWNER(w, struct queue_call, watcher), err == QE_COMPACTED ? 0 : err, 0);
+    wake(DOOR_OWNER(w, struct queue_call, watcher), looks_anew ? 0 : err, 0);
 }
 
 void queue_await(struct queue_call *q, struct store_range range, int64_t rev, task_cb woken)

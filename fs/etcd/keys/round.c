@@ -7,6 +7,8 @@
  * Every other window begins at the watcher that is farthest behind, which gathers the others as it
  * comes along. The windows between them begin at the one that has waited longest. */
 #include <assert.h>
+#include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 #include "fs/etcd/keys/watchers_parts.h"
@@ -122,9 +124,50 @@ static int scan_log(struct watchers *all, int64_t *rows_left)
     return 0;
 }
 
-int round_prepare(struct watchers *all, int64_t *rows_left)
+static struct store_bytes copy_to(uint8_t **to, struct store_bytes bytes)
+{
+    const struct store_bytes copy = {*to, bytes.len};
+
+    if (bytes.len)
+        memcpy(*to, bytes.data, bytes.len);
+    *to += bytes.len;
+    return copy;
+}
+
+static int note_regrant(void *data, const struct store_kv_regrant *found)
+{
+    struct round *round = data;
+    struct regrant *copy =
+        malloc(sizeof *copy + found->range.key.len + found->range.end.len + found->lowest_key.len);
+    uint8_t *to;
+
+    if (!copy)
+        return QE_NOMEM;
+    to = copy->bytes;
+    copy->is = *found;
+    copy->is.range.key = copy_to(&to, found->range.key);
+    copy->is.range.end = copy_to(&to, found->range.end);
+    copy->is.lowest_key = copy_to(&to, found->lowest_key);
+    LL_PREPEND(round->regrants, copy);
+    return 0;
+}
+
+static int find_regrants(struct watchers *all, const struct store_kv_span *span, int64_t *rows_left)
 {
     struct round *round = &all->round;
+    const int64_t first =
+        store_kv_position(round->first_rev > span->kept ? round->first_rev : span->kept + 1);
+
+    if (round->regrants_position < first)
+        round->regrants_position = first;
+    return store_kv_regrants(all->door->reader, &round->regrants_position, round->last_rev,
+                             rows_left, note_regrant, round);
+}
+
+int round_prepare(struct watchers *all, const struct store_kv_span *span, int64_t *rows_left)
+{
+    struct round *round = &all->round;
+    int err;
 
     if (!round->watchers) {
         round_end(round);
@@ -137,12 +180,17 @@ int round_prepare(struct watchers *all, int64_t *rows_left)
         enlist(all, all->behind);
     }
     round->n_to_enlist = 0;
-    return scan_log(all, rows_left);
+    err = scan_log(all, rows_left);
+    return err || !all->n_restricted ? err : find_regrants(all, span, rows_left);
 }
 
 void round_end(struct round *round)
 {
+    struct regrant *regrant, *next;
+
     assert(!round->watchers);
+    LL_FOREACH_SAFE(round->regrants, regrant, next)
+        free(regrant);
     interests_clear(&round->interests);
     *round = (struct round){0};
 }

@@ -10,7 +10,8 @@ enum {
     WATCHERS_MAX = 100000,
     RANGE_BYTES_MAX = 64 << 20, /* of all watchers */
     ROWS_OF_RIGHTS = 4,
-    TICK_MS = 500, /* no hook tells when keys are turned off */
+    REGRANTS_ROWS = 8 * LOOP_ROWS, /* of a turn */
+    TICK_MS = 500,                 /* no hook tells when keys are turned off */
 };
 
 /* ---- States ---- */
@@ -83,6 +84,7 @@ int watcher_start(struct watchers *all, struct watcher *w, int64_t newest)
     if (all->n == 0) {
         tail_forget(all);
         all->rev = newest;
+        all->regrants_position = 0;
     }
     if (w->next_rev <= all->rev)
         watcher_make_behind(all, w, true);
@@ -91,6 +93,7 @@ int watcher_start(struct watchers *all, struct watcher *w, int64_t newest)
     if (all->n++ == 0)
         door_timer_start(all->door->loop, &all->tick, TICK_MS);
     all->range_bytes += bytes;
+    all->n_restricted += w->user.uid != 0;
     watchers_refresh(all);
     return 0;
 }
@@ -101,6 +104,7 @@ void watcher_stop(struct watchers *all, struct watcher *w)
         return;
     leave_state(all, w);
     all->range_bytes -= w->range.key.len + w->range.end.len;
+    all->n_restricted -= w->user.uid != 0;
     if (--all->n == 0) {
         door_timer_stop(all->door->loop, &all->tick);
         all->door->keyspace->keep_may_rise = true;
@@ -154,6 +158,30 @@ static void all_fail(struct watchers *all, int err)
         watcher_fail(all, all->behind, err, 0);
 }
 
+static int refuse_regrant(void *data, const struct store_kv_regrant *regrant)
+{
+    (void)data, (void)regrant;
+    return QE_PERM;
+}
+
+/* After an error they fall behind. A regrant is rare, so it counts as one. */
+static int serve_current(struct watchers *all, const struct store_kv_span *span)
+{
+    int64_t rows_left = REGRANTS_ROWS;
+    int err = 0;
+
+    if (!span_has_events(span, all->rev + 1))
+        return QE_COMPACTED;
+    if (all->regrants_position < store_kv_position(all->rev + 1))
+        all->regrants_position = store_kv_position(all->rev + 1);
+    if (all->n_restricted)
+        err = store_kv_regrants(all->door->reader, &all->regrants_position, span->rev, &rows_left,
+                                refuse_regrant, NULL);
+    if (err)
+        return err == QE_AGAIN ? 0 : err;
+    return tail_read(all, span);
+}
+
 static bool some_are_behind(const struct watchers *all)
 {
     return all->behind || all->round.watchers;
@@ -172,8 +200,7 @@ bool watchers_serve(struct watchers *all)
         all_fail(all, err);
         return true;
     }
-    if (interests_any(&all->current) &&
-        (!span_has_events(&span, all->rev + 1) || tail_read(all, &span)))
+    if (interests_any(&all->current) && serve_current(all, &span))
         all_fall_behind(all);
     if (!interests_any(&all->current)) {
         tail_forget(all);

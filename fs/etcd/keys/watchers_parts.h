@@ -8,6 +8,12 @@
 
 enum { FINDS_A_ROW = 16 }; /* so many ranges that have a key are found in the time of one row */
 
+struct regrant { /* a copy, with the bytes that it points to */
+    struct store_kv_regrant is;
+    struct regrant *next;
+    uint8_t bytes[];
+};
+
 struct round {                /* all zeros between two rounds */
     struct watcher *watchers; /* a list of those that are still to be served */
     size_t n_to_enlist;       /* from the head of the queue */
@@ -19,14 +25,19 @@ struct round {                /* all zeros between two rounds */
     int64_t n_events;            /* that it has seen */
     int64_t allowance;           /* the scan ends when events and runs are as many */
     bool is_closed;              /* it has ended */
+    /* Only if some watchers are restricted. */
+    struct regrant *regrants;  /* owned: those of the window, the latest first */
+    int64_t regrants_position; /* where their search goes on */
 };
 
 struct watchers {
     struct door *door;
     atomic_bool changed; /* the store may have more than `rev` */
     atomic_size_t n;
-    size_t range_bytes; /* of all watchers */
-    int64_t rev;        /* current watchers have all events up to here */
+    size_t n_restricted;       /* watchers of other users than root */
+    int64_t regrants_position; /* up to here, no regrant concerns the current watchers */
+    size_t range_bytes;        /* of all watchers */
+    int64_t rev;               /* current watchers have all events up to here */
     struct door_timer tick;
     struct interests current;
     struct {              /* of a revision that tail.c has read in part */
@@ -71,7 +82,7 @@ void tail_forget(struct watchers *all);
 
 /* Begins a round if none is under way, and brings its runs up to date. Works within a transaction,
  * and takes the work off `rows_left`. QE_AGAIN: its watchers cannot be served yet. */
-int round_prepare(struct watchers *all, int64_t *rows_left);
+int round_prepare(struct watchers *all, const struct store_kv_span *span, int64_t *rows_left);
 void round_end(struct round *round); /* it has no watchers any more */
 
 /* ---- behind.c ---- */
