@@ -293,11 +293,29 @@ static int collect_key(void *data, const struct store_kv *kv)
     return err || keys->len <= 2 * (size_t)STORE_KV_BYTES_MAX ? err : QE_2BIG;
 }
 
+/* Does what STORE_OP_UNLINK does. A directory that loses many files is written only once. */
+static int unlink_file(struct kv_command *c, uint64_t ino)
+{
+    struct node file, dir;
+    int err;
+
+    if (c->t->sub >= STORE_KV_ROWS_MAX)
+        return QE_2BIG;
+    node_clear(&dir, 0);
+    err = node_load(c->s, ino, &file);
+    if (!err)
+        err = file.live ? node_delete(c->s, c->t, &file) : QE_CORRUPT;
+    if (!err && c->t->touched != file.parent && !(err = dir_load(c->s, file.parent, &dir)))
+        err = node_touch(c->s, c->t, &dir, 0);
+    node_fini(&dir);
+    node_fini(&file);
+    return err == QE_NOENT ? QE_CORRUPT : err;
+}
+
 static int delete_key(struct kv_command *c, struct store_bytes key)
 {
     struct store_attr file;
     struct kv_row was;
-    struct node n;
     int err = kv_get(&c->s->conn, key, &was);
 
     if (!err)
@@ -306,19 +324,9 @@ static int delete_key(struct kv_command *c, struct store_bytes key)
         err = check_removal(c, &file);
     if (!err)
         err = kv_count_event(c->s, c->t, key);
-    if (err)
-        return err;
-    err = node_load(c->s, file.ino, &n);
-    if (!err) {
-        const struct store_op unlink = {
-            .kind = STORE_OP_UNLINK, .parent = n.parent, .name = {n.name, n.name_len}};
-
-        err = run(c, &unlink, c->t->cmd->cause);
-    }
-    node_fini(&n);
-    if (err)
-        return err == QE_NOENT ? QE_CORRUPT : err;
-    return kv_note(c->s, c->t, key, &was, 0, 0);
+    if (!err)
+        err = unlink_file(c, file.ino);
+    return err ? err : kv_note(c->s, c->t, key, &was, 0, 0);
 }
 
 int kv_delete(struct kv_command *c, const struct store_step *step)

@@ -343,7 +343,7 @@ static int put_version(struct store *s, struct txn *t, struct node *n, int64_t p
 
 static int put_node(struct store *s, const struct node *n)
 {
-    sqlite3_stmt *q = conn_stmt(&s->conn, n->bound ? STMT_NODE_UPDATE : STMT_NODE_INSERT);
+    sqlite3_stmt *q = conn_stmt(&s->conn, !n->live ? STMT_NODE_END : n->bound ? STMT_NODE_UPDATE : STMT_NODE_INSERT);
 
     bind_u(q, 1, n->ino);
     bind_i(q, 2, n->mode);
@@ -488,8 +488,6 @@ int node_delete(struct store *s, struct txn *t, struct node *n)
         err = put_node(s, n);
     if (!err)
         err = end_binding(s, t, n);
-    if (!err)
-        err = node_unbind(s, n);
     account(s, n);
     return err;
 }

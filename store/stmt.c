@@ -54,9 +54,12 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_NODE_INSERT] = {"INSERT INTO node(ino, mode, uid, gid, mtime, ctime, size, create_rev, version, nlink, seq, vseq, chash, ord, jump, "
                           "jver, jj, jjver, xattr, lease, parent, name, born, entries) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, "
                           "?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22, ?23, 0)", WRITE},
-    [STMT_NODE_UPDATE] = {"UPDATE node SET mode = ?2, uid = ?3, gid = ?4, mtime = ?5, ctime = ?6, size = ?7, create_rev = ?8, version = ?9, "
-                          "nlink = ?10, seq = ?11, vseq = ?12, chash = ?13, ord = ?14, jump = ?15, jver = ?16, jj = ?17, jjver = ?18, "
-                          "xattr = ?19, lease = ?20 WHERE ino = ?1", WRITE},
+#define NODE_SET                                                                                                            \
+    "UPDATE node SET mode = ?2, uid = ?3, gid = ?4, mtime = ?5, ctime = ?6, size = ?7, create_rev = ?8, version = ?9, "     \
+    "nlink = ?10, seq = ?11, vseq = ?12, chash = ?13, ord = ?14, jump = ?15, jver = ?16, jj = ?17, jjver = ?18, xattr = ?19, " \
+    "lease = ?20"
+    [STMT_NODE_UPDATE] = {NODE_SET " WHERE ino = ?1", WRITE},
+    [STMT_NODE_END] = {NODE_SET ", parent = NULL, name = NULL WHERE ino = ?1", WRITE},
     [STMT_NODE_BIND] = {"UPDATE node SET parent = ?2, name = ?3, born = ?4 WHERE ino = ?1", WRITE},
     [STMT_NODE_TOUCH] = {"UPDATE node SET mtime = ?2, ctime = ?3, nlink = ?4, entries = ?5 WHERE ino = ?1", WRITE},
     [STMT_NODE_DELETE] = {"DELETE FROM node WHERE ino = ?1 AND parent IS NULL", WRITE},
