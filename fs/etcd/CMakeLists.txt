@@ -39,7 +39,9 @@ target_sources(qfs_fs PRIVATE
     keys/tail.c
     keys/task.c
     keys/watch.c
+    keys/watch_response.c
     keys/watchers.c
+    keys/writes.c
     loop.c
     who/client.c
     who/edit.c
@@ -55,6 +57,7 @@ target_sources(qfs_fs PRIVATE
     who/users.c
     who/who.c
     wire/answer.c
+    wire/backlog.c
     wire/call.c
     wire/conn.c
     wire/gate.c

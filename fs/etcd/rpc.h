@@ -42,6 +42,7 @@ enum {                      /* the flags of a method */
            4, /* it does not count as a waiting call, and is never refused as too many */
        RPC_ANONYMOUS = 8, /* the client needs no name */
        RPC_PAGE = 16, /* `path` is for GET and OPTIONS; there is no request, and no descriptors */
+       RPC_RATIONED = 32, /* although it is uncounted, its messages wait while reads do */
 };
 
 struct rpc_method {
@@ -75,6 +76,17 @@ const char *rpc_from(const struct rpc_call *call);
 /* Sends one message of a stream: a struct, or its encoded bytes, which are taken from `bytes`. */
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *response);
 void rpc_send_encoded(struct rpc_call *call, struct buf *bytes);
+
+struct rpc_series { /* messages that are too long to be made on the loop */
+    size_t bytes;   /* about so many */
+    /* Runs on a worker. Writes the next message into `message`, which stays empty at the end. */
+    int (*next)(struct rpc_series *series, struct buf *message);
+    void (*free)(struct rpc_series *series); /* any thread */
+};
+/* Takes the series. Until rpc_unsent is below its bytes, only rpc_send_encoded may follow, and the
+ * call may end only with an error. */
+void rpc_send_series(struct rpc_call *call, struct rpc_series *series);
+
 /* The bytes that were sent to this call, or to all calls, and that no socket has taken yet. */
 size_t rpc_unsent(const struct rpc_call *call);
 size_t rpc_unsent_all(const struct door *door);

@@ -167,6 +167,16 @@ def large_chmod() -> None:
         )
 
 
+def many_writes() -> None:
+    """Long keys that begin alike are slow to compare. The last put has the key of the first."""
+    puts = [{"request_put": {"key": b64(f"{PREFIX}{i % 4095:0200}")}} for i in range(4096)]
+    txns = [{"request_txn": {"success": puts[i : i + 64]}} for i in range(0, 4096, 64)]
+    with door_takes_less_than(1):
+        for _ in range(20):
+            error = json.load(send("kv/txn", {"success": txns}))["error"]
+            expect("the refusal", error, "etcdserver: duplicate key given in txn request")
+
+
 def queue_up(n: int) -> dict[str, http.client.HTTPConnection]:
     """Each caller of the lock has a connection. Returns them by their keys, in their order."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)

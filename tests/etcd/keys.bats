@@ -4,11 +4,15 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door
+load ../lib/etcd
 
 setup_file() { door_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
-teardown() { leave_test; }
+teardown() {
+    etcd_end
+    leave_test
+}
 
 client() { K=${T#"$MNT"} within 200 "$DEBIAN_PYTHON" -B "$BATS_TEST_DIRNAME/$1.py" "${@:2}" 3>&-; }
 keys() { client keys "$@"; }
@@ -22,6 +26,12 @@ entries() { find . -mindepth 1 | wc -l; }
     before=$(cat "$MNT/.quorum/compact")
     client model "$(rounds_of 1000 20000)" "${QFS_SEED:-1}"
     same "compacted in the tree" "$(cat "$MNT/.quorum/compact")" "$before"
+}
+
+# bats test_tags=long
+@test "a real etcd gives the answers and events of the model, too" {
+    etcd_start
+    ETCD=${ETCDCTL_ENDPOINTS#http://} client model "$(rounds_of 1000 5000)" "${QFS_SEED:-1}" etcd
 }
 
 @test "an observer hears of each leader and of what it proclaims" { keys elections; }
@@ -65,6 +75,17 @@ entries() { find . -mindepth 1 | wc -l; }
 }
 
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
+
+@test "a revision of 36M comes whole or in fragments, and before the next one" { keys long_responses; }
+
+# bats test_tags=long
+@test "an answer of 36M is sorted by its values" { keys sorted_by_value; }
+
+# bats test_tags=long
+@test "a Txn of 4,096 puts is checked at little cost" { crowds many_writes; }
+
+# bats test_tags=long
+@test "a watcher with progress_notify hears of revisions without its keys" { keys progress_notify; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }
 

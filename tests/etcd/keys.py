@@ -113,6 +113,40 @@ def fragments() -> None:
     expect("fragments", seen, [(True, 1), (None, 1)])
 
 
+def long_responses() -> None:
+    """A worker makes a response of over 8M, and one of over 32M is measured first."""
+    names, value = [f"{i:02}" for i in range(36)], "x" * 1_000_000
+    for name in names:
+        put([name], value)
+    whole, cut = Watch(prev_kv=True), Watch(prev_kv=True, fragment=True)
+    gone = Watch(prev_kv=True)
+    rev = revision(call("kv/deleterange", ALL))
+    gone.lines.close()
+    after = put(["after"])
+    for watch, n in (whole, 1), (cut, 36):
+        flags = [True] * (n - 1) + [False]
+        responses = [watch.next() for _ in flags]
+        events = [event for response in responses for event in response["events"]]
+        expect("more follows", ["fragment" in r for r in responses], flags)
+        expect("the keys", [name_of(event["kv"]) for event in events[:36]], names)
+        expect("their values", {e["prev_kv"]["value"] for e in events[:36]} == {b64(value)}, True)
+        expect("the revision", int(events[0]["kv"]["mod_revision"]), rev)
+        expect("what comes next", watch.events(1), [(after, "PUT", "after")])
+
+
+def progress_notify() -> None:
+    """A quiet watcher that asks for it hears of revisions that have changed other keys."""
+    quiet: Message = {"key": b64(PREFIX + "quiet"), "range_end": ""}
+    asking = {"create_request": {**quiet, "watch_id": 5, "progress_notify": True}}
+    watch = Watch(asking, **quiet)
+    expect("the second watcher", watch.next()["watch_id"], "5")
+    rev = put(["other"])
+    while revision(report := watch.next()) < rev:
+        pass
+    expect("the revision", revision(report), rev)
+    expect("who hears of it", (report["watch_id"], report.get("events")), ("5", None))
+
+
 def progress() -> None:
     """A lock takes a revision, and changes nothing."""
     first = put(["a"])
@@ -333,6 +367,15 @@ def large_answers() -> None:
     answers = call("kv/txn", {"success": gets})["responses"]
     values = [answer["response_range"]["kvs"][0]["value"] for answer in answers]
     expect("40 values are whole", values == [b64("x" * 1_000_000)] * 40, True)
+
+
+def sorted_by_value() -> None:
+    """The values are sorted only once the answer is known to be small enough."""
+    names = [f"{i:02}" for i in range(36)]
+    for name, first in zip(names, names[::-1]):
+        put([name], first + "x" * 1_000_000)
+    kvs = call("kv/range", {**ALL, "sort_target": "VALUE"})["kvs"]
+    expect("the order", list(map(name_of, kvs)), names[::-1])
 
 
 def empty_dirs() -> None:

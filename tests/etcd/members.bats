@@ -20,15 +20,6 @@ client_urls() { ctl member list | awk -F', ' '{ printf "%s=%s ", $1, $5 }'; }
     same "healthy members" "$(ctl endpoint status --cluster | grep -c 3.6.0)" 3
 }
 
-@test "a member that has restarted still names the URL of one that is down" {
-    becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
-    wait_until 30 grep -q "^3 " "$QFS_ROOT/d1/urls"
-    all_killed
-    on 1 daemon_launch
-    wait_until 30 get /livez
-    has "$(post cluster/member/list '')" "\"clientURLs\":[\"http://$E3\"]"
-}
-
 moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '{"header"'* ]]; }
 
 @test "the leader is moved by root, to a member that exists" {
@@ -66,6 +57,15 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     done
     same "a leader" "$(series etcd_server_has_leader)" 0
     rude leaderless
+}
+
+@test "a member that has restarted still names the URL of one that is down" {
+    becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
+    wait_until 30 grep -q "^3 " "$QFS_ROOT/d1/urls"
+    all_killed
+    on 1 daemon_launch --timeout 100ms
+    wait_until 30 get /livez
+    has "$(post cluster/member/list '')" "\"clientURLs\":[\"http://$E3\"]"
 }
 
 # bats test_tags=long

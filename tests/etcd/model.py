@@ -1,9 +1,12 @@
-"""model.py ROUNDS SEED: random requests with all options, by JSON, against a plain model of etcd.
+"""model.py ROUNDS SEED [etcd]: random requests with all options, against a plain model of etcd.
 
 Whole answers and all events are compared. ETCD and K say where. Nobody else may write meanwhile.
+With `etcd` the server is a real one, which tests the model. The requests then avoid what the manual
+lists under "Small differences".
 """
 
 import base64
+import itertools
 import json
 import operator
 import random
@@ -14,12 +17,14 @@ from keys import ALL, PREFIX, Message, Watch, b64, call, expect, revision, send
 
 State = dict[str, Message]  # by the key in base64; each is a KeyValue
 
+IS_ETCD = sys.argv[3:] == ["etcd"]
 KEYS = [b64(PREFIX + name) for name in ("a", "a-b", "a/b", "a/b/c", "a0", "b", "b/", ".c", "c~")]
 VALUES = [b64(text) for text in ("", "x", "y", "long" * 1100)]
 LEASES = (7001, 7002)
 RESULTS = {"EQUAL": "eq", "NOT_EQUAL": "ne", "LESS": "lt", "GREATER": "gt"}
 FIELDS = {"VERSION": "version", "CREATE": "create_revision", "MOD": "mod_revision"}
 FIELDS |= {"VALUE": "value", "LEASE": "lease", "KEY": "key"}
+FAULTS_OF_STEPS = ["future revision", "has been compacted", "key not found", "lease not found"]
 
 
 class Refused(Exception):
@@ -48,6 +53,30 @@ def covers(request: Message, key: str) -> bool:
 
 def select(state: State, request: Message) -> list[Message]:
     return [state[key] for key in sorted(state, key=base64.b64decode) if covers(request, key)]
+
+
+class Differs(Exception):
+    """A real etcd may take the request, and quorumfs refuses it."""
+
+
+def writes_of(steps: list[Message]) -> tuple[set[str], list[Message]]:
+    """The keys that a branch may put, and its deletes. Only opposite branches may meet."""
+    puts: set[str] = set()
+    deletes: list[Message] = []
+    for step in steps:
+        its_puts = {step["request_put"]["key"]} if "request_put" in step else set()
+        its_deletes = [step["request_delete_range"]] if "request_delete_range" in step else []
+        for name in ("success", "failure") if "request_txn" in step else ():
+            more_puts, more_deletes = writes_of(step["request_txn"][name])
+            its_puts, its_deletes = its_puts | more_puts, its_deletes + more_deletes
+        if IS_ETCD and "request_txn" in step:
+            if any(covers(*pair) for pair in itertools.product(its_deletes, puts)):
+                raise Differs
+        pairs = [*itertools.product(deletes, its_puts), *itertools.product(its_deletes, puts)]
+        if puts & its_puts or any(covers(*pair) for pair in pairs):
+            raise Refused("duplicate key")
+        puts, deletes = puts | its_puts, deletes + its_deletes
+    return puts, deletes
 
 
 class Model:
@@ -129,6 +158,7 @@ class Model:
         """A request that is refused changes nothing."""
         n_events, self.state = len(self.events), dict(self.past[self.rev])
         try:
+            writes_of([{"request_" + kind: request}])
             answer = {**getattr(self, kind)(request), "header": self.header()}
         except Refused:
             del self.events[n_events:]
@@ -139,12 +169,14 @@ class Model:
 
 
 class Requests:
-    """Makes one request. It puts no key twice, and deletes none that it may put."""
+    """Makes one request. As a rule it puts no key twice, and deletes none that it may put."""
 
     def __init__(self, rng: random.Random, model: Model) -> None:
         self.rng, self.model = rng, model
         self.to_put = rng.sample(KEYS, 4)
         self.spared = list(self.to_put)
+        if rng.random() < 0.2:
+            self.to_put, self.spared = rng.choices(KEYS[:4], k=6), []
 
     def some(self, chance: float, **options: object) -> Message:
         return {name: value for name, value in options.items() if self.rng.random() < chance}
@@ -160,7 +192,7 @@ class Requests:
     def range(self) -> Message:
         pick = self.rng.choice
         bounds = [f"{end}_{what}_revision" for end in ("min", "max") for what in ("mod", "create")]
-        return (
+        r = (
             self.keys()
             | self.some(0.15, keys_only=True, count_only=True, serializable=True)
             | self.some(0.15, **{name: self.rev() for name in bounds})
@@ -168,6 +200,7 @@ class Requests:
             | self.some(0.4, sort_order=pick(("ASCEND", "DESCEND")))
             | self.some(0.4, sort_target=pick(("KEY", "VERSION", "CREATE", "MOD", "VALUE")))
         )
+        return {"sort_order": "ASCEND"} | r if "limit" in r and IS_ETCD else r
 
     def put(self) -> Message:
         r = {"key": self.to_put.pop()} | self.some(0.3, prev_kv=True)
@@ -225,11 +258,19 @@ def difference(path: str, seen: Any, wanted: Any) -> str:
 
 
 def compare_answers(model: Model, kind: str, request: Message) -> None:
-    seen = json.load(send("kv/" + kind.replace("_", ""), request))
+    wanted, reasons = None, []
     try:
         wanted = as_json(model.run(kind, request))
+    except Differs:
+        return
     except Refused as refusal:
-        expect(f"{refusal} for {request}: {seen}", str(refusal) in seen.get("error", ""), True)
+        reasons = [str(refusal)]
+    seen = json.load(send("kv/" + kind.replace("_", ""), request))
+    if IS_ETCD and kind in ("put", "txn") and reasons and reasons[0] in FAULTS_OF_STEPS:
+        reasons = FAULTS_OF_STEPS  # it looks for them in another order
+    if reasons:
+        is_told = any(reason in seen.get("message", "") for reason in reasons)
+        expect(f"{reasons} for {request}: {seen}", is_told, True)
         return
     seen["header"] = {"revision": seen.get("header", {}).get("revision")}
     if seen != wanted:
@@ -250,6 +291,15 @@ def compare_events(model: Model, options: Message, first: int, watch: Watch) -> 
     expect(f"the events of {options}", seen, wanted)
 
 
+def end_watches(model: Model, watches: list[tuple[Message, int, Watch]]) -> None:
+    """Each watcher gets one more event, so one that has got too many before is found."""
+    puts = [{"request_put": {"key": key, "value": ""}} for key in KEYS]
+    compare_answers(model, "txn", {"compare": [], "success": puts, "failure": []})
+    compare_answers(model, "delete_range", ALL)
+    while watches:
+        compare_events(model, *watches.pop())
+
+
 def main(rounds: int, seed: int) -> None:
     rng = random.Random(seed)
     for lease in LEASES:
@@ -257,10 +307,13 @@ def main(rounds: int, seed: int) -> None:
     call("kv/put", {"key": KEYS[0]})
     rev = revision(call("kv/deleterange", ALL))
     call("kv/compaction", {"revision": rev})
-    model, watches = Model(rev), []
+    model = Model(rev)
+    watches: list[tuple[Message, int, Watch]] = []
     kinds = ["range"] * 6 + ["put"] * 5 + ["txn"] * 10 + ["delete_range", "compaction", "watch"]
     for _ in range(rounds):
         kind = rng.choice(kinds)
+        if IS_ETCD and kind == "compaction":  # etcd may not have read their events yet
+            end_watches(model, watches)
         request = getattr(Requests(rng, model), kind)()
         if kind == "watch":
             first = request.get("start_revision", model.rev + 1)
@@ -269,12 +322,7 @@ def main(rounds: int, seed: int) -> None:
             compare_answers(model, kind, request)
         if len(watches) > 30:
             compare_events(model, *watches.pop(rng.randrange(len(watches))))
-    # Each watcher gets one more event, so one that has got too many before is found.
-    puts = [{"request_put": {"key": key, "value": ""}} for key in KEYS]
-    compare_answers(model, "txn", {"compare": [], "success": puts})
-    compare_answers(model, "delete_range", ALL)
-    for watch in watches:
-        compare_events(model, *watch)
+    end_watches(model, watches)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 # Keys of an etcd as files.
 load ../lib/harness
 load ../lib/cluster
+load ../lib/etcd
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
@@ -46,22 +47,6 @@ E
 }
 
 # ---- There and back -----------------------------------------------------------------------------------------------------------------
-
-etcd_start() { # an etcd of its own, on loopback
-    local port peer
-    port=$(next_ports)
-    until port_is_free "$port" && port_is_free $((port + 1)); do port=$((port + 1)); done
-    peer=http://127.0.0.1:$((port + 1))
-    export ETCDCTL_ENDPOINTS=http://127.0.0.1:$port ETCDCTL_API=3
-    etcd --data-dir "$S/etcd" --listen-client-urls "$ETCDCTL_ENDPOINTS" --advertise-client-urls "$ETCDCTL_ENDPOINTS" \
-        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer" >"$S/etcd.log" 2>&1 3>&- &
-    ETCD=$!
-    wait_until 20 etcdctl endpoint health >/dev/null 2>&1
-}
-etcd_end() {
-    kill "$ETCD"
-    wait "$ETCD" || true
-}
 
 # bats test_tags=long
 @test "what goes to an etcd and comes back is the same, whatever its names and bytes" {

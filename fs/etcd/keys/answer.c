@@ -4,8 +4,6 @@
 
 /* A transaction of a reader holds back the WAL. So a long read begins another one after so much. */
 enum { PAUSE_ROWS = 8192, PAUSE_BYTES = 8 << 20 };
-/* A larger answer is measured before it is made, so that a refusal takes little memory. */
-enum { UNMEASURED_MAX = 32 << 20 };
 
 /* ---- Reading ---- */
 

@@ -37,9 +37,11 @@ static int add_event(struct turn *t, const struct store_kv_event *e)
 
     if (err)
         return err == QE_NOENT ? 0 : err;
+    events->measures_from = t->all->reading.is_measured ? 0 : UNMEASURED_MAX;
     encode_event(events, &seen, t->w->with_old, reader);
     t->rows_left -= ROWS_AN_EVENT + (int64_t)((events->bytes.len - len) / BYTES_A_ROW);
-    return events->bytes.len > ANSWER_BYTES_MAX ? KEYS_ANSWER_TOO_LARGE : events->err;
+    return events->bytes.len + events->measured > ANSWER_BYTES_MAX ? KEYS_ANSWER_TOO_LARGE
+                                                                   : events->err;
 }
 
 static int stop(struct turn *t, int64_t covered)
@@ -143,9 +145,22 @@ static void respond(struct watchers *all, struct watcher *w, int64_t covered)
     buf_move(&events, &all->reading.events.bytes);
     w->next_rev = covered + 1;
     w->waits_since = all->n_rounds;
-    if (leave_round(all, w) && events.len)
-        w->hooks->events(w, rev, bytes_in(&events));
+    if (leave_round(all, w) && events.len) {
+        if (events.len > LONG_EVENTS && w->hooks->long_events)
+            w->hooks->long_events(w, rev, &events);
+        else
+            w->hooks->events(w, rev, bytes_in(&events));
+    }
     buf_fini(&events);
+}
+
+/* The response has only been measured. It is not too large, so it is read once more. */
+static void begin_again(struct watchers *all)
+{
+    buf_clear(&all->reading.events.bytes);
+    all->reading.events.measured = 0;
+    all->reading.position = 0;
+    all->reading.is_measured = true;
 }
 
 static void serve_first(struct turn *t, const struct store_kv_span *span)
@@ -162,6 +177,8 @@ static void serve_first(struct turn *t, const struct store_kv_span *span)
         watcher_make_behind(all, w, false);
     else if ((err = read_runs(t)) != 0 || (t->covered && (err = check_regrants(t)) != 0))
         watcher_fail(all, w, err, all->reading.last_rev + 1);
+    else if (t->covered && all->reading.events.measured)
+        begin_again(all);
     else if (t->covered)
         respond(all, w, t->covered);
 }

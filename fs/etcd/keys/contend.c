@@ -91,7 +91,7 @@ static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before
     *rev = view.rev = span.rev;
     err =
         store_kv_range(reader, &view, &own, (struct store_bytes){0}, note_create_rev, &create_rev);
-    task_spend(&c->q.task, ROWS_A_LOOK);
+    keys_spend(c->q.task.door, ROWS_A_LOOK);
     if (!c->create_rev)
         c->create_rev = create_rev;
     if (!err && (!create_rev || create_rev != c->create_rev))

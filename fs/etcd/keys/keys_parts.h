@@ -20,6 +20,8 @@ enum {
     BYTES_A_ROW = 512,      /* so many bytes of an answer count as a row */
     SMALL_BYTES = 16 << 10, /* an answer up to this size never waits for others */
     ANSWER_BYTES_MAX = 1 << 30,
+    /* A larger answer is measured before it is made, so that a refusal takes little memory. */
+    UNMEASURED_MAX = 32 << 20,
     STREAM_UNSENT_MAX = 1 << 20, /* beyond it a stream gets nothing more until its client reads */
     DOOR_UNSENT_MAX = 256 << 20, /* beyond it, of all calls together, long answers wait */
 };
@@ -111,7 +113,9 @@ void task_read_short(struct task *task, task_cb then);
 /* Calls `then` after the short reads that wait already. */
 void task_defer(struct task *task, task_cb then);
 /* Counts rows that were read on the loop. */
-void task_spend(struct task *task, int64_t rows);
+void keys_spend(struct door *door, int64_t rows);
+/* The rows that a check of the user's right to the key counts. */
+int64_t rows_of_rights(const struct store_user *user, struct store_bytes key);
 /* Runs `read` on a worker, and then `then` with its result. That is QE_INTR if the task is
  * abandoned before a worker is free. */
 void task_read_long(struct task *task, task_read_cb read, task_cb then);

@@ -8,6 +8,8 @@
 #include "fs/etcd/keys/answer.h"
 #include "fs/etcd/keys/plan.h"
 
+enum { STEPS_A_ROW = 4 }; /* so many are unpacked and checked in the time of one row */
+
 struct kv_call {
     struct task task;
     const Etcdserverpb__TxnRequest *txn;
@@ -36,7 +38,7 @@ static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_l
     int err = answer_make(&a, c->txn, c->txn == &c->alone.txn);
 
     if (on_loop)
-        task_spend(&c->task, LOOP_ROWS - a.rows_left + (int64_t)a.out.bytes.len / BYTES_A_ROW);
+        keys_spend(c->task.door, LOOP_ROWS - a.rows_left + (int64_t)a.out.bytes.len / BYTES_A_ROW);
     if (err)
         buf_fini(&a.out.bytes);
     c->answer = a.out.bytes;
@@ -118,6 +120,7 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
     struct plan plan;
     int err = plan_make(txn, (size_t)task->door->opt->max_txn_ops, &plan);
 
+    keys_spend(task->door, (int64_t)plan.n_steps / STEPS_A_ROW);
     c->txn = txn;
     c->user = user_of(door_client(task->call));
     c->oldest_rev = plan.oldest_rev;

@@ -61,7 +61,7 @@ static void look(struct task *task)
         err = read_leader(o, &e);
     if (err == QE_AGAIN)
         return;
-    task_spend(task, 1 + (int64_t)(e.bytes.len / BYTES_A_ROW));
+    keys_spend(task->door, 1 + (int64_t)(e.bytes.len / BYTES_A_ROW));
     if (!err && !o->follows && e.bytes.len == 0)
         err = KEYS_NOBODY_LEADS;
     if (err || !o->follows) {

@@ -1,60 +1,5 @@
 #include "fs/etcd/keys/plan.h"
 
-#include <string.h>
-
-enum { WRITES_MAX = 4096 }; /* puts and deletes in all branches: each is compared with each */
-
-struct write {
-    struct store_range range;
-    bool is_put;
-    int hidden; /* by so many transactions whose other branch is being read */
-};
-
-static struct write *writes_of(const struct plan *plan, size_t *n)
-{
-    *n = plan->writes.len / sizeof(struct write);
-    return (struct write *)(void *)plan->writes.data;
-}
-
-/* ---- No key is put twice, or put and deleted ---- */
-
-/* etcd does not count a delete without an end, and programs rely on that. */
-static bool covers(const struct write *w, struct store_bytes key)
-{
-    const struct store_bytes end = w->range.end;
-
-    if (end.len == 0)
-        return key.len == w->range.key.len && !memcmp(key.data, w->range.key.data, key.len);
-    return !(end.len == 1 && *(const char *)end.data == 0) && store_range_has(&w->range, key);
-}
-
-static int add_write(struct plan *plan, const struct write *add)
-{
-    size_t n;
-    const struct write *writes = writes_of(plan, &n);
-
-    if (n == WRITES_MAX)
-        return KEYS_TOO_MANY_STEPS;
-    for (size_t i = 0; i < n; i++) {
-        const struct write *w = &writes[i];
-
-        if (w->hidden)
-            continue;
-        if (add->is_put ? covers(w, add->range.key) : w->is_put && covers(add, w->range.key))
-            return KEYS_DUPLICATE;
-    }
-    return buf_append(&plan->writes, add, sizeof *add);
-}
-
-static void hide(struct plan *plan, size_t first, size_t end, int by)
-{
-    size_t n;
-    struct write *writes = writes_of(plan, &n);
-
-    for (size_t i = first; i < end; i++)
-        writes[i].hidden += by;
-}
-
 /* ---- Steps ---- */
 
 static int add_step(struct plan *plan, const struct store_step *step)
@@ -140,7 +85,7 @@ static int add_put(struct plan *plan, const Etcdserverpb__PutRequest *r)
         return QE_2BIG;
     plan->puts = true;
     plan->shows_state = plan->shows_state || r->prev_kv;
-    return add_write(plan, &(struct write){.range = step.range, .is_put = true});
+    return writes_add(&plan->writes, step.range, true);
 }
 
 static int add_delete(struct plan *plan, const Etcdserverpb__DeleteRangeRequest *r)
@@ -151,7 +96,7 @@ static int add_delete(struct plan *plan, const Etcdserverpb__DeleteRangeRequest 
     int err = add_step(plan, &step);
 
     plan->deletes = plan->shows_state = true;
-    return err ? err : add_write(plan, &(struct write){.range = step.range});
+    return err ? err : writes_add(&plan->writes, step.range, false);
 }
 
 /* ---- Transactions ---- */
@@ -159,7 +104,6 @@ static int add_delete(struct plan *plan, const Etcdserverpb__DeleteRangeRequest 
 struct nesting {
     size_t list_max; /* compares or steps in a list, less those of the lists around it */
     int depth;
-    size_t *n_steps; /* of the whole */
 };
 
 static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struct nesting nesting);
@@ -193,49 +137,55 @@ static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struc
                                     .n_compares = (uint32_t)txn->n_compare,
                                     .n_then = (uint32_t)txn->n_success,
                                     .n_else = (uint32_t)txn->n_failure};
-    size_t first, end;
     int err;
 
-    *nesting.n_steps += txn->n_compare + txn->n_success + txn->n_failure;
+    plan->n_steps += txn->n_compare + txn->n_success + txn->n_failure;
     if (longest > nesting.list_max || ++nesting.depth > STORE_KV_DEPTH_MAX ||
-        *nesting.n_steps > STORE_KV_STEPS_MAX)
+        plan->n_steps > STORE_KV_STEPS_MAX)
         return KEYS_TOO_MANY_STEPS;
     nesting.list_max -= longest;
     err = store_step_encode(&step, &plan->steps);
     for (size_t i = 0; !err && i < txn->n_compare; i++)
         err = add_compare(plan, txn->compare[i]);
-    writes_of(plan, &first);
+    if (!err)
+        err = writes_begin_txn(&plan->writes);
+    if (err)
+        return err;
     for (size_t i = 0; !err && i < txn->n_success; i++)
         err = add_op(plan, txn->success[i], nesting);
-    writes_of(plan, &end);
-    hide(plan, first, end, 1);
+    if (err)
+        return err;
+    writes_begin_else(&plan->writes);
     for (size_t i = 0; !err && i < txn->n_failure; i++)
         err = add_op(plan, txn->failure[i], nesting);
-    hide(plan, first, end, -1);
+    if (!err)
+        writes_end_txn(&plan->writes);
     return err;
 }
 
 int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct plan *plan)
 {
-    size_t n_steps = 1;
+    int err;
 
-    *plan = (struct plan){.oldest_rev = INT64_MAX,
+    *plan = (struct plan){.n_steps = 1,
+                          .oldest_rev = INT64_MAX,
                           .needs_newest = txn->n_success + txn->n_failure == 0};
-    return add_txn(plan, txn, (struct nesting){list_max, 0, &n_steps});
+    err = add_txn(plan, txn, (struct nesting){list_max, 0});
+    return err ? err : writes_check(&plan->writes);
 }
 
 void plan_fini(struct plan *plan)
 {
     buf_fini(&plan->steps);
-    buf_fini(&plan->writes);
+    writes_fini(&plan->writes);
 }
 
 bool plan_frees(const struct plan *plan, struct store_reader *reader)
 {
     struct store_kv_view view = {.rows_left = LOOP_ROWS};
     struct store_kv_span span;
-    size_t n;
-    const struct write *writes = writes_of(plan, &n);
+    const size_t n = plan->writes.n;
+    const struct write *writes = plan->writes.list;
     int err = 0;
 
     if (plan->puts || n > LOOP_ROWS)

@@ -3,6 +3,7 @@
 #define QFS_FS_ETCD_KEYS_PLAN_H
 
 #include "fs/etcd/keys/keys_parts.h"
+#include "fs/etcd/keys/writes.h"
 
 struct plan {
     struct buf steps;   /* owned */
@@ -10,7 +11,8 @@ struct plan {
     bool needs_newest;  /* it has a range that is not serializable, or none at all */
     bool shows_state;   /* its answer needs more than its revision */
     int64_t oldest_rev; /* that a range names; INT64_MAX: none does */
-    struct buf writes;  /* owned; plan.c's own */
+    size_t n_steps;     /* with the compares */
+    struct writes writes;
 };
 
 /* `list_max` is the setting max-txn-ops. `plan` needs plan_fini, also after an error. */

@@ -88,7 +88,7 @@ static int find_in_store(struct queue_call *q, int64_t rev, struct store_kv *out
     *out = (struct store_kv){0};
     err =
         store_kv_range(q->task.door->reader, &view, &range, (struct store_bytes){0}, consider, &f);
-    task_spend(&q->task, SHORT_ROWS - view.rows_left);
+    keys_spend(q->task.door, SHORT_ROWS - view.rows_left);
     return err;
 }
 
@@ -110,8 +110,10 @@ static int find_in_roster(struct queue_call *q, const struct store_kv_span *span
     const struct store_range range = queue_range(q);
     int err = roster_revision(q->roster) ? 0 : QE_NOENT;
 
-    if (!err)
+    if (!err) {
+        keys_spend(q->task.door, rows_of_rights(&q->search.user, range.key));
         err = store_kv_may_watch(q->task.door->reader, &q->search.user, &range);
+    }
     if (!err)
         err = roster_find(q->roster, &q->task, span, &q->search, out);
     if (err == QE_NOENT && roster_is_enough(q)) {
@@ -156,6 +158,7 @@ int queue_find(struct queue_call *q, const struct store_kv_span *span, int64_t *
 struct recent {
     struct finding finding;
     int events_left;
+    int64_t rows_left; /* for checks of rights */
 };
 
 static int consider_event(void *data, const struct store_kv_event *e)
@@ -168,8 +171,12 @@ static int consider_event(void *data, const struct store_kv_event *e)
 
     if (e->now.mod_rev >= r->finding.before || r->events_left-- == 0)
         return STORE_KV_STOP;
-    if (!store_range_has(&range, e->now.key) ||
-        store_kv_event_for(q->task.door->reader, &user, &range, &seen))
+    if (!store_range_has(&range, e->now.key))
+        return 0;
+    if (rows_of_rights(&user, e->now.key) > r->rows_left)
+        return STORE_KV_STOP;
+    r->rows_left -= rows_of_rights(&user, e->now.key);
+    if (store_kv_event_for(q->task.door->reader, &user, &range, &seen))
         return 0;
     return consider(&r->finding, &seen.now);
 }
@@ -188,14 +195,14 @@ int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, in
 {
     struct store_reader *reader = q->task.door->reader;
     struct store_kv_view view = {.rev = span->rev, .rows_left = LOOP_ROWS};
-    struct recent r = {{q, create_rev, out}, RECENT_EVENTS};
+    struct recent r = {{q, create_rev, out}, RECENT_EVENTS, LOOP_ROWS};
     const int64_t first =
         create_rev - RECENT_REVISIONS > span->kept ? create_rev - RECENT_REVISIONS : span->kept + 1;
     int err;
 
     *out = (struct store_kv){0};
     err = store_kv_events(reader, store_kv_position(first), consider_event, &r);
-    task_spend(&q->task, RECENT_EVENTS - r.events_left);
+    keys_spend(q->task.door, RECENT_EVENTS - r.events_left + LOOP_ROWS - r.rows_left);
     if (err || !out->seq)
         return err;
     out->key = bytes_in(&q->found);
@@ -236,7 +243,7 @@ static void on_failed(struct watcher *w, int err, int64_t floor)
 
 void queue_await(struct queue_call *q, struct store_range range, int64_t rev, task_cb woken)
 {
-    static const struct watcher_hooks hooks = {has_room, on_events, on_failed};
+    static const struct watcher_hooks hooks = {has_room, on_events, on_failed, NULL};
     struct door *door = q->task.door;
     int err;
 

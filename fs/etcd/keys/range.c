@@ -179,6 +179,19 @@ static int add_candidate(struct listing *l, const struct store_kv *kv)
     return 0;
 }
 
+/* An answer with all values has the same size in any order. So they are not sorted while a large
+ * one is measured. */
+static bool is_only_measured(struct listing *l)
+{
+    struct encoder *out = &l->a->out;
+
+    if (l->limit < INT64_MAX || l->request->keys_only || !out->measures_from ||
+        out->bytes.len + l->candidate_bytes < out->measures_from)
+        return false;
+    out->measured++; /* so the answer is made once more */
+    return true;
+}
+
 static int collect_key(void *data, const struct store_kv *kv)
 {
     struct listing *l = data;
@@ -187,7 +200,7 @@ static int collect_key(void *data, const struct store_kv *kv)
     if (!passes(l, kv))
         return 0;
     buf_clear(&l->value);
-    if (l->request->sort_target == SORT_TARGET(VALUE))
+    if (l->request->sort_target == SORT_TARGET(VALUE) && !is_only_measured(l))
         err = store_kv_value(l->a->reader, kv->seq, &l->value);
     if (!err)
         err = add_candidate(l, kv);

@@ -8,6 +8,7 @@
 
 enum {
     TURN_ROWS = 8 * LOOP_ROWS,
+    ROWS_A_LEVEL = 4,   /* a check of rights reads each directory above a key several times */
     LONG_READS_MAX = 2, /* at work at once */
 };
 
@@ -18,11 +19,23 @@ bool task_is_abandoned(const struct task *task)
 
 /* ---- Short reads ---- */
 
-void task_spend(struct task *task, int64_t rows)
+void keys_spend(struct door *door, int64_t rows)
 {
-    task->door->keyspace->rows_spent += rows;
-    if (task->door->keyspace->rows_spent >= TURN_ROWS)
-        task->door->is_busy = true;
+    door->keyspace->rows_spent += rows;
+    if (door->keyspace->rows_spent >= TURN_ROWS)
+        door->is_busy = true;
+}
+
+int64_t rows_of_rights(const struct store_user *user, struct store_bytes key)
+{
+    const char *bytes = key.data;
+    int64_t levels = 1 + (int64_t)(key.len / STORE_NAME_MAX);
+
+    if (user->uid == 0)
+        return 0;
+    for (size_t i = 0; i < key.len; i++)
+        levels += bytes[i] == '/';
+    return levels * ROWS_A_LEVEL;
 }
 
 void task_defer(struct task *task, task_cb then)

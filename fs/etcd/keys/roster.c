@@ -326,7 +326,7 @@ int roster_find(struct roster *roster, struct task *task, const struct store_kv_
             err = QE_AGAIN;
         }
     }
-    task_spend(task, rows);
+    keys_spend(task->door, rows);
     if (err != QE_AGAIN)
         search->passed = 0;
     return err;

@@ -12,7 +12,7 @@
 #include "fs/etcd/keys/watchers_parts.h"
 
 enum {
-    ENCODED_MAX = 8 << 20, /* bytes of the events of one revision */
+    ENCODED_MAX = LONG_EVENTS, /* bytes of the events of one revision */
     ROWS_A_TURN = 4 * LOOP_ROWS,
     OVERDRAFT_ROWS = 16 * LOOP_ROWS,
     ROWS_A_RESPONSE = 2,

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "fs/etcd/keys/encode.h"
+#include "fs/etcd/keys/watch_response.h"
 #include "fs/etcd/keys/watchers.h"
 #include "fs/hash.h"
 
@@ -41,33 +41,9 @@ struct watch_stream {
 
 /* ---- Responses ---- */
 
-struct response {
-    int64_t rev, id;
-    bool created, canceled, fragment;
-    int64_t compact_revision;
-    const char *reason;
-    struct store_bytes events;
-};
-
-static void respond(struct watch_stream *s, const struct response *r)
+static void respond(struct watch_stream *s, const struct watch_response *r)
 {
-    struct encoder e = {0};
-
-    e.err = buf_reserve(&e.bytes, 96 + r->events.len);
-    encode_header(&e, rpc_door(s->call), r->rev);
-    encode_number(&e, 2, r->id);
-    encode_number(&e, 3, r->created);
-    encode_number(&e, 4, r->canceled);
-    encode_number(&e, 5, r->compact_revision);
-    if (r->reason)
-        encode_bytes(&e, 6, (struct store_bytes){r->reason, strlen(r->reason)});
-    encode_number(&e, 7, r->fragment);
-    encode_raw(&e, r->events);
-    if (e.err) /* what follows would have a gap */
-        s->broken = true;
-    if (!s->broken)
-        rpc_send_encoded(s->call, &e.bytes);
-    buf_fini(&e.bytes);
+    s->broken = s->broken || watch_response_send(s->call, r);
 }
 
 static void forget(struct stream_watcher *sw)
@@ -86,38 +62,32 @@ static bool has_room(struct watcher *w)
     return room;
 }
 
-/* The length of the first fragment: one event, and as many more as fit. */
-static size_t fragment_len(struct store_bytes events)
-{
-    const uint8_t *bytes = events.data;
-    size_t len = encoded_event_len(bytes);
-
-    while (len < events.len && len + encoded_event_len(bytes + len) <= LOOP_BYTES)
-        len += encoded_event_len(bytes + len);
-    return len;
-}
-
 static void send_events(struct watcher *w, int64_t rev, struct store_bytes events)
 {
     struct stream_watcher *sw = (struct stream_watcher *)w;
+    const struct watch_response r = {
+        .rev = rev, .id = sw->id, .in_fragments = sw->fragments, .events = events};
 
     sw->quiet_ticks = 0;
-    while (events.len) {
-        const size_t len = sw->fragments ? fragment_len(events) : events.len;
+    respond(sw->stream, &r);
+}
 
-        respond(sw->stream, &(struct response){.rev = rev,
-                                               .id = sw->id,
-                                               .fragment = len < events.len,
-                                               .events = {events.data, len}});
-        events = (struct store_bytes){(const uint8_t *)events.data + len, events.len - len};
-    }
+/* The stream has no room until they are sent. So no other long response comes meanwhile. */
+static void send_long_events(struct watcher *w, int64_t rev, struct buf *events)
+{
+    struct stream_watcher *sw = (struct stream_watcher *)w;
+    struct watch_stream *s = sw->stream;
+    const struct watch_response r = {.rev = rev, .id = sw->id, .in_fragments = sw->fragments};
+
+    sw->quiet_ticks = 0;
+    s->broken = s->broken || watch_response_send_long(s->call, &r, events);
 }
 
 static void watcher_failed(struct watcher *w, int err, int64_t floor)
 {
     struct stream_watcher *sw = (struct stream_watcher *)w;
     struct door *door = rpc_door(sw->stream->call);
-    struct response r = {.rev = keys_revision(door), .id = sw->id, .canceled = true};
+    struct watch_response r = {.rev = keys_revision(door), .id = sw->id, .canceled = true};
 
     /* Clients know what to do after a compaction: they list anew. Some clients of JSON ignore
      * `canceled`, and do so only when their stream ends. */
@@ -133,7 +103,7 @@ static void watcher_failed(struct watcher *w, int err, int64_t floor)
     forget(sw);
 }
 
-static const struct watcher_hooks hooks = {has_room, send_events, watcher_failed};
+static const struct watcher_hooks hooks = {has_room, send_events, watcher_failed, send_long_events};
 
 /* ---- Requests ---- */
 
@@ -189,6 +159,7 @@ static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
         return "mvcc: watcher range is empty";
     if (sw->id && (sw->id == NO_WATCH || find(s, sw->id)))
         return "mvcc: duplicate watch ID provided on the WatchStream";
+    keys_spend(door, rows_of_rights(&w->user, w->range.key));
     err = store_kv_may_watch(door->reader, &w->user, &w->range);
     if (err)
         return rpc_error_of(door, err).text;
@@ -218,7 +189,7 @@ static void start(struct stream_watcher *sw, const struct store_kv_span *span)
 static int create(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *request)
 {
     struct store_reader *reader = rpc_door(s->call)->reader;
-    struct response r = {.created = true};
+    struct watch_response r = {.created = true};
     struct store_kv_span span;
     struct stream_watcher *sw = watcher_new(s, request);
     int err = sw ? keys_read_begin(reader, &span) : QE_NOMEM;
@@ -247,14 +218,15 @@ static void cancel(struct watch_stream *s, int64_t id)
     if (!sw)
         return;
     forget(sw);
-    respond(
-        s, &(struct response){.rev = keys_revision(rpc_door(s->call)), .id = id, .canceled = true});
+    respond(s, &(struct watch_response){
+                   .rev = keys_revision(rpc_door(s->call)), .id = id, .canceled = true});
 }
 
 void watch_check_rights(struct door *door)
 {
     for (struct watch_stream *s = door->keyspace->streams; s; s = s->next) {
-        struct response r = {.rev = keys_revision(door), .canceled = true, .reason = TEXT_DENIED};
+        struct watch_response r = {
+            .rev = keys_revision(door), .canceled = true, .reason = TEXT_DENIED};
         struct stream_watcher *sw, *next;
 
         HASH_ITER(hh, s->watchers, sw, next) {
@@ -290,7 +262,8 @@ static void report_progress(struct watch_stream *s)
             return;
     want_progress(s, false);
     if (s->watchers)
-        respond(s, &(struct response){.rev = watchers_revision(s->ks->watchers), .id = NO_WATCH});
+        respond(
+            s, &(struct watch_response){.rev = watchers_revision(s->ks->watchers), .id = NO_WATCH});
 }
 
 void watch_report_progress(struct door *door)
@@ -337,7 +310,8 @@ static void tick_stream(struct watch_stream *s)
             continue;
         sw->quiet_ticks = 1;
         if (is_up_to_date(sw) && stream_has_room(s->call))
-            respond(s, &(struct response){.rev = watchers_revision(s->ks->watchers), .id = sw->id});
+            respond(s, &(struct watch_response){.rev = watchers_revision(s->ks->watchers),
+                                                .id = sw->id});
     }
     if (s->broken || s->ends)
         end_stream(s, s->broken ? QE_NOMEM : QE_COMPACTED);
@@ -413,7 +387,7 @@ const struct rpc_method watch_methods[] = {
     {"/etcdserverpb.Watch/Watch",
      {"watch"},
      MESSAGES(watch),
-     RPC_STREAMS_IN | RPC_STREAMS_OUT | RPC_UNCOUNTED,
+     RPC_STREAMS_IN | RPC_STREAMS_OUT | RPC_UNCOUNTED | RPC_RATIONED,
      on_message,
      .drained = on_drained,
      .canceled = on_canceled},

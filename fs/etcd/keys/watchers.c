@@ -8,8 +8,7 @@
 
 enum {
     WATCHERS_MAX = 100000,
-    RANGE_BYTES_MAX = 64 << 20, /* of all watchers */
-    ROWS_OF_RIGHTS = 4,
+    RANGE_BYTES_MAX = 64 << 20,    /* of all watchers */
     REGRANTS_ROWS = 8 * LOOP_ROWS, /* of a turn */
     TICK_MS = 500,                 /* no hook tells when keys are turned off */
 };
@@ -124,8 +123,7 @@ int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_
 
     if (e->now.mod_rev < w->next_rev || !store_range_has(&w->range, e->now.key))
         return QE_NOENT;
-    if (w->user.uid) /* the rights are those of each directory above the key */
-        *rows_left -= ROWS_OF_RIGHTS + (int64_t)e->now.key.len / 2;
+    *rows_left -= rows_of_rights(&w->user, e->now.key);
     err = store_kv_event_for(all->door->reader, &w->user, &w->range, e);
     if (err == QE_NOENT || err == QE_PERM)
         keys_tell_left_out(all->door, w->user.uid, e->now.key);

@@ -10,6 +10,8 @@
 
 struct watcher;
 
+enum { LONG_EVENTS = 8 << 20 }; /* so many bytes take too long to copy on the loop */
+
 /* These run within a transaction of the door's reader. They may stop this watcher, but no other. */
 struct watcher_hooks {
     /* Whether it takes events now. If not, it gets none until watcher_resume. */
@@ -18,6 +20,9 @@ struct watcher_hooks {
     void (*events)(struct watcher *w, int64_t rev, struct store_bytes events);
     /* It has been stopped. With QE_COMPACTED or QE_PERM, a watch could begin at `floor`. */
     void (*failed)(struct watcher *w, int err, int64_t floor);
+    /* It may be NULL. Else it gets more than LONG_EVENTS bytes in place of `events`, and takes
+     * them. */
+    void (*long_events)(struct watcher *w, int64_t rev, struct buf *events);
 };
 
 enum watcher_state {

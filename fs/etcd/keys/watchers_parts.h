@@ -52,6 +52,7 @@ struct watchers {
         int64_t position; /* 0: it has not begun */
         int64_t last_rev; /* of the events that it has */
         struct encoder events;
+        bool is_measured; /* so it may be longer than UNMEASURED_MAX */
     } reading;
 };
 

@@ -13,7 +13,7 @@ enum {
 
 size_t rpc_unsent(const struct rpc_call *call)
 {
-    return call->out.len;
+    return call->out.len + backlog_bytes(call->backlog);
 }
 
 size_t rpc_unsent_all(const struct door *door)
@@ -47,6 +47,7 @@ bool call_take_output(struct rpc_call *call, size_t len, struct buf *out)
 
 void call_drop_output(struct rpc_call *call)
 {
+    backlog_drop(call);
     limits_count_unsent(call->conn, 0, call->out.len);
     queue_take(&call->out, call->out.len, NULL);
 }
@@ -62,41 +63,58 @@ static void appended(struct rpc_call *call, size_t before, bool ok)
         conn_kill(call->conn);
 }
 
-/* Takes `text`. */
-static void append_text(struct rpc_call *call, struct buf *text, bool ok)
+void call_add_output(struct rpc_call *call, struct queue *framed, bool is_whole)
 {
     const size_t before = call->out.len;
-    char size[24];
 
-    if (call->chunked)
-        ok = ok &&
-             queue_append(&call->out, size,
-                          (size_t)snprintf(size, sizeof size, "%zx\r\n", text->len)) &&
-             !buf_append(text, "\r\n", 2);
-    appended(call, before, ok && queue_adopt(&call->out, text));
-    buf_fini(text);
+    queue_join(&call->out, framed);
+    appended(call, before, is_whole);
+    call->conn->protocol->has_output(call);
 }
 
-static void append_json(struct rpc_call *call, const struct buf *message)
+/* ---- Framing ---- */
+
+struct framing framing_of(const struct rpc_call *call)
 {
-    const bool stream = call->method->flags & RPC_STREAMS_OUT;
+    return (struct framing){call->method, call->body, call->chunked};
+}
+
+/* Takes `text`. */
+static bool frame_text(bool chunked, struct buf *text, struct queue *to)
+{
+    char size[24];
+    bool ok = true;
+
+    if (chunked)
+        ok = queue_append(to, size, (size_t)snprintf(size, sizeof size, "%zx\r\n", text->len)) &&
+             !buf_append(text, "\r\n", 2);
+    ok = ok && queue_adopt(to, text);
+    buf_fini(text);
+    return ok;
+}
+
+static bool frame_json(const struct framing *framing, const struct buf *message, struct queue *to)
+{
+    const bool stream = framing->method->flags & RPC_STREAMS_OUT;
     struct buf text = {0};
     int err = buf_reserve(&text, message->len + message->len / 2 + 256);
 
     if (!err && stream)
         err = buf_printf(&text, "{\"result\":");
     if (!err)
-        err = json_from_wire(call->method->response, message->data, message->len, &text);
+        err = json_from_wire(framing->method->response, message->data, message->len, &text);
     assert(err != QE_INVAL);
     if (!err && stream)
         err = buf_append(&text, "}\n", 2);
-    append_text(call, &text, !err);
+    if (err)
+        buf_fini(&text);
+    return !err && frame_text(framing->chunked, &text, to);
 }
 
 /* Appends the prefix of a message, and `room` more bytes, whose address is returned. */
-static uint8_t *append_prefix(struct rpc_call *call, size_t len, size_t room)
+static uint8_t *append_prefix(struct queue *queue, size_t len, size_t room)
 {
-    uint8_t *to = len > UINT32_MAX ? NULL : queue_extend(&call->out, GRPC_PREFIX + room);
+    uint8_t *to = len > UINT32_MAX ? NULL : queue_extend(queue, GRPC_PREFIX + room);
 
     if (!to)
         return NULL;
@@ -106,7 +124,28 @@ static uint8_t *append_prefix(struct rpc_call *call, size_t len, size_t room)
     return to + GRPC_PREFIX;
 }
 
-static bool may_send(struct rpc_call *call)
+bool frame_message(const struct framing *framing, struct buf *message, struct queue *to)
+{
+    const bool ok = framing->body == BODY_JSON
+                        ? frame_json(framing, message, to)
+                        : append_prefix(to, message->len, 0) && queue_adopt(to, message);
+
+    buf_fini(message);
+    return ok;
+}
+
+/* ---- Messages ---- */
+
+/* Takes `text`. */
+static void append_text(struct rpc_call *call, struct buf *text, bool ok)
+{
+    const size_t before = call->out.len;
+
+    appended(call, before, ok && frame_text(call->chunked, text, &call->out));
+    buf_fini(text);
+}
+
+bool call_may_send(struct rpc_call *call)
 {
     assert(call_is_served(call));
     if (!call->ended && !limits_allow_answer(call)) {
@@ -118,13 +157,13 @@ static bool may_send(struct rpc_call *call)
 
 static void append_encoded(struct rpc_call *call, struct buf *bytes)
 {
+    const struct framing framing = framing_of(call);
     const size_t before = call->out.len;
 
-    if (call->body == BODY_JSON)
-        append_json(call, bytes);
+    if (call->backlog)
+        backlog_add(call, bytes);
     else
-        appended(call, before,
-                 append_prefix(call, bytes->len, 0) && queue_adopt(&call->out, bytes));
+        appended(call, before, frame_message(&framing, bytes, &call->out));
 }
 
 static void append_message(struct rpc_call *call, const ProtobufCMessage *response)
@@ -133,9 +172,9 @@ static void append_message(struct rpc_call *call, const ProtobufCMessage *respon
     struct buf bytes = {0};
     uint8_t *to;
 
-    assert(response->descriptor == call->method->response);
+    assert(response->descriptor == call->method->response && !call->backlog);
     if (call->body == BODY_GRPC) {
-        to = append_prefix(call, len, len);
+        to = append_prefix(&call->out, len, len);
         if (to)
             protobuf_c_message_pack(response, to);
         appended(call, before, to);
@@ -143,14 +182,13 @@ static void append_message(struct rpc_call *call, const ProtobufCMessage *respon
         conn_kill(call->conn);
     } else {
         bytes.len = protobuf_c_message_pack(response, bytes.data);
-        append_json(call, &bytes);
-        buf_fini(&bytes);
+        append_encoded(call, &bytes);
     }
 }
 
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *response)
 {
-    if (!may_send(call))
+    if (!call_may_send(call))
         return;
     append_message(call, response);
     call->conn->protocol->has_output(call);
@@ -158,7 +196,7 @@ void rpc_send(struct rpc_call *call, const ProtobufCMessage *response)
 
 void rpc_send_encoded(struct rpc_call *call, struct buf *bytes)
 {
-    if (may_send(call)) {
+    if (call_may_send(call)) {
         append_encoded(call, bytes);
         call->conn->protocol->has_output(call);
     }
@@ -167,7 +205,7 @@ void rpc_send_encoded(struct rpc_call *call, struct buf *bytes)
 
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *response)
 {
-    if (may_send(call))
+    if (call_may_send(call))
         append_message(call, response);
     rpc_finish(call, RPC_OK, NULL);
 }
@@ -192,7 +230,7 @@ static void converted(struct door_job *job)
     struct conversion *c = DOOR_OWNER(job, struct conversion, job);
 
     c->call->wire->unsent -= c->message.len;
-    if (may_send(c->call))
+    if (call_may_send(c->call))
         append_text(c->call, &c->text, !c->err);
     rpc_finish(c->call, RPC_OK, NULL);
     buf_fini(&c->message);
@@ -220,7 +258,7 @@ void rpc_reply_encoded(struct rpc_call *call, struct buf *bytes)
 {
     if (convert_elsewhere(call, bytes))
         return;
-    if (may_send(call))
+    if (call_may_send(call))
         append_encoded(call, bytes);
     buf_fini(bytes);
     rpc_finish(call, RPC_OK, NULL);
@@ -230,7 +268,7 @@ void rpc_reply_page(struct rpc_call *call, int http_status, const char *text)
 {
     const size_t before = call->out.len;
 
-    if (may_send(call)) {
+    if (call_may_send(call)) {
         call->http_status = http_status;
         call->plain_text = *text != '{';
         appended(call, before, queue_append(&call->out, text, strlen(text)));
@@ -310,6 +348,8 @@ void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
 {
     if (call->ended)
         return;
+    assert(code != RPC_OK || !call->backlog);
+    backlog_drop(call);
     call->ended = true;
     call->code = code;
     if (call->outcomes)

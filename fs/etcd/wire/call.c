@@ -376,7 +376,9 @@ static bool must_wait(struct rpc_call *call)
 static bool has_had_its_turn(const struct rpc_call *call)
 {
     struct conn *conn = call->conn;
-    const bool is_rationed = call->wire->door->is_busy && !(call->method->flags & RPC_UNCOUNTED);
+    const unsigned flags = call->method->flags;
+    const bool is_rationed =
+        call->wire->door->is_busy && (flags & RPC_RATIONED || !(flags & RPC_UNCOUNTED));
 
     if (conn->turn != conn->wire->turn)
         conn->n_delivered = 0;

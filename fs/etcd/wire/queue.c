@@ -3,11 +3,13 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 enum {
     PIECE_MIN = 472, /* with its head 512 bytes */
     PIECE_MAX = 64 << 10,
     ADOPT_MIN = 2048,
+    RELEASED_AT_ONCE = 8 << 20, /* a multiple of the size of a page */
 };
 
 struct queue_piece {
@@ -73,6 +75,27 @@ bool queue_adopt(struct queue *queue, struct buf *bytes)
     return ok;
 }
 
+void queue_join(struct queue *queue, struct queue *more)
+{
+    if (!more->first)
+        return;
+    *(queue->last ? &queue->last->next : &queue->first) = more->first;
+    queue->last = more->last;
+    queue->len += more->len;
+    *more = (struct queue){0};
+}
+
+/* The kernel takes a tenth of a second to free 1G. So a long piece gives its pages back in parts,
+ * while it is sent. The last `n` bytes have just been taken. */
+static void release_taken(const struct queue_piece *piece, size_t n)
+{
+    const size_t beyond = (uintptr_t)(piece->data + piece->pos) % RELEASED_AT_ONCE;
+
+    if (beyond < n && piece->pos >= beyond + RELEASED_AT_ONCE)
+        (void)madvise(piece->data + piece->pos - beyond - RELEASED_AT_ONCE, RELEASED_AT_ONCE,
+                      MADV_DONTNEED);
+}
+
 void queue_take(struct queue *queue, size_t len, uint8_t *to)
 {
     assert(len <= queue->len);
@@ -89,8 +112,10 @@ void queue_take(struct queue *queue, size_t len, uint8_t *to)
         }
         piece->pos += n;
         len -= n;
-        if (piece->pos < piece->len)
+        if (piece->pos < piece->len) {
+            release_taken(piece, n);
             break;
+        }
         queue->first = piece->next;
         if (!queue->first)
             queue->last = NULL;

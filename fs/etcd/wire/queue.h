@@ -17,6 +17,8 @@ uint8_t *queue_extend(struct queue *queue, size_t len);
 /* These two return false if they are out of memory. `bytes` is empty afterwards in any case. */
 bool queue_append(struct queue *queue, const void *data, size_t len);
 bool queue_adopt(struct queue *queue, struct buf *bytes);
+/* Moves all of `more` to the end. */
+void queue_join(struct queue *queue, struct queue *more);
 /* Takes so many bytes from the front. `to` gets them, or is NULL. */
 void queue_take(struct queue *queue, size_t len, uint8_t *to);
 

@@ -105,7 +105,8 @@ struct rpc_call {
     enum gate_step gate_step;
 
     struct queue out;
-    int64_t out_since_ns; /* when its client last took something, or had nothing to take */
+    struct backlog *backlog; /* comes after `out`; NULL: nothing does */
+    int64_t out_since_ns;    /* when its client last took something, or had nothing to take */
     bool has_sent, drained;
     int http_status;
     bool plain_text; /* the answer is no JSON */
@@ -223,8 +224,26 @@ void call_detach(struct rpc_call *call);
 bool call_is_served(const struct rpc_call *call);
 bool call_may_have_written(const struct rpc_call *call);
 
+/* ---- backlog.c ---- */
+
+size_t backlog_bytes(const struct backlog *backlog);          /* 0 for NULL */
+void backlog_add(struct rpc_call *call, struct buf *message); /* it is empty afterwards */
+void backlog_drop(struct rpc_call *call);                     /* also if it has none */
+
 /* ---- answer.c ---- */
 
+struct framing { /* how the messages of a call go out */
+    const struct rpc_method *method;
+    enum call_body body;
+    bool chunked;
+};
+struct framing framing_of(const struct rpc_call *call);
+/* Appends an encoded message, which is empty afterwards. False: out of memory. Any thread. */
+bool frame_message(const struct framing *framing, struct buf *message, struct queue *to);
+/* False: the call has ended, perhaps just now because too much is unsent. */
+bool call_may_send(struct rpc_call *call);
+/* Takes framed messages. Unless they are whole, the connection ends. */
+void call_add_output(struct rpc_call *call, struct queue *framed, bool is_whole);
 /* Sets the outcome, and tells the protocol. Only the first one counts. */
 void call_end(struct rpc_call *call, enum rpc_code code, const char *text);
 /* Moves so many bytes of the call's output to `out`. False: out of memory. */
