@@ -195,3 +195,8 @@ attach() {
     mv "$ROLES" "$USERS" "$S" # as an editor does for a moment
     has "$(post kv/range "{$(key /app)}")" 'user name is empty'
 }
+
+@test "a stream without a name is refused at its first message, not before" {
+    enable 'read /app'
+    rude nameless_stream
+}

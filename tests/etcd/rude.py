@@ -374,6 +374,16 @@ def late_body() -> None:
         expect(f"stream {stream}", client.outcomes.get(stream), wanted)
 
 
+def nameless_stream() -> None:
+    """clientv3 loses the error of a stream that ends before it has sent its first message."""
+    client = Http2()
+    stream = client.send("/etcdserverpb.Lease/LeaseKeepAlive", b"", end=False)
+    expect("another call", client.ask(STATUS), "0")
+    expect("the stream without a message", client.outcomes.get(stream), None)
+    client.sock.sendall(frame(DATA, 0, stream, message(b"")))
+    expect("the stream", client.outcome(stream), "3 etcdserver: user name is empty")
+
+
 def logins() -> None:
     """As after a restart: many clients log in at once."""
     socks = [connect() for _ in range(400)]

@@ -105,6 +105,11 @@ static void find_client(struct rpc_call *call, const char *token)
     struct door *door = call->wire->door;
     int err = who_calls(door, &call->conn->caller, token, &call->client);
 
+    /* If a stream ends before its first message is sent, clientv3 only reports "EOF". */
+    if (err && call->method->flags & RPC_STREAMS_IN) {
+        call->refusal = err;
+        return;
+    }
     if (!err && !conn_admit(call->conn)) {
         door_complain(door, "refused %s: there are %zu connections already",
                       call->conn->caller.from, call->wire->limits.connections);
@@ -197,6 +202,10 @@ bool gate_lets_pass(struct rpc_call *call)
     struct permit permit;
     int err;
 
+    if (call->refusal) {
+        refuse(call, call->refusal, false);
+        return false;
+    }
     if (!call->client || !call->client->is.by_roles)
         return true;
     err = permit_request(call->wire->door, call->client, call->request, &permit);

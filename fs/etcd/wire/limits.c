@@ -143,7 +143,7 @@ bool limits_allow_pause(const struct conn *conn)
 
 static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool leaderless)
 {
-    const bool stream = !call->ended && call->method->flags & RPC_STREAMS_IN;
+    const bool stream = !call->ended && !call->refusal && call->method->flags & RPC_STREAMS_IN;
 
     if ((call->out.len || call->ended) && call->out_since_ns < stalled_before_ns &&
         !may_pause(call)) {
