@@ -52,6 +52,7 @@ join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(door_port)";
     quorumfs backup "$TOP/d1" "$TOP/copy.db"
     quorumfs init "$TOP/d4" --from "$TOP/copy.db"
     fails_with 'no quorumfs serve runs' quorumfs config --mount "$TOP/d4"
+    has "$(quorumfs status "$TOP/d4" --wait --timeout 1s || true)" "$TOP/d4: no quorumfs serve runs"
     at 4 serve_start
     has "$(quorumfs config max-value --mount "$TOP/d4")" 77K
     quorumfs stop "$TOP/d4"

@@ -443,6 +443,7 @@ static bool look_at_all(struct client *c, struct buf *out)
 
 int client_status(struct client *c)
 {
+    const size_t mark = client_mark(c); /* the arguments lie before it */
     int64_t timeout_ns = INT64_MAX / 2, until;
     struct buf out = {0};
     bool healthy;
@@ -457,7 +458,7 @@ int client_status(struct client *c)
     while (!(healthy = look_at_all(c, &out)) && clock_boottime_ns() < until) {
         buf_clear(&out);
         buf_clear(c->why);
-        client_release(c, 0);
+        client_release(c, mark);
         poll(NULL, 0, LOOK_AGAIN_MS);
     }
     fputs(buf_cstr(&out), stdout);
