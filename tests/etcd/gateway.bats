@@ -50,7 +50,7 @@ headless() { sed -E 's/"header":\{[^}]*\},?//g'; }
         '{"error":{"code":3,"grpc_code":3,"http_code":400,"message":"quorumfs: '
 }
 
-@test "a refusal over HTTP/2 resets its stream only if the body goes on" { rude late_body; }
+@test "a refusal over HTTP/2 waits for the body, unless that goes on and on" { rude late_body; }
 
 @test "a large value goes in and comes out" {
     head -c 1000000 /dev/urandom >"$S/value"

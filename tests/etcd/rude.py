@@ -89,6 +89,7 @@ class Http2:
         self.input = self.sock.makefile("rb")
         self.decoder = hpack.Decoder()
         self.stream = -1
+        self.n_responses = 0
         self.outcomes: dict[int, str] = {}
         self.sock.sendall(
             PREFACE
@@ -128,6 +129,7 @@ class Http2:
         payload = self.input.read(int.from_bytes(head[:3], "big"))
         if kind == HEADERS:
             fields = dict(self.decoder.decode(payload))
+            self.n_responses += ":status" in fields
             if flags & END_STREAM:
                 self.outcomes[
                     stream
@@ -361,17 +363,25 @@ def health_watch() -> None:
 
 
 def late_body() -> None:
-    """curl shows a reset in place of the response, if its small body was not sent yet."""
+    """curl hangs, or shows a reset, if a refusal comes before it has sent its body."""
     client = Http2()
     head = hpack.Encoder().encode([(":method", "POST"), (":path", "/v3/unknown")])
-    for stream, flags, wanted in (1, END_STREAM, None), (3, 0, "reset 0"):
-        client.sock.sendall(frame(HEADERS, END_HEADERS, stream, head))
-        while client.read() != DATA:
-            pass
-        client.sock.sendall(frame(DATA, flags, stream, b"{}"))
-        client.ping()
-        client.ping()
-        expect(f"stream {stream}", client.outcomes.get(stream), wanted)
+    client.sock.sendall(frame(HEADERS, END_HEADERS, 1, head) + frame(DATA, 0, 1, b"{"))
+    client.ping()
+    client.ping()
+    expect("responses before the end of the body", client.n_responses, 0)
+    client.sock.sendall(frame(DATA, END_STREAM, 1, b"}"))
+    while client.read() != DATA:
+        pass
+    client.ping()
+    expect("the reset of a whole request", client.outcomes.get(1), None)
+    client.sock.sendall(frame(HEADERS, END_HEADERS, 3, head))
+    for _ in range(80):
+        if 3 not in client.outcomes:
+            client.sock.sendall(frame(DATA, 0, 3, bytes(16384)) * 16)
+            client.ping()
+            client.ping()
+    expect("a body without an end", (client.n_responses, client.outcomes.get(3)), (2, "reset 0"))
 
 
 def nameless_stream() -> None:

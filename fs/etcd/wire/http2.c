@@ -12,6 +12,7 @@ enum {
     STREAMS_MAX = 20000,
     FRAME_HEAD = 9,
     FRAME_SIZE = 16 << 10,
+    REFUSED_BODY_MAX = 16 << 20, /* so much of it is read before the refusal is sent */
 };
 
 struct http2_setup {
@@ -59,13 +60,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-/* The response is complete before its request. This tells the client to send no more. */
-static int stop_request(nghttp2_session *session, int32_t stream)
-{
-    return nghttp2_submit_rst_stream(session, 0, stream, NGHTTP2_NO_ERROR)
-               ? NGHTTP2_ERR_CALLBACK_FAILURE
-               : 0;
-}
+static void http2_has_output(struct rpc_call *call);
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
@@ -94,9 +89,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     }
     if (call && frame->hd.flags & NGHTTP2_FLAG_END_STREAM)
         call_input_ends(call);
-    else if (call && call->body == BODY_JSON &&
-             nghttp2_session_get_stream_local_close(session, call->stream) == 1)
-        return stop_request(session, call->stream);
+    if (call && call->ended && !call->responded)
+        http2_has_output(call);
     return 0;
 }
 
@@ -109,6 +103,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, cons
     (void)flags, (void)data;
     if (call) {
         call->unconsumed += len;
+        call->body_bytes += len;
         call_received(call, bytes, len);
     }
     return nghttp2_session_consume_connection(session, len) ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
@@ -205,19 +200,17 @@ static int send_frame(nghttp2_session *session, nghttp2_frame *frame, const uint
     return out->len >= WIRE_WRITE_SIZE ? NGHTTP2_ERR_PAUSE : 0;
 }
 
-/* A client of JSON may be about to send its body, and curl would show the reset in place of the
- * response. So on_frame resets such a stream only when more of it comes. */
+/* A reset tells the client to send no more, if the response is complete before its request. */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
-    const struct rpc_call *call =
-        nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-
     (void)data;
     if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
-        !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) || (call && call->body == BODY_JSON) ||
+        !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) ||
         nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) != 0)
         return 0;
-    return stop_request(session, frame->hd.stream_id);
+    return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_NO_ERROR)
+               ? NGHTTP2_ERR_CALLBACK_FAILURE
+               : 0;
 }
 
 static int respond(struct rpc_call *call)
@@ -244,12 +237,24 @@ static int respond(struct rpc_call *call)
                                    only_head ? NULL : &body);
 }
 
+/* When curl 7.88 gets an error before it has sent its body, it stops sending. It then hangs, or
+ * shows the reset in place of the response. The body of a stream may never end. */
+static bool awaits_body(const struct rpc_call *call)
+{
+    const bool is_stream = call->method && call->method->flags & RPC_STREAMS_IN;
+
+    return call->body == BODY_JSON && call->ended && !call->started && !call->in_ended &&
+           call->body_bytes < (is_stream ? 1 : REFUSED_BODY_MAX);
+}
+
 static void http2_has_output(struct rpc_call *call)
 {
-    const int err = call->responded
-                        ? nghttp2_session_resume_data(session_of(call->conn), call->stream)
-                        : respond(call);
+    int err = 0;
 
+    if (call->responded)
+        err = nghttp2_session_resume_data(session_of(call->conn), call->stream);
+    else if (!awaits_body(call))
+        err = respond(call);
     if (nghttp2_is_fatal(err))
         conn_kill(call->conn);
     conn_touch(call->conn);

@@ -123,6 +123,7 @@ struct rpc_call {
 
     int32_t stream;    /* HTTP/2: its id */
     size_t unconsumed; /* HTTP/2: bytes for which the client has no new window yet */
+    size_t body_bytes; /* HTTP/2: all that have come */
     bool responded;    /* the head of the response is on its way */
     struct rpc_call *prev, *next, *next_ready;
 };
