@@ -43,6 +43,7 @@ enum {                      /* the flags of a method */
        RPC_ANONYMOUS = 8, /* the client needs no name */
        RPC_PAGE = 16, /* `path` is for GET and OPTIONS; there is no request, and no descriptors */
        RPC_RATIONED = 32, /* although it is uncounted, its messages wait while reads do */
+       RPC_URGENT = 64,   /* users and roles that may be old can let it in, but cannot refuse it */
 };
 
 struct rpc_method {

@@ -100,3 +100,30 @@ signed() {
     as "$token" auth/user/add "\"name\":\"ann\",\"hashedPassword\":\"$(printf %s "$HASH" | base64 -w0)\""
     has "$(at 3 as "$(at 2 token_of ann pw)" auth/user/get '"name":"ann"')" '{"header"'
 }
+
+# A call with a name waits for the newest users and roles. A large delete can delay these for longer
+# than a lease lasts.
+@test "a keepalive does not wait for a member that lags, unless its old roles would deny it" {
+    local token of_bob renewal hold=$QFS_ROOT/hold key='"key":"aw=="'
+    needs_failpoints
+    member_stop 2
+    QUORUMFS_FAILPOINTS=store.apply=hold:$hold members_start 2
+    token=$(token_of root pw)
+    as "$token" auth/role/add '"name":"late"'
+    echo "bob::late:$HASH" >>"$QFS_ROOT/m1/.etcd-users"
+    of_bob=$(token_of bob pw)
+    as "$token" lease/grant '"ID":77,"TTL":3600'
+    as "$token" kv/put "$key,\"lease\":77"
+    has "$(at 2 as "$token" kv/range "$key")" '"lease":"77"'
+    touch "$hold"
+    as "$token" auth/role/grant "\"name\":\"late\",\"perm\":{\"permType\":\"WRITE\",$key}"
+    at 2 post lease/keepalive '{"ID":77}' -H "Authorization: $token" --max-time 20 >"$QFS_ROOT/root" || true
+    at 2 as "$of_bob" lease/keepalive '"ID":77' >"$QFS_ROOT/bob" &
+    renewal=$!
+    bob_has_called() { [ -s "$QFS_ROOT/bob" ] || (($(at 2 series quorumfs_etcd_calls) > 0)); }
+    wait_until 20 bob_has_called
+    rm "$hold"
+    wait "$renewal"
+    has "$(<"$QFS_ROOT/root")" '"TTL":"3600"'
+    has "$(<"$QFS_ROOT/bob")" '"TTL":"3600"'
+}

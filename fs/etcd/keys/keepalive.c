@@ -157,7 +157,7 @@ const struct rpc_method keepalive_methods[] = {
     {"/etcdserverpb.Lease/LeaseKeepAlive",
      {"lease/keepalive"},
      MESSAGES(lease_keep_alive),
-     RPC_STREAMS_IN | RPC_STREAMS_OUT | RPC_UNCOUNTED,
+     RPC_STREAMS_IN | RPC_STREAMS_OUT | RPC_UNCOUNTED | RPC_URGENT,
      on_message,
      on_input_ended,
      on_drained,

@@ -138,6 +138,20 @@ static int by_socket(struct door *door, const struct caller *caller, struct clie
     return 0;
 }
 
+bool who_knows(struct door *door, struct caller *caller, const char *token)
+{
+    const struct rules *rules = &door->who->rules;
+    struct client *client = NULL;
+    int err = QE_NOENT;
+
+    if (rules->by_name && *token)
+        err = by_token(door, caller, token, &client);
+    else if (rules->by_name && caller->common_name &&
+             users_find(&rules->users, caller->common_name))
+        err = by_certificate(door, caller, &client);
+    return !err && !who_still_counts(door, client);
+}
+
 int who_calls(struct door *door, struct caller *caller, const char *token, struct client **out)
 {
     const struct rules *rules = &door->who->rules;

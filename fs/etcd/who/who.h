@@ -48,6 +48,8 @@ void who_connects(struct door *door, int fd, struct caller *out);
 void who_leaves(struct caller *caller);
 /* Whether who_calls should wait for a barrier, since users and roles may have changed elsewhere. */
 bool who_needs_barrier(struct door *door, const char *token);
+/* Whether the token, or else the certificate, is that of a user who counts at this moment. */
+bool who_knows(struct door *door, struct caller *caller, const char *token);
 /* The client of a call, with a reference. `token` may be "". 0, or an error for rpc_error_of. */
 int who_calls(struct door *door, struct caller *caller, const char *token, struct client **out);
 /* 0, or why the client's streams have to end. */

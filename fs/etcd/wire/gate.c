@@ -2,7 +2,10 @@
  *
  * Either may take a while. Users and roles may have changed on another member, which a barrier
  * shows. A lease may have too many keys to look at on the loop. The call is held meanwhile, and its
- * service knows nothing of it. */
+ * service knows nothing of it.
+ *
+ * A barrier waits for all earlier writes, also for a delete that takes longer than a lease lasts.
+ * So a keepalive asks for one only before it would be refused. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,9 +132,13 @@ static void find_client_now(struct gate_wait *wait)
 
 void gate_enter(struct rpc_call *call, const char *token)
 {
+    struct door *door = call->wire->door;
+    const bool needs_barrier = who_needs_barrier(door, token);
     struct gate_wait *wait;
 
-    if (!who_needs_barrier(call->wire->door, token))
+    call->skipped_barrier = needs_barrier && call->method->flags & RPC_URGENT &&
+                            who_knows(door, &call->conn->caller, token);
+    if (!needs_barrier || call->skipped_barrier)
         find_client(call, token);
     else if ((wait = wait_new(call, token, find_client_now)))
         await_barrier(wait);
@@ -139,16 +146,31 @@ void gate_enter(struct rpc_call *call, const char *token)
 
 /* ---- Its messages ---- */
 
+static void has_newest(struct gate_wait *wait);
+
+/* If the roles may be old, the message is checked once more after a barrier. */
+static void deny(struct rpc_call *call, int err, bool as_text)
+{
+    struct gate_wait *wait;
+
+    if (!call->skipped_barrier)
+        refuse(call, err, as_text);
+    else if ((wait = wait_new(call, "", has_newest)))
+        await_barrier(wait);
+    call->skipped_barrier = false;
+}
+
 static void go_on(struct gate_wait *wait, enum gate_step step)
 {
     if (wait->err)
-        refuse(wait->call, wait->err, wait->permit.as_text);
+        deny(wait->call, wait->err, wait->permit.as_text);
     else
         wait->call->gate_step = step;
 }
 
 static void has_newest(struct gate_wait *wait)
 {
+    who_look(wait->wire->door);
     go_on(wait, GATE_HAS_NEWEST);
 }
 
@@ -212,7 +234,7 @@ bool gate_lets_pass(struct rpc_call *call)
     if (!err && permit_has_leases(&permit) && call->gate_step != GATE_HAS_LOOKED)
         err = check_leases(call, &permit);
     if (err && err != QE_AGAIN)
-        refuse(call, err, permit.as_text);
+        deny(call, err, permit.as_text);
     permit_fini(&permit);
     call->gate_step = GATE_NEW;
     return !err;

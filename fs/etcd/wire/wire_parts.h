@@ -103,7 +103,8 @@ struct rpc_call {
     bool is_at_gate;           /* the service has not had that message yet */
     struct gate_wait *gate;    /* what the call waits for there; NULL: nothing */
     enum gate_step gate_step;
-    int refusal; /* of a stream without a client: the error that its first message gets */
+    bool skipped_barrier; /* RPC_URGENT: the roles that the gate has may be old */
+    int refusal;          /* of a stream without a client: the error that its first message gets */
 
     struct queue out;
     struct backlog *backlog; /* comes after `out`; NULL: nothing does */
