@@ -205,7 +205,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 # The old release makes a cluster of its own here, so that all of the directory is as it wrote it.
 @test "users with passwords of an earlier release log in, and get roles beside them" {
     local DIR=$QFS_ROOT/alone MNT=$QFS_ROOT/alone-mount token
-    "$OLD" --help 2>&1 | grep -qw serve || skip "that release does not serve etcd's API"
+    [[ $RELEASE = 0150585 || $RELEASE = ff3bf84 ]] || skip "no earlier release has passwords"
     allow_log 'etcd: refused'
     ETCD=127.0.0.1:$(door_port)
     QUORUMFS=$OLD QUORUMFS_ETCD=http://$ETCD daemon_start
@@ -223,6 +223,8 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     fails_with 'permission denied' ctl --user ann:pw get /secret
     fails_with 'invalid user ID or password' ctl --user ann:top get /app/conf
     has "$(post kv/range '{"key":"AA=="}' -H "Authorization: $token")" 'invalid auth token' # clients log in again
+    (($(<"$MNT/.quorum/config/level") == 6)) ||
+        fails_with 'a move needs level 6' within 60 "$NEW" migrate "http://$ETCD" "http://$ETCD"
     ctl --user root:top user add bob:pw && ctl --user root:top user grant-role bob root
     ctl --user root:top auth enable
     same "with a role" "$(ctl --user bob:pw get /secret --print-value-only)" v

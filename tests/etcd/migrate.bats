@@ -4,6 +4,7 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door
+load ../lib/etcd
 
 setup_file() {
     root_file
@@ -18,7 +19,7 @@ teardown_file() { nothing_left; }
 setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
     DIR=$S/data ETCD=127.0.0.1:$(door_port) OLD=127.0.0.1:$(door_port)
-    NEW=http://$ETCD OLD_OPTIONS=() OLD_PID='' MOVER=''
+    NEW=http://$ETCD OLD_OPTIONS=() MOVER=''
     mkdir "$S"
     "$QUORUMFS" init "$DIR" --bump-revision 100000 --max-txn-ops 100
     serve_start
@@ -26,27 +27,16 @@ setup() {
 
 teardown() {
     [ -z "$MOVER" ] || kill -9 "$MOVER" || true
-    [ -z "$OLD_PID" ] || old_stop
+    etcd_end
     serve_stop && log_check
 }
 
 # old_start SCHEME [OPTION of etcd...]
 old_start() {
-    local peer
-    peer=http://127.0.0.1:$(door_port) OLD=$1://$OLD
+    OLD=$1://$OLD
     [ "$1" = http ] || OLD_OPTIONS=(--cacert "$PKI/ca.pem" --cert "$PKI/root.pem" --key "$PKI/root.key")
-    etcd --data-dir "$S/etcd" --listen-client-urls "$OLD" --advertise-client-urls "$OLD" \
-        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer" \
-        --bcrypt-cost 4 --heartbeat-interval 20 --election-timeout 200 --max-txn-ops 1000 "${@:2}" \
-        >"$S/etcd.out" 2>&1 3>&- &
-    OLD_PID=$!
+    etcd_launch "$OLD" --bcrypt-cost 4 --heartbeat-interval 20 --election-timeout 200 --max-txn-ops 1000 "${@:2}"
     wait_until 20 old get ready
-}
-
-old_stop() {
-    kill "$OLD_PID"
-    wait "$OLD_PID" || true
-    OLD_PID=''
 }
 
 old() { ETCD=$OLD ctl "${OLD_OPTIONS[@]}" "$@"; }
@@ -140,7 +130,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     keys=$(keys_of old)
     secure_old
     old --user root:top snapshot save "$S/snap.db"
-    old_stop
+    etcd_end
     head -c -4096 "$S/snap.db" >"$S/cut.db"
     fails_with 'is damaged, or cut off' migrate "$S/cut.db" "$NEW"
     fails_with 'is no snapshot of etcd 3' migrate "$PKI/ca.pem" "$NEW"
@@ -207,7 +197,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     follow "$OLD" "$NEW"
     ctl put /b wrong && ctl put /c wrong
     kill -STOP "$MOVER"
-    old_stop
+    etcd_end
     OLD=${OLD#*//} old_start http
     old del /a && old put /d 1 && old put /d 2 && old compact 6
     kill -CONT "$MOVER"
