@@ -35,6 +35,14 @@ const struct file_lock *holder_lock_of(const struct handle *h)
     return l;
 }
 
+bool holder_may_be(const struct handle *h)
+{
+    for (const struct file_lock *l = h->writable ? holder_locks(h->in) : NULL; l; l = l->next)
+        if (h->session == l->h->session)
+            return true;
+    return holder_lock_of(h) != NULL;
+}
+
 bool holder_is_thread(const struct inode *in, pid_t tid, bool writes)
 {
     const pid_t tgid = proc_tgid(tid), session = proc_session(tid);

@@ -38,6 +38,9 @@ struct file_lock {
 const struct file_lock *holder_locks(const struct inode *in);
 /* The lock in which an open file takes part; its own lock, if it has one. NULL: there is none. */
 const struct file_lock *holder_lock_of(const struct handle *h);
+/* Whether it takes part, or is a writer of the session of any lock. Its process may have inherited a
+ * shared lock, and then counts on the newest content. */
+bool holder_may_be(const struct handle *h);
 /* Whether an open file of the thread would take part in a lock. `writes`: one for writing. */
 bool holder_is_thread(const struct inode *in, pid_t tid, bool writes);
 /* Whether an open file takes part in a lock and has written what is not committed. */

@@ -9,6 +9,7 @@
 #
 # From the environment: QUORUMFS the program; QFS_TESTBIN the programs of tests/lib; QFS_TIME_SCALE says how slow the build is;
 # QFS_TEST_ON=tmpfs mounts a tmpfs instead (tests of plain POSIX behaviour must pass there: it tests the tests);
+# QFS_TEST_FAILPOINTS: failpoints of every daemon, beside those that a test sets.
 # QFS_TEST_UMASK and QFS_TEST_UID: how the commands given to `x` are run. QFS_LONG=1 is the hunt; QFS_SEED the seed of all that is random.
 
 QFS_LIB=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -224,6 +225,7 @@ daemon_launch() {
     (
         set +e
         umask 022
+        [ -z "${QFS_TEST_FAILPOINTS-}" ] || export QUORUMFS_FAILPOINTS=$QFS_TEST_FAILPOINTS${QUORUMFS_FAILPOINTS:+,$QUORUMFS_FAILPOINTS}
         [ "${QFS_FAILPOINTS:-1}" = 1 ] || unset QUORUMFS_FAILPOINTS # such a build would warn of the name
         # A background process of a script ignores Ctrl-C unless it is told not to.
         ${QFS_IN:+nsenter --net="$QFS_IN"} env --default-signal=INT,QUIT \

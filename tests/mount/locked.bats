@@ -436,7 +436,7 @@ child.communicate()"; cat f'
 # with_sockets TEXT: runs Python that has the functions put() and sockets().
 with_sockets() {
     within 120 python3 -c '
-import os, resource, socket, time
+import os, resource, socket, subprocess, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 def put():
     begun = time.monotonic()
@@ -458,7 +458,7 @@ fd = os.open("f", os.O_WRONLY | os.O_TRUNC)
 os.write(fd, b"first ")
 copy = os.dup(fd)
 os.close(fd)
-assert open("f").read() == "v"
+assert subprocess.check_output(["cat", "f"]) == b"v"
 os.write(copy, b"second")
 os.close(copy)
 assert open("f").read() == "first second"'

@@ -206,6 +206,16 @@ assert os.pread(fd, 99, 0) == b"v2"'
     same "by a later one" "$(said)" 'odd content'
 }
 
+@test "so does one of a child that has inherited a shared lock" {
+    put f 'the old content'
+    x 'exec 3<f; python3 -c "
+import os, subprocess
+own = os.open(\"f\", os.O_RDWR)
+os.pread(own, 3, 0)
+subprocess.run(\"printf \\\"the new content\\\" >f; flock -s 3\", shell=True, pass_fds=[3], start_new_session=True)
+assert os.pread(own, 99, 4) == b\"new content\"" || exit'
+}
+
 @test "lseek finds the end of what the script has written by another descriptor" {
     local i
     put f ''
