@@ -163,10 +163,11 @@ def overtake(world: World, file: File) -> None:
         for opened in process.opens_of(file):
             if opened.bare:
                 opened.edits.clear()
-                opened.bare, opened.truncates = False, True
+                opened.truncates = True
 
 
 def commit(world: World, process: Process, opened: OpenFile) -> None:
+    opened.truncates &= not opened.bare  # a commit ends an O_TRUNC that was overtaken
     edits, opened.edits, opened.bare = opened.edits, [], False
     for call in edits:
         assert process.reference.call(*call) == "ok"

@@ -45,7 +45,7 @@ class OpenFile:
     edits: list[tuple[object, ...]] = dataclasses.field(default_factory=list)
     # O_TRUNC of an empty file, or one that a commit has overtaken. It counts with the first edit.
     truncates: bool = False
-    bare: bool = False  # its only edit is the O_TRUNC of its open
+    bare: bool = False  # nothing has followed the O_TRUNC of its open
 
     @property
     def writable(self) -> bool:
