@@ -323,6 +323,7 @@ requests_of() { # requests_of COMMAND...: how many requests it makes, and what t
 }
 
 @test "the kernel keeps names and attributes on a member that is alone, and forgets them when the cluster grows" {
+    [[ ${QFS_TEST_FAILPOINTS-} != *fs.call.forbidden* ]] || skip "a member that may not see system calls lets the kernel keep nothing"
     needs_linux 6.16 "epochs, so it keeps no names"
     put f 'x'
     off shared
