@@ -20,7 +20,8 @@ State = dict[str, Message]  # by the key in base64; each is a KeyValue
 IS_ETCD = sys.argv[3:] == ["etcd"]
 KEYS = [b64(PREFIX + name) for name in ("a", "a-b", "a/b", "a/b/c", "a0", "b", "b/", ".c", "c~")]
 VALUES = [b64(text) for text in ("", "x", "y", "long" * 1100)]
-LEASES = (7001, 7002)
+LEASES, TTL = (7001, 7002), 3600
+OF_LEASES = ["grant", "grant", "revoke", "timetolive"]
 RESULTS = {"EQUAL": "eq", "NOT_EQUAL": "ne", "LESS": "lt", "GREATER": "gt"}
 FIELDS = {"VERSION": "version", "CREATE": "create_revision", "MOD": "mod_revision"}
 FIELDS |= {"VALUE": "value", "LEASE": "lease", "KEY": "key"}
@@ -85,6 +86,7 @@ class Model:
         self.past: dict[int, State] = {rev: {}}
         self.events: list[Message] = []
         self.state: State = {}
+        self.leases = set(LEASES)
 
     def header(self) -> Message:
         wrote = bool(self.events) and self.events[-1]["kv"]["mod_revision"] > self.rev
@@ -117,7 +119,7 @@ class Model:
         was = self.state.get(r["key"], {})
         if not was and (r.get("ignore_value") or r.get("ignore_lease")):
             raise Refused("key not found")
-        if r.get("lease", 0) not in (0, *LEASES):
+        if r.get("lease", 0) not in (0, *self.leases):
             raise Refused("lease not found")
         kv = self.state[r["key"]] = {
             "key": r["key"],
@@ -147,6 +149,29 @@ class Model:
             answer["header"] = {} if kind == "txn" else self.header()
             responses.append({"response_" + kind: answer})
         return {"succeeded": succeeded, "responses": responses}
+
+    def keys_of(self, lease: int) -> list[str]:
+        return [kv["key"] for kv in select(self.state, ALL) if kv["lease"] == lease]
+
+    def revoke(self, r: Message) -> Message:
+        if r["ID"] not in self.leases:
+            raise Refused("lease not found")
+        self.leases.remove(r["ID"])
+        for key in self.keys_of(r["ID"]):
+            self.delete_range({"key": key})
+        return {}
+
+    def grant(self, r: Message) -> Message:
+        if r["ID"] in self.leases:
+            raise Refused("lease already exists")
+        self.leases.add(r["ID"])
+        return r
+
+    def timetolive(self, r: Message) -> Message:
+        """Without the time that is left."""
+        if r["ID"] not in self.leases:
+            return {"ID": r["ID"], "TTL": -1}
+        return {"ID": r["ID"], "grantedTTL": TTL, "keys": r.get("keys") and self.keys_of(r["ID"])}
 
     def compaction(self, r: Message) -> Message:
         if not self.floor < r["revision"] <= self.rev:
@@ -236,13 +261,23 @@ class Requests:
         return {"compare": several(self.compare, 3), **branches}
 
     def compaction(self) -> Message:
-        return {"revision": self.rev()}
+        return {"revision": self.rev()} | self.some(0.3, physical=True)
+
+    def revoke(self) -> Message:
+        return {"ID": self.rng.choice(LEASES)}
+
+    def grant(self) -> Message:
+        return {"ID": self.rng.choice(LEASES), "TTL": TTL}
+
+    def timetolive(self) -> Message:
+        return {"ID": self.rng.choice(LEASES)} | self.some(0.7, keys=True)
 
     def watch(self) -> Message:
         return (
             {"range_end": ""}
             | self.keys()
             | self.some(0.5, prev_kv=True, start_revision=max(self.rev(), self.model.floor + 1))
+            | self.some(0.2, fragment=True, watch_id=9)
             | self.some(0.4, filters=[self.rng.choice(("NOPUT", "NODELETE"))])
         )
 
@@ -265,7 +300,9 @@ def compare_answers(model: Model, kind: str, request: Message) -> None:
         return
     except Refused as refusal:
         reasons = [str(refusal)]
-    seen = json.load(send("kv/" + kind.replace("_", ""), request))
+    seen = json.load(
+        send(("lease/" if kind in OF_LEASES else "kv/") + kind.replace("_", ""), request)
+    )
     if IS_ETCD and kind in ("put", "txn") and reasons and reasons[0] in FAULTS_OF_STEPS:
         reasons = FAULTS_OF_STEPS  # it looks for them in another order
     if reasons:
@@ -273,6 +310,9 @@ def compare_answers(model: Model, kind: str, request: Message) -> None:
         expect(f"{reasons} for {request}: {seen}", is_told, True)
         return
     seen["header"] = {"revision": seen.get("header", {}).get("revision")}
+    if kind == "timetolive" and 0 < int(seen["TTL"]) <= TTL:
+        del seen["TTL"]
+        seen.get("keys", []).sort(key=base64.b64decode)  # they have no order
     if seen != wanted:
         sys.exit(f"{difference(kind, seen, wanted)}\nthe request: {request}")
 
@@ -287,7 +327,9 @@ def compare_events(model: Model, options: Message, first: int, watch: Watch) -> 
     ]
     seen: list[Message] = []
     while len(seen) < len(wanted):
-        seen += watch.next()["events"]
+        response = watch.next()
+        expect("the watcher", int(response.get("watch_id", 0)), options.get("watch_id", 0))
+        seen += response["events"]
     expect(f"the events of {options}", seen, wanted)
 
 
@@ -303,13 +345,14 @@ def end_watches(model: Model, watches: list[tuple[Message, int, Watch]]) -> None
 def main(rounds: int, seed: int) -> None:
     rng = random.Random(seed)
     for lease in LEASES:
-        call("lease/grant", {"ID": lease, "TTL": 3600})
+        call("lease/grant", {"ID": lease, "TTL": TTL})
     call("kv/put", {"key": KEYS[0]})
     rev = revision(call("kv/deleterange", ALL))
     call("kv/compaction", {"revision": rev})
     model = Model(rev)
     watches: list[tuple[Message, int, Watch]] = []
     kinds = ["range"] * 6 + ["put"] * 5 + ["txn"] * 10 + ["delete_range", "compaction", "watch"]
+    kinds = kinds * 2 + OF_LEASES
     for _ in range(rounds):
         kind = rng.choice(kinds)
         if IS_ETCD and kind == "compaction":  # etcd may not have read their events yet
