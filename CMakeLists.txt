@@ -135,7 +135,8 @@ install(TARGETS quorumfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES fs/quorumfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME quorumfs)
 install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS)
-install(FILES examples/systemd/quorumfs@.service examples/systemd/quorumfs-serve@.service DESTINATION lib/systemd/system) # where systemd looks, whatever the libdir is
+install(FILES examples/systemd/quorumfs@.service examples/systemd/quorumfs-serve@.service examples/systemd/quorumfs-follow@.service
+    DESTINATION lib/systemd/system) # where systemd looks, whatever the libdir is
 # The prefix is known only now, when it is installed: `cmake --install --prefix` may have changed it.
 install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quorumfs\")
     if(program MATCHES \" \")

@@ -21,14 +21,18 @@ add_library(qfs_fs STATIC
     cmd/client/child.c
     cmd/client/cleanup.c
     cmd/client/client.c
+    cmd/client/clone.c
     cmd/client/commands.c
     cmd/client/compare.c
     cmd/client/config.c
     cmd/client/diff.c
     cmd/client/events.c
+    cmd/client/follow.c
+    cmd/client/hook.c
     cmd/client/lock.c
     cmd/client/log.c
     cmd/client/members.c
+    cmd/client/mirror.c
     cmd/client/patch.c
     cmd/client/place.c
     cmd/client/publish.c

@@ -48,6 +48,9 @@ static const struct option options[] = {
     [CLIENT_EXCLUDE] = {"exclude", required_argument, NULL, CODE(EXCLUDE)},
     [CLIENT_MAX_DELETE] = {"max-delete", required_argument, NULL, CODE(MAX_DELETE)},
     [CLIENT_LEASED] = {"leased", no_argument, NULL, CODE(LEASED)},
+    [CLIENT_CHECK] = {"check", required_argument, NULL, CODE(CHECK)},
+    [CLIENT_RELOAD] = {"reload", required_argument, NULL, CODE(RELOAD)},
+    [CLIENT_DELAY] = {"delay", required_argument, NULL, CODE(DELAY)},
     [CLIENT_OPTIONS] = {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, 'V'},
     {0},
@@ -202,7 +205,8 @@ static int take_option(struct client *c, int code, const char *typed)
         return ANSWERED;
     }
     for (int i = 0; i < CLIENT_OPTIONS; i++) {
-        if (options[i].val != (code == ':' ? optopt : code) || !(c->command->options & 1U << i))
+        if (options[i].val != (code == ':' ? optopt : code) ||
+            !(c->command->options & UINT64_C(1) << i))
             continue;
         if (code == ':')
             return client_usage(c, "option \"%s\" needs a value; see quorumfs help %s", typed,

@@ -28,6 +28,10 @@ enum client_option {
     CLIENT_EXCLUDE,
     CLIENT_MAX_DELETE,
     CLIENT_LEASED,
+    CLIENT_CHECK,
+    CLIENT_RELOAD,
+    CLIENT_DELAY,
+    CLIENT_ONCE,
     CLIENT_CACERT,
     CLIENT_CERT,
     CLIENT_KEY,
@@ -36,10 +40,11 @@ enum client_option {
     CLIENT_TO_CERT,
     CLIENT_TO_KEY,
     CLIENT_TO_USER,
-    CLIENT_ONCE,
     CLIENT_REPLACE,
     CLIENT_OPTIONS
 };
+
+_Static_assert(CLIENT_OPTIONS <= 64, "struct client_command has a bit for each option");
 
 enum { CLIENT_WORDS_MAX = 2 };
 
@@ -69,7 +74,7 @@ struct client_command {
     const char *needed[CLIENT_WORDS_MAX]; /* names of the arguments that it cannot do without */
     int max_words;
     bool runs;        /* a COMMAND follows the arguments */
-    unsigned options; /* a bit for each enum client_option */
+    uint64_t options; /* a bit for each enum client_option */
     const char *usage, *summary, *text;
 };
 
@@ -111,6 +116,7 @@ int client_backup(struct client *c);
 int client_config(struct client *c);
 int client_control(struct client *c);
 int client_diff(struct client *c);
+int client_follow(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);
 int client_migrate(struct client *c); /* fs/migrate */

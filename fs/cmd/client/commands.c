@@ -3,7 +3,7 @@
 
 #include "fs/cmd/client/client.h"
 
-#define TAKES(option) (1U << CLIENT_##option)
+#define TAKES(option) (UINT64_C(1) << CLIENT_##option)
 
 #define JSON_HELP "  --json          prints JSON\n"
 #define DRY_RUN_HELP "  -n, --dry-run   says what would be done, and changes nothing\n"
@@ -50,6 +50,23 @@ static const struct client_command commands[] = {
              "                  neither copies nor removes names that match, such as .git or '*~'\n"
              "  --max-delete N  changes nothing if more than N names would be removed\n" LEASED_HELP
                  MESSAGE_HELP DRY_RUN_HELP JSON_HELP MOUNT_HELP PATH_HELP},
+    {.name = "follow",
+     .run = client_follow,
+     .needed = {"PATH", "DIR"},
+     .max_words = 2,
+     .options =
+         TAKES(MOUNT) | TAKES(CHECK) | TAKES(RELOAD) | TAKES(DELAY) | TAKES(ONCE) | TAKES(TIMEOUT),
+     .usage = "PATH DIR [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]",
+     .summary = "Keeps the local directory DIR a copy of PATH, and switches only to what works.",
+     .text = "If the check or the reload fails, the last good revision stays or comes back.\n"
+             "  --check COMMAND\n"
+             "                  runs in the new copy, before the switch\n"
+             "  --reload COMMAND\n"
+             "                  runs in DIR, after the switch\n"
+             "  --timeout TIME  how long each of them may take; default 30s\n"
+             "  --delay TIME    takes a revision only when it has been the newest for so long\n"
+             "  --once          ends after one round, with status 1 if it has refused\n" MOUNT_HELP
+                 PATH_HELP},
     {.name = "log",
      .run = client_log,
      .max_words = 1,

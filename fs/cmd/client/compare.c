@@ -115,11 +115,17 @@ struct found {
     struct stat st;
 };
 
+mode_t compare_plain_mode(mode_t mode)
+{
+    return S_ISREG(mode) ? mode & ~(mode_t)(S_ISUID | S_ISGID) : mode;
+}
+
 static bool stats_differ(const struct comparison *k, const struct stat *a, const struct stat *b)
 {
     const bool dir = S_ISDIR(a->st_mode);
 
-    if (a->st_mode != b->st_mode || (!dir && a->st_size != b->st_size))
+    if (a->st_mode != (k->plain ? compare_plain_mode(b->st_mode) : b->st_mode) ||
+        (!dir && a->st_size != b->st_size))
         return true;
     return k->owners && (a->st_uid != b->st_uid || a->st_gid != b->st_gid);
 }
@@ -175,7 +181,7 @@ static int look_closely(struct comparison *k, const char *path, bool *differs)
         *differs = *differs || was->len != is->len ||
                    (is->len > 0 && memcmp(was->data, is->data, is->len) != 0);
     }
-    if (status || *differs || k->unread > unread)
+    if (status || *differs || k->unread > unread || k->plain)
         return status;
     status = read_both(k, path, &a, &b, side_xattrs, differs);
     *differs = *differs || !has_xattrs(was, is) || (k->lost_xattrs && !has_xattrs(is, was));

@@ -30,7 +30,8 @@ struct comparison {
     bool names_only;  /* whatever both sides have counts as changed, and is not looked at */
     bool owners;      /* owner and group count */
     bool lost_xattrs; /* an attribute that only the old side has counts */
-    bool lenient;     /* what may not be read is a warning, and is counted in `unread` */
+    bool plain;   /* the old side is a local copy, which has no attributes and no set-id files */
+    bool lenient; /* what may not be read is a warning, and is counted in `unread` */
     size_t unread;
     struct progress *progress; /* counts names; may be NULL */
     struct changes changes;
@@ -44,6 +45,8 @@ struct comparison {
 int compare(struct comparison *k, const char *path, bool deep);
 /* Says that a path of a side cannot be read. Returns an exit status, or 0 after a warning. */
 int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error);
+/* The mode that a name has in such a local copy. */
+mode_t compare_plain_mode(mode_t mode);
 void compare_fini(struct comparison *k);
 
 void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type);

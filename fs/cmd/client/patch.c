@@ -11,7 +11,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/cmd/client/compare.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
@@ -72,6 +71,21 @@ static int by_path(const struct touched *a, const struct touched *b)
     while (*x && *x == *y)
         x++, y++;
     return (*x == '/' ? 1 : *x * 2) - (*y == '/' ? 1 : *y * 2);
+}
+
+int patch_compare(struct patch *p, struct comparison *k)
+{
+    const char *done = NULL; /* all below this path has been compared */
+    int status = 0;
+
+    HASH_SORT(p->touched, by_path);
+    for (const struct touched *t = p->touched; !status && t; t = t->hh.next) {
+        if (done && place_is_within(t->path, done))
+            continue;
+        done = t->deep ? t->path : NULL;
+        status = compare(k, t->path, t->deep);
+    }
+    return status;
 }
 
 /* ---- The lines of one file ---- */
@@ -277,21 +291,14 @@ int patch_print(struct patch *p, int64_t old_rev, int64_t new_rev)
     struct comparison k = {
         .c = p->c, .old = &old, .new = &new, .owners = true, .lost_xattrs = true, .lenient = true};
     const bool json = p->c->option[CLIENT_JSON];
-    const char *done = NULL; /* all below this path has been compared */
-    size_t printed = 0;
     int status = revision_open(p->c, old_rev, &old.root);
 
     if (!status)
         status = revision_open(p->c, new_rev, &new.root);
-    HASH_SORT(p->touched, by_path);
-    for (const struct touched *t = p->touched; !status && t; t = t->hh.next) {
-        if (done && place_is_within(t->path, done))
-            continue;
-        done = t->deep ? t->path : NULL;
-        status = compare(&k, t->path, t->deep);
-        while (!status && !json && printed < k.changes.n)
-            status = print_change(&k, &k.changes.list[printed++]);
-    }
+    if (!status)
+        status = patch_compare(p, &k);
+    for (size_t i = 0; !status && !json && i < k.changes.n; i++)
+        status = print_change(&k, &k.changes.list[i]);
     if (!status && json)
         print_json(&k, old_rev, new_rev);
     p->unread += k.unread;

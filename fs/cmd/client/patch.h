@@ -3,6 +3,7 @@
 #ifndef QFS_FS_PATCH_H
 #define QFS_FS_PATCH_H
 
+#include "fs/cmd/client/compare.h"
 #include "fs/cmd/client/events.h"
 
 struct patch {
@@ -13,6 +14,8 @@ struct patch {
 };
 
 void patch_touch(struct patch *p, const struct event *e);
+/* Appends the differences of what was touched to k->changes. 0 or an exit status. */
+int patch_compare(struct patch *p, struct comparison *k);
 /* Prints a unified diff of what was touched, or with --json the list of changes. Returns 0 or an
  * exit status. */
 int patch_print(struct patch *p, int64_t old_rev, int64_t new_rev);

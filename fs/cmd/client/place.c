@@ -183,8 +183,9 @@ static int find_default(struct client *c)
         return client_fail(c, "no quorumfs is mounted on this machine");
     if (s.n_trees > 1)
         return client_usage(c, "more than one quorumfs is mounted: name one%s",
-                            c->command->options & 1U << CLIENT_MOUNT ? " with --mount MOUNTPOINT"
-                                                                     : " as MOUNTPOINT");
+                            c->command->options & UINT64_C(1) << CLIENT_MOUNT
+                                ? " with --mount MOUNTPOINT"
+                                : " as MOUNTPOINT");
     return settle(c, s.found.point, "");
 }
 
