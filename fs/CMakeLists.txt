@@ -37,7 +37,9 @@ add_library(qfs_fs STATIC
     cmd/client/place.c
     cmd/client/publish.c
     cmd/client/readers.c
+    cmd/client/reports.c
     cmd/client/revision.c
+    cmd/client/rollout.c
     cmd/client/scratch.c
     cmd/client/served.c
     cmd/client/show.c
@@ -81,6 +83,7 @@ add_library(qfs_fs STATIC
     control/lease/leases_alive.c
     control/lease/leases_keys.c
     control/lease/leases_tree.c
+    control/followers.c
     control/invitations.c
     control/level.c
     control/listing.c

@@ -55,6 +55,7 @@ add_library(qfs_replica STATIC
     fleet/reader.c
     fleet/reader_life.c
     fleet/recent.c
+    fleet/reports.c
     fleet/roll.c
     fleet/seen.c
     fleet/sockets.c

@@ -463,10 +463,19 @@ struct replica_roll {
     struct replica_request req;    /* `data` and `cb` are the caller's */
     struct replica_presence *list; /* after the callback with 0: all readers, ascending by id; free with free() */
     size_t n;
+    bool wants_reports;            /* the caller's: members are asked as well, and all tell of their followers */
+    struct buf reports;            /* after the callback with 0: the content of .quorum/followers; the caller frees it */
 };
 /* Asks all readers how they are, and calls back when all have answered, or after a second. QE_PERM on a reader; QE_NOMEM,
  * QE_SHUTDOWN. Any thread. */
 void replica_roll_call(struct replica *r, struct replica_roll *roll);
+
+enum { REPLICA_REPORT_MAX = 1024 };
+/* Keeps the report of a follower: its name, a tab, and any text. It replaces this user's report of that name; the name
+ * alone withdraws that. QE_NOSPC: there are too many. Any thread. */
+int replica_report(struct replica *r, uint32_t uid, const char *line);
+/* Appends a line for each report of this machine: uid, age in seconds and the report, with tabs between them. */
+int replica_own_reports(struct replica *r, struct buf *out);
 
 /* ---- Offline ------------------------------------------------------------------------------------------------------------- */
 

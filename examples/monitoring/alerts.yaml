@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: "{{ $value }} readers of quorumfs get no changes"
           description: "They are down, not mounted, or cut off. `quorumfs status --readers` names them; `quorumfs remove` forgets one."
+      - alert: QuorumfsFollowerFails
+        expr: quorumfs_followers_refused + quorumfs_followers_silent > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "a follower on {{ $labels.instance }} does not run the newest revision"
+          description: "It has refused that revision, or has died. `quorumfs rollout PATH` says which."
       - alert: QuorumfsReadersLag
         expr: >-
           max by (cluster) ((quorumfs_readers_lag_entries unless on(instance, member) quorumfs_is_reader == 1)

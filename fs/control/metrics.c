@@ -59,6 +59,7 @@ int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
     series_of_member(fs->replica, fs->opt, out);
     metrics_mount(fs, &f, out);
     metrics_replay(fs, out);
+    control__series_of_followers(fs, out);
     if (fs->door)
         door_series(fs->door, out);
     return 0;

@@ -65,7 +65,8 @@ static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     struct buf text = {0};
 
     (void)fs, (void)rev, (void)ino;
-    if (req && !err)
+    buf_move(&text, &call->roll.reports);
+    if (req && !err && !call->roll.wants_reports)
         err = control__print_roll(&call->roll, &text);
     if (req && !err) {
         control__reply_text(req, call->node, &call->fi, &text);
@@ -86,7 +87,7 @@ static void call_answered(struct replica_request *request, int err, int64_t rev,
     pending_finish(call->pending, err, rev, ino);
 }
 
-void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, bool reports)
 {
     struct fs *fs = fs_of(req);
     struct buf why = {0};
@@ -95,7 +96,8 @@ void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
     int err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : control__members_only(fs, &why);
 
     if (why.len)
-        control__failed(fs, fuse_req_ctx(req)->uid, "readers", buf_cstr(&why));
+        control__failed(fs, fuse_req_ctx(req)->uid, reports ? "followers" : "readers",
+                        buf_cstr(&why));
     buf_fini(&why);
     if (!err)
         call = malloc(sizeof *call);
@@ -104,12 +106,23 @@ void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
         return;
     }
     *call = (struct call){.roll.req = {.data = call, .cb = call_answered}, .node = node, .fi = *fi};
+    call->roll.wants_reports = reports;
     pending =
         pending_wait(fs, &(struct pending_call){.req = req, .settle = call_settle, .data = call});
     if (!pending)
         return;
     call->pending = pending;
     replica_roll_call(fs->replica, &call->roll);
+}
+
+void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    open_roll(req, node, fi, false);
+}
+
+void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    open_roll(req, node, fi, true);
 }
 
 /* ---- readers-seen ---- */

@@ -8,7 +8,7 @@ static const char text[] =
     "\n"
     "  status       facts about this member, `name: value` lines (status.json: the same as JSON)\n"
     "  health       `ok`, or a line for each thing that is wrong\n"
-    "  metrics      counters and durations in Prometheus' text format\n"
+    "  metrics      counters and durations in Prometheus' text format; followers: what each quorumfs follow reports\n"
     "  revision     the current revision of the tree; hash: `REVISION HASH` of this member's state, the same on all members\n"
     "  leader       the id of the member that leads; root may write another:  echo 2 > leader; readers, readers-seen: all readers\n"
     "  members/N/   a member: address, host, release, role, state, applied, lag, key; root may write role, and rmdir removes the member\n"

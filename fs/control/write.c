@@ -91,6 +91,8 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     int err = to->line ? control__take_lines(fs, to, data, size, &taken, &why) : QE_ACCES;
 
     assert(!taken.change || !taken.op.kind); /* a file's function makes one or the other */
+    if (!err && taken.is_report)
+        err = replica_report(fs->replica, fuse_req_ctx(req)->uid, buf_cstr(&taken.hold));
     if (!err && taken.op.kind)
         err = replica_writable(fs->replica);
     if (!err && (taken.change || taken.op.kind) && !(call.data = written_new(req, to->file, data, size)))

@@ -42,6 +42,7 @@ void fleet_close(struct replica *r)
 void fleet_fini(struct replica *r)
 {
     post_fini(r);
+    reports_fini(r);
     seen_fini(r);
     recent_close(&r->fleet.reader.recent);
     pthread_mutex_destroy(&r->fleet.lock);

@@ -3,6 +3,7 @@
  *   sockets.c      connections between a parent and its children, and who is let in
  *   top.c          a member: entries from libraft's log, answers from its read barrier
  *   post.c         a member: mail of readers to the leader, and the way back
+ *   reports.c      what the followers of this machine have reported
  *   roll.c         a member: asks all readers how they are
  *   seen.c         a member: when each reader was last heard of
  *   reader.c       a reader: entries go to its store, and its side of common/upstream.h
@@ -57,6 +58,22 @@ struct fleet_roll {
     size_t n, n_present;
     uint64_t number;
     int64_t until_ns;
+    bool reports_wanted;                /* under fleet.lock: by one that waits */
+    bool wants_reports;                 /* the call under way */
+    struct buf reports;                 /* those that have come */
+    uint32_t silent[STORE_MEMBERS_MAX]; /* the members whose reports have not */
+    size_t n_silent;
+};
+
+enum { FLEET_REPORTS_MAX = 48 }; /* all of them fit the head of a frame */
+
+struct fleet_reports {
+    struct fleet_report {
+        uint32_t uid;
+        int64_t at_ns;
+        char *line; /* owned */
+    } list[FLEET_REPORTS_MAX];
+    size_t n;
 };
 
 struct fleet_port {
@@ -103,6 +120,7 @@ struct fleet {
     pthread_mutex_t lock; /* for these: */
     struct replica_fleet shown;
     char warning[320]; /* or "" */
+    struct fleet_reports reports;
     bool closed;
 };
 
@@ -157,7 +175,10 @@ void post_fini(struct replica *r);
 
 void roll_step(struct replica *r, int64_t now_ns);
 void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
+void roll_answer_member(struct replica *r, const Qfs__RollCall *call);
+void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence);
 void roll_close(struct replica *r);
+void reports_fini(struct replica *r);
 
 /* ---- port.c, blank.c ---- */
 

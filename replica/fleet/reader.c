@@ -235,7 +235,9 @@ static void called(void *data, const Qfs__RollCall *call)
 
     (void)r->hooks->warnings(r, &all);
     snprintf(warning, sizeof warning, "%.*s", (int)strcspn(buf_cstr(&all), "\n"), buf_cstr(&all));
-    buf_fini(&all);
+    buf_clear(&all);
+    if (call->reports && !replica_own_reports(r, &all))
+        presence.reports = (ProtobufCBinaryData){all.len, all.data};
     presence.number = call->number;
     presence.parent = r->fleet.relay.parent.peer.id;
     presence.lag = relay_lag(&r->fleet.relay);
@@ -243,6 +245,7 @@ static void called(void *data, const Qfs__RollCall *call)
     presence.forget_after = r->opt.forget_after_s;
     presence.warning = warning;
     (void)send_mail(r, call->member, MESSAGE(PRESENCE, presence, &presence), NULL, 0);
+    buf_fini(&all);
 }
 
 static size_t members(void *data, struct relay_peer *out, size_t max)

@@ -1,12 +1,17 @@
 /* The roll call. A member asks all readers how they are, and each answers by mail. One call is
- * under way at a time, and serves all requests that came before it began. */
+ * under way at a time, and serves all requests that came before it began. If one of them wants
+ * the reports of followers, the other members answer too. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
+
+enum { REPORTS_BYTES_MAX = 64 << 20 }; /* a machine whose reports do not fit counts as away */
 
 static const int64_t WAIT_NS = 1000000000;
 
@@ -17,11 +22,13 @@ void replica_roll_call(struct replica *r, struct replica_roll *roll)
 
     roll->list = NULL;
     roll->n = 0;
+    roll->reports = (struct buf){0};
     request_begin(&roll->req, 0);
     pthread_mutex_lock(&f->lock);
     err = r->id.is_reader ? QE_PERM : f->closed ? QE_SHUTDOWN : 0;
     if (!err) {
         request_push(&f->roll.waiting, &roll->req);
+        f->roll.reports_wanted |= roll->wants_reports;
         atomic_store(&f->roll.wanted, true);
     }
     pthread_mutex_unlock(&f->lock);
@@ -36,8 +43,60 @@ static void take_waiting(struct fleet *f, bool closes)
     pthread_mutex_lock(&f->lock);
     request_join(&f->roll.served, &f->roll.waiting);
     atomic_store(&f->roll.wanted, false);
+    f->roll.wants_reports = f->roll.reports_wanted;
+    f->roll.reports_wanted = false;
     f->closed = closes;
     pthread_mutex_unlock(&f->lock);
+}
+
+static void take_printable(char *to, size_t size, const char *text, char lowest)
+{
+    snprintf(to, size, "%s", text);
+    for (; *to; to++)
+        if (*to < lowest || *to > '~')
+            *to = '?';
+}
+
+/* Each line gets the id and the name of the machine, so that none can speak for another. False:
+ * there is no room. */
+static bool add_reports(struct fleet_roll *roll, uint32_t id, const char *host,
+                        ProtobufCBinaryData lines)
+{
+    struct buf *out = &roll->reports;
+    const size_t before = out->len;
+    char name[STORE_FLEET_NAME_MAX + 1];
+    int err = 0;
+
+    take_printable(name, sizeof name, host, '!');
+    for (size_t i = 0; !err && i < lines.len; i++) {
+        const uint8_t c = lines.data[i];
+        const bool ends = c == '\n' || i + 1 == lines.len;
+        const uint8_t shown = ends ? '\n' : (c < ' ' && c != '\t') || c == 0x7F ? '?' : c;
+
+        if (i == 0 || lines.data[i - 1] == '\n')
+            err = buf_printf(out, "%" PRIu32 "\t%s\t", id, name);
+        if (!err)
+            err = out->len < REPORTS_BYTES_MAX ? buf_append(out, &shown, 1) : QE_2BIG;
+    }
+    if (err)
+        out->len = before;
+    return !err;
+}
+
+/* A machine that is away has a line with its id and name alone. */
+static int copy_reports(const struct fleet_roll *roll, struct buf *out)
+{
+    int err = roll->reports.len ? buf_append(out, roll->reports.data, roll->reports.len) : 0;
+    char name[STORE_FLEET_NAME_MAX + 1];
+
+    for (size_t i = 0; !err && i < roll->n_silent; i++)
+        err = buf_printf(out, "%" PRIu32 "\t?\n", roll->silent[i]);
+    for (size_t i = 0; !err && i < roll->n; i++) {
+        take_printable(name, sizeof name, roll->list[i].name, '!');
+        if (!roll->list[i].present)
+            err = buf_printf(out, "%" PRIu32 "\t%s\n", roll->list[i].id, name);
+    }
+    return err;
 }
 
 static void end(struct fleet_roll *roll, int err)
@@ -53,10 +112,71 @@ static void end(struct fleet_roll *roll, int err)
             memcpy(out->list, roll->list, bytes);
             out->n = roll->n;
         }
-        req->cb(req, err ? err : out->list ? 0 : QE_NOMEM, 0, 0);
+        if (out->list && out->wants_reports && copy_reports(roll, &out->reports))
+            req->cb(req, QE_NOMEM, 0, 0);
+        else
+            req->cb(req, err ? err : out->list ? 0 : QE_NOMEM, 0, 0);
     }
+    buf_fini(&roll->reports);
+    roll->n_silent = 0;
     free(roll->list);
     roll->list = NULL;
+}
+
+static void end_if_complete(struct fleet_roll *roll)
+{
+    if (roll->n_present == roll->n && roll->n_silent == 0)
+        end(roll, 0);
+}
+
+void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence)
+{
+    struct fleet_roll *roll = &r->fleet.roll;
+
+    for (size_t i = 0; presence->number == roll->number && i < roll->n_silent; i++) {
+        if (roll->silent[i] == from && add_reports(roll, from, presence->host, presence->reports)) {
+            roll->silent[i] = roll->silent[--roll->n_silent];
+            end_if_complete(roll);
+        }
+    }
+}
+
+void roll_answer_member(struct replica *r, const Qfs__RollCall *call)
+{
+    Qfs__Presence presence = QFS__PRESENCE__INIT;
+    struct utsname machine = {0};
+    struct buf own = {0};
+
+    if (call->reports && !replica_own_reports(r, &own)) {
+        (void)uname(&machine);
+        presence.number = call->number;
+        presence.host = machine.nodename;
+        presence.reports = (ProtobufCBinaryData){own.len, own.data};
+        if (call->member == r->id.member_id)
+            roll_take_member(r, call->member, &presence);
+        else
+            (void)peer_send(r->network.peers, call->member, MESSAGE(PRESENCE, presence, &presence),
+                            NULL, 0);
+    }
+    buf_fini(&own);
+}
+
+static int await_members(struct replica *r)
+{
+    struct fleet_roll *roll = &r->fleet.roll;
+    struct member_row *rows;
+    int64_t next_id;
+    size_t n;
+    const int err = member_table_copy(&r->members, &rows, &n, &next_id);
+
+    if (err)
+        return err;
+    roll->silent[roll->n_silent++] = r->id.member_id;
+    for (size_t i = 0; i < n && roll->n_silent < STORE_MEMBERS_MAX; i++)
+        if (rows[i].id != r->id.member_id)
+            roll->silent[roll->n_silent++] = rows[i].id;
+    free(rows);
+    return 0;
 }
 
 static void begin(struct replica *r, int64_t now_ns)
@@ -73,16 +193,23 @@ static void begin(struct replica *r, int64_t now_ns)
         memcpy(roll->list[i].name, rows[i].name, sizeof rows[i].name);
     }
     free(rows);
-    if (!roll->list || roll->n == 0) {
-        end(roll, roll->list ? 0 : QE_NOMEM);
+    if (!roll->list || (roll->wants_reports && await_members(r))) {
+        end(roll, QE_NOMEM);
+        return;
+    }
+    if (roll->n == 0 && roll->n_silent == 0) {
+        end(roll, 0);
         return;
     }
     roll->n_present = 0;
     roll->until_ns = now_ns + WAIT_NS;
     call.member = r->id.member_id;
     call.number = roll->number = (uint64_t)now_ns;
-    top_tell_members(r, MESSAGE(ROLL_CALL, roll_call, &call));
+    call.reports = roll->wants_reports;
+    if (r->network.peers)
+        top_tell_members(r, MESSAGE(ROLL_CALL, roll_call, &call));
     relay_roll_call(&r->fleet.relay, &call);
+    roll_answer_member(r, &call);
 }
 
 void roll_step(struct replica *r, int64_t now_ns)
@@ -102,14 +229,6 @@ static int by_id(const void *id, const void *presence)
     return a < b ? -1 : a > b;
 }
 
-static void take_printable(char *to, size_t size, const char *text, char lowest)
-{
-    snprintf(to, size, "%s", text);
-    for (; *to; to++)
-        if (*to < lowest || *to > '~')
-            *to = '?';
-}
-
 void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence)
 {
     struct fleet_roll *roll = &r->fleet.roll;
@@ -119,7 +238,7 @@ void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *pr
     if (!roll->list || presence->number != roll->number)
         return;
     p = bsearch(&mail->path[0], roll->list, roll->n, sizeof *p, by_id);
-    if (!p || p->present)
+    if (!p || p->present || !add_reports(roll, p->id, p->name, presence->reports))
         return;
     p->present = true;
     p->parent = presence->parent;
@@ -127,8 +246,8 @@ void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *pr
     p->lag = presence->lag;
     take_printable(p->release, sizeof p->release, presence->release, '!');
     take_printable(p->warning, sizeof p->warning, presence->warning, ' ');
-    if (++roll->n_present == roll->n)
-        end(roll, 0);
+    roll->n_present++;
+    end_if_complete(roll);
 }
 
 void roll_close(struct replica *r)

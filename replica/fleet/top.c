@@ -148,6 +148,10 @@ bool top_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
         return true;
     case QFS__PEER_MESSAGE__KIND_ROLL_CALL:
         relay_roll_call(&r->fleet.relay, m->roll_call);
+        roll_answer_member(r, m->roll_call);
+        return true;
+    case QFS__PEER_MESSAGE__KIND_PRESENCE:
+        roll_take_member(r, from, m->presence);
         return true;
     default:
         return false;

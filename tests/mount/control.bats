@@ -47,6 +47,7 @@ config/timeout 444 file
 config/tls-ca 444 file
 config/tls-cert 444 file
 config/tls-key 444 file
+followers 622 file
 hash 444 file
 health 444 file
 history 555 directory
@@ -228,17 +229,17 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
 @test "files that are only read cannot be written" {
     local f
     allow_log 'a write was refused'
-    for f in $(comm -23 <(files | sort) <(writable | sort)); do
+    for f in $(comm -23 <(files | sort) <({ writable; echo followers; } | sort)); do # anybody may write a report
         ! x "echo 1 > $Q/$f" 2>/dev/null || fail "$f was written"
     done
 }
 
 @test "other users may read and not write" {
     local f
-    for f in $(table | awk '$3 == "file" && $2 % 10 {print $1}'); do
+    for f in $(table | awk '$3 == "file" && $2 % 10 >= 4 {print $1}'); do
         setpriv --reuid=65534 --regid=65534 --clear-groups cat "$Q/$f" >/dev/null || fail "$f"
     done
-    for f in $(table | awk '$3 == "file" && $2 % 10 == 0 {print $1}'); do
+    for f in $(table | awk '$3 == "file" && $2 % 10 < 4 {print $1}'); do
         fails_with 'Permission denied' setpriv --reuid=65534 --regid=65534 --clear-groups cat "$Q/$f"
     done
     for f in $(writable); do

@@ -32,7 +32,7 @@ runs() { wait_until 10 eval "grep -qx '$1' '$live/conf' && [ ! -L '$live/..back'
 layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs; }
 
 @test "follow keeps a copy with modes, owners and links, and never changes one that is in use" {
-    mkdir -m 750 "$T/d" "$T/was-dir" && echo 1 | tee "$T"/{d/f,d/same,was-dir/f,gone,$'odd \n\xff'}
+    mkdir -m 750 "$T/d" "$T/was-dir" && echo 1 | tee "$T"/{d/f,d/same,was-dir/f,gone} "$T"/$'odd \n\xff'
     chown 7:8 "$T/d/f" && ln -s /etc "$T/link"
     follow "${hooks[@]}"
     runs 1

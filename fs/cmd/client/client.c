@@ -51,6 +51,7 @@ static const struct option options[] = {
     [CLIENT_CHECK] = {"check", required_argument, NULL, CODE(CHECK)},
     [CLIENT_RELOAD] = {"reload", required_argument, NULL, CODE(RELOAD)},
     [CLIENT_DELAY] = {"delay", required_argument, NULL, CODE(DELAY)},
+    [CLIENT_UNDO] = {"undo", no_argument, NULL, CODE(UNDO)},
     [CLIENT_OPTIONS] = {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, 'V'},
     {0},

@@ -31,6 +31,7 @@ enum client_option {
     CLIENT_CHECK,
     CLIENT_RELOAD,
     CLIENT_DELAY,
+    CLIENT_UNDO,
     CLIENT_ONCE,
     CLIENT_CACERT,
     CLIENT_CERT,
@@ -123,6 +124,7 @@ int client_migrate(struct client *c); /* fs/migrate */
 int client_publish(struct client *c);
 int client_remove(struct client *c);
 int client_rollback(struct client *c);
+int client_rollout(struct client *c);
 int client_status(struct client *c);
 int client_stop(struct client *c);
 

@@ -41,11 +41,16 @@ static const struct client_command commands[] = {
      .needed = {"SRC", "DEST"},
      .max_words = 2,
      .options = TAKES(MOUNT) | TAKES(DRY_RUN) | TAKES(JSON) | TAKES(MESSAGE) | TAKES(EXCLUDE) |
-                TAKES(MAX_DELETE) | TAKES(LEASED),
-     .usage = "SRC DEST [-m WHY] [--exclude PATTERN]... [--max-delete N] [-n] [--json]",
+                TAKES(WAIT) | TAKES(UNDO) | TAKES(TIMEOUT) | TAKES(MAX_DELETE) | TAKES(LEASED),
+     .usage = "SRC DEST [-m WHY] [--exclude PATTERN]... [--max-delete N] [--wait [--undo]] [-n] "
+              "[--json]",
      .summary = "Makes DEST in the tree a copy of the directory or file SRC, in one revision.",
      .text = "What SRC does not have is removed from DEST. A file that is the same is not "
              "written.\n"
+             "  --wait          waits until the followers without a delay run it; fails if one "
+             "refuses\n"
+             "  --timeout TIME  how long to wait for them; default 1m\n"
+             "  --undo          rolls back if the wait fails\n"
              "  --exclude PATTERN\n"
              "                  neither copies nor removes names that match, such as .git or '*~'\n"
              "  --max-delete N  changes nothing if more than N names would be removed\n" LEASED_HELP
@@ -67,6 +72,16 @@ static const struct client_command commands[] = {
              "  --delay TIME    takes a revision only when it has been the newest for so long\n"
              "  --once          ends after one round, with status 1 if it has refused\n" MOUNT_HELP
                  PATH_HELP},
+    {.name = "rollout",
+     .run = client_rollout,
+     .needed = {"PATH"},
+     .max_words = 1,
+     .options = TAKES(MOUNT) | TAKES(JSON),
+     .usage = "PATH [--json]",
+     .summary = "Shows how many followers run the newest revision of PATH, and who has refused it.",
+     .text =
+         "For root, on a member. Exit status 1 if one has refused, or does not answer.\n" JSON_HELP
+             MOUNT_HELP PATH_HELP},
     {.name = "log",
      .run = client_log,
      .max_words = 1,

@@ -10,12 +10,14 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "fs/cmd/client/hook.h"
 #include "fs/cmd/client/mirror.h"
 #include "fs/cmd/client/patch.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/reports.h"
 #include "fs/cmd/client/revision.h"
 #include "store/base/clock.h"
 
@@ -34,6 +36,8 @@ struct follower {
     struct mirror mirror;
     struct hook check, reload;
     int64_t delay_ns;
+    const char *name; /* in its reports */
+    int report_error; /* of the last one */
 
     const char *path;     /* in the tree */
     int64_t seen;         /* the log is read up to here */
@@ -50,6 +54,33 @@ static volatile sig_atomic_t ending; /* the signal that asks for the end */
 static void note_signal(int number)
 {
     ending = number;
+}
+
+/* `withdraws`: this follower is stopped on purpose, so nobody is to wait for it. */
+static void report(struct follower *f, bool withdraws)
+{
+    const int64_t second = 1000 * MS, left_ns = f->changed_ns + f->delay_ns - clock_boottime_ns();
+    const bool is_due = f->delay_ns && left_ns > 0 && *f->mirror.good;
+    const struct follower_report r = {.name = f->name,
+                                      .state = f->refusal.len        ? FOLLOWER_REFUSED
+                                               : f->next_ns == NEVER ? FOLLOWER_RUNS
+                                               : is_due              ? FOLLOWER_DUE
+                                                                     : FOLLOWER_BUSY,
+                                      .path = withdraws ? NULL : f->path,
+                                      .runs = mirror_revision(&f->mirror),
+                                      .newest = f->newest,
+                                      .seen = f->seen,
+                                      .delay_s = (f->delay_ns + second - 1) / second,
+                                      .due_in_s = is_due ? left_ns / second + 1 : 0,
+                                      .why = buf_cstr(&f->refusal)};
+    const int error = reports_send(f->c, &r);
+
+    if (error && error != f->report_error)
+        client_warn("quorumfs rollout will not know of this follower: %s",
+                    error == ENOSPC   ? "this machine has too many"
+                    : error == ENOENT ? "the mount is gone, or is of an older release"
+                                      : client_strerror(error));
+    f->report_error = error;
 }
 
 /* ---- Learning what has changed ---- */
@@ -252,9 +283,12 @@ static int follow_round(struct follower *f)
     if (status || ending)
         return status;
     if (clock_boottime_ns() >= f->next_ns) {
+        report(f, false);
         try_newest(f);
-        mirror_sweep(&f->mirror);
     }
+    if (!ending) /* a check that the signal has ended is no refusal */
+        report(f, false);
+    mirror_sweep(&f->mirror);
     until_ns = clock_boottime_ns() + ROUND_NS;
     status = await_change(f, f->next_ns < until_ns ? f->next_ns : until_ns);
     return status || ending ? status : read_log(f, false);
@@ -279,6 +313,8 @@ static int follow_for_ever(struct follower *f)
             status = follow_round(f);
             client_release(c, mark);
         }
+        if (ending && c->mount)
+            report(f, true);
         if (!lost && !ending)
             client_warn("\"%s\" stays as it is for now: %s", f->mirror.dir, buf_cstr(c->why));
         lost = true;
@@ -322,12 +358,15 @@ static int take_options(struct follower *f)
 int client_follow(struct client *c)
 {
     const struct sigaction action = {.sa_handler = note_signal};
-    struct follower f = {.c = c, .mirror = {.fd = -1}, .touched = {.c = c}};
+    struct follower f = {.c = c, .name = "?", .mirror = {.fd = -1}, .touched = {.c = c}};
+    struct utsname machine;
     bool interrupted = false;
     int status = take_options(&f);
 
     if (!status)
         status = mirror_open(c, c->words[1], &f.mirror, &interrupted);
+    if (!status && !uname(&machine))
+        f.name = client_format(c, "%s:%s", machine.nodename, f.mirror.dir);
     signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
     if (!status && interrupted && !go_back(&f)) {
         client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));

@@ -19,6 +19,7 @@
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/rollout.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/client/spare.h"
 #include "fs/cmd/client/txn.h"
@@ -32,10 +33,13 @@ struct copy {
     struct comparison k;
     struct progress progress;
     struct client_txn txn;
-    int64_t max_delete; /* -1: no limit */
-    size_t leased;      /* files that were left for their lease */
-    bool existed;       /* the path, before */
-    int64_t rev;        /* of the commit; if nothing was committed, the newest one */
+    int64_t max_delete;      /* -1: no limit */
+    size_t leased;           /* files that were left for their lease */
+    int64_t undoes;          /* a revision that has to be the last change of the path; 0: none */
+    struct rollout *rollout; /* of --wait; else NULL */
+    int64_t undone_by;       /* the revision of --undo; 0: there is none */
+    bool existed;            /* the path, before */
+    int64_t rev;             /* of the commit; if nothing was committed, the newest one */
 };
 
 /* ---- Comparing ---- */
@@ -308,6 +312,22 @@ static int check_removals(struct copy *p)
     return ask_before_emptying(p, removed);
 }
 
+/* The transaction has read the path, so the commit fails after any change that this misses. */
+static int check_is_last(struct copy *p)
+{
+    struct events events = {0};
+    int64_t after = p->undoes;
+    int status = 0;
+
+    while (!status && events.n == 0 && after < p->txn.seen)
+        status = events_read_some(p->c, p->path, &after, p->txn.seen, &events);
+    if (!status && events.n > 0)
+        status = client_fail(p->c, "revision %" PRId64 " has changed \"%s\" since",
+                             events.list[0].rev, events.list[0].path);
+    events_free(&events);
+    return status;
+}
+
 static int transact(struct copy *p)
 {
     int status = client_txn_begin(p->c, &p->txn);
@@ -320,6 +340,8 @@ static int transact(struct copy *p)
         status = find_changes(p, &p->txn.tree);
     if (!status && !p->source_rev)
         status = check_removals(p);
+    if (!status && p->undoes)
+        status = check_is_last(p);
     if (!status && p->k.changes.n > 0)
         status = stage_and_commit(p);
     client_txn_end(&p->txn);
@@ -338,6 +360,10 @@ static void report_json(const struct copy *p, bool commits)
     show_json_number(all, "previous_revision", commits ? p->rev - 1 : p->rev);
     show_json_set(all, "changes", changes_json(&p->k.changes));
     show_json_number(all, "leased", (int64_t)p->leased);
+    if (p->rollout)
+        show_json_set(all, "rollout", rollout_json(p->rollout));
+    if (p->undone_by)
+        show_json_number(all, "undone_by", p->undone_by);
     show_json(all);
 }
 
@@ -373,18 +399,84 @@ static void report(const struct copy *p)
 
 static int copy(struct copy *p)
 {
-    int status;
-
     p->k = (struct comparison){.c = p->c,
                                .new = &p->source,
                                .owners = geteuid() == 0,
                                .lost_xattrs = p->source_rev != 0,
                                .progress = &p->progress};
-    status = transact(p);
-    if (!status)
-        report(p);
+    return transact(p);
+}
+
+static void copy_fini(struct copy *p)
+{
     compare_fini(&p->k);
     side_close(&p->source);
+}
+
+/* ---- publish --wait ---- */
+
+/* c->why says why the wait has failed. That becomes the message of the rollback. */
+static void undo(struct copy *p)
+{
+    struct client *c = p->c;
+    const char *failure = client_format(c, "%s", buf_cstr(c->why));
+    struct copy back = {.c = c,
+                        .path = p->path,
+                        .source = {.root = -1, .top = ""},
+                        .source_rev = p->rev - 1,
+                        .undoes = p->rev};
+    int64_t level = 0;
+
+    buf_clear(c->why);
+    c->n_excludes = 0;
+    if (!place_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
+        c->option[CLIENT_MESSAGE] = failure;
+    if (!p->rollout->may_undo)
+        client_explain(c, "only followers of other users than root and you have failed");
+    else if (!revision_open(c, back.source_rev, &back.source.root) && !copy(&back))
+        p->undone_by = back.rev;
+    copy_fini(&back);
+    failure =
+        p->undone_by
+            ? client_format(c, "%s, and revision %" PRId64 " has undone it", failure, back.rev)
+            : client_format(c, "%s, and is not undone: %s", failure, buf_cstr(c->why));
+    buf_clear(c->why);
+    client_explain(c, "%s", failure);
+}
+
+static int publish_and_wait(struct copy *p, int64_t timeout_ns)
+{
+    const bool json = p->c->option[CLIENT_JSON];
+    struct rollout rollout;
+    int status = rollout_begin(p->c, p->path, &rollout);
+
+    if (!status)
+        status = copy(p);
+    if (status)
+        return status;
+    if (!json || p->c->option[CLIENT_DRY_RUN])
+        report(p);
+    if (p->c->option[CLIENT_DRY_RUN])
+        return 0;
+    p->rollout = &rollout;
+    status = rollout_await(&rollout, p->rev, p->k.changes.n > 0, timeout_ns);
+    if (status && p->c->option[CLIENT_UNDO] && p->k.changes.n > 0)
+        undo(p);
+    if (json)
+        report(p);
+    else
+        rollout_print(&rollout);
+    fflush(stdout);
+    p->rollout = NULL;
+    return status;
+}
+
+static int copy_and_report(struct copy *p)
+{
+    const int status = copy(p);
+
+    if (!status)
+        report(p);
     return status;
 }
 
@@ -392,9 +484,14 @@ int client_publish(struct client *c)
 {
     struct copy p = {.c = c, .max_delete = -1};
     const char *typed = c->words[0];
+    int64_t timeout_ns = INT64_C(60000000000);
     char *real, *name;
     int status = client_number(c, CLIENT_MAX_DELETE, INT32_MAX, &p.max_delete);
 
+    if (!c->option[CLIENT_WAIT] && (c->option[CLIENT_UNDO] || c->option[CLIENT_TIMEOUT]))
+        return client_usage(c, "%s needs --wait", c->option[CLIENT_UNDO] ? "--undo" : "--timeout");
+    if (!status)
+        status = client_time(c, CLIENT_TIMEOUT, &timeout_ns);
     if (!status)
         status = place_find_path(c, c->words[1], true, &p.path);
     if (status)
@@ -410,7 +507,9 @@ int client_publish(struct client *c)
                              .said = typed};
     if (p.source.root < 0)
         return client_fail(c, "cannot read \"%s\": %s", typed, client_strerror(errno));
-    return copy(&p);
+    status = c->option[CLIENT_WAIT] ? publish_and_wait(&p, timeout_ns) : copy_and_report(&p);
+    copy_fini(&p);
+    return status;
 }
 
 int client_rollback(struct client *c)
@@ -422,5 +521,8 @@ int client_rollback(struct client *c)
         status = revision_find(c, c->words[1], false, &p.source_rev);
     if (!status)
         status = revision_open(c, p.source_rev, &p.source.root);
-    return status ? status : copy(&p);
+    if (!status)
+        status = copy_and_report(&p);
+    copy_fini(&p);
+    return status;
 }

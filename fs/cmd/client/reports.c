@@ -1,0 +1,130 @@
+#include "fs/cmd/client/reports.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/readers.h"
+#include "replica/replica.h"
+
+enum { NAME_BYTES = 200 };
+enum { ID, HOST, UID, AGE, NAME, STATE, PATH, RUNS, NEWEST, SEEN, DELAY, DUE_IN, WHY, FIELDS };
+
+const char *reports_state_name(enum follower_state state)
+{
+    static const char *const names[] = {"runs", "busy", "due", "refused", "silent"};
+
+    return names[state];
+}
+
+/* Control characters and the percent sign become %HH. */
+static const char *escape(struct client *c, const char *text)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    char *escaped = client_keep(c, calloc(3 * strlen(text) + 1, 1)), *to = escaped;
+
+    for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
+        if (*p >= ' ' && *p != 0x7F && *p != '%') {
+            *to++ = (char)*p;
+            continue;
+        }
+        *to++ = '%';
+        *to++ = digits[*p >> 4];
+        *to++ = digits[*p & 15];
+    }
+    return escaped;
+}
+
+static char *unescape(char *text)
+{
+    char *to = text;
+
+    for (const char *p = text; *p; p++) {
+        if (*p == '%' && strspn(p + 1, "0123456789ABCDEF") >= 2) {
+            *to++ = (char)strtol((char[]){p[1], p[2], 0}, NULL, 16);
+            p += 2;
+        } else {
+            *to++ = *p;
+        }
+    }
+    *to = 0;
+    return text;
+}
+
+int reports_send(struct client *c, const struct follower_report *r)
+{
+    const char *name = escape(c, r->name), *line;
+
+    name += strlen(name) > NAME_BYTES ? strlen(name) - NAME_BYTES : 0;
+    if (!r->path)
+        return place_write(c, c->control, "followers", name);
+    line = client_format(
+        c, "%s\t%s\t%s\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t", name,
+        reports_state_name(r->state), escape(c, r->path), r->runs, r->newest, r->seen, r->delay_s,
+        r->due_in_s);
+    if (strlen(line) > REPLICA_REPORT_MAX)
+        return ENAMETOOLONG;
+    return place_write(c, c->control, "followers",
+                       client_format(c, "%s%.*s", line, (int)(REPLICA_REPORT_MAX - strlen(line)),
+                                     escape(c, r->why)));
+}
+
+/* Any user may have written the number, so it is kept in a range in which sums do not overflow. */
+static int64_t number(const char *text)
+{
+    const int64_t n = strtoll(text, NULL, 10);
+
+    return n < 0 || n > INT64_MAX / 4 ? 0 : n;
+}
+
+/* False: it is no report of `quorumfs follow`. */
+static bool parse(char *line, struct follower_report *r)
+{
+    char *field[FIELDS];
+
+    for (int i = 0; i < FIELDS; i++)
+        if (!(field[i] = strsep(&line, "\t")))
+            return false;
+    *r = (struct follower_report){.name = unescape(field[NAME]),
+                                  .path = unescape(field[PATH]),
+                                  .runs = number(field[RUNS]),
+                                  .newest = number(field[NEWEST]),
+                                  .seen = number(field[SEEN]),
+                                  .delay_s = number(field[DELAY]),
+                                  .due_in_s = number(field[DUE_IN]),
+                                  .why = unescape(field[WHY]),
+                                  .machine = number(field[ID]),
+                                  .host = field[HOST],
+                                  .uid = number(field[UID]),
+                                  .age_s = number(field[AGE])};
+    while (r->state < FOLLOWER_SILENT && strcmp(field[STATE], reports_state_name(r->state)) != 0)
+        r->state++;
+    return r->state < FOLLOWER_SILENT;
+}
+
+int reports_collect(struct client *c, const char *path, struct follower_reports *out)
+{
+    const char *text = place_read(c, c->control, "followers");
+    size_t lines = 1;
+
+    *out = (struct follower_reports){0};
+    if (!text && errno == ENOENT)
+        return place_too_old(c);
+    if (!text)
+        return client_fail(c, "cannot ask the followers: %s", readers_strerror(errno));
+    for (const char *p = text; *p; p++)
+        lines += *p == '\n';
+    out->list = client_keep(c, calloc(lines, sizeof *out->list));
+    for (char *rest = *text ? client_format(c, "%s", text) : NULL; rest;) {
+        char *line = strsep(&rest, "\n");
+        struct follower_report *r = &out->list[out->n];
+
+        if (strchr(line, '\t') == strrchr(line, '\t'))
+            out->n_away++;
+        else if (parse(line, r))
+            out->n += place_is_within(r->path, path) || place_is_within(path, r->path);
+    }
+    return 0;
+}

@@ -1,0 +1,46 @@
+/* The reports of followers, as they are written to .quorum/followers and read from it. */
+#ifndef QFS_FS_CLIENT_REPORTS_H
+#define QFS_FS_CLIENT_REPORTS_H
+
+#include "fs/cmd/client/client.h"
+
+/* A follower never says FOLLOWER_SILENT: that is what others conclude. */
+enum follower_state {
+    FOLLOWER_RUNS,
+    FOLLOWER_BUSY,
+    FOLLOWER_DUE,
+    FOLLOWER_REFUSED,
+    FOLLOWER_SILENT,
+    FOLLOWER_STATES
+};
+
+struct follower_report {
+    const char *name;          /* HOST:DIR */
+    enum follower_state state; /* of `newest` */
+    const char *path;
+    int64_t runs;   /* the revision of its good copy; 0: it has none */
+    int64_t newest; /* the last change of the path, or a later revision */
+    int64_t seen;   /* it knows all changes up to here */
+    int64_t delay_s, due_in_s;
+    const char *why; /* of a refusal; else "" */
+
+    /* The member adds these. */
+    int64_t machine; /* the id of a member or reader */
+    const char *host;
+    int64_t uid, age_s;
+};
+
+struct follower_reports {
+    struct follower_report *list; /* the client's memory, as the strings are */
+    size_t n;
+    size_t n_away; /* machines that have not answered */
+};
+
+const char *reports_state_name(enum follower_state state);
+/* A report without a path withdraws the one of that name. 0 or an errno. */
+int reports_send(struct client *c, const struct follower_report *r);
+/* Asks all machines for their followers of `path`, or of a directory above or below it. 0 or an
+ * exit status. */
+int reports_collect(struct client *c, const char *path, struct follower_reports *out);
+
+#endif

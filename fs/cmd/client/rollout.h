@@ -1,0 +1,32 @@
+/* How far a change has got with the followers of a path. */
+#ifndef QFS_FS_CLIENT_ROLLOUT_H
+#define QFS_FS_CLIENT_ROLLOUT_H
+
+#include "fs/cmd/client/reports.h"
+
+struct json_object;
+
+struct rollout {
+    struct client *c;
+    const char *path;
+    struct follower_reports known; /* all that have answered since rollout_begin */
+    int64_t rev;                   /* that they are to run */
+    size_t n[FOLLOWER_STATES];
+    int64_t due_in_s; /* of the last one that is due */
+    bool may_undo;    /* root or this user runs a follower that has failed */
+};
+
+/* These return 0 or an exit status. */
+
+/* Asks who follows. Called before a change, it shows who stops answering afterwards. */
+int rollout_begin(struct client *c, const char *path, struct rollout *r);
+/* Waits until all followers without a delay run `rev`. It fails at the first refusal, or when the
+ * time is over. `is_new`: `rev` has just changed the path; followers of parts that it has not
+ * changed do not count. */
+int rollout_await(struct rollout *r, int64_t rev, bool is_new, int64_t timeout_ns);
+
+/* Prints one line. */
+void rollout_print(const struct rollout *r);
+struct json_object *rollout_json(const struct rollout *r);
+
+#endif

@@ -1,0 +1,96 @@
+#!/usr/bin/env bats
+# The reports of followers, quorumfs rollout and publish --wait. Followers run on members 1 and 2,
+# and on the read-only reader r1.
+# shellcheck disable=SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+
+setup_file() {
+    cluster_file 3 && allow_readers || return 1
+    allow_log 'a write was refused'
+    reader_join r1 "$(reader_line --read-only)" >/dev/null && readers_start r1
+}
+teardown_file() { readers_end && cluster_file_end; }
+setup() {
+    enter_cluster_test
+    S=$QFS_ROOT/s$BATS_TEST_NUMBER
+    mkdir -p "$S/src"
+    jobs=()
+    echo 1 >"$S/src/conf"
+    publish
+}
+teardown() {
+    [ ${#jobs[@]} = 0 ] || { kill "${jobs[@]}"; wait "${jobs[@]}"; } 2>/dev/null || true
+    leave_cluster_test
+}
+
+publish() { quorumfs publish "$S/src" "$M1/$T" "$@"; }
+# follow MACHINE ARGUMENT...: $job is its process.
+follow() {
+    "$QUORUMFS" follow "$QFS_ROOT/m$1/$T" "$S/live$1" "${@:2}" >>"$S/out" 2>&1 3>&- </dev/null &
+    job=$!
+    jobs+=("$job")
+}
+counts() { quorumfs rollout --json "$M1/$T" | json '*[j[k] for k in ("runs", "busy", "due", "refused", "silent")]'; }
+revision() { cat "$M1/.quorum/revision"; }
+
+@test "publish --wait waits for followers without a delay, names a refusal, and undoes it" {
+    local before
+    follow 1 --delay 1h
+    follow 2
+    follow r1 --check '! grep typo conf'
+    becomes followers '3 0 0 0 0' counts
+    before=$(revision)
+    echo 2 >"$S/src/conf"
+    same "a good change" "$(publish --wait | tail -1)" "revision $((before + 1)): 2 run it, 1 is due in 60 min"
+    same copies "$(cat "$S"/live{1,2,r1}/conf | xargs)" '1 2 2'
+    printf 'typo\e[2J\t%%41\n' >"$S/src/conf"
+    ! publish --wait --undo >"$S/said" || false
+    grep -F '1 refused. r1: the check failed with status 1: typo\033[2J'$'\t%41' "$S/said"
+    holds "$M1/$T/conf" '2\n'
+    same "revisions, of which reports take none" "$(revision)" $((before + 3))
+    quorumfs log --last 1 "$M1/$T" | grep "revision $((before + 2)) was refused"
+    becomes "after the undo" '2 0 1 0 0' counts
+    same copies "$(cat "$S"/live{1,2,r1}/conf | xargs)" '1 2 2'
+
+    ! publish --wait --json >"$S/said" || false
+    same JSON "$(json 'j["rollout"]["refused"], "undone_by" in j' <"$S/said")" '1 False'
+    ! quorumfs rollout "$M2/$T" >"$S/said" || false
+    grep "^  .*:$S/liver1 on r1: the check failed" "$S/said"
+    grep -x 'quorumfs_followers_refused 1' "$QFS_ROOT/mr1/.quorum/metrics"
+}
+
+@test "a killed follower fails the wait, a stopped one is gone, and a later change is not undone" {
+    follow 2
+    becomes followers '1 0 0 0 0' counts
+    kill -9 "$job"
+    echo 2 >"$S/src/conf"
+    ! publish --wait --timeout 300ms >"$S/said" || false
+    grep '0 run it, 1 did not answer' "$S/said"
+    follow 2 --check "if grep typo conf; then echo other >$M2/$T/other; exit 1; fi"
+    becomes "after its restart" '1 0 0 0 0' counts
+    echo typo >"$S/src/conf"
+    ! publish --wait --undo 2>"$S/said" || false
+    grep 'is not undone: revision .* has changed' "$S/said"
+    holds "$M1/$T/other" 'other\n'
+    kill "$job"
+    becomes "after SIGTERM" '0 0 0 0 0' counts
+}
+
+@test "who cannot ask the followers publishes nothing, and reports are bounded" {
+    local before file=$QFS_ROOT/m3/.quorum/followers
+    before=$(revision)
+    echo 2 >"$S/src/conf"
+    ends_with 2 '--undo needs --wait' publish --undo
+    ends_with 1 'do this on a member' quorumfs publish "$S/src" "$QFS_ROOT/mr1/$T" --wait
+    ends_with 1 'only root' as_user rollout "$M1/$T"
+    same revision "$(revision)" "$before"
+    for i in {1..48}; do printf 'n%s\t\e%1000s\n' "$i" x >"$file"; done
+    ! printf 'one more\tx\n' >"$file" || false
+    same lines "$(grep -c $'^3\t.*\t? ' "$M1/.quorum/followers")" 48
+    for i in {1..48}; do echo "n$i" >"$file"; done
+    ! printf 'name\t%1024s' x >"$file" || false
+    same "others' lines" "$(quorumfs rollout "$M1/$T")" "revision $before: nobody follows it"
+}
