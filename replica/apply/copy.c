@@ -49,10 +49,12 @@ static void let_go(struct copy *c)
     *c = (struct copy){.at = COPY_FREE};
 }
 
-/* Drops the copy if nobody uses it, and no reader is likely to. */
+/* Drops the copy if nobody uses it, and nobody is likely to. */
 static void tidy(struct copy *c, int64_t now_ns)
 {
-    if (is_unused(c) && (c->err || !c->of_readers || !is_recent(c, now_ns)))
+    const bool kept = is_unused(c) && now_ns < c->kept_until_ns && !atomic_load(&c->r->copies.stop);
+
+    if (is_unused(c) && !kept && (c->err || !c->of_readers || !is_recent(c, now_ns)))
         let_go(c);
 }
 
@@ -63,6 +65,8 @@ static void detach(struct copy_order *o)
     o->copy = NULL;
     if (!c)
         return;
+    if (o->midway && o->used_ns + COPY_IDLE_MS * MS > c->kept_until_ns)
+        c->kept_until_ns = o->used_ns + COPY_IDLE_MS * MS;
     c->users--;
     tidy(c, clock_boottime_ns());
 }
@@ -148,6 +152,19 @@ static bool may_use_another(const struct copies *all, const struct copy_order *o
     return !o->reader || held < COPIES_OF_READERS_MAX;
 }
 
+static bool may_join(const struct copies *all, const struct copy *c, const struct copy_order *o)
+{
+    return (c->of_readers && !is_unused(c)) || may_use_another(all, o);
+}
+
+static struct copy *find_resumed(struct copies *all, const struct copy_order *o, const Qfs__CopyBegin *m)
+{
+    for (struct copy *c = all->list; c < all->list + COPIES_MAX; c++)
+        if (c->at == COPY_READY && !c->err && c->id == m->resumes && c->x.position.applied == m->resumes_applied && may_join(all, c, o))
+            return c;
+    return NULL;
+}
+
 /* The newest that will do, so that the older ones come to an end. */
 static struct copy *find_shared(struct copies *all, const struct copy_order *o)
 {
@@ -157,7 +174,7 @@ static struct copy *find_shared(struct copies *all, const struct copy_order *o)
     for (struct copy *c = all->list; c < all->list + COPIES_MAX; c++) {
         if (c->at == COPY_FREE || !is_recent(c, now_ns) || is_too_old(c, o))
             continue;
-        if (((c->of_readers && !is_unused(c)) || may_use_another(all, o)) && (!best || c->id > best->id))
+        if (may_join(all, c, o) && (!best || c->id > best->id))
             best = c;
     }
     return best;
@@ -195,10 +212,11 @@ static struct copy *begin_copy(struct replica *r, const struct copy_order *o)
     return NULL;
 }
 
-static void assign(struct replica *r, struct copy_order *o)
+/* `c`: the copy that it resumes, or NULL. */
+static void assign(struct replica *r, struct copy_order *o, struct copy *c)
 {
-    struct copy *c = o->shares ? find_shared(&r->copies, o) : NULL;
-
+    if (!c && o->shares)
+        c = find_shared(&r->copies, o);
     if (!c)
         c = begin_copy(r, o);
     if (!c) {
@@ -241,6 +259,8 @@ static void made(uv_work_t *work, int status)
     c->at = COPY_READY;
     if (c->err)
         log_warn("replica", "a copy of the database could not be made: %s", qfs_strerror(c->err));
+    for (int i = 0; c->err == QE_DISKFULL && i < COPIES_MAX; i++)
+        r->copies.list[i].kept_until_ns = 0;
     c->users++; /* it stays until all have heard */
     for (struct copy_order *o = orders; o < end; o++) {
         if (o->copy != c)
@@ -256,7 +276,7 @@ static void made(uv_work_t *work, int status)
     tidy(c, clock_boottime_ns());
     for (struct copy_order *o = orders; o < end; o++)
         if (o->at == COPY_ORDER_OPEN && !o->copy)
-            assign(r, o);
+            assign(r, o, NULL);
 }
 
 static void note_question(struct copies *all, struct copy_order *o, const Qfs__CopyBegin *m)
@@ -299,7 +319,7 @@ static void begin(struct replica *r, const struct copy_asker *from, const Qfs__C
     }
     *o = (struct copy_order){.at = COPY_ORDER_OPEN, .asker = *from, .reader = reader};
     note_question(&r->copies, o, m);
-    assign(r, o);
+    assign(r, o, find_resumed(&r->copies, o, m));
 }
 
 /* ---- Reading ------------------------------------------------------------------------------------------------------------- */
@@ -342,6 +362,7 @@ static struct copy_order *order_for(struct copies *all, const struct copy_asker 
 static void read_piece(struct replica *r, const struct copy_asker *from, const Qfs__CopyRead *m)
 {
     struct copy_order *o = order_for(&r->copies, from, m->copy);
+    const unsigned bytes = m->most && m->most < COPY_PIECE_BYTES ? m->most : COPY_PIECE_BYTES;
     uv_buf_t buf;
 
     if (!o || m->offset > (uint64_t)o->copy->x.bytes) {
@@ -353,8 +374,9 @@ static void read_piece(struct replica *r, const struct copy_asker *from, const Q
         return; /* one at a time: it asks again when it waits for too long */
     o->offset = m->offset;
     o->read.data = o;
-    o->piece = malloc(COPY_PIECE_BYTES);
-    buf = uv_buf_init((char *)o->piece, COPY_PIECE_BYTES);
+    o->midway = m->offset + bytes < (uint64_t)o->copy->x.bytes;
+    o->piece = malloc(bytes);
+    buf = uv_buf_init((char *)o->piece, bytes);
     if (o->piece && uv_fs_read(&r->loop.uv, &o->read, o->copy->fd, &buf, 1, (int64_t)o->offset, read_cb) == 0)
         return;
     free(o->piece);
@@ -402,7 +424,7 @@ void copy_tick(struct replica *r, int64_t now_ns)
     for (unsigned i = 0; i < r->copies.n_orders; i++) {
         struct copy_order *o = &r->copies.orders[i];
 
-        if (o->copy && o->copy->at == COPY_READY && now_ns - o->used_ns > COPY_IDLE_MS * MS)
+        if (o->copy && o->copy->at == COPY_READY && now_ns - o->used_ns > COPY_SILENT_MS * MS)
             end_order(o);
     }
     for (int i = 0; i < COPIES_MAX; i++)

@@ -2,8 +2,9 @@
  * join, and to readers. Raft loop only.
  *
  * The other side asks for a copy (CopyBegin). A worker of libuv writes it to a file in DIR that
- * has no name, while this member goes on. The other side then asks for piece after piece. A copy
- * that nobody reads for a while is dropped.
+ * has no name, while this member goes on. The other side then asks for piece after piece. If it goes
+ * in the middle, the copy is kept for COPY_IDLE_MS, so that it can come back and say `resumes`.
+ * Such a copy gives way whenever its place or its room is needed.
  *
  * An asker that says `shares` takes a copy that was begun in the last COPY_SHARE_MS, if its
  * `applied` is high enough. Else a new one is made. A copy that was begun after the question is
@@ -28,7 +29,8 @@ enum {
     COPY_READERS_MAX = 256,      /* that fetch at once; the next hears QE_BUSY */
     COPY_ORDERS_MAX = COPY_READERS_MAX + STORE_MEMBERS_MAX + PEER_GUESTS_MAX,
     COPY_PIECE_BYTES = 256 << 10,
-    COPY_IDLE_MS = 30000,
+    COPY_SILENT_MS = 30000,      /* an asker that reads nothing for so long has gone */
+    COPY_IDLE_MS = 300000,
     COPY_SHARE_MS = 10000,
 };
 
@@ -42,6 +44,7 @@ struct copy { /* a file */
     enum { COPY_FREE, COPY_MAKING, COPY_READY } at;
     uint64_t id;
     int64_t begun_ns;
+    int64_t kept_until_ns;   /* for an asker that has gone in the middle */
     unsigned users;          /* orders that point here */
     bool of_readers;         /* a reader has used it. Without users it stays while it may be shared */
     int fd;                  /* -1: none */
@@ -54,11 +57,12 @@ struct copy_order { /* what one asker has asked for */
     enum { COPY_ORDER_FREE, COPY_ORDER_OPEN, COPY_ORDER_ENDING /* when its read has ended */ } at;
     struct copy_asker asker;
     bool reader, shares;
+    bool midway;             /* it has read a part of the copy, and not the end */
     uint64_t ticket, at_least;
     uint64_t ids_before;     /* copies with higher ids were begun after the question */
     struct copy *copy;       /* NULL only while one is looked for */
     uv_fs_t read;
-    uint8_t *piece;          /* owned; COPY_PIECE_BYTES while `read` is under way, else NULL */
+    uint8_t *piece;          /* owned; there while `read` is under way, else NULL */
     uint64_t offset;         /* of that */
     int64_t used_ns;
 };
@@ -73,7 +77,7 @@ struct copies {
 
 /* False: the message is of another kind. */
 bool copy_message(struct replica *r, const struct copy_asker *from, const Qfs__PeerMessage *m);
-void copy_asker_gone(struct replica *r, const struct copy_asker *who); /* else its place is free after COPY_IDLE_MS */
+void copy_asker_gone(struct replica *r, const struct copy_asker *who); /* else its place is free after COPY_SILENT_MS */
 void copy_guest_gone(struct replica *r, const struct peer_guest *g);
 void copy_tick(struct replica *r, int64_t now_ns);
 bool copy_making(const struct replica *r); /* a worker is at it; also after the loop has ended */

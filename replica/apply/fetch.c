@@ -8,15 +8,19 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "replica/apply/copy.h"
 #include "replica/dir/dir.h"
+#include "store/base/clock.h"
 #include "store/base/err.h"
+
+enum { PIECE_FIRST = 8 << 10, PIECE_MIN = 1 << 10, QUICK_MS = 800, SLOW_MS = 2500 };
 
 int fetch_init(struct fetch *f, const char *dir, const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t ticket)
 {
     char *path;
     int err;
 
-    *f = (struct fetch){.fd = -1, .ticket = ticket, .dir = strdup(dir)};
+    *f = (struct fetch){.fd = -1, .ticket = ticket, .piece_bytes = PIECE_FIRST, .dir = strdup(dir)};
     memcpy(f->what.cluster_id, cluster_id, sizeof f->what.cluster_id);
     if (!f->dir)
         return QE_NOMEM;
@@ -42,6 +46,47 @@ void fetch_fini(struct fetch *f, bool keep)
     *f = (struct fetch){.fd = -1};
 }
 
+void fetch_reorder(struct fetch *f, uint64_t ticket, bool same)
+{
+    f->resumes = !same ? 0 : f->copy ? f->copy : f->resumes;
+    f->copy = 0;
+    f->ticket = ticket;
+}
+
+void fetch_fill_begin(const struct fetch *f, Qfs__CopyBegin *out)
+{
+    qfs__copy_begin__init(out);
+    out->ticket = f->ticket;
+    out->resumes = f->resumes;
+    out->resumes_applied = f->resumes ? f->what.applied : 0;
+}
+
+void fetch_fill_read(struct fetch *f, bool again, Qfs__CopyRead *out)
+{
+    qfs__copy_read__init(out);
+    out->copy = f->copy;
+    out->offset = f->have;
+    out->most = again ? 1 : f->piece_bytes;
+    if (!again)
+        f->asked_ns = clock_boottime_ns();
+}
+
+/* A piece has come. */
+static void fit_piece_size(struct fetch *f)
+{
+    const int64_t took_ms = (clock_boottime_ns() - f->asked_ns) / 1000000;
+
+    if (took_ms < QUICK_MS && f->piece_bytes < COPY_PIECE_BYTES)
+        f->piece_bytes *= 2;
+    for (int64_t ms = took_ms; ms > SLOW_MS && f->piece_bytes > PIECE_MIN; ms /= 2)
+        f->piece_bytes /= 2;
+}
+
+static bool is_same_copy(const struct fetch *f, const Qfs__CopyInfo *m)
+{
+    return m->copy == f->resumes && m->bytes == f->bytes && m->applied == f->what.applied && m->hash == f->what.hash;
+}
+
 int fetch_info(struct fetch *f, const Qfs__CopyInfo *m)
 {
     int rv;
@@ -53,6 +98,11 @@ int fetch_info(struct fetch *f, const Qfs__CopyInfo *m)
     if (m->copy == 0 || m->bytes == 0 || m->bytes > INT64_MAX)
         return QE_CORRUPT;
     f->copy = m->copy;
+    if (is_same_copy(f, m))
+        return 0;
+    if (f->bytes && ftruncate(f->fd, 0))
+        return QE_IO;
+    f->have = 0;
     f->bytes = m->bytes;
     f->what.applied = m->applied;
     f->what.term = m->term;
@@ -72,6 +122,7 @@ int fetch_piece(struct fetch *f, const Qfs__CopyPiece *m, const void *data, size
         return m->err;
     if (len == 0 || len > f->bytes - f->have)
         return QE_CORRUPT;
+    fit_piece_size(f);
     while (len > 0) {
         ssize_t n = pwrite(f->fd, p, len, (off_t)f->have);
 

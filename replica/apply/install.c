@@ -32,21 +32,20 @@ static void give_up(struct replica *r, const char *what, int err)
 
 static void ask_for_copy(struct replica *r)
 {
-    Qfs__CopyBegin begin = QFS__COPY_BEGIN__INIT;
+    Qfs__CopyBegin begin;
 
-    begin.ticket = r->install.fetch.ticket;
+    fetch_fill_begin(&r->install.fetch, &begin);
     begin.shares = r->id.is_reader && !r->install.replaces;
     begin.at_least = r->install.needed;
     r->install.asked_ns = clock_boottime_ns();
     (void)member_send(r, r->install.from, MESSAGE(COPY_BEGIN, copy_begin, &begin), NULL, 0);
 }
 
-static void ask_for_piece(struct replica *r)
+static void ask_for_piece(struct replica *r, bool again)
 {
-    Qfs__CopyRead read = QFS__COPY_READ__INIT;
+    Qfs__CopyRead read;
 
-    read.copy = r->install.fetch.copy;
-    read.offset = r->install.fetch.have;
+    fetch_fill_read(&r->install.fetch, again, &read);
     r->install.asked_ns = clock_boottime_ns();
     (void)member_send(r, r->install.from, MESSAGE(COPY_READ, copy_read, &read), NULL, 0);
 }
@@ -246,7 +245,7 @@ static void take_info(struct replica *r, const Qfs__CopyInfo *m)
     }
     in->at = INSTALL_FETCHING;
     in->tries = 0;
-    ask_for_piece(r);
+    ask_for_piece(r, false);
 }
 
 static void take_piece(struct replica *r, const Qfs__CopyPiece *m, const void *data, size_t len)
@@ -256,13 +255,19 @@ static void take_piece(struct replica *r, const Qfs__CopyPiece *m, const void *d
 
     if (err == QE_AGAIN)
         return;
+    if (err == QE_NOENT) { /* the donor took us for gone, but may still have the copy */
+        fetch_reorder(&in->fetch, ++in->tickets, true);
+        in->at = INSTALL_ASKING;
+        ask_for_copy(r);
+        return;
+    }
     if (err) {
         give_up(r, "a piece of it", err);
         return;
     }
     in->tries = 0;
     if (!fetch_done(&in->fetch)) {
-        ask_for_piece(r);
+        ask_for_piece(r, false);
         return;
     }
     thank(r);
@@ -299,6 +304,16 @@ void install_arriving(struct replica *r, uint32_t from)
     in->tries = 0;
 }
 
+void install_moved(struct replica *r)
+{
+    struct install *in = &r->install;
+
+    if (in->at != INSTALL_ASKING && in->at != INSTALL_FETCHING)
+        return;
+    in->asked_ns = 0; /* the next tick asks again */
+    in->tries = 0;
+}
+
 /* The member that we fetch from is silent, and another one is the donor by now. That is no failure of the new one. */
 static void turn_to(struct replica *r, uint32_t donor)
 {
@@ -315,14 +330,14 @@ static void ask_again(struct replica *r, uint32_t donor)
 {
     struct install *in = &r->install;
 
-    if (donor && donor != in->from)
+    if (donor && donor != in->from && in->tries > 0)
         turn_to(r, donor);
-    else if (++in->tries > INSTALL_TRIES)
+    else if (donor && ++in->tries > INSTALL_TRIES && (r->id.is_reader || in->at == INSTALL_ASKING)) /* a member has no other donor */
         give_up(r, "it", QE_TIMEDOUT);
     else if (in->at == INSTALL_ASKING)
         ask_for_copy(r);
     else
-        ask_for_piece(r);
+        ask_for_piece(r, true);
 }
 
 /* A copy costs the member that makes it much, and there may be many readers with a full disk. */

@@ -7,7 +7,8 @@
  *   SWITCHING  the store thread: CURRENT names it, the store goes on with it, readers follow
  *   RELEASING  libraft gets the message, and drops its log for the marker
  *
- * A newer InstallSnapshot, another leader, a broken connection: the fetch goes on if its copy will do, else it begins anew. A crash at any
+ * A newer InstallSnapshot, another leader, a broken connection: the fetch goes on where it was, if its donor answers and its copy
+ * will do. Else it begins anew. A crash at any
  * moment leaves a member that comes up and is sent the message again; once CURRENT names the copy, that will do at once. */
 #ifndef QFS_REPLICA_INSTALL_H
 #define QFS_REPLICA_INSTALL_H
@@ -22,7 +23,10 @@
 
 struct replica;
 
-enum { INSTALL_AGAIN_MS = 3000 /* nothing came for so long: ask again */, INSTALL_TRIES = 10 /* then from the beginning */ };
+enum {
+    INSTALL_AGAIN_MS = 3000, /* nothing came for so long: ask again */
+    INSTALL_TRIES = 10       /* then from the beginning. Those without a way to any donor do not count */
+};
 
 struct install {
     enum install_at { INSTALL_IDLE, INSTALL_ASKING, INSTALL_FETCHING, INSTALL_VERIFYING, INSTALL_SWITCHING, INSTALL_RELEASING } at;
@@ -44,6 +48,7 @@ struct install {
 void install_wanted(struct replica *r, uint32_t leader, uint64_t index); /* the guard's hook */
 bool install_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len); /* false: not ours */
 void install_arriving(struct replica *r, uint32_t from); /* more of an unfinished message has come from that member */
+void install_moved(struct replica *r); /* the way to the donor is another one: what was under way is lost */
 void install_tick(struct replica *r, int64_t now_ns);
 void install_switch(struct replica *r); /* the store thread, in the order of its queue */
 void install_fini(struct replica *r);

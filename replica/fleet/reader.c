@@ -211,6 +211,7 @@ static void moved(void *data)
     struct replica *r = data;
 
     r->submit.broken = true;
+    install_moved(r);
 }
 
 /* The answers are worked on in the step that follows, outside the relay's call. */

@@ -27,7 +27,9 @@
 #include "store/base/log.h"
 
 enum { LOOK_MS = 50, SILENCE_MS = 15000 /* nothing came for so long: given up */, AGAIN_MS = 1000 /* to the next question */, BUSY_TRIES = 30 };
+enum { BROKEN_SILENCES = 8 /* for so many times SILENCE_MS a fetch that has broken off is tried again */ };
 enum { CROWD_MS = 300000 /* for so long a reader tries again, */, CROWD_PAUSE_MS = 8000 /* with pauses up to this */ };
+enum { QUEUE_MS = 3600000 /* and for so long, while the members say that others are before it */ };
 #define MS INT64_C(1000000)
 
 struct join {
@@ -46,13 +48,20 @@ struct join {
     uint64_t nonce;          /* of our request */
     char address[PEER_ADDRESS_SIZE]; /* where the others will reach this member; of a reader the name of its machine */
     uint64_t index;          /* a reader: its database has to have applied this */
-    bool crowded;            /* a member was there, and had no time */
+    bool crowded;            /* a member was there, and closed the connection */
     struct dir_identity id;
     struct invite invite;    /* a closed cluster: with what we come, */
     struct keys keys;        /* and our key; else none */
     struct tls_side *side;   /* owned; the same, for the connection */
     struct pki *pki;         /* owned; certificates of an authority, or NULL */
     struct fetch fetch;
+    const char *donor;       /* HOST:PORT whose copy `fetch` has a part of; NULL */
+    int64_t piece_ns;        /* when the last piece came; 0: none has */
+    uint64_t resumed_at;     /* fetch.have when a member was last asked again at once */
+    size_t arriving;         /* link_arriving at the last look */
+    bool admitted;           /* this connection has brought our id */
+    bool broke;              /* a connection was lost or silent, in this round */
+    bool queued;             /* a member has said that it is busy, in this round */
     bool fetching;           /* `fetch` is in use */
     bool empty;              /* the directory is ours, and held no cluster */
 };
@@ -118,10 +127,10 @@ static void ask_for_id(struct join *j)
 
 static void ask_for_copy(struct join *j)
 {
-    Qfs__CopyBegin begin = QFS__COPY_BEGIN__INIT;
+    Qfs__CopyBegin begin;
 
     j->again_ns = clock_boottime_ns() + AGAIN_MS * MS;
-    begin.ticket = j->fetch.ticket;
+    fetch_fill_begin(&j->fetch, &begin);
     begin.shares = j->id.is_reader;
     begin.at_least = j->index;
     send_message(j, MESSAGE(COPY_BEGIN, copy_begin, &begin));
@@ -129,10 +138,9 @@ static void ask_for_copy(struct join *j)
 
 static void ask_for_piece(struct join *j)
 {
-    Qfs__CopyRead read = QFS__COPY_READ__INIT;
+    Qfs__CopyRead read;
 
-    read.copy = j->fetch.copy;
-    read.offset = j->fetch.have;
+    fetch_fill_read(&j->fetch, false, &read);
     send_message(j, MESSAGE(COPY_READ, copy_read, &read));
 }
 
@@ -156,7 +164,7 @@ static void take_welcome(struct join *j, const Qfs__Welcome *w)
 
 static void take_id(struct join *j, const Qfs__JoinAnswer *m)
 {
-    int err;
+    int err = 0;
 
     if (m->err || m->id == 0 || m->id > STORE_MEMBER_ID_MAX) {
         end(j, m->err < 0 ? m->err : QE_CORRUPT, "the cluster does not take it in", m->text);
@@ -168,8 +176,11 @@ static void take_id(struct join *j, const Qfs__JoinAnswer *m)
         end(j, QE_CORRUPT, "the cluster has sent no certificate for this member", NULL);
         return;
     }
-    err = fetch_init(&j->fetch, j->opt->dir, j->id.cluster_id, 1);
-    j->fetching = true;
+    if (j->fetching)
+        fetch_reorder(&j->fetch, j->fetch.ticket + 1, j->donor == j->at);
+    else
+        err = fetch_init(&j->fetch, j->opt->dir, j->id.cluster_id, 1);
+    j->admitted = j->fetching = true;
     if (err)
         end(j, err, "cannot write the database", qfs_strerror(err));
     else
@@ -185,6 +196,7 @@ static void take_info(struct join *j, const Qfs__CopyInfo *m)
     if (err == QE_BUSY && ++j->tries < BUSY_TRIES)
         return;
     j->again_ns = 0;
+    j->donor = j->at;
     if (err)
         end(j, err, "the database cannot be fetched", qfs_strerror(err));
     else
@@ -197,6 +209,8 @@ static void take_piece(struct join *j, const Qfs__CopyPiece *m, const void *data
 
     if (err == QE_AGAIN)
         return;
+    j->broke = j->broke || err == QE_NOENT; /* the member took us for gone */
+    j->piece_ns = err ? j->piece_ns : clock_boottime_ns();
     if (err)
         end(j, err, "the database cannot be fetched", qfs_strerror(err));
     else if (fetch_done(&j->fetch))
@@ -209,15 +223,15 @@ static void take_message(struct join *j, const Qfs__PeerMessage *m, const struct
 {
     switch (m->kind_case) {
     case QFS__PEER_MESSAGE__KIND_JOIN_ANSWER:
-        if (!j->fetching)
+        if (!j->admitted)
             take_id(j, m->join_answer);
         break;
     case QFS__PEER_MESSAGE__KIND_COPY_INFO:
-        if (j->fetching && !j->fetch.copy)
+        if (j->admitted && !j->fetch.copy)
             take_info(j, m->copy_info);
         break;
     case QFS__PEER_MESSAGE__KIND_COPY_PIECE:
-        if (j->fetching && j->fetch.copy)
+        if (j->admitted && j->fetch.copy)
             take_piece(j, m->copy_piece, f->payload, f->payload_len);
         break;
     default: break;
@@ -253,6 +267,7 @@ static void down_cb(void *data, const char *what)
     struct join *j = data;
 
     j->crowded = j->crowded || wire_was_made(link_wire(j->link));
+    j->broke = true;
     end(j, QE_IO, what, NULL);
 }
 
@@ -270,8 +285,12 @@ static int64_t silence_ms(void)
 static void look_cb(uv_timer_t *timer)
 {
     struct join *j = timer->data;
+    const size_t before = j->arriving;
     int64_t now = clock_boottime_ns();
 
+    j->arriving = link_arriving(j->link);
+    if (j->arriving > before)
+        j->heard_ns = now;
     if (j->again_ns && now > j->again_ns)
         ask_for_copy(j);
     if (now - j->heard_ns > silence_ms() * MS)
@@ -306,6 +325,10 @@ static int ask_member(struct join *j, const char *member)
     struct buf what = {0};
     int err;
 
+    buf_clear(j->why);
+    j->over = j->admitted = false;
+    j->err = 0;
+    j->again_ns = j->tries = j->refusal = 0;
     j->heard_ns = clock_boottime_ns();
     j->at = member;
     if (uv_loop_init(&j->uv))
@@ -319,7 +342,8 @@ static int ask_member(struct join *j, const char *member)
         err = j->err;
     }
     uv_loop_close(&j->uv);
-    j->crowded = j->crowded || j->refusal == PEER_REFUSED_FULL || err == QE_BUSY;
+    j->queued = j->queued || j->refusal == PEER_REFUSED_FULL || err == QE_BUSY;
+    j->broke = j->broke || err == QE_TIMEDOUT;
     if (err) {
         buf_printf(&what, "cannot join through the member at %s: %s", member, j->why->len ? buf_cstr(j->why) : qfs_strerror(err));
         if (j->refusal == PEER_REFUSED_KEY && j->invite.n)
@@ -329,21 +353,29 @@ static int ask_member(struct join *j, const char *member)
     return err;
 }
 
-/* Of an invitation, the first that answers. Readers spread over the members, and may go on with another one. */
+/* If the connection breaks in the middle of the copy, the same member is asked again at once. */
+static int ask_and_resume(struct join *j, const char *member)
+{
+    for (;;) {
+        const int64_t piece_ns = j->piece_ns;
+        const int err = ask_member(j, member);
+
+        if (!err || !j->broke || j->piece_ns == piece_ns || j->fetch.have <= j->resumed_at)
+            return err;
+        j->resumed_at = j->fetch.have;
+    }
+}
+
+/* Of an invitation, the first that answers. Readers spread over the members, and may go on with another one. A new member
+ * does that only if its copy has broken off. */
 static int ask_invited(struct join *j)
 {
     const unsigned begin = j->id.is_reader ? (unsigned)(j->nonce >> 8) : 0;
     int err = 0;
 
     for (unsigned i = 0; i < j->invite.n; i++) {
-        if (j->fetching)
-            fetch_fini(&j->fetch, false);
-        buf_clear(j->why);
-        j->over = j->fetching = false;
-        j->err = 0;
-        j->again_ns = j->tries = j->refusal = 0;
-        err = ask_member(j, j->invite.members[(begin + i) % j->invite.n].address);
-        if (!err || (j->id.member_id && !j->id.is_reader))
+        err = ask_and_resume(j, j->invite.members[(begin + i) % j->invite.n].address);
+        if (!err || (j->id.member_id && !j->id.is_reader && !(j->piece_ns && j->broke)))
             break;
     }
     return err;
@@ -358,18 +390,27 @@ static void pause_by_chance(unsigned most_ms)
     nanosleep(&(struct timespec){ms / 1000, ms % 1000 * MS}, NULL);
 }
 
+static bool is_worth_another_round(const struct join *j, int64_t begun_ns)
+{
+    const int64_t now = clock_boottime_ns(), waited_ms = (now - begun_ns) / MS;
+
+    if (waited_ms > QUEUE_MS)
+        return false;
+    if (j->piece_ns && j->broke && now - j->piece_ns < BROKEN_SILENCES * silence_ms() * MS)
+        return true;
+    return j->id.is_reader && (j->queued || (j->crowded && waited_ms < CROWD_MS));
+}
+
 static int ask_cluster(struct join *j)
 {
-    const int64_t until_ns = clock_boottime_ns() + CROWD_MS * MS;
+    const int64_t begun_ns = clock_boottime_ns();
 
-    if (!j->invite.n)
-        return ask_member(j, j->opt->member);
     for (unsigned pause_ms = CROWD_PAUSE_MS / 32;; pause_ms *= pause_ms < CROWD_PAUSE_MS ? 2 : 1) {
         int err;
 
-        j->crowded = false;
-        err = ask_invited(j);
-        if (!err || !j->id.is_reader || !j->crowded || clock_boottime_ns() > until_ns)
+        j->crowded = j->queued = j->broke = false;
+        err = j->invite.n ? ask_invited(j) : ask_and_resume(j, j->opt->member);
+        if (!err || !is_worth_another_round(j, begun_ns))
             return err;
         pause_by_chance(pause_ms);
     }

@@ -7,11 +7,12 @@
 #include "replica/relay/parts.h"
 
 enum {
-    ATTEMPT_MS = 2000,    /* to connect and get an answer */
-    PATIENCE_MS = 3000,   /* with a parent that has no way to a leader */
-    LAG_AGAIN_MS = 30000, /* between two searches for a quicker parent */
-    INSIST_ROUNDS = 2,    /* that have found nothing: then members are asked for a spare place */
-    REFERRED_MAX = 16,    /* readers that are asked in one round */
+    ATTEMPT_MS = 2000,      /* to connect and get an answer */
+    PATIENCE_MS = 3000,     /* with a parent that has no way to a leader */
+    LAG_AGAIN_MS = 30000,   /* between two searches for a quicker parent */
+    INSIST_ROUNDS = 2,      /* that have found nothing: then members are asked for a spare place */
+    DONOR_SILENT_MS = 5000, /* a copy fills the link, and TCP may pause for over a second then */
+    REFERRED_MAX = 16,      /* readers that are asked in one round */
 };
 
 /* Whom the members name comes after all members. */
@@ -46,6 +47,15 @@ static bool parent_lags(const struct relay *n, int64_t now_ms)
             (relay_has_way(n) && relay__questions_age_ms(n, now_ms) > bound));
 }
 
+static bool keeps_donor(const struct relay *n, int64_t now_ms)
+{
+    const struct relay_parent *p = &n->parent;
+
+    if (!relay__parent_speaks(n) && (!p->link || now_ms - p->heard_ms > DONOR_SILENT_MS))
+        return false;
+    return (p->rooted && n->news.leader) || !has_waited(n, now_ms);
+}
+
 static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
 {
     const bool has_parent = relay__parent_speaks(n);
@@ -56,8 +66,7 @@ static enum relay_reason find_reason(const struct relay *n, int64_t now_ms)
     if (n->stream == RELAY_NEEDS_MEMBER)
         return RELAY_BEHIND;
     if (n->stream == RELAY_COPIES)
-        return !has_parent || (!relay_has_way(n) && has_waited(n, now_ms)) ? RELAY_BEHIND
-                                                                           : RELAY_CONTENT;
+        return keeps_donor(n, now_ms) ? RELAY_CONTENT : RELAY_BEHIND;
     if (!has_parent)
         return RELAY_LOST;
     if (n->search.reason == RELAY_LAGS && n->search.list)
@@ -103,17 +112,23 @@ static void add(struct relay *n, const struct relay_peer *peer, unsigned rank)
 }
 
 /* In an order by chance. The leader comes last of all: it feeds only if nobody else does. But it
- * may be the only one that can make a copy, so each third try for one begins with it. */
+ * may be the only one that can make a copy, so each third try for one begins with it. A
+ * reader whose connection broke in the middle of a copy asks that member first. */
 static void add_members(struct relay *n)
 {
     struct relay_peer members[STORE_MEMBERS_MAX];
     size_t left = n->host->members(n->data, members, STORE_MEMBERS_MAX);
     const unsigned leader_rank = n->search.copies_failed % 3 == 2 ? RANK_NEAR : RANK_LEADER;
+    const uint32_t donor =
+        n->stream == RELAY_COPIES && !n->search.copies_failed ? n->parent.peer.id : 0;
 
     while (left > 0) {
         struct relay_peer *pick = &members[relay__random(n, (unsigned)left)];
 
-        add(n, pick, pick->id == n->news.leader ? leader_rank : RANK_MEMBER);
+        add(n, pick,
+            pick->id == donor            ? RANK_NEAR
+            : pick->id == n->news.leader ? leader_rank
+                                         : RANK_MEMBER);
         *pick = members[--left];
     }
 }

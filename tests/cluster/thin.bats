@@ -34,21 +34,82 @@ has_got() { (($(bytes_to "$1") > $2)); }
 copies() { echo "$(($(grep -sc "is installed" "$QFS_ROOT/mr4.log") + 0))"; }
 has_copies() { (($(copies) == $1)); }
 
-# Makes the reader need a copy, and starts it behind a link on which one piece takes over 4 s.
-fetch_slowly() {
+write_much() {
     local i
+    for i in {1..60}; do write_on "$1" "$T" "$(head -c 6000 /dev/urandom | base64) $i"; done
+}
+
+# was_sent_once N DIR: the link to N has carried at most 1.2 times the database in DIR.
+was_sent_once() {
+    local size
+    size=$(stat -c %s "$2"/state-*.db | sort -n | tail -1)
+    echo "# $(bytes_to "$1") bytes were sent for a copy of $size" >&3
+    (($(bytes_to "$1") * 10 <= size * 12))
+}
+
+# break_link N SECONDS: for so long no packet passes.
+break_link() {
+    unplug "$1"
+    wait_until 30 is_past $((EPOCHSECONDS + $2))
+    plug "$1"
+}
+is_past() { ((EPOCHSECONDS > $1)); }
+
+# Makes the reader need a copy, and starts it behind a thin link.
+fetch_slowly() { # fetch_slowly [RATE]
     needs_failpoints
-    for i in {1..60}; do write_on 1 "$T" "$(head -c 6000 /dev/urandom | base64) $i"; done
-    throttle 4 450kbit
+    write_much 1
+    throttle 4 "${1:-450kbit}"
     on r4 daemon_launch
 }
 
-@test "a reader behind a thin link gets its copy once" {
-    local size
-    fetch_slowly
+@test "a reader behind 100 kbit/s gets its copy once" {
+    fetch_slowly 100kbit
     wait_until 60 has_copies 1
-    size=$(stat -c %s "$QFS_ROOT"/dr4/state-*.db | sort -n | tail -1)
-    (($(bytes_to 4) * 10 <= size * 12)) || fail "$(bytes_to 4) bytes were sent for a copy of $size"
+    was_sent_once 4 "$QFS_ROOT/dr4"
+}
+
+@test "a reader's copy goes on where it broke off" {
+    local before
+    before=$(copies)
+    fetch_slowly 1mbit
+    wait_until 30 has_got 4 600000
+    break_link 4 8
+    wait_until 60 has_copies $((before + 1))
+    was_sent_once 4 "$QFS_ROOT/dr4"
+}
+
+@test "a join goes on where it broke off" {
+    local join
+    throttle 4 1mbit
+    QUORUMFS_TEST_SILENCE_MS=4000 as_host rnew nsenter --net="/run/netns/$(netns_name 4)" \
+        "$QUORUMFS" init "$QFS_ROOT/drnew" --join "$(reader_line)" >/dev/null &
+    join=$!
+    wait_until 30 has_got 4 600000
+    break_link 4 5
+    wait "$join"
+    was_sent_once 4 "$QFS_ROOT/drnew"
+}
+
+@test "a member's copy goes on where it broke off" {
+    local lead id
+    needs_failpoints
+    allow_log 'has not been heard|behind'
+    lead=$(leader)
+    id=$(others "$lead" | head -1)
+    member_end "$id"
+    write_much "$lead"
+    echo wipe >"$QFS_ROOT/m$lead/.quorum/compact" # else the leader keeps its log for that member
+    head -c 1500000 /dev/urandom | dd of="$QFS_ROOT/m$lead/$T" bs=2M iflag=fullblock conv=fsync status=none
+    echo wipe >"$QFS_ROOT/m$lead/.quorum/compact"
+    wait_until 30 eval '! grep -q wip "$QFS_ROOT/m$lead/.quorum/health"'
+    throttle "$id" 1mbit
+    on "$id" daemon_launch
+    wait_until 30 has_got "$id" 800000
+    break_link "$id" 32
+    wait_until 60 grep -q 'is installed' "$QFS_ROOT/m$id.log"
+    was_sent_once "$id" "$QFS_ROOT/d$id"
+    rm "$QFS_ROOT/m$lead/$T"
 }
 
 @test "a reader whose donor dies fetches from another member, and does not blame that one" {

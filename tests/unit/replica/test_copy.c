@@ -329,6 +329,37 @@ static void askers_go_one_by_one(void **state)
     assert_int_equal(files(), 0);
 }
 
+static int64_t resume(uint32_t id, uint64_t copy, uint64_t its_applied)
+{
+    Qfs__CopyBegin begin = QFS__COPY_BEGIN__INIT;
+
+    begin.ticket = (uint64_t)heard[id].n_infos + 1;
+    begin.resumes = copy;
+    begin.resumes_applied = its_applied;
+    say(id, MESSAGE(COPY_BEGIN, copy_begin, &begin));
+    settle();
+    return (int64_t)heard[id].info.copy;
+}
+
+static void an_asker_that_went_midway_gets_its_copy_again(void **state)
+{
+    Qfs__CopyRead read = QFS__COPY_READ__INIT;
+
+    (void)state;
+    read.copy = (uint64_t)get(GUEST, false, 0);
+    read.most = 1000;
+    say(GUEST, MESSAGE(COPY_READ, copy_read, &read));
+    settle();
+    assert_int_equal(heard[GUEST].have, 1000);
+    copy_guest_gone(r, asker(GUEST).guest);
+    copy_tick(r, clock_boottime_ns() + (COPY_SILENT_MS + 1) * MS);
+    assert_int_equal(resume(1, 1, applied - 1), 2); /* that one was of an earlier start */
+    assert_int_equal(resume(GUEST, 1, applied), 1);
+    copy_guest_gone(r, asker(GUEST).guest);
+    assert_int_equal(get(2, false, 0), 3);
+    assert_int_equal(get(3, false, 0), 4); /* it has given way */
+}
+
 static void a_stop_waits_for_what_is_under_way(void **state)
 {
     (void)state;
@@ -355,6 +386,7 @@ int main(int argc, char **argv)
         TEST(a_copy_without_users_gives_way),
         TEST(all_hear_of_a_failure),
         TEST(askers_go_one_by_one),
+        TEST(an_asker_that_went_midway_gets_its_copy_again),
         TEST(a_stop_waits_for_what_is_under_way),
     };
 
