@@ -181,10 +181,21 @@ static int number_start(struct replica *r, struct buf *why)
     return 0;
 }
 
+/* 0: as the store likes. */
+static size_t cache_bytes(const struct replica *r)
+{
+#ifdef QFS_FAILPOINTS /* a cache that fills slowly would hide a leak from the tests */
+    const char *env = getenv("QUORUMFS_TEST_CACHE_BYTES");
+
+    if (env && strtoll(env, NULL, 10) > 0)
+        return (size_t)strtoll(env, NULL, 10);
+#endif
+    return r->id.is_reader ? READER_CACHE_BYTES : 0;
+}
+
 static int open_store(struct replica *r, struct buf *why)
 {
-    struct store_options options = {.dir = r->dir.path, .cache_bytes = r->id.is_reader ? READER_CACHE_BYTES : 0,
-                                    .reader_cache_bytes = r->id.is_reader ? READER_CACHE_BYTES / 4 : 0};
+    struct store_options options = {.dir = r->dir.path, .cache_bytes = cache_bytes(r), .reader_cache_bytes = cache_bytes(r) / 4};
     struct store_position *pos = &r->guard.store;
     struct store_glance g;
     int err = store_open(&options, &r->store, why);

@@ -21,7 +21,7 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
-    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs)
+    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
@@ -44,9 +44,10 @@ install_packages() {
     export DEBIAN_FRONTEND=noninteractive
     apt-get -q update
     apt-get -q install -y --no-install-recommends "${missing[@]}"
-    # Debian starts services that it installs. The test has an etcd of its own.
-    [[ " ${missing[*]} " != *" etcd-server "* || ! -d /run/systemd/system ]] ||
-        systemctl -q disable --now etcd
+    # Debian starts services that it installs. The tests need only their programs.
+    [ -d /run/systemd/system ] || return 0
+    [[ " ${missing[*]} " != *" etcd-server "* ]] || systemctl -q disable --now etcd
+    [[ " ${missing[*]} " != *" prometheus "* ]] || systemctl -q disable --now prometheus
 }
 
 has_capability() { (((0x$(awk '/^CapEff:/ { print $2 }' /proc/self/status) >> $1) & 1)); }

@@ -42,10 +42,10 @@ void relay__mail_of_child(struct relay *n, const struct relay_child *c, const Qf
         (void)relay_mail_up(n, &up, payload, len);
 }
 
-/* A child that has connected anew may be in the list twice for a while. The later one lives. */
+/* A child may be in the list twice: it has connected anew, or a copy of its directory runs, too.
+ * Either may be the one that waits for this. */
 void relay_mail_down(struct relay *n, const Qfs__Mail *mail, const void *payload, size_t len)
 {
-    struct relay_link *link = NULL;
     const struct relay_child *c;
     Qfs__Mail down = *mail;
 
@@ -57,8 +57,7 @@ void relay_mail_down(struct relay *n, const Qfs__Mail *mail, const void *payload
     down.n_path--;
     DL_FOREACH(n->children, c)
         if (c->seated && c->peer.id == mail->path[down.n_path])
-            link = c->link;
-    (void)post(n, link, down, payload, len);
+            (void)post(n, c->link, down, payload, len);
 }
 
 void relay_roll_call(struct relay *n, const Qfs__RollCall *call)

@@ -225,6 +225,14 @@ static bool unpack(const struct relay *n, const Qfs__Entries *m, const uint8_t *
     return len == 0 && m->upto >= before && m->upto <= INT64_MAX;
 }
 
+/* The members might name the same parent again and again, so one of them has to help. */
+static void flee_damage(struct relay *n)
+{
+    if (!n->parent.is_member)
+        n->stream = RELAY_NEEDS_MEMBER;
+    relay__leave_parent(n, "it has sent damaged entries");
+}
+
 /* A gap comes after a pause, from what was on its way. The parent has been told where to go on. */
 void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *payload, size_t len)
 {
@@ -247,7 +255,7 @@ void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *
     relay_feed(n);
     relay__note_progress(n);
     if (err == QE_CORRUPT)
-        relay__leave_parent(n, "it has sent damaged entries");
+        flee_damage(n);
     else if (err)
         set_stream(n, RELAY_PAUSES);
 }

@@ -269,7 +269,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     start r7
     readers_end r7
     start r7
-    start r9 # an old copy now: its number of the start is lower. A parent of both answers the one that came last.
+    start r9 # an old copy now: its number of the start is lower.
     write_on r7 "$T" first
     exec 9<"$QFS_ROOT/mr7/$T"
     within 30 flock 9

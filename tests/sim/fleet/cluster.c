@@ -29,8 +29,7 @@ static void tell_members(void)
 
     EACH_TOP(n)
         if (is_awake(n) && net_reaches(c->leader, n))
-            world_timer(n == c->leader ? 0 : n->top.lag, top_hears, n,
-                        host_rule(HOST_COMMITTED) ? c->commit : c->last);
+            world_timer(n == c->leader ? 0 : n->top.lag, top_hears, n, c->commit);
 }
 
 static void commit_cb(struct node *nobody, void *entry, uint64_t index)
@@ -84,8 +83,6 @@ void cluster_put(size_t bytes)
         return;
     e = append(bytes);
     world_at(world.now + COMMIT_TIME, commit_cb, NULL, e, e->index);
-    if (!host_rule(HOST_COMMITTED))
-        tell_members();
 }
 
 void cluster_remove(const struct node *reader)
@@ -97,7 +94,7 @@ void cluster_remove(const struct node *reader)
 
 bool cluster_knows_removed(const struct node *n, uint32_t id)
 {
-    return id == world.cluster.removed && host_rule(HOST_REMOVED) &&
+    return id == world.cluster.removed &&
            (n->is_top ? n->top.upto : reader_reached(n)) >= world.cluster.removed_at;
 }
 

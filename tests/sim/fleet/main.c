@@ -23,9 +23,7 @@ static const struct {
     {"chain", RELAY_CHAIN},       {"once", RELAY_ONCE},       {"upto", RELAY_UPTO},
     {"window", RELAY_WINDOW},     {"no_loop", RELAY_NO_LOOP}, {"silence", RELAY_SILENCE},
     {"patience", RELAY_PATIENCE}, {"quicker", RELAY_QUICKER}, {"cover", RELAY_COVER},
-    {"return", RELAY_RETURN},     {"compare", RELAY_COMPARE}, {"committed", HOST_COMMITTED},
-    {"checksum", HOST_CHECKSUM},  {"early", HOST_EARLY},      {"hash", HOST_HASH},
-    {"leader", HOST_LEADER},      {"removed", HOST_REMOVED},  {"removal", RELAY_REMOVAL},
+    {"return", RELAY_RETURN},     {"compare", RELAY_COMPARE}, {"removal", RELAY_REMOVAL},
 };
 
 static _Noreturn void refuse(const char *what, const char *name)

@@ -20,7 +20,6 @@ struct message {
     struct message *next, *prev;
     enum { PACKED, WELCOME, END } kind;
     size_t head, payload, left;
-    int64_t not_before;
     uint8_t bytes[];
 };
 
@@ -136,7 +135,7 @@ static void send_piece(struct relay_link *l)
 static void pump(struct relay_link *l)
 {
     while (l->out && !l->pumps_soon && l->unread < UNREAD && !l->connection->swallows) {
-        int64_t at = l->busy_until > l->out->not_before ? l->busy_until : l->out->not_before;
+        int64_t at = l->busy_until;
 
         if (l->state != OPEN && l->other->state != OPEN)
             return;
@@ -188,8 +187,6 @@ void net_send(void *data, struct relay_link *l, const Qfs__PeerMessage *m, const
     }
     if (len > 0)
         memcpy(out->bytes + out->head, payload, len);
-    if (m->kind_case == QFS__PEER_MESSAGE__KIND_ENTRIES && !host_rule(HOST_EARLY))
-        out->not_before = n->reader.applied_at;
     pump(l);
 }
 

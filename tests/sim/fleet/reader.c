@@ -121,7 +121,6 @@ static void apply_soon(struct node *n)
     if (r->applies || r->applied + 1 == r->n)
         return;
     r->applies = true;
-    r->applied_at = world.now + r->apply_time;
     world_timer(r->apply_time, applied_cb, n, 0);
 }
 
@@ -167,8 +166,7 @@ static int take(void *data, const struct relay_entry *entries, size_t count, siz
         const struct relay_entry *given = &entries[*taken];
         const struct entry *e;
 
-        if (host_rule(HOST_CHECKSUM) &&
-            store_entry_check(given->data.data, given->data.len, cluster_id, NULL))
+        if (store_entry_check(given->data.data, given->data.len, cluster_id, NULL))
             return QE_CORRUPT;
         if (r->rots && world_chance(50))
             return QE_DISKFULL;
@@ -259,8 +257,7 @@ static void tick_cb(struct node *n, void *data, uint64_t number)
     const struct relay_parent *p = &n->relay.parent;
 
     (void)data, (void)number;
-    if (host_rule(HOST_HASH))
-        compare_state(n);
+    compare_state(n);
     relay_tick(&n->relay);
     if (r->copy.wanted)
         copy_step(n);

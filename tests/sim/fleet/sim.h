@@ -11,16 +11,6 @@
 
 enum { ASKS = 64 }; /* the newest questions of a reader that are remembered */
 
-/* Rules of the design that a host keeps. They go on where enum relay_rule ends. */
-enum host_rule {
-    HOST_COMMITTED = 1 << 24, /* only committed entries leave a member */
-    HOST_CHECKSUM = 1 << 25,  /* an entry is checked before it is taken */
-    HOST_EARLY = 1 << 26,     /* it is passed on before it is applied */
-    HOST_HASH = 1 << 27,      /* a reader compares its state with that of the voters */
-    HOST_LEADER = 1 << 28,    /* the leader feeds only where it is alone */
-    HOST_REMOVED = 1 << 29,   /* a removed reader is cut off */
-};
-
 struct entry {
     struct entry *made_before; /* the list of all, which owns them */
     uint64_t index, term;
@@ -69,8 +59,7 @@ struct reader {
     size_t applied, recent; /* places in the list: the store's, and that before the first kept */
     struct relay_peer last_parent;
 
-    bool applies;       /* a batch is under way, */
-    int64_t applied_at; /* and ends then */
+    bool applies;       /* a batch is under way */
     int64_t apply_time; /* of a batch */
     bool full, rots;    /* it has no room; it reads damaged entries from its disk */
     bool damaged;       /* its state was changed, and no copy has mended that */
@@ -133,7 +122,7 @@ struct shape { /* of a fleet */
 
 struct world {
     uint64_t seed, random;
-    unsigned off; /* enum relay_rule and enum host_rule */
+    unsigned off; /* enum relay_rule */
     bool verbose;
     int64_t now;
     struct shape shape;
@@ -153,11 +142,6 @@ extern struct world world;
 #define EACH_READER(n) \
     for (struct node * (n) = world.readers; (n) < world.tops + world.n_nodes; (n)++)
 #define EACH_NODE(n) for (struct node * (n) = world.tops; (n) < world.tops + world.n_nodes; (n)++)
-
-static inline bool host_rule(enum host_rule rule)
-{
-    return !(world.off & rule);
-}
 
 /* world.c */
 typedef void event_fn(struct node *n, void *data, uint64_t number);

@@ -99,7 +99,7 @@ static void ask(void *data, uint64_t question)
 static void step(struct node *n)
 {
     const struct top *t = &n->top;
-    const bool leads = t->leader == n->id && world.shape.tops > 1 && host_rule(HOST_LEADER);
+    const bool leads = t->leader == n->id && world.shape.tops > 1;
     const bool has_more = t->upto > n->relay.upto;
 
     n->relay.places = leads ? 0 : n->places;

@@ -1,0 +1,66 @@
+"""soak.py ROUNDS MEMBER READER DOOR PID...: works on two mounts and a door, and watches memory.
+
+It prints the anonymous memory of each process after each round. It fails if one of them has grown
+by over 25 bytes a call in the second half.
+"""
+
+import base64
+import fcntl
+import json
+import os
+import re
+import sys
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+STEPS = 250  # in a round
+CALLS = 10  # in a step
+
+rounds = int(sys.argv[1])
+mounts = [Path(name) for name in sys.argv[2:4]]
+door = sys.argv[4]
+pids = sys.argv[5:]
+opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def call(path: str, **body: Any) -> Any:
+    with opener.open(f"http://{door}/v3/{path}", json.dumps(body).encode()) as answer:
+        return json.load(answer)
+
+
+def encoded(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def step(number: int) -> None:
+    mount = mounts[number % 2]
+    new, kept = mount / f"new{number}", mount / f"kept{number % 100}"
+    new.write_bytes(os.urandom(3000))
+    new.rename(kept)
+    with kept.open("rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        assert len(file.read()) == 3000
+    key = encoded(b"/key%d" % number)
+    lease = call("lease/grant", TTL=600)["ID"]
+    call("kv/put", key=key, value=encoded(os.urandom(500)), lease=lease)
+    assert call("kv/range", key=key)["count"] == "1"
+    call("lease/revoke", ID=lease)
+
+
+def anonymous_kib(pid: str) -> int:
+    found = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
+    assert found
+    return int(found[1])
+
+
+sizes = []
+for turn in range(rounds):
+    for i in range(STEPS):
+        step(turn * STEPS + i)
+    sizes.append([anonymous_kib(pid) for pid in pids])
+    print(f"# KiB after round {turn + 1}: {sizes[-1]}", flush=True)
+half = rounds // 2
+allowed_kib = (rounds - half) * STEPS * CALLS * 25 // 1024
+for pid, before, after in zip(pids, sizes[half - 1], sizes[-1]):
+    assert after - before <= allowed_kib, f"process {pid} has grown from {before} to {after} KiB"
