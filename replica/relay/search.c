@@ -16,7 +16,8 @@ enum {
 };
 
 /* Whom the members name comes after all members. */
-enum { RANK_NEAR, RANK_MEMBER, RANK_LEADER = RELAY_WAY_MAX, RANK_LAST, RANK_OTHER };
+enum { RANK_NEAR, RANK_MEMBER, RANK_LEADER = RELAY_WAY_MAX, RANK_LAST };
+enum { RANK_OTHER = RANK_LAST + 2 * RELAY_CANDIDATES }; /* after all whom the members name */
 
 /* ---- Whether to search ---- */
 
@@ -299,7 +300,7 @@ static void take_referral(struct relay *n, const Qfs__Referral *m)
         if (s->reason != RELAY_BEHIND && s->n_asked < REFERRED_MAX)
             add(n, &peer, rank == RANK_NEAR && s->n_asked == 1 ? RANK_NEAR : rank + 2);
     }
-    for (size_t i = 0; rank == RANK_OTHER && i < m->n_member && i < REFERRED_MAX; i++) {
+    for (size_t i = 0; rank >= RANK_OTHER && i < m->n_member && i < REFERRED_MAX; i++) {
         relay__take_peer(&peer, RELAY_ANY_MEMBER, m->member[i]);
         add(n, &peer, RANK_MEMBER);
     }
