@@ -1,7 +1,7 @@
 """soak.py ROUNDS MEMBER READER DOOR PID...: works on two mounts and a door, and watches memory.
 
-It prints the anonymous memory of each process after each round. It fails if one of them has grown
-by over 25 bytes a call in the second half.
+It prints the anonymous memory of each process after each round. It fails if one of them grows by
+over 16 bytes a call in most rounds of the second half. So a table may double once.
 """
 
 import base64
@@ -9,6 +9,7 @@ import fcntl
 import json
 import os
 import re
+import statistics
 import sys
 import urllib.request
 from pathlib import Path
@@ -60,7 +61,7 @@ for turn in range(rounds):
         step(turn * STEPS + i)
     sizes.append([anonymous_kib(pid) for pid in pids])
     print(f"# KiB after round {turn + 1}: {sizes[-1]}", flush=True)
-half = rounds // 2
-allowed_kib = (rounds - half) * STEPS * CALLS * 25 // 1024
-for pid, before, after in zip(pids, sizes[half - 1], sizes[-1]):
-    assert after - before <= allowed_kib, f"process {pid} has grown from {before} to {after} KiB"
+for column, pid in enumerate(pids):
+    growth = [after[column] - before[column] for before, after in zip(sizes, sizes[1:])]
+    usual_kib = statistics.median_low(growth[len(growth) // 2 :])
+    assert usual_kib * 1024 <= STEPS * CALLS * 16, f"process {pid} grows by {growth} KiB a round"
