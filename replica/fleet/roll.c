@@ -14,6 +14,7 @@
 enum { REPORTS_BYTES_MAX = 64 << 20 }; /* a machine whose reports do not fit counts as away */
 
 static const int64_t WAIT_NS = 1000000000;
+static const int64_t GRACE_NS = 200000000; /* for a machine that has only just connected */
 
 void replica_roll_call(struct replica *r, struct replica_roll *roll)
 {
@@ -212,11 +213,29 @@ static void begin(struct replica *r, int64_t now_ns)
     roll_answer_member(r, &call);
 }
 
+/* Whether all have answered that have a connection. `publish --wait` asks again and again, and one
+ * machine that is down must not cost it a second each time. */
+static bool has_all_connected(struct replica *r)
+{
+    const struct fleet_roll *roll = &r->fleet.roll;
+    struct peer_state state;
+
+    for (size_t i = 0; r->network.peers && i < roll->n_silent; i++) {
+        peer_state(r->network.peers, roll->silent[i], &state);
+        if (state.up)
+            return false;
+    }
+    return roll->n_present >= r->fleet.shown.fed;
+}
+
 void roll_step(struct replica *r, int64_t now_ns)
 {
     struct fleet_roll *roll = &r->fleet.roll;
 
     if (roll->list && now_ns >= roll->until_ns)
+        end(roll, 0);
+    if (roll->list && roll->wants_reports && now_ns >= roll->until_ns - WAIT_NS + GRACE_NS &&
+        has_all_connected(r))
         end(roll, 0);
     if (!roll->list && atomic_load(&roll->wanted))
         begin(r, now_ns);

@@ -69,7 +69,7 @@ revision() { cat "$M1/.quorum/revision"; }
     echo 2 >"$S/src/conf"
     ! publish --wait --timeout 300ms >"$S/said" || false
     grep '0 run it, 1 did not answer' "$S/said"
-    follow 2 --check "if grep typo conf; then echo other >$M2/$T/other; exit 1; fi"
+    follow 2 --check "if grep typo conf; then [ -e other ] || echo other >$M2/$T/other; exit 1; fi"
     becomes "after its restart" '1 0 0 0 0' counts
     echo typo >"$S/src/conf"
     ! publish --wait --undo 2>"$S/said" || false
@@ -77,6 +77,21 @@ revision() { cat "$M1/.quorum/revision"; }
     holds "$M1/$T/other" 'other\n'
     kill "$job"
     becomes "after SIGTERM" '0 0 0 0 0' counts
+}
+
+# bats test_tags=long
+@test "the followers of a machine that dies during the wait fail it, and later it only counts as away" {
+    follow 2
+    follow r1 --check "! grep 2 conf || kill -9 $(on r1 daemon_pid)"
+    becomes followers '2 0 0 0 0' counts
+    echo 2 >"$S/src/conf"
+    ! publish --wait --timeout 3s >"$S/said" || false
+    grep -F '1 runs it, 1 did not answer (1 machine is away). r1: no answer' "$S/said"
+    same later "$(quorumfs rollout "$M1/$T")" "revision $(revision): 1 runs it (1 machine is away)"
+    on r1 daemon_gone 137
+    umount -l "$QFS_ROOT/mr1"
+    readers_start r1
+    becomes "after its restart" '2 0 0 0 0' counts
 }
 
 @test "who cannot ask the followers publishes nothing, and reports are bounded" {

@@ -32,22 +32,25 @@ runs() { wait_until 10 eval "grep -qx '$1' '$live/conf' && [ ! -L '$live/..back'
 layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs; }
 
 @test "follow keeps a copy with modes, owners and links, and never changes one that is in use" {
-    mkdir -m 750 "$T/d" "$T/was-dir" && echo 1 | tee "$T"/{d/f,d/same,was-dir/f,gone} "$T"/$'odd \n\xff'
+    mkdir -m 750 "$T/d" "$T/was-dir" && echo 1 | tee "$T"/{d/f,d/same,same,was-dir/f,gone} "$T"/$'odd \n\xff'
     chown 7:8 "$T/d/f" && ln -s /etc "$T/link"
     follow "${hooks[@]}"
     runs 1
     is_equal
     exec 8<"$live/d/f"
-    inode=$(stat -c %i "$live/d/same")
+    inode=$(stat -Lc %i "$live/same")
     echo 2 >"$T/d/f" && chmod 600 "$T/d/f" && mv "$T/d" "$T/e" && mv "$T/e" "$T/d"
     rm -r "$T"/{was-dir,gone,link,odd*} && touch "$T/was-dir" && mkdir "$T/link" && echo 2 | tee "$T/link/f" "$T/conf"
     runs 2
     is_equal
     same "the old file" "$(cat <&8)" 1
-    same "an unchanged file" "$(stat -c %i "$live/d/same")" "$inode"
-    becomes layout 'COPY ..data conf d link was-dir' layout
+    same "an unchanged file" "$(stat -Lc %i "$live/same")" "$inode"
+    becomes layout 'COPY ..data conf d link same was-dir' layout
     same link "$(readlink "$live/conf")" ..data/conf
     ends_with 1 'another quorumfs follow' once
+    sed -i s/2/edited/ "$live/conf" # this puts a file in the place of the link
+    echo 3 >"$T/conf"
+    wait_until 10 grep -q "is refused: \"$live/conf\" was made by somebody else" out
 }
 
 @test "a failed check switches nothing, and a failed reload brings the last good revision back" {

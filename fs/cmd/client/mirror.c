@@ -166,6 +166,17 @@ void mirror_close(struct mirror *m)
 
 /* ---- Switching ---- */
 
+/* `below` is the path of a change from the top. Somebody may also have replaced its link. */
+static bool needs_links(const struct mirror *m, const char *below, enum change_kind kind)
+{
+    char name[NAME_MAX + 1];
+
+    if (kind != CHANGE_CHANGED && !strchr(below, '/'))
+        return true;
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(below, "/"), below);
+    return !is_our_link(m, name);
+}
+
 int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev)
 {
     const size_t top = strlen(k->old->top);
@@ -173,10 +184,13 @@ int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev)
     struct side next = mirror_side(m, k->old->top);
     int status;
 
+    m->links_differ = false;
     for (size_t i = 0; i < k->changes.n; i++) {
         const char *below = k->changes.list[i].path + top;
 
-        if (!strncmp(below + (*below == '/'), "..", 2))
+        below += *below == '/';
+        m->links_differ = m->links_differ || needs_links(m, below, k->changes.list[i].kind);
+        if (!strncmp(below, "..", 2))
             return client_fail(m->c,
                                "the name \"%s\" begins with two dots, as only follow's own may",
                                k->changes.list[i].path);
@@ -199,7 +213,7 @@ int mirror_switch(struct mirror *m)
         symlinkat(m->next, m->fd, NEW_DATA) || syncfs(m->fd) ||
         renameat(m->fd, NEW_DATA, m->fd, DATA))
         return cannot(m, "switch", errno);
-    error = set_links(m);
+    error = m->links_differ ? set_links(m) : fsync(m->fd) ? errno : 0;
     return error ? cannot(m, "make the links in", error) : 0;
 }
 

@@ -22,6 +22,7 @@ struct mirror {
     int fd;                      /* of `dir`; it is locked */
     char good[MIRROR_NAME_SIZE]; /* the last copy that was confirmed; "": there is none */
     char next[MIRROR_NAME_SIZE]; /* the copy that is being tried; "": there is none */
+    bool links_differ;           /* a switch to `next` has to make or remove links at the top */
 };
 
 /* Makes and locks the directory. `interrupted`: the last switch was not confirmed, and the caller
