@@ -126,6 +126,10 @@ typedef int (*store_kv_cb)(void *data, const struct store_kv *kv);
 int store_kv_range(struct store_reader *r, struct store_kv_view *view,
                    const struct store_range *range, struct store_bytes from, store_kv_cb cb,
                    void *data);
+/* Whether the range has more than `n` rows now. That is far quicker than reading them. It is false
+ * for one key, and for a range without an upper bound. */
+int store_kv_is_longer(struct store_reader *r, const struct store_range *range, int64_t n,
+                       bool *is_longer);
 int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out); /* appends */
 int store_kv_value_size(struct store_reader *r, int64_t seq, size_t *size);
 int store_kv_holds(struct store_reader *r, struct store_kv_view *view,

@@ -77,6 +77,20 @@ int store_kv_range(struct store_reader *r, struct store_kv_view *view,
     return kv_scan(&scan, range, from, cb, data);
 }
 
+int store_kv_is_longer(struct store_reader *r, const struct store_range *range, int64_t n,
+                       bool *is_longer)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_KV_NTH);
+    int err;
+
+    bind_b(q, 1, range->key.data, range->key.len);
+    bind_b(q, 2, range->end.data, range->end.len);
+    bind_i(q, 3, n);
+    err = conn_row(&r->conn, q, is_longer);
+    conn_reset(q);
+    return err;
+}
+
 int store_kv_holds(struct store_reader *r, struct store_kv_view *view,
                    const struct store_step *compare, bool *holds)
 {

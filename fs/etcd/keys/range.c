@@ -8,6 +8,8 @@
 
 #define SORT_TARGET(name) ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__##name
 
+enum { SKIPS_A_ROW = 8 }; /* so many keys are skipped in the time in which one is read */
+
 struct candidate { /* a key that waits to be sorted */
     struct store_kv kv;
     size_t value_len; /* if the order is that of the values */
@@ -75,6 +77,20 @@ static int list_key(void *data, const struct store_kv *kv)
     return err || !l->count_is_known ? err : STORE_KV_STOP;
 }
 
+/* QE_AGAIN: the loop would read values in vain, since a worker has to begin anew. */
+static int check_length(struct answer *a, const struct store_range *range)
+{
+    bool is_longer = false;
+    int err = 0;
+
+    if (a->on_loop && range->end.len)
+        err = store_kv_is_longer(a->reader, range, a->rows_left, &is_longer);
+    if (!is_longer)
+        return err;
+    a->rows_left -= a->rows_left / SKIPS_A_ROW;
+    return QE_AGAIN;
+}
+
 static int list_in_order(struct listing *l, const struct store_range *range, int64_t rev)
 {
     struct answer *a = l->a;
@@ -88,7 +104,9 @@ static int list_in_order(struct listing *l, const struct store_range *range, int
     l->count_is_known = known >= 0;
     a->with_values = (l->limit == INT64_MAX || l->count_is_known) && !has_filters(l->request) &&
                      !l->request->count_only && !l->request->keys_only;
-    err = answer_scan(a, range, rev, list_key, l);
+    err = l->count_is_known ? 0 : check_length(a, range);
+    if (!err)
+        err = answer_scan(a, range, rev, list_key, l);
     a->with_values = false;
     if (l->count_is_known)
         l->count = l->n_passed = known;
