@@ -143,7 +143,7 @@ install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quo
         set(program \"\\\"\${program}\\\"\")
     endif()
     foreach(unit \"lib/systemd/system\" \"${CMAKE_INSTALL_DOCDIR}/examples/systemd\")
-        foreach(name quorumfs quorumfs-serve)
+        foreach(name quorumfs quorumfs-serve quorumfs-follow)
             set(path \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/\${unit}/\${name}@.service\")
             file(READ \"\${path}\" text)
             string(REPLACE \"/usr/bin/quorumfs\" \"\${program}\" text \"\${text}\")

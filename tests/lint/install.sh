@@ -22,6 +22,7 @@ check() {
     local program=$1/bin/quorumfs unit=lib/systemd/system/quorumfs@.service
     [[ $program != *' '* ]] || program="\"$program\""
     grep -qF "ExecStart=$program mount " "$at/$unit" || { grep ExecStart= "$at/$unit"; echo "this is not $program"; exit 1; }
+    grep -qF "ExecStart=$program follow " "$at/${unit/@/-follow@}" || { echo "the unit of follow does not start $program"; exit 1; }
     cmp "$at/$unit" "$at/share/doc/quorumfs/examples/systemd/quorumfs@.service"
 }
 
