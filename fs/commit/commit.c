@@ -499,7 +499,7 @@ static void commit_send(struct commit *k)
     if (cmd.n_conditions) {
         cmd.conditions = &condition;
         call.undecided = QE_CANCELED;
-    } else if (!k->makes && holder_lock_of(k->h)) {
+    } else if (!k->makes && (holder_lock_of(k->h) || k->h->has_pages)) {
         handle_sent(k->h, &k->sent);
     } else if (!k->makes) { /* not needed any more when it is submitted */
         edits = k->sent.edits;
@@ -637,7 +637,7 @@ static void commit_group_settled(struct fs *fs, void *data, int err)
 }
 
 /* Commits the open files that take part in a lock. With `process` also those of the opener of `h`,
- * which is told the result. With a thread `tid` those of its script instead. */
+ * which is told the result. With a thread `tid` those of its script instead, and the pages of mappings. */
 static void commit_group(struct handle *h, bool process, pid_t tid, commit_then_cb then, void *data)
 {
     struct commit_group *g = malloc(sizeof *g);
@@ -650,7 +650,7 @@ static void commit_group(struct handle *h, bool process, pid_t tid, commit_then_
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
         const bool own = tid ? proc_is_in(tid, o->tgid) : process && (o == h || (h->tgid && o->tgid == h->tgid));
 
-        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o) || (tid && (o == h || order_is_of_script(o, h, tid))))) {
+        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o) || (tid && (o == h || o->has_pages || order_is_of_script(o, h, tid))))) {
             g->left++;
             commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_UNASKED, .then = commit_group_settled, .data = g});
         }
@@ -688,7 +688,7 @@ void commit_fsync(fuse_req_t req, struct handle *h)
         fuse_reply_err(req, ESTALE);
     } else if (writer && writer != h && !h->failed && (holder_lock_of(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
         commit_process(h, reply_synced, req);
-    } else if (!h->failed && order_has_written(h->in, h, fuse_req_ctx(req)->pid)) {
+    } else if (!h->failed && (order_has_written(h->in, h, fuse_req_ctx(req)->pid) || handle_has_other_pages(h))) {
         commit_script(h, fuse_req_ctx(req)->pid, reply_synced, req);
     } else if (h->dirty || h->in_flight) {
         commit_start(h, &call);

@@ -56,7 +56,9 @@ bool locked_asks_as(const struct handle *writer, struct asker who)
 
 int locked_catch_up(struct handle *h)
 {
-    return holder_may_be(h) || (h->dirty && !edits_are_whole(&h->edits)) ? handle_catch_up(h) : 0;
+    return holder_may_be(h) || ((h->dirty || h->sent) && !edits_are_whole(&h->edits))
+               ? handle_catch_up(h)
+               : 0;
 }
 
 /* ---- What comes before a request ---- */

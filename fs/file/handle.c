@@ -409,25 +409,24 @@ void handle_take_offer(struct handle *h, pid_t tid, size_t size)
         content_unref(c);
 }
 
-/* The newest version with the edits of `writer` on top, for `h`. 0 or QE_*. */
-static int load_edited(const struct handle *h, const struct handle *writer, struct content **out)
+/* Replaces `*c` by a content that has these edits too. After an error it is NULL. */
+static int put_edits_on(struct content **c, const struct edits *e, uid_t uid)
 {
-    struct store_attr attr;
-    struct content *newest = NULL;
-    int err = content_load(h->fs, h->in, h->uid, &newest, &attr);
+    struct content *before = *c;
+    int err;
 
-    if (!err)
-        err = content_edited(newest, &writer->edits, h->uid, out);
-    content_unref(newest);
+    *c = NULL;
+    err = content_edited(before, e, uid, c);
+    content_unref(before);
     return err;
 }
 
 int handle_offer_edits(struct handle *h, pid_t tid, const struct handle *writer)
 {
-    content_unref(h->offer);
-    h->offer = NULL;
-    h->offered_to = tid;
-    return load_edited(h, writer, &h->offer);
+    struct store_attr attr;
+    int err = handle_offer(h, tid, &attr);
+
+    return err ? err : put_edits_on(&h->offer, &writer->edits, h->uid);
 }
 
 /* Makes `view` from base and edits. */
@@ -679,18 +678,54 @@ static void handle_slice(const struct buf *b, size_t size, off_t off, const void
     *data = *len ? b->data + off : NULL;
 }
 
+bool handle_has_pages(const struct handle *h)
+{
+    return h->has_pages && (h->dirty || h->in_flight);
+}
+
+bool handle_has_other_pages(const struct handle *h)
+{
+    for (const struct handle *o = h->in->handles; o; o = o->next)
+        if (o != h && handle_has_pages(o))
+            return true;
+    return false;
+}
+
+static int put_writes_on(struct content **c, const struct handle *writer, uid_t uid)
+{
+    int err = 0;
+
+    for (const struct sent_edits *s = writer->sent; s && !err; s = s->next)
+        err = put_edits_on(c, &s->edits, uid);
+    return err ? err : put_edits_on(c, &writer->edits, uid);
+}
+
+/* The newest version with the pages that other open files hold, and then the edits of `h`. */
+static int load_paged(const struct handle *h, struct content **out)
+{
+    struct store_attr attr;
+    int err = content_load(h->fs, h->in, h->uid, out, &attr);
+
+    for (const struct handle *o = h->in->handles; o && !err; o = o->next)
+        if (o != h && handle_has_pages(o))
+            err = put_writes_on(out, o, h->uid);
+    return err ? err : put_writes_on(out, h, h->uid);
+}
+
 int handle_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
 {
+    /* An open file that cannot read keeps no content of its own. */
+    const bool lacks_view = (!h->readable && (h->dirty || h->sent)) || (!holder_locks(h->in) && handle_has_other_pages(h));
     struct content *c = NULL;
     struct store_attr attr;
     int err = QE_NOENT;
 
-    if (!h->dirty && h->in_flight && h->has_view) {
+    if (!lacks_view && !h->dirty && h->in_flight && h->has_view) {
         handle_slice(&h->view, size, off, data, len);
         return 0;
     }
-    if (h->dirty && !h->readable && !creation_is_hidden(h->fs, h->in))
-        err = load_edited(h, h, &c); /* it keeps no content of its own */
+    if (lacks_view && !creation_is_hidden(h->fs, h->in))
+        err = load_paged(h, &c);
     else if (!h->dirty && !(h->peeks && h->has_view) && !creation_is_hidden(h->fs, h->in))
         err = content_load(h->fs, h->in, h->uid, &c, &attr);
     if (err) /* it is shown edits, or the file was deleted: as read(2) */

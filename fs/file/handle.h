@@ -22,7 +22,7 @@
 enum { HANDLE_DIRTY_PER_UID = 20000 };              /* open files with edits, of one user */
 #define HANDLE_DIRTY_BYTES_MAX (INT64_C(256) << 20) /* memory for edits, of all users: 16 files of the largest max-value; half of it for one who is not root */
 
-/* The edits of a commit under a lock, while it is on its way. Pages of mappings cannot wait for it,
+/* The edits of a commit under a lock or with pages, while it is on its way. Pages of mappings cannot wait for it,
  * and have to show these edits on top of the newest version, which may have them already. */
 struct sent_edits {
     struct sent_edits *next;
@@ -74,7 +74,7 @@ struct handle {
     bool dirty_counted; /* what handle_count knows of `dirty` and of the memory for edits */
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
-    struct sent_edits *sent; /* borrowed from those of them that were made under a lock; the oldest first */
+    struct sent_edits *sent; /* borrowed from those of them that were made under a lock or with pages; the oldest first */
     size_t unasked;     /* those of them that hold up its next commit, as when the writer does not wait for them */
     int64_t dirty_ns;   /* since when it has the edits, by clock_boottime_ns */
     int64_t bare;       /* not 0: its only edit is the O_TRUNC of its open(2), which found version `bare` - 1 */
@@ -143,6 +143,8 @@ int handle_read(struct handle *h, size_t size, off_t off, const void **data, siz
 /* The same for a page of a mapping. All processes that have mapped a file share its pages, so they
  * show the newest content. */
 int handle_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
+bool handle_has_pages(const struct handle *h); /* of a shared mapping, which are not committed */
+bool handle_has_other_pages(const struct handle *h); /* another open file of its node has such pages */
 /* Whether it can read, and shows nothing but a committed version. */
 bool handle_is_clean_reader(const struct handle *h);
 /* The next read of such a reader is of the version `attr`. If there is a newer one by now, it is of

@@ -30,7 +30,7 @@ const struct file_lock *holder_lock_of(const struct handle *h)
 
     while (l && !takes_part(h, l))
         l = l->next;
-    if (!l && h->has_pages && (h->dirty || h->in_flight)) /* the pages may be any holder's */
+    if (!l && handle_has_pages(h)) /* the pages may be any holder's */
         return holder_locks(h->in);
     return l;
 }
@@ -81,4 +81,8 @@ void holder_pages_lost(const struct handle *h, int err)
     for (const struct file_lock *l = h->has_pages ? holder_locks(h->in) : NULL; l; l = l->next)
         if (l->exclusive && l->h != h && !l->h->failed)
             l->h->failed = err;
+    for (struct handle *o = h->has_pages && !holder_locks(h->in) ? h->in->handles : NULL; o;
+         o = o->next)
+        if (o != h && o->readable && o->writable && !o->failed)
+            o->failed = err;
 }

@@ -38,8 +38,8 @@ struct file_lock {
 const struct file_lock *holder_locks(const struct inode *in);
 /* The lock in which an open file takes part; its own lock, if it has one. NULL: there is none. */
 const struct file_lock *holder_lock_of(const struct handle *h);
-/* Whether it takes part, or is a writer of the session of any lock. Its process may have inherited a
- * shared lock, and then counts on the newest content. */
+/* Whether it takes part, or is a writer of the session of any lock. Its process may have inherited
+ * a shared lock, and then counts on the newest content. */
 bool holder_may_be(const struct handle *h);
 /* Whether an open file of the thread would take part in a lock. `writes`: one for writing. */
 bool holder_is_thread(const struct inode *in, pid_t tid, bool writes);
@@ -50,7 +50,8 @@ struct handle *holder_writer(const struct inode *in);
 /* Whether one exclusive lock of this member covers `size` bytes at `off`. */
 bool holder_excludes(const struct inode *in, off_t off, size_t size);
 /* The edits of `h` are lost. If pages of a mapping are among them, any holder of an exclusive lock
- * may have changed these. So their unlocks and closes fail, too. */
+ * may have changed these. So their unlocks and closes fail, too. Without a lock, that holds of each
+ * open file that can be mapped for writing. */
 void holder_pages_lost(const struct handle *h, int err);
 
 #endif

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "fs/file/handle.h"
 #include "fs/file/size.h"
 #include "fs/hash.h"
 #include "fs/host/drops.h"
@@ -107,6 +108,15 @@ void pages_unmapped(struct fs *fs, const struct inode *in)
     pthread_mutex_lock(&fs->pages->lock);
     mapped_remove(fs->pages, in->ino, in->node);
     pthread_mutex_unlock(&fs->pages->lock);
+}
+
+struct handle *pages_writer(const struct inode *in)
+{
+    struct handle *h = in->handles;
+
+    while (h && (h->released || !handle_has_pages(h)))
+        h = h->next;
+    return h;
 }
 
 void pages_ended(struct fs *fs, const struct inode *in, int64_t end)

@@ -424,9 +424,14 @@ bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
 /* The open file that serves a page which the kernel reads or writes through `mapper`. */
 static struct handle *file_pager(struct handle *mapper, bool writes)
 {
+    struct handle *writer;
+
     if (!mapper->in->mapped)
         pages_mapped(mapper->fs, mapper->in);
-    return holder_locks(mapper->in) ? locked_pager(mapper, writes) : order_last_writer(mapper, mapper->tgid);
+    if (holder_locks(mapper->in))
+        return locked_pager(mapper, writes);
+    writer = writes ? pages_writer(mapper->in) : NULL;
+    return writer ? writer : order_last_writer(mapper, mapper->tgid);
 }
 
 static int file_read_page(struct handle *mapper, size_t size, off_t off, const void **data, size_t *len)

@@ -28,13 +28,13 @@ teardown() {
 }
 
 @test "processes that share a new LMDB database lose no transaction" {
-    local processes round
+    local how round
     mount -t tmpfs none "$S"
     needs_shared_mappings
     for round in $(seq "$(rounds_of 1 20)"); do
-        for processes in 1 2 3; do
+        for how in 1-write 2-write 3-write 3-mapping; do
             within 300 /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../programs/database.py" \
-                "$processes" 20 "$T/$round-$processes"
+                "${how%-*}" 20 "$T/$round-$how" "${how#*-}"
         done
     done
 }

@@ -254,3 +254,26 @@ assert ctypes.string_at(at + 5000, 3) == b"far"'
     A close 3
     B close 3
 }
+
+@test "processes that share a mapping lose no write that they have synced" {
+    needs_shared_mappings
+    head -c 8192 /dev/zero >f
+    within 120 python3 -c '
+import mmap, multiprocessing, os
+mutex = multiprocessing.Lock()
+def count():
+    os.setsid()
+    pages = mmap.mmap(os.open("f", os.O_RDWR), 8192)
+    for _ in range(30):
+        with mutex:
+            pages[0] += 1
+            pages.flush()
+            assert open("f", "rb").read(1)[0] == pages[0]
+processes = [multiprocessing.Process(target=count) for _ in range(3)]
+for process in processes:
+    process.start()
+for process in processes:
+    process.join()
+assert [process.exitcode for process in processes] == [0, 0, 0]
+assert open("f", "rb").read(1)[0] == 90'
+}
