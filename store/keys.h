@@ -200,7 +200,7 @@ struct store_today {
  * directories that are above it today.
  *
  * A deleted inode counts with its last permissions, in its last directory. Editors replace a file
- * when they save it. So the last inode that took over its name must allow the same.
+ * when they save it. So the last inode that took over each of its names must allow the same.
  *
  * 0 or QE_ACCES. QE_STALE: the inode is compacted. QE_NAMETOOLONG: it lies deeper than any key. */
 int store_today_allows(struct store_reader *r, struct store_today *t, uint64_t ino, unsigned want);

@@ -78,9 +78,11 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_VER_LINKS] = {"SELECT prev, jump, jver FROM ver WHERE seq = ?1", READ},
     [STMT_VER_ATTR] = {"SELECT " ATTR_COLUMNS ", op FROM ver WHERE seq = ?1", READ},
     [STMT_VER_DIR] = {"SELECT parent, name, mode, uid, gid FROM ver WHERE seq = ?1", READ},
-    [STMT_VER_HEIR] = {"SELECT coalesce((SELECT ino FROM node WHERE parent = v.parent AND name = v.name), "
-                       "(SELECT iif(to_rev >= ?2, ino, 0) FROM name_h WHERE parent = v.parent AND name = v.name "
-                       "ORDER BY from_rev DESC LIMIT 1), 0) FROM ver v WHERE seq = ?1", READ},
+    [STMT_VER_HEIRS] = {"WITH RECURSIVE ended(seq, prev, parent, name) AS (SELECT seq, prev, parent, name FROM ver WHERE seq = ?1 "
+                        "UNION ALL SELECT v.seq, v.prev, v.old_parent, v.old_name FROM ended JOIN ver v ON v.seq = ended.prev LIMIT ?2) "
+                        "SELECT coalesce((SELECT ino FROM node WHERE parent = e.parent AND name = e.name), "
+                        "(SELECT iif(to_rev >= e.seq >> ?3, ino, 0) FROM name_h WHERE parent = e.parent AND name = e.name "
+                        "ORDER BY from_rev DESC LIMIT 1), 0) FROM ended e WHERE parent IS NOT NULL", READ},
     [STMT_VER_VALUE] = {"SELECT value FROM ver WHERE seq = ?1", READ},
     [STMT_VER_XATTR] = {"SELECT xattr FROM ver WHERE seq = ?1", READ},
     [STMT_VER_WRITER] = {"SELECT w_member, w_uid, w_pid, w_comm FROM ver WHERE seq = ?1", READ},

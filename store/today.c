@@ -1,8 +1,11 @@
 /* Today's permissions, as a limit on what history shows. */
+#include <assert.h>
+
 #include "store/kv.h"
 #include "store/reader.h"
 
 enum { DEPTH_MAX = STORE_KV_KEY_MAX / 2 + 2 }; /* directories above an inode */
+enum { LAST_CHANGES = 16 }; /* of a deleted inode: the names that it lost in these count */
 
 struct last_state {
     struct store_attr attr;
@@ -24,27 +27,39 @@ static int last_state(struct conn *c, struct store_today *t, uint64_t ino, struc
     return kv_file(c, out->deletion, &out->attr);
 }
 
-/* The inode that has the name of a deleted one, or that had it last. QE_NOENT: there is none. */
-static int find_heir(struct conn *c, int64_t deletion, uint64_t *heir)
+/* For each of the last names of a deleted inode: the inode that has it, or that had it last. vim
+ * renames a file, makes another with its name, and deletes the first. */
+static int find_heirs(struct conn *c, int64_t deletion, uint64_t heirs[LAST_CHANGES], size_t *n)
 {
-    sqlite3_stmt *q = conn_stmt(c, STMT_VER_HEIR);
+    sqlite3_stmt *q = conn_stmt(c, STMT_VER_HEIRS);
     int err;
 
     bind_i(q, 1, deletion);
-    bind_i(q, 2, rev_of(deletion));
-    err = conn_get(c, q, QE_STALE);
-    if (err)
-        return err;
-    *heir = col_u(q, 0);
-    conn_reset(q);
-    return *heir ? 0 : QE_NOENT;
+    bind_i(q, 2, LAST_CHANGES);
+    bind_i(q, 3, STORE_SUB_BITS);
+    for (*n = 0; !(err = conn_get(c, q, QE_NOENT));) {
+        assert(*n < LAST_CHANGES);
+        heirs[(*n)++] = col_u(q, 0);
+    }
+    return err != QE_NOENT ? err : *n ? 0 : QE_STALE;
+}
+
+static int check_heir(struct conn *c, struct store_today *t, uint64_t heir, unsigned want)
+{
+    struct last_state last;
+    const int err = last_state(c, t, heir, &last);
+
+    if (store_ino_kind(heir) != STORE_DIR && want & KV_SEARCH)
+        want = KV_READ; /* a file cannot be searched */
+    return err || kv_allows(&t->user, &last.attr, want) ? err : QE_ACCES;
 }
 
 static int check_inode(struct conn *c, struct store_today *t, uint64_t ino, unsigned want,
                        uint64_t *parent)
 {
     struct last_state last;
-    uint64_t heir = 0;
+    uint64_t heirs[LAST_CHANGES];
+    size_t n = 0;
     int err = last_state(c, t, ino, &last);
 
     if (err)
@@ -54,13 +69,11 @@ static int check_inode(struct conn *c, struct store_today *t, uint64_t ino, unsi
         return QE_ACCES;
     if (!last.deletion)
         return 0;
-    err = find_heir(c, last.deletion, &heir);
-    if (err || heir == ino)
-        return err == QE_NOENT ? 0 : err;
-    err = last_state(c, t, heir, &last);
-    if (store_ino_kind(heir) != STORE_DIR && want & KV_SEARCH)
-        want = KV_READ; /* a file cannot be searched */
-    return err || kv_allows(&t->user, &last.attr, want) ? err : QE_ACCES;
+    err = find_heirs(c, last.deletion, heirs, &n);
+    for (size_t i = 0; i < n && !err; i++)
+        if (heirs[i] && heirs[i] != ino)
+            err = check_heir(c, t, heirs[i], want);
+    return err;
 }
 
 static int check_way(struct conn *c, struct store_today *t, uint64_t dir)

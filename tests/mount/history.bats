@@ -76,15 +76,16 @@ shown_in_history() {
     local r f
     mkdir d e
     mkdir -m 700 shut
-    for f in closed deleted replaced both moved d/f e/f public; do put $f 'pw\n'; done
+    for f in closed deleted replaced both saved moved d/f e/f public; do put $f 'pw\n'; done
     r=$(rev)
     for f in closed d/f; do same "$f, now in the kernel's cache" "$(shown_in_history "$r" $f)" 'at history tar'; done
     sed -i s/pw/new/ replaced both
-    chmod 600 closed deleted replaced both
+    mv saved saved~ && put saved 'new\n' && rm saved~ # as vim saves
+    chmod 600 closed deleted replaced both saved
     chmod 700 d e
     mv moved shut/
     rm -r deleted both e public
-    for f in closed deleted replaced both moved d/f e/f; do same $f "$(shown_in_history "$r" $f)" ''; done
+    for f in closed deleted replaced both saved saved~ moved d/f e/f; do same $f "$(shown_in_history "$r" $f)" ''; done
     same "deleted while it was public" "$(shown_in_history "$r" public)" 'at history tar'
     holds "$(then_at "$r" closed)" 'pw\n'
     chmod 644 closed
