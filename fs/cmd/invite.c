@@ -98,7 +98,7 @@ static int invite(struct client *c, const struct fs_options *o, const struct rep
     int err;
 
     if (n == 0)
-        return client_fail(c, "no member has an address that others can reach: mount one with the setting listen");
+        return client_fail(c, "no member has an address that others can reach: start one with the setting listen");
     err = o->invite_kind ? replica_invite_readers(hosts, n, carried, id, &line) : replica_invite(hosts, n, id, &line);
     if (err)
         client_explain(c, "cannot make an invitation: %s", qfs_strerror(err));

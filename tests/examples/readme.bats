@@ -197,7 +197,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
 # bats test_tags=long
 @test "what the guide types on one machine works, and again" {
     blocks_of "$MANUAL/guide.md" "$QFS_ROOT/guide"
-    rm "$QFS_ROOT/guide"/*{'Roll a change out','Create a cluster','Add a machine','Mount on many machines','Replace a machine','Move a member'} # other tests
+    rm "$QFS_ROOT/guide"/*{'Roll a change out','A secret was written by mistake','Create a cluster','Add a machine','Mount on many machines','Replace a machine','Move a member'} # other tests
     (($(cat "$QFS_ROOT/guide"/* | wc -l) >= 80))
     # The table of etcd is typed in the root of the tree, and looks back at a file that is there from the beginning. Its last line compacts that revision.
     sed -i -e '1i cd /mnt/q' -e '/compact$/s/1042/$(cat .quorum\/compact)/' "$QFS_ROOT/guide"/*'Coming from etcd'

@@ -19,7 +19,7 @@ good_tree() {
     touch "$tree/tests/one.bats"
     mkdir "$tree/fs/package"
     echo 'project(quorumfs VERSION 0.2.0 LANGUAGES C)' >"$tree/CMakeLists.txt"
-    echo 'enum { STORE_LEVEL = 2 };' >"$tree/store/constants.h"
+    printf '#pragma once\nenum { STORE_LEVEL = 2 };\n' >"$tree/store/constants.h"
     printf 'quorumfs (0.%s.0) bookworm\n  * Knows levels up to %s.\n' 2 2 1 1 >"$tree/fs/package/changelog"
     echo 'qfs_bats_test(one) # two' >"$tree/tests/CMakeLists.txt"
     chmod +x "$tree/tests/run.sh" "$tree/examples/quickstart.sh" "$tree/.ci/run"
