@@ -76,6 +76,7 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
+# bats test_tags=long
 @test "a revision of 36M comes whole or in fragments, and before the next one" { keys long_responses; }
 
 # bats test_tags=long

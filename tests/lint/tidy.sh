@@ -8,9 +8,12 @@ here=$(cd "$(dirname "$0")" && pwd)
 cd "$1"
 shift
 
-# 20000 steps for each function: the analyzer's default takes ten times as long, and finds the same.
+# The analyzer's steps for each function. Its default takes ten times as long as the hunt's number,
+# and finds the same. The everyday run has time only for the shorter paths.
+steps=4000
+[ "${QFS_LONG:-0}" != 1 ] || steps=20000
 options=(--quiet --config-file="$here/../../.clang-tidy")
-for word in -analyzer-config max-nodes=20000; do options+=(--extra-arg={-Xclang,"$word"}); done
+for word in -analyzer-config "max-nodes=$steps"; do options+=(--extra-arg={-Xclang,"$word"}); done
 
 # check FILE ARGUMENT...: clang-tidy follows calls into headers, whose faults are not the file's.
 check() {
