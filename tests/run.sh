@@ -21,7 +21,7 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
-    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus)
+    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
@@ -48,6 +48,7 @@ install_packages() {
     [ -d /run/systemd/system ] || return 0
     [[ " ${missing[*]} " != *" etcd-server "* ]] || systemctl -q disable --now etcd
     [[ " ${missing[*]} " != *" prometheus "* ]] || systemctl -q disable --now prometheus
+    [[ " ${missing[*]} " != *" nginx "* ]] || systemctl -q disable --now nginx
 }
 
 has_capability() { (((0x$(awk '/^CapEff:/ { print $2 }' /proc/self/status) >> $1) & 1)); }

@@ -60,6 +60,49 @@ revision() { cat "$M1/.quorum/revision"; }
     ! quorumfs rollout "$M2/$T" >"$S/said" || false
     grep "^  .*:$S/liver1 on r1: the check failed" "$S/said"
     grep -x 'quorumfs_followers_refused 1' "$QFS_ROOT/mr1/.quorum/metrics"
+    ! publish --wait --undo 2>"$S/said" || false
+    grep 'was refused, and is not undone: this command has changed nothing' "$S/said"
+}
+
+# bats test_tags=long
+@test "publish --wait fails if nobody runs the change, and --undo rolls it back" {
+    ! quorumfs publish "$S/src" "$M1/$T-typo" --wait --undo 2>"$S/said" || false
+    grep 'runs nowhere (no follower of these files has answered), and is not undone: .* did not exist' "$S/said"
+    follow 2 --delay 1h
+    becomes followers '1 0 0 0 0' counts
+    echo 2 >"$S/src/conf"
+    ! publish --wait --undo 2>"$S/said" || false
+    grep 'runs nowhere (no follower without a delay has answered), and revision .* has undone it' "$S/said"
+    holds "$M1/$T/conf" '1\n'
+}
+
+# interrupted SIGNAL ARGUMENT...: publish --wait gets the signal while it waits, and dies of it.
+interrupted() {
+    local pid status=0
+    rm -f "$S/progress"
+    env --default-signal=INT "$QUORUMFS" publish "$S/src" "$M1/$T" --wait "${@:2}" >"$S/progress" 2>"$S/said" 3>&- &
+    pid=$!
+    wait_until 10 grep '^revision' "$S/progress"
+    kill "-$1" "$pid"
+    wait "$pid" || status=$?
+    same status "$status" $((128 + $(kill -l "$1")))
+}
+
+# bats test_tags=long
+@test "a signal ends the wait with a message, and a killed follower is noticed after a minute" {
+    follow 2
+    becomes followers '1 0 0 0 0' counts
+    kill -9 "$job"
+    same "just after the kill" "$(counts)" '1 0 0 0 0'
+    echo 2 >"$S/src/conf"
+    interrupted INT --undo
+    grep 'before a signal ended the wait, and revision .* has undone it' "$S/said"
+    holds "$M1/$T/conf" '1\n'
+    interrupted TERM
+    grep 'before a signal ended the wait, and stays published' "$S/said"
+    holds "$M1/$T/conf" '2\n'
+    same "after a change" "$(counts)" '0 1 0 0 0'
+    QFS_NAP=1 becomes "after a minute" '0 0 0 0 1' counts
 }
 
 @test "a killed follower fails the wait, a stopped one is gone, and a later change is not undone" {

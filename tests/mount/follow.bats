@@ -137,3 +137,45 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     )
     [ -e loaded ]
 }
+
+# bats test_tags=long
+@test "a follower keeps a wiped secret until it switches" {
+    echo hunter2 >"$T/secret"
+    once
+    rm "$T/secret"
+    echo wipe >"$MNT/.quorum/compact"
+    once --delay 1h
+    holds "$live/secret" 'hunter2\n'
+    once
+    ! grep -r hunter2 "$live" || false
+}
+
+# nginx_conf PORT: the configuration in the tree.
+nginx_conf() {
+    echo "pid $S/nginx.pid; error_log $S/nginx.log; events {} http { access_log off; server { listen 127.0.0.1:$1; return 200; } }" >"$T/conf"
+}
+
+# bats test_tags=long
+@test "the guide's RELOAD that waits for a worker notices that nginx cannot take a port" {
+    local reload nginx signal="kill -HUP \$(cat $S/nginx.pid)" check='nginx -e stderr -t -c "$PWD/conf"' status=0
+    reload=$(sed -n "s/^RELOAD='\(newest.*\)'$/\1/p" "$BATS_TEST_DIRNAME/../../fs/manual/guide.md")
+    reload=${reload/\/run/$S}
+    reload=${reload/systemctl reload nginx/$signal}
+    python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 18082)); print(flush=True); signal.pause()' >"$S/taken" 3>&- &
+    jobs+=("$!")
+    nginx_conf 18080
+    once --reload "$reload"
+    nginx -e stderr -c "$live/conf" -g 'daemon off;' 3>&- &
+    nginx=$!
+    {
+        wait_until 10 test -s "$S/taken" && wait_until 10 curl -sf --noproxy '*' http://127.0.0.1:18080/ &&
+            nginx_conf 18081 && once --check "$check" --reload "$reload" &&
+            curl -sf --noproxy '*' http://127.0.0.1:18081/ &&
+            nginx_conf 18082 && fails_with 'the reload did not end' once --check "$check" --reload "$reload" --timeout 5s &&
+            grep 18081 "$live/conf" &&
+            once --check "$check" --reload "$signal" # the signal alone reports success
+    } || status=$?
+    kill "$nginx"
+    wait "$nginx"
+    same status "$status" 0
+}

@@ -218,3 +218,15 @@ Binary files a/$t/binary and b/$t/binary differ
     ends_with 1 compacted quorumfs diff $((before - 1))
     MNT=$S/new daemon_stop
 }
+
+@test "git apply takes a diff in which a link becomes a directory" {
+    local old
+    ln -s elsewhere d
+    old=$(rev)
+    mkdir "$S/linked" && cp -a d "$S/linked"
+    rm d && mkdir d && echo 1 >d/f
+    quorumfs diff "$old" "$T" >"$S/patch"
+    git -C "$S/linked" apply -p2 "$S/patch"
+    [ ! -L "$S/linked/d" ]
+    holds "$S/linked/d/f" '1\n'
+}

@@ -48,9 +48,10 @@ static const struct client_command commands[] = {
      .text = "What SRC does not have is removed from DEST. A file that is the same is not "
              "written.\n"
              "  --wait          waits until the followers without a delay run it; fails if one "
-             "refuses\n"
+             "refuses,\n"
+             "                  or if nobody runs it\n"
              "  --timeout TIME  how long to wait for them; default 1m\n"
-             "  --undo          rolls back if the wait fails\n"
+             "  --undo          rolls back if the wait fails or is interrupted\n"
              "  --exclude PATTERN\n"
              "                  neither copies nor removes names that match, such as .git or '*~'\n"
              "  --max-delete N  changes nothing if more than N names would be removed\n" LEASED_HELP

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -431,7 +432,10 @@ static void undo(struct copy *p)
     c->n_excludes = 0;
     if (!place_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
         c->option[CLIENT_MESSAGE] = failure;
-    if (!p->rollout->may_undo)
+    if (p->k.changes.n == 0)
+        client_explain(c, "this command has changed nothing. quorumfs log shows the earlier "
+                          "changes, and quorumfs rollback undoes them");
+    else if (!p->rollout->may_undo)
         client_explain(c, "only followers of other users than root and you have failed");
     else if (!revision_open(c, back.source_rev, &back.source.root) && !copy(&back))
         p->undone_by = back.rev;
@@ -442,6 +446,15 @@ static void undo(struct copy *p)
             : client_format(c, "%s, and is not undone: %s", failure, buf_cstr(c->why));
     buf_clear(c->why);
     client_explain(c, "%s", failure);
+}
+
+/* A shell ends its script only if the command has died of the signal. */
+static void die_of(struct client *c, int number)
+{
+    if (c->why->len > 0)
+        client_warn("%s%s", buf_cstr(c->why),
+                    c->option[CLIENT_UNDO] ? "" : ", and stays published");
+    raise(number);
 }
 
 static int publish_and_wait(struct copy *p, int64_t timeout_ns)
@@ -460,13 +473,15 @@ static int publish_and_wait(struct copy *p, int64_t timeout_ns)
         return 0;
     p->rollout = &rollout;
     status = rollout_await(&rollout, p->rev, p->k.changes.n > 0, timeout_ns);
-    if (status && p->c->option[CLIENT_UNDO] && p->k.changes.n > 0)
+    if (status && p->c->option[CLIENT_UNDO])
         undo(p);
     if (json)
         report(p);
     else
         rollout_print(&rollout);
     fflush(stdout);
+    if (rollout.signal)
+        die_of(p->c, rollout.signal);
     p->rollout = NULL;
     return status;
 }

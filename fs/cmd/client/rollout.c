@@ -4,7 +4,7 @@
 #include "fs/cmd/client/rollout.h"
 
 #include <inttypes.h>
-#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -282,7 +282,32 @@ static int conclude(struct rollout *r)
     if (refused || late)
         return client_fail(r->c, "revision %" PRId64 " %s", r->rev,
                            refused ? "was refused" : "was not taken in time");
-    return 0;
+    if (r->n[FOLLOWER_RUNS] > 0)
+        return 0;
+    r->may_undo = true;
+    return client_fail(r->c, "revision %" PRId64 " runs nowhere (no follower %s has answered)",
+                       r->rev, r->known.n ? "without a delay" : "of these files");
+}
+
+/* Blocks the signals that end the wait. One that is ignored, as under nohup, stays ignored. */
+static void block_signals(sigset_t *blocked, sigset_t *before)
+{
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+    struct sigaction action;
+
+    sigemptyset(blocked);
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+        if (!sigaction(signals[i], NULL, &action) && action.sa_handler != SIG_IGN)
+            sigaddset(blocked, signals[i]);
+    sigprocmask(SIG_BLOCK, blocked, before);
+}
+
+/* Returns the signal that has come within that time, or 0. */
+static int await_signal(const sigset_t *blocked, long ms)
+{
+    const int number = sigtimedwait(blocked, NULL, &(struct timespec){.tv_nsec = ms * 1000000});
+
+    return number > 0 ? number : 0;
 }
 
 int rollout_await(struct rollout *r, int64_t rev, bool is_new, int64_t timeout_ns)
@@ -291,22 +316,32 @@ int rollout_await(struct rollout *r, int64_t rev, bool is_new, int64_t timeout_n
     const struct follower_reports before = r->known;
     const bool shows = isatty(STDOUT_FILENO) && !r->c->option[CLIENT_JSON];
     const size_t mark = client_mark(r->c);
+    sigset_t blocked, mask;
+    bool is_over = false;
 
-    for (;;) {
+    block_signals(&blocked, &mask);
+    while (!is_over && !r->signal) {
         bool waits = false;
 
+        client_release(r->c, mark);
         ask_again(r, &before);
         judge_all(r, rev, is_new);
         for (size_t i = 0; i < r->known.n; i++)
             waits = waits || is_awaited(&r->known.list[i]);
-        if (shows)
+        is_over = !waits || r->n[FOLLOWER_REFUSED] || clock_boottime_ns() >= until_ns;
+        if (shows && !is_over) {
             printf("\r\033[K");
-        if (!waits || r->n[FOLLOWER_REFUSED] || clock_boottime_ns() >= until_ns)
-            return conclude(r);
-        if (shows)
             print_counts(r);
+        }
         fflush(stdout);
-        client_release(r->c, mark);
-        (void)poll(NULL, 0, ASK_AGAIN_MS);
+        r->signal = await_signal(&blocked, is_over ? 0 : ASK_AGAIN_MS);
     }
+    sigprocmask(SIG_SETMASK, &mask, NULL);
+    if (shows)
+        printf("\r\033[K");
+    if (is_over)
+        return conclude(r);
+    r->may_undo = true;
+    return client_fail(r->c, "revision %" PRId64 " was published before a signal ended the wait",
+                       r->rev);
 }
