@@ -171,6 +171,7 @@ add_library(qfs_fs STATIC
     report/health.c
     report/majority.c
     report/series.c
+    settings/carried.c
     settings/kind.c
     settings/opts.c
     settings/opts_load.c

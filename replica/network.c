@@ -221,7 +221,7 @@ int network_open(struct replica *r, struct buf *why)
                                      .guest = hook_guest, .guest_gone = hook_guest_gone,
                                      .up = hook_up, .down = hook_down, .gone = hook_gone, .refused = hook_refused, .seen = hook_seen, .saw = hook_saw,
                                      .trust = hook_trust, .closed = hook_closed, .level = hook_level,
-                                     .judge_reader = sockets_judge, .reader = sockets_accept};
+                                     .judge_reader = sockets_judge, .reader = sockets_accept, .tell_kinds = sockets_tell_kinds};
     struct peer_config config = {.member_id = r->id.member_id, .incarnation = r->starts.incarnation, .run = r->starts.run,
                                  .listen = r->opt.listen, .advertise = r->opt.advertise, .insecure = r->opt.insecure, .side = r->own_key.side};
 

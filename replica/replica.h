@@ -103,9 +103,13 @@ enum replica_fit {
     REPLICA_FIT_NOT,     /* the line is another cluster's, or the reader has no way back into its own */
     REPLICA_FIT_SOON,    /* replica_replace has been called, and the next start shows it */
 };
+struct replica_known { /* what comes with REPLICA_FIT_WELL */
+    uint32_t id;
+    unsigned kind, line_kind; /* enum store_invite_kind; 0: the member does not say, as for a line that has ended */
+};
 /* Whether the reader in `dir`, which may be running, belongs to the cluster of a line for readers. `why` gets a sentence, also
  * without an error. QE_PERM: the directory is a member's. Waits for a few seconds at most. */
-int replica_fit(const struct replica_join *join, enum replica_fit *out, struct buf *why);
+int replica_fit(const struct replica_join *join, enum replica_fit *out, struct replica_known *known, struct buf *why);
 /* replica_join for such a directory. The old reader stays whole until the new one is. `in_use`: it runs, and stops now. */
 int replica_replace(const struct replica_join *join, uint32_t *id, bool *in_use, struct buf *why);
 

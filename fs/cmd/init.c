@@ -334,22 +334,28 @@ static int look_at_options(struct fs_options *o, struct member_list *l, struct b
     return status;
 }
 
+struct making {
+    const struct fs_options *o;
+    const struct member_list *l;
+};
+
+static int join_or_make(void *data, struct buf *why)
+{
+    const struct making *m = data;
+
+    return *m->o->join ? join_cluster(m->o, why) : make_cluster(m->o, m->l, why);
+}
+
 static int make(struct fs_options *o, const struct member_list *l, struct buf *why)
 {
     bool there = access(o->dir, F_OK) == 0;
-    int64_t was = -1;
     int err = preflight_make_dir(o->dir, why);
 
     if (err)
         return err;
     err = preflight_writable(o->dir, why);
-    if (!err) {
-        err = opts_save(o, &was, why);
-        if (!err)
-            err = *o->join ? join_cluster(o, why) : make_cluster(o, l, why);
-        if (err)
-            opts_unsave(o, was);
-    }
+    if (!err)
+        err = joined_with_settings(o, join_or_make, &(struct making){o, l}, why);
     if (err && !there)
         (void)rmdir(o->dir);
     return err;

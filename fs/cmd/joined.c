@@ -2,7 +2,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "fs/settings/carried.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
@@ -21,14 +23,35 @@ struct replica_join joined_request(const struct fs_options *o)
 int joined_take_carried(struct fs_options *o)
 {
     const struct replica_carried carried = replica_invitation_carries(o->join);
-    char time[16];
+    struct buf text = {0};
     int err = 0;
 
-    snprintf(time, sizeof time, "%" PRIu32 "s", carried.forget_after_s);
-    if (carried.reads_local && !opts_is_given(o, "reads"))
-        err = opts_give(o, "reads", "local", "--join");
-    if (!err && carried.forget_after_s && !opts_is_given(o, "forget-after"))
-        err = opts_give(o, "forget-after", time, "--join");
+    if (carried.reads_local)
+        err = buf_printf(&text, "reads = local\n");
+    if (!err && carried.forget_after_s)
+        err = buf_printf(&text, "forget-after = %" PRIu32 "s\n", carried.forget_after_s);
+    o->carried = err ? NULL : strdup(buf_cstr(&text));
+    buf_fini(&text);
+    return o->carried ? 0 : QE_NOMEM;
+}
+
+int joined_with_settings(struct fs_options *o, int (*make)(void *data, struct buf *why), void *data,
+                         struct buf *why)
+{
+    struct buf carried_was = {0};
+    int64_t was = -1;
+    int err = carried_save(o->dir, o->carried, &carried_was, why);
+
+    if (!err) {
+        err = opts_save(o, &was, why);
+        if (!err)
+            err = make(data, why);
+        if (err) {
+            opts_unsave(o, was);
+            carried_unsave(o->dir, &carried_was);
+        }
+    }
+    buf_fini(&carried_was);
     return err;
 }
 

@@ -444,11 +444,20 @@ static bool ends_within_line(const char *path, const struct stat *st)
     return within;
 }
 
-/* The lines for quorumfs.conf. `path` gets its path, or is NULL. */
-static void saved_text(const struct fs_options *o, struct buf *text, struct buf *path)
+/* Whether quorumfs.conf has the value that the command line gave last for this setting. */
+static bool is_saved(const struct fs_options *o, const char *name)
+{
+    for (size_t i = o->n_given; i-- > 0;)
+        if (!strcmp(o->given[i].name, name))
+            return opts__conf_says(o->dir, name, o->given[i].value);
+    return false;
+}
+
+/* The lines for quorumfs.conf: `all`, or those that it lacks. `path` gets its path, or is NULL. */
+static void saved_text(const struct fs_options *o, bool all, struct buf *text, struct buf *path)
 {
     for (size_t i = 0; i < o->n_given; i++)
-        if (opts__row(o->given[i].name))
+        if (opts__row(o->given[i].name) && (all || !is_saved(o, o->given[i].name)))
             buf_printf(text, "%s = %s\n", o->given[i].name, o->given[i].value);
     if (path)
         buf_printf(path, "%s/quorumfs.conf", o->dir);
@@ -460,14 +469,14 @@ int opts_save(const struct fs_options *o, int64_t *was, struct buf *why)
     struct stat st;
     int fd = -1, err = 0;
 
-    saved_text(o, &text, &path);
+    saved_text(o, false, &text, &path);
     *was = stat(buf_cstr(&path), &st) ? -1 : (int64_t)st.st_size;
     if (!text.len)
         goto out;
     if (*was > 0 && ends_within_line(buf_cstr(&path), &st)) {
         buf_clear(&text);
         buf_printf(&text, "\n");
-        saved_text(o, &text, NULL);
+        saved_text(o, false, &text, NULL);
     }
     fd = open(buf_cstr(&path), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (fd < 0 || write(fd, text.data, text.len) != (ssize_t)text.len || fsync(fd)) {
@@ -487,7 +496,7 @@ void opts_unsave(const struct fs_options *o, int64_t was)
     struct buf text = {0}, path = {0};
     struct stat st;
 
-    saved_text(o, &text, &path);
+    saved_text(o, true, &text, &path);
     /* A longer file has been written to by somebody else. The 1 is for a newline before the
      * settings. */
     if (text.len && stat(buf_cstr(&path), &st) == 0 &&
@@ -537,6 +546,7 @@ void opts_free(struct fs_options *o)
     free(o->bump);
     free(o->join);
     free(o->join_file);
+    free(o->carried);
     free(o->closed);
     free(o->key);
     free(o->invite_for);

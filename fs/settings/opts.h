@@ -1,8 +1,8 @@
 /* The settings of a member and of a mount. A setting may be given in several places. The first of
- * these counts: the command line or -o, the environment (QUORUMFS_NAME), quorumfs.conf in DIR, the
- * default. One table (opts.c) has all member settings, also for --help and for messages. Settings
- * of the cluster come from a table of the store. Here they are only collected for a cluster that is
- * to be made. */
+ * these counts: the command line or -o, the environment (QUORUMFS_NAME), quorumfs.conf in DIR, a
+ * reader's invitation (carried.h), the default. One table (opts.c) has all member settings, also
+ * for --help and for messages. Settings of the cluster come from a table of the store. Here they are
+ * only collected for a cluster that is to be made. */
 #ifndef QFS_FS_OPTS_H
 #define QFS_FS_OPTS_H
 
@@ -33,6 +33,7 @@ struct fs_options {
     char *token;       /* init --token; "" */
     char *join;        /* init --join: HOST:PORT of a running member, or an invitation; "" */
     char *join_file;   /* init --join-file; NULL */
+    char *carried;     /* init: the settings that the line brings along, as text; NULL: those in DIR count */
     char *key;         /* init --key: the file with the secret of a list of members; "" */
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     char *invite_for;  /* invite --for: a time; "" */
@@ -96,8 +97,8 @@ int opts_parse(int argc, char *const argv[], struct fs_options *o, enum opts_com
 /* Fills in the settings from all places. A bad value is refused also if another place counts more.
  * o->dir must be known; DIR and quorumfs.conf may be missing. Returns 0 or an exit status. */
 int opts_load(struct fs_options *o, struct buf *why);
-/* For init: appends the member settings of the command line to DIR/quorumfs.conf. `was` is for
- * opts_unsave. 0 or QE_IO. */
+/* For init: appends the member settings of the command line to DIR/quorumfs.conf, except those
+ * that it has already. `was` is for opts_unsave. 0 or QE_IO. */
 int opts_save(const struct fs_options *o, int64_t *was, struct buf *why);
 /* Takes these lines away again, also after opts_save has failed. */
 void opts_unsave(const struct fs_options *o, int64_t was);

@@ -1,5 +1,5 @@
-/* Settings from quorumfs.conf, the environment and the command line. opts_load sets all defaults,
- * and then goes through these places in this order, so that what counts more comes later. */
+/* Settings from an invitation, quorumfs.conf, the environment and the command line. opts_load sets
+ * all defaults, and then goes through these places in this order, so that what counts more comes later. */
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/settings/carried.h"
 #include "fs/settings/opts_table.h"
 #include "fs/settings/value.h"
 #include "store/base/err.h"
@@ -154,8 +155,7 @@ static void conf_clean(struct buf *text)
     text->len = (size_t)(to - start);
 }
 
-/* Appends the whole file. QE_NOENT when there is none. */
-static int conf_read(const char *path, struct buf *text, struct buf *why)
+int opts__conf_read(const char *path, struct buf *text, struct buf *why)
 {
     FILE *f = fopen(path, "re");
     int err = 0;
@@ -189,16 +189,48 @@ bad:
     return QE_IO;
 }
 
-static int load_conf(struct fs_options *o, struct buf *why)
+struct conf_search {
+    const char *name, *value;
+    bool found;
+};
+
+static int search_pair(void *data, const char *section, const char *name, const char *value)
+{
+    struct conf_search *s = data;
+
+    (void)section;
+    if (!strcmp(name, s->name))
+        s->found = !strcmp(value, s->value);
+    return 1;
+}
+
+bool opts__conf_says(const char *dir, const char *name, const char *value)
+{
+    struct buf path = {0}, text = {0}, ignored = {0};
+    struct conf_search s = {name, value, false};
+
+    buf_printf(&path, "%s/quorumfs.conf", dir);
+    if (!opts__conf_read(buf_cstr(&path), &text, &ignored)) {
+        conf_clean(&text);
+        (void)ini_parse_string(buf_cstr(&text), search_pair, &s);
+    }
+    buf_fini(&path);
+    buf_fini(&text);
+    buf_fini(&ignored);
+    return s.found;
+}
+
+/* Loads a file of DIR. If `instead` is not NULL, it stands for the file's content. */
+static int load_conf(struct fs_options *o, const char *file, const char *instead, struct buf *why)
 {
     struct buf path = {0}, text = {0};
     struct conf_load l = {.o = o, .why = why};
     int err, line = 1;
 
-    buf_printf(&path, "%s/quorumfs.conf", o->dir);
+    buf_printf(&path, "%s/%s", o->dir, file);
     l.path = buf_cstr(&path);
-    err = conf_read(l.path, &text, why);
-    if (err)
+    err = instead ? buf_printf(&text, "%s", instead) : opts__conf_read(l.path, &text, why);
+    if (err || !text.len)
         goto out;
     conf_clean(&text);
     for (const char *p = buf_cstr(&text); *p; line++) {
@@ -326,8 +358,7 @@ int opts_load(struct fs_options *o, struct buf *why)
         }
     }
     o->id_given = false;
-    err = load_conf(o, why);
-    if (err)
+    if (load_conf(o, CARRIED_FILE, o->carried, why) || load_conf(o, "quorumfs.conf", NULL, why))
         return OPTS_EXIT_FAILED;
     err = load_env(o, why);
     for (size_t i = 0; !err && i < o->n_given; i++)

@@ -16,5 +16,9 @@ struct opts_row {
 const struct opts_row *opts__rows(size_t *n);
 const struct opts_row *opts__row(const char *name);                     /* NULL: no member setting */
 const struct store_setting_def *opts__cluster_row(const char *name);    /* NULL: no cluster setting */
+/* Appends a whole file of settings. QE_NOENT when there is none. */
+int opts__conf_read(const char *path, struct buf *text, struct buf *why);
+/* Whether the last line for `name` in DIR/quorumfs.conf has this value. */
+bool opts__conf_says(const char *dir, const char *name, const char *value);
 
 #endif

@@ -72,7 +72,8 @@ static void begin(struct replica *r, uint32_t from)
         give_up(r, "a file for it", err);
         return;
     }
-    log_info("replica", "too far behind for the log: fetching the database of member %" PRIu32 " needed=%" PRIu64, from, in->needed);
+    log_info("replica", "%s: fetching the database of member %" PRIu32 " needed=%" PRIu64,
+             in->replaces ? "this database has to be replaced" : "too far behind for the log", from, in->needed);
     in->at = INSTALL_ASKING;
     ask_for_copy(r);
 }

@@ -78,6 +78,7 @@ static void load_invitation(void *data, const struct store_invitation *i)
     to = &l->invitations[l->n_invitations++];
     memcpy(to->id, i->id, sizeof to->id);
     to->until_ns = clock_boottime_ns() + i->left_ns;
+    to->kind = i->kind;
 }
 
 int member_table_load(struct member_table *t, struct store_reader *reader)
@@ -120,6 +121,19 @@ bool member_table_has_key(struct member_table *t, const uint8_t key[STORE_KEY_SI
         found = found || (t->rows[i].has_key && !memcmp(t->rows[i].key, key, STORE_KEY_SIZE));
     pthread_mutex_unlock(&t->lock);
     return found;
+}
+
+unsigned member_table_invitation_kind(struct member_table *t, const uint8_t id[STORE_KEY_SIZE])
+{
+    const int64_t now = clock_boottime_ns();
+    unsigned kind = 0;
+
+    pthread_mutex_lock(&t->lock);
+    for (size_t i = 0; i < t->n_invitations; i++)
+        if (t->invitations[i].until_ns > now && !memcmp(t->invitations[i].id, id, STORE_KEY_SIZE))
+            kind = t->invitations[i].kind;
+    pthread_mutex_unlock(&t->lock);
+    return kind;
 }
 
 enum trust member_table_judge(struct member_table *t, const uint8_t cluster[STORE_CLUSTER_ID_SIZE], const struct trust_cert *chain, size_t n,

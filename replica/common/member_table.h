@@ -25,6 +25,7 @@ struct member_row {
 struct member_invitation {
     uint8_t id[STORE_KEY_SIZE];
     int64_t until_ns; /* clock_boottime_ns */
+    unsigned kind;    /* enum store_invite_kind */
 };
 
 struct member_table {
@@ -55,6 +56,8 @@ bool member_table_removed(struct member_table *t, uint32_t id);
 enum trust member_table_judge(struct member_table *t, const uint8_t cluster[STORE_CLUSTER_ID_SIZE], const struct trust_cert *chain, size_t n,
                               char *text, size_t size);
 bool member_table_has_key(struct member_table *t, const uint8_t key[STORE_KEY_SIZE]); /* it stands in a row */
+/* The enum store_invite_kind of an open invitation for readers, else 0. */
+unsigned member_table_invitation_kind(struct member_table *t, const uint8_t id[STORE_KEY_SIZE]);
 /* A copy of all rows, to be freed by the caller. QE_NOMEM. */
 int member_table_copy(struct member_table *t, struct member_row **rows, size_t *n, int64_t *next);
 

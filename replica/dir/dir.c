@@ -371,7 +371,7 @@ int dir_lock_readonly(struct dir *d, struct buf *why)
 /* The user's, or kept from one try to the next: neither makes a directory a member's. */
 static bool is_neutral(const char *name)
 {
-    static const char *const neutral[] = {".", "..", "lock", "quorumfs.conf", "log", "lost+found"};
+    static const char *const neutral[] = {".", "..", "lock", "quorumfs.conf", "invitation.conf", "invitation.conf.tmp", "log", "lost+found"};
 
     for (size_t i = 0; i < sizeof neutral / sizeof *neutral; i++)
         if (strcmp(name, neutral[i]) == 0)

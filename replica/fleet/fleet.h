@@ -144,6 +144,7 @@ int fleet_pack(const Qfs__PeerMessage *m, struct buf *letter, Qfs__Mail *mail);
 /* For struct peer_hooks. */
 enum peer_refusal sockets_judge(void *data, const struct tls *t, uint32_t id, char *text,
                                 size_t size);
+void sockets_tell_kinds(void *data, const Qfs__Hello *hello, Qfs__Welcome *w);
 void sockets_accept(void *data, struct link *link, uint32_t id);
 /* For struct relay_host. */
 void sockets_send(void *data, struct relay_link *l, const Qfs__PeerMessage *m, const void *payload,

@@ -47,6 +47,12 @@ static void mend(struct replica *r)
 {
     const enum store_damage damage = store_damage(r->store);
 
+    if (damage != STORE_SOUND && !r->damaged)
+        log_warn("replica",
+                 "a read has found that the database in \"%s\" is damaged: this reader fetches "
+                 "another one; check its disk",
+                 r->dir.pin.name);
+    r->damaged = damage != STORE_SOUND;
     if (store_is_blank(r->store) || atomic_load(&r->applier.broken) || damage == STORE_UNREADABLE ||
         (damage == STORE_DAMAGED && relay_has_way(&r->fleet.relay)))
         relay_go_astray(&r->fleet.relay);

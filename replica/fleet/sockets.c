@@ -61,6 +61,18 @@ enum peer_refusal sockets_judge(void *data, const struct tls *t, uint32_t id, ch
     return PEER_REFUSED_FULL;
 }
 
+void sockets_tell_kinds(void *data, const Qfs__Hello *hello, Qfs__Welcome *w)
+{
+    struct replica *r = data;
+    struct store_fleet_row row;
+
+    if (hello->invitation.len != STORE_KEY_SIZE ||
+        !fleet_table_get(&r->readers, hello->reader, &row))
+        return;
+    w->reader_kind = row.kind;
+    w->invitation_kind = member_table_invitation_kind(&r->members, hello->invitation.data);
+}
+
 static bool is_member(struct replica *r, uint32_t id)
 {
     struct member_row row;

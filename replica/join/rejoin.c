@@ -24,6 +24,7 @@ struct probe {
     struct dir dir;
     struct dir_identity id;
     struct invite invite;
+    uint8_t invite_id[STORE_KEY_SIZE];
     struct keys keys;
     struct pki *pki;       /* owned; may be NULL */
     struct tls_side *side; /* owned */
@@ -31,6 +32,7 @@ struct probe {
     uv_timer_t timer;
     struct link *link; /* NULL: the call is over */
     enum replica_fit fit;
+    struct replica_known known;
     struct buf *why;
 };
 
@@ -70,6 +72,7 @@ static void greet(struct probe *p)
     hello.level = own.level;
     hello.cluster_id = (ProtobufCBinaryData){sizeof p->id.cluster_id, p->id.cluster_id};
     hello.reader = p->id.member_id;
+    hello.invitation = (ProtobufCBinaryData){sizeof p->invite_id, p->invite_id};
     if (link_send(p->link, FRAME_HELLO, &hello.base, NULL, 0, LINK_COPY, NULL, NULL))
         on_down(p, "out of memory");
 }
@@ -94,7 +97,10 @@ static void on_up(void *data)
 static void on_frame(void *data, struct frame *f)
 {
     Qfs__Welcome *w = qfs__welcome__unpack(NULL, f->head_len, f->head);
+    struct probe *p = data;
 
+    if (w)
+        p->known = (struct replica_known){p->id.member_id, w->reader_kind, w->invitation_kind};
     if (!w)
         on_down(data, "its answer cannot be read");
     else if (w->refusal == PEER_REFUSED_REMOVED)
@@ -141,6 +147,17 @@ static int read_keys(struct probe *p)
     return err;
 }
 
+static int find_invite_id(struct probe *p)
+{
+    struct keys k;
+    int err = keys_of_secret(&k, p->invite.secret);
+
+    if (!err)
+        err = keys_print(k.key, p->invite_id);
+    keys_fini(&k);
+    return err;
+}
+
 /* Whether all members have been replaced or moved since the reader last heard of them. */
 static bool knows_none(const struct probe *p)
 {
@@ -165,6 +182,8 @@ static int ask_members(struct probe *p)
         p->fit = REPLICA_FIT_NOT;
         return buf_printf(p->why, "its key is lost");
     }
+    if (!err)
+        err = find_invite_id(p);
     if (!err)
         err = tls_side_new(&p->keys, p->pki, &p->side);
     for (unsigned i = 0; !err && p->fit == REPLICA_FIT_UNKNOWN && i < p->invite.n; i++)
@@ -198,12 +217,14 @@ static int examine(struct probe *p, const struct replica_join *join)
     return err ? err : ask_members(p);
 }
 
-int replica_fit(const struct replica_join *join, enum replica_fit *out, struct buf *why)
+int replica_fit(const struct replica_join *join, enum replica_fit *out, struct replica_known *known,
+                struct buf *why)
 {
     struct probe p = {.dir.lock_fd = -1, .fit = REPLICA_FIT_UNKNOWN, .why = why};
     const int err = examine(&p, join);
 
     *out = p.fit;
+    *known = p.known;
     tls_side_free(p.side);
     pki_free(p.pki);
     keys_fini(&p.keys);

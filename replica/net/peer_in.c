@@ -150,6 +150,8 @@ static void welcome_reader(struct incoming *in, const Qfs__Hello *hello)
         return;
     }
     peer__welcome(p, PEER_WELCOME, "", &w);
+    if (p->hooks.tell_kinds)
+        p->hooks.tell_kinds(p->hooks.data, hello, &w);
     if (link_send(link, FRAME_WELCOME, &w.base, NULL, 0, LINK_COPY, NULL, NULL)) {
         end(in, "out of memory");
         return;

@@ -99,6 +99,50 @@ restore() {
     readers_start "$R"
 }
 
+setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
+
+# bats test_tags=long
+@test "the settings of a line go with it, and those of the administrator stay" {
+    local line
+    again "$(reader_line --reads local --forget-after 1h)"
+    echo 'reads-behind = 7s' >>"$QFS_ROOT/d$R/quorumfs.conf"
+    restore
+    line=$(reader_line --forget-after 2h)
+    echo "revoke $(cut -d' ' -f1 "$M/.quorum/invitations")" >"$M/.quorum/invitations"
+    fails_with 'get a new line' again "$line"
+    same "after a failed join" "$(grep -hE '^(reads|forget-after) ' "$QFS_ROOT/d$R"/*.conf)" $'reads = local\nforget-after = 3600s'
+
+    again "$(reader_line)"
+    readers_start "$R"
+    same "settings" "$(setting reads),$(setting forget-after),$(setting reads-behind)" leased,,7s
+    same "what the member knows" "$(cut -d' ' -f4 "$M/.quorum/readers-seen" | sort -u)" 0
+    same "lines that stand twice" "$(sort "$QFS_ROOT/d$R/quorumfs.conf" | uniq -d)" ''
+    readers_end "$R"
+
+    echo 'forget-after = 3h' >>"$QFS_ROOT/d$R/quorumfs.conf"
+    q remove "$R" --mount "$M"
+    again "$(reader_line --reads local --forget-after 2h)"
+    readers_start "$R"
+    same "settings" "$(setting reads),$(setting forget-after)" local,10800s
+}
+
+# bats test_tags=long
+@test "a reader that stays is warned of a line of another kind or with other settings" {
+    local line said stays="$QFS_ROOT/d$R is a reader of this cluster already"
+    line=$(reader_line --forget-after 1h --uses 2)
+    again "$line"
+    same "the same line" "$(again "$line")" "$stays"
+    line=$(reader_line --read-only --reads local --uses 2)
+    said=$(again "$line")
+    has "$said" 'invited with "--reader" and stays so, but the line was made with "--reader --read-only"'
+    has "$said" 'keeps reads = "leased", but the line gives "local"'
+    has "$said" 'keeps forget-after = "3600s", but the line gives ""'
+    has "$said" 'run "quorumfs remove 2" on a member'
+    q remove 2 --mount "$M"
+    has "$(again "$line")" 'joined the cluster as reader 3'
+    same "after that advice" "$(again "$line")" "$stays"
+}
+
 # ---- Forgetting ----
 
 @test "bad times are refused, and leaves beyond the members' room get a warning" {

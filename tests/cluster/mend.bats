@@ -82,6 +82,8 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     pid=$(on "$R" daemon_pid)
     fails_with 'Input/output error' cat "$QFS_ROOT/m$R/value"
     wait_until 30 file_is "$R" value "$(cat "$QFS_ROOT/m$A/value")"
+    same "warnings" "$(grep -c 'warn.*database .* is damaged.*check its disk' "$QFS_ROOT/m$R.log")" 1
+    same "false causes" "$(grep 'too far behind' "$QFS_ROOT/m$R.log")" ''
 
     dd if=/dev/urandom of="$(database_of "$R")" bs=4096 count=100 conv=notrunc status=none
     for i in {1..20}; do mkdir "$QFS_ROOT/m$A/d$i" && write_on "$A" "d$i/f" "$i"; done
