@@ -46,8 +46,9 @@ int clone_remove(int dir, const char *name)
 
     if (error != EISDIR)
         return error == ENOENT ? 0 : error;
-    if (geteuid() != 0)
-        (void)fchmodat(dir, name, 0700, 0); /* it may be read-only */
+    /* It may be read-only. One of another user may be removable all the same. */
+    if (geteuid() != 0 && fchmodat(dir, name, 0700, 0) && errno != EPERM)
+        return errno;
     error = clone_each(dir, name, remove_entry, NULL);
     return error ? error : unlinkat(dir, name, AT_REMOVEDIR) ? errno : 0;
 }
