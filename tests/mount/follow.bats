@@ -80,6 +80,22 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     same layout "$(layout)" 'COPY ..data conf'
 }
 
+@test "a new name has its link before the switch, and the next start removes one that leads nowhere" {
+    killed_at_switch() {
+        within 30 strace -o /dev/null -e 'inject=/^rename:error=EIO:signal=KILL' \
+            "$QUORUMFS" follow --once "$T" "$live" 3>&-
+    }
+    for name in first second; do # the first round fills an empty directory
+        touch "$T/$name"
+        run killed_at_switch
+        same status "$status" 137
+        same link "$(readlink "$live/$name")" "..data/$name"
+        rm "$T/$name"
+        once
+        same layout "$(layout)" 'COPY ..data conf'
+    done
+}
+
 @test "a full disk leaves the copy whole" {
     mkdir etc && mount -t tmpfs -o size=64k none etc
     once

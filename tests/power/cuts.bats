@@ -7,6 +7,7 @@
 # shellcheck disable=SC2119 # members_start starts all
 load ../lib/harness
 load ../lib/cluster
+load disks
 
 setup() {
     root_file
@@ -26,35 +27,7 @@ teardown() {
     return $rc
 }
 
-disks() { /usr/bin/python3 -B "$BATS_TEST_DIRNAME/disks.py" "$@" 3>&-; }
-
 # ---- Disks ----
-
-plug_in() { # plug_in FOLDER: mounts each image there as the data directory of that name
-    local image
-    for image in images/d?; do
-        mkdir -p "${image##*/}"
-        mount -o loop "$1/${image##*/}" "${image##*/}"
-    done
-}
-
-unplug() {
-    local image
-    for image in images/d?; do unmount "$QFS_ROOT/${image##*/}"; done
-}
-
-recording_begins() {
-    disks record "$QFS_ROOT"/{images,shown,record,state} &
-    recorder=$!
-    wait_until 10 mounted "$QFS_ROOT/shown"
-    plug_in shown
-}
-
-recording_ends() {
-    unplug
-    unmount "$QFS_ROOT/shown"
-    wait "$recorder"
-}
 
 # cluster_on TYPE SIZE [RECORDED]: a cluster whose first members, or all, have recorded disks.
 cluster_on() {

@@ -2,16 +2,19 @@
 """Disks that record what they are told, and what is on them after a power failure.
 
     disks.py record IMAGES MOUNTPOINT LOG STATE
-    disks.py cut IMAGES LOG OUT SEED [--at BYTES] [--ignore-flushes]
+    disks.py cut IMAGES LOG OUT SEED [--at BYTES | --flush N] [--ignore-flushes]
+    disks.py count LOG
 
 `record` shows the files of the folder IMAGES by FUSE, and leaves them unchanged. A loop device on
 such a file passes each flush on as fsync. LOG gets the writes and flushes of all disks, in order.
-With each flush it gets a copy of the file STATE, in which ackwriter notes what was acknowledged.
+With each flush it gets a copy of the file STATE, in which the writer notes what was acknowledged.
 
 `cut` makes the folder OUT with the images as a power failure leaves them. Each disk has what it
 had flushed. Of its other writes it has nothing, all, or a random part of the blocks or sectors.
 The power fails just before a random flush, and OUT/state is the STATE of that moment. With --at
-it fails when LOG was that long.
+it fails when LOG was that long. With --flush it fails before that flush, counted from 0.
+
+`count` prints how many flushes `cut` can choose from.
 """
 
 import argparse
@@ -104,16 +107,25 @@ def cut_disk(image: Path, records: list[Record], ignore_flushes: bool) -> None:
             os.pwrite(file.fileno(), data, offset)
 
 
+def flushes_of(records: list[Record]) -> list[int]:
+    """The positions of the flushes that came after the writers had begun."""
+    return [i for i, record in enumerate(records) if record.offset is None and record.data]
+
+
+def count(options: argparse.Namespace) -> None:
+    print(len(flushes_of(list(records_of(options.log, None)))))
+
+
 def cut(options: argparse.Namespace) -> None:
     random.seed(options.seed)
     records = list(records_of(options.log, options.at))
     subprocess.run(["cp", "-rT", "--sparse=always", options.images, options.out], check=True)
     images = sorted(options.out.iterdir())
     if options.at is None:
-        flushes = [i for i, record in enumerate(records) if record.offset is None and record.data]
+        flushes = flushes_of(records)
         if not flushes:
             raise SystemExit("no disk was flushed while the writers ran")
-        chosen = random.choice(flushes)
+        chosen = random.choice(flushes) if options.flush is None else flushes[options.flush]
         print(f"the power fails before flush {flushes.index(chosen)} of {len(flushes)}")
         (options.out / "state").write_bytes(records[chosen].data)
         del records[chosen:]
@@ -140,7 +152,11 @@ def main() -> None:
         cutting.add_argument(name, type=Path)
     cutting.add_argument("seed")
     cutting.add_argument("--at", type=int)
+    cutting.add_argument("--flush", type=int)
     cutting.add_argument("--ignore-flushes", action="store_true")
+    counting = commands.add_parser("count")
+    counting.set_defaults(run=count)
+    counting.add_argument("log", type=Path)
     options = parser.parse_args()
     options.run(options)
 

@@ -89,12 +89,18 @@ static int drop_stale_link(void *data, int dir, const struct dirent *e)
     return unlinkat(dir, e->d_name, 0) ? errno : 0;
 }
 
+/* A copy gets its links before it comes into use, so that no crash hides one of its names. */
+static int add_links(struct mirror *m, const char *copy)
+{
+    return clone_each(m->fd, copy, add_link, m);
+}
+
 static int set_links(struct mirror *m)
 {
     int error = clone_each(m->fd, ".", drop_stale_link, m);
 
     if (!error)
-        error = clone_each(m->fd, DATA "/.", add_link, m);
+        error = add_links(m, DATA "/.");
     return error ? error : fsync(m->fd) ? errno : 0;
 }
 
@@ -106,7 +112,7 @@ static int refuse_foreign(void *data, int dir, const struct dirent *e)
 
     (void)dir;
     if (is_copy(e->d_name) || !strcmp(e->d_name, BACK) || !strcmp(e->d_name, NEW_DATA) ||
-        !strcmp(e->d_name, "lost+found"))
+        !strcmp(e->d_name, "lost+found") || is_our_link(m, e->d_name))
         return 0;
     client_explain(m->c, "\"%s\" has \"%s\" in it: follow needs a new or empty directory", m->dir,
                    e->d_name);
@@ -149,7 +155,7 @@ int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *inter
         *m->good = 0;
     *interrupted = *back && *m->good;
     mirror_sweep(m);
-    /* A start after a crash may find links missing. A switch reports what is in their way. */
+    /* A crash may have left links that lead nowhere. A switch reports what is in the way. */
     if (*m->good && set_links(m)) {
         client_warn("%s", c->why->len ? buf_cstr(c->why) : "cannot make the links of the copy");
         buf_clear(c->why);
@@ -208,10 +214,13 @@ int mirror_switch(struct mirror *m)
 {
     int error;
 
-    (void)unlinkat(m->fd, NEW_DATA, 0);
     if ((symlinkat(*m->good ? m->good : NO_COPY, m->fd, BACK) && errno != EEXIST) ||
-        symlinkat(m->next, m->fd, NEW_DATA) || syncfs(m->fd) ||
-        renameat(m->fd, NEW_DATA, m->fd, DATA))
+        symlinkat(m->next, m->fd, NEW_DATA))
+        return cannot(m, "switch", errno);
+    error = m->links_differ ? add_links(m, m->next) : 0;
+    if (error)
+        return cannot(m, "make the links in", error);
+    if (syncfs(m->fd) || renameat(m->fd, NEW_DATA, m->fd, DATA))
         return cannot(m, "switch", errno);
     error = m->links_differ ? set_links(m) : fsync(m->fd) ? errno : 0;
     return error ? cannot(m, "make the links in", error) : 0;
@@ -233,6 +242,9 @@ int mirror_go_back(struct mirror *m)
 
     if (!*m->good)
         return 0;
+    /* A full disk must not prevent the way back. set_links tries again, and reports a failure. */
+    if (!add_links(m, m->good))
+        (void)fsync(m->fd);
     if ((renameat(m->fd, BACK, m->fd, DATA) && errno != ENOENT) || fsync(m->fd))
         return cannot(m, "switch back", errno);
     mirror_sweep(m); /* this makes room for the links */
@@ -258,5 +270,6 @@ static int remove_unused(void *data, int dir, const struct dirent *e)
 void mirror_sweep(struct mirror *m)
 {
     *m->next = 0;
+    (void)unlinkat(m->fd, NEW_DATA, 0);             /* a switch that failed may have left it */
     (void)clone_each(m->fd, ".", remove_unused, m); /* what stays goes the next time */
 }

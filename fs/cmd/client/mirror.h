@@ -7,6 +7,7 @@
  *
  * A switch renames a link over ..data. Confirming removes ..back, and going back renames it over
  * ..data. So neither needs room on the disk, and the next start knows whether it has to go back.
+ * Links at the top are made before either rename, and removed after it.
  *
  * Functions that return an int return 0 or an exit status. */
 #ifndef QFS_FS_CLIENT_MIRROR_H
