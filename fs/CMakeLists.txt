@@ -132,12 +132,16 @@ add_library(qfs_fs STATIC
     file/heir.c
     file/holder.c
     file/inode.c
+    file/kept.c
     file/mirror.c
     file/pages.c
     file/program.c
     file/sharing.c
     file/size.c
+    fresh/fence.c
     fresh/gate.c
+    fresh/grant.c
+    fresh/keys.c
     fresh/lookup.c
     fresh/moves.c
     fresh/walk.c
@@ -189,7 +193,6 @@ add_library(qfs_fs STATIC
     tree/file.c
     tree/link.c
     tree/name.c
-    tree/recall.c
     tree/xattr.c
     wait/caller.c
     wait/look.c

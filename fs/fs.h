@@ -49,7 +49,7 @@ struct replay;
 struct walk;
 struct drops;
 struct pages;
-struct recall;
+struct kept;
 
 /* What is shared. What one module alone remembers is in a struct of its own, which its files declare. */
 struct fs {
@@ -63,14 +63,13 @@ struct fs {
     uint32_t member;    /* our number */
     struct helpers *helpers; /* helper.h; none can be had if the mount is read-only */
     char dev[32];       /* the device number of the mount: "MAJOR:MINOR" */
+    bool keeps;         /* the kernel may keep names and attributes: fresh/grant.h */
 
     /* FUSE loop only. */
     enum fs_stage stage;
     struct store_reader *reader;
-    double cache_s;   /* how long the kernel may keep names and attributes; see inode_cache_s */
     bool shared;      /* others may change the tree: sharing.c */
-    bool names_wait;  /* replay.c: watchers are still to be told of changes of names, so the kernel may keep none */
-    bool uncached;    /* the kernel may keep nothing: for host/features.c, or since a test passes changes off as another member's */
+    bool needs_lookups; /* only a LOOKUP tells how some callers ask, so the kernel may keep no names */
     bool unseen[2];   /* callers that we cannot see: close.h, enum close_unseen */
     int64_t left_ns;  /* when a call was last left unfinished, so that a request follows at once: RELEASE after a close whose commit is
                        * left to it, GETATTR after an exclusive CREATE */
@@ -95,13 +94,15 @@ struct fs {
     struct lock_client *lock_client; /* locks.c */
     struct walk *walks;              /* walk.c: by thread */
     struct move_wait *moves;         /* moves.c: who waits */
+    struct fence_wait *fences;       /* fence.c: the requests that wait */
+    int64_t expire_ns;               /* grant.c: when it looks for old grants; 0: there are none */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
     uint64_t n_lines;                /* order.c: so many were begun */
     uint64_t n_stand_ins;            /* program.c: so many were made */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
     struct drops *drops;
-    struct recall *recall;
+    struct kept *kept;
     struct door *door;               /* etcd/door.h; NULL: etcd's API is not served */
     struct feed *_Atomic feed;       /* made with the first stream */
 

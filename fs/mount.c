@@ -25,8 +25,11 @@
 #include "fs/control/tar/unpack.h"
 #include "fs/file/heir.h"
 #include "fs/etcd/door.h"
+#include "fs/file/kept.h"
 #include "fs/file/pages.h"
 #include "fs/file/sharing.h"
+#include "fs/fresh/fence.h"
+#include "fs/fresh/grant.h"
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
 #include "fs/host/device.h"
@@ -40,7 +43,6 @@
 #include "fs/ops.h"
 #include "fs/settings/reach.h"
 #include "fs/stream/feed.h"
-#include "fs/tree/recall.h"
 #include "fs/wait/look.h"
 #include "fs/wait/pending.h"
 #include "fs/wait/work.h"
@@ -99,11 +101,19 @@ static void mount_on_membership(void *data)
 }
 
 /* The raft loop. */
-static bool mount_may_admit(void *data)
+static void mount_on_heard(void *data, uint64_t index, const void *entry, size_t len)
 {
     struct mount *m = data;
 
-    return recall_all(&m->fs);
+    kept_heard(&m->fs, index, entry, len);
+}
+
+/* The store's thread. */
+static void mount_on_switching(void *data, bool begins)
+{
+    struct mount *m = data;
+
+    kept_switching(&m->fs, begins);
 }
 
 static void __attribute__((format(printf, 2, 0))) mount_fuse_log(enum fuse_log_level level, const char *fmt, va_list ap)
@@ -128,7 +138,6 @@ static void mount_on_changed(void *data, const struct store_change *changes, siz
     heir_changed(&m->fs, changes, n);
     pages_changed(&m->fs, changes, n);
     sharing_changed(&m->fs, changes, n);
-    recall_changed(&m->fs, changes, n);
     door_changed(m->fs.door, changes, n, changes[n - 1].rev);
 }
 
@@ -167,8 +176,14 @@ static void mount_on_leases_gone(void *data, const uint64_t *ids, size_t n)
     leases_gone(&m->fs, ids, n);
 }
 
+static void mount_on_hold(struct fs *fs, struct pending_hold *hold, const struct store_command *cmd)
+{
+    replay_hold(fs, hold, cmd);
+    fence_local(fs, cmd);
+}
+
 static const struct pending_hooks pending_hooks = {
-    .hold = replay_hold,
+    .hold = mount_on_hold,
     .let_go = replay_let_go,
     .applied = replay_answered,
     .timed_out = replay_timed_out,
@@ -274,7 +289,7 @@ static int member_open(struct fs *fs)
         .listen_wider = mount_on_listen_wider, .data = m,
         .changed = mount_on_changed, .installed = mount_on_installed, .membership = mount_on_membership,
         .leases_gone = mount_on_leases_gone, .locks = mount_on_locks, .lapsed = mount_on_lapsed,
-        .may_admit = mount_may_admit, .fatal = mount_on_fatal};
+        .heard = mount_on_heard, .switching = mount_on_switching, .fatal = mount_on_fatal};
     int err = member_start(fs->opt, &options, &fs->replica, m->why);
 
     fs->member = fs->opt->id;
@@ -343,7 +358,7 @@ static const struct part {
     {signals_open, signals_close},    /* threads inherit that signals are blocked */
     {control_start, control_end},     /* requests that end give back what they have counted there */
     {pages_open, pages_close},        /* inodes take themselves out of it */
-    {recall_open, recall_close},
+    {kept_open, kept_close},          /* the member's threads tell it of entries */
     {NULL, walk_close},
     {late_open, late_close},
     {inode_open_table, inode_close_table},
@@ -364,6 +379,7 @@ static const struct part {
     {NULL, pending_end},              /* nobody answers any more what still waits for replica */
     {etcd_make, etcd_free},           /* the member's threads tell it of changes */
     {member_open, member_close},      /* all readers below are closed before the store is */
+    {grant_open, fence_close},
     {NULL, moves_close},
     {NULL, commit_log_lost},          /* looks for paths in the store */
     {NULL, work_close},               /* workers have readers */
@@ -530,7 +546,7 @@ static bool mount_serve_burst(struct mount *m)
 /* What time brings; how long the loop may wait. */
 static int mount_tick(struct fs *fs)
 {
-    const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs)};
+    const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs), grant_tick(fs), fence_tick(fs)};
     int wait_ms = -1;
 
     control_warn(fs);
@@ -575,7 +591,6 @@ static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
         }
         if (!told && fs->initialized) {
             told = true;
-            sharing_begin(fs);
             lock_files_begin(fs);
             ready(data);
         }

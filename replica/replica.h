@@ -174,9 +174,11 @@ struct replica_options {
     void (*changed)(void *data, const struct store_change *changes, size_t n);
     /* On the raft loop, when the number of members has changed, or the first reader has come, or the last has gone; must return at once. May be NULL. */
     void (*membership)(void *data);
-    /* On the raft loop, before a guest is added as a member; must return at once. False: the guest
-     * has to wait, and this is asked again. May be NULL. */
-    bool (*may_admit)(void *data);
+    /* On the raft loop, when an entry of the log is heard of: before the leader is told so, and before
+     * it is applied. `entry` NULL: the entries up to `index` are not known. Must not wait. May be NULL. */
+    void (*heard)(void *data, uint64_t index, const void *entry, size_t len);
+    /* On the store thread, before and after another member's database takes the place of ours. May be NULL. */
+    void (*switching)(void *data, bool begins);
     /* On the store thread: another member's database has taken the place of ours, and what lies
      * between is not known in full (else `changed` tells it): anything may have changed up to
      * this revision. May be NULL. */
@@ -282,6 +284,8 @@ bool replica_fresh(struct replica *r);
 /* Whether a plain read of the tree needs no barrier: on a member as replica_fresh; on a reader, whether the store has everything
  * that was committed `behind_ms` ago. replica_fresh is never true on a reader. Any thread, cheap. */
 bool replica_recent(struct replica *r);
+/* What is left of the read lease, or of the bound of a reader. The only voter needs neither: INT64_MAX. */
+int64_t replica_recent_ns(struct replica *r);
 /* As replica_fresh, for some inodes and names, which may be true while others are written. `keys` are as those of
  * store_entry_touches. `reached` is what replica_reached said before the keys were looked up. */
 uint64_t replica_reached(struct replica *r); /* index up to which everything is in the store, entries without commands counted */

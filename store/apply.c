@@ -78,7 +78,7 @@ int change_add(struct store *s, struct txn *t, int op, const struct node *n, con
         return err;
     c = &list->list[list->n];
     *c = (struct store_change){.rev = t->rev, .op = op, .ino = n->ino, .parent = n->parent, .member = t->cmd->member,
-                               .leased = n->lease != 0, .unasked = t->unasked, .fenced = t->fenced};
+                               .unasked = t->unasked, .fenced = t->fenced};
     if (content && content->len) {
         c->size = (int64_t)content->len;
         c->last_byte = ((const uint8_t *)content->data)[content->len - 1];

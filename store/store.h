@@ -438,7 +438,6 @@ struct store_change {
     uint8_t last_byte;    /* of that content, if `size` is not 0 */
     uint32_t member;
     enum store_made made;
-    bool leased;          /* the file is attached to a lease */
     bool unasked;         /* of no call that a kernel knows of: a lease ended, or a key was changed */
     bool fenced;          /* a commit that took effect only because its lock was held */
 };

@@ -28,6 +28,7 @@
 
 #include "fs/commit/commit.h"
 #include "fs/commit/locked.h"
+#include "fs/file/kept.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/wait/pending.h"
@@ -143,6 +144,7 @@ static void void_old_sizes(struct fs *fs, struct inode *in)
 {
     struct store_attr attr = {0};
 
+    kept_take_attributes(fs, in->node);
     (void)store_getattr(fs->reader, STORE_HEAD, in->ino, &attr); /* of a deleted file any size will do */
     for (const struct inode *node = !in->locks || attr.size != in->granted_size ? in : NULL; node; node = node->next_alias)
         kernel_drop_attributes(fs, node->node);

@@ -29,6 +29,7 @@ struct handle *handle_new(struct fs *fs, struct inode *in, int flags, const stru
     h->append = flags & O_APPEND;
     h->sync = flags & O_DSYNC; /* a bit of O_SYNC */
     h->uid = ctx->uid;
+    h->opened_ns = clock_boottime_ns();
     h->tid = ctx->pid;
     handle_opener(h, ctx->pid);
     h->number = handle_number(in, ctx->pid);

@@ -45,6 +45,7 @@ struct handle {
     pid_t tid, tgid; /* the opener: thread and process; 0: of another pid namespace */
     pid_t session;   /* of the opener */
     uid_t uid;
+    int64_t opened_ns;
     uint64_t number; /* st_ino, which stays the same while the file is open: handle_number */
     bool moved;      /* the file was renamed since: the kernel may tell of the close by the old name */
     bool makes;      /* this open(2) has made the file: readers of the session see its edits */
@@ -57,6 +58,7 @@ struct handle {
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
     bool was_read;         /* at all, in whichever version */
+    bool rereads;          /* it was read from the begin more than once */
     int64_t chosen_ns;     /* when a stat has chosen the version of the next read; 0: none has */
     bool at_end;           /* the last read found nothing */
     struct content *offer; /* a reference, or NULL: handle_offer */

@@ -4,10 +4,12 @@
 #include <utlist.h>
 
 #include "fs/file/handle.h"
+#include "fs/file/kept.h"
 #include "fs/file/mirror.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
 #include "fs/host/kernel.h"
+#include "store/base/clock.h"
 
 int inode_open_table(struct fs *fs)
 {
@@ -155,28 +157,24 @@ enum pending_news inode_news(const struct inode *in)
     return in && in->lease ? PENDING_INJECTED : PENDING_ANNOUNCED;
 }
 
-static bool has_writer_or_lock(const struct inode *in)
+bool inode_is_plain(const struct inode *in)
 {
+    if (in->making != CREATION_NONE || inode_has_alias(in) || in->next_alias || in->runs || in->locks)
+        return false;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->writable && !h->released)
+        if ((h->writable && !h->released) || h->dirty || h->in_flight || h->number != in->node)
+            return false;
+    return true;
+}
+
+bool inode_has_old_reader(const struct inode *in, const struct store_attr *attr)
+{
+    const int64_t now = clock_boottime_ns();
+
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (handle_is_behind(h, attr) || h->rereads || (h->was_read && now - h->opened_ns > KEPT_LATE_NS))
             return true;
-    return in->locks != NULL;
-}
-
-double inode_cache_s(const struct fs *fs, const struct inode *in, const struct store_attr *attr)
-{
-    if (in->making != CREATION_NONE || inode_has_alias(in) || has_writer_or_lock(in))
-        return 0;
-    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
-        if (h->dirty || h->in_flight || h->number != in->node || handle_is_behind(h, attr))
-            return 0;
-    return fs->names_wait ? 0 : fs->cache_s;
-}
-
-void inode_stop_keeping(struct fs *fs, const struct inode *in)
-{
-    if (fs->cache_s > 0 && !has_writer_or_lock(in))
-        kernel_drop_attributes(fs, in->node);
+    return false;
 }
 
 uint64_t inode_ino(struct fs *fs, uint64_t node)

@@ -32,7 +32,11 @@ struct inode {
     uint64_t heir;       /* the file that it becomes an alias of when it is not open any more; or 0 */
     uint64_t nlookup;    /* the kernel's lookup count */
     bool asked;          /* a program has looked it up, not only the replayer: it can be watched */
-    bool name_kept;      /* the kernel may use its name without asking: tree/recall.h */
+    bool seen;           /* the kernel has asked for its attributes, so a drop finds it */
+    bool name_kept;      /* the last LOOKUP has let the kernel keep its name: kept.h */
+    bool untold;         /* of a directory: the replayer has left out a change of a name in it */
+    pid_t changer;       /* of a directory: a thread that may still be changing a name in it; or 0 */
+    uint64_t kept_name;  /* the key of the last name that the kernel could keep; or 0 */
     uint64_t lease;      /* a file of leases/NAME/keys: commits attach it to this lease; 0: of the live tree */
     struct handle *handles;       /* open files */
     struct inode *real;           /* of an alias in the live tree; else NULL */
@@ -89,8 +93,6 @@ struct inode_table {
     struct creation *creations;    /* all files in the making */
     struct dirty_count *dirty;     /* by uid */
     _Atomic int64_t content_bytes; /* content.c: contents of open files, shared by version */
-    atomic_bool recalls;           /* sharing.c: the kernel can be told to forget all names, and is */
-    _Atomic int64_t no_names_ns;   /* until then the kernel keeps no name, since a member joins: tree/recall.h */
     bool settling;                 /* sharing.c: the other members are gone, what they did is being applied */
 };
 
@@ -118,17 +120,11 @@ static inline bool inode_has_alias(const struct inode *in) { return in->ino != i
  * watch. */
 enum pending_news inode_news(const struct inode *in); /* NULL: a node of the tree */
 
-/* For how long, in seconds, the kernel may keep the name and the attributes `attr`. 0 when they
- * depend on who asks: while the file is in the making, while it has edits, and while a reader still
- * has an older content than `attr` tells of (asker.h). Also 0 while it is open for writing or
- * locked (inode_stop_keeping). */
-double inode_cache_s(const struct fs *fs, const struct inode *in, const struct store_attr *attr);
-/* Has to be called before a file gets a writer. If it has none and no lock, the kernel drops the
- * attributes.
- *
- * After a truncation or a write the kernel first puts the writer's size into what it keeps, and only
- * then takes that for old. A stat in between would tell a size that is not committed. While a lock
- * is held no open may cause a drop: it would void the answer that an lseek(2) of the holder waits for. */
-void inode_stop_keeping(struct fs *fs, const struct inode *in);
+/* Whether all callers are told the same of the node. They are not while the file is in the making,
+ * has aliases, runs, is open for writing, or is locked. */
+bool inode_is_plain(const struct inode *in);
+/* Whether an fstat(2) has to choose what an open file reads next (asker.h): it shows an older
+ * content than that of `attr`, or it stays open to be read again. */
+bool inode_has_old_reader(const struct inode *in, const struct store_attr *attr);
 
 #endif

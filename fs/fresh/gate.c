@@ -15,6 +15,9 @@
 #include <string.h>
 
 #include "fs/file/handle.h"
+#include "fs/fresh/fence.h"
+#include "fs/fresh/grant.h"
+#include "fs/fresh/keys.h"
 #include "fs/fresh/lookup.h"
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
@@ -29,11 +32,10 @@
 /* A thread sleeps so soon after its request, also on a busy machine. */
 #define AWAKE_NS INT64_C(500000000)
 #define LEAVING_NS INT64_C(5000000000) /* a walk that leaves a directory has come to the root by then */
-enum { TOP_DEPTH_MAX = 32 }; /* a file that is deeper is not worth the walk to the root */
 
 enum read_kind {
     READ_LOOKUP, READ_GETATTR, READ_OPEN, READ_CREATE, READ_READDIR, READ_READLINK, READ_GETXATTR,
-    READ_LISTXATTR, READ_SIZE, READ_CONTENT,
+    READ_LISTXATTR, READ_SIZE, READ_CONTENT, READ_OPEN_BY_OLD_NAMES,
 };
 
 /* A request that may have to wait. */
@@ -52,17 +54,32 @@ struct read {
     int owed;          /* an earlier barrier of the same call has failed so; or 0 */
 };
 
-/* How long the kernel may keep the attributes of a node. */
-static double keep_s(struct fs *fs, fuse_ino_t node)
+static void answer_getattr(fuse_req_t req, fuse_ino_t node)
 {
-    return node == STORE_ROOT_INO && clock_boottime_ns() < fs->leaving_until_ns ? 0 : moves_keep_s(fs, node);
+    struct fs *fs = fs_of(req);
+    const bool is_left_for = node == STORE_ROOT_INO && clock_boottime_ns() < fs->leaving_until_ns;
+
+    attr_get(req, node, is_left_for ? 0 : grant_attributes(fs, node));
+}
+
+/* OPEN for writing where names may be old, behind its barrier. The names of its path were looked up
+ * before that. After ESTALE the kernel looks them up again. */
+static void open_by_old_names(fuse_req_t req, struct read *r)
+{
+    if (!walk_must_repeat(req, r->node, r->since_ns)) {
+        file_open(req, r->node, &r->fi);
+        return;
+    }
+    file_send_back(fs_of(req), fuse_req_ctx(req)->pid);
+    fuse_reply_err(req, ESTALE);
 }
 
 static void answer(fuse_req_t req, struct read *r)
 {
     switch (r->kind) {
     case READ_LOOKUP: lookup_answer(req, r->node, r->name); break;
-    case READ_GETATTR: attr_get(req, r->node, keep_s(fs_of(req), r->node)); break;
+    case READ_GETATTR: fence_pass(req, r->node, answer_getattr); break;
+    case READ_OPEN_BY_OLD_NAMES: open_by_old_names(req, r); break;
     case READ_OPEN: r->open(req, r->node, &r->fi); break;
     case READ_CREATE: file_create(req, r->node, r->name, r->mode, &r->fi); break;
     case READ_READDIR: dir_read(req, r->node, r->size, r->off, &r->fi); break;
@@ -80,39 +97,16 @@ static void answer(fuse_req_t req, struct read *r)
  * request shows. False: they are not known. */
 static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
 {
-    uint64_t ino = inode_ino(fs, r->node), parent = 0;
+    const uint64_t ino = inode_ino(fs, r->node);
     struct store_attr attr;
-    struct buf name = {0};
-    int err;
 
     if (r->kind == READ_LOOKUP) {
         keys[0] = store_name_hash(ino, r->name, strlen(r->name));
         keys[1] = name_look(fs, r->node, r->name, &attr) ? keys[0] : attr.ino;
         return true;
     }
-    err = ino == STORE_ROOT_INO ? 0 : store_name(fs->reader, ino, &parent, &name);
-    keys[0] = store_name_hash(parent, name.data, name.len);
     keys[1] = ino;
-    buf_fini(&name);
-    return !err;
-}
-
-/* The key of the name in the root below which the request's file is. False: it is not known. */
-static bool top_key_of(struct fs *fs, const struct read *r, uint64_t *key)
-{
-    uint64_t ino = inode_ino(fs, r->node);
-    struct buf name = {0};
-    int err = 0;
-
-    if (ino == STORE_ROOT_INO) /* the keys of keys_of say it all */
-        return true;
-    for (int depth = 0; !err && ino != STORE_ROOT_INO; depth++) {
-        buf_clear(&name);
-        err = depth < TOP_DEPTH_MAX ? store_name(fs->reader, ino, &ino, &name) : QE_LOOP;
-    }
-    *key = store_name_hash(STORE_ROOT_INO, name.data, name.len);
-    buf_fini(&name);
-    return !err;
+    return keys_of_name(fs, ino, &keys[0]);
 }
 
 /* Whether the store is new enough for what the request shows. */
@@ -129,7 +123,7 @@ static bool is_fresh(struct fs *fs, const struct read *r)
         return true;
     /* Perhaps only etcd's clients write, and elsewhere in the tree. */
     keys[2] = keys[0];
-    return replica_fresh_for(fs->replica, reached, keys, 4) && top_key_of(fs, r, &keys[2]) &&
+    return replica_fresh_for(fs->replica, reached, keys, 4) && keys_of_top(fs, inode_ino(fs, r->node), &keys[2]) &&
            replica_fresh_for(fs->replica, reached, keys, 4);
 }
 
@@ -294,20 +288,8 @@ void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
         file_read(req, node, size, off, fi);
 }
 
-/* OPEN for writing where names may be old, behind its barrier. The names of its path were looked up
- * before that. After ESTALE the kernel looks them up again. */
-static void open_by_old_names(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
-{
-    if (!walk_must_repeat(req, node)) {
-        file_open(req, node, fi);
-        return;
-    }
-    file_send_back(fs_of(req), fuse_req_ctx(req)->pid);
-    fuse_reply_err(req, ESTALE);
-}
-
-/* A kernel that checks permissions asks for the attributes of a file before each OPEN, since it may
- * not keep them. That GETATTR has passed the gate for the same call. */
+/* A kernel that checks permissions asks for the attributes of a file before each OPEN, unless it may
+ * keep them. That GETATTR has passed the gate for the same call. */
 void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     struct read r = {.kind = READ_OPEN, .node = node, .fi = *fi, .open = file_open};
@@ -315,8 +297,8 @@ void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
     r.strict = writes && names_may_be_old(req);
     if (r.strict && fs_of(req)->shared)
-        r.open = open_by_old_names;
-    pass(req, &r, r.strict || (reads_newest(req) && !fs_of(req)->opt->default_permissions));
+        r.kind = READ_OPEN_BY_OLD_NAMES;
+    pass(req, &r, r.strict || (reads_newest(req) && (fs_of(req)->keeps || !fs_of(req)->opt->default_permissions)));
 }
 
 /* The LOOKUP before it has shown the newest state, unless names may be old. */

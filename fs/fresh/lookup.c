@@ -5,12 +5,25 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "fs/file/kept.h"
+#include "fs/fresh/grant.h"
 #include "fs/fresh/moves.h"
 #include "fs/fresh/walk.h"
 #include "fs/host/kernel.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
 #include "store/base/failpoint.h"
+
+/* Whether the thread may have found the node by a name that the kernel keeps, before a change gave
+ * it this one. */
+static bool had_kept_name(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node)
+{
+    struct fs *fs = fs_of(req);
+    const struct inode *in = kept_is_fenced(fs, parent, NULL) ? inode_find(fs, node) : NULL;
+    const uint64_t key = in ? store_name_hash(parent, name, strlen(name)) : 0;
+
+    return in && in->kept_name && in->kept_name != key && kept_is_touched(fs, key, walk_heard(req));
+}
 
 /* A rename looks up both its names. If another member moves the file in between, both lead to it.
  * The kernel does nothing for a rename between two names of one file, and reports success. After
@@ -19,7 +32,7 @@ static bool is_double(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 {
     enum proc_call call;
 
-    if (!walk_had_other_name(req, parent, name, node))
+    if (!walk_had_other_name(req, parent, name, node) && !had_kept_name(req, parent, name, node))
         return false;
     call = proc_call_of(fuse_req_ctx(req)->pid, NULL);
     if (call != PROC_CALL_RENAME && call != PROC_CALL_AWAKE && call != PROC_CALL_UNKNOWN)
@@ -60,7 +73,7 @@ void lookup_walks_again(fuse_req_t req, fuse_ino_t node)
         dir->doubled = 0;
 }
 
-static void answer_found(fuse_req_t req, fuse_ino_t parent, const char *name,
+static void answer_found(fuse_req_t req, uint64_t reached, fuse_ino_t parent, const char *name,
                          const struct store_attr *attr)
 {
     if (S_ISREG(attr->mode))
@@ -73,30 +86,41 @@ static void answer_found(fuse_req_t req, fuse_ino_t parent, const char *name,
         return;
     }
     walk_step(req, parent, name, attr->ino);
-    name_reply_entry(req, attr, moves_keep_s(fs_of(req), attr->ino));
+    name_reply_entry(req, attr, grant_name(fs_of(req), reached, parent, name, attr));
+}
+
+static void answer_missing(fuse_req_t req, uint64_t reached, fuse_ino_t parent, const char *name)
+{
+    const struct fuse_entry_param none = {.entry_timeout = grant_name(fs_of(req), reached, parent, name, NULL).name_s};
+
+    if (none.entry_timeout > 0)
+        fuse_reply_entry(req, &none);
+    else
+        fuse_reply_err(req, ENOENT);
 }
 
 void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
+    const uint64_t reached = replica_reached(fs_of(req)->replica);
     struct store_attr attr;
     int err;
 
-    if (!fs_of(req)->shared) {
-        name_lookup(req, parent, name);
-        return;
-    }
+    if (fuse_req_ctx(req)->pid <= 0) /* for is_unseen_double */
+        fs_of(req)->needs_lookups = true;
     err = name_look(fs_of(req), parent, name, &attr);
     if (!err && S_ISREG(attr.mode) && FAILPOINT("fs.lookup.early")) /* the file comes a moment later */
         err = QE_NOENT;
     if (!err && S_ISDIR(attr.mode)) /* the kernel keeps these, so they are what GETATTR would say */
         attr_of_making_dir(fs_of(req), fuse_req_ctx(req)->pid, &attr);
     if (!err) {
-        answer_found(req, parent, name, &attr);
+        answer_found(req, reached, parent, name, &attr);
         return;
     }
     walk_miss(req, parent);
-    if (err != QE_NOENT || !name_lookup_pending(req, parent, name))
+    if (err != QE_NOENT)
         fuse_reply_err(req, fs_errno(err));
+    else if (!name_lookup_pending(req, parent, name))
+        answer_missing(req, reached, parent, name);
 }
 
 /* When a LOOKUP fails, the kernel takes the name for gone. It unmounts what is mounted there, and
@@ -114,7 +138,7 @@ bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err)
     if (call == PROC_CALL_AWAKE)
         return false;
     if (goes_on && walk_owe_error(req, attr.ino, err, shape))
-        name_reply_entry(req, &attr, 0);
+        name_reply_entry(req, &attr, (struct name_timeouts){0});
     else
         fuse_reply_err(req, fs_errno(err));
     return true;

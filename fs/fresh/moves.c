@@ -38,7 +38,6 @@ enum {
     WAIT_MS = 100, /* the replayer waits for local operations, which take some ms each */
     CALL_MS = 200, /* a call that was told ESTALE comes back within this time */
 };
-static const double KEEP_S = 0.01;
 
 struct move_wait { /* a GETATTR that waits */
     struct move_wait *next; /* in fs->moves */
@@ -48,11 +47,6 @@ struct move_wait { /* a GETATTR that waits */
     int64_t until_ns;
     moves_go_cb go;
 };
-
-double moves_keep_s(struct fs *fs, fuse_ino_t node)
-{
-    return fs->shared && store_ino_kind(node) == STORE_DIR && !replay_moves_wait(fs) ? KEEP_S : 0;
-}
 
 /* How often this call has found a moving directory in `parent`. */
 static unsigned times_told(const struct walk_moving *m, fuse_ino_t parent, uint64_t shape)

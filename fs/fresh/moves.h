@@ -5,9 +5,6 @@
 
 #include "fs/fs.h"
 
-/* For how many seconds the kernel may keep the attributes of `node` in a cluster. It keeps those of
- * directories for a moment, or it would ask for each one of a path twice; not while one is moved. */
-double moves_keep_s(struct fs *fs, fuse_ino_t node);
 /* LOOKUP has found `dir` in `parent`. False: it was answered ESTALE, so that the kernel walks
  * again. */
 bool moves_pass(fuse_req_t req, fuse_ino_t parent, fuse_ino_t dir);

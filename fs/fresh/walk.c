@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/file/kept.h"
+#include "fs/fresh/keys.h"
 #include "fs/hash.h"
 #include "fs/host/proc.h"
 #include "store/base/buf.h"
@@ -12,6 +14,7 @@
 
 #define NEXT_NS INT64_C(200000000) /* the next request of a call comes sooner, unless its thread is held up */
 #define REPEAT_NS INT64_C(1000000000) /* a repetition has passed its barrier by then */
+enum { DEPTH_MAX = 2048 }; /* more names than any path of 4096 bytes has */
 
 /* Steps of which each began where the one before had led. */
 struct path {
@@ -40,6 +43,7 @@ struct walk {
         int64_t until_ns;
     } owed;
     struct walk_moving moving;
+    uint64_t heard; /* walk_fenced */
     UT_hash_handle hh; /* oldest use first */
 };
 
@@ -159,29 +163,47 @@ bool walk_had_other_name(fuse_req_t req, fuse_ino_t parent, const char *name, fu
     return other.step && other.node == node && w->doubles++ < WALK_DOUBLES_MAX;
 }
 
-/* Whether the store has the same steps, from the end of the path upwards. */
-static bool is_bound(struct fs *fs, const struct path *p)
+/* Whether the store has the same steps, from the end of the path upwards. `ino` becomes the
+ * directory where they began. */
+static bool is_bound(struct fs *fs, const struct path *p, uint64_t *ino)
 {
-    uint64_t ino = p->node, sum = 0;
-    struct buf name = {0};
+    uint64_t key, sum = 0;
     size_t n = 0;
 
-    for (; n < p->n && !store_name(fs->reader, ino, &ino, &name); n++) {
-        sum += step_hash(ino, name.data, name.len);
-        buf_clear(&name);
-    }
-    buf_fini(&name);
+    for (; n < p->n && keys_step_up(fs, ino, &key); n++)
+        sum += key | 1;
     return n == p->n && sum == p->sum;
 }
 
-bool walk_must_repeat(fuse_req_t req, fuse_ino_t node)
+/* Whether names that the kernel kept at that time may have led to `ino`, and do so no more. */
+static bool has_lost_name(struct fs *fs, uint64_t ino, int64_t at_ns)
 {
-    struct walk *w = find(req);
+    uint64_t key;
+
+    for (int depth = 0; ino != STORE_ROOT_INO && depth < DEPTH_MAX; depth++)
+        if (!keys_step_up(fs, &ino, &key) || kept_was_renamed(fs, key, at_ns))
+            return true;
+    return false;
+}
+
+/* has_lost_name can be true of a sound path. So it is not asked as long as a repetition may last. */
+static bool leads_elsewhere(struct fs *fs, const struct walk *w, uint64_t ino, int64_t at_ns)
+{
+    if (w->path.node == ino && !is_bound(fs, &w->path, &ino))
+        return true;
+    if (!fs->keeps || (w->repeats_until_ns && at_ns < w->repeats_until_ns + fs->opt->timeout_ms * INT64_C(1000000)))
+        return false;
+    return has_lost_name(fs, ino, at_ns);
+}
+
+bool walk_must_repeat(fuse_req_t req, fuse_ino_t node, int64_t at_ns)
+{
+    struct walk *w = get(req);
     bool must;
 
     if (!w)
         return false;
-    must = !walk_repeats(req) && w->path.node == node && !is_bound(fs_of(req), &w->path);
+    must = !walk_repeats(req) && leads_elsewhere(fs_of(req), w, node, at_ns);
     w->repeats_until_ns = must ? clock_boottime_ns() + REPEAT_NS : 0;
     w->path = (struct path){0};
     w->step = 0;
@@ -224,6 +246,21 @@ int walk_take_error(fuse_req_t req, fuse_ino_t node)
     if (w)
         w->owed.err = 0;
     return err;
+}
+
+void walk_fenced(fuse_req_t req, uint64_t heard)
+{
+    struct walk *w = get(req);
+
+    if (w)
+        w->heard = heard;
+}
+
+uint64_t walk_heard(fuse_req_t req)
+{
+    const struct walk *w = find(req);
+
+    return w ? w->heard : 0;
 }
 
 struct walk_moving *walk_moving(fuse_req_t req)

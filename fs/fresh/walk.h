@@ -35,15 +35,19 @@ bool walk_has_looked(fuse_req_t req, fuse_ino_t parent);
  * ask once for a name that it knows, and then once anew. So this name may have had a step meanwhile,
  * and the answer is true twice at most. */
 bool walk_had_other_name(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node);
-/* Whether the names by which the thread came to `node` lead elsewhere by now. The kernel repeats a
+/* Whether the names by which the thread came to `node` at `at_ns` may lead elsewhere by now. The kernel repeats a
  * walk only once, so this is never true of the repetition. */
-bool walk_must_repeat(fuse_req_t req, fuse_ino_t node);
+bool walk_must_repeat(fuse_req_t req, fuse_ino_t node, int64_t at_ns);
 bool walk_repeats(fuse_req_t req); /* it is on that repetition */
 
 /* The next request fails with `err` if it is about `node`, and of the same system call, which has that
  * `shape` (proc_call_of). False: that cannot be remembered. */
 bool walk_owe_error(fuse_req_t req, fuse_ino_t node, int err, uint64_t shape);
 int walk_take_error(fuse_req_t req, fuse_ino_t node); /* that error, once; or 0 */
+
+/* The thread passes a fence. Behind it, the names show the log up to the index `heard`. */
+void walk_fenced(fuse_req_t req, uint64_t heard);
+uint64_t walk_heard(fuse_req_t req); /* of its last fence; or 0 */
 
 /* Valid until the next function of this file is called. NULL: nothing can be remembered. */
 struct walk_moving *walk_moving(fuse_req_t req);

@@ -69,7 +69,7 @@ int features_try(struct fs *fs)
         mounts_each(check_nosymfollow, fs);
     /* Then only a LOOKUP tells stat from fstat (file/asker.h), so each walk has to cause one. */
     if (proc_calls_are_hidden()) {
-        fs->uncached = true;
+        fs->needs_lookups = true;
         log_info("kernel", "Yama hides the system calls of programs: the kernel keeps no names");
     }
     return 0;

@@ -70,6 +70,7 @@ struct proc_seen {
     enum proc_call kind;
     int fd;       /* the descriptor that the call works on, as for fstat(2); or PROC_BY_* */
     bool opens;   /* it is open, openat or openat2 */
+    bool creates; /* it is creat, or open or openat with O_CREAT */
     bool splices; /* it is sendfile or splice */
 };
 struct proc_seen proc_see(pid_t tid);

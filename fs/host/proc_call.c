@@ -14,9 +14,9 @@
 
 /* Newer architectures do not have the calls without "at". */
 #ifdef SYS_open
-enum { OLD_OPEN = SYS_open };
+enum { OLD_OPEN = SYS_open, OLD_CREAT = SYS_creat };
 #else
-enum { OLD_OPEN = -1 };
+enum { OLD_OPEN = -1, OLD_CREAT = -1 };
 #endif
 
 /* Whether the arguments of a *at call say that its descriptor is meant and not a path. */
@@ -159,6 +159,7 @@ struct proc_seen proc_see(pid_t tid)
         return seen;
     seen.kind = call_kind(c.nr, c.args);
     seen.opens = c.nr == SYS_openat || c.nr == SYS_openat2 || c.nr == OLD_OPEN;
+    seen.creates = c.nr == OLD_CREAT || (c.nr == SYS_openat && (c.args[2] & O_CREAT)) || (c.nr == OLD_OPEN && (c.args[1] & O_CREAT));
     seen.splices = c.nr == SYS_sendfile || c.nr == SYS_splice;
     if (seen.kind == PROC_CALL_DESCRIPTOR && (int)c.args[0] >= 0)
         seen.fd = (int)c.args[0];

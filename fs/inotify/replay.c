@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "fs/file/handle.h"
-#include "fs/file/sharing.h"
+#include "fs/file/kept.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay_parts.h"
 #include "store/base/clock.h"
@@ -28,11 +28,12 @@ enum {
     TRIES_MAX = 3,       /* of an item whose names change while it is carried out */
     STUCK_LOOK_MS = 500, /* how often the loop looks for workers that are stuck */
     NO_WORKER_MS = 20,   /* how often it asks for a worker while there is none */
-    LINE_LOOK_MAX = 256, /* replay_moves_in looks at so many changes of a directory */
+    LINE_LOOK_MAX = 256, /* so many changes of a directory are looked at for one question */
     LOCALS_MAX = 100000, /* names that are noted while items wait */
 };
 #define WARN_NS INT64_C(10000000000)    /* between two lines of the log about failures */
 #define REST_NS INT64_C(5000000)        /* until a resting item is tried again */
+#define DIRECTORY_S 0.01
 
 /* ---- Names that local operations have changed ---- */
 
@@ -135,25 +136,17 @@ static void make_way(struct replay *r, uint64_t ino)
     r->stats.superseded++;
 }
 
-/* While changes of names wait, the kernel may keep no names. Others look up the new ones, and a
- * worker has to find the old ones: with a new one the kernel would carry out an exchange the wrong
- * way round. */
-static void note_names(struct replay *r)
-{
-    r->fs->names_wait = r->queue.n_names > 0;
-}
-
 static void add(struct replay *r, const struct replay_item *from, const char *name, size_t len, const char *old, size_t old_len)
 {
     struct replay_item *item;
 
+    if (r->fs->opt->no_inotify && !from->row && !replay_item_changes_names(from))
+        return;
     if (from->kind == REPLAY_CONTENT)
         make_way(r, from->ino);
     item = replay_item_new(from, name, len, old, old_len);
-    if (item && replay_queue_add(&r->queue, item) == 0) {
-        note_names(r);
+    if (item && replay_queue_add(&r->queue, item) == 0)
         return;
-    }
     replay_item_free(item);
     r->stats.failed++;
     log_warn("replay", "out of memory: watchers are not told of revision %lld", (long long)from->rev);
@@ -314,26 +307,32 @@ static void warn(struct replay *r, const struct replay_item *item, int error)
 static void finish(struct replay *r, struct replay_item *item)
 {
     replay_queue_remove(&r->queue, item);
-    note_names(r);
     atomic_store(&r->queue_bytes, r->queue.bytes);
 }
 
-static bool is_name_kept(struct replay *r, uint64_t ino)
+/* The kernel may still keep a name that the item has changed: fresh/fence.c. */
+static void note_untold(struct replay *r, const struct replay_item *item)
 {
-    const struct inode *in = ino && r->fs->cache_s > 0 ? inode_find(r->fs, ino) : NULL;
+    struct inode *dirs[] = {inode_find(r->fs, item->parent), inode_find(r->fs, item->old_parent)};
 
-    return in && in->name_kept;
+    for (size_t i = 0; i < 2 && replay_item_changes_names(item); i++)
+        if (dirs[i])
+            dirs[i]->untold = true;
 }
 
-/* Ends an item that cannot be told. If its caller was killed or told ETIMEDOUT, the kernel may still
- * keep the name that has gone, and the worker's call would have taken it away. */
+/* Ends an item that cannot be told. */
 static void give_up(struct replay *r, struct replay_item *item)
 {
-    const bool takes_name = item->kind == REPLAY_UNLINK || item->kind == REPLAY_RMDIR || item->kind == REPLAY_RENAME || item->kind == REPLAY_EXCHANGE;
-
     r->stats.failed++;
-    if (takes_name && (is_name_kept(r, item->ino) || is_name_kept(r, item->other)))
-        sharing_forget_names(r->fs, "a change of a name could not be replayed");
+    note_untold(r, item);
+    finish(r, item);
+}
+
+/* Ends an item that a later change has made pointless. */
+static void supersede(struct replay *r, struct replay_item *item)
+{
+    r->stats.superseded++;
+    note_untold(r, item);
     finish(r, item);
 }
 
@@ -393,8 +392,7 @@ static void run(struct replay *r, struct replay_worker *w, struct replay_item *i
         return;
     }
     if (err == QE_CANCELED || err == QE_NOENT) {
-        r->stats.superseded++;
-        finish(r, item);
+        supersede(r, item);
     } else {
         warn(r, item, fs_errno(err));
         give_up(r, item);
@@ -438,6 +436,8 @@ void replay__reported(struct replay *r, struct replay_frame *f, int error)
     assert(item && item->running);
     f->item = NULL;
     if (!error) {
+        if (f->kind != item->kind) /* only one half was told */
+            note_untold(r, item);
         r->stats.replayed++;
         replica_hist_add(&r->stats.lag, clock_boottime_ns() - item->applied_ns);
         finish(r, item);
@@ -453,8 +453,7 @@ void replay__reported(struct replay *r, struct replay_frame *f, int error)
         item->tries++;
         replay_queue_return(&r->queue, item);
     } else if (error == ECANCELED || is_rebound(error) || error == EXDEV) {
-        r->stats.superseded++;
-        finish(r, item);
+        supersede(r, item);
     } else {
         if (r->running && error != ENODEV) /* ENODEV: the mount has just been taken away */
             warn(r, item, error);
@@ -517,9 +516,26 @@ bool replay_will_delete(struct fs *fs, uint64_t ino)
     return false;
 }
 
-bool replay_is_behind(const struct fs *fs)
+bool replay_has_told(struct fs *fs, uint64_t dir, int64_t rev)
 {
-    return atomic_load(&fs->replay->behind);
+    struct replay *r = fs->replay;
+    struct replay_link *l = r->queue.n_names ? replay_queue_line(&r->queue, dir) : NULL;
+
+    if (!r->running || replay__crew_is_gone(r) || atomic_load(&r->behind) || r->stock || (atomic_load(&r->mail_bytes) && r->taken < rev - 1))
+        return false;
+    for (int i = 0; l && i < LINE_LOOK_MAX; i++, l = l->next)
+        if (replay_item_changes_names(l->item))
+            return l->item->rev >= rev;
+    return !l;
+}
+
+double replay_directory_s(struct fs *fs, fuse_ino_t node)
+{
+    const struct inode *in = fs->opt->reads_cached ? inode_find(fs, node) : NULL;
+
+    if (in && in->name_kept) /* no LOOKUP would pass the gate before they are used */
+        return 0;
+    return store_ino_kind(node) == STORE_DIR && !replay_moves_wait(fs) && !kept_is_fenced(fs, node, NULL) ? DIRECTORY_S : 0;
 }
 
 bool replay_moves_wait(const struct fs *fs)

@@ -72,8 +72,11 @@ void replay_released(struct fs *fs, uint64_t file);
  * deleted, or watchers would hear of it too early. */
 bool replay_will_delete(struct fs *fs, uint64_t ino);
 
-/* Whether changes wait that are not in the queue yet, since there were too many. */
-bool replay_is_behind(const struct fs *fs);
+/* Whether the kernel knows of all applied changes of names in `dir` that are before revision `rev`. */
+bool replay_has_told(struct fs *fs, uint64_t dir, int64_t rev);
+/* For how many seconds the kernel may keep the attributes of a node without a grant. For a directory
+ * that is the time of one walk, unless walks have to wait for the replayer. */
+double replay_directory_s(struct fs *fs, fuse_ino_t node);
 
 /* Directories that others have moved to other directories, and that are not moved in the kernel
  * yet. */

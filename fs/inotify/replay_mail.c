@@ -160,6 +160,8 @@ void replay_changed(struct fs *fs, const struct store_change *changes, size_t n)
     if (r->accepting) {
         wake = orphan_open(r) || atomic_load(&r->doubtful);
         for (size_t i = 0; i < n; i++) {
+            if (fs->opt->no_inotify && !changes_name(&changes[i]))
+                continue;
             if (changes[i].rev > r->seen) /* else the loop has found it by itself */
                 push(r, &changes[i], now);
             wake = wake || changes[i].member != r->member || changes[i].unasked;

@@ -141,7 +141,7 @@ static void unlink_all(struct replay_queue *q, struct replay_item *item)
     item->n_links = 0;
 }
 
-static bool changes_names(const struct replay_item *item)
+bool replay_item_changes_names(const struct replay_item *item)
 {
     return item->kind != REPLAY_CONTENT && item->kind != REPLAY_ATTRIB && item->kind != REPLAY_MODIFY && item->kind != REPLAY_END;
 }
@@ -180,7 +180,7 @@ int replay_queue_add(struct replay_queue *q, struct replay_item *item)
         link_add(item, k);
     }
     q->n++;
-    q->n_names += changes_names(item);
+    q->n_names += replay_item_changes_names(item);
     q->n_moves += replay_item_moves(item, 0);
     q->bytes += item->bytes;
     look(q, item);
@@ -222,7 +222,7 @@ void replay_queue_remove(struct replay_queue *q, struct replay_item *item)
         unlist(q, item);
     unlink_all(q, item);
     q->n--;
-    q->n_names -= changes_names(item);
+    q->n_names -= replay_item_changes_names(item);
     q->n_moves -= replay_item_moves(item, 0);
     q->bytes -= item->bytes;
     replay_item_free(item);

@@ -89,6 +89,7 @@ void replay_queue_fini(struct replay_queue *q); /* frees all items */
 /* A copy of `from` with the names, in no queue yet. NULL: out of memory. */
 struct replay_item *replay_item_new(const struct replay_item *from, const void *name, size_t len, const void *old_name, size_t old_len);
 void replay_item_free(struct replay_item *item); /* NULL is fine */
+bool replay_item_changes_names(const struct replay_item *item);
 /* Whether the item moves directory `dir` (0: any) to another directory. */
 bool replay_item_moves(const struct replay_item *item, uint64_t dir);
 

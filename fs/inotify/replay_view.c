@@ -87,6 +87,13 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
         out->size = size_to_tell(in, out->size, SIZE_FOR_REPLAYER);
 }
 
+/* A worker's answers have not passed the gate. Only a mount that trades freshness for speed lets the
+ * kernel keep some: those about the directories on the way to a content. */
+static double timeout_s(struct fs *fs, const struct replay_frame *f, uint64_t ino)
+{
+    return fs->keeps && f->item && !fs->replay->queue.n_names ? replay_directory_s(fs, ino) : 0;
+}
+
 /* Makes an entry for a reply, and counts it as a lookup. 0 or an errno. */
 static int entry(struct fs *fs, const struct replay_frame *f, uint64_t ino, struct fuse_entry_param *e)
 {
@@ -98,6 +105,7 @@ static int entry(struct fs *fs, const struct replay_frame *f, uint64_t ino, stru
     memset(e, 0, sizeof *e);
     attr_of_node(fs, f, ino, &attr);
     e->ino = ino;
+    e->attr_timeout = timeout_s(fs, f, ino);
     view_stat(&attr, ino, &e->attr);
     inode_remember_worker(in);
     return 0;
@@ -145,7 +153,7 @@ static void reply_attr(fuse_req_t req, fuse_ino_t node)
 
     attr_of_node(fs_of(req), frame_of(req), node, &attr);
     view_stat(&attr, node, &st);
-    fuse_reply_attr(req, &st, 0); /* 0: a user's stat has to ask, behind a barrier */
+    fuse_reply_attr(req, &st, timeout_s(fs_of(req), frame_of(req), node));
 }
 
 void replay_view_getattr(fuse_req_t req, fuse_ino_t node)

@@ -8,14 +8,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/mount.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
@@ -42,18 +40,6 @@ static int kept_root = -1, kept_dir = -1;
 static int open_dir(int root, const char *path)
 {
     return *path ? replayer_open(root, path, O_PATH | O_DIRECTORY, 0) : root;
-}
-
-/* Opens a directory that another mount hides, through a private copy of our mount alone. Only root
- * may make one. */
-static int open_hidden_dir(int root, const char *path)
-{
-    const int bare = (int)syscall(SYS_open_tree, root, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
-    const int fd = bare < 0 ? -1 : open_dir(bare, path);
-
-    if (bare >= 0)
-        close(bare);
-    return fd;
 }
 
 static void close_dir(const struct places *p, int fd)
@@ -159,13 +145,6 @@ static int failed(int rv)
     return rv ? errno : 0;
 }
 
-/* The kernel asks again for a name that a call is to make, even if it keeps that name. This call
- * changes nothing, whatever the answer is: no directory can have a second name. */
-static int do_look_up(const struct places *p)
-{
-    return linkat(p->dir, ".", p->dir, p->name, 0) && errno != EEXIST ? errno : 0;
-}
-
 /* The first look finds a replaced file without a link. The second one takes that name away again,
  * and so the kernel tells that the file is deleted. */
 static int do_end(const struct places *p)
@@ -190,7 +169,6 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_RMDIR: return failed(unlinkat(p->dir, p->name, AT_REMOVEDIR));
     case REPLAYER_RENAME: return do_rename(p, 0, o->is_dir);
     case REPLAYER_EXCHANGE: return do_rename(p, RENAME_EXCHANGE, o->is_dir);
-    case REPLAYER_LOOK_UP: return do_look_up(p);
     case REPLAYER_REST: return 0;
     case REPLAYER_ATTRIB: return do_times(p, NULL);
     case REPLAYER_TOUCH: return do_touch(p);
@@ -229,10 +207,8 @@ static int open_places(const struct replayer_place *place, const struct replayer
         p->root = p->dir = -1;
         return 0;
     }
-    p->root = (o->call == REPLAYER_LOOK_UP ? replayer_root_open_plain : replayer_root_open)(place, o);
+    p->root = replayer_root_open(place, o);
     p->dir = p->root < 0 ? -1 : open_dir(p->root, dir);
-    if (p->root >= 0 && p->dir < 0 && errno == EXDEV && o->call == REPLAYER_LOOK_UP)
-        p->dir = open_hidden_dir(p->root, dir);
     if (p->dir >= 0)
         return 0;
     err = errno;

@@ -27,7 +27,6 @@ enum replayer_call {
     REPLAYER_TOUCH,      /* open, utimensat, close, as touch(1) does: OPEN ATTRIB CLOSE_WRITE */
     REPLAYER_MODIFY,     /* utimensat of the modification time alone: MODIFY */
     REPLAYER_END,        /* looks NAME up twice: DELETE_SELF of a file that was replaced */
-    REPLAYER_LOOK_UP,    /* makes the kernel ask for the name again (fs/tree/recall.c): no event */
     REPLAYER_REST,       /* closes the directory that was left open; is not reported */
 };
 

@@ -40,7 +40,7 @@ static int if_ours(int fd, const struct replayer_order *o)
     return -1;
 }
 
-int replayer_root_open_plain(const struct replayer_place *place, const struct replayer_order *o)
+static int open_plain(const struct replayer_place *place, const struct replayer_order *o)
 {
     const int flags = O_PATH | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW;
 
@@ -115,7 +115,7 @@ int replayer_root_open(const struct replayer_place *place, const struct replayer
     if (copy.root < 0 && !copy.refused)
         make_copy(place, o);
     if (copy.root < 0)
-        return replayer_root_open_plain(place, o);
+        return open_plain(place, o);
     return fcntl(copy.root, F_DUPFD_CLOEXEC, 0);
 }
 

@@ -12,8 +12,6 @@
 /* These return a new O_PATH descriptor of the root of the mount, or -1 with errno. ENODEV: another
  * file system than that of the order is mounted there. */
 int replayer_root_open(const struct replayer_place *place, const struct replayer_order *o);
-/* The same through the mount point. This is cheaper for a worker that ends after a few orders. */
-int replayer_root_open_plain(const struct replayer_place *place, const struct replayer_order *o);
 
 /* Waits until `sock` is readable. Closes the copy if the mount goes meanwhile. */
 void replayer_root_wait(int sock);

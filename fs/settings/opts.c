@@ -160,16 +160,32 @@ static int set_reads(struct fs_options *o, const char *value)
 {
     const bool linearizable = !strcasecmp(value, "linearizable") || !strcasecmp(value, "asked"); /* its other name */
 
-    if (!linearizable && strcasecmp(value, "leased") != 0 && strcasecmp(value, "local") != 0)
+    if (!linearizable && strcasecmp(value, "cached") != 0 && strcasecmp(value, "leased") != 0 && strcasecmp(value, "local") != 0)
         return QE_INVAL;
     o->reads_local = !strcasecmp(value, "local");
-    o->reads_leased = !strcasecmp(value, "leased");
+    o->reads_cached = !strcasecmp(value, "cached");
+    o->reads_leased = o->reads_cached || !strcasecmp(value, "leased");
     return 0;
 }
 
 static int show_reads(const struct fs_options *o, struct buf *out)
 {
-    return buf_printf(out, "%s", o->reads_local ? "local" : o->reads_leased ? "leased" : "linearizable");
+    return buf_printf(out, "%s", o->reads_local ? "local" : o->reads_cached ? "cached" : o->reads_leased ? "leased" : "linearizable");
+}
+
+static int set_inotify(struct fs_options *o, const char *value)
+{
+    bool yes;
+
+    if (!value_yes(value, &yes))
+        return QE_INVAL;
+    o->no_inotify = !yes;
+    return 0;
+}
+
+static int show_inotify(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", o->no_inotify ? "no" : "yes");
 }
 
 static int set_insecure(struct fs_options *o, const char *value)
@@ -298,13 +314,14 @@ static const struct opts_row rows[] = {
     {"advertise", "", "HOST or HOST:PORT, or nothing for what it listens on", "where the others reach this member", set_advertise, show_advertise},
     {"timeout", "5s", "a time from 100ms to 10m, like 5s or 500ms; a plain number counts seconds",
      "how long a request waits for the cluster", set_timeout, show_timeout},
-    {"reads", "leased", "leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
+    {"reads", "leased", "cached, leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
     {"reads-behind", "1s", "a time from 0 to 10m, like 1s or 200ms", "how old the state may be that a read on a reader shows", set_behind, show_behind},
     {"feeds", "", "a number from 0 to 256, or nothing for 64 on a member and 16 on a reader", "how many readers this machine passes changes on to",
      set_feeds, show_feeds},
     {"forget-after", "", OPTS_FORGET_ALLOWED ", or nothing", "the members remove this reader when it has been away for so long", set_forget, show_forget},
     {"seeds", "", "a list of HOST or HOST:PORT, up to 1000 bytes, or nothing", "where a reader looks for members if those that it knows are gone", set_seeds,
      show_seeds},
+    {"inotify", "yes", "yes or no", "whether inotify reports new contents and attributes from other machines", set_inotify, show_inotify},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},

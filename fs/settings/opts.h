@@ -60,7 +60,9 @@ struct fs_options {
     char *advertise;    /* where other members reach this one; "": at `listen` */
     int timeout_ms;     /* default 5000 */
     bool reads_local;   /* reads = local */
-    bool reads_leased;  /* reads = leased */
+    bool reads_leased;  /* reads = leased, or cached */
+    bool reads_cached;  /* reads = cached */
+    bool no_inotify;    /* inotify = no */
     int behind_ms;      /* reads-behind */
     int feeds;          /* as in replica_options */
     uint32_t forget_after_s; /* forget-after; 0: never */

@@ -132,7 +132,6 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct han
     const pid_t tid = fuse_req_ctx(req)->pid;
     struct store_attr attr, kernel;
     struct stat st;
-    double cache_s;
     int err = attr_told_by(fs, node, tid, fd, asked, &attr);
 
     if (err == QE_NOENT && content_deleted_at(fs, inode_ino(fs, node), &attr))
@@ -146,8 +145,7 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct han
     if (attr_for_kernel(fs, in, inode_ino(fs, node), shown ? SIZE_FOR_KERNEL : SIZE_FOR_SEEK, &kernel) && shown)
         kernel_drop_attributes(fs, node); /* the kernel hands this answer to the program, and keeps nothing of it */
     view_stat(shown ? &attr : &kernel, in && !in->lease ? handle_number(in, tid) : attr.ino, &st);
-    cache_s = in ? inode_cache_s(fs, in, &attr) : 0;
-    fuse_reply_attr(req, &st, cache_s > keep_s ? cache_s : keep_s);
+    fuse_reply_attr(req, &st, keep_s);
 }
 
 /* Replies to a SETATTR, or to the GETATTR of an lseek. */

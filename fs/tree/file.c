@@ -15,6 +15,7 @@
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
 #include "fs/commit/order.h"
+#include "fs/file/kept.h"
 #include "fs/file/mirror.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
@@ -64,8 +65,8 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
     struct handle *h;
     int err;
 
-    if (writes)
-        inode_stop_keeping(fs, in);
+    if (writes) /* the kernel would put the writer's size into what it keeps */
+        kept_take_attributes(fs, in->node);
     h = handle_new(fs, in, flags, ctx);
     err = h ? 0 : QE_NOMEM;
     if (!err && creation_is_gone(in))
@@ -158,7 +159,7 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         return;
     }
     file_info(h, fi);
-    if (h->dirty && fs->cache_s > 0)
+    if (h->dirty && in->name_kept)
         in->emptied = true;
     (void)FAILPOINT("fs.open");
     if (fuse_reply_open(req, fi) == -ENOENT)
@@ -451,6 +452,10 @@ static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t of
     struct handle *h = order_content(used->in, used, tid);
     int err = file_may_read(h);
 
+    if (off == 0 && used->was_read && !used->rereads) {
+        used->rereads = true;
+        kept_take_attributes(used->fs, used->in->node);
+    }
     handle_take_offer(h, tid, size);
     return err ? err : handle_read(h, size, off, data, len);
 }

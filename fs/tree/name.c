@@ -13,7 +13,6 @@
 #include "fs/file/size.h"
 #include "fs/host/proc.h"
 #include "fs/host/view.h"
-#include "fs/tree/recall.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
 #include "fs/wait/pending.h"
@@ -30,12 +29,10 @@ int name_refused(fuse_ino_t parent, const char *name)
 }
 
 /* Fills in an entry for the node `in`, and counts it as a lookup. */
-static void entry_for(struct fs *fs, struct inode *in, const struct store_attr *attr, struct fuse_entry_param *e)
+static void entry_for(struct inode *in, const struct store_attr *attr, struct fuse_entry_param *e)
 {
     inode_remember(in);
     memset(e, 0, sizeof *e);
-    e->attr_timeout = inode_cache_s(fs, in, attr);
-    e->entry_timeout = recall_grant(fs, in, attr, e->attr_timeout);
     in->emptied = false;
     e->ino = in->node;
     view_stat(attr, in->node, &e->attr);
@@ -48,7 +45,7 @@ int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_p
 
     if (!in)
         return QE_NOMEM;
-    entry_for(fs, in, attr, e);
+    entry_for(in, attr, e);
     return 0;
 }
 
@@ -70,7 +67,7 @@ static void entry_send_late(struct fs *fs, fuse_req_t req, int err, int64_t rev,
     free(e);
 }
 
-void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr_s)
+void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name_timeouts keep)
 {
     struct fs *fs = fs_of(req);
     struct inode *in = inode_add(fs, attr->ino);
@@ -80,11 +77,13 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr
         fuse_reply_err(req, ENOMEM);
         return;
     }
-    in->name_kept = false; /* also if a stand-in gets the name */
-    entry_for(fs, program_node(fs, in), attr, &e);
+    in->name_kept = keep.name_s > 0;
+    if (in->name_kept)
+        in->kept_name = keep.key;
+    entry_for(program_node(fs, in), attr, &e);
     asker_found(fs, fuse_req_ctx(req)->pid, e.ino);
-    if (attr_s > e.attr_timeout)
-        e.attr_timeout = attr_s;
+    e.entry_timeout = keep.name_s;
+    e.attr_timeout = keep.attr_s;
     late = FAILPOINT("fs.entry.late") ? malloc(sizeof e) : NULL;
     if (late)
         work_start(fs, entry_hold, req, entry_send_late, memcpy(late, &e, sizeof e));
@@ -118,20 +117,6 @@ int name_look(struct fs *fs, fuse_ino_t parent, const char *name, struct store_a
     return store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, parent), name, strlen(name), attr);
 }
 
-void name_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
-{
-    struct fs *fs = fs_of(req);
-    struct store_attr attr;
-    int err = name_look(fs, parent, name, &attr);
-
-    if (err == QE_NOENT && name_lookup_pending(req, parent, name))
-        return;
-    if (err)
-        fuse_reply_err(req, fs_errno(err));
-    else
-        name_reply_entry(req, &attr, 0);
-}
-
 /* ---- New entries ---- */
 
 void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -146,7 +131,7 @@ void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
-        name_reply_entry(req, &attr, 0);
+        name_reply_entry(req, &attr, (struct name_timeouts){0});
 }
 
 int name_owner(struct fs *fs, const struct fuse_ctx *ctx, uint64_t parent, struct store_op *op)

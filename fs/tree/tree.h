@@ -11,7 +11,6 @@
 
 /* ---- name.c: names ---- */
 
-void name_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void name_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
 void name_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev);
 void name_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name);
@@ -20,13 +19,16 @@ void name_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);
 void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t parent2, const char *name2, unsigned flags);
 void name_readlink(fuse_req_t req, fuse_ino_t node);
 
-/* Parts of name_lookup. What the name is bound to in the store: 0, QE_NOENT, other QE_*. */
+/* Parts of a LOOKUP. What the name is bound to in the store: 0, QE_NOENT, other QE_*. */
 int name_look(struct fs *fs, fuse_ino_t parent, const char *name, struct store_attr *attr);
 /* If the caller's session is making a file of that name, replies with it. False: it is not. */
 bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name);
-/* Replies. The kernel may keep the attributes for attr_s, or for inode_cache_s if that is
- * longer. */
-void name_reply_entry(fuse_req_t req, const struct store_attr *attr, double attr_s);
+/* For how many seconds the kernel may keep a name, and the attributes of its file. */
+struct name_timeouts {
+    double name_s, attr_s;
+    uint64_t key; /* of a name that is kept */
+};
+void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name_timeouts keep);
 
 /* pending_settle_cb of a command that makes `ino`: replies with its entry. */
 void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data);
@@ -82,7 +84,7 @@ bool dir_is_fresh(const struct fuse_file_info *fi); /* nothing of the listing wa
 
 /* ---- attr.c: attributes ---- */
 
-/* The kernel may keep the attributes for keep_s, or for inode_cache_s if that is longer. */
+/* The kernel may keep the attributes for keep_s. */
 void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s);
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi); /* through an open file, as by lseek to the end */
 void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi);

@@ -104,10 +104,10 @@ int xattrs_check(const char *name)
 /* ---- Operations ---- */
 
 /* The kernel asks for security.capability before each first write. ENOSYS would make it never ask
- * for any attribute again. */
+ * for any attribute again. ls(1) stops asking for labels once it hears that there are none. */
 int xattrs_readable(const char *name)
 {
-    if (!strncmp(name, "security.", 9))
+    if (!strncmp(name, "security.", 9) && strcmp(name, "security.selinux") != 0)
         return QE_NODATA;
     return strncmp(name, "user.", 5) ? QE_NOTSUP : 0;
 }

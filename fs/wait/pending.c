@@ -192,6 +192,11 @@ static enum pending_news pending_news_of(const struct pending_call *call, bool m
     return !call->req ? PENDING_SILENT : mine ? PENDING_ANNOUNCED : PENDING_ORPHAN;
 }
 
+bool pending_is_awaited(struct pending *p)
+{
+    return p->call.req && !atomic_load(&p->claimed);
+}
+
 void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
 {
     struct pending_queue *q = p->fs->pending;

@@ -91,6 +91,7 @@ struct pending;
 struct pending *pending_wait(struct fs *fs, const struct pending_call *call);
 struct pending *pending_refuse(struct fs *fs, const struct pending_call *call, int err); /* it cannot wait: replies, settles, returns NULL */
 void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino);
+bool pending_is_awaited(struct pending *p); /* its request has no answer yet */
 
 /* Calls settle(fs, NULL, 0, 0, 0, data) on the FUSE loop soon. 0 or QE_NOMEM. Any thread. */
 int pending_post(struct fs *fs, pending_settle_cb settle, void *data);

@@ -220,8 +220,13 @@ static int switch_store(struct replica *r, struct buf *why)
 void install_switch(struct replica *r)
 {
     struct buf why = {0};
-    int err = switch_store(r, &why);
+    int err;
 
+    if (r->opt.switching)
+        r->opt.switching(r->opt.data, true);
+    err = switch_store(r, &why);
+    if (r->opt.switching)
+        r->opt.switching(r->opt.data, false);
     if (err) /* nobody can say what is open now: a new start can */
         member_fail(r, "cannot install the database that was fetched: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
     buf_fini(&why);

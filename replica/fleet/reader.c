@@ -55,6 +55,8 @@ static int take_one(struct replica *r, const struct relay_entry *e)
     r->fleet.reader.no_room_ns = err ? item.queued_ns : 0;
     if (!err) {
         memcpy(copy, e->data.data, e->data.len);
+        if (r->opt.heard)
+            r->opt.heard(r->opt.data, e->index, copy, e->data.len);
         err = applier_push(r, &item);
         if (err)
             member_fail(r, "out of memory applying entry %" PRIu64, e->index);

@@ -95,20 +95,13 @@ static bool take_keys(const struct tls *t, uint8_t out[2 * STORE_KEY_SIZE])
     return true;
 }
 
-/* Submits the command that adds the guest, if this member is ready for it. */
+/* Submits the command that adds the guest. */
 static void add(struct replica *r, struct admission *a)
 {
     struct store_op op = {.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_ADD, .name = {a->address, strlen(a->address)},
                           .mode = STORE_MEMBER_VOTER, .new_ino = a->nonce};
     struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
 
-    if (!a->guest) {
-        a->busy = a->waits = false;
-        return;
-    }
-    a->waits = r->opt.may_admit && !r->opt.may_admit(r->opt.data);
-    if (a->waits)
-        return;
     if (a->is_reader)
         op = (struct store_op){.kind = STORE_OP_FLEET, .flags = STORE_FLEET_ADD, .name = op.name};
     if (a->has_keys)
@@ -202,8 +195,6 @@ void admit_step(struct replica *r)
     for (int i = 0; i < PEER_GUESTS_MAX; i++) {
         struct admission *a = &r->admit.list[i];
 
-        if (a->waits)
-            add(r, a);
         if (!a->busy || !atomic_load(&a->done))
             continue;
         a->busy = false;

@@ -14,9 +14,8 @@
 struct admission { /* a guest that waits for its id */
     struct replica *r;
     struct peer_guest *guest;    /* NULL: it is gone */
-    struct replica_request req;  /* under way while `busy`, unless it `waits` */
+    struct replica_request req;  /* under way while `busy` */
     bool busy;
-    bool waits;                  /* for the hook may_admit */
     bool is_reader;
     char address[STORE_ADDRESS_MAX + 1]; /* of a reader: the name of its machine */
     uint64_t nonce;

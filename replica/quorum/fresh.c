@@ -64,6 +64,15 @@ bool replica_fresh(struct replica *r)
     return replica_fresh_for(r, replica_reached(r), NULL, 0);
 }
 
+int64_t replica_recent_ns(struct replica *r)
+{
+    if (r->id.is_reader)
+        return atomic_load(&r->diverged) ? 0 : atomic_load(&r->bound.until_ns) - clock_boottime_ns();
+    if (atomic_load(&r->role) == RAFT_LEADER && atomic_load(&r->n_voters) == 1)
+        return INT64_MAX;
+    return atomic_load(&r->fresh.until_ns) - clock_boottime_ns();
+}
+
 /* ---- Terms ----------------------------------------------------------------------------------------------------------------- */
 
 static void begin(struct replica *r, uint64_t term, bool leads)
@@ -89,6 +98,14 @@ static void raise_to(_Atomic uint64_t *to, uint64_t index)
         atomic_store(to, index);
 }
 
+/* The entries up to `index` are not known. */
+static void touch_all(struct replica *r, uint64_t index)
+{
+    raise_to(&r->fresh.all, index);
+    if (r->opt.heard && index > replica_reached(r))
+        r->opt.heard(r->opt.data, index, NULL, 0);
+}
+
 /* Before the entry is needed. Nobody looks into entries while nobody reads. */
 static void touch(struct replica *r, uint64_t index, const struct raft_entry *e)
 {
@@ -98,6 +115,8 @@ static void touch(struct replica *r, uint64_t index, const struct raft_entry *e)
 
     if (e->type != RAFT_COMMAND)
         return;
+    if (r->opt.heard)
+        r->opt.heard(r->opt.data, index, e->buf.base, e->buf.len);
     if (!f->asked_ns || clock_boottime_ns() - f->asked_ns > TELL_NS || !store_entry_touches(e->buf.base, e->buf.len, keys, sizeof keys / sizeof *keys, &n)) {
         raise_to(&f->all, index);
         return;
@@ -148,7 +167,7 @@ void fresh_heard(struct replica *r, raft_id leader, const struct raft_append_ent
     if (end <= had)
         return;
     if (ae->prev_log_index > had)
-        raise_to(&f->all, ae->prev_log_index); /* whatever that was */
+        touch_all(r, ae->prev_log_index); /* whatever that was */
     for (unsigned i = 0; i < ae->n_entries; i++)
         if (ae->prev_log_index + 1 + i > had)
             touch(r, ae->prev_log_index + 1 + i, &ae->entries[i]);
@@ -184,7 +203,7 @@ void fresh_take(struct replica *r, const Qfs__BarrierAnswer *answer, int64_t ask
     if (!f->on)
         return; /* it was given back while this was on its way, or just now, and the leader waits for us no more */
     if (answer->end > atomic_load(&f->needed) && rule(f, FRESH_END))
-        raise_to(&f->all, answer->end);
+        touch_all(r, answer->end);
     raise_to(&f->needed, rule(f, FRESH_END) ? answer->end : answer->index);
     last_until(f, rule(f, FRESH_DRIFT) ? asked_ns + lasts_ns / 5 * 4 : clock_boottime_ns() + lasts_ns);
 }
@@ -235,7 +254,7 @@ void fresh_grant(struct replica *r, uint32_t to, Qfs__BarrierAnswer *answer)
         guard_bind(&r->guard, until);
     if (to == r->id.member_id) {
         if (!atomic_load(&f->until_ns))
-            raise_to(&f->all, guard_commit(&r->guard)); /* what earlier leaders appended */
+            touch_all(r, guard_commit(&r->guard)); /* what earlier leaders appended */
         fresh_committed(r, guard_commit(&r->guard));
         last_until(f, until);
         return;

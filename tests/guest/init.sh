@@ -6,6 +6,8 @@
 prepare_machine() {
     mount -t proc none /proc
     mount -t sysfs none /sys
+    mount -t cgroup2 none /sys/fs/cgroup
+    echo +cpu >/sys/fs/cgroup/cgroup.subtree_control
     mkdir /dev/shm /dev/pts
     mount -t tmpfs none /dev/shm
     mount -t devpts none /dev/pts

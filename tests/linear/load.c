@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -57,6 +58,31 @@ static bool do_get(struct client *c, int group, int name)
         return false;
     record(c, group, start, true, "get %d %d", name, n == CLIENT_ABSENT ? 0 : n == 0 ? 1 : atoi(text));
     return true;
+}
+
+/* The same without an open, so that the kernel may answer by itself. A file that is published by a
+ * rename has its value as its time. */
+static bool do_stat(struct client *c, int group, int name)
+{
+    char path[NAME_SIZE];
+    uint64_t start = client_now_ns();
+    struct stat st;
+    int rv;
+
+    path_of(path, group, name);
+    rv = fstatat(c->dir, path, &st, 0);
+    if (rv && errno != ENOENT) {
+        if (!client_is_away(c))
+            client_fault(c, "stat", path);
+        return false;
+    }
+    record(c, group, start, true, "get %d %d", name, rv ? 0 : st.st_size == 0 ? 1 : (int)st.st_mtime);
+    return true;
+}
+
+static bool do_two_reads(struct client *c, int group, int name)
+{
+    return do_stat(c, group, name) && (client_draw(c, 2) ? do_stat : do_get)(c, group, name);
 }
 
 static bool do_list(struct client *c, int group)
@@ -159,6 +185,10 @@ static void do_put_by_rename(struct client *c, int group, int name)
     snprintf(own, sizeof own, "own.%d", c->me);
     if (publish(c, own, O_TRUNC, value) != CLIENT_DONE)
         return;
+    if (utimensat(c->dir, own, (struct timespec[]){{.tv_sec = value}, {.tv_sec = value}}, 0)) {
+        (void)client_outcome_of(c, "utimensat", own);
+        return;
+    }
     start = client_now_ns();
     o = renameat(c->dir, own, c->dir, path) == 0 ? CLIENT_DONE : client_outcome_of(c, "rename", own);
     if (o != CLIENT_NOT_DONE)
@@ -187,7 +217,7 @@ static void one(struct client *c, int group)
     client_find_tree(c);
     switch (group % KINDS) {
     case 0: coin < 5 ? do_publish(c, group, O_TRUNC, "put 0") : do_get(c, group, 0); break;
-    case 1: coin < 4 ? do_excl(c, group) : coin < 8 ? do_unlink(c, group, 0) : do_get(c, group, 0); break;
+    case 1: coin < 4 ? do_excl(c, group) : coin < 8 ? do_unlink(c, group, 0) : do_two_reads(c, group, 0); break;
     case 2: coin < 5 ? do_publish(c, group, O_APPEND, "append") : do_list(c, group); break;
     default:
         if (coin < 3)
@@ -197,7 +227,7 @@ static void one(struct client *c, int group)
         else if (coin < 7)
             do_unlink(c, group, name);
         else
-            do_get(c, group, name);
+            do_two_reads(c, group, name);
     }
 }
 

@@ -316,29 +316,6 @@ END
 
 # ---- The kernel's memory, and locks -----------------------------------------------------------------------------------------------
 
-requests_of() { # requests_of COMMAND...: how many requests it makes, and what the counting costs, too
-    local before=$(metric requests_total)
-    "$@" >/dev/null
-    echo $(($(metric requests_total) - before))
-}
-
-@test "the kernel keeps names and attributes on a member that is alone, and forgets them when the cluster grows" {
-    [[ ${QFS_TEST_FAILPOINTS-} != *fs.call.forbidden* ]] || skip "a member that may not see system calls lets the kernel keep nothing"
-    needs_linux 6.16 "epochs, so it keeps no names"
-    put f 'x'
-    off shared
-    stat f >/dev/null
-    stat f >/dev/null
-    local alone=$(requests_of stat f) grown
-    on shared
-    grown=$(requests_of stat f)
-    ((grown > alone)) || fail "stat asked nothing ($alone requests alone, $grown with others)"
-    expect_log 'there are other members'
-    off shared
-    wait_until 5 eval '[ "$(requests_of stat f)" -le "$alone" ]'
-    grep -q 'this member is alone' "$MNT.log"
-}
-
 @test "a lock that is held, and one that is waited for, outlive the growth of the cluster" {
     touch f
     off shared

@@ -32,6 +32,7 @@ config/forget-after 444 file
 config/hard-links 444 file
 config/heartbeat 644 file
 config/id 444 file
+config/inotify 444 file
 config/insecure 444 file
 config/level 644 file
 config/listen 444 file

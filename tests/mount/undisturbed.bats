@@ -1,7 +1,7 @@
 # A transaction or the end of a lease disturbs nothing that it has not changed, and leaves no stale
-# name. The kernel keeps names on a member that is alone, so that is where both can go wrong.
+# name. The kernel keeps names with `reads = cached`, so that is where both can go wrong.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { mount_file --reads cached; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test
@@ -15,7 +15,6 @@ teardown() {
     for place in "${mounts[@]}"; do umount -l "$place" || true; done
     exec 8<&-
     leave_test
-    ! grep 'forgets all names' "$MNT.log" || fail "the kernel had to forget all names"
 }
 
 mount_on() { # mount_on PLACE ARGUMENT...

@@ -22,7 +22,6 @@
 #include "fs/fresh/gate.h"
 #include "fs/host/proc.h"
 #include "fs/settings/value.h"
-#include "fs/tree/recall.h"
 #include "fs/wait/pending.h"
 #include "fs/wait/work.h"
 
@@ -346,15 +345,6 @@ static void revoke(struct fs *fs, fuse_req_t req, struct revoking *v)
     pending_submit(fs, &cmd, &(struct pending_call){.req = req, .settle = revoked, .data = v});
 }
 
-/* The kernel keeps the name of no attached file any more, even if it was attached a moment ago. */
-static void on_recalled(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
-{
-    if (err)
-        revoked(fs, req, err, rev, ino, data);
-    else
-        revoke(fs, req, data);
-}
-
 static void leases_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -375,7 +365,7 @@ static void leases_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     }
     *v = (struct revoking){.id = l.id, .uid = ctx->uid, .gid = ctx->gid, .pid = ctx->pid};
     proc_comm(ctx->pid, v->comm);
-    recall_finish(fs, req, on_recalled, v);
+    revoke(fs, req, v);
 }
 
 /* ---- Directories ---- */

@@ -1,7 +1,6 @@
 /* The commit of a transaction.
  *
- *   1. txn_commit_start recalls the names that go or move from the kernel (fs/tree/recall.h). Then
- *      a "part" is filled with the first conditions and operations. Conditions are all that was
+ *   1. txn_commit_start fills a "part" with the first conditions and operations. Conditions are all that was
  *      read, then the lines of `require`. Operations are the changes.
  *   2. If all fits into this part, it is submitted as one command. Else the transaction is staged:
  *      each part is a command of its own, PARTS_IN_FLIGHT at a time, and a last command makes them
@@ -24,7 +23,6 @@
 #include "fs/file/inode.h"
 #include "fs/host/kernel.h"
 #include "fs/stream/feed.h"
-#include "fs/tree/recall.h"
 #include "fs/wait/numbers.h"
 #include "fs/wait/pending.h"
 #include "fs/wait/work.h"
@@ -69,7 +67,6 @@ struct txn_commit {
     gid_t gid;
     pid_t pid;
     char comm[16];
-    bool holds_names;           /* it has called recall_hold */
     /* Of a staged transaction: */
     uint64_t id;                /* its number in the store */
     int64_t parts;              /* how many were sent */
@@ -424,8 +421,6 @@ static void commit_free(struct txn_commit *c)
         p = &(*p)->next;
     if (*p)
         *p = c->next;
-    if (c->holds_names)
-        recall_hold(c->t->fs, -1);
     part_clear(&c->part);
     c->t->commit = NULL;
     free(c);
@@ -641,15 +636,9 @@ static void stage_start(struct txn_commit *c)
         stage_next(c);
 }
 
-/* The kernel keeps none of the names that the transaction takes away: the commit is sent. */
-static void on_recalled(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+static void commit_send(struct txn_commit *c)
 {
-    struct txn_commit *c = data;
-
-    (void)req, (void)rev, (void)ino;
-    if (err || fs->stage == FS_STOPPED)
-        commit_end(c, err ? err : QE_SHUTDOWN, 0, 0);
-    else if (!part_fill(c))
+    if (!part_fill(c))
         stage_start(c);
     else if (c->part.failed)
         commit_end(c, QE_NOMEM, 0, 0);
@@ -677,15 +666,5 @@ void txn_commit_start(struct txn *t, fuse_req_t req)
     c->pid = ctx->pid;
     proc_comm(ctx->pid, c->comm);
     c->at = first(t);
-    for (const struct txn_node *n = t->nodes; n; n = n->hh.next)
-        if (n->dead || n->moved) {
-            c->holds_names = true;
-            recall_name(t->fs, n->ino);
-        }
-    if (c->holds_names) {
-        recall_hold(t->fs, 1);
-        recall_finish(t->fs, NULL, on_recalled, c);
-    } else {
-        on_recalled(t->fs, NULL, 0, 0, 0, c);
-    }
+    commit_send(c);
 }

@@ -88,7 +88,7 @@ static bool repeats_after(uint64_t d, uint64_t f)
     walk_step(NULL, d, "f", f);
     walk_step(NULL, d, "f", f); /* as when the kernel knew another file */
     walk_pause(NULL);
-    return walk_must_repeat(NULL, f);
+    return walk_must_repeat(NULL, f, clock_boottime_ns());
 }
 
 static void a_walk_is_repeated_once_when_any_of_its_names_has_changed(void **state)
@@ -104,7 +104,7 @@ static void a_walk_is_repeated_once_when_any_of_its_names_has_changed(void **sta
     assert_int_equal(kit_rename(k, ROOT, "d", ROOT, "e", 0), 0);
     assert_true(repeats_after(d, f));
     assert_false(repeats_after(d, f));
-    assert_false(walk_must_repeat(NULL, f)); /* by no path */
+    assert_false(walk_must_repeat(NULL, f, clock_boottime_ns())); /* by no path */
     assert_int_equal(kit_rename(k, ROOT, "e", ROOT, "d", 0), 0);
     assert_false(repeats_after(d, f));
     assert_int_equal(kit_unlink(k, d, "f"), 0);
