@@ -18,17 +18,27 @@ shift 3
 [ -s "$state" ] || cat "$quorum/revision" >"$state"
 remember() { echo "$1" >"$state.new" && mv "$state.new" "$state"; }
 
-if ! exec {events}<"$quorum/since/$(cat "$state")/$topic/.events"; then
-    echo "subscribe: what followed revision $(cat "$state") is gone" >&2
-    exit 3
-fi 2>/dev/null
-last=
-while IFS=$'\t' read -r -u "$events" rev event name _; do
-    [ -z "$last" ] || [ "$last" = "$rev" ] || remember "$last" # all of that revision has been handled
-    last=$rev
-    [ "$event" = put ] || continue
-    printf -v name %b "$name" # not by $(...), which cuts newlines off the end
-    REVISION=$rev "$@" <"$quorum/at/$rev/$name"
-    [ "$rev" != "$(cat "$quorum/revision")" ] || remember "$rev" # nothing follows for now
+# A restart of the member can break a stream within a revision. The next stream begins with that
+# revision again, and its lines that were handled are skipped.
+last= handled=0
+while :; do
+    from=$(cat "$state")
+    [ -z "$last" ] || from=$((last - 1))
+    if ! { exec {events}<"$quorum/since/$from/$topic/.events"; } 2>/dev/null; then
+        echo "subscribe: what followed revision $from is gone" >&2
+        exit 3
+    fi
+    skip=$handled
+    while IFS=$'\t' read -r -u "$events" rev event name _ 2>/dev/null; do
+        ((skip-- <= 0)) || continue
+        [ -z "$last" ] || [ "$last" = "$rev" ] || { remember "$last"; handled=0; } # all of that revision has been handled
+        last=$rev handled=$((handled + 1))
+        [ "$event" = put ] || continue
+        printf -v name %b "$name" # not by $(...), which cuts newlines off the end
+        REVISION=$rev "$@" <"$quorum/at/$rev/$name"
+        [ "$rev" != "$(cat "$quorum/revision")" ] || remember "$rev" # nothing follows for now
+    done
+    exec {events}<&-
+    [ -e "$quorum/status" ] || break # the member has stopped
 done
 [ -z "$last" ] || remember "$last"

@@ -63,7 +63,7 @@ finish() { # finish DIRECTORY: it cannot when the job was taken from us; when th
 
 join
 trap 'exit 0' TERM INT
-while echo >&9; do # fails when our lease has gone
+while echo >&9 2>/dev/null || exec 9>"$lease/alive"; do # a restart of the member ends that file, but not the lease
     if claim || { take_back && claim; }; then
         if "$@" "$queue/doing/$name/$job" 9>&-; then finish done; else finish failed; fi
     elif [ -n "${ONCE:-}" ] && left=$(ls -b "$queue/todo") && [ -z "$left" ]; then

@@ -51,6 +51,7 @@ add_library(qfs_fs STATIC
     cmd/client/verify.c
     cmd/cmdline.c
     cmd/daemon.c
+    cmd/handover.c
     cmd/help.c
     cmd/init.c
     cmd/invite.c
@@ -134,6 +135,7 @@ add_library(qfs_fs STATIC
     file/inode.c
     file/kept.c
     file/mirror.c
+    file/noted.c
     file/pages.c
     file/program.c
     file/sharing.c
@@ -152,6 +154,8 @@ add_library(qfs_fs STATIC
     host/features.c
     host/helper.c
     host/kernel.c
+    host/notebook.c
+    host/opened.c
     host/perm.c
     host/proc.c
     host/proc_call.c
@@ -167,11 +171,18 @@ add_library(qfs_fs STATIC
     inotify/replay_own.c
     inotify/replay_plan.c
     inotify/replay_queue.c
+    inotify/replay_resume.c
     inotify/replay_stock.c
     inotify/replay_view.c
     inotify/replayer.c
     inotify/replayer_open.c
     inotify/replayer_root.c
+    linger/backlog.c
+    linger/edge.c
+    linger/keeper.c
+    linger/linger.c
+    linger/raw.c
+    linger/revive.c
     report/health.c
     report/majority.c
     report/series.c

@@ -74,6 +74,8 @@ struct fs {
     int64_t left_ns;  /* when a call was last left unfinished, so that a request follows at once: RELEASE after a close whose commit is
                        * left to it, GETATTR after an exclusive CREATE */
     bool mounted;     /* and to be unmounted by us */
+    bool has_left;    /* this daemon reads no more requests, and the mount stays for the next one */
+    pid_t keeper;     /* the process that holds the mount during a restart; 0: there is none */
     bool initialized; /* the kernel has said hello: the tree is usable */
     bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is still to be asked to */
     struct {                   /* host/features.h */
@@ -103,6 +105,8 @@ struct fs {
     struct pages *pages;
     struct drops *drops;
     struct kept *kept;
+    struct lingering *linger;
+    struct notebook *notebook;       /* host/notebook.h; NULL: the mount ends with this daemon, and began with it */
     struct door *door;               /* etcd/door.h; NULL: etcd's API is not served */
     struct feed *_Atomic feed;       /* made with the first stream */
 

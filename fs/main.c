@@ -162,7 +162,7 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
     if (o->fake)
         return 0;
     *made = o->create;
-    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, made, &o->dead_mount, why) || preflight_apart(o->dir, o->mountpoint, why))
+    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, o->dir, made, &o->dead_mount, why) || preflight_apart(o->dir, o->mountpoint, why))
         return OPTS_EXIT_FAILED;
     if (!*made && !o->dead_mount)
         below_guard(o); /* also if the start fails */

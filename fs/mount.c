@@ -39,6 +39,8 @@
 #include "fs/host/kernel.h"
 #include "fs/inotify/replay.h"
 #include "fs/inotify/replayer.h"
+#include "fs/linger/linger.h"
+#include "fs/linger/revive.h"
 #include "fs/member.h"
 #include "fs/ops.h"
 #include "fs/settings/reach.h"
@@ -70,6 +72,7 @@ struct mount {
     int fatal;               /* eventfd: the member has to stop */
     char why_fatal[512];     /* set before `fatal` is written */
     int err_fatal;           /* likewise */
+    bool is_gone;            /* the connection to the kernel has ended */
     int64_t stop_deadline_ns; /* while stopping */
     int64_t stop_reads_ns;   /* while stopping: until when readers of streams are waited for */
     int64_t served_ns;       /* when the newest request was served */
@@ -338,8 +341,11 @@ static void etcd_stop(struct fs *fs)
 static int device_open(struct fs *fs)
 {
     struct buf *why = mount_of(fs)->why;
-    int err = fs->opt->dead_mount ? preflight_unmount_dead(fs->opt->mountpoint, why) : 0;
+    int err = linger_take(fs);
 
+    if (err != QE_NOENT)
+        return err;
+    err = fs->opt->dead_mount ? preflight_unmount_dead(fs->opt->mountpoint, why) : 0;
     if (!err && fs->opt->dead_mount) {
         if (!fs->opt->foreground)
             fprintf(stderr, "quorumfs: took away the mount of a daemon that died\n");
@@ -356,6 +362,7 @@ static const struct part {
     void (*close)(struct fs *fs); /* NULL: there is nothing to close */
 } parts[] = {
     {signals_open, signals_close},    /* threads inherit that signals are blocked */
+    {linger_open, linger_close},      /* forked before there are threads; nodes and open files have notes */
     {control_start, control_end},     /* requests that end give back what they have counted there */
     {pages_open, pages_close},        /* inodes take themselves out of it */
     {kept_open, kept_close},          /* the member's threads tell it of entries */
@@ -388,6 +395,7 @@ static const struct part {
     {NULL, look_close},               /* a close that was looked at may begin a commit */
     {etcd_start, etcd_stop},          /* its threads have readers */
     {device_open, device_unmount},    /* from here on the kernel has requests */
+    {linger_hold, linger_freeze},
     {features_try, NULL},
     {replay_open, NULL},              /* needs the number that the kernel gave the mount */
 };
@@ -430,7 +438,7 @@ static int mount_open(struct fs_options *opt, struct buf *why, struct mount **ou
 
 /* ---- Serving --------------------------------------------------------------------------------- */
 
-/* No new opens for writing; what was proposed is answered; the mount disappears from the tree now. */
+/* No new opens for writing; what was proposed is answered; the kernel keeps nothing more. */
 static void mount_begin_stop(struct mount *m)
 {
     struct fs *fs = &m->fs;
@@ -439,16 +447,24 @@ static void mount_begin_stop(struct mount *m)
         return;
     assert(fs->stage == FS_SERVING);
     fs->stage = FS_STOPPING;
+    kept_switching(fs, true);
     replica_leaving(fs->replica);
     pending_stopping(fs);
     replay_stop(fs);
     helpers_stop(fs->helpers);
     work_hurry(fs);
     m->stop_deadline_ns = clock_boottime_ns() + (fs->opt->timeout_ms + INT64_C(1000)) * 1000000;
-    m->stop_reads_ns = clock_boottime_ns() + STOP_READS_NS;
+    m->stop_reads_ns = fs->has_left ? 0 : clock_boottime_ns() + STOP_READS_NS;
     watch_stop(fs);
     claim_stop(fs);
-    device_unmount(fs);
+}
+
+/* Besides, the mount disappears from the tree now. */
+static void mount_begin_end(struct mount *m)
+{
+    linger_dismiss(&m->fs);
+    mount_begin_stop(m);
+    device_unmount(&m->fs);
 }
 
 /* What was proposed is answered; readers of streams have had whole revisions, but for those that do not read. */
@@ -467,7 +483,8 @@ enum served { SERVED_ONE, SERVED_NONE, SERVED_GONE /* the connection has ended *
 static enum served mount_serve(struct mount *m)
 {
     struct fs *fs = &m->fs;
-    int n = fuse_session_receive_buf(fs->se, &m->request);
+    struct fuse_buf waited, *request = linger_next(fs, &waited) ? &waited : &m->request;
+    int n = request == &waited ? (int)waited.size : fuse_session_receive_buf(fs->se, request);
 
     if (n == -EINTR || n == -EAGAIN) {
         pending_drain(fs);
@@ -479,8 +496,8 @@ static enum served mount_serve(struct mount *m)
     replay_drain(fs);
     sharing_follow(fs);
     atomic_fetch_add(&fs->n_requests, 1);
-    if (!late_keep(fs, &m->request))
-        fuse_session_process_buf(fs->se, &m->request);
+    if (linger_pass(fs, request) && !late_keep(fs, request))
+        fuse_session_process_buf(fs->se, request);
     pending_drain(fs);
     late_serve(fs);
     moves_look(fs);
@@ -546,7 +563,8 @@ static bool mount_serve_burst(struct mount *m)
 /* What time brings; how long the loop may wait. */
 static int mount_tick(struct fs *fs)
 {
-    const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs), grant_tick(fs), fence_tick(fs)};
+    const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs), grant_tick(fs), fence_tick(fs),
+                         linger_tick(fs), fs->stage == FS_STOPPING ? STOP_LOOK_MS : -1};
     int wait_ms = -1;
 
     control_warn(fs);
@@ -556,46 +574,76 @@ static int mount_tick(struct fs *fs)
     return replay_tick(fs, wait_ms);
 }
 
+static void mount_signaled(struct mount *m)
+{
+    struct signalfd_siginfo info;
+
+    if (read(m->signals, &info, sizeof info) == sizeof info && (info.ssi_signo != SIGHUP || !linger_leave(&m->fs)))
+        mount_begin_end(m);
+}
+
+/* Returns the exit status. The mount stays: without it programs would write into the directory below. */
+static int mount_failed(struct mount *m)
+{
+    const int status = member_exit_status(m->err_fatal);
+
+    log_error("mount", "the member stops: %s", m->why_fatal);
+    if (status == OPTS_EXIT_UNFIT) /* no next daemon will come */
+        linger_dismiss(&m->fs);
+    return status;
+}
+
+/* Waits for something to happen, and handles it. Returns 0, or the exit status after a failure. */
+static int mount_turn(struct mount *m)
+{
+    enum { REQUESTS, PENDING, SIGNALS, FATAL, REPLAY, KEEPER, N };
+    struct fs *fs = &m->fs;
+    struct pollfd fds[N] = {{m->is_gone || fs->has_left ? -1 : fuse_session_fd(fs->se), POLLIN, 0}, {pending_fd(fs), POLLIN, 0},
+                            {m->signals, POLLIN, 0}, {m->fatal, POLLIN, 0}, {replay_fd(fs), POLLIN, 0}, {linger_fd(fs), POLLIN, 0}};
+
+    if (poll(fds, N, mount_tick(fs)) < 0 && errno != EINTR)
+        return 1;
+    if (fds[FATAL].revents && !eventfd_read(m->fatal, &(eventfd_t){0})) /* the read orders this behind the writes of the reason */
+        return mount_failed(m);
+    if (fds[PENDING].revents) {
+        pending_woken(fs);
+        late_serve(fs);
+    }
+    if (fds[REPLAY].revents)
+        replay_woken(fs);
+    if (fds[SIGNALS].revents)
+        mount_signaled(m);
+    else if (fds[KEEPER].revents)
+        linger_lost(fs);
+    if ((fds[REQUESTS].revents || linger_has_next(fs)) && !mount_serve_burst(m)) {
+        m->is_gone = true;
+        fs->mounted = false; /* by umount(8) */
+        close_gone(fs);
+        mount_begin_end(m);
+    }
+    if (linger_lets_go(fs))
+        mount_begin_stop(m);
+    return 0;
+}
+
 /* Returns the exit status. */
 static int mount_loop(struct mount *m, void (*ready)(void *), void *data)
 {
     struct fs *fs = &m->fs;
-    struct pollfd fds[] = {{fuse_session_fd(fs->se), POLLIN, 0}, {pending_fd(fs), POLLIN, 0}, {m->signals, POLLIN, 0}, {m->fatal, POLLIN, 0},
-                           {replay_fd(fs), POLLIN, 0}};
     bool told = false;
+    int status = 0;
 
     kernel_loop_begins();
-    while (!mount_may_end(m)) {
-        struct signalfd_siginfo info;
-        int wait_ms = mount_tick(fs);
-
-        if (poll(fds, 5, fs->stage == FS_STOPPING ? STOP_LOOK_MS : wait_ms) < 0 && errno != EINTR)
-            return 1;
-        if (fds[3].revents && !eventfd_read(m->fatal, &(eventfd_t){0})) { /* the read orders this behind the writes of the reason */
-            log_error("mount", "the member stops: %s", m->why_fatal);
-            return member_exit_status(m->err_fatal); /* the mount stays, dead: without it programs would write into the directory below */
-        }
-        if (fds[1].revents) {
-            pending_woken(fs);
-            late_serve(fs);
-        }
-        if (fds[4].revents)
-            replay_woken(fs);
-        if (fds[2].revents && read(m->signals, &info, sizeof info) == sizeof info)
-            mount_begin_stop(m);
-        if (fds[0].revents && !mount_serve_burst(m)) {
-            fs->mounted = false; /* by umount(8) */
-            close_gone(fs);
-            mount_begin_stop(m);
-            fds[0].fd = -1;
-        }
+    control_begin(fs);
+    revive_pages(fs);
+    while (!status && !mount_may_end(m)) {
         if (!told && fs->initialized) {
             told = true;
-            lock_files_begin(fs);
             ready(data);
         }
+        status = mount_turn(m);
     }
-    return 0;
+    return status;
 }
 
 int mount_run(struct fs_options *opt, void (*ready)(void *data), void *data, struct buf *why)

@@ -357,7 +357,7 @@ uint64_t replica_term(struct replica *r);                                  /* an
  * certificates, its disk, and what its owner has said. The other members are told the same. 0 or
  * QE_NOMEM. Any thread. */
 int replica_warnings(struct replica *r, struct buf *out);
-enum { REPLICA_OWNER_WARNINGS = 5, REPLICA_WARNINGS_SIZE = 1024 };
+enum { REPLICA_OWNER_WARNINGS = 6, REPLICA_WARNINGS_SIZE = 1024 };
 /* Sets the owner's warning number `i`. The sentence has to last. Any thread, cheap. */
 void replica_warn(struct replica *r, unsigned i, const char *sentence);
 /* That certificate counts in replica_warnings and replica_status from now on. Any thread. */

@@ -20,6 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/cmd/handover.h"
 #include "fs/cmd/mounts.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
@@ -118,6 +119,7 @@ int preflight_dir(char **path, struct buf *why)
 struct at {
     const char *path;
     int n_ours; /* how many of the topmost mounts there are ours */
+    unsigned major, minor; /* of the topmost one */
 };
 
 static bool note_mount(void *data, const struct mount_line *m)
@@ -125,7 +127,7 @@ static bool note_mount(void *data, const struct mount_line *m)
     struct at *at = data;
 
     if (!strcmp(m->point, at->path))
-        at->n_ours = strcmp(m->type, MOUNTS_OUR_TYPE) ? 0 : at->n_ours + 1;
+        *at = (struct at){at->path, strcmp(m->type, MOUNTS_OUR_TYPE) ? 0 : at->n_ours + 1, m->major, m->minor};
     return false; /* a later mount there lies above this one */
 }
 
@@ -182,8 +184,8 @@ static int unmount_dead(const char *path, struct buf *why)
 }
 
 /* Unmounts the dead mounts on this path, which may lie above each other. With `kept` the last one
- * stays, and *kept tells whether there is one. */
-static int clear_mount(const char *path, bool *kept, struct buf *why)
+ * stays, and *kept tells whether there is one. So does a mount that a keeper of `dir` offers. */
+static int clear_mount(const char *path, const char *dir, bool *kept, struct buf *why)
 {
     int err;
 
@@ -196,7 +198,11 @@ static int clear_mount(const char *path, bool *kept, struct buf *why)
         }
         if (!at.n_ours)
             return 0;
+        if (kept && (*kept = handover_is_offered(dir, at.major, at.minor)))
+            return 0;
         err = probe_mount(path);
+        if (kept && (*kept = handover_is_offered(dir, at.major, at.minor))) /* its daemon has ended just now */
+            return 0;
         if (err != ENOTCONN) {
             buf_printf(why, err == ETIMEDOUT ? "\"%s\" is busy: a quorumfs that does not answer is mounted there"
                                              : "\"%s\" is busy: a quorumfs is mounted there already", path);
@@ -217,7 +223,7 @@ static int clear_mount(const char *path, bool *kept, struct buf *why)
 
 int preflight_unmount_dead(const char *path, struct buf *why)
 {
-    return clear_mount(path, NULL, why);
+    return clear_mount(path, NULL, NULL, why);
 }
 
 /* The links end at the directory `real`. Refuses one that has a member's data. */
@@ -229,7 +235,7 @@ static int mountpoint_found(char **path, const char *real, struct buf *why)
     return QE_INVAL;
 }
 
-int preflight_mountpoint(char **path, bool *make, bool *dead, struct buf *why)
+int preflight_mountpoint(char **path, const char *dir, bool *make, bool *dead, struct buf *why)
 {
     bool may_make = *make;
     char real[PATH_MAX], target[PATH_MAX];
@@ -241,7 +247,7 @@ int preflight_mountpoint(char **path, bool *make, bool *dead, struct buf *why)
     for (int i = 0; i < LINKS_MAX; i++) {
         err = resolve_parent(*path, real, why);
         if (!err)
-            err = clear_mount(real, dead, why);
+            err = clear_mount(real, dir, dead, why);
         if (err || *dead)
             return err ? err : replace_path(path, real, why);
         if (may_make && lstat(real, &st) && errno == ENOENT)

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "fs/commit/locked.h"
+#include "fs/file/noted.h"
 
 static bool overlaps(const struct file_lock *l, int64_t start, int64_t end)
 {
@@ -27,6 +28,7 @@ void flock__hold(struct file_lock *l, struct inode *in)
     DL_PREPEND(in->locks, l);
     l->fs->locks->n_held++;
     l->h->n_locks++;
+    noted_file(l->h);
 }
 
 void flock__unhold(struct file_lock *l)
@@ -34,6 +36,7 @@ void flock__unhold(struct file_lock *l)
     DL_DELETE(l->in->locks, l);
     l->fs->locks->n_held--;
     l->h->n_locks--;
+    noted_file(l->h);
     free(l);
 }
 
@@ -104,6 +107,7 @@ void flock__lose(struct handle *h)
     if (h->lock_lost)
         return;
     h->lock_lost = true;
+    noted_file(h);
     if (store_path(h->fs->reader, h->in->ino, &path))
         buf_printf(&path, "(inode %llu)", (unsigned long long)h->in->ino);
     log_warn("lock", "a lock on \"%s\" of uid %u pid %d is lost: its descriptor is ESTALE from here on%s", buf_cstr(&path), h->uid, (int)h->tid,
@@ -130,7 +134,7 @@ bool flock_refuses(struct handle *h)
 {
     const struct file_lock *l = holder_lock_of(h);
 
-    return flock_lost(h) || (l ? flock_lost(l->h) : h->fs->locks && locked_has_lost(h->in, h->session));
+    return flock_lost(h) || (l ? flock_lost(l->h) : (h->fs->locks || h->fs->notebook) && locked_has_lost(h->in, h->session));
 }
 
 void flock_fence(const struct handle *h, struct store_op *op)

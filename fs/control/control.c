@@ -9,6 +9,7 @@
 #include "fs/control/state.h"
 #include "fs/control/text.h"
 #include "fs/control/tree.h"
+#include "fs/host/opened.h"
 
 static const struct control_view *const views[] = {
     [FS_VIEW_CONTROL] = &control__rows_view,
@@ -36,6 +37,21 @@ const struct control_view *control__view_of(fuse_ino_t node)
     if (control__is_txn_tree(fs_view_of(node)))
         return &control__txn_tree_view;
     return i < sizeof views / sizeof *views ? views[i] : NULL;
+}
+
+bool control_is_forgotten(struct fs *fs, fuse_ino_t node)
+{
+    struct control *c = fs->control;
+
+    switch (fs_number_of(node) == VIEW_ROOT ? FS_VIEW_CONTROL : fs_view_of(node)) {
+    case FS_VIEW_AT: return !nodes_find(&c->at, node);
+    case FS_VIEW_HISTORY: return !nodes_find(&c->history, node);
+    case FS_VIEW_BOOKMARKS: return !nodes_find(&c->bookmarks, node);
+    case FS_VIEW_LOCKS: return !nodes_find(&c->lock_names.nodes, node);
+    case FS_VIEW_TAR: return !nodes_find(&c->tars.dirs, node) && !copy_node_find(&c->tars.archives, node);
+    case FS_VIEW_SNAPSHOT: return !copy_node_find(&c->snapshots, node);
+    default: return false; /* the other views derive their nodes, or say ESTALE by themselves */
+    }
 }
 
 /* ---- Looking ---- */
@@ -163,7 +179,7 @@ void control_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
 void control_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    PASS_ON(node, opendir, fuse_reply_open(req, fi), req, node, fi);
+    PASS_ON(node, opendir, opened_reply_control(req, fi), req, node, fi);
 }
 
 void control_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
@@ -239,6 +255,12 @@ int control_start(struct fs *fs)
 {
     fs->control = calloc(1, sizeof *fs->control);
     return fs->control ? 0 : QE_NOMEM;
+}
+
+void control_begin(struct fs *fs)
+{
+    fs->control->watch_names.last_number = fs->control->txns.last_serial = notebook_first_number(fs);
+    lock_files_begin(fs);
 }
 
 /* No RELEASE came for files that were open when the mount ended. So c->users may still count

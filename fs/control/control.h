@@ -14,6 +14,8 @@
 
 void control_warn(struct fs *fs); /* hands the warnings of this mount to the member, which tells the others */
 int control_start(struct fs *fs); /* before the member starts: makes fs->control. 0 or QE_NOMEM */
+void control_begin(struct fs *fs); /* on the FUSE loop, before its first request */
+bool control_is_forgotten(struct fs *fs, fuse_ino_t node); /* only an earlier daemon knew what it means */
 void control_end(struct fs *fs);  /* when nothing is pending any more */
 
 /* The entry of .quorum itself, for a LOOKUP in the root of the mount. */

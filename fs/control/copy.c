@@ -9,6 +9,7 @@
 
 #include "fs/control/tree.h"
 #include "fs/host/kernel.h"
+#include "fs/host/opened.h"
 #include "fs/host/proc.h"
 #include "fs/wait/caller.h"
 #include "fs/wait/work.h"
@@ -64,7 +65,7 @@ void copy_reply_entry(fuse_req_t req, struct copies *c, enum fs_view view, const
         fuse_reply_err(req, ENOMEM);
         return;
     }
-    n->number = COPY_NODE | ++c->last_number;
+    n->number = COPY_NODE | (notebook_first_number(fs_of(req)) + ++c->last_number);
     n->nlookup = 1;
     n->st_ino = e->attr.st_ino;
     n->key_len = len;
@@ -153,7 +154,7 @@ void copy_done(struct fs *fs, fuse_req_t req, int err, struct copy_making *m)
     }
     m->fi.fh = (uintptr_t)c;
     m->fi.direct_io = 1;
-    if (fuse_reply_open(req, &m->fi) == -ENOENT)
+    if (!opened_reply_control(req, &m->fi))
         copy_free(fs, c);
 }
 

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "fs/control/tree.h"
+#include "fs/host/opened.h"
 
 struct listing_name {
     fuse_ino_t node;
@@ -59,7 +60,7 @@ void listing_reply_open(fuse_req_t req, struct fuse_file_info *fi, struct listin
     l->counted = bytes;
     fi->fh = (uintptr_t)l;
     fi->cache_readdir = fi->keep_cache = keep;
-    if (fuse_reply_open(req, fi) == -ENOENT) /* the caller was killed: no RELEASEDIR will come */
+    if (!opened_reply_control(req, fi)) /* the caller was killed: no RELEASEDIR will come */
         listing_free(l);
 }
 

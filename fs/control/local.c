@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "fs/control/tree.h"
+#include "fs/host/opened.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
 
@@ -142,7 +143,7 @@ static void local_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     }
     d->ino = fs_number_of(node);
     fi->fh = (uintptr_t)d;
-    if (fuse_reply_open(req, fi) == -ENOENT) /* the caller was killed: no RELEASEDIR will come */
+    if (!opened_reply_control(req, fi)) /* the caller was killed: no RELEASEDIR will come */
         free(d);
 }
 

@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -25,6 +26,8 @@
 #include "fs/control/text.h"
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
+#include "fs/host/kernel.h"
+#include "fs/host/opened.h"
 #include "fs/inotify/replay.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/pending.h"
@@ -56,6 +59,21 @@ static const char *name_of(const struct fs *fs, fuse_ino_t node)
 static fuse_ino_t number_of(const char *name)
 {
     return fs_node(FS_VIEW_LOCKS, nodes_number(name, strlen(name) + 1));
+}
+
+/* Notes a name that the kernel gets to know, so that its watchers are told after a restart. */
+static void note_name(struct fs *fs, const char *name)
+{
+    enum { PLACES_MAX = 16 };
+
+    for (uint64_t i = 0; fs->notebook && i < PLACES_MAX; i++) {
+        char *place = fs->notebook->locks[(number_of(name) + i) % NOTEBOOK_LOCKS];
+
+        if (!*place || !strcmp(place, name) || !kernel_knows(fs, number_of(place))) {
+            snprintf(place, sizeof *fs->notebook->locks, "%s", name);
+            return;
+        }
+    }
 }
 
 static void view_forget(struct fs *fs, fuse_ino_t node, uint64_t nlookup)
@@ -148,6 +166,7 @@ static void view_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     } else if ((err = fill(fs, number_of(name), name, &e))) {
         fuse_reply_err(req, fs_errno(err));
     } else {
+        note_name(fs, name);
         nodes_reply_entry(req, nodes, FS_VIEW_LOCKS, name, strlen(name) + 1, &e);
     }
 }
@@ -316,7 +335,7 @@ static void answer_open(struct lock_file *f, fuse_req_t req, int err)
         err = text_opened(f->fs, f->node, &fi, f->content.data, f->content.len);
     if (err)
         fuse_reply_err(req, fs_errno(err));
-    else if (fuse_reply_open(req, &fi) != -ENOENT) /* else the caller was killed: no RELEASE comes */
+    else if (opened_reply_control(req, &fi)) /* else the caller was killed: no RELEASE comes */
         return;
     text_closed(f->fs, f->node, &fi);
     lock_file_close(f);
@@ -509,6 +528,12 @@ static void on_changed(struct fs *fs, const char *name)
 void lock_files_begin(struct fs *fs)
 {
     locks_set_watch(fs, on_changed);
+    if (!fs->notebook || !fs->notebook->generation)
+        return;
+    fs->control->lock_names.root_nlookup = 1; /* the kernel may have it from an earlier daemon */
+    for (size_t i = 0; i < NOTEBOOK_LOCKS; i++)
+        if (*fs->notebook->locks[i] && kernel_knows(fs, number_of(fs->notebook->locks[i])))
+            on_changed(fs, fs->notebook->locks[i]);
 }
 
 const struct control_view control__locks_view = {

@@ -10,6 +10,7 @@
 #include "fs/control/state.h"
 #include "fs/control/text.h"
 #include "fs/control/tree.h"
+#include "fs/host/opened.h"
 #include "fs/host/view.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -98,8 +99,7 @@ static void reply_open(fuse_req_t req, fuse_ino_t text, struct fuse_file_info *f
     fi->direct_io = !fi->keep_cache;
     if (text && text_opened(fs, text, fi, f->content.data, f->content.len))
         fuse_reply_err(req, ENOMEM);
-    else if (fuse_reply_open(req, fi) !=
-             -ENOENT) /* else the caller was killed: no RELEASE will come */
+    else if (opened_reply_control(req, fi)) /* else the caller was killed: no RELEASE will come */
         return;
     text_closed(fs, text, fi);
     control_file_free(fs, f);

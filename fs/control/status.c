@@ -52,6 +52,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->dropped_writes = atomic_load(&fs->dropped_writes);
     out->history_since_s = history_since_s(fs, out->glance.compacted);
+    out->keeper = fs->keeper;
     out->may_fail = health_may_fail(fs->replica);
     out->next_level = out->is_reader ? 0 : control__higher_level(fs);
     out->reads = how_reads_go(fs, out);
@@ -106,6 +107,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"lag", NULL, (int64_t)own->lag},
         {"dropped_writes", NULL, (int64_t)f->dropped_writes},
         {"history_since", NULL, f->history_since_s},
+        {"keeper", NULL, f->keeper},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

@@ -1,8 +1,8 @@
 /* The table of .quorum (tree.h). The man page quorumfs(5) describes each row. */
-#include <assert.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/control/nodes.h"
 #include "fs/control/tree.h"
 
 static const struct control_row rows[] = {
@@ -35,7 +35,7 @@ static const struct control_row rows[] = {
     {.name = "watch", .mode = S_IFDIR | 0555, .view = FS_VIEW_WATCH},
     {.name = "why", .mode = S_IFREG | 0444, .read_own = control__read_why},
 };
-enum { N_ROWS = sizeof rows / sizeof *rows, FIRST_ROW = 2, CHILD_SHIFT = 16 };
+enum { N_ROWS = sizeof rows / sizeof *rows, CHILD_SHIFT = 22 };
 
 const struct control_row *control__rows(size_t *n)
 {
@@ -43,9 +43,15 @@ const struct control_row *control__rows(size_t *n)
     return rows;
 }
 
+/* A node's number comes from its name. So it stays when a release with more rows takes the mount over. */
+static uint64_t number_of(const char *name)
+{
+    return nodes_number(name, strlen(name)) % (1 << CHILD_SHIFT) | 2;
+}
+
 static fuse_ino_t row_node(size_t i)
 {
-    return rows[i].view ? fs_node(rows[i].view, VIEW_ROOT) : fs_node(FS_VIEW_CONTROL, FIRST_ROW + i);
+    return rows[i].view ? fs_node(rows[i].view, VIEW_ROOT) : fs_node(FS_VIEW_CONTROL, number_of(rows[i].name));
 }
 
 const struct control_row *control__row_of_view(enum fs_view view)
@@ -59,6 +65,7 @@ const struct control_row *control__row_of_view(enum fs_view view)
 bool control__ref(fuse_ino_t node, struct control_ref *out)
 {
     uint64_t number = fs_number_of(node), child = 0;
+    size_t i = 0;
 
     if (fs_view_of(node) != FS_VIEW_CONTROL)
         return false;
@@ -70,14 +77,18 @@ bool control__ref(fuse_ino_t node, struct control_ref *out)
         child = number & ((1 << CHILD_SHIFT) - 1);
         number >>= CHILD_SHIFT;
     }
-    if (number < FIRST_ROW || number - FIRST_ROW >= N_ROWS)
+    while (i < N_ROWS && number_of(rows[i].name) != number)
+        i++;
+    if (i == N_ROWS)
         return false;
-    *out = (struct control_ref){.row = &rows[number - FIRST_ROW]};
+    *out = (struct control_ref){.row = &rows[i]};
     out->mode = out->row->mode;
     if (!child)
         return true;
-    out->child = out->row->child ? out->row->child(child - 1, &out->mode) : NULL;
-    return out->child != NULL;
+    for (i = 0; out->row->child && (out->child = out->row->child(i, &out->mode)); i++)
+        if (number_of(out->child) == child)
+            return true;
+    return false;
 }
 
 fuse_ino_t control__entry(fuse_ino_t dir, size_t i, const char **name)
@@ -95,8 +106,7 @@ fuse_ino_t control__entry(fuse_ino_t dir, size_t i, const char **name)
     }
     if (ref.child || !ref.row->child || !(*name = ref.row->child(i, &mode)))
         return 0;
-    assert(i + 1 < 1 << CHILD_SHIFT);
-    return fs_node(FS_VIEW_CONTROL, fs_number_of(dir) << CHILD_SHIFT | (i + 1));
+    return fs_node(FS_VIEW_CONTROL, fs_number_of(dir) << CHILD_SHIFT | number_of(*name));
 }
 
 fuse_ino_t control__find(fuse_ino_t dir, const char *name)

@@ -28,9 +28,9 @@
 #include "fs/control/sweep.h"
 #include "fs/control/tree.h"
 #include "fs/fresh/gate.h"
-#include "fs/host/device.h"
 #include "fs/host/features.h"
 #include "fs/host/kernel.h"
+#include "fs/host/opened.h"
 #include "fs/wait/caller.h"
 #include "fs/stream/feed.h"
 #include "fs/wait/work.h"
@@ -531,7 +531,7 @@ static void watch_open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
     fi->fh = (uintptr_t)s;
     fi->direct_io = 1;
     fi->nonseekable = 1;
-    if (device_reply_stream(req, fi) == -ENOENT) /* the caller was killed: no RELEASE will come */
+    if (!opened_reply_stream(req, fi)) /* the caller was killed: no RELEASE will come */
         stream_close(fs, s);
 }
 

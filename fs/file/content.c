@@ -67,6 +67,7 @@ static int content_loaded(struct content *c, int err, uid_t uid, const struct st
     }
     atomic_fetch_add(&c->fs->inodes->content_bytes, (int64_t)c->bytes.len);
     c->id = attr->content;
+    c->rev = attr->mod_rev;
     *out = c;
     return 0;
 }
@@ -122,12 +123,16 @@ int64_t content_deleted_at(struct fs *fs, uint64_t ino, struct store_attr *attr)
     return at;
 }
 
-int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struct content **out, struct store_attr *attr)
+int content_load_at(struct fs *fs, const struct inode *in, int64_t rev, uid_t uid, struct content **out, struct store_attr *attr)
 {
     struct content *c = content_new(fs);
-    int64_t at = c ? content_deleted_at(fs, in->ino, attr) : 0;
 
-    if (!c)
-        return QE_NOMEM;
-    return content_loaded(c, at ? store_content(fs->reader, at, in->ino, &c->bytes, attr) : QE_NOENT, uid, attr, out);
+    return c ? content_loaded(c, store_content(fs->reader, rev, in->ino, &c->bytes, attr), uid, attr, out) : QE_NOMEM;
+}
+
+int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struct content **out, struct store_attr *attr)
+{
+    const int64_t at = content_deleted_at(fs, in->ino, attr);
+
+    return at ? content_load_at(fs, in, at, uid, out, attr) : QE_NOENT;
 }

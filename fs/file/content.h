@@ -9,6 +9,7 @@
 struct content {
     struct fs *fs;
     int64_t id;       /* store_attr.content: other versions have other ids */
+    int64_t rev;      /* at which the file had it */
     size_t refs;
     struct inode *in; /* whose newest known content it is; NULL: there is a newer one, or the file was deleted */
     struct buf bytes;
@@ -23,6 +24,8 @@ void content_count(struct fs *fs, size_t now, size_t *counted);
 int content_load(struct fs *fs, struct inode *in, uid_t uid, struct content **out, struct store_attr *attr);
 /* A new content that is no version of the file: `base` with the edits. */
 int content_edited(const struct content *base, const struct edits *edits, uid_t uid, struct content **out);
+/* The content at a revision. */
+int content_load_at(struct fs *fs, const struct inode *in, int64_t rev, uid_t uid, struct content **out, struct store_attr *attr);
 /* The last content of a file that was deleted. QE_NOENT: the store does not keep it any more. */
 int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struct content **out, struct store_attr *attr);
 /* A revision at which a deleted file was still there, and its attributes then, with nlink 0. 0:

@@ -9,6 +9,7 @@
 #include "fs/file/asker.h"
 #include "fs/file/dropped.h"
 #include "fs/file/holder.h"
+#include "fs/file/noted.h"
 #include "fs/file/size.h"
 #include "fs/host/proc.h"
 #include "store/base/clock.h"
@@ -182,6 +183,7 @@ void handle_count(struct handle *h)
         dirty_change(h->fs->inodes, h->uid, files, bytes);
     h->edits_counted = edits_cost(&h->edits);
     h->dirty_counted = h->dirty;
+    noted_file(h);
 }
 
 void handle_give_edits(struct handle *h, struct edits *out)
@@ -264,6 +266,7 @@ static void handle_show(struct handle *h, struct content *c, const struct store_
     drop_view(h);
     h->store_size = attr->size;
     h->size = size_with_edits(h, attr->size);
+    noted_file(h);
 }
 
 /* Moves an open file to the newest version. */

@@ -34,6 +34,7 @@ struct handle {
     struct inode *in;
     struct handle *prev, *next; /* of the inode */
     size_t refs;                /* one until what RELEASE commits is settled; and one for each commit or request that is on its way */
+    struct note *note;          /* noted.h; or NULL */
     bool released;              /* no process has it open any more */
     bool left;                  /* a close of it was answered whose commit is left to RELEASE */
     bool late;                  /* released with edits, whose commit is on its way: late.c */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/file/inode.h"
+#include "fs/file/noted.h"
 
 struct succession {
     uint64_t old, heir; /* inode numbers */
@@ -52,6 +52,7 @@ static void on_replaced(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
         if (heir == file)
             continue;
         in->heir = heir;
+        noted_node(in);
         if (!ARRAY_RESERVE(nodes, cap, n + 1)) /* else it follows after its next close */
             nodes[n++] = in->node;
     }

@@ -6,6 +6,7 @@
 #include "fs/file/handle.h"
 #include "fs/file/kept.h"
 #include "fs/file/mirror.h"
+#include "fs/file/noted.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
 #include "fs/host/kernel.h"
@@ -26,6 +27,8 @@ int inode_open_table(struct fs *fs)
 static void inode_free(struct fs *fs, struct inode *in)
 {
     HASH_DEL(fs->inodes->by_node, in);
+    if (in->note)
+        note_free(fs->notebook, in->note);
     if (in->mapped)
         pages_unmapped(fs, in);
     if (in->creation)
@@ -66,15 +69,18 @@ struct inode *inode_add(struct fs *fs, uint64_t node)
         return NULL;
     in->node = in->ino = node;
     HASH_ADD(hh, fs->inodes->by_node, node, sizeof in->node, in);
-    if (in->hh.tbl)
-        return in;
-    free(in);
-    return NULL;
+    if (!in->hh.tbl) {
+        free(in);
+        return NULL;
+    }
+    noted_node_begin(fs, in);
+    return in;
 }
 
 void inode_remember_worker(struct inode *in)
 {
     in->nlookup++;
+    noted_node(in);
 }
 
 void inode_remember(struct inode *in)
@@ -95,6 +101,7 @@ void inode_keep(struct inode *in, const struct store_attr *attr)
 void inode_bind(struct fs *fs, struct inode *in, uint64_t ino)
 {
     in->ino = ino;
+    noted_node(in);
     if (inode_has_alias(in) && !in->lease) /* out of memory: it does not see the locks of the other node */
         in->real = inode_add(fs, ino);
     if (in->real)
@@ -117,6 +124,7 @@ static void follow_heir(struct fs *fs, struct inode *in)
     in->mapped = in->stands_in = in->name_kept = false;
     inode_bind(fs, in, in->heir);
     in->heir = 0;
+    noted_node(in);
     kernel_drop_attributes(fs, in->node);
 }
 
@@ -149,6 +157,7 @@ void inode_forget(struct fs *fs, uint64_t node, uint64_t nlookup)
     if (!in)
         return;
     in->nlookup -= nlookup < in->nlookup ? nlookup : in->nlookup;
+    noted_node(in);
     inode_unused(fs, in);
 }
 

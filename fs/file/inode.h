@@ -61,6 +61,7 @@ struct inode {
     bool runs;                    /* that content is executed or mapped */
     bool stands_in;               /* an alias that lookups get while `real` runs an old content */
     struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */
+    struct note *note;            /* noted.h; or NULL */
     UT_hash_handle hh;
 };
 

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "fs/host/notebook.h"
+
 enum { OPEN_FOR_EXEC = 040 }; /* the kernel's __FMODE_EXEC: execve(2) opens the file */
 
 /* Stand-ins have node ids of the live tree that only this mount knows. The store's inode numbers
@@ -39,7 +41,10 @@ struct inode *program_node(struct fs *fs, struct inode *in)
     for (alias = in->real ? NULL : in->next_alias; alias; alias = alias->next_alias)
         if (alias->stands_in && (needed || alias->runs) && !is_outdated(fs, alias))
             return alias;
-    alias = needed ? inode_add(fs, STAND_IN_FIRST + 4 * fs->n_stand_ins++ + STORE_FILE) : NULL;
+    alias =
+        needed ? inode_add(fs, STAND_IN_FIRST +
+                                   4 * (notebook_first_number(fs) + fs->n_stand_ins++) + STORE_FILE)
+               : NULL;
     if (!alias)
         return in;
     inode_bind(fs, alias, in->ino);
@@ -70,6 +75,15 @@ bool program_admits(struct handle *h, int flags)
     }
     in->runs = in->runs || (in->program && flags & OPEN_FOR_EXEC);
     return true;
+}
+
+void program_runs(struct handle *h)
+{
+    if (!h->in->program) {
+        h->in->program = h->base;
+        h->in->program->refs++;
+    }
+    h->in->runs = true;
 }
 
 int program_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len)

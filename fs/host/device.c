@@ -1,7 +1,6 @@
 /* The connection to the kernel. device_mount opens /dev/fuse and mounts it (root), or lets
- * fusermount3 do both, and then gives the descriptor to libfuse. Two things that libfuse 3.14 does
- * not know are done here by hand: files without a position, and shared mappings of files with
- * direct io. */
+ * fusermount3 do both, and then gives the descriptor to libfuse. libfuse 3.14 does not know
+ * shared mappings of files with direct io, so they are asked for by hand. */
 #include "fs/host/device.h"
 
 #include <assert.h>
@@ -12,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -29,21 +29,6 @@ extern char **environ;
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP
 #define FUSE_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* protocol 7.39, newer than the headers we build with */
 #endif
-
-/* ---- Files without a position ---- */
-
-/* If a file has a position, the kernel lets its reads wait for each other, and no signal reaches
- * them there. The flag for a file without one has no name in libfuse 3.14. So the reply to OPEN is
- * written here. */
-
-int device_reply_stream(fuse_req_t req, const struct fuse_file_info *fi)
-{
-    const uint32_t direct = fi->direct_io ? FOPEN_DIRECT_IO : 0;
-    const uint32_t unseekable = fi->nonseekable ? FOPEN_NONSEEKABLE : 0;
-    const struct fuse_open_out out = {.fh = fi->fh, .open_flags = FOPEN_STREAM | direct | unseekable};
-
-    return fuse_reply_buf(req, (const char *)&out, sizeof out);
-}
 
 /* ---- Shared mappings of files with direct io ---- */
 
@@ -208,6 +193,30 @@ int device_mount(struct fs *fs, struct buf *why)
         device_unmount(fs);
     }
     return err;
+}
+
+uint64_t device_options(const struct fs_options *opt)
+{
+    return (uint64_t)device_flags(opt) << 2 | (uint64_t)opt->allow_other << 1 | opt->default_permissions;
+}
+
+int device_clone(struct fs *fs)
+{
+    uint32_t served = (uint32_t)fuse_session_fd(fs->se);
+    const int fd = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd < 0 || !ioctl(fd, FUSE_DEV_IOC_CLONE, &served))
+        return fd;
+    close(fd);
+    return -1;
+}
+
+int device_adopt(struct fs *fs, int fd, const char *dev)
+{
+    assert(fs->se && !fs->mounted);
+    snprintf(fs->dev, sizeof fs->dev, "%s", dev);
+    fs->mounted = true;
+    return device_attach(fs, fd);
 }
 
 void device_unmount(struct fs *fs)

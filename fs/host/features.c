@@ -25,6 +25,7 @@ void features_lack(struct fs *fs, enum lack lack)
                               "mount by root",
         [LACKS_SPLICE] = "a stream that is read by sendfile or splice may block its pipe until "
                          "the first event: Linux is older than 6.6, and the reader cannot be seen",
+        [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone",
     };
 
     if (fs->features.lacks >> lack & 1)

@@ -72,8 +72,7 @@ static void be_harmless(int control, int kept)
 
 /* ---- The supervisor ---- */
 
-/* Closes all that the daemon had open, but for two descriptors. */
-static void keep_only(int a, int b)
+void helper_keep_only(int a, int b)
 {
     int low = a < b ? a : b, high = a < b ? b : a, null;
 
@@ -122,7 +121,7 @@ static _Noreturn void supervisor_main(const struct helper_kind *kinds, int contr
 
     prctl(PR_SET_NAME, "qfs-helpers");
     setsid(); /* the daemon may still be in the process group of its caller */
-    keep_only(control, kept);
+    helper_keep_only(control, kept);
     if (chdir("/"))
         _exit(1);
     signal(SIGCHLD, SIG_IGN); /* helpers that end leave nothing behind */
@@ -137,7 +136,8 @@ static _Noreturn void supervisor_main(const struct helper_kind *kinds, int contr
                 be_harmless(control, kept);
             else
                 close(control);
-            die_with(me); /* after a change of the user, which forgets this */
+            if (!FAILPOINT("helper.survives"))
+                die_with(me); /* after a change of the user, which forgets this */
             kinds[kind].main(sock, kinds[kind].data);
             _exit(0);
         }

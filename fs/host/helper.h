@@ -42,4 +42,7 @@ void helpers_stop(struct helpers *h);
 /* The same, and waits until the supervisor has ended. There must be no other thread. */
 void helpers_close(struct helpers *h);
 
+/* In a forked process: closes all that the daemon had open, but for two descriptors. */
+void helper_keep_only(int a, int b);
+
 #endif

@@ -19,6 +19,11 @@ void kernel_drop_attributes(struct fs *fs, fuse_ino_t node)
     fuse_lowlevel_notify_inval_inode(fs->se, node, -1, 0); /* an offset below 0: no pages */
 }
 
+bool kernel_knows(struct fs *fs, fuse_ino_t node)
+{
+    return fuse_lowlevel_notify_inval_inode(fs->se, node, -1, 0) == 0;
+}
+
 void kernel_drop_file(struct fs *fs, fuse_ino_t node)
 {
     assert(!kernel_is_loop());

@@ -10,6 +10,7 @@
 
 /* Drops the attributes of a node. Any thread: the kernel waits for nobody. */
 void kernel_drop_attributes(struct fs *fs, fuse_ino_t node);
+bool kernel_knows(struct fs *fs, fuse_ino_t node); /* the same, and tells whether the kernel has the node */
 /* Drops its attributes and the pages of its mappings. Not on the FUSE loop, nor where the loop
  * waits for this thread: the kernel first writes changed pages back, which are requests. The
  * threads that apply commands use drops_file instead. */

@@ -584,8 +584,10 @@ static void read_again(struct replay *r)
 {
     struct replay_mail *list;
 
-    while (r->running && !r->held && r->queue.n == 0 && (list = replay__mail_reread(r)))
+    while (r->running && !r->held && r->queue.n == 0 && (list = replay__mail_reread(r))) {
+        replay__find_heirs(r, list);
         take_list(r, list);
+    }
     if (r->queue.ready)
         replay__dispatch(r);
 }
@@ -632,6 +634,7 @@ int replay_tick(struct fs *fs, int wait_ms)
     struct replay *r = fs->replay;
     int64_t now;
 
+    replay__note_told(r, false);
     if (!r->running || (!r->queue.n && !r->silent && !r->closing && !atomic_load(&r->mail_bytes) && !atomic_load(&r->behind)))
         return wait_ms;
     now = clock_boottime_ns();
@@ -694,6 +697,7 @@ int replay_open(struct fs *fs)
     replica_glance(fs->replica, &g);
     r->accepting = true;
     r->mailed = r->changed = g.rev;
+    replay__resume(r);
     pthread_mutex_unlock(&r->lock);
     return replay__inject_open(r);
 }
@@ -704,6 +708,7 @@ void replay_stop(struct fs *fs)
 
     if (!r->running)
         return;
+    replay__note_told(r, true);
     r->running = false;
     pthread_mutex_lock(&r->lock);
     r->accepting = false;

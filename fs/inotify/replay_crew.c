@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "fs/host/helper.h"
+#include "fs/host/notebook.h"
 #include "fs/inotify/replay_parts.h"
 #include "fs/inotify/replayer.h"
 #include "store/base/clock.h"
@@ -50,6 +51,7 @@ static void dismiss(struct replay *r, struct replay_worker *w)
     assert(w->sock >= 0);
     close(w->sock); /* leaves the epoll by that */
     w->sock = -1;
+    notebook_set_worker(r->fs->notebook, w->pid, 0);
     w->pid = 0;
     end_order(r, w, EIO);
     frame_fini(&w->frame);
@@ -162,6 +164,7 @@ static void read_report(struct replay *r, struct replay_worker *w)
         dismiss(r, w);
         return;
     }
+    notebook_set_worker(r->fs->notebook, w->pid, (pid_t)report.pid);
     w->pid = (pid_t)report.pid;
     if (report.err >= 0)
         end_order(r, w, report.err);

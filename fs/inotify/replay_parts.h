@@ -192,6 +192,7 @@ struct replay {
     struct replay_queue queue;
     struct replay_crew crew;
     int64_t taken;               /* newest revision that was taken out of the mail */
+    int64_t resumed;             /* changes up to this revision came during a restart */
     struct replay_local *locals;
     size_t n_locals;
     struct replay_silent *silent;
@@ -221,6 +222,11 @@ bool replay__mail_stock(struct replay *r, int64_t *from);
  * to be called again, or -1. */
 int replay__mail_expire(struct replay *r, int64_t now_ns);
 void replay__wake(struct replay *r); /* any thread: the loop has something to do */
+
+/* replay_resume.c: restarts. */
+void replay__note_told(struct replay *r, bool leaves);
+void replay__resume(struct replay *r); /* with the lock, when `mailed` and `changed` are set */
+void replay__find_heirs(struct replay *r, const struct replay_mail *list); /* in changes from history: file/heir.h */
 
 /* replay_inject.c: a socket through which tests make changes like another member's. Nothing without
  * failpoints. */

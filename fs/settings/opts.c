@@ -104,14 +104,29 @@ static int show_timeout(const struct fs_options *o, struct buf *out)
     return show_time(o->timeout_ms, out);
 }
 
-static int set_behind(struct fs_options *o, const char *value)
+static int set_time(int *ms, const char *value)
 {
     int64_t ns;
 
     if (!value_time(value, &ns) || ns < 0 || ns > TIMEOUT_MAX_MS * INT64_C(1000000))
         return QE_INVAL;
-    o->behind_ms = (int)(ns / 1000000);
+    *ms = (int)(ns / 1000000);
     return 0;
+}
+
+static int set_linger(struct fs_options *o, const char *value)
+{
+    return set_time(&o->linger_ms, value);
+}
+
+static int show_linger(const struct fs_options *o, struct buf *out)
+{
+    return show_time(o->linger_ms, out);
+}
+
+static int set_behind(struct fs_options *o, const char *value)
+{
+    return set_time(&o->behind_ms, value);
 }
 
 static int show_behind(const struct fs_options *o, struct buf *out)
@@ -321,6 +336,7 @@ static const struct opts_row rows[] = {
     {"forget-after", "", OPTS_FORGET_ALLOWED ", or nothing", "the members remove this reader when it has been away for so long", set_forget, show_forget},
     {"seeds", "", "a list of HOST or HOST:PORT, up to 1000 bytes, or nothing", "where a reader looks for members if those that it knows are gone", set_seeds,
      show_seeds},
+    {"linger", "0s", "a time from 0 to 10m, like 30s", "how long the mount waits for the next daemon after SIGHUP or a crash", set_linger, show_linger},
     {"inotify", "yes", "yes or no", "whether inotify reports new contents and attributes from other machines", set_inotify, show_inotify},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},

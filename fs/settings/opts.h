@@ -64,6 +64,7 @@ struct fs_options {
     bool reads_cached;  /* reads = cached */
     bool no_inotify;    /* inotify = no */
     int behind_ms;      /* reads-behind */
+    int linger_ms;
     int feeds;          /* as in replica_options */
     uint32_t forget_after_s; /* forget-after; 0: never */
     char *seeds;        /* as in replica_options */

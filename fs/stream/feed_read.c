@@ -106,7 +106,7 @@ int feed_read(struct fs *fs, struct feed_stream *s, size_t size, struct buf *out
 
     while (!err && out->len == 0 && feed_ready(fs, s)) {
         if (feed_stopped(fs) && !feed_amid(s))
-            return 0; /* the end */
+            return fs->has_left ? QE_STALE : 0; /* a mount that stays has no end of its events */
         if (s->state == FEED_FAILED)
             return s->err;
         err = read_lines(fs, s, size, out);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/file/content.h"
+#include "fs/host/opened.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
 
@@ -25,6 +26,8 @@ struct dir {
     bool fresh;      /* nothing of this listing was read yet */
     int64_t mtime_ns; /* of the directory when it was listed */
     size_t counted;  /* what content_count knows of it */
+    struct note *note; /* or NULL */
+    bool is_revived;   /* an earlier daemon has listed it, and only the note tells of that */
 };
 
 static bool dir_add(void *data, const void *name, size_t len, uint64_t ino)
@@ -94,6 +97,56 @@ static void dir_free(struct dir *d)
     free(d);
 }
 
+static size_t dir_count(const struct dir *d)
+{
+    return d->list.len / sizeof(struct dir_name);
+}
+
+static uint64_t dir_hash(const struct dir *d)
+{
+    return store_name_hash(d->node, d->names.data, d->names.len);
+}
+
+static enum note_kind dir_note(void *object, struct note *n)
+{
+    struct dir *d = object;
+
+    d->note = n;
+    if (n) {
+        n->node = d->node;
+        n->dir.n = dir_count(d);
+        n->dir.hash = dir_hash(d);
+        n->dir.uid = d->uid;
+    }
+    return NOTE_DIRECTORY;
+}
+
+int dir_revive(struct fs *fs, struct note *n)
+{
+    struct dir *d = malloc(sizeof *d);
+
+    if (!d)
+        return QE_NOMEM;
+    *d = (struct dir){.fs = fs, .uid = n->dir.uid, .node = n->node, .note = n, .is_revived = true};
+    n->object = (uintptr_t)d;
+    n->bits |= NOTE_SERVED;
+    return 0;
+}
+
+/* A listing goes on in its middle only if the names are the same as before the restart. */
+static int dir_go_on(struct dir *d, off_t off, pid_t tid)
+{
+    int err = (uint64_t)off < d->note->dir.n ? dir_list(d->fs, d, tid) : 0;
+
+    if (!err && (uint64_t)off < d->note->dir.n) {
+        d->is_revived = dir_hash(d) != d->note->dir.hash;
+        err = d->is_revived ? QE_STALE : 0;
+    }
+    if (d->is_revived)
+        buf_clear(&d->list);
+    return err;
+}
+
 void dir_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     struct fs *fs = fs_of(req);
@@ -113,7 +166,7 @@ void dir_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         return;
     }
     fi->fh = (uint64_t)(uintptr_t)d;
-    if (fuse_reply_open(req, fi) == -ENOENT)
+    if (!opened_reply(req, NULL, fi, dir_note))
         dir_free(d);
 }
 
@@ -152,15 +205,20 @@ void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fu
     int err = 0;
 
     (void)node;
-    if (off == 0 && (!d->fresh || dir_is_old(fs_of(req), d, fuse_req_ctx(req)->pid)))
+    if (off == 0 && (!d->fresh || dir_is_old(fs_of(req), d, fuse_req_ctx(req)->pid))) {
         err = dir_list(fs_of(req), d, fuse_req_ctx(req)->pid); /* rewinddir shows what is there now */
+        d->is_revived = false;
+        dir_note(d, d->note);
+    } else if (d->is_revived) {
+        err = dir_go_on(d, off, fuse_req_ctx(req)->pid);
+    }
     d->fresh = false;
     out = err ? NULL : malloc(size);
     if (!out) {
         fuse_reply_err(req, fs_errno(err ? err : QE_NOMEM));
         return;
     }
-    n = d->list.len / sizeof(struct dir_name);
+    n = dir_count(d);
     for (size_t i = (size_t)off; i < n; i++) {
         const struct dir_name *e = (const struct dir_name *)(const void *)d->list.data + i;
         struct stat st = {.st_ino = e->node, .st_mode = dir_type(e->node)};
@@ -172,6 +230,11 @@ void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fu
     }
     fuse_reply_buf(req, out, used);
     free(out);
+}
+
+void dir_abandon(const struct note *n)
+{
+    dir_free((struct dir *)(uintptr_t)n->object);
 }
 
 void dir_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)

@@ -17,10 +17,12 @@
 #include "fs/commit/order.h"
 #include "fs/file/kept.h"
 #include "fs/file/mirror.h"
+#include "fs/file/noted.h"
 #include "fs/file/pages.h"
 #include "fs/file/program.h"
 #include "fs/file/size.h"
 #include "fs/host/kernel.h"
+#include "fs/host/opened.h"
 #include "fs/host/proc.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
@@ -162,7 +164,7 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     if (h->dirty && in->name_kept)
         in->emptied = true;
     (void)FAILPOINT("fs.open");
-    if (fuse_reply_open(req, fi) == -ENOENT)
+    if (!opened_reply(req, NULL, fi, noted_file_begin))
         file_drop(h);
 }
 
@@ -184,7 +186,7 @@ static void file_reply_create(fuse_req_t req, const struct store_attr *attr, str
     if (err) {
         file_drop(h);
         fuse_reply_err(req, fs_errno(err));
-    } else if (fuse_reply_create(req, &e, fi) == -ENOENT) {
+    } else if (!opened_reply(req, &e, fi, noted_file_begin)) {
         file_drop(h);
         inode_forget(fs, e.ino, 1);
     }
@@ -468,6 +470,7 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
                                     : file_read_bytes(file_handle(fi), fuse_req_ctx(req)->pid, size, off, &data, &len);
 
     (void)node;
+    noted_file(file_handle(fi));
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
@@ -573,6 +576,7 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
         err = handle_read(h, SIZE_MAX, from_off, &data, &len);
     if (!err && size < len)
         h->in_middle = true;
+    noted_file(h);
     if (!err && size < len && file_is_cut(h, from_off + (int64_t)size))
         err = QE_INVAL;
     if (!err)

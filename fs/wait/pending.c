@@ -42,6 +42,7 @@ struct pending {
     struct pending_hold hold; /* what the kernel has locked for the caller */
     bool command;             /* it waits for a command */
     bool posted;              /* by pending_post: nothing waits, and it is not on `live` */
+    int64_t since_ns;         /* of a command or a barrier; else 0 */
     int64_t deadline_ns;      /* of a barrier; 0: none */
     pending_late_cb late; /* may reply at the deadline; or NULL */
 
@@ -122,6 +123,15 @@ int pending_fd(struct fs *fs)
 bool pending_none(struct fs *fs)
 {
     return !fs->pending->live;
+}
+
+bool pending_has_older(struct fs *fs, int64_t ns)
+{
+    pending_drain(fs);
+    for (const struct pending *p = fs->pending->live; p; p = p->next)
+        if (p->since_ns && p->since_ns <= ns)
+            return true;
+    return false;
 }
 
 void pending_stopping(struct fs *fs)
@@ -393,7 +403,11 @@ struct pending *pending_wait(struct fs *fs, const struct pending_call *call)
 /* The same for what replica is asked for. */
 static struct pending *pending_wait_replica(struct fs *fs, const struct pending_call *call)
 {
-    return fs->stage != FS_STOPPED ? pending_wait(fs, call) : pending_refuse(fs, call, QE_SHUTDOWN);
+    struct pending *p = fs->stage != FS_STOPPED ? pending_wait(fs, call) : pending_refuse(fs, call, QE_SHUTDOWN);
+
+    if (p)
+        p->since_ns = clock_boottime_ns();
+    return p;
 }
 
 struct user_names {

@@ -102,6 +102,7 @@ int pending_fd(struct fs *fs);         /* readable when pending_woken has someth
 void pending_drain(struct fs *fs);     /* settles; looks at the callers that got a signal */
 void pending_woken(struct fs *fs);     /* the same, when pending_fd is readable */
 bool pending_none(struct fs *fs);      /* nothing waits */
+bool pending_has_older(struct fs *fs, int64_t ns); /* settles; a command or barrier from before that time is left */
 void pending_stopping(struct fs *fs);  /* from now on each completion wakes the loop, which waits for pending_none */
 void pending_awaited(struct fs *fs, int change); /* one more (1), or less (-1), for whom each completion wakes the loop */
 /* The member has stopped: settles all without a request. Callers to whom settle would have replied

@@ -29,7 +29,7 @@ teardown() {
 unit_start() {
     sed "s|/usr/bin/quorumfs|$QUORUMFS|; s|/var/lib/quorumfs/%i|$S/data|; s|/mnt/%i|$MNT|" "$QFS_EXAMPLES/systemd/${1:-quorumfs}@.service" >"$S/unit"
     within 60 python3 - "$S/unit" "$S/notify" 3>&- <<'E'
-import os, socket, subprocess, sys
+import os, shlex, socket, subprocess, sys
 lines = [line.rstrip("\n").partition("=") for line in open(sys.argv[1]) if "=" in line and line[0] != "#"]
 assert ("Type", "=", "notify") in lines
 if os.path.exists(sys.argv[2]):
@@ -39,7 +39,7 @@ ready.bind(sys.argv[2])
 ready.settimeout(0.1)
 for key, _, command in lines:
     if key == "ExecStartPre": # a `-` before it: its failure does not matter
-        assert subprocess.run(command.lstrip("-").split()).returncode == 0 or command[0] == "-"
+        assert subprocess.run(shlex.split(command.lstrip("-"))).returncode == 0 or command[0] == "-"
 start, = [command.split() for key, _, command in lines if key == "ExecStart"]
 child = subprocess.Popen(start, env=dict(os.environ, NOTIFY_SOCKET=sys.argv[2]), start_new_session=True,
                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=open(sys.argv[1] + ".log", "a"))
@@ -52,14 +52,19 @@ while True:
 E
 }
 
-@test "the unit mounts, and again after its daemon was killed" {
+@test "the unit mounts, and takes that mount over after its daemon was killed" {
     "$QUORUMFS" init "$S/data"
     rmdir "$MNT" 2>/dev/null || true
     unit_start
     echo kept >"$MNT/f"; sync "$MNT/f"
+    actor_start A
+    A open 3 "$MNT/f" r
     kill -9 "$(cat "$S/data/lock")"
-    wait_until 20 eval '! stat "$MNT" 2>/dev/null'
+    wait_until 20 flock -n "$S/data/lock" true
     unit_start
+    A read 3 4
+    same "the open file" "$(said)" kept
+    A exit
     holds "$MNT/f" 'kept\n'
     unmount "$MNT"
     wait_until 20 flock -n "$S/data/lock" true

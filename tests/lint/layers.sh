@@ -65,7 +65,7 @@ order() {
     done
 }
 order replica 'replica.h member.h' dir guard net relay common apply client quorum join fleet
-order fs 'fs.h hash.h' settings cmd host report etcd migrate wait file inotify stream commit tree fresh control
+order fs 'fs.h hash.h' settings cmd host report etcd migrate wait file inotify stream commit tree fresh control linger
 
 # replica/member.h declares all of a member, so the includes do not show who uses what. The names do.
 [ ! -d replica/dir ] || forbid replica/dir 'replica/member\.h' 'replica/dir knows no member'
@@ -115,4 +115,5 @@ forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(' '-' 'this 
 forbid_text '\bpthread_cond_timedwait\(' '-' 'by default this waits for the wall clock, which can be set back: use cond_wait_until'
 # Two of these wait for the FUSE loop: kernel.h says which.
 forbid_text 'fuse_lowlevel_notify_(inval|delete)' 'fs/host/kernel\.c' 'the kernel is told to drop something by fs/host/kernel.h'
+forbid_text 'fuse_reply_(open|create)\(' 'fs/host/opened\.c|fs/inotify/replay_view\.c' 'an open file gets its number from fs/host/opened.h'
 exit $bad

@@ -4,7 +4,7 @@ set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version 
 list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 list(APPEND QFS_MOUNT_TESTS publish follow log run backup)
-list(APPEND QFS_MOUNT_TESTS kernel scripts)
+list(APPEND QFS_MOUNT_TESTS kernel scripts linger)
 
 if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`
     list(FILTER QFS_MOUNT_TESTS EXCLUDE REGEX "^replay")
@@ -39,6 +39,11 @@ if(TARGET quorumfs)
     foreach(subject tree commit edit rename version scripts programs differential txn leases locked mmap exec copies inotify tools)
         qfs_bats_test(mount/${subject}-cached ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 QUORUMFS_READS=cached)
         qfs_long_tests(mount/${subject}-cached)
+    endforeach()
+    # Once more with a notebook. These files kill no daemon.
+    foreach(subject tree edit rename version scripts programs differential locked copies tools)
+        qfs_bats_test(mount/${subject}-linger ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 QUORUMFS_LINGER=1s)
+        qfs_long_tests(mount/${subject}-linger)
     endforeach()
     # Once more for each way in which /proc can fail to tell a caller's system call.
     if(QFS_FAILPOINTS AND NOT QFS_SANITIZE)

@@ -104,13 +104,25 @@ static int look_at_file(const struct announcement *a)
     return getxattr(file, "user.quorum.lease", NULL, 0) < 0 ? errno : 0;
 }
 
+/* A restart of the member ends `alive`, but not the lease. */
+static bool holds_lease(struct announcement *a)
+{
+    if (has_lease(a))
+        return true;
+    if (a->alive >= 0) {
+        close(a->alive);
+        a->alive = open(client_format(a->c, "%s/alive", a->lease), O_WRONLY | O_CLOEXEC);
+    }
+    return has_lease(a);
+}
+
 /* The lease ends if the member is cut off or mounted anew. The file may be removed or replaced.
  * EEXIST: there was nothing to do. */
 static int repair(struct announcement *a)
 {
     int error;
 
-    if (!has_lease(a)) {
+    if (!holds_lease(a)) {
         withdraw(a);
         return access(a->c->control, F_OK) ? ENOTCONN : announce(a);
     }

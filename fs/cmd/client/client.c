@@ -52,6 +52,7 @@ static const struct option options[] = {
     [CLIENT_RELOAD] = {"reload", required_argument, NULL, CODE(RELOAD)},
     [CLIENT_DELAY] = {"delay", required_argument, NULL, CODE(DELAY)},
     [CLIENT_UNDO] = {"undo", no_argument, NULL, CODE(UNDO)},
+    [CLIENT_KEEP_MOUNT] = {"keep-mount", no_argument, NULL, CODE(KEEP_MOUNT)},
     [CLIENT_OPTIONS] = {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, 'V'},
     {0},

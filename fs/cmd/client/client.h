@@ -32,6 +32,7 @@ enum client_option {
     CLIENT_RELOAD,
     CLIENT_DELAY,
     CLIENT_UNDO,
+    CLIENT_KEEP_MOUNT,
     CLIENT_ONCE,
     CLIENT_CACERT,
     CLIENT_CERT,

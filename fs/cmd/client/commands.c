@@ -198,11 +198,14 @@ static const struct client_command commands[] = {
              "                  the same for NEW\n"},
     {.name = "stop",
      .run = client_stop,
+     .options = TAKES(KEEP_MOUNT),
      .max_words = 1,
-     .usage = "[MOUNTPOINT]",
+     .usage = "[--keep-mount] [MOUNTPOINT]",
      .summary = "Ends the member and unmounts its tree, also if the tree is in use.",
-     .text = "It returns when the member has ended. The member stays in the cluster.\n"
-             "Without MOUNTPOINT: the mount of the working directory, or the only one.\n" DIR_HELP},
+     .text =
+         "It returns when the member has ended. The member stays in the cluster.\n"
+         "  --keep-mount  leaves the mount to the next quorumfs mount; needs the setting linger\n"
+         "Without MOUNTPOINT: the mount of the working directory, or the only one.\n" DIR_HELP},
     {0},
 };
 

@@ -106,22 +106,19 @@ static int explain(struct client *c, int64_t after, int error)
 int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
                      struct events *out)
 {
-    struct buf name = {0}, text = {0};
+    const size_t mark = client_mark(c);
+    const char *name = client_format(c, "log/%" PRId64 "..%" PRId64 "/%.*s/.events", *after, last,
+                                     askable_length(path), path);
+    struct buf text = {0};
     int64_t end = -1;
-    int fd, error;
+    int error = place_load(c, c->control, name, &text);
 
-    error = buf_printf(&name, "%s/log/%" PRId64 "..%" PRId64 "/%.*s/.events", c->control, *after,
-                       last, askable_length(path), path);
-    fd = open(client_memory(error ? NULL : name.data), O_RDONLY | O_CLOEXEC);
-    error = fd < 0 ? errno : place_read_all(fd, &text);
+    client_release(c, mark);
     if (!error) {
         client_memory(buf_append(&text, "", 1) ? NULL : &text);
         end = take_lines((char *)text.data, path, out);
         error = end > *after || end == last ? 0 : EBADMSG;
     }
-    if (fd >= 0)
-        close(fd);
-    buf_fini(&name);
     buf_fini(&text);
     if (error)
         return explain(c, *after, error);
@@ -138,18 +135,21 @@ int events_open_stream(struct client *c, const char *path, int64_t after, int *s
 }
 
 /* The lines of the stream lack the time and the writer, so they are thrown away. */
-int events_await(struct client *c, int stream, int64_t *rev)
+int events_await(struct client *c, const char *path, int *stream, int64_t *rev)
 {
     char lines[64 << 10];
-    const ssize_t n = read(stream, lines, sizeof lines);
+    const ssize_t n = read(*stream, lines, sizeof lines);
     const size_t mark = client_mark(c);
-    int status;
+    int status = 0;
 
-    if (n < 0 && errno == ESTALE)
-        return explain(c, *rev, errno);
-    if (n <= 0)
+    if (n < 0 && place_has_restarted(errno)) {
+        close(*stream);
+        status = events_open_stream(c, path, *rev, stream);
+    } else if (n <= 0) {
         return client_fail(c, "cannot follow any more: %s", client_strerror(n ? errno : ENOTCONN));
-    status = place_status(c, "revision", rev);
+    }
+    if (!status)
+        status = place_status(c, "revision", rev);
     client_release(c, mark);
     return status;
 }

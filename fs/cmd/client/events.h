@@ -31,7 +31,7 @@ int events_read_some(struct client *c, const char *path, int64_t *after, int64_t
 /* Opens the stream of what happens behind a revision, for events_await. */
 int events_open_stream(struct client *c, const char *path, int64_t after, int *stream);
 /* Waits until something has happened. `rev` gets a revision that is not before it. */
-int events_await(struct client *c, int stream, int64_t *rev);
+int events_await(struct client *c, const char *path, int *stream, int64_t *rev);
 /* The index behind the last event of the revision that begins at `first`. */
 size_t events_end_of_revision(const struct events *e, size_t first);
 void events_free(struct events *e); /* it is empty afterwards */

@@ -308,20 +308,37 @@ int place_open(struct client *c, const char *dir, const char *name)
     return open(client_format(c, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC);
 }
 
+bool place_has_restarted(int error)
+{
+    return error == ESTALE || error == ECONNABORTED || error == EINTR;
+}
+
+int place_load(struct client *c, const char *dir, const char *name, struct buf *out)
+{
+    int error = ESTALE;
+
+    for (int tries = 0; tries < 2 && place_has_restarted(error); tries++) {
+        const int fd = place_open(c, dir, name);
+
+        buf_clear(out);
+        error = fd < 0 ? errno : place_read_all(fd, out);
+        if (fd >= 0)
+            close(fd);
+    }
+    return error;
+}
+
 const char *place_read(struct client *c, const char *dir, const char *name)
 {
-    const int fd = place_open(c, dir, name);
     struct buf text = {0};
     const char *kept = NULL;
-    int error = fd < 0 ? errno : place_read_all(fd, &text);
+    const int error = place_load(c, dir, name, &text);
 
     if (text.len > 0 && text.data[text.len - 1] == '\n')
         text.len--;
     if (!error)
         kept = client_format(c, "%s", buf_cstr(&text));
     buf_fini(&text);
-    if (fd >= 0)
-        close(fd);
     errno = error;
     return kept;
 }

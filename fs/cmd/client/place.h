@@ -39,6 +39,10 @@ char *place_join(const char *dir, const char *name);
 int place_read_all(int fd, struct buf *out);
 /* Opens a file for reading. -1: errno says why not. */
 int place_open(struct client *c, const char *dir, const char *name);
+/* Whether a restart of the member can cause this errno, on a mount that stays. */
+bool place_has_restarted(int error);
+/* Reads a whole file, once more if a restart has come between. 0 or an errno. */
+int place_load(struct client *c, const char *dir, const char *name, struct buf *out);
 /* The text of a file, without its last newline. NULL: errno says why not. */
 const char *place_read(struct client *c, const char *dir, const char *name);
 /* Writes a line to a control file. 0 or an errno. */

@@ -17,7 +17,8 @@ enum { LOOK_MS = 20 };
 static int end_process(struct client *c, pid_t pid)
 {
     const int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-    const int error = kill(pid, SIGTERM) && errno != ESRCH ? errno : 0;
+    const int error =
+        kill(pid, c->option[CLIENT_KEEP_MOUNT] ? SIGHUP : SIGTERM) && errno != ESRCH ? errno : 0;
 
     while (!error && poll(&(struct pollfd){fd, POLLIN, 0}, 1, fd < 0 ? LOOK_MS : -1) <= 0 &&
            kill(pid, 0) == 0)
@@ -29,6 +30,19 @@ static int end_process(struct client *c, pid_t pid)
     return client_fail(c, "cannot stop the member at %s: %s", c->mount,
                        error == EPERM ? "only root, or the user who has mounted, may"
                                       : strerror(error));
+}
+
+static int check_keeper(struct client *c)
+{
+    int64_t keeper = 0;
+
+    if (!place_status(c, "keeper", &keeper) && keeper)
+        return 0;
+    buf_clear(c->why);
+    return client_fail(c,
+                       "the mount at %s would end: --keep-mount needs a member that was started "
+                       "with the setting linger, and whose keeper runs",
+                       c->mount);
 }
 
 int client_stop(struct client *c)
@@ -45,6 +59,8 @@ int client_stop(struct client *c)
     status = place_status(c, "pid", &pid);
     if (!status)
         status = place_status(c, "pid_namespace", &namespace);
+    if (!status && c->option[CLIENT_KEEP_MOUNT])
+        status = check_keeper(c);
     if (status)
         return status;
     if (pid < 1 || namespace == 0 || namespace != mounts_pid_namespace())

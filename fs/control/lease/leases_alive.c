@@ -24,6 +24,7 @@
 #include "fs/control/state.h"
 #include "fs/control/text.h"
 #include "fs/fresh/gate.h"
+#include "fs/host/opened.h"
 #include "fs/wait/pending.h"
 
 struct watched { /* a lease whose file `alive` is open */
@@ -186,7 +187,7 @@ static void alive_reply(fuse_req_t req, struct alive *a, struct fuse_file_info *
     fi->nonseekable = 1;
     if (text_opened(fs, node, fi, a->says, strlen(a->says)))
         fuse_reply_err(req, ENOMEM);
-    else if (fuse_reply_open(req, fi) != -ENOENT) /* else the caller was killed: no RELEASE will come */
+    else if (opened_reply_control(req, fi)) /* else the caller was killed: no RELEASE will come */
         return;
     text_closed(fs, node, fi);
     alive_end(fs, a);

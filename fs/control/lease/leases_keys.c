@@ -25,7 +25,9 @@
 #include "fs/control/lease/leases.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
+#include "fs/file/noted.h"
 #include "fs/fresh/gate.h"
+#include "fs/host/opened.h"
 #include "fs/host/perm.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
@@ -265,7 +267,7 @@ static void reply_create(fuse_req_t req, uint64_t lease, const struct store_attr
     if (err) {
         file_drop(h);
         fuse_reply_err(req, fs_errno(err));
-    } else if (fuse_reply_create(req, &e, fi) == -ENOENT) {
+    } else if (!opened_reply(req, &e, fi, noted_file_begin)) {
         file_drop(h);
         forget(fs, e.ino, 1);
     }

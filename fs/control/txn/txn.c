@@ -25,6 +25,7 @@
 #include "fs/control/state.h"
 #include "fs/control/text.h"
 #include "fs/control/tree.h"
+#include "fs/host/opened.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/pending.h"
@@ -109,6 +110,12 @@ static fuse_ino_t node_of(const struct txn *t, int file)
     return fs_node(FS_VIEW_TXN, FIRST_NODE + t->serial * FILES + (uint64_t)file);
 }
 
+/* The counts outlive a restart, so that a node of an old transaction never leads into a new one. */
+static uint64_t *known_counts(struct fs *fs)
+{
+    return fs->notebook ? fs->notebook->txn_views : fs->control->txns.known;
+}
+
 void txn_used(struct txn *t)
 {
     t->used_ns = clock_boottime_ns();
@@ -186,7 +193,7 @@ static uint64_t new_view(struct fs *fs)
     for (uint64_t tried = 0; tried < 2 * n; tried++) {
         uint64_t i = txns->views++ % n;
 
-        if ((tried >= n || !txns->known[i]) && !txn_of_view(fs, TXN_VIEW_FIRST + i))
+        if ((tried >= n || !known_counts(fs)[i]) && !txn_of_view(fs, TXN_VIEW_FIRST + i))
             return TXN_VIEW_FIRST + i;
     }
     return 0;
@@ -196,7 +203,7 @@ static uint64_t new_view(struct fs *fs)
 static uint64_t *known(struct fs *fs, fuse_ino_t node)
 {
     assert(control__is_txn_tree(fs_view_of(node)));
-    return &fs->control->txns.known[fs_view_of(node) - TXN_VIEW_FIRST];
+    return &known_counts(fs)[fs_view_of(node) - TXN_VIEW_FIRST];
 }
 
 int txn_view_reply_entry(fuse_req_t req, const struct fuse_entry_param *e, struct fuse_file_info *fi)
@@ -205,7 +212,7 @@ int txn_view_reply_entry(fuse_req_t req, const struct fuse_entry_param *e, struc
     int rc;
 
     ++*n;
-    rc = fi ? fuse_reply_create(req, e, fi) : fuse_reply_entry(req, e);
+    rc = !fi ? fuse_reply_entry(req, e) : opened_reply(req, e, fi, NULL) ? 0 : -ENOENT;
     if (rc == -ENOENT) /* the caller was killed: no FORGET will come */
         --*n;
     return rc;

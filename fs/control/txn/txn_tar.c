@@ -25,6 +25,7 @@
 #include "fs/control/tree.h"
 #include "fs/control/txn/txn_take.h"
 #include "fs/host/helper.h"
+#include "fs/host/opened.h"
 #include "fs/wait/numbers.h"
 #include "fs/wait/work.h"
 #include "store/base/clock.h"
@@ -130,7 +131,7 @@ void txn_tar_open(fuse_req_t req, struct txn *t, struct fuse_file_info *fi)
     t->tar = tar;
     fi->fh = (uintptr_t)tar;
     fi->direct_io = 1;
-    if (fuse_reply_open(req, fi) == -ENOENT) { /* the caller was killed: no RELEASE will come */
+    if (!opened_reply_control(req, fi)) { /* the caller was killed: no RELEASE will come */
         t->tar = NULL;
         tar_unref(tar);
     }

@@ -21,6 +21,7 @@
 #include "fs/control/state.h"
 #include "fs/control/tree.h"
 #include "fs/control/txn/txn.h"
+#include "fs/host/opened.h"
 #include "fs/host/view.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/numbers.h"
@@ -391,7 +392,7 @@ static void tree_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     }
     fi->fh = (uintptr_t)f;
     fi->direct_io = 1;
-    if (fuse_reply_open(req, fi) == -ENOENT) /* the caller was killed: no RELEASE will come */
+    if (!opened_reply_control(req, fi)) /* the caller was killed: no RELEASE will come */
         file_free(fs_of(req), f);
 }
 

@@ -1,0 +1,19 @@
+/* Writes nodes and open files to the notebook. fs/linger/revive.c reads them back. The functions do
+ * nothing on a mount without a notebook. FUSE loop only. */
+#ifndef QFS_FS_NOTED_H
+#define QFS_FS_NOTED_H
+
+#include "fs/file/handle.h"
+#include "fs/host/notebook.h"
+
+void noted_node_begin(struct fs *fs, struct inode *in);
+void noted_node(const struct inode *in); /* after each change of what its note has */
+
+enum note_kind noted_file_begin(void *handle, struct note *n); /* an opened_note_cb */
+void noted_file(const struct handle *h);                       /* as noted_node */
+/* Whether the next daemon would lack something that was written through the open file. */
+bool noted_has_writes(const struct handle *h);
+/* Takes NOTE_WROTE back if all is committed. */
+void noted_settle(const struct handle *h);
+
+#endif

@@ -1,0 +1,223 @@
+#!/usr/bin/env bats
+# With `linger` the mount outlives its daemon. cluster/linger.bats has what others change meanwhile.
+load ../lib/harness
+load ../lib/linger
+setup_file() { mount_file && allow_restarts; }
+teardown_file() { unmount_file; }
+setup() {
+    enter_test && cd /
+    Q=$MNT/.quorum t=${T#"$MNT/"} started=()
+    put "$T/f" old
+}
+teardown() {
+    kill "${started[@]}" 2>/dev/null || true
+    daemon_alive || back
+    ! mounted "$T/inside" || umount "$T/inside"
+    leave_test
+}
+
+what_cannot_go_on_fails() { # SIGNAL
+    put "$T/locked" old
+    actor_start A
+    actor_start B setsid
+    A open 3 "$T/f" wt
+    A write 3 half
+    A open 4 "$T/new" wc
+    A write 4 half
+    A open 5 "$T/locked" +
+    A flock 5 x
+    A open 6 "$Q/watch/$t/.events" r
+    B open 3 "$T/locked" r
+    actor_begin B flockw 3 x
+    waits "${ACTOR_PID[B]}"
+    away "$1"
+    A poll 5
+    same "poll of a lock, while no daemon runs" "$(said)" err
+    back
+    ! actor_answer B || fail "a wait for a lock has succeeded"
+    A fails ESTALE write 3 more
+    A fails ESTALE close 3
+    A fails ESTALE fsync 4
+    A fails ESTALE write 5 late
+    A fails ESTALE read 6 100
+    fails_with "Stale" x "echo late >>$T/locked"
+    holds "$T/f" old
+    holds "$T/locked" old
+    absent "$T/new"
+    B flockw 3 x
+    expect_log "writes to \"/$t/f\" .* dropped: the member has restarted"
+}
+
+@test "uncommitted writes, locks and streams fail after a clean restart" { what_cannot_go_on_fails HUP; }
+@test "and after a crash" { what_cannot_go_on_fails KILL; }
+
+@test "calls wait for the next daemon, but those of process 1 and of killed callers do not" {
+    actor_start A
+    actor_start B
+    "$QUORUMFS" stop --keep-mount "$MNT"
+    daemon_gone 0
+    actor_begin A get "$T/f"
+    actor_begin B get "$T/f"
+    waits "${ACTOR_PID[A]}"
+    waits "${ACTOR_PID[B]}"
+    actor_signal B KILL
+    back
+    actor_end A
+    same content "$(said)" old
+    # shellcheck disable=SC2016 # the inner shell is process 1
+    fails_with "not connected" within 60 unshare --pid --fork --kill-child --mount-proc bash -c \
+        '"$0" mount "$1/data" "$1/mnt" && "$0" stop --keep-mount "$1/mnt" && : <"$1/mnt/f"' "$QUORUMFS" "$S"
+}
+
+@test "all of .quorum works again, and an old transaction never leads into a new one" {
+    local r file files
+    r=$(rev)
+    mkdir "$Q/leases/$t" "$Q/txn/a"
+    echo 1h >"$Q/leases/$t/ttl"
+    put "$Q/leases/$t/keys/$t/leased" x
+    files=("at/$r/$t/f" "history/$t/f/$r" "local/$t/f" "leases/$t/keys/$t/leased" config/linger
+        members/1/role "locks/$t" "log/0..$r/$t/.events" snapshot.db)
+    for file in "${files[@]}"; do cat "$Q/$file" >/dev/null; done
+    actor_start A
+    A open 3 "$Q/txn/a/tree/$t" rD
+    restart KILL
+    for file in "${files[@]}"; do cat "$Q/$file" >/dev/null; done
+    mkdir "$Q/txn/b"
+    put "$Q/txn/b/tree/$t/secret" x
+    A fails ESTALE get /proc/self/fd/3/secret
+    mkdir "$Q/txn/a"
+    rmdir "$Q/txn/a" "$Q/txn/b" "$Q/leases/$t"
+}
+
+@test "log -f, announce and subscribe.sh go on without a gap" {
+    local signal made
+    "$QUORUMFS" announce "$T/service" up --ttl 1h -- sleep 1000 3>&- &
+    started+=($!)
+    wait_until 10 setsid -w test -s "$T/service"
+    made=$(stat -c %i "$T/service")
+    rev >"$S/state"
+    "$QUORUMFS" log -f "$T" >"$S/log" 3>&- &
+    started+=($!)
+    "$BATS_TEST_DIRNAME/../../examples/subscribe.sh" "$MNT" "$t" "$S/state" cat >"$S/got" 3>&- &
+    started+=($!)
+    for signal in HUP KILL end; do
+        put "$T/$signal" "$signal "
+        wait_until 10 grep -q "$t/$signal" "$S/log"
+        becomes "last message" "$(fact "$T/$signal" mod_revision)" cat "$S/state"
+        [ $signal = end ] || restart $signal
+    done
+    holds "$S/got" 'HUP KILL end '
+    same "the announced file" "$(stat -c %i "$T/service")" "$made"
+    made=$(fact "$T/service" lease)
+    rm "$T/service"
+    becomes "its lease, when it is put back" "$made" fact "$T/service" lease
+    kill "${started[0]}"
+    wait "${started[0]}" || true
+}
+
+@test "a crash during a lookup does not unmount what is on that name" {
+    needs_failpoints
+    mkdir "$T/inside"
+    mount -t tmpfs none "$T/inside"
+    away HUP
+    QUORUMFS_FAILPOINTS=fs.entry.late=while:$S/hold,fs.entry.hold=hold:$S/hold back
+    actor_start A
+    touch "$S/hold"
+    actor_begin A stat "$T/inside"
+    waits "${ACTOR_PID[A]}"
+    stat -f "$MNT" >/dev/null # requests are read in their order
+    restart KILL
+    actor_answer A || true
+    mounted "$T/inside"
+}
+
+mounts_anew() { # mounts_anew REASON [OPTION...]
+    actor_start A
+    A open 3 "$T/f" r
+    [ -z "${FULL-}" ] || { touch "$S/full" && mkdir "$T/d"; }
+    away HUP
+    back "${@:2}"
+    expect_log "mounted anew: .*$1"
+    A fails ENOTCONN read 3 3
+    holds "$T/f" old
+    A _exit
+}
+
+@test "with other mount options the tree is mounted anew" {
+    mounts_anew "other mount options" -o noexec
+    daemon_stop && daemon_start
+}
+
+# bats test_tags=long
+@test "so it is when the notes are of another version, or incomplete" {
+    needs_failpoints
+    QUORUMFS_FAILPOINTS=fs.notebook.version=error mounts_anew "cannot read the notes"
+    QUORUMFS_FAILPOINTS=fs.notebook.full=while:$S/full mounts_anew "cannot read the notes"
+    FULL=1 mounts_anew incomplete
+}
+
+# bats test_tags=long
+@test "and for another cluster in the same directory" {
+    away HUP
+    "$QUORUMFS" init "$S/other"
+    mv "$DIR/keeper" "$S/other"
+    DIR=$S/other back
+    expect_log "mounted anew: .*another cluster"
+    absent "$T"
+    daemon_stop && daemon_start
+}
+
+@test "the keeper ends with the mount, or after linger; health tells of a killed one" {
+    local pid
+    pid=$(keeper)
+    away KILL
+    umount -c -i "$MNT"
+    wait_until 10 has_ended "$pid"
+    back --linger 100ms
+    away HUP
+    wait_until 10 fails_with "not connected" stat "$T/f"
+    back
+    kill -9 "$(keeper)"
+    expect_log 'next restart ends this mount'
+    grep -q qfs-linger "$Q/health"
+    fails_with "needs a member that was started with the setting linger" "$QUORUMFS" stop --keep-mount "$MNT"
+    away HUP
+    ! mounted || fail "SIGHUP has left a mount without a keeper"
+}
+
+# bats test_tags=long
+@test "a crash between a note and its answer loses nothing" {
+    needs_failpoints
+    local hit
+    actor_start A
+    A open 3 "$T/f" r
+    for hit in 1 2 3 4 5 6; do
+        away HUP
+        QUORUMFS_FAILPOINTS=fs.notebook.noted=crash@$hit back
+        x "for n in 1 2 3 4; do echo new >$T/$hit.\$n && ls $T; done" >/dev/null 2>&1 3>&- &
+        started=($!)
+        daemon_gone 137
+        back
+        wait "${started[0]}" || true
+        holds "$T/$hit.4" 'new\n'
+        A pread 3 0 9
+        same content "$(said)" old
+    done
+}
+
+# bats test_tags=long
+@test "another build takes the mount over, and gives it back" {
+    local other
+    for other in "${QFS_TESTBIN%/*/*}"/{shipped,dev,asan}/fs/quorumfs ''; do
+        [ ! -x "$other" ] || [ "$other" -ef "$QUORUMFS" ] || break
+    done
+    [ -n "$other" ] || skip "there is no other build beside this one"
+    actor_start A
+    A open 3 "$T/f" r
+    A read 3 1
+    QFS_TEST_FAILPOINTS='' QUORUMFS=$other restart HUP
+    A read 3 1
+    restart KILL
+    A read 3 1
+    same "the third byte" "$(said)" d
+}
