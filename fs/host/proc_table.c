@@ -85,7 +85,7 @@ static enum proc_table after_failure(void)
 }
 
 /* Before Linux 5.14 fdinfo has no inode number. The kernel has kept it, and tells it without a
- * request to us. Only for a file of our mount: another file system might ask its server. */
+ * request to us. Only for a file of our mount or of /dev: another file system might ask its server. */
 static enum proc_table look_by_statx(const struct proc_file *f, int fd_dir, const char *fd)
 {
     struct statx stx;
@@ -101,9 +101,12 @@ static enum proc_table look_at(const struct proc_file *f, int fd_dir, pid_t tid,
     char file[32], text[1024];
     uint64_t flags, mnt, number;
     struct stat st;
+    const ssize_t len = readlinkat(fd_dir, fd, text, strlen("/dev/"));
 
-    if (readlinkat(fd_dir, fd, text, 1) == 1 && text[0] != '/') /* a socket, a pipe */
+    if (len > 0 && text[0] != '/') /* a socket, a pipe */
         return PROC_NO_WRITER;
+    if (len == strlen("/dev/") && !memcmp(text, "/dev/", (size_t)len) && look_by_statx(f, fd_dir, fd) == PROC_NO_WRITER)
+        return PROC_NO_WRITER; /* a terminal, /dev/null */
     if (fstatat(fd_dir, fd, &st, AT_SYMLINK_NOFOLLOW) || !(st.st_mode & S_IWUSR)) /* the mode of the link tells how the file was opened */
         return PROC_NO_WRITER;
     snprintf(file, sizeof file, "fdinfo/%.10s", fd);

@@ -531,7 +531,7 @@ bool replay_has_told(struct fs *fs, uint64_t dir, int64_t rev)
 
 double replay_directory_s(struct fs *fs, fuse_ino_t node)
 {
-    const struct inode *in = fs->opt->reads_cached ? inode_find(fs, node) : NULL;
+    const struct inode *in = fs->keeps && !replica_is_reader(fs->replica) ? inode_find(fs, node) : NULL;
 
     if (in && in->name_kept) /* no LOOKUP would pass the gate before they are used */
         return 0;

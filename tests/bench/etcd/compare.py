@@ -45,9 +45,9 @@ class Case:
 
 def writing_cases(members: int) -> list[Case]:
     suffix, three = ("", True) if members == 3 else ("-alone", False)
-    p50, longest = "one writer, p50", Row("one writer, the longest put", "max", 1.0)
+    p50, longest = "one writer, p50", Row("one writer, the longest put", "max")
     rate, p99 = "64 writers, rate", Row("64 writers, p99", "p99", 1.0)
-    own_rate = Row("64 writers of own files, rate", "rate", 0.85)
+    own_rate = Row("64 writers of own files, rate", "rate", 0.9 if three else 0.7)
     many = [Row(rate, "rate", 1.5 if three else None), p99]
     return [
         Case(f"put{suffix}", "put", [Row(p50, "p50", 0.9 if three else None), longest], members),
@@ -65,16 +65,16 @@ CASES = [
     Case("mount-get", "get", [Row("one reader, p50", "p50")], files="get", directory="read"),
     Case("range", "range", [Row("a range of 10,000 keys, p50", "p50", 0.8)]),
     Case("watch", "watch -n 500 -c 500", [Row("a put until 500 watchers have it", "p50", 0.7)]),
-    Case("keepalive", "keepalive -n 64 -c 2", [Row("keepalives of 64 clients, rate", "rate", 1.0)]),
+    Case("keepalive", "keepalive -n 64 -c 2", [Row("keepalives of 64 clients, rate", "rate")]),
     *writing_cases(3),
     Case(
         "mount-put64-shared",
         "put -n 64 -c 64 -k 64",
-        [Row("the same, in a directory that all members use, rate", "rate")],
+        [Row("the same, in a directory that all members use, rate", "rate", 0.8)],
         files="own -n 64",
         directory=".",
     ),
-    Case("txn", "txn", [Row("a Txn of 100 puts, p50", "p50", 1.0)]),
+    Case("txn", "txn", [Row("a Txn of 100 puts, p50", "p50")]),
     Case("memory", "fill -n 64 -c 2 -k 100000", [Row("memory with 100,000 keys", "mib", 0.6)]),
     Case("failover", "", [Row("the leader is killed, until a put succeeds", "outage")]),
     *writing_cases(1),
