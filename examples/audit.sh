@@ -25,7 +25,7 @@ while :; do
         printf '%s\tlost\teverything between revision %s and %s\n' "$compacted" "${last:-0}" "$compacted" >>"$log"
         continue
     fi 2>/dev/null
-    while IFS=$'\t' read -r -u "$events" rev event name rest; do
+    while IFS=$'\t' read -r -u "$events" rev event name rest 2>/dev/null; do
         where=$name
         [ "$event" != rename ] || where=${rest%%$'\t'*}
         printf -v where %b "$where" # not by $(...), which cuts newlines off the end

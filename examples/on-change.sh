@@ -6,7 +6,7 @@
 # The command runs once at the beginning, and then once after each burst of changes. inotify is a hint: what counts is what the command then
 # reads, which is at least as new as the change that woke it. Needs inotifywait (package inotify-tools).
 #
-# A watch ends with its mount, as when the member restarts. The script then waits until the
+# A watch ends with its mount, as when the member stops. The script then waits until the
 # directory is back, watches it again, and runs the command once more.
 set -euo pipefail
 

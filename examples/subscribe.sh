@@ -17,6 +17,7 @@ quorum=$1/.quorum topic=$2 state=$3
 shift 3
 [ -s "$state" ] || cat "$quorum/revision" >"$state"
 remember() { echo "$1" >"$state.new" && mv "$state.new" "$state"; }
+fetch() { (umask 077 && cat "$quorum/at/$1" >"$state.message"); } # a restart would end an open file of at/
 
 # A restart of the member can break a stream within a revision. The next stream begins with that
 # revision again, and its lines that were handled are skipped.
@@ -35,7 +36,8 @@ while :; do
         last=$rev handled=$((handled + 1))
         [ "$event" = put ] || continue
         printf -v name %b "$name" # not by $(...), which cuts newlines off the end
-        REVISION=$rev "$@" <"$quorum/at/$rev/$name"
+        fetch "$rev/$name" 2>/dev/null || fetch "$rev/$name"
+        { rm "$state.message" && REVISION=$rev "$@"; } <"$state.message"
         [ "$rev" != "$(cat "$quorum/revision")" ] || remember "$rev" # nothing follows for now
     done
     exec {events}<&-

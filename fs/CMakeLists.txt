@@ -114,6 +114,7 @@ add_library(qfs_fs STATIC
     control/txn/txn.c
     control/txn/txn_commit.c
     control/txn/txn_copy.c
+    control/txn/txn_noted.c
     control/txn/txn_place.c
     control/txn/txn_require.c
     control/txn/txn_take.c

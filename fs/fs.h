@@ -109,6 +109,7 @@ struct fs {
     struct notebook *notebook;       /* host/notebook.h; NULL: the mount ends with this daemon, and began with it */
     struct door *door;               /* etcd/door.h; NULL: etcd's API is not served */
     struct feed *_Atomic feed;       /* made with the first stream */
+    atomic_int n_telling;            /* kernel.c: notifications that may wait for the loop; -1: no more may begin */
 
     /* Any thread: for metrics. */
     _Atomic uint64_t failed_commits; /* commits whose failure close could not tell, or told */

@@ -147,8 +147,7 @@ static int flush_run(struct fs *fs, struct store_reader *reader, void *data)
     const struct flushing *f = data;
 
     (void)reader;
-    kernel_drop_file(fs, f->node);
-    return 0;
+    return kernel_drop_file(fs, f->node) ? 0 : QE_STALE;
 }
 
 static void flushed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)

@@ -259,7 +259,7 @@ int control_start(struct fs *fs)
 
 void control_begin(struct fs *fs)
 {
-    fs->control->watch_names.last_number = fs->control->txns.last_serial = notebook_first_number(fs);
+    fs->control->watch_names.last_number = notebook_first_number(fs);
     lock_files_begin(fs);
 }
 

@@ -83,5 +83,7 @@ void claim_close(struct fs *fs);     /* gives back all locks; before locks_close
 int txn_tick(struct fs *fs);
 size_t txn_count(struct fs *fs); /* number of unfinished transactions */
 void txn_close(struct fs *fs);   /* when nothing is pending any more */
+struct note;
+int txn_revive(struct fs *fs, struct note *n); /* after a restart. 0 or QE_NOMEM */
 
 #endif

@@ -63,14 +63,16 @@ enum note_kind noted_file_begin(void *handle, struct note *n)
 void noted_file(const struct handle *h)
 {
     const struct content *shown = h->in->runs ? h->in->program : h->base_old ? NULL : h->base;
+    /* After the daemon has left, an unlock cannot fetch the changed pages of a mapping. */
+    const uint32_t stay =
+        NOTE_SERVED | NOTE_WROTE | bit(h->fs->has_left && h->in->mapped, NOTE_LOCKED);
     struct note *n = h->note;
 
     if (!n)
         return;
     n->file.rev = shown ? shown->rev : 0;
     n->file.content = shown ? shown->id : 0;
-    n->bits = (n->bits & (NOTE_SERVED | NOTE_WROTE)) |
-              bit(noted_has_writes(h) || h->failed || h->broken, NOTE_WROTE) |
+    n->bits = (n->bits & stay) | bit(noted_has_writes(h) || h->failed || h->broken, NOTE_WROTE) |
               bit(h->n_locks || h->lock_lost, NOTE_LOCKED) | bit(h->in->mapped, NOTE_MAPPED) |
               bit(h->in->runs, NOTE_RUNS) | bit(h->began, NOTE_BEGAN) |
               bit(h->in_middle, NOTE_IN_MIDDLE) | bit(h->at_end, NOTE_AT_END) |

@@ -16,7 +16,6 @@ struct drops {
     pthread_cond_t changed; /* a drop has ended, or a truncation has begun to wait */
     struct drops_wait *waits;
     size_t n_running;
-    bool stopped;
 };
 
 struct drop {
@@ -62,14 +61,6 @@ bool drops_none(struct fs *fs)
     none = !fs->drops->n_running;
     pthread_mutex_unlock(&fs->drops->lock);
     return none;
-}
-
-bool drops_stop(struct fs *fs)
-{
-    pthread_mutex_lock(&fs->drops->lock);
-    fs->drops->stopped = true;
-    pthread_mutex_unlock(&fs->drops->lock);
-    return drops_none(fs);
 }
 
 static void *drop_main(void *data)
@@ -129,11 +120,6 @@ static bool drop_on_thread(struct drop what)
         return false;
     *drop = what;
     pthread_mutex_lock(&all->lock);
-    if (all->stopped) {
-        pthread_mutex_unlock(&all->lock);
-        free(drop);
-        return true;
-    }
     begun = pthread_create(&thread, NULL, drop_main, drop) == 0;
     if (begun) {
         pthread_detach(thread);

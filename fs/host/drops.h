@@ -24,7 +24,6 @@ struct drops_wait {
 int drops_open(struct fs *fs);   /* 0 or QE_NOMEM */
 void drops_close(struct fs *fs); /* waits for the drops that go on */
 bool drops_none(struct fs *fs);  /* no drop goes on, so none needs the FUSE loop */
-bool drops_stop(struct fs *fs);  /* the same, and later drops are left to the next daemon */
 
 /* As kernel_drop_file. While a truncation of the node waits, it may return before the pages are
  * gone. They go when the truncation has been answered. Not on the FUSE loop. */

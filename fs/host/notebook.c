@@ -12,7 +12,7 @@
 
 enum { GENERATIONS = 1024, COUNTER_BITS = 32 };
 
-_Static_assert(sizeof(struct note) == 96 && offsetof(struct notebook, workers) == 4096 &&
+_Static_assert(sizeof(struct note) == 128 && offsetof(struct notebook, workers) == 4096 &&
                    offsetof(struct notebook, notes) == 823552,
                "another layout needs another NOTEBOOK_VERSION");
 

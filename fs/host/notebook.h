@@ -21,7 +21,8 @@ enum {
     NOTEBOOK_VIEWS = 1 << 16,
 };
 
-enum note_kind { NOTE_FREE, NOTE_NODE, NOTE_FILE, NOTE_DIRECTORY, NOTE_CONTROL };
+/* The kinds from NOTE_FILE on are open files. */
+enum note_kind { NOTE_FREE, NOTE_NODE, NOTE_TRANSACTION, NOTE_FILE, NOTE_DIRECTORY, NOTE_CONTROL };
 enum note_bit {
     NOTE_ASKED = 1 << 0, /* these two are as in struct inode */
     NOTE_STANDS_IN = 1 << 1,
@@ -38,7 +39,7 @@ enum note_bit {
     NOTE_LOST = 1 << 12,   /* no daemon can go on with the open file */
 };
 
-/* A node of the live tree, or an open file or directory. */
+/* A node of the live tree, a transaction, or an open file or directory. */
 struct note {
     uint32_t kind, bits;
     uint64_t node;
@@ -59,8 +60,12 @@ struct note {
             uint64_t n, hash; /* of the names that are being listed */
             uint32_t uid;
         } dir;
+        struct {
+            uint32_t uid, gid;
+            char name[65];
+        } txn;
         uint32_t next_free;
-        uint8_t spare[56];
+        uint8_t spare[88];
     };
 };
 

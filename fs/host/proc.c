@@ -26,6 +26,14 @@ bool proc_is_in(pid_t tid, pid_t tgid)
     return tid > 0 && tgid > 0 && (tid == tgid || !tgkill(tgid, tid, 0) || errno != ESRCH);
 }
 
+bool proc_is_of_init(pid_t tid)
+{
+    char own[1024], init[sizeof own];
+
+    return tid == 1 || (tid > 0 && proc_read_text(tid, "cgroup", own, sizeof own) > 0 && strstr(own, "/init.scope\n") &&
+                        proc_read_text(1, "cgroup", init, sizeof init) > 0 && !strcmp(own, init));
+}
+
 bool proc_exists(pid_t tgid)
 {
     return tgid > 0 && (!kill(tgid, 0) || errno != ESRCH);

@@ -28,6 +28,8 @@ pid_t proc_parent(pid_t tid);
 bool proc_is_in(pid_t tid, pid_t tgid);
 /* Whether there is a process of that number. */
 bool proc_exists(pid_t tgid);
+/* Whether it is process 1, or one for which systemd waits, such as a generator. These share its cgroup. */
+bool proc_is_of_init(pid_t tid);
 /* A process; no other one ever has the same. tgid 0: unknown, and equal to none. */
 struct proc_id {
     pid_t tgid;

@@ -85,7 +85,7 @@ bool backlog_read(struct backlog *b)
 
     if (read(b->device, b->room, room_size()) < 0)
         return errno == EAGAIN || errno == EINTR || errno == ENOENT;
-    if ((h->pid == 1 && raw_may_refuse(h)) || old_workers_have(&b->workers, h))
+    if ((raw_may_refuse(h) && proc_is_of_init((pid_t)h->pid)) || old_workers_have(&b->workers, h))
         raw_refuse(b->device, b->book, h, ENOTCONN);
     else if (polls_lost_file(b, h))
         raw_poll_lost(b->device, h->unique);

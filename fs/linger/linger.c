@@ -13,7 +13,7 @@
 #include "fs/cmd/handover.h"
 #include "fs/file/noted.h"
 #include "fs/host/device.h"
-#include "fs/host/drops.h"
+#include "fs/host/kernel.h"
 #include "fs/host/features.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
@@ -335,7 +335,7 @@ bool linger_lets_go(struct fs *fs)
 
     if (!l->leave_ns || linger_has_next(fs))
         return false;
-    if ((now - l->leave_ns < WRITERS_MS * MS && !is_quiet(fs, now)) || !drops_stop(fs))
+    if ((now - l->leave_ns < WRITERS_MS * MS && !is_quiet(fs, now)) || !kernel_let_go(fs))
         return false;
     fs->has_left = true;
     (void)send(l->to_keeper, "", 1, MSG_NOSIGNAL); /* linger_fd tells of a dead keeper */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "fs/control/control.h"
 #include "fs/file/dropped.h"
 #include "fs/file/noted.h"
 #include "fs/file/pages.h"
@@ -79,15 +80,21 @@ static int go_back(struct handle *h, const struct note *n)
     return 0;
 }
 
-/* Only a program, or a reader in the middle of a version, cannot go on with the newest one. */
+/* What was written to a deleted file was only in the memory of the last daemon. A file that has not
+ * been read yet can do without its version. */
 static int load_version(struct handle *h, const struct note *n)
 {
-    int err = handle_load(h);
+    struct store_attr attr;
+    int err = h->writable && h->readable
+                  ? store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr)
+                  : 0;
 
+    if (!err)
+        err = handle_load(h);
     if (err || !h->base || !n->file.rev || h->base->id == n->file.content)
         return err;
     err = go_back(h, n);
-    return n->bits & (NOTE_IN_MIDDLE | NOTE_RUNS) ? err : 0;
+    return n->bits & (NOTE_WAS_READ | NOTE_RUNS) ? err : 0;
 }
 
 /* A file that cannot go on gets `failed`. One that was lost before has NOTE_LOST. */
@@ -121,15 +128,17 @@ static int revive_file(struct fs *fs, struct note *n)
     return 0;
 }
 
-/* The open files of a script write one content together. Its rest must not go into the old one. */
+/* The open files of a script write one content together, and its rest must not go into the old one.
+ * So lost writes count as a lost lock: until that file is closed, its session cannot write. */
 static int spread_loss(struct fs *fs, struct note *n)
 {
-    const struct handle *h = handle_of(n);
+    struct handle *h = handle_of(n);
 
     (void)fs;
     if (!h || !h->writable || !(n->bits & NOTE_WROTE))
         return 0;
     dropped_note(h, "the member has restarted, and only what was committed stays");
+    h->lock_lost = true;
     for (struct handle *other = handle_first(h->in); other; other = handle_next(other))
         if (other->writable && other->session == h->session)
             other->failed = QE_STALE;
@@ -157,9 +166,10 @@ int revive_all(struct fs *fs, struct notebook *book)
     static const struct {
         enum note_kind kind;
         revive_cb revive;
-    } passes[] = {{NOTE_NODE, revive_alias}, {NOTE_FILE, revive_file},
-                  {NOTE_FILE, spread_loss},  {NOTE_FILE, drop_lost},
-                  {NOTE_NODE, sift_node},    {NOTE_DIRECTORY, dir_revive}};
+    } passes[] = {{NOTE_NODE, revive_alias},     {NOTE_FILE, revive_file},
+                  {NOTE_FILE, spread_loss},      {NOTE_FILE, drop_lost},
+                  {NOTE_NODE, sift_node},        {NOTE_DIRECTORY, dir_revive},
+                  {NOTE_TRANSACTION, txn_revive}};
     int err;
 
     book->generation++;

@@ -102,8 +102,8 @@ all_goes_on() { # all_goes_on MEMBER SIGNAL
     holds "$S/out" '2a\n'
     actor_start A
     A open 3 "$M2/$T/f" r
-    A read 3 1
-    echo new >"$W/f"
+    A read 3 4
+    echo longer >"$W/f"
     cat "$M2/.quorum/revision" >"$M2/.quorum/compact"
     on 2 restart HUP
     A fails ESTALE read 3 2

@@ -80,9 +80,9 @@ static bool do_stat(struct client *c, int group, int name)
     return true;
 }
 
-static bool do_two_reads(struct client *c, int group, int name)
+static bool do_stat_or_get(struct client *c, int group, int name)
 {
-    return do_stat(c, group, name) && (client_draw(c, 2) ? do_stat : do_get)(c, group, name);
+    return (client_draw(c, 2) ? do_stat : do_get)(c, group, name);
 }
 
 static bool do_list(struct client *c, int group)
@@ -217,7 +217,7 @@ static void one(struct client *c, int group)
     client_find_tree(c);
     switch (group % KINDS) {
     case 0: coin < 5 ? do_publish(c, group, O_TRUNC, "put 0") : do_get(c, group, 0); break;
-    case 1: coin < 4 ? do_excl(c, group) : coin < 8 ? do_unlink(c, group, 0) : do_two_reads(c, group, 0); break;
+    case 1: coin < 4 ? do_excl(c, group) : coin < 8 ? do_unlink(c, group, 0) : do_stat_or_get(c, group, 0); break;
     case 2: coin < 5 ? do_publish(c, group, O_APPEND, "append") : do_list(c, group); break;
     default:
         if (coin < 3)
@@ -227,7 +227,7 @@ static void one(struct client *c, int group)
         else if (coin < 7)
             do_unlink(c, group, name);
         else
-            do_two_reads(c, group, name);
+            do_stat_or_get(c, group, name);
     }
 }
 

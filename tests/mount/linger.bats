@@ -27,16 +27,23 @@ what_cannot_go_on_fails() { # SIGNAL
     A open 5 "$T/locked" +
     A flock 5 x
     A open 6 "$Q/watch/$t/.events" r
+    A open 7 "$T/temporary" +cx
+    A unlink "$T/temporary"
+    A write 7 data
+    A fsync 7
     B open 3 "$T/locked" r
     actor_begin B flockw 3 x
     waits "${ACTOR_PID[B]}"
+    stat -f "$MNT" >/dev/null # requests are read in their order
     away "$1"
     A poll 5
     same "poll of a lock, while no daemon runs" "$(said)" err
     back
     ! actor_answer B || fail "a wait for a lock has succeeded"
     A fails ESTALE write 3 more
+    fails_with "Stale" x "echo rest >>$T/f"
     A fails ESTALE close 3
+    A fails ESTALE pread 7 0 4
     A fails ESTALE fsync 4
     A fails ESTALE write 5 late
     A fails ESTALE read 6 100
@@ -69,6 +76,19 @@ what_cannot_go_on_fails() { # SIGNAL
         '"$0" mount "$1/data" "$1/mnt" && "$0" stop --keep-mount "$1/mnt" && : <"$1/mnt/f"' "$QUORUMFS" "$S"
 }
 
+# bats test_tags=long
+@test "nor do those of systemd's generators, which run in its cgroup" {
+    local top rc=0
+    top=$(findmnt -nfo TARGET -t cgroup2)/quorumfs-test.$$ || skip "there is no cgroup2"
+    mkdir -p "$top/init.scope" || skip "cgroups cannot be made here"
+    # shellcheck disable=SC2016 # the inner shell is process 1
+    fails_with "not connected" within 60 unshare --pid --fork --kill-child --mount-proc bash -c \
+        '"$0" mount "$1/data" "$1/mnt" && "$0" stop --keep-mount "$1/mnt" &&
+        echo 1 >"$2/init.scope/cgroup.procs" && cat "$1/mnt/f"; exit' "$QUORUMFS" "$S" "$top" || rc=1
+    wait_until 10 rmdir "$top/init.scope" "$top"
+    return $rc
+}
+
 @test "all of .quorum works again, and an old transaction never leads into a new one" {
     local r file files
     r=$(rev)
@@ -85,7 +105,9 @@ what_cannot_go_on_fails() { # SIGNAL
     mkdir "$Q/txn/b"
     put "$Q/txn/b/tree/$t/secret" x
     A fails ESTALE get /proc/self/fd/3/secret
-    mkdir "$Q/txn/a"
+    fails_with "mkdir" mkdir -p "$Q/txn/a/tree/half"
+    fails_with "Stale" x "echo >$Q/txn/a/commit"
+    holds "$Q/txn/a/status" 'failed the member has restarted\n'
     rmdir "$Q/txn/a" "$Q/txn/b" "$Q/leases/$t"
 }
 
@@ -202,6 +224,29 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
         holds "$T/$hit.4" 'new\n'
         A pread 3 0 9
         same content "$(said)" old
+    done
+}
+
+# bats test_tags=long
+@test "a daemon leaves while programs change a mapping under a lock" {
+    needs_shared_mappings
+    allow_log 'commit: commit of .* failed'
+    python3 -c '
+import contextlib, fcntl, mmap, os, sys
+while True:
+    with contextlib.suppress(OSError), open(sys.argv[1], "r+") as f:
+        if os.fork() == 0:
+            with contextlib.suppress(OSError), mmap.mmap(f.fileno(), 3) as pages:
+                for n in range(256):
+                    fcntl.flock(f, fcntl.LOCK_EX)
+                    pages[0] = n
+                    fcntl.flock(f, fcntl.LOCK_UN)
+            os._exit(0)
+        os.wait()' "$T/f" 3>&- &
+    started=($!)
+    for _ in {1..40}; do
+        wait_until 10 eval "((\$(rev) > $(rev) + 2))"
+        restart HUP
     done
 }
 

@@ -385,7 +385,8 @@ static bool look_at(struct client *c, const char *mount, struct buf *out)
             return answered && waitpid(child, &status, 0) == child && status == 0;
         kill(child, SIGKILL); /* it may end later, and nobody waits for that */
         out->len = before;
-        failure = "does not answer: its process is stopped or stuck";
+        failure =
+            "does not answer: its process is stopped or stuck, or has left it to the next one";
     }
     return false;
 }

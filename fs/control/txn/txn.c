@@ -147,6 +147,7 @@ static void txn_free(struct txn *t)
     while (*p != t)
         p = &(*p)->next;
     *p = t->next;
+    txn_drop_note(t);
     resume(t);
     waiters_end(t, QE_SHUTDOWN);
     txn_tree_free(t);
@@ -429,7 +430,7 @@ static void begin(fuse_req_t req, const char *name)
     replica_glance(fs->replica, &g);
     t->fs = fs;
     strcpy(t->name, name);
-    t->serial = ++txns->last_serial;
+    t->serial = notebook_first_number(fs) + ++txns->last_serial;
     t->view = view;
     t->uid = ctx->uid;
     t->gid = ctx->gid;
@@ -438,6 +439,7 @@ static void begin(fuse_req_t req, const char *name)
     txn_used(t);
     t->next = txns->all;
     txns->all = t;
+    txn_note(t);
     reply_entry(req, t, FILE_DIR);
 }
 

@@ -148,8 +148,14 @@ struct txn {
     struct pending *paused;    /* a write to it that goes on at the next txn_tick; or NULL */
     struct txn_commit *commit; /* COMMITTING: private to txn_commit.c */
     struct txn_waiter *waiters; /* writes to `commit` that wait for the result */
+    struct note *note;         /* until its commit begins; NULL without a notebook */
     struct txn *next;
 };
+
+/* ---- txn_noted.c ---- */
+
+void txn_note(struct txn *t);
+void txn_drop_note(struct txn *t);
 
 /* ---- txn.c ---- */
 

@@ -655,6 +655,7 @@ void txn_commit_start(struct txn *t, fuse_req_t req)
 
     assert(t->state == TXN_OPEN);
     t->state = TXN_COMMITTING;
+    txn_drop_note(t); /* the next daemon cannot know the result */
     if (!c) {
         txn_finish(t, TXN_FAILED, QE_NOMEM, 0);
         return;
