@@ -25,7 +25,7 @@
 
 #include "client.h"
 
-enum { KINDS = 4, NAMES = 3, LIST_BYTES = 1 << 16, NAME_SIZE = 64 };
+enum { KINDS = 4, NAMES = 3, LIST_BYTES = 1 << 16, NAME_SIZE = 64, REAL_TIME_MIN = 1000000000 };
 
 static void __attribute__((format(printf, 5, 6))) record(struct client *c, int group, uint64_t start, bool known, const char *fmt, ...)
 {
@@ -61,7 +61,7 @@ static bool do_get(struct client *c, int group, int name)
 }
 
 /* The same without an open, so that the kernel may answer by itself. A file that is published by a
- * rename has its value as its time. */
+ * rename has its value as its time. A key that etcd's API has put has a real time, and is read. */
 static bool do_stat(struct client *c, int group, int name)
 {
     char path[NAME_SIZE];
@@ -76,6 +76,8 @@ static bool do_stat(struct client *c, int group, int name)
             client_fault(c, "stat", path);
         return false;
     }
+    if (!rv && st.st_size && st.st_mtime >= REAL_TIME_MIN)
+        return do_get(c, group, name);
     record(c, group, start, true, "get %d %d", name, rv ? 0 : st.st_size == 0 ? 1 : (int)st.st_mtime);
     return true;
 }
