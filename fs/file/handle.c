@@ -704,22 +704,32 @@ static int put_writes_on(struct content **c, const struct handle *writer, uid_t 
     return err ? err : put_edits_on(c, &writer->edits, uid);
 }
 
+/* The open file other than `h` that got its pages next after `last`, or first if that is NULL. */
+static const struct handle *next_with_pages(const struct handle *h, const struct handle *last)
+{
+    const struct handle *next = NULL;
+
+    for (const struct handle *o = h->in->handles; o; o = o->next)
+        if (o != h && handle_has_pages(o) && (!last || handle_wrote_later(o, last)) && (!next || handle_wrote_later(next, o)))
+            next = o;
+    return next;
+}
+
 /* The newest version with the pages that other open files hold, and then the edits of `h`. */
 static int load_paged(const struct handle *h, struct content **out)
 {
     struct store_attr attr;
     int err = content_load(h->fs, h->in, h->uid, out, &attr);
 
-    for (const struct handle *o = h->in->handles; o && !err; o = o->next)
-        if (o != h && handle_has_pages(o))
-            err = put_writes_on(out, o, h->uid);
+    for (const struct handle *o = next_with_pages(h, NULL); o && !err; o = next_with_pages(h, o))
+        err = put_writes_on(out, o, h->uid);
     return err ? err : put_writes_on(out, h, h->uid);
 }
 
 int handle_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
 {
     /* An open file that cannot read keeps no content of its own. */
-    const bool lacks_view = (!h->readable && (h->dirty || h->sent)) || (!holder_locks(h->in) && handle_has_other_pages(h));
+    const bool lacks_view = (!h->readable && (h->dirty || h->sent)) || handle_has_other_pages(h);
     struct content *c = NULL;
     struct store_attr attr;
     int err = QE_NOENT;
@@ -789,7 +799,10 @@ struct handle *handle_dirty_of(struct inode *in, pid_t tid)
 
 bool handle_wrote_later(const struct handle *a, const struct handle *b)
 {
-    return a->dirty != b->dirty ? a->dirty : a->dirty_ns > b->dirty_ns;
+    if (a->dirty != b->dirty)
+        return a->dirty;
+    /* Of two open files one is always the later, even with a coarse clock. */
+    return a->dirty_ns != b->dirty_ns ? a->dirty_ns > b->dirty_ns : (uintptr_t)a > (uintptr_t)b;
 }
 
 void handle_attr(const struct handle *h, struct store_attr *attr)

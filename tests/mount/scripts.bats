@@ -277,3 +277,31 @@ for process in processes:
 assert [process.exitcode for process in processes] == [0, 0, 0]
 assert open("f", "rb").read(1)[0] == 90'
 }
+
+@test "the mapping of a lock holder shows the pages of a process that has just closed the file" {
+    needs_shared_mappings
+    needs_failpoints
+    daemon_stop
+    QUORUMFS_FAILPOINTS=store.apply=hold:$S/hold daemon_start
+    cd "$T"
+    printf old >f
+    within 60 python3 -c '
+import fcntl, mmap, os, pathlib, sys
+hold = pathlib.Path(sys.argv[1])
+stays = os.open("f", os.O_RDWR)
+shown = mmap.mmap(stays, 3)
+fcntl.flock(stays, fcntl.LOCK_SH)
+if os.fork() == 0:
+    os.setsid()
+    shown.close()
+    written = mmap.mmap(os.open("f", os.O_RDWR), 3)
+    os.closerange(stays, stays + 99)  # only the mapping holds the file open
+    hold.touch()
+    written[:] = b"new"
+    os._exit(0)
+os.wait()
+os.posix_fadvise(stays, 0, 0, os.POSIX_FADV_DONTNEED)
+seen = shown[:]
+hold.unlink()
+assert seen == b"new", seen' "$S/hold"
+}
