@@ -34,6 +34,7 @@ add_library(qfs_fs STATIC
     cmd/client/members.c
     cmd/client/mirror.c
     cmd/client/patch.c
+    cmd/client/patience.c
     cmd/client/place.c
     cmd/client/publish.c
     cmd/client/readers.c

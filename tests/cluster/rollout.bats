@@ -22,6 +22,7 @@ setup() {
     publish
 }
 teardown() {
+    rm -f "$S/hold"
     [ ${#jobs[@]} = 0 ] || { kill "${jobs[@]}"; wait "${jobs[@]}"; } 2>/dev/null || true
     leave_cluster_test
 }
@@ -135,6 +136,76 @@ interrupted() {
     umount -l "$QFS_ROOT/mr1"
     readers_start r1
     becomes "after its restart" '2 0 0 0 0' counts
+}
+
+@test "publish --wait --undo outlives the reader of its output" {
+    echo 2 >"$S/src/conf"
+    mkfifo "$S/pipe"
+    # shellcheck disable=SC2094 # this makes a pipe that nobody reads
+    ! (exec 8<>"$S/pipe" >"$S/pipe" 8<&- 3>&- &&
+        within 30 env --default-signal=PIPE "$QUORUMFS" publish "$S/src" "$M1/$T" --wait --undo) || false
+    holds "$M1/$T/conf" '1\n'
+    quorumfs log --last 1 "$M1/$T" | grep 'runs nowhere'
+}
+
+# publish_typo ARGUMENT...: in the background; $publisher is its process.
+publish_typo() {
+    echo typo >"$S/src/conf"
+    rm -f "$S/said"
+    "$QUORUMFS" publish "$S/src" "$M1/$T" --wait --undo "$@" >"$S/said" 2>&1 3>&- &
+    publisher=$!
+    jobs+=("$publisher")
+}
+meets_outage() { wait_until 10 grep 'the tree does not answer' "$S/said"; }
+restart_killed() { on 1 daemon_gone 137 && umount -l "$M1" && members_start 1; }
+is_undone() {
+    ! wait "$publisher" || false
+    grep 'has undone it' "$S/said"
+    holds "$M1/$T/conf" '1\n'
+}
+
+# bats test_tags=long
+@test "--undo waits for a member that is away, unless a signal ends that" {
+    follow 2 --check "! grep typo conf || ! kill -9 \$(cat $M1.pid)"
+    becomes followers '1 0 0 0 0' counts
+    publish_typo --timeout 3s
+    meets_outage
+    restart_killed
+    is_undone
+    becomes followers '1 0 0 0 0' counts
+    publish_typo --timeout 3s
+    meets_outage
+    kill "$publisher" "$job"
+    wait_until 10 grep 'is not undone: .* the member has ended' "$S/said"
+    restart_killed
+}
+
+# Member 1 does not apply the typo, though the others have committed it.
+commit_unseen() {
+    needs_failpoints
+    allow_log 'timed out'
+    member_end 1
+    QUORUMFS_FAILPOINTS="replica.store=hold:$S/hold" members_start 1
+    wait_all_serve
+    touch "$S/hold"
+    publish_typo
+    wait_until 10 file_is 2 "$T/conf" typo
+}
+
+# bats test_tags=long
+@test "publish --wait goes on if its commit has timed out, and was made" {
+    commit_unseen
+    meets_outage
+    rm "$S/hold"
+    is_undone
+}
+
+# bats test_tags=long
+@test "publish --wait goes on if its member has died in the commit, and that was made" {
+    commit_unseen
+    kill -9 "$(on 1 daemon_pid)"
+    restart_killed
+    is_undone
 }
 
 @test "who cannot ask the followers publishes nothing, and reports are bounded" {

@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -34,13 +33,14 @@ struct copy {
     struct comparison k;
     struct progress progress;
     struct client_txn txn;
-    int64_t max_delete;      /* -1: no limit */
-    size_t leased;           /* files that were left for their lease */
-    int64_t undoes;          /* a revision that has to be the last change of the path; 0: none */
-    struct rollout *rollout; /* of --wait; else NULL */
-    int64_t undone_by;       /* the revision of --undo; 0: there is none */
-    bool existed;            /* the path, before */
-    int64_t rev;             /* of the commit; if nothing was committed, the newest one */
+    int64_t max_delete;        /* -1: no limit */
+    size_t leased;             /* files that were left for their lease */
+    int64_t undoes;            /* a revision that has to be the last change of the path; 0: none */
+    struct rollout *rollout;   /* of --wait; else NULL */
+    struct patience *patience; /* the same */
+    int64_t undone_by;         /* the revision of --undo; 0: there is none */
+    bool existed;              /* the path, before */
+    int64_t rev;               /* of the commit; if nothing was committed, the newest one */
 };
 
 /* ---- Comparing ---- */
@@ -245,7 +245,8 @@ static int stage_and_commit(struct copy *p)
     if (!status && p->source_rev)
         status = finish_rollback(p);
     if (!status && !dry)
-        status = client_txn_commit(&p->txn, &p->rev);
+        status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
+                             : client_txn_commit(&p->txn, &p->rev);
     progress_end(&p->progress);
     if (!status && dry)
         return keep_what_would_happen(p);
@@ -416,73 +417,98 @@ static void copy_fini(struct copy *p)
 
 /* ---- publish --wait ---- */
 
+static void try_undo(struct copy *p, const char *message)
+{
+    struct client *c = p->c;
+    struct copy back = {.c = c,
+                        .path = p->path,
+                        .source = {.root = -1, .top = ""},
+                        .source_rev = p->rev - 1,
+                        .undoes = p->rev,
+                        .patience = p->patience};
+    int64_t level = 0;
+
+    c->n_excludes = 0;
+    if (!place_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
+        c->option[CLIENT_MESSAGE] = message;
+    if (!revision_open(c, back.source_rev, &back.source.root) && !copy(&back))
+        p->undone_by = back.rev;
+    copy_fini(&back);
+}
+
+/* An outage that has spoiled a try may be over already. So any failure gets more tries. */
+static void undo_patiently(struct copy *p, const char *message)
+{
+    enum { TRIES = 3 };
+    int64_t head;
+
+    for (int i = 0; i < TRIES && !p->undone_by && patience_await_tree(p->patience, &head); i++)
+        try_undo(p, message);
+}
+
 /* c->why says why the wait has failed. That becomes the message of the rollback. */
 static void undo(struct copy *p)
 {
     struct client *c = p->c;
     const char *failure = client_format(c, "%s", buf_cstr(c->why));
-    struct copy back = {.c = c,
-                        .path = p->path,
-                        .source = {.root = -1, .top = ""},
-                        .source_rev = p->rev - 1,
-                        .undoes = p->rev};
-    int64_t level = 0;
 
     buf_clear(c->why);
-    c->n_excludes = 0;
-    if (!place_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
-        c->option[CLIENT_MESSAGE] = failure;
     if (p->k.changes.n == 0)
         client_explain(c, "this command has changed nothing. quorumfs log shows the earlier "
                           "changes, and quorumfs rollback undoes them");
     else if (!p->rollout->may_undo)
         client_explain(c, "only followers of other users than root and you have failed");
-    else if (!revision_open(c, back.source_rev, &back.source.root) && !copy(&back))
-        p->undone_by = back.rev;
-    copy_fini(&back);
+    else
+        undo_patiently(p, failure);
     failure =
         p->undone_by
-            ? client_format(c, "%s, and revision %" PRId64 " has undone it", failure, back.rev)
+            ? client_format(c, "%s, and revision %" PRId64 " has undone it", failure, p->undone_by)
             : client_format(c, "%s, and is not undone: %s", failure, buf_cstr(c->why));
     buf_clear(c->why);
     client_explain(c, "%s", failure);
 }
 
-/* A shell ends its script only if the command has died of the signal. */
-static void die_of(struct client *c, int number)
+static int await_followers(struct copy *p, struct rollout *rollout, int64_t timeout_ns)
 {
-    if (c->why->len > 0)
-        client_warn("%s%s", buf_cstr(c->why),
-                    c->option[CLIENT_UNDO] ? "" : ", and stays published");
-    raise(number);
+    const bool json = p->c->option[CLIENT_JSON];
+    int status;
+
+    if (!json)
+        report(p);
+    p->rollout = rollout;
+    status = rollout_await(rollout, p->patience, p->rev, p->k.changes.n > 0, timeout_ns);
+    if (status && p->c->option[CLIENT_UNDO])
+        undo(p);
+    else if (status && p->patience->signal)
+        buf_printf(p->c->why, ", and stays published");
+    if (json)
+        report(p);
+    else
+        rollout_print(rollout);
+    p->rollout = NULL;
+    return status;
 }
 
 static int publish_and_wait(struct copy *p, int64_t timeout_ns)
 {
-    const bool json = p->c->option[CLIENT_JSON];
+    struct patience patience = {.c = p->c};
     struct rollout rollout;
     int status = rollout_begin(p->c, p->path, &rollout);
 
+    p->patience = &patience;
     if (!status)
         status = copy(p);
-    if (status)
-        return status;
-    if (!json || p->c->option[CLIENT_DRY_RUN])
+    if (!status && p->c->option[CLIENT_DRY_RUN])
         report(p);
-    if (p->c->option[CLIENT_DRY_RUN])
-        return 0;
-    p->rollout = &rollout;
-    status = rollout_await(&rollout, p->rev, p->k.changes.n > 0, timeout_ns);
-    if (status && p->c->option[CLIENT_UNDO])
-        undo(p);
-    if (json)
-        report(p);
-    else
-        rollout_print(&rollout);
+    else if (!status)
+        status = await_followers(p, &rollout, timeout_ns);
+    p->patience = NULL;
     fflush(stdout);
-    if (rollout.signal)
-        die_of(p->c, rollout.signal);
-    p->rollout = NULL;
+    (void)patience_pause(&patience, 0);
+    if (patience.signal && status)
+        client_warn("%s", buf_cstr(p->c->why));
+    if (patience.signal)
+        patience_die(&patience);
     return status;
 }
 

@@ -4,7 +4,6 @@
 #include "fs/cmd/client/rollout.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -289,38 +288,17 @@ static int conclude(struct rollout *r)
                        r->rev, r->known.n ? "without a delay" : "of these files");
 }
 
-/* Blocks the signals that end the wait. One that is ignored, as under nohup, stays ignored. */
-static void block_signals(sigset_t *blocked, sigset_t *before)
-{
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
-    struct sigaction action;
-
-    sigemptyset(blocked);
-    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
-        if (!sigaction(signals[i], NULL, &action) && action.sa_handler != SIG_IGN)
-            sigaddset(blocked, signals[i]);
-    sigprocmask(SIG_BLOCK, blocked, before);
-}
-
-/* Returns the signal that has come within that time, or 0. */
-static int await_signal(const sigset_t *blocked, long ms)
-{
-    const int number = sigtimedwait(blocked, NULL, &(struct timespec){.tv_nsec = ms * 1000000});
-
-    return number > 0 ? number : 0;
-}
-
-int rollout_await(struct rollout *r, int64_t rev, bool is_new, int64_t timeout_ns)
+int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
+                  int64_t timeout_ns)
 {
     const int64_t until_ns = clock_boottime_ns() + timeout_ns;
     const struct follower_reports before = r->known;
     const bool shows = isatty(STDOUT_FILENO) && !r->c->option[CLIENT_JSON];
     const size_t mark = client_mark(r->c);
-    sigset_t blocked, mask;
     bool is_over = false;
 
-    block_signals(&blocked, &mask);
-    while (!is_over && !r->signal) {
+    patience_hold_signals();
+    while (!is_over && !patience->signal) {
         bool waits = false;
 
         client_release(r->c, mark);
@@ -334,9 +312,8 @@ int rollout_await(struct rollout *r, int64_t rev, bool is_new, int64_t timeout_n
             print_counts(r);
         }
         fflush(stdout);
-        r->signal = await_signal(&blocked, is_over ? 0 : ASK_AGAIN_MS);
+        (void)patience_pause(patience, is_over ? 0 : ASK_AGAIN_MS);
     }
-    sigprocmask(SIG_SETMASK, &mask, NULL);
     if (shows)
         printf("\r\033[K");
     if (is_over)

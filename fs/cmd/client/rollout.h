@@ -2,6 +2,7 @@
 #ifndef QFS_FS_CLIENT_ROLLOUT_H
 #define QFS_FS_CLIENT_ROLLOUT_H
 
+#include "fs/cmd/client/patience.h"
 #include "fs/cmd/client/reports.h"
 
 struct json_object;
@@ -14,7 +15,6 @@ struct rollout {
     size_t n[FOLLOWER_STATES];
     int64_t due_in_s; /* of the last one that is due */
     bool may_undo;    /* the wait has failed, and not only for followers of other users */
-    int signal;       /* that came during the wait; the caller is to die of it. 0: none */
 };
 
 /* These return 0 or an exit status. */
@@ -24,7 +24,8 @@ int rollout_begin(struct client *c, const char *path, struct rollout *r);
 /* Waits until all followers without a delay run `rev`. It fails at the first refusal, when the
  * time is over, if nobody runs `rev` in the end, and at SIGINT, SIGTERM or SIGHUP. `is_new`: `rev`
  * has just changed the path; followers of parts that it has not changed do not count. */
-int rollout_await(struct rollout *r, int64_t rev, bool is_new, int64_t timeout_ns);
+int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
+                  int64_t timeout_ns);
 
 /* Prints one line. */
 void rollout_print(const struct rollout *r);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/cleanup.h"
+#include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/settings/value.h"
@@ -89,14 +90,58 @@ int client_txn_commit(struct client_txn *t, int64_t *rev)
     const int error = place_write(t->c, t->dir, "commit", "");
     const char *said = place_read(t->c, t->dir, "status");
 
+    t->doubt = CLIENT_TXN_SURE;
     if (said && !strncmp(said, committed, strlen(committed))) {
         *rev = strtoll(said + strlen(committed), NULL, 10);
         return 0;
     }
     if (said && strcmp(said, "unknown") != 0)
         return refused(t, error);
+    t->doubt = said ? CLIENT_TXN_TIMED_OUT : CLIENT_TXN_MEMBER_GONE;
     return client_fail(t->c, "%s: all of it may be committed, or nothing; quorumfs log will tell",
                        client_strerror(error ? error : errno));
+}
+
+/* The revision in which this process has changed the path; 0: the log shows none. */
+static int64_t find_own_commit(struct client_txn *t, const char *path, int64_t head)
+{
+    int64_t after = t->seen, member = 0, rev = 0;
+    int status = place_status(t->c, "member", &member);
+
+    while (!status && !rev && after < head) {
+        struct events events = {0};
+
+        status = events_read_some(t->c, path, &after, head, &events);
+        for (size_t i = 0; i < events.n; i++) {
+            const struct event *e = &events.list[i];
+
+            if (e->has_writer && e->member == member && e->pid == getpid() && e->uid == geteuid() &&
+                !strcmp(e->cause, "txn"))
+                rev = e->rev;
+        }
+        events_free(&events);
+    }
+    return rev;
+}
+
+int client_txn_commit_patiently(struct client_txn *t, struct patience *patience, const char *path,
+                                int64_t *rev)
+{
+    const char *doubt;
+    int64_t head = 0;
+    int status;
+
+    patience_hold_signals();
+    do {
+        buf_clear(t->c->why);
+        status = client_txn_commit(t, rev);
+    } while (t->doubt == CLIENT_TXN_TIMED_OUT && patience_retry(patience));
+    if (t->doubt != CLIENT_TXN_MEMBER_GONE)
+        return status;
+    doubt = client_format(t->c, "%s", buf_cstr(t->c->why));
+    *rev = patience_await_tree(patience, &head) ? find_own_commit(t, path, head) : 0;
+    buf_clear(t->c->why);
+    return *rev ? 0 : client_fail(t->c, "%s", doubt);
 }
 
 /* ---- The archive ---- */
