@@ -53,6 +53,33 @@ to undo this: quorumfs rollback $T/deep/app $before"
     diff -r --no-dereference -- "$S/src" "$odd"
 }
 
+@test "publish and rollback keep a percent sign in the name of an attribute" {
+    touch "$S/src/f"
+    setfattr -n user.a%20b% -v 1 "$S/src/f"
+    quorumfs publish "$S/src" app
+    rm app/f
+    quorumfs rollback app head-1
+    same attribute "$(getfattr --only-values -n user.a%20b% app/f)" 1
+}
+
+@test "the mask of an ACL does not become the right of the group" {
+    # user::rw- user:1:rw- group::r-- mask::rw- other::---
+    local acl=0x0200000001000600ffffffff020006000100000004000400ffffffff10000600ffffffff20000000ffffffff
+    touch "$S/src/f"
+    setfattr -n system.posix_acl_access -v $acl "$S/src/f" || skip "this file system has no ACLs"
+    quorumfs publish "$S/src" app 2>"$S/said"
+    same modes "$(stat -c %a "$S/src/f" app/f | xargs)" '660 640'
+    grep 'ACLs .* are left out' "$S/said"
+    quorumfs publish -n "$S/src" app | grep 'nothing differs'
+}
+
+@test "publish warns if the mode of SRC shuts users out of DEST" {
+    mkdir -m 755 app
+    chmod 700 "$S/src"
+    quorumfs publish "$S/src" app 2>&1 | grep 'gets the mode 0700'
+    same again "$(quorumfs publish "$S/src" app 2>&1 >/dev/null)" ''
+}
+
 @test "what cannot be published changes nothing, and is named" {
     local before
     echo 1 >"$S/src/f"

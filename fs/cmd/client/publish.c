@@ -45,6 +45,15 @@ struct copy {
 
 /* ---- Comparing ---- */
 
+/* A SRC from `mktemp -d` has the mode 0700. */
+static void warn_of_closing(const struct copy *p, mode_t was, mode_t is)
+{
+    if (S_ISDIR(was) && S_ISDIR(is) && (was & ~is & (S_IXGRP | S_IXOTH)))
+        client_warn(
+            "\"%s\" gets the mode %04o of \"%s\", which shuts out users who can read it now",
+            p->path, is & 07777, p->source.said);
+}
+
 /* A file in the place of a directory would remove all that is in it. cp(1) would copy it into the
  * directory, so that is not what the user means. */
 static int check_types(struct copy *p, const struct stat *dest)
@@ -58,6 +67,8 @@ static int check_types(struct copy *p, const struct stat *dest)
                            dest ? ": rm removes it" : ": quorumfs log shows when it did");
     if (error)
         return compare_unreadable(&p->k, &p->source, p->path, error);
+    if (!p->source_rev && dest && *p->path)
+        warn_of_closing(p, dest->st_mode, source.st_mode);
     if (p->source_rev || !dest || S_ISDIR(source.st_mode) == S_ISDIR(dest->st_mode))
         return 0;
     return client_fail(p->c,
@@ -374,6 +385,8 @@ static void report(const struct copy *p)
     const bool dry = p->c->option[CLIENT_DRY_RUN], commits = !dry && p->k.changes.n > 0;
     size_t n[CHANGE_KINDS] = {0};
 
+    if (p->source.met_acl)
+        client_warn("the ACLs in \"%s\" are left out: the tree has only modes", p->source.said);
     if (p->c->option[CLIENT_JSON]) {
         report_json(p, commits);
         return;
@@ -545,7 +558,8 @@ int client_publish(struct client *c)
     p.source = (struct side){.root = open(*real ? real : "/", O_PATH | O_DIRECTORY | O_CLOEXEC),
                              .top = p.path,
                              .name = *name ? name : ".",
-                             .said = typed};
+                             .said = typed,
+                             .may_have_acls = true};
     if (p.source.root < 0)
         return client_fail(c, "cannot read \"%s\": %s", typed, client_strerror(errno));
     status = c->option[CLIENT_WAIT] ? publish_and_wait(&p, timeout_ns) : copy_and_report(&p);

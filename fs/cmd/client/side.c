@@ -1,9 +1,12 @@
 #include "fs/cmd/client/side.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/limits.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -75,11 +78,41 @@ int side_find(struct side *s, const char *path, struct side_entry *out)
     return 0;
 }
 
+/* With an ACL, the group's bits of a mode are the most that any named user or group may do. A copy
+ * without the ACL would give all that to the group. What cannot be opened fails when it is read. */
+static void drop_acl(struct side *s, const struct side_entry *e, mode_t *mode)
+{
+    static const char name[] = "system.posix_acl_access";
+    struct {
+        struct posix_acl_xattr_header header;
+        struct posix_acl_xattr_entry entries[XATTR_SIZE_MAX / sizeof(struct posix_acl_xattr_entry)];
+    } acl;
+    const int fd = side_open(e);
+    ssize_t size;
+
+    if (fd < 0)
+        return;
+    size = fgetxattr(fd, name, NULL, 0) > 0 ? fgetxattr(fd, name, &acl, sizeof acl) : 0;
+    close(fd);
+    if (size < (ssize_t)sizeof acl.header)
+        return;
+    s->met_acl = true;
+    for (size_t i = 0; i < ((size_t)size - sizeof acl.header) / sizeof *acl.entries; i++)
+        if (le16toh(acl.entries[i].e_tag) == ACL_GROUP_OBJ)
+            *mode &= ~(mode_t)S_IRWXG | (mode_t)le16toh(acl.entries[i].e_perm) << 3;
+}
+
 int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
 {
     int error = side_find(s, path, entry);
 
-    return error ? error : fstatat(entry->dir, entry->name, st, AT_SYMLINK_NOFOLLOW) ? errno : 0;
+    if (error)
+        return error;
+    if (fstatat(entry->dir, entry->name, st, AT_SYMLINK_NOFOLLOW))
+        return errno;
+    if (s->may_have_acls && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)))
+        drop_acl(s, entry, &st->st_mode);
+    return 0;
 }
 
 int side_open(const struct side_entry *e)

@@ -10,10 +10,12 @@
 #include "store/base/buf.h"
 
 struct side {
-    int root;         /* owned; -1: none */
-    const char *top;  /* the path of the tree that `root` stands for, */
-    const char *name; /* or, if this is not NULL, that this name in `root` stands for */
-    const char *said; /* what messages call `top`; NULL: its path in the tree */
+    int root;           /* owned; -1: none */
+    const char *top;    /* the path of the tree that `root` stands for, */
+    const char *name;   /* or, if this is not NULL, that this name in `root` stands for */
+    const char *said;   /* what messages call `top`; NULL: its path in the tree */
+    bool may_have_acls; /* side_stat then gives the rights of the group, not the mask of an ACL */
+    bool met_acl;
 
     char *dir; /* owned; the directory that was opened last, */
     int dir_fd;

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -155,6 +156,20 @@ struct packing {
     struct buf content, xattrs;
 };
 
+/* tree.tar decodes %HH in the name of an attribute, after libarchive has undone its own coding. */
+static void add_xattr(struct archive_entry *entry, const struct side_xattr *x)
+{
+    char name[3 * XATTR_NAME_MAX + 1], *to = name;
+
+    for (const char *p = x->name; *p && p < x->name + XATTR_NAME_MAX; p++) {
+        *to++ = *p;
+        if (*p == '%')
+            to = stpcpy(to, "25");
+    }
+    *to = 0;
+    archive_entry_xattr_add_entry(entry, name, x->value, x->len);
+}
+
 static void describe(struct packing *p, const char *path, const struct stat *st)
 {
     struct side_xattr x;
@@ -171,7 +186,7 @@ static void describe(struct packing *p, const char *path, const struct stat *st)
     if (S_ISLNK(st->st_mode))
         archive_entry_copy_symlink(p->entry, buf_cstr(&p->content));
     for (size_t at = 0; side_next_xattr(&p->xattrs, &at, &x);)
-        archive_entry_xattr_add_entry(p->entry, x.name, x.value, x.len);
+        add_xattr(p->entry, &x);
 }
 
 static int pack_one(struct packing *p, const struct change *x)
