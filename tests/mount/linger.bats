@@ -221,3 +221,13 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     A read 3 1
     same "the third byte" "$(said)" d
 }
+
+@test "rollback reads a revision that the kernel knows from before the restart" {
+    local before
+    before=$(<"$Q/revision")
+    put "$T/f" new
+    holds "$Q/at/$before/$t/f" old
+    restart KILL
+    within 30 "$QUORUMFS" rollback "$T/f" "$before"
+    holds "$T/f" old
+}
