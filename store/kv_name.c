@@ -62,23 +62,30 @@ static bool is_plain(struct store_bytes part, bool in_root)
 /* A long part has several names. All but the last are directories, and end in a lone %. */
 static int append_marked(struct store_bytes part, struct buf *path)
 {
-    const uint8_t *bytes = part.data;
-    size_t piece = 0;
+    static const char digits[] = "0123456789ABCDEF";
+    const char *text = part.data;
+    char piece[PIECE_MAX];
+    size_t len = 0;
     int err = buf_append(path, MARK, MARK_LEN);
 
     for (size_t i = 0; !err && i < part.len; i++) {
-        const bool escaped = bytes[i] == 0 || bytes[i] == '%' || bytes[i] == '~';
-        const size_t len = escaped ? 3 : 1;
+        const bool escaped = text[i] == 0 || text[i] == '%' || text[i] == '~';
 
-        if (piece + len > PIECE_MAX) {
-            err = buf_append(path, "%/" MARK, 2 + MARK_LEN);
-            piece = 0;
+        if (len + (escaped ? 3 : 1) > PIECE_MAX) {
+            err = buf_append(path, piece, len);
+            if (!err)
+                err = buf_append(path, "%/" MARK, 2 + MARK_LEN);
+            len = 0;
         }
-        piece += len;
-        if (!err)
-            err = escaped ? buf_printf(path, "%%%02X", bytes[i]) : buf_append(path, bytes + i, 1);
+        if (escaped) {
+            piece[len++] = '%';
+            piece[len++] = digits[text[i] / 16];
+            piece[len++] = digits[text[i] % 16];
+        } else {
+            piece[len++] = text[i];
+        }
     }
-    return err;
+    return err || len == 0 ? err : buf_append(path, piece, len);
 }
 
 static int append_part(struct store_bytes part, struct buf *path)

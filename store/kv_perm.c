@@ -121,6 +121,8 @@ int kv_guard_range(struct kv_guard *g, const struct store_range *range)
     g->want = range->end.len ? KV_READ | KV_SEARCH : KV_SEARCH;
     g->passed = 0;
     err = kv_common_path(range, &path);
+    if (!err && g->conn->level >= STORE_KEYS_2_LEVEL) /* also the names that are not looked up */
+        err = kv_spend(g, (int64_t)(path.len / STORE_NAME_MAX), 0);
     if (!err)
         err = descend(g, kv_bytes(&path));
     buf_fini(&path);

@@ -22,7 +22,7 @@ def door_seconds() -> float:
     with open(MOUNT + ".pid") as file:
         for task in pathlib.Path(f"/proc/{int(file.read())}/task").iterdir():
             if (task / "comm").read_text() == "qfs-etcd\n":
-                return sum(map(int, (task / "stat").read_text().split()[13:15])) / 100
+                return int((task / "schedstat").read_text().split()[0]) / 1e9
     sys.exit("the door has no thread")
 
 
@@ -175,6 +175,43 @@ def many_writes() -> None:
         for _ in range(20):
             error = json.load(send("kv/txn", {"success": txns}))["error"]
             expect("the refusal", error, "etcdserver: duplicate key given in txn request")
+
+
+def long_paths() -> None:
+    """The check of a user's rights makes the path of each key, also of one that is not there."""
+    for byte in "~/":
+        gets = [{"request_range": {"key": b64(PREFIX + byte * 16_000)}}] * 60
+        before = door_seconds()
+        for _ in range(20):
+            call("kv/txn", {"success": gets})
+        with door_takes_less_than(1.5 * (door_seconds() - before) + 0.2), as_nobody():
+            for _ in range(20):
+                expect("answers", len(call("kv/txn", {"success": gets})["responses"]), len(gets))
+
+
+def longest_turn(folder: str) -> float:
+    """The door's longest time for another client, while a user's watchers catch up."""
+    first = put([f"{folder}/{i}" for i in range(40)])
+    requests = [creation(folder + "/", folder + "0", start_revision=first)] * 10
+    with as_nobody():
+        watch = watch_all(requests)
+    other = http.client.HTTPConnection(os.environ["ETCD"], timeout=100)
+    turns = []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        events = pool.submit(events_by_id, watch, 400)
+        while not events.done():
+            before = door_seconds()
+            other.request("GET", "/livez")
+            other.getresponse().read()
+            turns.append(door_seconds() - before)
+        events.result()
+    return max(turns)
+
+
+def escaped_events() -> None:
+    """Both folders have a path of the same length, since "~" takes three bytes there."""
+    plain, escaped = longest_turn("x" * 15_000), longest_turn("~" * 5000)
+    expect(f"a turn of {escaped:.3f} s beside one of {plain:.3f} s", escaped < 2 * plain, True)
 
 
 def queue_up(n: int) -> dict[str, http.client.HTTPConnection]:

@@ -86,6 +86,12 @@ entries() { find . -mindepth 1 | wc -l; }
 @test "a Txn of 4,096 puts is checked at little cost" { crowds many_writes; }
 
 # bats test_tags=long
+@test "long keys that need escapes cost the door no more for a user than for root" { crowds long_paths; }
+
+# bats test_tags=long
+@test "events of keys with escapes hold up the door no longer than others" { crowds escaped_events; }
+
+# bats test_tags=long
 @test "a watcher with progress_notify hears of revisions without its keys" { keys progress_notify; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }

@@ -29,13 +29,17 @@ void keys_spend(struct door *door, int64_t rows)
 int64_t rows_of_rights(const struct store_user *user, struct store_bytes key)
 {
     const char *bytes = key.data;
-    int64_t levels = 1 + (int64_t)(key.len / STORE_NAME_MAX);
+    int64_t levels = 1, path_len = 0;
 
     if (user->uid == 0)
         return 0;
-    for (size_t i = 0; i < key.len; i++)
+    for (size_t i = 0; i < key.len; i++) {
+        const bool is_escaped = bytes[i] == 0 || bytes[i] == '%' || bytes[i] == '~';
+
         levels += bytes[i] == '/';
-    return levels * ROWS_A_LEVEL;
+        path_len += is_escaped ? 3 : 1;
+    }
+    return (levels + path_len / STORE_NAME_MAX) * ROWS_A_LEVEL;
 }
 
 void task_defer(struct task *task, task_cb then)
