@@ -90,7 +90,7 @@ hash_kv() { ctl endpoint hashkv "$@" | cut -d, -f2; }
     same alarms "$(ctl alarm list)" ""
     fails_with "space exceeded" ctl put /second <big
     same alarms "$(ctl alarm list)" "memberID:1 alarm:NOSPACE "
-    ctl alarm disarm
+    same disarmed "$(ctl alarm disarm)" "memberID:1 alarm:NOSPACE "
     same "alarms after disarm" "$(ctl alarm list)" ""
     fails_with "space exceeded" ctl put /second <big
     rm big
@@ -103,7 +103,7 @@ hash_kv() { ctl endpoint hashkv "$@" | cut -d, -f2; }
     echo 1M >"$MNT/.quorum/config/quota"
     head -c 1040000 /dev/zero >big
     same alarms "$(ctl alarm list)" "memberID:1 alarm:NOSPACE "
-    ctl alarm disarm
+    same disarmed "$(ctl alarm disarm)" ""
     has "$(ctl endpoint status)" "disk is full"
     rm big
     same alarms "$(ctl alarm list)" ""

@@ -60,7 +60,17 @@ static void status(struct rpc_call *call, const ProtobufCMessage *request)
     rpc_reply(call, &response.base);
 }
 
-/* An alarm lasts as long as its cause. Disarming only forgets that a put was refused. */
+/* An alarm lasts as long as its cause. Disarming only forgets that a put was refused.
+ * True: that has ended the alarm. */
+static bool disarm(struct door *door)
+{
+    const bool was_raised = admin_lacks_space(door);
+
+    door->no_space.until_ns = 0;
+    return was_raised && !admin_lacks_space(door);
+}
+
+/* The answer has the alarms that are raised, or those that the call has ended. */
 static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
 {
     const Etcdserverpb__AlarmRequest *request = (const Etcdserverpb__AlarmRequest *)message;
@@ -70,20 +80,22 @@ static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
     struct door *door = rpc_door(call);
     Etcdserverpb__ResponseHeader header;
     struct replica_status member;
+    bool no_space = false;
 
     if (!get && request->action != ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) {
         rpc_finish(call, RPC_UNIMPLEMENTED,
                    "quorumfs: an alarm cannot be raised by hand: it lasts as long as its cause");
         return;
     }
-    if (!get && request->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE &&
-        door_client(call)->privileged)
-        door->no_space.until_ns = 0;
     replica_status(door->replica, &member);
+    if (get)
+        no_space = admin_lacks_space(door);
+    else if (request->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE && door_client(call)->privileged)
+        no_space = disarm(door);
     for (Etcdserverpb__AlarmType type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-         get && type <= ETCDSERVERPB__ALARM_TYPE__CORRUPT; type++) {
+         type <= ETCDSERVERPB__ALARM_TYPE__CORRUPT; type++) {
         if ((request->alarm && request->alarm != type) ||
-            !(type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? admin_lacks_space(door) : member.damaged))
+            !(type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? no_space : get && member.damaged))
             continue;
         etcdserverpb__alarm_member__init(&raised[response.n_alarms]);
         raised[response.n_alarms].memberid = door->member;
