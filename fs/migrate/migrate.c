@@ -83,6 +83,11 @@ static int take_options(struct move *m)
 
 /* ---- Steps ---- */
 
+static const char *counted(struct move *m, size_t n, const char *noun)
+{
+    return client_format(m->c, "%zu %s%s", n, noun, n == 1 ? "" : "s");
+}
+
 static int log_in(struct remote *side)
 {
     return !side->logins[0].name || remote_log_in(side) ? 0 : remote_fail(side, "log in");
@@ -187,8 +192,8 @@ static int follow(struct move *m)
         return status;
     sigaction(SIGINT, &once, NULL);
     sigaction(SIGTERM, &once, NULL);
-    printf("copied %zu keys, and follows the old etcd; stop its clients, then press Ctrl-C\n",
-           m->n_keys);
+    printf("copied %s, and follows the old etcd; stop its clients, then press Ctrl-C\n",
+           counted(m, m->n_keys, "key"));
     fflush(stdout);
     while ((status = follow_until(m, &stop)) == MOVE_COMPACTED && !(status = catch_up(m, false)))
         continue;
@@ -214,9 +219,9 @@ static int run(struct move *m)
         status = follow_check_quiet(m);
     if (status)
         return status;
-    printf("both sides are equal at revision %" PRId64
-           " of the old one: %zu keys, %zu leases, %zu users, %zu roles%s\n",
-           m->revision, m->n_keys, m->n_leases, m->image.users.n, m->image.roles.n,
+    printf("both sides are equal at revision %" PRId64 " of the old one: %s, %s, %s, %s%s\n",
+           m->revision, counted(m, m->n_keys, "key"), counted(m, m->n_leases, "lease"),
+           counted(m, m->image.users.n, "user"), counted(m, m->image.roles.n, "role"),
            m->image.auth_is_enabled ? "; authentication is enabled" : "");
     return 0;
 }

@@ -90,7 +90,7 @@ secure_old() {
     old user delete bob && old role grant-permission app read 'odd key~'
     revision=$(old get x -w fields | grep Revision)
     follow_end
-    has "$(cat "$S/out")" '1003 keys, 1 leases, 2 users, 2 roles; authentication is enabled'
+    has "$(cat "$S/out")" '1003 keys, 1 lease, 2 users, 2 roles; authentication is enabled'
     same "the old revision" "$(old get x -w fields | grep Revision)" "$revision"
     same keys "$(keys_of ctl --user root:top)" "$(keys_of old)"
     same "the role" "$(ctl --user root:top role get app)" "$(old role get app)"
