@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The rules by which the kernel keeps names and attributes (fs/fresh/README.md). Here its timeouts
 # are 20 s, so no result depends on time. warm.bats has the real ones.
+# shellcheck disable=SC2030,SC2031
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers

@@ -21,7 +21,7 @@ back() { # back [OPTION...]
     daemon_launch "$@" && becomes starts $((before + 1)) starts
 }
 
-restart() { away "$1" && back; }
+restart() { away "$1" && back "${@:2}"; }
 
 keeper() { setting_of "$MNT/.quorum/status" keeper; }
 has_ended() { ! process_runs "$1"; }

@@ -134,7 +134,7 @@ def run(options: argparse.Namespace, stack: contextlib.ExitStack, folder: Path) 
         cluster = Mount(str(options.build / "fs/quorumfs"), folder / value, 3)
         with patch.dict(os.environ, {f"QUORUMFS_{name.upper()}": value}):
             trees.append(start_tree(stack, setting, cluster))
-    leaders, followers, readers = map(list, zip(*trees))
+    leaders, followers, readers = ([tree[i] for tree in trees] for i in range(3))
     print(f"Linux {os.uname().release}; medians of {options.runs} runs.\n")
     print("| job | where | processor time, us | time, us | requests |\n" + "| --- " * 5 + "|")
     for job in "stat", "missing", "read":
