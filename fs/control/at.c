@@ -68,7 +68,9 @@ static bool inode_of(const struct fs *fs, fuse_ino_t node, struct at_key *out)
 /* Replies to LOOKUP: with an inode at a revision (`attr`), or with a symlink of at/ (`st`). */
 static void reply_node(fuse_req_t req, struct at_key key, const struct store_attr *attr, const struct stat *st)
 {
-    struct fuse_entry_param e = {.entry_timeout = key.ino == STORE_ROOT_INO ? FOR_EVER_S : 0, .attr_timeout = attr ? FOR_EVER_S : 0};
+    /* The next daemon of a mount that lingers does not know this node, so the kernel has to ask again. */
+    const bool stays = key.ino == STORE_ROOT_INO && !fs_of(req)->notebook;
+    struct fuse_entry_param e = {.entry_timeout = stays ? FOR_EVER_S : 0, .attr_timeout = attr ? FOR_EVER_S : 0};
 
     assert(!attr != !st);
     if (attr)

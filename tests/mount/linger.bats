@@ -273,6 +273,8 @@ while True:
     put "$T/f" new
     holds "$Q/at/$before/$t/f" old
     restart KILL
+    same "the old content" "$(within 30 env -C "$Q/at/$before" cat "$t/f")" old
+    restart KILL
     within 30 "$QUORUMFS" rollback "$T/f" "$before"
     holds "$T/f" old
 }

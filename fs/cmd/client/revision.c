@@ -250,13 +250,8 @@ int revision_head(struct client *c, int64_t *out)
 int revision_open(struct client *c, int64_t rev, int *fd)
 {
     const char *name = client_format(c, "%" PRId64, rev);
-    const char *path = client_format(c, "%s/at/%s", c->control, name);
-    struct statx st;
 
-    /* The kernel may have this name from before a restart of the member, and O_PATH asks nobody. A
-     * call that gets ESTALE makes the kernel look it up again. */
-    (void)statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_MODE, &st);
-    *fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    *fd = open(client_format(c, "%s/at/%s", c->control, name), O_PATH | O_DIRECTORY | O_CLOEXEC);
     return *fd < 0 ? explain(c, name, errno) : 0;
 }
 
