@@ -114,10 +114,11 @@ if(QFS_HARDEN) # what dpkg-buildflags gives with hardening=+all, and the stack p
     target_link_options(qfs_flags INTERFACE -pie LINKER:-z,relro,-z,now)
 endif()
 if(QFS_SANITIZE)
+    set(sanitize "$<$<NOT:$<BOOL:$<TARGET_PROPERTY:QFS_UNSANITIZED>>>:-fsanitize=${QFS_SANITIZE}>")
     # With the checks in between, gcc loses sight of which values are possible.
-    target_compile_options(qfs_flags INTERFACE -fsanitize=${QFS_SANITIZE} -fno-sanitize-recover=all
+    target_compile_options(qfs_flags INTERFACE ${sanitize} -fno-sanitize-recover=all
         "$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-maybe-uninitialized>")
-    target_link_options(qfs_flags INTERFACE -fsanitize=${QFS_SANITIZE})
+    target_link_options(qfs_flags INTERFACE ${sanitize})
 endif()
 
 add_subdirectory(store)

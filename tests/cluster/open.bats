@@ -105,6 +105,7 @@ lags() {
         "$M1/$T" "$M2/$T" "$M3/$T" "$M1/$T" "$M2/$T"
 }
 
+# bats test_tags=long
 @test "of two members that cannot see their callers, only one renames a file" {
     local id program=$QFS_ROOT/unseeing
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$program"

@@ -19,6 +19,7 @@ programs() { # programs COUNT [JUDGE [TREE]]
         $((QFS_SEED + BATS_TEST_NUMBER * 1000)) "$1" "$reference" "$M1/$T" "$M2/$T" "$M3/$T" "${@:3}"
 }
 
+# bats test_tags=long
 @test "random programs that keep to their locks get the results of a tmpfs" {
     programs "$(rounds_of 8 150)"
 }

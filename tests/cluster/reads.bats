@@ -328,6 +328,7 @@ at_once() {
     grep -q '^quorumfs_read_lease_wait_seconds_count ' "$QFS_ROOT/m$l/.quorum/metrics"
 }
 
+# bats test_tags=long
 @test "of two members that rename one file one succeeds, with and without read leases" {
     local reads id
     mkdir "$M1/$T"

@@ -10,7 +10,8 @@ function(qfs_test_program name)
     target_link_libraries(${name} PRIVATE qfs_flags Threads::Threads)
     # They are killed and abort on purpose, and run as other users: no sanitizer in them.
     if(QFS_SANITIZE)
-        target_compile_options(${name} PRIVATE -fno-sanitize=all)
+        set_target_properties(${name} PROPERTIES QFS_UNSANITIZED ON)
+        target_compile_options(${name} PRIVATE -fno-sanitize=all) # the preset fuzz has flags of its own
         target_link_options(${name} PRIVATE -fno-sanitize=all)
     endif()
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${QFS_TESTBIN})

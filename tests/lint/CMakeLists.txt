@@ -20,5 +20,5 @@ if(QFS_HARDEN)
 endif()
 add_test(NAME lint/cross COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cross.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/arm64) # it needs the network
 set_tests_properties(lint/cross PROPERTIES TIMEOUT 1800)
-qfs_long_tests(lint/cross lint/package lint/configure lint/selftest)
+qfs_long_tests(lint/headers lint/cross lint/package lint/configure lint/selftest)
 qfs_busy_tests(60 lint/tidy)

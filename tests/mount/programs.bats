@@ -27,6 +27,7 @@ teardown() {
         "$(rounds_of 15 300)" "$S" "$T"
 }
 
+# bats test_tags=long
 @test "processes that share a new LMDB database lose no transaction" {
     local how round
     mount -t tmpfs none "$S"
