@@ -29,6 +29,7 @@
 enum {
     LINKS_MAX = 40,       /* symbolic links on the way to a mount point: the kernel's limit */
     PROBE_WAIT_MS = 3000, /* a mount that has not answered by then is alive but stuck */
+    PROBE_STEP_MS = 50,   /* meanwhile its keeper is asked so often */
     CAP_SYS_PTRACE_BIT = 19,
     CAP_SYS_ADMIN_BIT = 21,
 };
@@ -133,9 +134,10 @@ static bool note_mount(void *data, const struct mount_line *m)
 
 /* Asks a mount for the attributes of its root. A child does that, since a daemon that is stopped
  * does not answer. Returns 0: it is alive; ENOTCONN: its daemon has died; ETIMEDOUT: no answer; or
- * another errno. */
-static int probe_mount(const char *path)
+ * another errno. It gives up as soon as the keeper of `dir`, which may be NULL, offers the mount. */
+static int probe_mount(const struct at *at, const char *dir)
 {
+    const char *path = at->path;
     int ends[2], err = ETIMEDOUT;
     struct pollfd p;
     unsigned char answer;
@@ -154,7 +156,10 @@ static int probe_mount(const char *path)
     }
     close(ends[1]);
     p = (struct pollfd){.fd = ends[0], .events = POLLIN};
-    if (child > 0 && poll(&p, 1, PROBE_WAIT_MS) == 1 && read(ends[0], &answer, 1) == 1)
+    for (int ms = 0; child > 0 && ms < PROBE_WAIT_MS && !poll(&p, 1, PROBE_STEP_MS); ms += PROBE_STEP_MS)
+        if (dir && handover_is_offered(dir, at->major, at->minor))
+            break;
+    if (p.revents && read(ends[0], &answer, 1) == 1)
         err = answer;
     close(ends[0]);
     if (child > 0) {
@@ -200,7 +205,7 @@ static int clear_mount(const char *path, const char *dir, bool *kept, struct buf
             return 0;
         if (kept && (*kept = handover_is_offered(dir, at.major, at.minor)))
             return 0;
-        err = probe_mount(path);
+        err = probe_mount(&at, kept ? dir : NULL);
         if (kept && (*kept = handover_is_offered(dir, at.major, at.minor))) /* its daemon has ended just now */
             return 0;
         if (err != ENOTCONN) {
