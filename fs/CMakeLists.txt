@@ -217,7 +217,3 @@ add_subdirectory(etcd)
 
 add_executable(quorumfs main.c)
 target_link_libraries(quorumfs PRIVATE qfs_fs)
-if(QFS_SANITIZE MATCHES "address" AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT QFS_HARDEN)
-    # The tests start it thousands of times, and it starts faster with less to relocate.
-    target_link_options(quorumfs PRIVATE -static-libasan -static-libubsan -no-pie)
-endif()
