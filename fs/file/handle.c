@@ -10,6 +10,7 @@
 #include "fs/file/dropped.h"
 #include "fs/file/holder.h"
 #include "fs/file/noted.h"
+#include "fs/file/pages.h"
 #include "fs/file/size.h"
 #include "fs/host/proc.h"
 #include "store/base/clock.h"
@@ -689,10 +690,7 @@ bool handle_has_pages(const struct handle *h)
 
 bool handle_has_other_pages(const struct handle *h)
 {
-    for (const struct handle *o = h->in->handles; o; o = o->next)
-        if (o != h && handle_has_pages(o))
-            return true;
-    return false;
+    return pages_next_writer(h, NULL) != NULL;
 }
 
 static int put_writes_on(struct content **c, const struct handle *writer, uid_t uid)
@@ -704,24 +702,13 @@ static int put_writes_on(struct content **c, const struct handle *writer, uid_t 
     return err ? err : put_edits_on(c, &writer->edits, uid);
 }
 
-/* The open file other than `h` that got its pages next after `last`, or first if that is NULL. */
-static const struct handle *next_with_pages(const struct handle *h, const struct handle *last)
-{
-    const struct handle *next = NULL;
-
-    for (const struct handle *o = h->in->handles; o; o = o->next)
-        if (o != h && handle_has_pages(o) && (!last || handle_wrote_later(o, last)) && (!next || handle_wrote_later(next, o)))
-            next = o;
-    return next;
-}
-
 /* The newest version with the pages that other open files hold, and then the edits of `h`. */
 static int load_paged(const struct handle *h, struct content **out)
 {
     struct store_attr attr;
     int err = content_load(h->fs, h->in, h->uid, out, &attr);
 
-    for (const struct handle *o = next_with_pages(h, NULL); o && !err; o = next_with_pages(h, o))
+    for (const struct handle *o = pages_next_writer(h, NULL); o && !err; o = pages_next_writer(h, o))
         err = put_writes_on(out, o, h->uid);
     return err ? err : put_writes_on(out, h, h->uid);
 }

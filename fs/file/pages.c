@@ -119,6 +119,16 @@ struct handle *pages_writer(const struct inode *in)
     return h;
 }
 
+const struct handle *pages_next_writer(const struct handle *h, const struct handle *last)
+{
+    const struct handle *next = NULL;
+
+    for (const struct handle *o = h->in->handles; o; o = o->next)
+        if (o != h && handle_has_pages(o) && (!last || handle_wrote_later(o, last)) && (!next || handle_wrote_later(next, o)))
+            next = o;
+    return next;
+}
+
 void pages_ended(struct fs *fs, const struct inode *in, int64_t end)
 {
     const int64_t size = size_of_pages(in, end);

@@ -22,6 +22,8 @@ void pages_ended(struct fs *fs, const struct inode *in, int64_t end);
 /* The open file that holds changed pages of the file, or NULL. The kernel writes pages through any open
  * file, and they have to stay in order. So further ones go to this one. */
 struct handle *pages_writer(const struct inode *in);
+/* The open file other than `h` that got its pages next after `last`, or first if that is NULL. */
+const struct handle *pages_next_writer(const struct handle *h, const struct handle *last);
 void pages_unmapped(struct fs *fs, const struct inode *in); /* the kernel has forgotten it */
 
 #endif
