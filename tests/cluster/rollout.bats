@@ -142,8 +142,8 @@ interrupted() {
     echo 2 >"$S/src/conf"
     mkfifo "$S/pipe"
     # shellcheck disable=SC2094 # this makes a pipe that nobody reads
-    ! (exec 8<>"$S/pipe" >"$S/pipe" 8<&- 3>&- &&
-        within 30 env --default-signal=PIPE "$QUORUMFS" publish "$S/src" "$M1/$T" --wait --undo) || false
+    if (exec 8<>"$S/pipe" >"$S/pipe" 8<&- 3>&- &&
+        within 30 env --default-signal=PIPE "$QUORUMFS" publish "$S/src" "$M1/$T" --wait --undo); then fail "publish succeeded"; fi
     holds "$M1/$T/conf" '1\n'
     quorumfs log --last 1 "$M1/$T" | grep 'runs nowhere'
 }

@@ -86,7 +86,7 @@ what_cannot_go_on_fails() { # SIGNAL
         '"$0" mount "$1/data" "$1/mnt" && "$0" stop --keep-mount "$1/mnt" &&
         echo 1 >"$2/init.scope/cgroup.procs" && cat "$1/mnt/f"; exit' "$QUORUMFS" "$S" "$top" || rc=1
     wait_until 10 rmdir "$top/init.scope" "$top"
-    return $rc
+    [ "$rc" = 0 ]
 }
 
 @test "all of .quorum works again, and an old transaction never leads into a new one" {
