@@ -36,5 +36,7 @@ while :; do
         printf '%s\t%s\t%s\t%s\t%s\n' "$rev" "$event" "$name" "$rest" "${who//[[:cntrl:]]/?}" >>"$log"
     done
     exec {events}<&-
-    [ -e "$quorum/status" ] || exit 0 # the member has stopped
+    [ -e "$quorum/status" ] || break
 done
+# After a stop the tree is unmounted. After a crash the mount point cannot be read.
+ls -- "$1" >/dev/null || exit 1

@@ -1,6 +1,7 @@
 #include "fs/file/noted.h"
 
 #include <fcntl.h>
+#include <string.h>
 
 /* The rest is left for open files, which cannot do without a note. */
 enum { NODES_MAX = NOTES_MAX / 4 * 3 };
@@ -90,4 +91,27 @@ void noted_settle(const struct handle *h)
     if (h->note && !other && !h->failed && !h->broken)
         h->note->bits &= ~(uint32_t)NOTE_WROTE;
     noted_file(h);
+}
+
+/* Each note is written once more, which must change nothing. */
+void noted_compare(struct fs *fs)
+{
+    const struct notebook *book = fs->notebook;
+
+    for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        invariant(in->note || fs_is_control(in->node) || book->is_full);
+    for (const struct note *n = book->notes + NOTE_FIRST; n < book->notes + book->n_notes; n++) {
+        const struct note was = *n;
+        const struct inode *in = inode_find(fs, n->node);
+
+        if (n->kind == NOTE_NODE) {
+            invariant(in && in->note == n);
+            noted_node(in);
+        } else if (n->kind == NOTE_FILE && (n->bits & NOTE_SERVED)) {
+            noted_file((const struct handle *)(uintptr_t)n->object);
+        }
+        if (was.bits != n->bits || memcmp(was.spare, n->spare, sizeof was.spare))
+            log_error("linger", "a note is out of date kind=%u bits=%#x wanted=%#x", n->kind,
+                      was.bits, n->bits);
+    }
 }

@@ -15,5 +15,7 @@ void noted_file(const struct handle *h);                       /* as noted_node 
 bool noted_has_writes(const struct handle *h);
 /* Takes NOTE_WROTE back if all is committed. */
 void noted_settle(const struct handle *h);
+/* For tests: logs an error if a crash at this moment would leave a wrong note. */
+void noted_compare(struct fs *fs);
 
 #endif

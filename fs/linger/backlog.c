@@ -1,6 +1,7 @@
 #include "fs/linger/backlog.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -9,11 +10,13 @@
 #include "fs/cmd/handover.h"
 #include "fs/hash.h"
 #include "fs/host/proc.h"
+#include "store/base/clock.h"
 
 enum {
     REQUEST_PAGES_MAX = 1024, /* more than libfuse lets a WRITE have */
     BYTES_MAX = 64 << 20,
     LOOKS_MAX = 1024, /* into /proc, in one call */
+    REDIRECT_MS = 250,
 };
 
 struct backlog_request {
@@ -121,4 +124,26 @@ bool backlog_send(const struct backlog *b, int sock)
             return false;
     }
     return true;
+}
+
+/* After ESTALE the kernel walks a path again, from its start. It may ask the old mount several
+ * times before that. The connection ends by itself with its last caller, unless files are open. */
+void backlog_redirect(int device, const struct buf *sent)
+{
+    const int64_t end_ms = clock_boottime_ns() / 1000000 + REDIRECT_MS;
+    struct pollfd more = {.fd = device, .events = POLLIN};
+    struct fuse_in_header *room = malloc(room_size());
+    int64_t left_ms;
+
+    for (size_t at = 0; at < sent->len;) {
+        const struct fuse_in_header *h = (const void *)(sent->data + at);
+
+        raw_fail(device, h->unique, ESTALE);
+        at += HANDOVER_PADDED(h->len);
+    }
+    while (room && (left_ms = end_ms - clock_boottime_ns() / 1000000) > 0 &&
+           poll(&more, 1, (int)left_ms) > 0 && !(more.revents & POLLERR))
+        if (read(device, room, room_size()) > 0)
+            raw_fail(device, room->unique, ESTALE);
+    free(room);
 }

@@ -19,5 +19,8 @@ bool backlog_has_room(const struct backlog *b);       /* if not, requests wait i
 bool backlog_read(struct backlog *b);                 /* one request. False: the mount has ended */
 void backlog_free_killed(struct backlog *b);          /* lets callers die that were killed */
 bool backlog_send(const struct backlog *b, int sock); /* `bytes` bytes, as handover.h says */
+/* For a daemon that has mounted anew: sends the calls of the old mount to the new one. `sent` is
+ * from backlog_send. */
+void backlog_redirect(int device, const struct buf *sent);
 
 #endif

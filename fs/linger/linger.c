@@ -17,12 +17,14 @@
 #include "fs/host/features.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
+#include "fs/linger/backlog.h"
 #include "fs/linger/edge.h"
 #include "fs/linger/keeper.h"
 #include "fs/linger/revive.h"
 #include "fs/tree/tree.h"
 #include "fs/wait/look.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 #define MS INT64_C(1000000)
 #define UNKNOWN_UNIQUE (UINT64_C(1) << 62) /* no request has this number */
@@ -39,6 +41,7 @@ struct lingering {
     struct buf backlog; /* handover.h */
     size_t served;      /* bytes of it */
     struct old_workers workers;
+    struct handover ended; /* the mount that a new one replaces; `device` is -1 without one */
     int64_t leave_ns; /* when linger_leave was called; or 0 */
     struct buf held;  /* the uniques of the opens that were held back since */
 };
@@ -52,7 +55,7 @@ int linger_open(struct fs *fs)
     if (!l)
         return QE_NOMEM;
     fs->linger = l;
-    l->to_keeper = l->notebook = -1;
+    l->to_keeper = l->notebook = l->ended.device = -1;
     if (!fs->opt->linger_ms)
         return 0;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
@@ -115,6 +118,29 @@ static void repeat_init(struct fs *fs)
     fuse_session_process_buf(fs->se, &(struct fuse_buf){.size = init.header.len, .mem = &init});
 }
 
+static void close_ended(struct lingering *l)
+{
+    if (l->ended.device >= 0)
+        close(l->ended.device);
+    l->ended.device = -1;
+    buf_fini(&l->ended.backlog);
+}
+
+/* Unmounts a mount that does not fit. Its calls go on waiting, until linger_hold redirects them. */
+static void end_misfit(struct fs *fs, const struct handover *old, const struct notebook *book)
+{
+    const struct notebook_mount own = describe_mount(fs);
+
+    close(old->notebook);
+    fs->linger->ended = *old;
+    if (!book || strcmp(own.dev, book->mount.dev)) {
+        close_ended(fs->linger);
+        return;
+    }
+    fs->mounted = true;
+    device_unmount(fs);
+}
+
 int linger_take(struct fs *fs)
 {
     struct lingering *l = fs->linger;
@@ -128,10 +154,8 @@ int linger_take(struct fs *fs)
     if (reason) {
         log_warn("linger", "the mount that was kept ends, and the tree is mounted anew: %s",
                  reason);
+        end_misfit(fs, &old, book);
         notebook_unmap(book);
-        close(old.notebook);
-        close(old.device);
-        buf_fini(&old.backlog);
     }
     if (!book || reason)
         return QE_NOENT;
@@ -176,6 +200,9 @@ int linger_hold(struct fs *fs)
 {
     struct lingering *l = fs->linger;
 
+    if (l->ended.device >= 0)
+        backlog_redirect(l->ended.device, &l->ended.backlog);
+    close_ended(l);
     if (!fs->keeper)
         return 0;
     if (!fs->notebook && (l->notebook = notebook_create()) >= 0)
@@ -231,6 +258,8 @@ bool linger_pass(struct fs *fs, struct fuse_buf *request)
 
     if (!fs->notebook)
         return true;
+    if (FAILPOINT("fs.notebook.compare"))
+        noted_compare(fs);
     if (old_workers_have(&l->workers, h)) {
         raw_refuse(fuse_session_fd(fs->se), fs->notebook, h, ENOTCONN);
         return false;
@@ -371,6 +400,7 @@ void linger_close(struct fs *fs)
         close(l->notebook);
     if (l->to_keeper >= 0)
         close(l->to_keeper);
+    close_ended(l);
     buf_fini(&l->backlog);
     free(l);
     fs->notebook = NULL;

@@ -179,12 +179,17 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
 }
 
 # bats test_tags=long
-@test "and for another cluster in the same directory" {
+@test "and for another cluster in the same directory, where calls that have waited go on" {
+    actor_start A
     away HUP
+    actor_begin A get "$Q/revision"
+    waits "${ACTOR_PID[A]}"
     "$QUORUMFS" init "$S/other"
     mv "$DIR/keeper" "$S/other"
     DIR=$S/other back
     expect_log "mounted anew: .*another cluster"
+    actor_end A
+    same "the revision that a waiting call got" "$(said)" "$(rev)\\n"
     absent "$T"
     daemon_stop && daemon_start
 }
@@ -277,4 +282,9 @@ while True:
     restart KILL
     within 30 "$QUORUMFS" rollback "$T/f" "$before"
     holds "$T/f" old
+}
+
+@test "random programs go on over restarts, or are told that their writes are lost" {
+    QUORUMFS_FAILPOINTS=fs.notebook.compare=error within 500 python3 -B \
+        "$BATS_TEST_DIRNAME/../programs/restarts.py" "$QFS_SEED" "$(rounds_of 3 40)" "$S"
 }
