@@ -26,6 +26,7 @@
 #include "fs/file/heir.h"
 #include "fs/etcd/door.h"
 #include "fs/file/kept.h"
+#include "fs/file/noted.h"
 #include "fs/file/pages.h"
 #include "fs/file/sharing.h"
 #include "fs/fresh/fence.h"
@@ -497,7 +498,7 @@ static enum served mount_serve(struct mount *m)
     sharing_follow(fs);
     atomic_fetch_add(&fs->n_requests, 1);
     if (linger_pass(fs, request) && !late_keep(fs, request))
-        fuse_session_process_buf(fs->se, request);
+        noted_serve(fs, request);
     pending_drain(fs);
     late_serve(fs);
     moves_look(fs);

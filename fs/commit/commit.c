@@ -29,6 +29,7 @@
 #include "fs/commit/locked.h"
 #include "fs/commit/order.h"
 #include "fs/file/dropped.h"
+#include "fs/file/noted.h"
 #include "fs/file/pages.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
@@ -382,6 +383,8 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         replay_closed(fs, (uint64_t)(uintptr_t)h, in->ino, rev);
     if (!creation_is_sent(in))
         waiters_run(in);
+    noted_files(fs, in->node);
+    noted_settle(h);
     commit_go_on(fs, &k->call, err);
     handle_unref(h);
     commit_free(k);
@@ -684,7 +687,7 @@ void commit_fsync(fuse_req_t req, struct handle *h)
     const struct commit_call call = {.req = req, .kind = COMMIT_FSYNC};
     const struct handle *writer = holder_writer(h->in);
 
-    if (flock_lost(h)) {
+    if (flock_refuses(h)) {
         fuse_reply_err(req, ESTALE);
     } else if (writer && writer != h && !h->failed && (holder_lock_of(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
         commit_process(h, reply_synced, req);

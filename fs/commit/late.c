@@ -8,6 +8,7 @@
 #include "fs/commit/flock.h"
 #include "fs/commit/locked.h"
 #include "fs/commit/order.h"
+#include "fs/file/noted.h"
 #include "fs/host/drops.h"
 #include "fs/host/proc.h"
 #include "fs/inotify/replay.h"
@@ -243,7 +244,7 @@ void late_serve(struct fs *fs)
         } else {
             pending_awaited(fs, -1);
             drops_wait_end(fs, &r->wait);
-            fuse_session_process_buf(fs->se, &r->buf);
+            noted_serve(fs, &r->buf);
             free(r->buf.mem);
             free(r);
         }

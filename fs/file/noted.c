@@ -1,6 +1,7 @@
 #include "fs/file/noted.h"
 
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <string.h>
 
 /* The rest is left for open files, which cannot do without a note. */
@@ -80,17 +81,34 @@ void noted_file(const struct handle *h)
               bit(h->was_read, NOTE_WAS_READ) | bit(h->follows, NOTE_FOLLOWS);
 }
 
+void noted_files(struct fs *fs, uint64_t node)
+{
+    const struct inode *in = fs->notebook ? inode_find(fs, node) : NULL;
+
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+        noted_file(h);
+}
+
+void noted_serve(struct fs *fs, const struct fuse_buf *request)
+{
+    const uint64_t node = ((const struct fuse_in_header *)request->mem)->nodeid;
+
+    fuse_session_process_buf(fs->se, request);
+    noted_files(fs, node);
+}
+
 /* A write may have gone to another open file of its script (commit/order.h). */
 void noted_settle(const struct handle *h)
 {
-    const struct handle *other =
-        h->note && (h->note->bits & NOTE_WROTE) ? handle_first(h->in) : NULL;
-
-    while (other && !noted_has_writes(other))
-        other = handle_next(other);
-    if (h->note && !other && !h->failed && !h->broken)
-        h->note->bits &= ~(uint32_t)NOTE_WROTE;
     noted_file(h);
+    if (!h->note || !(h->note->bits & NOTE_WROTE))
+        return;
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (noted_has_writes(o))
+            return;
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (o->note && !o->failed && !o->broken)
+            o->note->bits &= ~(uint32_t)NOTE_WROTE;
 }
 
 /* Each note is written once more, which must change nothing. */
@@ -99,7 +117,8 @@ void noted_compare(struct fs *fs)
     const struct notebook *book = fs->notebook;
 
     for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
-        invariant(in->note || fs_is_control(in->node) || book->is_full);
+        invariant(in->note || in->node == STORE_ROOT_INO || fs_is_control(in->node) ||
+                  book->is_full);
     for (const struct note *n = book->notes + NOTE_FIRST; n < book->notes + book->n_notes; n++) {
         const struct note was = *n;
         const struct inode *in = inode_find(fs, n->node);

@@ -42,8 +42,8 @@ struct lingering {
     size_t served;      /* bytes of it */
     struct old_workers workers;
     struct handover ended; /* the mount that a new one replaces; `device` is -1 without one */
-    int64_t leave_ns; /* when linger_leave was called; or 0 */
-    struct buf held;  /* the uniques of the opens that were held back since */
+    int64_t leave_ns;      /* when linger_leave was called; or 0 */
+    struct buf held;       /* the uniques of the opens that were held back since */
 };
 
 int linger_open(struct fs *fs)

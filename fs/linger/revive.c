@@ -50,6 +50,7 @@ static int revive_alias(struct fs *fs, struct note *n)
 /* A lost open file may have been all that needed the node. */
 static int sift_node(struct fs *fs, struct note *n)
 {
+    noted_files(fs, n->node);
     inode_unused(fs, inode_find(fs, n->node));
     return 0;
 }
@@ -111,6 +112,7 @@ static int revive_file(struct fs *fs, struct note *n)
     h->session = n->file.session;
     h->number = n->file.number;
     h->flushed = true;
+    h->moved = true; /* it may have been, and then the kernel reports its close by an old name */
     h->lock_lost = n->bits & NOTE_LOCKED;
     h->failed = load_version(h, n) || (n->bits & NOTE_WROTE) ? QE_STALE : 0;
     h->began = n->bits & NOTE_BEGAN;

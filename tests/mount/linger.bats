@@ -42,6 +42,7 @@ what_cannot_go_on_fails() { # SIGNAL
     ! actor_answer B || fail "a wait for a lock has succeeded"
     A fails ESTALE write 3 more
     fails_with "Stale" x "echo rest >>$T/f"
+    fails_with "Stale" x "sync $T/f"
     A fails ESTALE close 3
     A fails ESTALE pread 7 0 4
     A fails ESTALE fsync 4
@@ -256,12 +257,9 @@ while True:
 }
 
 # bats test_tags=long
-@test "another build takes the mount over, and gives it back" {
+@test "the first release with linger takes the mount over, and gives it back" {
     local other
-    for other in "${QFS_TESTBIN%/*/*}"/{shipped,dev,asan}/fs/quorumfs ''; do
-        [ ! -x "$other" ] || [ "$other" -ef "$QUORUMFS" ] || break
-    done
-    [ -n "$other" ] || skip "there is no other build beside this one"
+    other=$("$QFS_LIB/release.sh" f644c60)
     actor_start A
     A open 3 "$T/f" r
     A read 3 1

@@ -33,7 +33,11 @@ class Member:
         self.command("mount", str(self.data), self.tree, "--linger", "1m")
 
     def restart(self, how: signal.Signals) -> None:
-        os.kill(int((self.data / "lock").read_text()), how)
+        if how == signal.SIGHUP:
+            self.command("stop", "--keep-mount", self.tree)
+        else:  # the next start does not wait until the daemon is gone
+            os.statvfs(self.tree)  # a commit is noted after its answer, but before the next request
+            os.kill(int((self.data / "lock").read_text()), how)
         self.start()
         self.restarts += 1
 
@@ -50,6 +54,7 @@ class Restarted(Program):
         self.member = member
         self.killed = True  # so it only reads its mappings
         self.written: set[File | None] = set()  # since their last fsync
+        self.emptied: set[File | None] = set()  # O_TRUNC on an empty file outlasts an fsync
         self.lost: set[File | None] = set()
 
     def file_of(self, words: tuple[object, ...]) -> File | None:
@@ -61,7 +66,7 @@ class Restarted(Program):
         how = self.chance.choice([signal.SIGHUP, signal.SIGKILL])
         self.log.append(f"restart by {how.name}")
         for opened in self.fds.values():
-            if opened.file in self.written or opened.file not in self.names.values():
+            if opened.file in self.written | self.emptied or opened.file not in self.names.values():
                 self.lost.add(opened.file)
         self.member.restart(how)
 
@@ -71,13 +76,19 @@ class Restarted(Program):
             self.restart()
         if file in self.lost and words[0] in ("mread", "rename"):
             raise Lost  # these calls cannot tell of it
+        empties = words[0] == "open" and "t" in str(words[3])
+        if empties and file and not file.content():
+            self.emptied.add(file)
         try:
             super().call(*words, by_any=by_any, watched=watched)
         except Difference as difference:
-            if file in self.lost and str(difference).split()[1] == "ESTALE":
+            answer = str(difference).split()[1]
+            if words[0] in ("end", "pread"):  # they may show what is committed
+                answer = self.tree.call("fsync", words[1])
+            if file in self.lost and answer == "ESTALE":
                 raise Lost from difference
             raise
-        if words[0] in WRITES or (words[0] == "open" and "t" in str(words[3])):
+        if words[0] in WRITES or empties:
             self.written.add(file)
         elif words[0] == "fsync":
             self.written.discard(file)
@@ -94,6 +105,7 @@ class Restarted(Program):
                 if self.chance.random() < 0.06:  # most other restarts meet uncommitted writes
                     for fd, opened in self.fds.items():
                         self.sync(fd, opened)
+                        opened.file.contents.add(opened.file.content())
                     self.restart()
             for fd in sorted(self.fds):
                 self.close(fd, self.fds[fd])
