@@ -69,11 +69,14 @@ add_library(qfs_store STATIC
     lock_thing.c
     maintain.c
     member.c
+    meta.c
     node.c
     open.c
     owners.c
     past.c
+    prune.c
     read.c
+    reader.c
     recent.c
     restore.c
     retain.c
@@ -84,6 +87,7 @@ add_library(qfs_store STATIC
     today.c
     touch.c
     stmt.c
+    sums.c
     tree.c
     value.c
     verify.c

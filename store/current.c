@@ -28,21 +28,6 @@ char *path_join(const char *dir, const char *name)
     return asprintf(&path, "%s/%s", dir, name) < 0 ? NULL : path;
 }
 
-int why_set(struct buf *why, int err, const char *fmt, ...)
-{
-    char text[512];
-    va_list ap;
-
-    if (!why)
-        return err;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
-    buf_clear(why);
-    (void)buf_printf(why, "%s", text);
-    return err;
-}
-
 static int errno_code(int e)
 {
     switch (e) {

@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -300,4 +301,39 @@ void conn_rollback(struct conn *c)
     memcpy(keep, c->msg, sizeof keep);
     (void)conn_do(c, STMT_ROLLBACK);
     memcpy(c->msg, keep, sizeof keep);
+}
+
+int why_set(struct buf *why, int err, const char *fmt, ...)
+{
+    char text[512];
+    va_list ap;
+
+    if (!why)
+        return err;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    buf_clear(why);
+    (void)buf_printf(why, "%s", text);
+    return err;
+}
+
+int level_of_format(int64_t format)
+{
+    if (format == STORE_FORMAT_FORMER)
+        return 1;
+    return format >= FORMAT_OF_LEVEL_1 && format <= STORE_FORMAT ? (int)(format - FORMAT_OF_LEVEL_1 + 1) : 0;
+}
+
+/* A copy packs its rows at least as tightly as the database does, but for a few inner pages. */
+int export_bytes(struct conn *c, int64_t *bytes)
+{
+    int64_t pages = 0, free_pages = 0;
+    int err = conn_pragma(c, "PRAGMA page_count", &pages);
+
+    if (!err)
+        err = conn_pragma(c, "PRAGMA freelist_count", &free_pages);
+    pages -= free_pages;
+    *bytes = (pages + pages / 128 + 2) * STORE_PAGE_SIZE;
+    return err;
 }

@@ -21,7 +21,7 @@
 #include "store/compact.h"
 #include "store/frozen.h"
 
-enum { PAGE = 4096, ASK_EVERY = 256 /* pages */ };
+enum { PAGE = STORE_PAGE_SIZE, ASK_EVERY = 256 /* pages */ };
 
 /* One word tells how many copies are under way and how often the file was taken back from them. */
 enum { COUNT_BITS = 8 };
@@ -40,19 +40,6 @@ static int whole_checkpoint(struct store *s)
     if (rc == SQLITE_BUSY || (rc == SQLITE_OK && copied != total))
         return QE_AGAIN; /* a reader is on old frames */
     return rc ? conn_error(&s->conn, rc) : 0;
-}
-
-/* A copy packs its rows at least as tightly as the database does, but for a few inner pages. */
-int export_bytes(struct conn *c, int64_t *bytes)
-{
-    int64_t pages = 0, free_pages = 0;
-    int err = conn_pragma(c, "PRAGMA page_count", &pages);
-
-    if (!err)
-        err = conn_pragma(c, "PRAGMA freelist_count", &free_pages);
-    pages -= free_pages;
-    *bytes = (pages + pages / 128 + 2) * PAGE;
-    return err;
 }
 
 int store_export_begin(struct store *s, struct store_export *out)

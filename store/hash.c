@@ -201,11 +201,6 @@ uint64_t hash_content(const void *data, size_t len)
     return len ? XXH3_64bits(data, len) : 0;
 }
 
-uint64_t store_name_hash(uint64_t parent, const void *name, size_t len)
-{
-    return XXH3_64bits_withSeed(name, len, parent);
-}
-
 uint64_t hash_state(const struct state *st)
 {
     struct pack p = {.len = 0};

@@ -22,7 +22,8 @@ enum {
     ACTOR_NUMBERS = 12, ACTOR_MAX = ACTOR_NUMBERS + SIGNATURE_MAX, /* bytes of the column ver.actor */
     STORE_CHECKPOINT_FRAMES = 1000, /* WAL frames at which a checkpoint pays; writers wait for it */
     STORE_WRITE_OUT_FRAMES = 128,   /* so many new ones are sent on their way to the disk */
-    WAL_FRAME_SIZE = 4096 + 24,
+    STORE_PAGE_SIZE = 4096,
+    WAL_FRAME_SIZE = STORE_PAGE_SIZE + 24,
     STORE_EXPORT_WAL_FACTOR = 8,    /* how much longer than its limit the WAL may become while a copy is made */
     STORE_BUSY_MS = 20,             /* how long a checkpoint waits for readers of old frames */
     STORE_TIME_STEP_NS = 100000000, /* rows of table time are this far apart */
@@ -398,11 +399,11 @@ int fleet_each(struct conn *c, store_fleet_cb cb, void *data);
 bool fleet_kind_ok(uint64_t kind); /* for a reader */
 bool fleet_allows(const struct store_command *cmd, const struct store_op *op); /* in a reader's session */
 
-/* ---- State, changes, meta (apply.c, open.c) --------------------------------------------------------------------------------- */
+/* ---- State, changes, meta (apply.c, meta.c) --------------------------------------------------------------------------------- */
 
 int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t *epoch, int64_t *format);
 int store_verify(struct store *s); /* verify.c: QE_CORRUPT when a small database is damaged */
-/* verify.c: the sums of the hashes of all rows; the sessions are loaded. */
+/* sums.c: the sums of the hashes of all rows; the sessions are loaded. */
 int verify_sum_tree(struct store *s, uint64_t *out);   /* of table node */
 int verify_sum_others(struct store *s, uint64_t *out); /* of all other tables */
 int meta_save(struct store *s);
@@ -445,9 +446,10 @@ int bookmarks_lowest(struct conn *c, int64_t above, int64_t *out);
 /* ---- Copies (export.c) --------------------------------------------------------------------------------------------------- */
 
 int exports(const struct store *s);  /* how many are under way */
-/* open.c: local notes in the header of the database (user_version). */
+/* meta.c: local notes in the header of the database (user_version). */
 enum note { NOTE_NONE, NOTE_WIPE, NOTE_BLANK };
 int notes_write(struct store *s, enum note note);
+int wipe_ask(struct store *s, uint64_t index); /* the entry at `index` asks for a wipe */
 int export_bytes(struct conn *c, int64_t *bytes); /* store_export_bytes */
 void export_revoke(struct store *s); /* the copies under way fail: checkpoints may run */
 

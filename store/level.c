@@ -8,13 +8,6 @@
 #include "store/base/le.h"
 #include "store/convert.h"
 
-int level_of_format(int64_t format)
-{
-    if (format == STORE_FORMAT_FORMER)
-        return 1;
-    return format >= FORMAT_OF_LEVEL_1 && format <= STORE_FORMAT ? (int)(format - FORMAT_OF_LEVEL_1 + 1) : 0;
-}
-
 /* The tree's part of the hash is what remains without the others, which are few. */
 static int begin_tree(struct store *s)
 {

@@ -397,3 +397,18 @@ int op_lapse(struct store *s, struct txn *t, const struct store_op *op, uint64_t
     *ino = id;
     return ss->left ? session_end(s, t, ss) : locks_end_of(s, t, id);
 }
+
+int lock_has_token(struct conn *c, struct store_bytes name, int64_t token, bool *yes)
+{
+    sqlite3_stmt *q = conn_stmt(c, STMT_LOCK_TOKEN);
+    int err;
+
+    *yes = false;
+    if (token <= 0)
+        return 0;
+    bind_b(q, 1, name.data, name.len);
+    bind_i(q, 2, token);
+    err = conn_row(c, q, yes);
+    conn_reset(q);
+    return err;
+}

@@ -82,21 +82,6 @@ int store_lock_names(struct store_reader *r, const char *after, store_lock_name_
     return err;
 }
 
-int lock_has_token(struct conn *c, struct store_bytes name, int64_t token, bool *yes)
-{
-    sqlite3_stmt *q = conn_stmt(c, STMT_LOCK_TOKEN);
-    int err;
-
-    *yes = false;
-    if (token <= 0)
-        return 0;
-    bind_b(q, 1, name.data, name.len);
-    bind_i(q, 2, token);
-    err = conn_row(c, q, yes);
-    conn_reset(q);
-    return err;
-}
-
 /* ---- All ----------------------------------------------------------------------------------------------------------------- */
 
 static int locks_each(struct conn *c, uint64_t session, store_lock_cb cb, void *data)

@@ -20,5 +20,6 @@ struct store_reader {
 int reader_open_at(struct store_reader *r, int64_t *at);
 int reader_open(struct store_reader *r); /* at the newest revision */
 void reader_close_at(struct store_reader *r);
+void reader_tell_damage(struct store_reader *r, enum store_damage damage);
 
 #endif

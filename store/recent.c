@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "store/base/err.h"
 
@@ -115,4 +116,9 @@ void recent_keep_name(struct recent *r, uint64_t note, struct store_bytes name, 
     in->len = (uint8_t)name.len;
     memcpy(in->name, name.data, name.len);
     r->names[place_of_name(r, in->attr.parent, name)] = (uint32_t)place;
+}
+
+uint64_t store_name_hash(uint64_t parent, const void *name, size_t len)
+{
+    return XXH3_64bits_withSeed(name, len, parent);
 }

@@ -1,6 +1,6 @@
 /* Forgetting, the replicated part: which revision reads may no longer go below. Deleting the
  * rows is compact.c's, at its own pace. */
-#include "store/compact.h"
+#include "store/prune.h"
 #include "store/kv.h"
 #include "store/skip.h"
 

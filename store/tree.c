@@ -1,7 +1,7 @@
 /* Names: create, mkdir, symlink, unlink, rmdir, rename. Each acts on what is bound when it is applied. */
 #include <string.h>
 
-#include "store/compact.h"
+#include "store/prune.h"
 
 /* ---- Checks -------------------------------------------------------------------------------------------------------------- */
 

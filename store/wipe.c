@@ -11,12 +11,6 @@
 #include "store/compact.h"
 #include "store/frozen.h"
 
-int wipe_ask(struct store *s, uint64_t index)
-{
-    s->st.wipe = index;
-    return notes_write(s, NOTE_WIPE);
-}
-
 uint64_t store_wipe_wanted(const struct store *s)
 {
     return atomic_load(&s->glance.wipe);
