@@ -5,8 +5,9 @@
     hunt.py run BUILDS HOURS JOBS    BUILDS is the directory that has them
 
 `tests/run.sh long` calls it. It goes on after a failure. BUILDS/hunt/ keeps the output of each
-test that failed, and a journal of all runs. The test that has run least often comes next, so short
-hunts continue each other. The exit status is 1 if a test failed.
+test that failed, and a journal of all runs. The builds share the time. In each, the test that has
+run least often comes next, so short hunts continue each other. In the end it prints the branch
+coverage of each room. The exit status is 1 if a test failed.
 """
 
 import collections
@@ -19,11 +20,12 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import Iterable, NamedTuple
+from typing import Collection, NamedTuple
 
+ROOMS = ("store", "replica", "fs")
 FAULTS = "/test_(kill|flip|syscall)/"
 
-# Which tests each preset runs, as options of ctest. Earlier presets have their turn first.
+# Which tests each preset runs, as options of ctest.
 PLAN: dict[str, list[str]] = {
     "dev": [],
     "fuzz": ["-L", "fuzz"],
@@ -35,17 +37,28 @@ PLAN: dict[str, list[str]] = {
         "old_copy_stops|" + FAULTS,
     ],
     "shipped": ["-LE", "long|lint"],
-    "asan": ["-LE", "lint|fuzz|guest"],
+    "asan": ["-LE", "lint|fuzz|guest", "-E", "canaries"],
+    "coverage": ["-LE", "long|lint|guest"],
 }
+SHARES = {"dev": 4, "coverage": 2}  # of the time; each other build has one share
+EVERYDAY = ("shipped", "coverage")  # these builds run the everyday tests as they are
 
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.
 RESERVED = ("power/", "guest/")
+# These tests limit times and need all processors. No other test runs beside them.
+ALONE = ("cluster/canaries",)
 
 
 class Test(NamedTuple):
     preset: str
     name: str
+
+    def group(self) -> str:
+        """Groups take turns. They are the builds, each kernel, and the power failures."""
+        if self.name.startswith("guest/"):
+            return self.name.split("-")[0]
+        return "power" if self.name.startswith("power/") else self.preset
 
 
 class Run(NamedTuple):
@@ -68,7 +81,9 @@ def tests_of(builds: Path, preset: str) -> list[Test]:
 def run_test(builds: Path, test: Test) -> Run:
     seed = random.randrange(1, 10**9)
     settings = [f"QFS_SEED={seed}"]
-    if test.preset != "shipped":  # the release build runs the everyday tests as they are
+    if test.preset == "coverage":  # other users cannot write the counters, and must not complain
+        settings.append("GCOV_ERROR_FILE=/dev/null")
+    if test.preset not in EVERYDAY:
         settings.append("QFS_LONG=1")
     if "TMPDIR" in os.environ:
         settings.append("TMPDIR=" + os.environ["TMPDIR"])
@@ -78,6 +93,20 @@ def run_test(builds: Path, test: Test) -> Run:
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     seconds = time.monotonic() - begun
     return Run(test, seed, shlex.join(command), done.returncode == 0, seconds, done.stdout)
+
+
+def branch_coverage(build: Path, room: str) -> str:
+    """Counts all runs since the build. A process that is killed counts nothing."""
+    notes = [str(path) for path in (build / room).rglob("*.gcno") if ".pb-c." not in path.name]
+    command = ["gcov", "--branch-probabilities", "--json-format", "--stdout", *notes]
+    taken = [
+        branch["count"] > 0
+        for report in subprocess.run(command, check=True, capture_output=True).stdout.splitlines()
+        for file in json.loads(report)["files"]
+        for line in file["lines"]
+        for branch in line["branches"]
+    ]
+    return f"the everyday tests took {sum(taken) / len(taken):.0%} of {len(taken)} branches"
 
 
 class Hunt:
@@ -92,21 +121,26 @@ class Hunt:
         self.turns = collections.Counter(Test(*line.split()[:2]) for line in lines)
         self.tests = [test for preset in PLAN for test in tests_of(builds, preset)]
         random.shuffle(self.tests)
+        self.spent: dict[str, float] = collections.defaultdict(float)  # seconds, by group
         self.runs = 0
         self.failures: list[str] = []
 
-    def take_next(self, running: Iterable[Test]) -> Test:
-        order = list(PLAN)
+    def take_next(self, running: Collection[Test]) -> Test:
+        busy = collections.Counter(test.group() for test in running)
+
+        def used(group: str) -> float:
+            return (self.spent[group] + 60 * busy[group]) / SHARES.get(group, 1)
+
         reserved = not any(test.name.startswith(RESERVED) for test in running)
         if self.jobs == 1:  # the only job serves both kinds
             reserved = self.runs % 10 == 0
         test = min(
-            (test for test in self.tests if test.name.startswith(RESERVED) == reserved),
-            key=lambda test: (
-                self.turns[test],
-                order.index(test.preset),
-                not test.name.startswith(RESERVED[0]),
+            (
+                t
+                for t in self.tests
+                if t.name.startswith(RESERVED) == reserved and t.name not in ALONE
             ),
+            key=lambda test: (self.turns[test], used(test.group()), test.preset != "dev"),
         )
         self.turns[test] += 1
         return test
@@ -117,6 +151,7 @@ class Hunt:
         with self.journal.open("a") as journal:
             print(line, file=journal)
         self.runs += 1
+        self.spent[run.test.group()] += run.seconds
         if not run.passed:
             log = (
                 self.folder / f"{run.test.preset}-{run.test.name.replace('/', '-')}-{run.seed}.log"
@@ -130,6 +165,10 @@ class Hunt:
         """Begins tests until the time is over, and waits for those that still run."""
         end = time.monotonic() + hours * 3600
         running: dict[concurrent.futures.Future[Run], Test] = {}
+        for test in self.tests:
+            if test.name in ALONE:
+                self.turns[test] += 1
+                self.record(run_test(self.builds, test))
         with concurrent.futures.ThreadPoolExecutor(self.jobs) as pool:
             while True:
                 while len(running) < self.jobs and time.monotonic() < end:
@@ -143,9 +182,12 @@ class Hunt:
                     self.record(future.result())
 
     def report(self) -> None:
-        untried = sum(1 for test in self.tests if not self.turns[test])
         print(f"== {self.runs} runs, {len(self.failures)} failed")
-        print(f"== {untried} of {len(self.tests)} tests have not had a turn yet")
+        for group in sorted({test.group() for test in self.tests}):
+            tried = [self.turns[test] > 0 for test in self.tests if test.group() == group]
+            print(f"== {group}: {sum(tried)} of {len(tried)} tests have had a turn")
+        for room in ROOMS:
+            print(f"== {room}: {branch_coverage(self.builds / 'coverage', room)}")
         for failure in self.failures:
             print(failure)
 
