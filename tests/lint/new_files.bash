@@ -2,16 +2,16 @@
 # Sourced by the checks that apply to new files only.
 
 # new_files LIST PATTERN: the files below the working directory whose path matches the extended
-# regular expression, and which the file LIST does not name. A file that was only moved to another
-# folder is not new.
+# regular expression, and which the file LIST does not name.
 new_files() {
     local name
-    declare -A old=() moved=()
+    declare -A old=()
     while read -r name; do
-        if [ -e "$name" ]; then old[$name]=1; else moved[${name##*/}]=1; fi
+        [ -e "$name" ] || { echo "$1 names \"$name\", which is gone" >&2; return 1; }
+        old[$name]=1
     done <"$1"
     find . \( -path './build*' -o -path ./.git \) -prune -o -type f -printf '%P\n' | sort |
         while read -r name; do
-            [[ ! $name =~ $2 || ${old[$name]:-}${moved[${name##*/}]:-} ]] || echo "$name"
+            [[ ! $name =~ $2 || ${old[$name]:-} ]] || echo "$name"
         done
 }

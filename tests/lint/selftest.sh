@@ -64,20 +64,35 @@ for line in 'store/a.c:replica/replica.h' 'store/a.c:raft.h' 'store/base/b.c:sto
     printf '#  include "%s"\n' "${line#*:}" >>"$tree/${line%%:*}"
     finds layers.sh "$line"
 done
-for line in 'fs/wait/w.c:fs/file/inode.h' 'fs/wait/w.c:fs/mount.h' 'fs/tree/t.c:fs/wait/w_parts.h' 'replica/dir/d.c:replica/net/wire.h' \
-    'replica/dir/d.c:replica/member.h'; do
+for line in 'fs/tree/t.c:fs/wait/w_parts.h' 'replica/dir/d.c:replica/member.h'; do
     mkdir -p "$tree/$(dirname "${line%%:*}")"
     printf '#include "%s"\n' "${line#*:}" >"$tree/${line%%:*}"
     finds layers.sh "$line"
 done
-for line in 'int n = guard_term(0);' 'int n = r->tenure.term;' 'int n = decide(0);'; do
-    mkdir -p "$tree/replica/client" "$tree/replica/quorum"
-    echo 'int decide(int n)' >"$tree/replica/quorum/q.c"
+for line in 'int n = guard_term(0);' 'int n = r->tenure.term;'; do
+    mkdir -p "$tree/replica/client"
     echo "$line" >"$tree/replica/client/c.c"
     finds layers.sh "$line"
 done
-mkdir "$tree/fs/attic"; touch "$tree/fs/attic/a.c"
-finds layers.sh 'a folder without a place'
+# calls FILE FUNCTION: the program is fs/main.c, which has top(), and a FILE that calls FUNCTION
+calls() {
+    local file
+    mkdir -p "$tree/${1%/*}"
+    echo 'void top(void) {}' >"$tree/fs/main.c"
+    echo "void $2(void); void f(void) { $2(); }" >"$tree/$1"
+    for file in fs/main.c "$1"; do
+        cc -w -c "$tree/$file" -o "$tree/$file.o"
+        echo "{\"directory\": \"$tree\", \"file\": \"$tree/$file\", \"command\": \"cc -o $file.o\"}"
+    done | paste -sd, | sed 's/.*/[&]/' >"$tree/compile_commands.json"
+}
+calls store/disk/d.c time
+"$here/symbols.py" "$tree" "$tree"
+for line in store/disk/d.c:top store/state/s.c:time fs/attic/a.c:time; do
+    calls "${line%:*}" "${line#*:}"
+    finds symbols.py "$line" "$tree"
+done
+mv "$tree/store/a.c" "$tree/store/base"
+finds format.sh 'a name in the list of old files that is gone'
 for line in 'const char *p = "/proc/%d/stat";' '#include "fs/host/proc_table.h"' 'int n = process_vm_readv(1, 0, 0, 0, 0, 0);' \
     'int n = fuse_lowlevel_notify_inval_inode(0, 1, 0, 0);'; do
     echo "$line" >>"$tree/fs/d.c"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # tidy.sh ROOT [FLAG...]: clang-tidy finds no fault in the sources that are new; .clang-tidy says
-# what it looks for. The files from before this check are left out: tidy/old names them. One that
-# was only moved to another folder is not new. The FLAGs are those of the compiler.
+# what it looks for. The files from before this check are left out: tidy/old names them.
+# The FLAGs are those of the compiler.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/new_files.bash"
