@@ -13,15 +13,22 @@ target_sources(qfs_fs PRIVATE
     admin/probes.c
     admin/snapshot.c
     admin/status.c
-    ask.c
+    auth/edit.c
+    auth/login.c
+    auth/manage.c
+    auth/show.c
+    base/door_parts.c
+    base/errors.c
+    base/loop.c
+    base/workers.c
     door.c
-    errors.c
     keys/answer.c
     keys/behind.c
     keys/contend.c
     keys/encode.c
     keys/hash_kv.c
     keys/interests.c
+    keys/keep.c
     keys/keepalive.c
     keys/keyspace.c
     keys/kv.c
@@ -37,21 +44,16 @@ target_sources(qfs_fs PRIVATE
     keys/round.c
     keys/sweep.c
     keys/tail.c
-    keys/task.c
     keys/watch.c
     keys/watch_response.c
     keys/watchers.c
     keys/writes.c
-    loop.c
+    task.c
     who/client.c
-    who/edit.c
     who/lines.c
-    who/login.c
-    who/manage.c
     who/permit.c
     who/roles.c
     who/rules.c
-    who/show.c
     who/socket.c
     who/token.c
     who/users.c
@@ -71,7 +73,6 @@ target_sources(qfs_fs PRIVATE
     wire/route.c
     wire/tls.c
     wire/unpack.c
-    wire/wire.c
-    workers.c)
+    wire/wire.c)
 target_link_libraries(qfs_fs PUBLIC qfs_etcd_codec PRIVATE
     PkgConfig::NGHTTP2 PkgConfig::HTTP_PARSER PkgConfig::CRYPT PkgConfig::TLS PkgConfig::OPENSSL)

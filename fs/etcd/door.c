@@ -3,20 +3,16 @@
 
 #include <endian.h>
 #include <pthread.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fs/etcd/admin/admin.h"
+#include "fs/etcd/auth/auth.h"
 #include "fs/etcd/keys/keyspace.h"
 #include "fs/etcd/who/who.h"
 #include "fs/etcd/wire/wire.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/base/workers.h"
 #include "store/base/log.h"
-
-#define SECOND INT64_C(1000000000)
-enum { COMPLAINTS_BURST = 20, NO_SPACE_ALARM_S = 60 };
 
 struct life {
     struct door door;
@@ -24,72 +20,13 @@ struct life {
     pthread_t thread;
     bool runs, has_keyspace;
 
-    pthread_mutex_t lock; /* for the rest */
+    pthread_mutex_t lock; /* for the next one */
     bool hears_changes;
-    struct door_stats stats;
 };
 
 static struct life *life_of(struct door *door)
 {
     return DOOR_OWNER(door, struct life, door);
-}
-
-void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHeader *out)
-{
-    *out = (Etcdserverpb__ResponseHeader)ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    out->cluster_id = door->cluster;
-    out->member_id = door->member;
-    out->revision = revision;
-    out->raft_term = replica_term(door->replica);
-}
-
-bool door_is_leaderless(struct door *door)
-{
-    const int err = replica_writable(door->replica);
-    struct replica_status status;
-
-    if (err != QE_ROFS)
-        return err == QE_TIMEDOUT;
-    replica_status(door->replica, &status); /* a read-only reader always gives that error */
-    return !status.leader;
-}
-
-void door_note_no_space(struct door *door)
-{
-    struct store_glance glance;
-
-    replica_glance(door->replica, &glance);
-    door->no_space.until_ns = door_loop_now(door->loop) + NO_SPACE_ALARM_S * SECOND;
-    door->no_space.room = glance.quota - glance.live_bytes;
-}
-
-void door_complain(struct door *door, const char *format, ...)
-{
-    const int64_t now = door_loop_now(door->loop);
-    char line[512];
-    va_list ap;
-
-    if (door->quiet_until_ns > now + COMPLAINTS_BURST * SECOND)
-        return;
-    door->quiet_until_ns = (door->quiet_until_ns > now ? door->quiet_until_ns : now) + SECOND;
-    va_start(ap, format);
-    vsnprintf(line, sizeof line, format, ap);
-    va_end(ap);
-    log_warn("etcd", "%s", line);
-}
-
-struct store_command door_command(const struct rpc_call *call)
-{
-    const struct door_client *client = door_client(call);
-    const struct caller *caller = rpc_caller(call);
-
-    return (struct store_command){
-        .uid = client->uid,
-        .gid = client->gid,
-        .pid = client->pid,
-        .comm = "etcd-client",
-        .author.name = {[STORE_AUTHOR_ETCD_USER] = client->name,
-                        [STORE_AUTHOR_ETCD_ADDRESS] = caller ? caller->address : NULL}};
 }
 
 void door_changed(struct door *door, const struct store_change *changes, size_t n, int64_t rev)
@@ -110,16 +47,6 @@ static void hear_changes(struct life *life, bool on)
     pthread_mutex_unlock(&life->lock);
 }
 
-void door_stats(struct door *door, struct door_stats *out)
-{
-    *out = (struct door_stats){0};
-    if (!door)
-        return;
-    pthread_mutex_lock(&life_of(door)->lock);
-    *out = life_of(door)->stats;
-    pthread_mutex_unlock(&life_of(door)->lock);
-}
-
 /* ---- The thread ---- */
 
 static void take_turn(struct life *life, bool at_once)
@@ -134,9 +61,9 @@ static void take_turn(struct life *life, bool at_once)
     keyspace_turn_ends(door);
     replica_release(door->replica);
     wire_flush(door->wire);
-    if (!pthread_mutex_trylock(&life->lock)) { /* else the next turn or tick does it */
-        wire_stats(door->wire, &life->stats);
-        pthread_mutex_unlock(&life->lock);
+    if (!pthread_mutex_trylock(&door->stats_lock)) { /* else the next turn or tick does it */
+        wire_stats(door->wire, &door->stats);
+        pthread_mutex_unlock(&door->stats_lock);
     }
 }
 
@@ -153,7 +80,7 @@ static bool is_done(struct door *door)
 {
     return atomic_load(&door->closing) && wire_idle(door->wire) && !workers_busy(door->readers) &&
            !workers_busy(door->passwords) && !workers_busy(door->snapshots) &&
-           !workers_busy(door->lease_checks) && keyspace_idle(door);
+           !workers_busy(door->lease_checks) && door->n_waiting_tasks == 0;
 }
 
 static void *door_main(void *data)
@@ -265,6 +192,8 @@ int door_make(const struct fs_options *opt, struct door **out, struct buf *why)
     pthread_mutex_init(&life->lock, NULL);
     life->stop.run = begin_to_stop;
     door = &life->door;
+    pthread_mutex_init(&door->stats_lock, NULL);
+    door->review_calls = wire_review;
     door->opt = opt;
     door->timeout_ms = opt->timeout_ms;
     door->read_only = opt->read_only;
@@ -292,6 +221,7 @@ void door_free(struct door *door)
     who_close(door->who);
     door_loop_close(door->loop);
     pthread_mutex_destroy(&life_of(door)->lock);
+    pthread_mutex_destroy(&door->stats_lock);
     free(life_of(door));
 }
 

@@ -5,7 +5,7 @@
 
 #include <openssl/ssl.h>
 
-#include "fs/etcd/rpc.h"
+#include "fs/etcd/base/rpc.h"
 #include "fs/settings/url.h"
 
 struct channel;

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_ETCD_ADMIN_H
 #define QFS_FS_ETCD_ADMIN_H
 
-#include "fs/etcd/door_parts.h"
+#include "fs/etcd/base/door_parts.h"
 
 /* The release of etcd that clients shall take us for. They choose their calls by it. */
 #define ADMIN_ETCD_VERSION "3.6.0"

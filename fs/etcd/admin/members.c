@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "fs/etcd/admin/admin.h"
-#include "fs/etcd/ask.h"
+#include "fs/etcd/task.h"
 #include "fs/settings/url.h"
 
 enum { URLS_MAX = REPLICA_URLS_SIZE / 8 }; /* none is shorter than that */
@@ -152,7 +152,7 @@ static void member_list_now(struct rpc_call *call, const ProtobufCMessage *reque
 static void member_list(struct rpc_call *call, const ProtobufCMessage *request)
 {
     if (((const Etcdserverpb__MemberListRequest *)request)->linearizable)
-        ask_barrier(call, request, member_list_now);
+        task_ask_newest(call, request, member_list_now);
     else
         member_list_now(call, request, 0);
 }
@@ -190,7 +190,7 @@ static void move_leader(struct rpc_call *call, const ProtobufCMessage *request)
         rpc_finish(call, RPC_FAILED_PRECONDITION, "quorumfs: this member has the option ro");
     else if (!id || id > STORE_MEMBER_ID_MAX)
         leader_moved(call, request, QE_NOENT);
-    else if ((req = ask_new(call, request, leader_moved)))
+    else if ((req = task_ask(call, request, leader_moved)))
         replica_change(door->replica, req, REPLICA_CHANGE_LEADER, (uint32_t)id, 0);
 }
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "fs/etcd/admin/admin.h"
-#include "fs/etcd/ask.h"
+#include "fs/etcd/task.h"
 
 static void version(struct rpc_call *call, const ProtobufCMessage *request)
 {
@@ -48,12 +48,12 @@ static void ready_now(struct rpc_call *call, const ProtobufCMessage *request, in
 }
 
 /* A probe has little patience, so a member that knows of no leader says so at once. */
-static void probe(struct rpc_call *call, ask_answered answered)
+static void probe(struct rpc_call *call, task_call_cb answered)
 {
     if (rpc_door(call)->is_shut || door_is_leaderless(rpc_door(call)))
         answered(call, NULL, QE_TIMEDOUT);
     else
-        ask_barrier(call, NULL, answered);
+        task_ask_newest(call, NULL, answered);
 }
 
 static void health(struct rpc_call *call, const ProtobufCMessage *request)

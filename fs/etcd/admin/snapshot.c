@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "fs/etcd/admin/admin.h"
-#include "fs/etcd/ask.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/task.h"
+#include "fs/etcd/base/workers.h"
 
 enum { PIECE_SIZE = 512 << 10 };
 
@@ -158,7 +158,7 @@ static void snapshot(struct rpc_call *call, const ProtobufCMessage *request)
     else if (door_is_leaderless(rpc_door(call)))
         snapshot_now(call, request, 0);
     else
-        ask_barrier(call, request, snapshot_now);
+        task_ask_newest(call, request, snapshot_now);
 }
 
 const struct rpc_method admin_snapshot_methods[] = {

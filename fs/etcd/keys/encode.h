@@ -3,7 +3,7 @@
 #ifndef QFS_FS_ETCD_KEYS_ENCODE_H
 #define QFS_FS_ETCD_KEYS_ENCODE_H
 
-#include "fs/etcd/door_parts.h"
+#include "fs/etcd/base/door_parts.h"
 #include "store/keys.h"
 
 struct encoder { /* all zeros at first */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/loop.h"
+#include "fs/etcd/base/loop.h"
 
 static struct interest *interest_new(const struct store_range *range, size_t *len)
 {

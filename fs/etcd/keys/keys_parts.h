@@ -5,8 +5,9 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-#include "fs/etcd/door_parts.h"
-#include "fs/etcd/errors.h"
+#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/errors.h"
+#include "fs/etcd/task.h"
 #include "store/keys.h"
 
 /* The request and the response of a method. */
@@ -54,57 +55,15 @@ static inline bool stream_has_room(const struct rpc_call *call)
     return rpc_unsent(call) < (crowded ? 1 : STREAM_UNSENT_MAX);
 }
 
-/* ---- task.c: work that waits for the member ---- */
+/* ---- keep.c ---- */
 
-struct task;
-typedef void (*task_cb)(struct task *task);
-typedef int (*task_read_cb)(struct task *task, struct store_reader *reader);
-
-/* It stays at its address while it waits. `then` always runs, on the loop. */
-struct task {
-    struct door *door;
-    struct rpc_call *call; /* whose work it is; NULL: the door's own */
-    int err;               /* the result, with the next two as in replica_cb */
-    int64_t rev;
-    uint64_t ino;
-    task_cb then;
-    bool writes;   /* it waits for a command of its client */
-    int64_t keeps; /* a revision; 0: none */
-    struct task *prev, *next;
-    struct replica_request request;
-    struct door_mail mail;
-    /* The rest is for its reads. */
-    task_read_cb read;
-    struct door_job job;
-    struct task *prev_read, *next_read;
-};
-/* Allocates a struct of `size` zeros that begins with a task, as the data of the call. NULL: the
- * call has failed. */
-void *task_for_call(struct rpc_call *call, size_t size);
-/* Ends the task's call with the error, and frees what task_for_call has allocated. */
-void task_fail(struct task *task, int err);
-/* The same for a response that has only a header, with the task's revision. */
-void task_reply_header(struct task *task);
-/* Goes on with that result, in a later step of the loop. */
-void task_resume(struct task *task, int err, task_cb then);
-/* The request for a function of replica.h. */
-struct replica_request *task_request(struct task *task, task_cb then);
-/* The same for one that the member answers at once as a rule, many in a row (door_loop_expect). */
-struct replica_request *task_quick_request(struct task *task, task_cb then);
-/* A command of the call's client; task_submit submits such a one. */
-struct store_command task_command(const struct task *task, const struct store_op *op);
-void task_submit(struct task *task, const struct store_op *op, task_cb then);
-void task_submit_command(struct task *task, const struct store_command *cmd, task_cb then);
-/* Submits steps as a transaction of the client. */
-void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_bytes steps,
-                       task_cb then);
-/* Goes on when the store has all that was committed before now; perhaps before this returns. */
-void task_await_newest(struct task *task, task_cb then);
 /* The keys as of `rev`, or of the newest revision if that is lower, stay readable until
  * task_keep_nothing. */
 void task_keep(struct task *task, int64_t rev);
 void task_keep_nothing(struct task *task);
 void tasks_update_keep(struct door *door);
+/* Ends the task's call with the error, gives its revision up, and frees the task. */
+void task_fail(struct task *task, int err);
 
 /* ---- reads.c ---- */
 
@@ -129,12 +88,10 @@ enum { TOLD_UIDS_MAX = 256 };
 
 struct keyspace {
     struct task *keeping; /* a list of the tasks that keep a revision */
-    size_t n_waiting;     /* tasks that wait for the member, or for a read */
     int64_t kept;         /* what the store was told last */
     bool keep_may_rise;
     bool closing;
-    bool turns_on; /* it has yet to turn the keys on, with the next two */
-    struct task turning_on;
+    struct task turning_on; /* turns the keys on, with the next one */
     struct door_timer retry;
     int64_t rows_spent;      /* by the short reads of this turn */
     struct task *deferred;   /* a list of those that wait for a later turn */
@@ -156,6 +113,11 @@ struct keyspace {
 int keys_read_begin(struct store_reader *reader, struct store_kv_span *span);
 /* Ends a call with a response that has only a header. */
 void keys_reply_header(struct rpc_call *call, int64_t rev);
+/* Answers with only a header, which has the task's revision. Frees the task. */
+void task_reply_header(struct task *task);
+/* Submits steps as a transaction of the client. */
+void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_bytes steps,
+                       task_cb then);
 /* Logs that a user may not read a key of a range, once for each user. */
 void keys_tell_left_out(struct door *door, uint32_t uid, struct store_bytes key);
 bool keys_are_on(struct door *door);

@@ -13,6 +13,7 @@
 #include "fs/etcd/keys/encode.h"
 #include "fs/etcd/keys/memo.h"
 #include "fs/etcd/keys/watchers.h"
+#include "store/base/le.h"
 #include "store/base/log.h"
 
 enum { RETRY_MS = 200 };
@@ -64,6 +65,32 @@ void keys_reply_header(struct rpc_call *call, int64_t rev)
     buf_fini(&e.bytes);
 }
 
+void task_reply_header(struct task *task)
+{
+    keys_reply_header(task->call, task->rev);
+    free(task);
+}
+
+void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_bytes steps,
+                       task_cb then)
+{
+    const struct door_client *client = door_client(task->call);
+    const size_t n_groups = client->uid ? client->n_groups : 0;
+    struct buf groups = {0};
+    /* Below the level of the keys, a member of an older release would stop at this command. */
+    int err = keys_are_on(task->door) ? buf_resize(&groups, 4 * n_groups) : KEYS_OFF;
+
+    if (err) {
+        task_resume(task, err, then);
+        return;
+    }
+    for (size_t i = 0; i < n_groups; i++)
+        le32_put(groups.data + 4 * i, client->groups[i]);
+    task_submit(task, &(struct store_op){.kind = kind, .bytes = steps, .name2 = bytes_in(&groups)},
+                then);
+    buf_fini(&groups);
+}
+
 void keys_tell_left_out(struct door *door, uint32_t uid, struct store_bytes key)
 {
     struct keyspace *ks = door->keyspace;
@@ -92,8 +119,9 @@ static void tried(struct task *task)
     if (task->err == QE_NOSPC)
         log_warn("etcd", "the quota has no room for etcd's keys: raise it, then write on to "
                          ".quorum/config/etcd-keys");
-    ks->turns_on = task->err && task->err != QE_NOSPC && task->err != QE_ROFS && !ks->closing;
-    if (ks->turns_on)
+    task->door->turns_keys_on =
+        task->err && task->err != QE_NOSPC && task->err != QE_ROFS && !ks->closing;
+    if (task->door->turns_keys_on)
         door_timer_start(task->door->loop, &ks->retry, RETRY_MS);
 }
 
@@ -149,7 +177,8 @@ static int ask_and_wait(struct door *door, const struct store_command *command)
     return answer.err;
 }
 
-/* So the first client finds the door open and the keys on, if there is a quorum. */
+/* Runs before the first client is served. If there is a quorum, a reader passes its first barrier
+ * here, and the keys are turned on. Otherwise a timer tries both again. */
 static void open_at_once(struct door *door)
 {
     const int refusal = replica_writable(door->replica);
@@ -179,8 +208,8 @@ int keyspace_open(struct door *door)
         return QE_NOMEM;
     }
     open_at_once(door);
-    ks->turns_on = door->is_shut || !keys_are_on(door);
-    if (ks->turns_on)
+    door->turns_keys_on = door->is_shut || !keys_are_on(door);
+    if (door->turns_keys_on)
         door_timer_start(door->loop, &ks->retry, RETRY_MS);
     return 0;
 }
@@ -203,21 +232,11 @@ void keyspace_changed(struct door *door)
     watchers_changed(door->keyspace->watchers);
 }
 
-bool keyspace_turns_on(struct door *door)
-{
-    return door->keyspace->turns_on;
-}
-
 void keyspace_closing(struct door *door)
 {
     door->keyspace->closing = true;
     door_timer_stop(door->loop, &door->keyspace->retry);
     sweep_stop(door);
-}
-
-bool keyspace_idle(struct door *door)
-{
-    return door->keyspace->n_waiting == 0;
 }
 
 void keyspace_close(struct door *door)

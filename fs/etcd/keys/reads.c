@@ -46,7 +46,7 @@ void task_defer(struct task *task, task_cb then)
 {
     task->then = then;
     DL_APPEND2(task->door->keyspace->deferred, task, prev_read, next_read);
-    task->door->keyspace->n_waiting++;
+    task->door->n_waiting_tasks++;
 }
 
 void task_read_short(struct task *task, task_cb then)
@@ -63,7 +63,7 @@ static void run_deferred(struct keyspace *ks)
         struct task *task = ks->deferred;
 
         DL_DELETE2(ks->deferred, task, prev_read, next_read);
-        ks->n_waiting--;
+        task->door->n_waiting_tasks--;
         ks->rows_spent++;
         task->then(task);
     }
@@ -83,7 +83,7 @@ static void long_read_done(struct door_job *job)
     struct task *task = DOOR_OWNER(job, struct task, job);
 
     task->door->keyspace->n_long_reads--;
-    task->door->keyspace->n_waiting--;
+    task->door->n_waiting_tasks--;
     task->then(task);
 }
 
@@ -92,7 +92,7 @@ void task_read_long(struct task *task, task_read_cb read, task_cb then)
     task->read = read;
     task->then = then;
     DL_APPEND2(task->door->keyspace->long_reads, task, prev_read, next_read);
-    task->door->keyspace->n_waiting++;
+    task->door->n_waiting_tasks++;
 }
 
 static void start_long_reads(struct door *door)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/errors.h"
+#include "fs/etcd/base/errors.h"
 
 struct branch {
     size_t outer;      /* the branch that its transaction is in, unless that is the whole request */

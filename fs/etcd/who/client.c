@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "fs/etcd/who/who_parts.h"
-#include "fs/etcd/wire/wire.h"
 
 #define ACCOUNT_LASTS_NS INT64_C(10000000000)
 enum { NOGROUP = 65534, ENTRY_SIZE = 16384 };
@@ -173,7 +172,7 @@ static void lookup_done(struct door_job *job)
         door_complain(lookup->door, "user %u gets no groups: out of memory",
                       lookup->client->is.uid);
     lookup->client->incomplete = false;
-    wire_review(lookup->door->wire);
+    lookup->door->review_calls(lookup->door->wire);
     client_unref(lookup->client);
     free(lookup->groups.list);
     free(lookup);

@@ -9,7 +9,7 @@
 #ifndef QFS_FS_ETCD_WHO_RULES_H
 #define QFS_FS_ETCD_WHO_RULES_H
 
-#include "fs/etcd/door_parts.h"
+#include "fs/etcd/base/door_parts.h"
 #include "fs/etcd/who/roles.h"
 
 #define RULES_PREFIX ".etcd-"

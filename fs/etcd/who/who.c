@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "fs/etcd/who/who_parts.h"
-#include "fs/etcd/wire/wire.h"
 
 #define TOKEN_CHECKED_FOR_NS INT64_C(10000000000)
 
@@ -65,7 +64,7 @@ void who_look(struct door *door)
     rules_free(&who->rules);
     who->rules = rules;
     door->rights_changed = true;
-    wire_review(door->wire);
+    door->review_calls(door->wire);
 }
 
 /* Without a leader nothing can have changed, and a serializable read has to work. */

@@ -9,13 +9,13 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "fs/etcd/door_parts.h"
+#include "fs/etcd/base/door_parts.h"
 
 /* A user. Connections and calls share it. */
 struct client {
     struct door_client is;
     unsigned refs;
-    bool incomplete;       /* its groups are being looked up; wire_review tells the end of that */
+    bool incomplete;       /* its groups are being looked up; review_calls tells the end of that */
     bool revoked;          /* its password or ids have changed, or it was deleted */
     struct rights *rights; /* of its roles; NULL: they were not asked for since a change */
     struct passed_lease *passed; /* permit.c; owned; NULL: none */
@@ -61,8 +61,5 @@ void who_changed(struct who *who, const struct store_change *changes, size_t n, 
 void who_look(struct door *door);
 
 bool who_is_loopback(const struct sockaddr *address);
-
-/* The service Auth: logins, what shows users and roles, and what changes them. */
-extern const struct rpc_method login_methods[], show_methods[], manage_methods[];
 
 #endif

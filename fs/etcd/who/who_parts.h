@@ -1,15 +1,10 @@
-/* What the files of this folder share. */
+/* What the files of this folder share with each other and with auth/. */
 #ifndef QFS_FS_ETCD_WHO_PARTS_H
 #define QFS_FS_ETCD_WHO_PARTS_H
 
-#include "fs/etcd/errors.h"
+#include "fs/etcd/base/errors.h"
 #include "fs/etcd/who/rules.h"
 #include "fs/etcd/who/who.h"
-
-/* A row of a table of methods, up to its flags. */
-#define AUTH_METHOD(name, json_path, type) \
-    "/etcdserverpb.Auth/" name, {json_path}, &etcdserverpb__##type##_request__descriptor, \
-        &etcdserverpb__##type##_response__descriptor
 
 enum { ACCOUNTS_KEPT = 16 };
 
@@ -65,22 +60,5 @@ int token_make(struct door *door, const struct user *user, struct buf *out);
 /* NULL: the token is not valid now. Else it counts as used, which lets it last longer. */
 struct user *token_user(struct door *door, const char *token);
 void tokens_forget(struct who *who);
-
-/* ---- show.c ---- */
-
-/* The header of a response of Auth. */
-void show_header(struct door *door, Etcdserverpb__ResponseHeader *out);
-
-/* ---- edit.c ---- */
-
-struct edit {         /* what a call makes of the files */
-    const char *hash; /* in: of its password; "": none */
-    bool changes[RULES_N];
-    bool removes[RULES_N];
-    struct buf texts[RULES_N];
-};
-/* 0, or an error for rpc_fail. edit_fini is due in each case. */
-int edit_make(const struct rules *rules, const ProtobufCMessage *request, struct edit *edit);
-void edit_fini(struct edit *edit);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "fs/etcd/base/errors.h"
 #include "fs/etcd/wire/wire_parts.h"
 
 enum {
@@ -174,6 +175,13 @@ void rpc_finish(struct rpc_call *call, enum rpc_code code, const char *text)
     call_end(call, code, text);
     if (!call->conn)
         call_wake(call); /* to be freed */
+}
+
+void rpc_fail(struct rpc_call *call, int err)
+{
+    const struct rpc_error error = rpc_error_of(rpc_door(call), err);
+
+    rpc_finish(call, error.code, error.text);
 }
 
 /* ---- Bytes come ---- */

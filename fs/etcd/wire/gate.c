@@ -9,11 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/ask.h"
-#include "fs/etcd/errors.h"
+#include "fs/etcd/base/errors.h"
 #include "fs/etcd/who/permit.h"
 #include "fs/etcd/wire/wire_parts.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/base/workers.h"
 
 enum { LOOP_LEASE_ROWS = 32 };
 
@@ -202,7 +201,7 @@ static int check_leases(struct rpc_call *call, struct permit *permit)
     struct gate_wait *wait;
     int err;
 
-    if (permit->needs_newest && call->gate_step == GATE_NEW && !ask_has_newest(door)) {
+    if (permit->needs_newest && call->gate_step == GATE_NEW && !door_has_newest(door)) {
         if ((wait = wait_new(call, "", has_newest)))
             await_barrier(wait);
         return QE_AGAIN;

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "fs/etcd/wire/wire_parts.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/base/workers.h"
 #include "store/base/log.h"
 
 enum { RECORD_MAX = 16 << 10, LOOK_MS = 1000, LOOKS_PER_READ = 10, N_FILES = 3 };

@@ -3,7 +3,7 @@
 #define QFS_FS_ETCD_WIRE_H
 
 #include "fs/etcd/door.h"
-#include "fs/etcd/door_parts.h"
+#include "fs/etcd/base/door_parts.h"
 
 /* Makes door->wire. Resolves the addresses and reads the certificates, but does not listen. */
 int wire_make(struct door *door, struct buf *why);

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "fs/etcd/loop.h"
+#include "fs/etcd/base/loop.h"
 
 static int n_run, n_rings;
 

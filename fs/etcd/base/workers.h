@@ -1,8 +1,8 @@
 /* Threads that run the jobs which take too long for the loop. Each has a reader of its own. */
-#ifndef QFS_FS_ETCD_WORKERS_H
-#define QFS_FS_ETCD_WORKERS_H
+#ifndef QFS_FS_ETCD_BASE_WORKERS_H
+#define QFS_FS_ETCD_BASE_WORKERS_H
 
-#include "fs/etcd/door_parts.h"
+#include "fs/etcd/base/door_parts.h"
 
 enum { WORKERS_MAX = 2 };
 

@@ -1,5 +1,5 @@
 /* The timers are a pairing heap: it needs no memory of its own, so starting a timer cannot fail. */
-#include "fs/etcd/loop.h"
+#include "fs/etcd/base/loop.h"
 
 #include <limits.h>
 #include <stdatomic.h>

@@ -9,10 +9,9 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "fs/etcd/ask.h"
-#include "fs/etcd/keys/keyspace.h"
-#include "fs/etcd/who/who_parts.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/task.h"
+#include "fs/etcd/auth/auth.h"
+#include "fs/etcd/base/workers.h"
 
 enum {
     BCRYPT_COST = 10, /* etcd's default */
@@ -67,7 +66,7 @@ static void begin_again(struct rpc_call *call, const ProtobufCMessage *request, 
     if (err || ++c->tries > TRIES_MAX)
         finish(c, err ? err : QE_BUSY);
     else
-        ask_barrier(call, request, try_newest);
+        task_ask_newest(call, request, try_newest);
 }
 
 static void applied(struct rpc_call *call, const ProtobufCMessage *request, int err)
@@ -127,7 +126,7 @@ static int submit(struct change *c, const struct edit *edit)
     struct store_command cmd = door_command(c->call);
     struct command command = {0};
     struct replica_request *req;
-    int err = keyspace_may_write(door);
+    int err = door_may_write(door);
 
     for (enum rules_name file = 0; !err && file < RULES_N; file++)
         err = add_file(door, edit, file, &command);
@@ -137,7 +136,7 @@ static int submit(struct change *c, const struct edit *edit)
         finish(c, 0);
         return 0;
     }
-    req = ask_new(c->call, c->request, err ? begin_again : applied);
+    req = task_ask(c->call, c->request, err ? begin_again : applied);
     if (!req)
         return 0;
     cmd.cause = STORE_CAUSE_KEY; /* so that this member's mount hears of it */

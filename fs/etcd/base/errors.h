@@ -1,8 +1,8 @@
 /* The errors of all services, and what a client gets for each. */
-#ifndef QFS_FS_ETCD_ERRORS_H
-#define QFS_FS_ETCD_ERRORS_H
+#ifndef QFS_FS_ETCD_BASE_ERRORS_H
+#define QFS_FS_ETCD_BASE_ERRORS_H
 
-#include "fs/etcd/rpc.h"
+#include "fs/etcd/base/rpc.h"
 
 enum {                        /* besides the codes of err.h */
        KEYS_NO_LEADER = -200, /* nothing was submitted */

@@ -1,4 +1,4 @@
-#include "fs/etcd/workers.h"
+#include "fs/etcd/base/workers.h"
 
 #include <assert.h>
 #include <pthread.h>

@@ -1,11 +1,13 @@
 /* What the parts of the door share. All is for the loop's thread, unless it says so. */
-#ifndef QFS_FS_ETCD_DOOR_PARTS_H
-#define QFS_FS_ETCD_DOOR_PARTS_H
+#ifndef QFS_FS_ETCD_BASE_DOOR_PARTS_H
+#define QFS_FS_ETCD_BASE_DOOR_PARTS_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
-#include "fs/etcd/loop.h"
-#include "fs/etcd/rpc.h"
+#include "fs/etcd/door.h"
+#include "fs/etcd/base/loop.h"
+#include "fs/etcd/base/rpc.h"
 #include "fs/settings/opts.h"
 #include "replica/replica.h"
 
@@ -36,6 +38,13 @@ struct door {
         int64_t until_ns;    /* it is an alarm so long, */
         int64_t room;        /* unless the quota has more bytes left than these */
     } no_space;
+    bool turns_keys_on;     /* it still tries to turn the keys on */
+    size_t n_waiting_tasks; /* that wait for the member, or for a read */
+    /* who/ calls this when a user has changed. The transport then checks its calls again. */
+    void (*review_calls)(struct wire *wire);
+
+    pthread_mutex_t stats_lock;
+    struct door_stats stats; /* any thread, with that lock */
 };
 
 /* Who a client is. */
@@ -54,11 +63,13 @@ const struct door_client *door_client(const struct rpc_call *call);
 /* Whether the client's roles let it read a range. True for a client without roles. */
 struct store_range;
 bool door_may_read(const struct rpc_call *call, const struct store_range *range);
-/* A command of the call's client, without operations. */
-struct store_command door_command(const struct rpc_call *call);
 
 /* Whether no leader has been heard of for a while. */
 bool door_is_leaderless(struct door *door);
+/* Whether the store is known to have all that was committed before. Never on a reader. */
+bool door_has_newest(struct door *door);
+/* 0, or why a command is known to fail now. */
+int door_may_write(struct door *door);
 
 /* The quota has refused a write. */
 void door_note_no_space(struct door *door);

@@ -1,8 +1,8 @@
 /* Errors as clients get them. They match both the code and the text, so etcd's are spelled as
  * there. Our own begin with "quorumfs: ". */
-#include "fs/etcd/errors.h"
+#include "fs/etcd/base/errors.h"
 
-#include "fs/etcd/keys/keyspace.h"
+#include "fs/etcd/base/door_parts.h"
 #include "store/keys.h"
 
 #define ETCD "etcdserver: "
@@ -96,7 +96,7 @@ static struct rpc_error why_off(struct door *door)
         return (struct rpc_error){RPC_FAILED_PRECONDITION,
                                   OWN "etcd's API needs level 4 of the cluster: upgrade all "
                                       "members, then write 4 to .quorum/config/level"};
-    if (keyspace_turns_on(door) || glance.keys) /* it works in a moment, or with a quorum */
+    if (door->turns_keys_on || glance.keys) /* it works in a moment, or with a quorum */
         return (struct rpc_error){RPC_UNAVAILABLE, ETCD "no leader"};
     return (struct rpc_error){RPC_FAILED_PRECONDITION,
                               OWN "etcd's keys are off: write on to .quorum/config/etcd-keys"};
@@ -110,11 +110,4 @@ struct rpc_error rpc_error_of(struct door *door, int err)
         if (errors[i].err == err)
             return errors[i].error;
     return (struct rpc_error){RPC_INTERNAL, qfs_strerror(err)};
-}
-
-void rpc_fail(struct rpc_call *call, int err)
-{
-    const struct rpc_error error = rpc_error_of(rpc_door(call), err);
-
-    rpc_finish(call, error.code, error.text);
 }

@@ -1,9 +1,9 @@
 /* The event loop of the door's thread: sockets, timers, and mail from other threads.
  *
- * One turn waits for events, handles them, the mail and the timers, runs the hook `turn_ends`, and
+ * One turn waits for events, handles them, the mail and the timers, serves the calls, and
  * then writes to each socket once. All functions are for the loop's thread, unless they say so. */
-#ifndef QFS_FS_ETCD_LOOP_H
-#define QFS_FS_ETCD_LOOP_H
+#ifndef QFS_FS_ETCD_BASE_LOOP_H
+#define QFS_FS_ETCD_BASE_LOOP_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/who/who_parts.h"
+#include "fs/etcd/auth/auth.h"
 
 #define USER_ROOT "root"
 

@@ -4,8 +4,8 @@
  * rpc_reply, which it does exactly once. If the client goes away before that, `canceled` tells the
  * service. The call stays valid, and what is sent to it is dropped. No callback of a call runs
  * inside a function of this header. All of this is for the loop's thread. */
-#ifndef QFS_FS_ETCD_RPC_H
-#define QFS_FS_ETCD_RPC_H
+#ifndef QFS_FS_ETCD_BASE_RPC_H
+#define QFS_FS_ETCD_BASE_RPC_H
 
 #include <stdbool.h>
 #include <stddef.h>

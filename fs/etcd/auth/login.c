@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/ask.h"
-#include "fs/etcd/who/who_parts.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/task.h"
+#include "fs/etcd/auth/auth.h"
+#include "fs/etcd/base/workers.h"
 #include "store/base/le.h"
 
 enum {
@@ -173,7 +173,7 @@ static void authenticate_now(struct rpc_call *call, const ProtobufCMessage *mess
 
 static void authenticate(struct rpc_call *call, const ProtobufCMessage *request)
 {
-    ask_barrier(call, request, authenticate_now);
+    task_ask_newest(call, request, authenticate_now);
 }
 
 const struct rpc_method login_methods[] = {

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/ask.h"
-#include "fs/etcd/who/who_parts.h"
+#include "fs/etcd/task.h"
+#include "fs/etcd/auth/auth.h"
 
 void show_header(struct door *door, Etcdserverpb__ResponseHeader *out)
 {
@@ -197,7 +197,7 @@ static void show_newest(struct rpc_call *call, const ProtobufCMessage *request, 
 
 static void show(struct rpc_call *call, const ProtobufCMessage *request)
 {
-    ask_barrier(call, request, show_newest);
+    task_ask_newest(call, request, show_newest);
 }
 
 const struct rpc_method show_methods[] = {

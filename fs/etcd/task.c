@@ -1,0 +1,171 @@
+#include "fs/etcd/task.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "fs/etcd/base/errors.h"
+
+void *task_for_call(struct rpc_call *call, size_t size)
+{
+    struct task *task = calloc(1, size);
+
+    assert(size >= sizeof *task);
+    if (!task) {
+        rpc_fail(call, QE_NOMEM);
+        return NULL;
+    }
+    task->door = rpc_door(call);
+    task->call = call;
+    rpc_set_data(call, task);
+    return task;
+}
+
+/* ---- Waiting ---- */
+
+static void resume(struct door_mail *mail)
+{
+    struct task *task = DOOR_OWNER(mail, struct task, mail);
+
+    task->door->n_waiting_tasks--;
+    if (task->writes && (task->err == QE_TIMEDOUT || task->err == KEYS_NO_LEADER))
+        task->door->n_failed_writes++;
+    task->writes = false;
+    task->then(task);
+}
+
+static struct task *note_result(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    struct task *task = request->data;
+
+    task->err = err;
+    task->rev = rev;
+    task->ino = ino;
+    return task;
+}
+
+static void answered(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    struct task *task = note_result(request, err, rev, ino);
+
+    door_loop_post(task->door->loop, &task->mail);
+}
+
+static void answered_soon(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    struct task *task = note_result(request, err, rev, ino);
+
+    door_loop_post_expected(task->door->loop, &task->mail);
+}
+
+struct replica_request *task_request(struct task *task, task_cb then)
+{
+    task->door->n_waiting_tasks++;
+    task->then = then;
+    task->mail = (struct door_mail){.run = resume};
+    task->request = (struct replica_request){.data = task, .cb = answered};
+    return &task->request;
+}
+
+struct replica_request *task_quick_request(struct task *task, task_cb then)
+{
+    task_request(task, then)->cb = answered_soon;
+    door_loop_expect(task->door->loop);
+    return &task->request;
+}
+
+void task_resume(struct task *task, int err, task_cb then)
+{
+    answered(task_request(task, then), err, 0, 0);
+}
+
+void task_await_newest(struct task *task, task_cb then)
+{
+    task->err = 0;
+    if (door_has_newest(task->door))
+        then(task);
+    else
+        replica_barrier(task->door->replica, task_request(task, then));
+}
+
+/* ---- Commands ---- */
+
+void task_submit_command(struct task *task, const struct store_command *cmd, task_cb then)
+{
+    const int err = door_may_write(task->door);
+
+    task->writes = task->call != NULL;
+    if (err)
+        task_resume(task, err, then);
+    else
+        replica_submit(task->door->replica, task_request(task, then), cmd);
+}
+
+struct store_command door_command(const struct rpc_call *call)
+{
+    const struct door_client *client = door_client(call);
+    const struct caller *caller = rpc_caller(call);
+
+    return (struct store_command){
+        .uid = client->uid,
+        .gid = client->gid,
+        .pid = client->pid,
+        .comm = "etcd-client",
+        .author.name = {[STORE_AUTHOR_ETCD_USER] = client->name,
+                        [STORE_AUTHOR_ETCD_ADDRESS] = caller ? caller->address : NULL}};
+}
+
+struct store_command task_command(const struct task *task, const struct store_op *op)
+{
+    struct store_command cmd = door_command(task->call);
+
+    cmd.ops = op;
+    cmd.n_ops = 1;
+    return cmd;
+}
+
+void task_submit(struct task *task, const struct store_op *op, task_cb then)
+{
+    const struct store_command cmd = task_command(task, op);
+
+    task_submit_command(task, &cmd, then);
+}
+
+/* ---- For a call without a task of its own ---- */
+
+struct call_task {
+    struct task task;
+    const ProtobufCMessage *request;
+    task_call_cb then;
+};
+
+static void resume_call(struct task *task)
+{
+    struct call_task *t = (struct call_task *)task;
+
+    t->then(task->call, t->request, task->err);
+    free(t);
+}
+
+struct replica_request *task_ask(struct rpc_call *call, const ProtobufCMessage *request,
+                                 task_call_cb then)
+{
+    struct call_task *t = malloc(sizeof *t);
+
+    if (!t) {
+        then(call, request, QE_NOMEM);
+        return NULL;
+    }
+    *t = (struct call_task){{.door = rpc_door(call), .call = call}, request, then};
+    return task_request(&t->task, resume_call);
+}
+
+void task_ask_newest(struct rpc_call *call, const ProtobufCMessage *request, task_call_cb then)
+{
+    struct door *door = rpc_door(call);
+    struct replica_request *req;
+
+    if (door_has_newest(door))
+        then(call, request, 0);
+    else if ((req = task_ask(call, request, then)))
+        replica_barrier(door->replica, req);
+}
