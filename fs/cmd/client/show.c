@@ -7,33 +7,14 @@
 
 #include "fs/cmd/client/client.h"
 #include "store/base/hex.h"
-
-/* The length of the UTF-8 character at `text`, which is put into `code`. 0: there is none. */
-static size_t decode(const char *text, size_t left, uint32_t *code)
-{
-    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-    const unsigned char *p = (const unsigned char *)text;
-    const size_t len = *p < 0x80 ? 1 : *p < 0xC0 ? 0 : *p < 0xE0 ? 2 : *p < 0xF0 ? 3 : 4;
-
-    if (len == 0 || len > left || *p >= 0xF8)
-        return 0;
-    *code = len == 1 ? *p : *p & (0x7FU >> len);
-    for (size_t i = 1; i < len; i++) {
-        if ((p[i] & 0xC0) != 0x80)
-            return 0;
-        *code = *code << 6 | (p[i] & 0x3FU);
-    }
-    if (*code < lowest[len] || *code > 0x10FFFF || (*code >= 0xD800 && *code <= 0xDFFF))
-        return 0;
-    return len;
-}
+#include "store/base/utf8.h"
 
 /* The length of the character at `text`, if a terminal just shows it; else 0. The ranges are
  * control characters, and marks that break a line or change the direction of writing. */
 static size_t harmless(const char *text, size_t left)
 {
     uint32_t c = 0;
-    const size_t len = decode(text, left, &c);
+    const size_t len = utf8_decode(text, left, &c);
     const bool acts = c < 0x20 || (c >= 0x7F && c < 0xA0) || (c >= 0x2028 && c <= 0x202E) ||
                       (c >= 0x2066 && c <= 0x2069);
 
@@ -172,7 +153,7 @@ void show_json_text(struct json_object *object, const char *key, const char *tex
 
     for (size_t at = 0; at < size;) {
         uint32_t code;
-        const size_t len = decode(text + at, size - at, &code);
+        const size_t len = utf8_decode(text + at, size - at, &code);
 
         to = len ? mempcpy(to, text + at, len) : mempcpy(to, "\xEF\xBF\xBD", 3);
         replaced = replaced || !len;

@@ -3,18 +3,10 @@
 #include <assert.h>
 #include <string.h>
 
-enum { VARINT_MAX = 10, WIRE_VARINT = 0, WIRE_LENGTH = 2 };
+#include "fs/etcd/base/varint.h"
+
+enum { WIRE_VARINT = 0, WIRE_LENGTH = 2 };
 enum { KV_FIELDS_MIN = 10 }; /* bytes of a KeyValue besides its key and value */
-
-static size_t put_varint(uint8_t *to, uint64_t number)
-{
-    size_t len = 0;
-
-    for (; number >= 0x80; number >>= 7)
-        to[len++] = (uint8_t)(number | 0x80);
-    to[len++] = (uint8_t)number;
-    return len;
-}
 
 static void encode_tag_and(struct encoder *e, unsigned field, unsigned type, uint64_t number)
 {
@@ -24,7 +16,7 @@ static void encode_tag_and(struct encoder *e, unsigned field, unsigned type, uin
     if (e->err)
         return;
     e->bytes.data[e->bytes.len++] = (uint8_t)(field << 3 | type);
-    e->bytes.len += put_varint(e->bytes.data + e->bytes.len, number);
+    e->bytes.len += varint_put(e->bytes.data + e->bytes.len, number);
 }
 
 void encode_raw(struct encoder *e, struct store_bytes fields)
@@ -58,7 +50,7 @@ void encode_close(struct encoder *e, size_t opened)
 {
     const size_t len = e->bytes.len - opened;
     uint8_t varint[VARINT_MAX];
-    const size_t more = put_varint(varint, len) - 1;
+    const size_t more = varint_put(varint, len) - 1;
 
     if (!e->err)
         e->err = buf_reserve(&e->bytes, more);

@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/etcd/base/varint.h"
 #include "fs/etcd/wire/json.h"
 #include "store/base/err.h"
 
-enum { VARINT_MAX = 10, LENGTH_SIZE = 4 };
+enum { LENGTH_SIZE = 4 };
 
 /* ---- Finding an object ---- */
 
@@ -56,9 +57,7 @@ static int put_varint(struct buf *out, uint64_t value)
 {
     if (buf_reserve(out, VARINT_MAX))
         return QE_NOMEM;
-    for (; value >= 0x80; value >>= 7)
-        out->data[out->len++] = (uint8_t)(value | 0x80);
-    out->data[out->len++] = (uint8_t)value;
+    out->len += varint_put(out->data + out->len, value);
     return 0;
 }
 

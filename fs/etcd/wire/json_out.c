@@ -7,25 +7,11 @@
 #include "fs/etcd/wire/json.h"
 #include "fs/etcd/wire/unpack.h"
 #include "store/base/err.h"
+#include "store/base/utf8.h"
 
 static int put(struct buf *out, const char *text)
 {
     return buf_append(out, text, strlen(text));
-}
-
-/* The length of the UTF-8 sequence at `at`, which begins above ASCII. 0: there is none. */
-static size_t utf8_length(const uint8_t *at, size_t left)
-{
-    const size_t n = *at < 0xC2 || *at > 0xF4 ? 0 : *at < 0xE0 ? 2 : *at < 0xF0 ? 3 : 4;
-    const uint8_t low = *at == 0xE0 ? 0xA0 : *at == 0xF0 ? 0x90 : 0x80;
-    const uint8_t high = *at == 0xED ? 0x9F : *at == 0xF4 ? 0x8F : 0xBF;
-
-    if (!n || n > left || at[1] < low || at[1] > high)
-        return 0;
-    for (size_t i = 2; i < n; i++)
-        if ((at[i] & 0xC0) != 0x80)
-            return 0;
-    return n;
 }
 
 int json_quote(const void *text, size_t len, struct buf *out)
@@ -34,7 +20,8 @@ int json_quote(const void *text, size_t len, struct buf *out)
     int err = put(out, "\"");
 
     for (size_t i = 0; !err && i < len;) {
-        const size_t n = bytes[i] < 0x80 ? 1 : utf8_length(bytes + i, len - i);
+        uint32_t code;
+        const size_t n = utf8_decode(bytes + i, len - i, &code);
 
         if (bytes[i] == '"' || bytes[i] == '\\')
             err = buf_printf(out, "\\%c", bytes[i]);

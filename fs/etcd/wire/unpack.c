@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "fs/etcd/base/varint.h"
 #include "store/base/err.h"
 
 enum { BLOCK_MIN = 256, BLOCK_MAX = 256 << 10, ALIGNMENT = 8, FIELD_NUMBER_MAX = (1 << 29) - 1 };
@@ -53,30 +54,17 @@ void arena_clear(struct arena *arena)
     *arena = (struct arena){0};
 }
 
-bool unpack_varint(const uint8_t **at, const uint8_t *end, uint64_t *out)
-{
-    *out = 0;
-    for (unsigned shift = 0; *at < end && shift < 64; shift += 7) {
-        const uint8_t byte = *(*at)++;
-
-        *out |= (uint64_t)(byte & 0x7f) << shift;
-        if (!(byte & 0x80))
-            return true;
-    }
-    return false;
-}
-
 bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out)
 {
     uint64_t tag;
 
-    if (!unpack_varint(at, end, &tag) || tag >> 3 == 0 || tag >> 3 > FIELD_NUMBER_MAX)
+    if (!varint_get(at, end, &tag) || tag >> 3 == 0 || tag >> 3 > FIELD_NUMBER_MAX)
         return false;
     *out =
         (struct wire_field){.number = (uint32_t)(tag >> 3), .type = (ProtobufCWireType)(tag & 7)};
     switch (out->type) {
     case PROTOBUF_C_WIRE_TYPE_VARINT:
-        return unpack_varint(at, end, &out->value);
+        return varint_get(at, end, &out->value);
     case PROTOBUF_C_WIRE_TYPE_64BIT:
         out->value = 8;
         break;
@@ -84,7 +72,7 @@ bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out
         out->value = 4;
         break;
     case PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED:
-        if (!unpack_varint(at, end, &out->value))
+        if (!varint_get(at, end, &out->value))
             return false;
         break;
     default:

@@ -34,7 +34,6 @@ struct wire_field {
     const uint8_t *data; /* NULL for a varint */
 };
 /* These two move `*at` on. False: what stands there is malformed, or cut off by `end`. */
-bool unpack_varint(const uint8_t **at, const uint8_t *end, uint64_t *out);
 bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out);
 
 #endif
