@@ -249,7 +249,7 @@ static bool convert_elsewhere(struct rpc_call *call, struct buf *bytes)
     *c = (struct conversion){.job = {.run = convert, .done = converted}, .call = call};
     buf_move(&c->message, bytes);
     call->wire->unsent += c->message.len;
-    call->silent = true;
+    call_set_state(call, CALL_CONVERTING);
     door_work(call->wire->door, &c->job);
     return true;
 }
@@ -364,7 +364,7 @@ void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
         else if (text)
             call->text = percent_encoded(text);
     }
-    if (call->in.len && !call->started)
+    if (call->in.len && call->state == CALL_UNSEEN)
         call_wake(call); /* to give its input back */
     call->conn->protocol->has_output(call);
 }

@@ -31,7 +31,9 @@ void rpc_set_data(struct rpc_call *call, void *data)
 
 bool rpc_is_canceled(const struct rpc_call *call)
 {
-    return call->canceled;
+    const enum call_state state = call->state;
+
+    return state == CALL_CANCELED || state == CALL_CANCEL_TOLD;
 }
 
 const ProtobufCMessageDescriptor *rpc_response_type(const struct rpc_call *call)
@@ -72,14 +74,30 @@ const struct door_client *door_client(const struct rpc_call *call)
 
 bool call_is_served(const struct rpc_call *call)
 {
-    return call->started && !call->finished;
+    return call->state != CALL_UNSEEN && call->state != CALL_FINISHED;
 }
 
 /* ---- Life ---- */
 
+void call_set_state(struct rpc_call *call, enum call_state to)
+{
+    static const unsigned may_follow[] = {
+        [CALL_UNSEEN] = 1 << CALL_SERVED,
+        [CALL_SERVED] = 1 << CALL_CANCELED | 1 << CALL_CONVERTING | 1 << CALL_FINISHED,
+        [CALL_CANCELED] = 1 << CALL_CANCEL_TOLD | 1 << CALL_FINISHED,
+        [CALL_CANCEL_TOLD] = 1 << CALL_FINISHED,
+        [CALL_CONVERTING] = 1 << CALL_FINISHED,
+        [CALL_FINISHED] = 0,
+    };
+
+    assert(may_follow[call->state] & 1U << to);
+    (void)may_follow;
+    atomic_store_explicit(&call->state, to, memory_order_release);
+}
+
 bool call_may_have_written(const struct rpc_call *call)
 {
-    return call->started && !(call->method->flags & RPC_STREAMS_OUT);
+    return call->state != CALL_UNSEEN && !(call->method->flags & RPC_STREAMS_OUT);
 }
 
 /* clientv3 sends any call again after DEADLINE_EXCEEDED, unless its own timer has fired. */
@@ -136,9 +154,9 @@ void call_wake(struct rpc_call *call)
 
 static void cancel(struct rpc_call *call)
 {
-    if (!call_is_served(call) || call->canceled)
+    if (call->state != CALL_SERVED)
         return;
-    call->canceled = true;
+    call_set_state(call, CALL_CANCELED);
     call_wake(call);
 }
 
@@ -168,8 +186,7 @@ void call_detach(struct rpc_call *call)
 
 void rpc_finish(struct rpc_call *call, enum rpc_code code, const char *text)
 {
-    assert(call_is_served(call));
-    call->finished = true;
+    call_set_state(call, CALL_FINISHED);
     call->wire->n_served--;
     call->wire->n_waiting -= !(call->method->flags & RPC_UNCOUNTED);
     call_end(call, code, text);
@@ -194,7 +211,7 @@ static void refuse_as_too_many(struct rpc_call *call)
 
 static bool takes_input(const struct rpc_call *call)
 {
-    return !call->ended && (!call->started || call->method->flags & RPC_STREAMS_IN);
+    return !call->ended && (call->state == CALL_UNSEEN || call->method->flags & RPC_STREAMS_IN);
 }
 
 void call_received(struct rpc_call *call, const uint8_t *data, size_t len)
@@ -212,7 +229,8 @@ void call_received(struct rpc_call *call, const uint8_t *data, size_t len)
 
 void call_input_ends(struct rpc_call *call)
 {
-    call->in_ended = true;
+    if (call->input == INPUT_OPEN)
+        call->input = INPUT_ENDED;
     call_wake(call);
 }
 
@@ -280,7 +298,7 @@ static int next_grpc(struct rpc_call *call, struct store_bytes *out, struct buf 
         call->in_pos += GRPC_PREFIX + len;
         return 0;
     }
-    if (!call->in_ended || (!left && call->method->flags & RPC_STREAMS_IN))
+    if (call->input == INPUT_OPEN || (!left && call->method->flags & RPC_STREAMS_IN))
         return QE_AGAIN;
     buf_printf(why, left ? "it is cut off" : "the call has no message");
     return QE_INVAL;
@@ -303,10 +321,11 @@ static int next_json(struct rpc_call *call, struct store_bytes *out, struct buf 
                            message, why);
     } else if (err == QE_INVAL) {
         buf_printf(why, "there is no JSON object at byte %zu", split->pos - 1);
-    } else if (err == QE_AGAIN && call->in_ended && split->depth) {
+    } else if (err == QE_AGAIN && call->input != INPUT_OPEN && split->depth) {
         buf_printf(why, "it is cut off");
         err = QE_INVAL;
-    } else if (err == QE_AGAIN && call->in_ended && !(call->method->flags & RPC_STREAMS_IN)) {
+    } else if (err == QE_AGAIN && call->input != INPUT_OPEN &&
+               !(call->method->flags & RPC_STREAMS_IN)) {
         err = 0; /* an empty body is an empty message */
     }
     if (!err || (err == QE_AGAIN && !split->depth)) {
@@ -344,12 +363,12 @@ static bool next_message(struct rpc_call *call, ProtobufCMessage **out)
 
 static void deliver(struct rpc_call *call, const ProtobufCMessage *request)
 {
-    if (!call->started && !limits_allow_start(call)) {
+    if (call->state == CALL_UNSEEN && !limits_allow_start(call)) {
         refuse_as_too_many(call);
         return;
     }
-    if (!call->started) {
-        call->started = true;
+    if (call->state == CALL_UNSEEN) {
+        call_set_state(call, CALL_SERVED);
         call->wire->n_served++;
         call->wire->n_waiting += !(call->method->flags & RPC_UNCOUNTED);
     }
@@ -361,10 +380,8 @@ static void deliver(struct rpc_call *call, const ProtobufCMessage *request)
 
 static void tell_input_ended(struct rpc_call *call)
 {
-    if (call->in_end_told)
-        return;
-    call->in_end_told = true;
-    if (!call->started)
+    call->input = INPUT_END_TOLD;
+    if (call->state == CALL_UNSEEN)
         call_end(call, RPC_OK, NULL);
     else if (call->method->input_ended)
         call->method->input_ended(call);
@@ -411,13 +428,13 @@ static void attend_input(struct rpc_call *call)
             if (!call->is_at_gate)
                 deliver(call, call->request);
         } else {
-            if (call->in_ended && !call->ended)
+            if (call->input == INPUT_ENDED && !call->ended)
                 tell_input_ended(call);
             break;
         }
     }
     tidy_input(call);
-    if (call->conn && !call->held && !call->in_ended)
+    if (call->conn && !call->held && call->input == INPUT_OPEN)
         call->conn->protocol->wants_input(call);
 }
 
@@ -427,13 +444,11 @@ static void attend(struct rpc_call *call)
 
     call->drained = false;
     attend_input(call);
-    if (!call_is_served(call) || call->silent)
-        return;
-    if (call->canceled) {
-        call->silent = true;
+    if (call->state == CALL_CANCELED) {
+        call_set_state(call, CALL_CANCEL_TOLD);
         if (call->method->canceled)
             call->method->canceled(call);
-    } else if (drained && call->method->drained) {
+    } else if (call->state == CALL_SERVED && drained && call->method->drained) {
         call->method->drained(call);
     }
 }

@@ -249,7 +249,7 @@ void gate_review(struct rpc_call *call)
     if (!call->client || call_may_have_written(call))
         return;
     err = who_still_counts(door, call->client);
-    if (!err && call->started && !(call->method->flags & RPC_STREAMS_IN))
+    if (!err && call->state != CALL_UNSEEN && !(call->method->flags & RPC_STREAMS_IN))
         err = permit_request(door, call->client, call->request, &permit);
     if (err)
         refuse(call, err, permit.as_text);

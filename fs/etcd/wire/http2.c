@@ -243,8 +243,8 @@ static bool awaits_body(const struct rpc_call *call)
 {
     const bool is_stream = call->method && call->method->flags & RPC_STREAMS_IN;
 
-    return call->body == BODY_JSON && call->ended && !call->started && !call->in_ended &&
-           call->body_bytes < (is_stream ? 1 : REFUSED_BODY_MAX);
+    return call->body == BODY_JSON && call->ended && call->state == CALL_UNSEEN &&
+           call->input == INPUT_OPEN && call->body_bytes < (is_stream ? 1 : REFUSED_BODY_MAX);
 }
 
 static void http2_has_output(struct rpc_call *call)

@@ -155,7 +155,7 @@ static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool le
         return;
     } else if (leaderless && call->needs_leader && call->method->flags & RPC_STREAMS_OUT) {
         call_abort(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
-    } else if (!call->held && (stream ? call->in.len > call->in_pos : !call->started) &&
+    } else if (!call->held && (stream ? call->in.len > call->in_pos : call->state == CALL_UNSEEN) &&
                call->in_since_ns < stalled_before_ns) {
         call->wire->stats.refused_total++;
         call_abort(call, RPC_DEADLINE_EXCEEDED, "quorumfs: the request was not sent in time");

@@ -78,6 +78,19 @@ enum gate_step { GATE_NEW, GATE_HAS_NEWEST, GATE_HAS_LOOKED }; /* how far a mess
 
 enum call_body { BODY_GRPC, BODY_JSON };
 
+/* What a call is to its service. call_set_state has the moves that are allowed. */
+enum call_state {
+    CALL_UNSEEN,      /* the service has had no message */
+    CALL_SERVED,      /* the service has the call */
+    CALL_CANCELED,    /* the transport has ended it, and has yet to tell the service */
+    CALL_CANCEL_TOLD, /* the service knows that, and has yet to finish it */
+    CALL_CONVERTING,  /* the service has replied, and a worker turns the reply into JSON */
+    CALL_FINISHED,
+};
+
+/* Whether the client has ended its side of a call, and whether the service knows that. */
+enum call_input { INPUT_OPEN, INPUT_ENDED, INPUT_END_TOLD };
+
 struct rpc_call {
     struct wire *wire;
     struct conn *conn; /* NULL: the protocol has let go of it */
@@ -97,7 +110,9 @@ struct rpc_call {
     struct arena arena;   /* has the unpacked request */
     size_t request_bytes; /* what `in` and `arena` are counted as */
     int64_t in_since_ns;  /* when the message began that is not complete */
-    bool in_ended, in_end_told, paused, held;
+    enum call_input input;
+    bool paused; /* by its service */
+    bool held;   /* its next message waits, for that or another reason */
 
     ProtobufCMessage *request; /* the last message, in `arena` */
     bool is_at_gate;           /* the service has not had that message yet */
@@ -116,11 +131,8 @@ struct rpc_call {
     enum rpc_code code;
     char *text;
 
-    bool started;  /* the service has had a message */
-    bool finished; /* the service has ended it */
-    atomic_bool canceled;
-    bool silent; /* its service gets no more callbacks */
-    bool queued; /* it is in wire.ready */
+    _Atomic enum call_state state; /* other threads read it */
+    bool queued;                   /* it is in wire.ready */
 
     int32_t stream;    /* HTTP/2: its id */
     size_t unconsumed; /* HTTP/2: bytes for which the client has no new window yet */
@@ -224,6 +236,7 @@ void call_wake(struct rpc_call *call);
 void call_abort(struct rpc_call *call, enum rpc_code code, const char *text);
 /* The protocol lets go of the call, which may be freed here. Not inside wire_attend. */
 void call_detach(struct rpc_call *call);
+void call_set_state(struct rpc_call *call, enum call_state to);
 bool call_is_served(const struct rpc_call *call);
 bool call_may_have_written(const struct rpc_call *call);
 
