@@ -49,7 +49,7 @@ target_sources(qfs_fs PRIVATE
     keys/watchers.c
     keys/writes.c
     task.c
-    who/client.c
+    who/identity.c
     who/lines.c
     who/permit.c
     who/roles.c
@@ -60,6 +60,7 @@ target_sources(qfs_fs PRIVATE
     who/who.c
     wire/answer.c
     wire/backlog.c
+    wire/byte_queue.c
     wire/call.c
     wire/conn.c
     wire/gate.c
@@ -69,7 +70,6 @@ target_sources(qfs_fs PRIVATE
     wire/json_out.c
     wire/limits.c
     wire/listen.c
-    wire/queue.c
     wire/route.c
     wire/tls.c
     wire/unpack.c

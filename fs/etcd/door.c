@@ -14,7 +14,7 @@
 #include "fs/etcd/base/workers.h"
 #include "store/base/log.h"
 
-struct life {
+struct door_life {
     struct door door;
     struct door_mail stop;
     pthread_t thread;
@@ -24,9 +24,9 @@ struct life {
     bool hears_changes;
 };
 
-static struct life *life_of(struct door *door)
+static struct door_life *life_of(struct door *door)
 {
-    return DOOR_OWNER(door, struct life, door);
+    return DOOR_OWNER(door, struct door_life, door);
 }
 
 void door_changed(struct door *door, const struct store_change *changes, size_t n, int64_t rev)
@@ -40,7 +40,7 @@ void door_changed(struct door *door, const struct store_change *changes, size_t 
     pthread_mutex_unlock(&life_of(door)->lock);
 }
 
-static void hear_changes(struct life *life, bool on)
+static void hear_changes(struct door_life *life, bool on)
 {
     pthread_mutex_lock(&life->lock);
     life->hears_changes = on;
@@ -49,7 +49,7 @@ static void hear_changes(struct life *life, bool on)
 
 /* ---- The thread ---- */
 
-static void take_turn(struct life *life, bool at_once)
+static void take_turn(struct door_life *life, bool at_once)
 {
     struct door *door = &life->door;
 
@@ -69,7 +69,7 @@ static void take_turn(struct life *life, bool at_once)
 
 static void begin_to_stop(struct door_mail *mail)
 {
-    struct door *door = &DOOR_OWNER(mail, struct life, stop)->door;
+    struct door *door = &DOOR_OWNER(mail, struct door_life, stop)->door;
 
     atomic_store(&door->closing, true);
     wire_end_calls(door->wire);
@@ -85,7 +85,7 @@ static bool is_done(struct door *door)
 
 static void *door_main(void *data)
 {
-    struct life *life = data;
+    struct door_life *life = data;
 
     take_turn(life, true);
     while (!is_done(&life->door))
@@ -121,7 +121,7 @@ static int start_workers(struct door *door)
 int door_start(struct door *door, struct replica *replica, struct buf *why)
 {
     struct replica_status status;
-    struct life *life;
+    struct door_life *life;
     int err;
 
     if (!door)
@@ -156,7 +156,7 @@ int door_start(struct door *door, struct replica *replica, struct buf *why)
 
 void door_stop(struct door *door)
 {
-    struct life *life;
+    struct door_life *life;
 
     if (!door)
         return;
@@ -179,7 +179,7 @@ void door_stop(struct door *door)
 
 int door_make(const struct fs_options *opt, struct door **out, struct buf *why)
 {
-    struct life *life;
+    struct door_life *life;
     struct door *door;
     int err;
 

@@ -13,7 +13,7 @@ static ProtobufCBinaryData key_of(const Etcdserverpb__RequestOp *op)
                : op->request_delete_range->key;
 }
 
-static bool submit(struct batch *b, size_t first, size_t n)
+static bool submit(struct move_batch *b, size_t first, size_t n)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
 
@@ -24,7 +24,7 @@ static bool submit(struct batch *b, size_t first, size_t n)
 
 /* After a refusal each change is made alone. That passes a lower max-txn-ops, and names the key
  * that cannot be. */
-static int submit_all(struct batch *b)
+static int submit_all(struct move_batch *b)
 {
     struct remote *new = &b->move->new;
 
@@ -43,7 +43,7 @@ static int submit_all(struct batch *b)
     return 0;
 }
 
-int batch_flush(struct batch *b, int status)
+int batch_flush(struct move_batch *b, int status)
 {
     if (!status)
         status = submit_all(b);
@@ -54,7 +54,7 @@ int batch_flush(struct batch *b, int status)
     return status;
 }
 
-struct change { /* one allocation; it begins with its operation */
+struct batch_change { /* one allocation; it begins with its operation */
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
     Etcdserverpb__DeleteRangeRequest deletion;
@@ -64,10 +64,10 @@ struct change { /* one allocation; it begins with its operation */
 static Etcdserverpb__RequestOp *change_new(const Etcdserverpb__KeyValue *kv, bool deletes)
 {
     const size_t len = deletes ? 0 : kv->value.len;
-    struct change *c = client_memory(malloc(sizeof *c + kv->key.len + len));
+    struct batch_change *c = client_memory(malloc(sizeof *c + kv->key.len + len));
 
-    *c = (struct change){ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__PUT_REQUEST__INIT,
-                         ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT};
+    *c = (struct batch_change){ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__PUT_REQUEST__INIT,
+                               ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT};
     c->put.key = c->deletion.key = (ProtobufCBinaryData){kv->key.len, c->bytes};
     c->put.value = (ProtobufCBinaryData){len, c->bytes + kv->key.len};
     c->put.lease = kv->lease;
@@ -85,7 +85,7 @@ static Etcdserverpb__RequestOp *change_new(const Etcdserverpb__KeyValue *kv, boo
     return &c->op;
 }
 
-static bool has_key(const struct batch *b, ProtobufCBinaryData key)
+static bool has_key(const struct move_batch *b, ProtobufCBinaryData key)
 {
     for (size_t i = 0; i < b->n; i++)
         if (key_of(b->ops[i]).len == key.len && !memcmp(key_of(b->ops[i]).data, key.data, key.len))
@@ -93,7 +93,7 @@ static bool has_key(const struct batch *b, ProtobufCBinaryData key)
     return false;
 }
 
-int batch_add(struct batch *b, const Etcdserverpb__KeyValue *kv, enum batch_change change)
+int batch_add(struct move_batch *b, const Etcdserverpb__KeyValue *kv, enum batch_change change)
 {
     const bool deletes = change == BATCH_DELETE;
     const size_t bytes = kv->key.len + (deletes ? 0 : kv->value.len);

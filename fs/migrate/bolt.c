@@ -19,7 +19,7 @@
 enum { HEAD_SIZE = 16, ELEMENT_SIZE = 16, BUCKET_SIZE = 16, META_SIZE = 64 };
 enum { BRANCH = 1, LEAF = 2, VERSION = 2, DEPTH_MAX = 32 };
 
-struct walk {
+struct bolt_walk {
     const struct bolt *bolt;
     size_t pages_left; /* a damaged tree may lead to a page again and again */
     bolt_cb cb;
@@ -55,10 +55,10 @@ int bolt_open(struct store_bytes file, struct bolt *out)
     return 0;
 }
 
-static int walk_number(struct walk *w, uint64_t number, int depth);
+static int walk_number(struct bolt_walk *w, uint64_t number, int depth);
 
 /* `page` reaches to the end of the file, or of the value that has it. */
-static int walk_page(struct walk *w, struct store_bytes page, int depth)
+static int walk_page(struct bolt_walk *w, struct store_bytes page, int depth)
 {
     const uint8_t *bytes = page.data;
     const uint32_t both = page.len >= HEAD_SIZE ? le32_get(bytes + 8) : 0;
@@ -80,7 +80,7 @@ static int walk_page(struct walk *w, struct store_bytes page, int depth)
     return err;
 }
 
-static int walk_number(struct walk *w, uint64_t number, int depth)
+static int walk_number(struct bolt_walk *w, uint64_t number, int depth)
 {
     const struct store_bytes file = w->bolt->file;
     const size_t at = (size_t)number * w->bolt->page_size;
@@ -91,14 +91,14 @@ static int walk_number(struct walk *w, uint64_t number, int depth)
                      depth);
 }
 
-struct search {
+struct bolt_search {
     const char *name;
     struct store_bytes found;
 };
 
 static int note_bucket(void *data, struct store_bytes key, struct store_bytes value)
 {
-    struct search *s = data;
+    struct bolt_search *s = data;
 
     if (key.len == strlen(s->name) && !memcmp(key.data, s->name, key.len))
         s->found = value;
@@ -107,8 +107,8 @@ static int note_bucket(void *data, struct store_bytes key, struct store_bytes va
 
 int bolt_each(const struct bolt *bolt, const char *bucket, bolt_cb cb, void *data)
 {
-    struct search s = {.name = bucket};
-    struct walk w = {bolt, bolt->file.len / bolt->page_size, note_bucket, &s};
+    struct bolt_search s = {.name = bucket};
+    struct bolt_walk w = {bolt, bolt->file.len / bolt->page_size, note_bucket, &s};
     const int err = walk_number(&w, bolt->root, 0);
     const uint8_t *value = s.found.data;
 

@@ -41,7 +41,7 @@ static bool deletes(const Etcdserverpb__Event *event)
 }
 
 /* A response has whole revisions. */
-static int copy_events(struct batch *batch, const Etcdserverpb__WatchResponse *response)
+static int copy_events(struct move_batch *batch, const Etcdserverpb__WatchResponse *response)
 {
     int status = response->canceled ? MOVE_COMPACTED : 0;
 
@@ -65,7 +65,7 @@ static int follow_stream(struct move *m, const volatile sig_atomic_t *stop)
 {
     struct remote watch = remote_twin(&m->old);
     Etcdserverpb__WatchResponse *response = begin(&watch, m->revision, false);
-    struct batch batch = {.move = m};
+    struct move_batch batch = {.move = m};
     int status = response ? 0 : remote_fail(&watch, "watch the keys");
 
     while (!status && !*stop) {

@@ -66,7 +66,7 @@ bool keys_are_compacted(struct remote *side, int64_t revision)
 
 /* ---- Cursors ---- */
 
-struct cursor {
+struct key_cursor {
     struct remote *side;       /* NULL: it reads `image` */
     const struct image *image; /* likewise */
     int64_t revision;          /* 0: the newest one of each page */
@@ -77,7 +77,7 @@ struct cursor {
 };
 
 /* etcd counts all keys behind a page, so pages are as long as their bytes allow. */
-static int64_t next_limit(const struct cursor *cursor)
+static int64_t next_limit(const struct key_cursor *cursor)
 {
     const size_t bytes = protobuf_c_message_get_packed_size(&cursor->page->base) + 1;
     const int64_t fit = (int64_t)(cursor->page->n_kvs * PAGE_BYTES / bytes) + 1;
@@ -87,7 +87,7 @@ static int64_t next_limit(const struct cursor *cursor)
     return fit < most ? fit : most;
 }
 
-static int turn_page(struct cursor *cursor)
+static int turn_page(struct key_cursor *cursor)
 {
     struct buf from = {0};
 
@@ -106,7 +106,7 @@ static int turn_page(struct cursor *cursor)
                                                            : remote_fail(cursor->side, "read keys");
 }
 
-static int step_in_image(struct client *c, struct cursor *cursor)
+static int step_in_image(struct client *c, struct key_cursor *cursor)
 {
     struct store_bytes record;
 
@@ -119,7 +119,7 @@ static int step_in_image(struct client *c, struct cursor *cursor)
     return cursor->kv ? 0 : client_fail(c, "a key in the snapshot is damaged");
 }
 
-static int step(struct client *c, struct cursor *cursor)
+static int step(struct client *c, struct key_cursor *cursor)
 {
     int status = 0;
 
@@ -133,17 +133,17 @@ static int step(struct client *c, struct cursor *cursor)
     return status;
 }
 
-static void cursor_fini(struct cursor *cursor)
+static void cursor_fini(struct key_cursor *cursor)
 {
     remote_free(cursor->side ? (void *)cursor->page : cursor->kv);
 }
 
 /* ---- The walk ---- */
 
-struct walk {
+struct key_walk {
     struct move *move;
-    struct cursor old, new;
-    struct batch batch;
+    struct key_cursor old, new;
+    struct move_batch batch;
     Etcdserverpb__KeyValue **leased; /* copies of the keys with a lease that the new side lacks */
     size_t n_leased, cap, n_mended;
 };
@@ -154,7 +154,7 @@ static int compare(ProtobufCBinaryData a, ProtobufCBinaryData b)
                                (struct store_bytes){b.data, b.len});
 }
 
-static void put_off(struct walk *w, const Etcdserverpb__KeyValue *kv)
+static void put_off(struct key_walk *w, const Etcdserverpb__KeyValue *kv)
 {
     const size_t len = etcdserverpb__key_value__get_packed_size(kv);
     uint8_t *packed = client_memory(malloc(len));
@@ -173,7 +173,7 @@ static int by_creation(const void *one, const void *other)
            ((*a)->create_revision < (*b)->create_revision);
 }
 
-static int put_leased(struct walk *w, int status)
+static int put_leased(struct key_walk *w, int status)
 {
     if (w->n_leased)
         qsort(w->leased, w->n_leased, sizeof *w->leased, by_creation);
@@ -187,7 +187,7 @@ static int put_leased(struct walk *w, int status)
 }
 
 /* Looks at the lowest key of both sides. What it writes lies before the new side's next page. */
-static int mend_one(struct walk *w)
+static int mend_one(struct key_walk *w)
 {
     const Etcdserverpb__KeyValue *old = w->old.kv, *new = w->new.kv;
     const int order = !old ? 1 : !new ? -1 : compare(old->key, new->key);
@@ -211,10 +211,10 @@ static int mend_one(struct walk *w)
 
 int keys_mend(struct move *m, size_t *n_mended)
 {
-    struct walk w = {.move = m,
-                     .old = {m->is_live ? &m->old : NULL, &m->image, m->revision},
-                     .new = {&m->new},
-                     .batch.move = m};
+    struct key_walk w = {.move = m,
+                         .old = {m->is_live ? &m->old : NULL, &m->image, m->revision},
+                         .new = {&m->new},
+                         .batch.move = m};
     struct progress progress = {.doing = "copying and comparing", .unit = "keys"};
     int status = step(m->c, &w.old);
 

@@ -28,7 +28,7 @@ struct move {
 /* ---- batch.c: changes of keys on the new side, many in one Txn ---- */
 
 enum { BATCH_MAX = 128 };
-struct batch {
+struct move_batch {
     struct move *move;
     Etcdserverpb__RequestOp *ops[BATCH_MAX];
     size_t n, bytes;
@@ -37,9 +37,9 @@ struct batch {
 enum batch_change { BATCH_CREATE, BATCH_UPDATE, BATCH_DELETE };
 /* The change is copied, and is made by batch_flush at the latest. In locks and elections, the key
  * that was created first wins. So keys with a lease get one revision only if they had one. */
-int batch_add(struct batch *b, const Etcdserverpb__KeyValue *kv, enum batch_change change);
+int batch_add(struct move_batch *b, const Etcdserverpb__KeyValue *kv, enum batch_change change);
 /* Makes the changes, unless `status` is an error. Returns that, or its own. */
-int batch_flush(struct batch *b, int status);
+int batch_flush(struct move_batch *b, int status);
 
 /* ---- keys.c ---- */
 

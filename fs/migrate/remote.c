@@ -107,14 +107,14 @@ static void *await(struct remote *r, const ProtobufCMessageDescriptor *type)
     return response;
 }
 
-struct call {
+struct remote_call {
     const char *path;
     const ProtobufCMessageDescriptor *type;
     const void *request;
     bool is_stream, is_login;
 };
 
-static void *try_once(struct remote *r, const struct call *call)
+static void *try_once(struct remote *r, const struct remote_call *call)
 {
     void *response, *more = NULL;
 
@@ -143,7 +143,7 @@ bool remote_said(const struct remote *r, const char *part_of_error)
 }
 
 /* A side that has never answered gets one try at each endpoint. */
-static void *try_endpoints(struct remote *r, const struct call *call)
+static void *try_endpoints(struct remote *r, const struct remote_call *call)
 {
     const int64_t until_ms = now_ms() + RETRY_FOR_MS;
 
@@ -166,8 +166,8 @@ static void *try_endpoints(struct remote *r, const struct call *call)
 bool remote_log_in(struct remote *r)
 {
     Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
-    const struct call call = {REMOTE_METHOD("Auth/Authenticate", authenticate), &request,
-                              .is_login = true};
+    const struct remote_call call = {REMOTE_METHOD("Auth/Authenticate", authenticate), &request,
+                                     .is_login = true};
 
     for (size_t i = 0; i < REMOTE_LOGINS_MAX; i++) {
         Etcdserverpb__AuthenticateResponse *response;
@@ -191,7 +191,7 @@ static bool needs_login(const struct remote *r)
            remote_said(r, "revision of auth store is old");
 }
 
-static void *try_logins(struct remote *r, const struct call *call)
+static void *try_logins(struct remote *r, const struct remote_call *call)
 {
     void *response = try_endpoints(r, call);
 
@@ -203,13 +203,13 @@ static void *try_logins(struct remote *r, const struct call *call)
 void *remote_call(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,
                   const void *request)
 {
-    return try_logins(r, &(struct call){path, type, request, .is_stream = false});
+    return try_logins(r, &(struct remote_call){path, type, request, .is_stream = false});
 }
 
 void *remote_stream(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,
                     const void *request)
 {
-    return try_logins(r, &(struct call){path, type, request, .is_stream = true});
+    return try_logins(r, &(struct remote_call){path, type, request, .is_stream = true});
 }
 
 bool remote_do(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,

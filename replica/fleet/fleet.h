@@ -89,12 +89,12 @@ struct fleet_port {
 };
 
 struct fleet_reader {
-    struct recent recent; /* open if it feeds others */
-    int64_t way_ns;       /* when it last had a way to a leader */
-    int64_t no_room_ns;   /* when an entry last could not be kept */
-    bool had_way;         /* since the start */
-    uint64_t copied;      /* the index of the last copy that was installed */
-    unsigned failures;    /* of install.c, at the last look */
+    struct recent_entries recent; /* open if it feeds others */
+    int64_t way_ns;               /* when it last had a way to a leader */
+    int64_t no_room_ns;           /* when an entry last could not be kept */
+    bool had_way;                 /* since the start */
+    uint64_t copied;              /* the index of the last copy that was installed */
+    unsigned failures;            /* of install.c, at the last look */
     struct contacts contacts;
     char seeds[REPLICA_SEEDS_SIZE];
     int64_t prepare_ns;   /* when to call blank_prepare again; 0: it has worked */
@@ -114,7 +114,7 @@ struct fleet {
     char said[200];           /* why the last connection to a parent failed */
     struct fleet_top top;
     struct fleet_roll roll;
-    struct seen seen;
+    struct seen_readers seen;
     struct fleet_reader reader;
 
     pthread_mutex_t lock; /* for these: */

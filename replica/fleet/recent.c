@@ -58,7 +58,7 @@ static void cut(struct recent_file *f, size_t n)
         return;
 }
 
-void recent_reset(struct recent *c, uint64_t last)
+void recent_reset(struct recent_entries *c, uint64_t last)
 {
     cut(&c->older, 0);
     cut(&c->newer, 0);
@@ -113,7 +113,7 @@ static int load(struct recent_file *f, const char *dir, const char *name,
     return 0;
 }
 
-static void swap(struct recent *c)
+static void swap(struct recent_entries *c)
 {
     const struct recent_file older = c->older;
 
@@ -121,12 +121,12 @@ static void swap(struct recent *c)
     c->newer = older;
 }
 
-void recent_init(struct recent *c)
+void recent_init(struct recent_entries *c)
 {
-    *c = (struct recent){.older.fd = -1, .newer.fd = -1};
+    *c = (struct recent_entries){.older.fd = -1, .newer.fd = -1};
 }
 
-int recent_open(struct recent *c, const char *dir, const struct store_position *applied)
+int recent_open(struct recent_entries *c, const char *dir, const struct store_position *applied)
 {
     int err = load(&c->older, dir, DIR_RECENT "0", applied);
 
@@ -144,7 +144,7 @@ int recent_open(struct recent *c, const char *dir, const struct store_position *
     return 0;
 }
 
-void recent_close(struct recent *c)
+void recent_close(struct recent_entries *c)
 {
     for (int i = 0; i < 2; i++, swap(c)) {
         if (c->newer.fd >= 0)
@@ -156,14 +156,14 @@ void recent_close(struct recent *c)
 
 /* ---- Use ---- */
 
-static void turn(struct recent *c)
+static void turn(struct recent_entries *c)
 {
     swap(c);
     cut(&c->newer, 0);
     c->newer.after = c->last;
 }
 
-void recent_turn(struct recent *c, const char *dir)
+void recent_turn(struct recent_entries *c, const char *dir)
 {
     if (c->newer.fd >= 0) {
         turn(c);
@@ -173,7 +173,7 @@ void recent_turn(struct recent *c, const char *dir)
     dir_remove_file(dir, DIR_RECENT "1");
 }
 
-int recent_add(struct recent *c, const struct relay_entry *e)
+int recent_add(struct recent_entries *c, const struct relay_entry *e)
 {
     struct recent_file *f = &c->newer;
     uint8_t head[HEAD_SIZE];
@@ -200,12 +200,13 @@ int recent_add(struct recent *c, const struct relay_entry *e)
     return 0;
 }
 
-uint64_t recent_first(const struct recent *c)
+uint64_t recent_first(const struct recent_entries *c)
 {
     return c->older.n ? c->older.after : c->newer.after;
 }
 
-int recent_next(const struct recent *c, uint64_t after, struct relay_entry *out, struct buf *bytes)
+int recent_next(const struct recent_entries *c, uint64_t after, struct relay_entry *out,
+                struct buf *bytes)
 {
     const struct recent_file *f = c->older.n && after < last_of(&c->older) ? &c->older : &c->newer;
     const size_t i = find(f, after);

@@ -20,23 +20,25 @@ struct recent_file {
     size_t n, cap;
 };
 
-struct recent {
+struct recent_entries {
     struct recent_file older, newer;
     uint64_t last; /* the index of the entry that was added last */
 };
 
-void recent_init(struct recent *c);
+void recent_init(struct recent_entries *c);
 /* Keeps what the files have up to the entry that the store has applied last, if they have that one.
  * 0, QE_IO or QE_NOMEM. */
-int recent_open(struct recent *c, const char *dir, const struct store_position *applied);
-void recent_close(struct recent *c);
-void recent_reset(struct recent *c, uint64_t last); /* forgets all: the next entry follows `last` */
+int recent_open(struct recent_entries *c, const char *dir, const struct store_position *applied);
+void recent_close(struct recent_entries *c);
+void recent_reset(struct recent_entries *c,
+                  uint64_t last); /* forgets all: the next entry follows `last` */
 /* Empties the older file, which takes the next entries. If the files are not open, removes them. */
-void recent_turn(struct recent *c, const char *dir);
-int recent_add(struct recent *c,
+void recent_turn(struct recent_entries *c, const char *dir);
+int recent_add(struct recent_entries *c,
                const struct relay_entry *e); /* QE_DISKFULL, QE_NOMEM: not added */
 /* As `first` and `next` of struct relay_host. */
-uint64_t recent_first(const struct recent *c);
-int recent_next(const struct recent *c, uint64_t after, struct relay_entry *out, struct buf *bytes);
+uint64_t recent_first(const struct recent_entries *c);
+int recent_next(const struct recent_entries *c, uint64_t after, struct relay_entry *out,
+                struct buf *bytes);
 
 #endif

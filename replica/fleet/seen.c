@@ -34,7 +34,7 @@ struct sighting {
 /* ---- The table. All of this needs fleet.lock ---- */
 
 /* NULL: out of memory. That reader is then neither counted nor forgotten. */
-static struct sighting *find_or_add(struct seen *s, uint32_t id)
+static struct sighting *find_or_add(struct seen_readers *s, uint32_t id)
 {
     struct sighting *one;
 
@@ -52,7 +52,7 @@ static struct sighting *find_or_add(struct seen *s, uint32_t id)
     return NULL;
 }
 
-static void note_shortest(struct seen *s, uint32_t seconds)
+static void note_shortest(struct seen_readers *s, uint32_t seconds)
 {
     if (seconds && (!s->shortest_s || seconds < s->shortest_s))
         s->shortest_s = seconds;
@@ -70,7 +70,7 @@ static int64_t period_ns(struct replica *r)
 
 void seen_note(struct replica *r, uint32_t id, uint32_t forget_after_s, bool direct)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     struct sighting *one;
 
     if (forget_after_s && forget_after_s < REPLICA_FORGET_MIN_S)
@@ -122,7 +122,7 @@ static bool take_numbers(const char *line, int64_t out[4])
 
 void seen_open(struct replica *r)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     char *path = dir_join(r->dir.path, DIR_SEEN), line[100];
     FILE *in = path ? fopen(path, "re") : NULL;
     int64_t n[4];
@@ -149,7 +149,7 @@ void seen_open(struct replica *r)
 
 static void write_file(struct replica *r)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     char *path = dir_join(r->dir.path, DIR_SEEN);
     FILE *out = path ? fopen(path, "we") : NULL;
 
@@ -208,7 +208,7 @@ static bool can_hear_all(struct replica *r)
 /* Gives each reader a sighting, and drops those of removed ones. */
 static void follow_table(struct replica *r)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     struct sighting *one, *next;
     size_t n = 0;
     struct store_fleet_row *rows = fleet_table_copy(&r->readers, &n);
@@ -232,7 +232,7 @@ static void follow_table(struct replica *r)
 /* Adds the time since the last call to those that have not answered it. */
 static void count_missing(struct replica *r, int64_t now_ns, int64_t period)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     const int64_t now_s = clock_realtime_ns() / SECOND, passed = now_ns - s->called_ns;
     const bool watches = can_hear_all(r), counts = watches && s->watched;
     const bool anew = llabs(now_s - s->watched_s) > PAUSE_MAX_S + period / SECOND;
@@ -282,7 +282,7 @@ static void removed_cb(struct replica_request *req, int err, int64_t rev, uint64
 
 static void forget_next(struct replica *r)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     struct store_op op = {.kind = STORE_OP_FLEET, .flags = STORE_FLEET_REMOVE};
     const struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
     struct sighting *one = s->all;
@@ -301,7 +301,7 @@ static void forget_next(struct replica *r)
 
 void seen_beat(struct replica *r, int64_t now_ns)
 {
-    struct seen *s = &r->fleet.seen;
+    struct seen_readers *s = &r->fleet.seen;
     const int64_t period = period_ns(r);
 
     if (!s->all && atomic_load(&r->readers.count) == 0)

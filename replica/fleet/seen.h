@@ -18,7 +18,7 @@
 
 #include "replica/replica.h"
 
-struct seen {
+struct seen_readers {
     struct sighting *all; /* owned; a hash by id. The loop changes it under fleet.lock */
     int64_t called_ns;    /* when the last call left; 0: none has */
     bool watched;         /* this member could hear all readers then */

@@ -15,7 +15,7 @@ enum {
 
 /* ---- Sending ---- */
 
-struct batch { /* one message, for all children that are equally far */
+struct entry_batch { /* one message, for all children that are equally far */
     bool made;
     int64_t large_room; /* bytes of large entries that may still be sent in this call */
     Qfs__Entries m;
@@ -25,7 +25,7 @@ struct batch { /* one message, for all children that are equally far */
 };
 
 /* False: the entries after `after` cannot be had here. */
-static bool make_batch(struct relay *n, struct batch *b, uint64_t after)
+static bool make_batch(struct relay *n, struct entry_batch *b, uint64_t after)
 {
     struct relay_entry e = {.index = after};
     size_t count = 0;
@@ -89,7 +89,7 @@ static bool differs(struct relay *n, const struct relay_child *c)
     return err == QE_NOENT || (!err && (e.index != c->sent || crc != c->crc));
 }
 
-static void send_batch(struct relay *n, struct relay_child *c, struct batch *b)
+static void send_batch(struct relay *n, struct relay_child *c, struct entry_batch *b)
 {
     if (c->sent == n->large_after && b->large_room <= 0)
         return;
@@ -109,7 +109,7 @@ static void send_batch(struct relay *n, struct relay_child *c, struct batch *b)
     c->sent = b->m.upto;
 }
 
-static void feed(struct relay *n, struct relay_child *c, struct batch *b)
+static void feed(struct relay *n, struct relay_child *c, struct entry_batch *b)
 {
     if (c->follows && c->crc && c->sent <= n->upto) {
         if (differs(n, c))
@@ -163,7 +163,7 @@ static void clear_entries(struct relay *n)
 void relay_feed(struct relay *n)
 {
     struct relay_child *c;
-    struct batch b;
+    struct entry_batch b;
 
     if (n->n_seated > 0)
         clear_entries(n);

@@ -31,7 +31,7 @@ static bool rewrite(const ProtobufCMessageDescriptor *type, const uint8_t *text,
                     struct buf *out)
 {
     struct buf wire = {0}, why = {0};
-    struct arena arena = {0};
+    struct request_arena arena = {0};
     ProtobufCMessage *message;
     int err = json_to_wire(type, text, len, &wire, &why);
 

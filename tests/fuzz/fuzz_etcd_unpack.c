@@ -24,7 +24,7 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
 {
     static const uint8_t watch[] = {0x0a, 11, 0x0a, 1, 'k', 0x2a, 2, 0, 1, 0x28, 1, 0x18, 9};
     static const unsigned depths[] = {1, 3, UNPACK_TXN_DEPTH, UNPACK_TXN_DEPTH + 1};
-    struct arena arena = {0};
+    struct request_arena arena = {0};
     ProtobufCMessage *message;
     size_t len;
 
@@ -61,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                                        &etcdserverpb__watch_request__descriptor};
 
     for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
-        struct arena arena = {0};
+        struct request_arena arena = {0};
         ProtobufCMessage *message;
 
         if (!unpack_request(types[i], data, size, &arena, &message)) {

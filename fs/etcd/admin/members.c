@@ -73,14 +73,14 @@ int admin_advertise(struct door *door, struct buf *why)
 
 /* ---- MemberList ---- */
 
-struct entry {
+struct listed_member {
     Etcdserverpb__Member member;
     char name[24], peer[STORE_ADDRESS_MAX + 16];
     char *peers[1], *urls[URLS_MAX];
 };
 
 /* Cuts the member's URLs apart in place. */
-static void fill_entry(struct entry *entry, struct replica_member *from)
+static void fill_entry(struct listed_member *entry, struct replica_member *from)
 {
     Etcdserverpb__Member *member = &entry->member;
     const bool is_reader = !strcmp(from->role, "reader");
@@ -124,7 +124,7 @@ static void member_list_now(struct rpc_call *call, const ProtobufCMessage *reque
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
     struct replica_member *all = NULL;
-    struct entry *entries = NULL;
+    struct listed_member *entries = NULL;
     size_t n = 0;
 
     (void)request;

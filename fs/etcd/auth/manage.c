@@ -18,7 +18,7 @@ enum {
     TRIES_MAX = 100,
 };
 
-struct change {
+struct auth_change {
     struct rpc_call *call;
     const ProtobufCMessage *request;
     const char *password;
@@ -26,7 +26,7 @@ struct change {
     int tries;
     struct door_job job;
     struct door_mail turn;
-    struct change *prev, *next;
+    struct auth_change *prev, *next;
 };
 
 /* ---- The command ---- */
@@ -43,7 +43,7 @@ static void reply(struct rpc_call *call)
     rpc_reply(call, &response.base);
 }
 
-static void finish(struct change *c, int err)
+static void finish(struct auth_change *c, int err)
 {
     struct door *door = rpc_door(c->call);
 
@@ -61,7 +61,7 @@ static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, i
 
 static void begin_again(struct rpc_call *call, const ProtobufCMessage *request, int err)
 {
-    struct change *c = rpc_data(call);
+    struct auth_change *c = rpc_data(call);
 
     if (err || ++c->tries > TRIES_MAX)
         finish(c, err ? err : QE_BUSY);
@@ -120,7 +120,7 @@ static int add_file(struct door *door, const struct edit *edit, enum rules_name 
 }
 
 /* 0: the call is finished, or waits for the member. */
-static int submit(struct change *c, const struct edit *edit)
+static int submit(struct auth_change *c, const struct edit *edit)
 {
     struct door *door = rpc_door(c->call);
     struct store_command cmd = door_command(c->call);
@@ -154,7 +154,7 @@ static int submit(struct change *c, const struct edit *edit)
 static int may_change(struct rpc_call *call)
 {
     struct door *door = rpc_door(call);
-    const struct client *client = DOOR_OWNER(door_client(call), const struct client, is);
+    const struct identity *client = DOOR_OWNER(door_client(call), const struct identity, is);
 
     who_look(door);
     if (rpc_is_canceled(call))
@@ -166,7 +166,7 @@ static int may_change(struct rpc_call *call)
 
 static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, int err)
 {
-    struct change *c = rpc_data(call);
+    struct auth_change *c = rpc_data(call);
     struct edit edit = {.hash = c->hash};
 
     if (!err)
@@ -182,12 +182,12 @@ static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, i
 
 static void take_turn(struct door_mail *mail)
 {
-    struct change *c = DOOR_OWNER(mail, struct change, turn);
+    struct auth_change *c = DOOR_OWNER(mail, struct auth_change, turn);
 
     begin_again(c->call, c->request, rpc_is_canceled(c->call) ? QE_INTR : 0);
 }
 
-static void queue(struct change *c)
+static void queue(struct auth_change *c)
 {
     struct door *door = rpc_door(c->call);
 
@@ -201,7 +201,7 @@ static void queue(struct change *c)
 
 static void hash_password(struct door_job *job, struct store_reader *reader)
 {
-    struct change *c = DOOR_OWNER(job, struct change, job);
+    struct auth_change *c = DOOR_OWNER(job, struct auth_change, job);
     char salt[CRYPT_GENSALT_OUTPUT_SIZE];
     struct crypt_data memory = {0};
     const char *hash = NULL;
@@ -216,7 +216,7 @@ static void hash_password(struct door_job *job, struct store_reader *reader)
 
 static void queue_with_hash(struct door_job *job)
 {
-    struct change *c = DOOR_OWNER(job, struct change, job);
+    struct auth_change *c = DOOR_OWNER(job, struct auth_change, job);
 
     if (users_is_hash(c->hash)) {
         queue(c);
@@ -227,7 +227,7 @@ static void queue_with_hash(struct door_job *job)
 }
 
 /* A hash comes in base64. Decoding turns its padding into NULs. */
-static void take_hash(struct change *c, const char *encoded)
+static void take_hash(struct auth_change *c, const char *encoded)
 {
     const size_t len = strlen(encoded);
 
@@ -241,16 +241,16 @@ static void begin(struct rpc_call *call, const ProtobufCMessage *request, const 
                   const char *encoded_hash)
 {
     const int err = may_change(call);
-    struct change *c = err ? NULL : calloc(1, sizeof *c);
+    struct auth_change *c = err ? NULL : calloc(1, sizeof *c);
 
     if (!c) {
         rpc_fail(call, err ? err : QE_NOMEM);
         return;
     }
-    *c = (struct change){.call = call,
-                         .request = request,
-                         .password = password,
-                         .job = {.run = hash_password, .done = queue_with_hash}};
+    *c = (struct auth_change){.call = call,
+                              .request = request,
+                              .password = password,
+                              .job = {.run = hash_password, .done = queue_with_hash}};
     rpc_set_data(call, c);
     if (!password) {
         queue(c);

@@ -13,13 +13,13 @@ void show_header(struct door *door, Etcdserverpb__ResponseHeader *out)
     door_header(door, glance.rev, out);
 }
 
-struct names {
+struct shown_names {
     char **all; /* protobuf-c has no const members */
     size_t n, cap;
     int err;
 };
 
-static void add_name(struct names *names, const char *name)
+static void add_name(struct shown_names *names, const char *name)
 {
     if (!names->err && !(names->err = ARRAY_RESERVE(names->all, names->cap, names->n + 1)))
         names->all[names->n++] = (char *)(uintptr_t)name;
@@ -31,7 +31,7 @@ static int by_text(const void *a, const void *b)
 }
 
 /* UserGet, UserList, RoleList and Prepare have responses of the same form. */
-static int reply_names(struct rpc_call *call, struct names *names)
+static int reply_names(struct rpc_call *call, struct shown_names *names)
 {
     Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
@@ -56,7 +56,7 @@ static int user_get(struct rpc_call *call, const struct rules *rules, const char
 {
     const struct door_client *client = door_client(call);
     const struct user *user = users_find(&rules->users, name);
-    struct names names = {0};
+    struct shown_names names = {0};
 
     if (!client->privileged && (!client->name || strcmp(client->name, name) != 0))
         return QE_ACCES;
@@ -69,7 +69,7 @@ static int user_get(struct rpc_call *call, const struct rules *rules, const char
 
 static int user_list(struct rpc_call *call, const struct rules *rules)
 {
-    struct names names = {0};
+    struct shown_names names = {0};
 
     for (size_t i = 0; i < rules->users.n; i++)
         add_name(&names, rules->users.all[i].name);
@@ -80,7 +80,7 @@ static int user_list(struct rpc_call *call, const struct rules *rules)
 static int prepare_move(struct rpc_call *call, const struct rules *rules)
 {
     struct store_glance glance;
-    struct names names = {0};
+    struct shown_names names = {0};
 
     replica_glance(rpc_door(call)->replica, &glance);
     if (glance.level < STORE_KEYS_2_LEVEL)
@@ -94,7 +94,7 @@ static int prepare_move(struct rpc_call *call, const struct rules *rules)
 static int role_list(struct rpc_call *call, const struct rules *rules)
 {
     const struct grant *all = rules->roles.all;
-    struct names names = {0};
+    struct shown_names names = {0};
 
     for (size_t i = 0; i < rules->roles.n; i++)
         if (i == 0 || strcmp(all[i].role, all[i - 1].role) != 0)

@@ -24,7 +24,7 @@ struct door {
     uint32_t member;              /* this member's id */
     bool is_shut;                 /* a reader's, until its first barrier: only pages are served */
     char urls[REPLICA_URLS_SIZE]; /* for MemberList, with blanks between them */
-    struct wire *wire;            /* listeners, connections and calls */
+    struct door_wire *wire;       /* listeners, connections and calls */
     struct who *who;              /* users */
     bool rights_changed;          /* since the last turn: watchers have to be checked again */
     /* Each kind of slow work has threads of its own, so that it delays no other kind. */
@@ -41,7 +41,7 @@ struct door {
     bool turns_keys_on;     /* it still tries to turn the keys on */
     size_t n_waiting_tasks; /* that wait for the member, or for a read */
     /* who/ calls this when a user has changed. The transport then checks its calls again. */
-    void (*review_calls)(struct wire *wire);
+    void (*review_calls)(struct door_wire *wire);
 
     pthread_mutex_t stats_lock;
     struct door_stats stats; /* any thread, with that lock */

@@ -7,7 +7,7 @@ enum { PAUSE_ROWS = 8192, PAUSE_BYTES = 8 << 20 };
 
 /* ---- Reading ---- */
 
-static int begin(struct answer *a)
+static int begin(struct txn_answer *a)
 {
     int err = task_is_abandoned(a->task) ? QE_INTR : keys_read_begin(a->reader, &a->span);
 
@@ -16,7 +16,7 @@ static int begin(struct answer *a)
     return err || a->span.kept <= a->oldest ? err : QE_COMPACTED;
 }
 
-static int check_size(const struct answer *a)
+static int check_size(const struct txn_answer *a)
 {
     if (a->out.err)
         return a->out.err;
@@ -25,12 +25,12 @@ static int check_size(const struct answer *a)
     return a->out.bytes.len + a->out.measured > ANSWER_BYTES_MAX ? KEYS_ANSWER_TOO_LARGE : 0;
 }
 
-static bool pause_is_due(struct answer *a)
+static bool pause_is_due(struct txn_answer *a)
 {
     return ++a->rows_since_pause > PAUSE_ROWS || a->out.bytes.len > a->bytes_at_pause + PAUSE_BYTES;
 }
 
-int answer_pause(struct answer *a)
+int answer_pause(struct txn_answer *a)
 {
     int err = check_size(a);
 
@@ -40,7 +40,7 @@ int answer_pause(struct answer *a)
     return begin(a);
 }
 
-static struct store_kv_view view_at(struct answer *a, int64_t rev, int64_t changes)
+static struct store_kv_view view_at(struct txn_answer *a, int64_t rev, int64_t changes)
 {
     return (struct store_kv_view){rev,
                                   changes,
@@ -53,14 +53,14 @@ static struct store_kv_view view_at(struct answer *a, int64_t rev, int64_t chang
 }
 
 /* The rows that are left count for the whole answer. */
-static int view_done(struct answer *a, const struct store_kv_view *view, int err)
+static int view_done(struct txn_answer *a, const struct store_kv_view *view, int err)
 {
     a->rows_left = view->rows_left;
     return err == QE_2BIG ? QE_AGAIN : err;
 }
 
-struct scan {
-    struct answer *a;
+struct range_scan {
+    struct txn_answer *a;
     store_kv_cb cb;
     void *data;
     struct buf resume; /* the key to go on with; empty: the scan has ended */
@@ -68,7 +68,7 @@ struct scan {
 
 static int scan_key(void *data, const struct store_kv *kv)
 {
-    struct scan *s = data;
+    struct range_scan *s = data;
     int err = check_size(s->a);
 
     if (err)
@@ -79,11 +79,11 @@ static int scan_key(void *data, const struct store_kv *kv)
     return err ? err : STORE_KV_STOP;
 }
 
-int answer_scan(struct answer *a, const struct store_range *range, int64_t rev, store_kv_cb cb,
+int answer_scan(struct txn_answer *a, const struct store_range *range, int64_t rev, store_kv_cb cb,
                 void *data)
 {
     struct store_kv_view view = rev ? view_at(a, rev, 0) : view_at(a, a->base, a->changes);
-    struct scan scan = {a, cb, data, {0}};
+    struct range_scan scan = {a, cb, data, {0}};
     struct buf from = {0};
     int err;
 
@@ -103,7 +103,7 @@ int answer_scan(struct answer *a, const struct store_range *range, int64_t rev, 
 
 /* ---- Steps ---- */
 
-static int answer_range(struct answer *a, const Etcdserverpb__RangeRequest *r)
+static int answer_range(struct txn_answer *a, const Etcdserverpb__RangeRequest *r)
 {
     if (r->revision > a->base)
         return QE_RANGE;
@@ -115,7 +115,7 @@ static int answer_range(struct answer *a, const Etcdserverpb__RangeRequest *r)
 }
 
 struct old_keys {
-    struct answer *a;
+    struct txn_answer *a;
     unsigned field; /* in which they are shown; 0: they are only counted */
     int64_t n;
 };
@@ -130,7 +130,7 @@ static int old_key(void *data, const struct store_kv *kv)
     return 0;
 }
 
-static int answer_put(struct answer *a, const Etcdserverpb__PutRequest *r)
+static int answer_put(struct txn_answer *a, const Etcdserverpb__PutRequest *r)
 {
     const struct store_range range = {.key = bytes_of(r->key)};
     struct old_keys old = {a, 2, 0};
@@ -140,7 +140,7 @@ static int answer_put(struct answer *a, const Etcdserverpb__PutRequest *r)
     return err;
 }
 
-static int answer_delete(struct answer *a, const Etcdserverpb__DeleteRangeRequest *r)
+static int answer_delete(struct txn_answer *a, const Etcdserverpb__DeleteRangeRequest *r)
 {
     const struct store_range range = {bytes_of(r->key), bytes_of(r->range_end)};
     struct old_keys shown = {a, 3, 0}, deleted = {a, 0, 0};
@@ -158,9 +158,9 @@ static int answer_delete(struct answer *a, const Etcdserverpb__DeleteRangeReques
     return err;
 }
 
-static int answer_txn(struct answer *a, const Etcdserverpb__TxnRequest *txn);
+static int answer_txn(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn);
 
-static int answer_op(struct answer *a, const Etcdserverpb__RequestOp *op)
+static int answer_op(struct txn_answer *a, const Etcdserverpb__RequestOp *op)
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
@@ -174,13 +174,13 @@ static int answer_op(struct answer *a, const Etcdserverpb__RequestOp *op)
     }
 }
 
-static int64_t revision_now(const struct answer *a)
+static int64_t revision_now(const struct txn_answer *a)
 {
     return a->base + (a->changes > 0);
 }
 
 /* A ResponseOp has its response in the field in which the RequestOp has its request. */
-static int answer_within(struct answer *a, const Etcdserverpb__RequestOp *op)
+static int answer_within(struct txn_answer *a, const Etcdserverpb__RequestOp *op)
 {
     const bool is_txn = op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
     const size_t outer = encode_open(&a->out, 3), inner = encode_open(&a->out, op->request_case);
@@ -192,7 +192,7 @@ static int answer_within(struct answer *a, const Etcdserverpb__RequestOp *op)
     return err ? err : answer_pause(a);
 }
 
-static int answer_txn(struct answer *a, const Etcdserverpb__TxnRequest *txn)
+static int answer_txn(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn)
 {
     bool holds = true;
     int err = 0;
@@ -213,7 +213,7 @@ static int answer_txn(struct answer *a, const Etcdserverpb__TxnRequest *txn)
     return err;
 }
 
-static int answer_once(struct answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
+static int answer_once(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
 {
     int err;
 
@@ -229,7 +229,7 @@ static int answer_once(struct answer *a, const Etcdserverpb__TxnRequest *txn, bo
     return err ? err : a->out.err;
 }
 
-int answer_make(struct answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
+int answer_make(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
 {
     int err;
 

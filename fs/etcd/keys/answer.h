@@ -9,7 +9,7 @@
 #include "fs/etcd/keys/encode.h"
 #include "fs/etcd/keys/keys_parts.h"
 
-struct answer {
+struct txn_answer {
     /* The caller's. */
     const struct task *task;
     struct store_reader *reader;
@@ -30,17 +30,17 @@ struct answer {
 };
 
 /* `alone`: the transaction stands for a call with one step, and the answer is that step's. */
-int answer_make(struct answer *a, const Etcdserverpb__TxnRequest *txn, bool alone);
+int answer_make(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn, bool alone);
 
 /* ---- For range.c ---- */
 
 /* Reads a range as of `rev`, or, with 0, as the next step finds it. On a worker it takes several
  * transactions. */
-int answer_scan(struct answer *a, const struct store_range *range, int64_t rev, store_kv_cb cb,
+int answer_scan(struct txn_answer *a, const struct store_range *range, int64_t rev, store_kv_cb cb,
                 void *data);
 /* Between two keys outside of a scan: checks the limits, and perhaps begins another transaction. */
-int answer_pause(struct answer *a);
+int answer_pause(struct txn_answer *a);
 /* The fields of a RangeResponse, but for the header. */
-int range_answer(struct answer *a, const Etcdserverpb__RangeRequest *request);
+int range_answer(struct txn_answer *a, const Etcdserverpb__RangeRequest *request);
 
 #endif

@@ -85,14 +85,14 @@ struct interest *interests_any(const struct interests *set)
     return set->keys ? set->keys : set->ranges;
 }
 
-struct finding {
+struct interest_search {
     interest_found_cb found;
     void *data;
 };
 
 static void range_found(void *data, struct range_node *node)
 {
-    const struct finding *finding = data;
+    const struct interest_search *finding = data;
 
     finding->found(finding->data, DOOR_OWNER(node, struct interest, node));
 }
@@ -100,7 +100,7 @@ static void range_found(void *data, struct range_node *node)
 size_t interests_find(const struct interests *set, struct store_bytes key, interest_found_cb found,
                       void *data)
 {
-    struct finding finding = {found, data};
+    struct interest_search finding = {found, data};
     struct interest *interest;
 
     HASH_FIND(hh, set->keys, key.data, key.len, interest);

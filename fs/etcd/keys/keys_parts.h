@@ -104,7 +104,7 @@ struct keyspace {
     struct watch_stream *streams; /* a list */
     struct door_timer streams_tick;
     size_t n_progress_wanted; /* streams that wait for a report of progress */
-    struct sweep *sweep;
+    struct dir_sweep *sweep;
     uint32_t told_uids[TOLD_UIDS_MAX]; /* keys_tell_left_out */
     size_t n_told_uids;
 };

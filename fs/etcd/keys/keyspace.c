@@ -146,14 +146,14 @@ static void try_again(struct door_timer *timer)
         replica_submit(task->door->replica, task_request(task, tried), &turn_on_command);
 }
 
-struct answer {
+struct first_answer {
     sem_t given;
     int err;
 };
 
 static void first_answered(struct replica_request *request, int err, int64_t rev, uint64_t ino)
 {
-    struct answer *answer = request->data;
+    struct first_answer *answer = request->data;
 
     (void)rev, (void)ino;
     answer->err = err;
@@ -163,7 +163,7 @@ static void first_answered(struct replica_request *request, int err, int64_t rev
 /* Waits for a command, or for a barrier if there is none. The loop does not run yet. */
 static int ask_and_wait(struct door *door, const struct store_command *command)
 {
-    struct answer answer = {0};
+    struct first_answer answer = {0};
     struct replica_request request = {.data = &answer, .cb = first_answered};
 
     sem_init(&answer.given, 0, 0);

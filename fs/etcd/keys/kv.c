@@ -29,12 +29,12 @@ struct kv_call {
 
 static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_loop)
 {
-    struct answer a = {.task = &c->task,
-                       .reader = reader,
-                       .on_loop = on_loop,
-                       .reads_nothing = c->base && !c->shows_state,
-                       .base = c->base,
-                       .user = &c->user};
+    struct txn_answer a = {.task = &c->task,
+                           .reader = reader,
+                           .on_loop = on_loop,
+                           .reads_nothing = c->base && !c->shows_state,
+                           .base = c->base,
+                           .user = &c->user};
     int err = answer_make(&a, c->txn, c->txn == &c->alone.txn);
 
     if (on_loop)
@@ -117,7 +117,7 @@ static void applied(struct task *task)
 static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
 {
     struct task *task = &c->task;
-    struct plan plan;
+    struct txn_plan plan;
     int err = plan_make(txn, (size_t)task->door->opt->max_txn_ops, &plan);
 
     keys_spend(task->door, (int64_t)plan.n_steps / STEPS_A_ROW);

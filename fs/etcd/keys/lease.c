@@ -220,7 +220,7 @@ static void listed(struct task *task)
     reply((struct lease_call *)task, task->rev);
 }
 
-struct page {
+struct lease_page {
     struct lease_call *c;
     struct store_reader *reader;
     size_t n;
@@ -236,7 +236,7 @@ struct listed_lease {
 
 static bool list_key(void *data, uint64_t ino)
 {
-    struct page *p = data;
+    struct lease_page *p = data;
     struct buf key = {0};
     const struct store_user user = user_of(door_client(p->c->task.call));
     int err = store_kv_may_name(p->reader, &user, ino);
@@ -255,7 +255,7 @@ static bool list_key(void *data, uint64_t ino)
 static int list_keys(struct task *task, struct store_reader *reader)
 {
     struct lease_call *c = (struct lease_call *)task;
-    struct page p = {.c = c, .reader = reader, .n = LIST_PAGE};
+    struct lease_page p = {.c = c, .reader = reader, .n = LIST_PAGE};
     int err = 0;
 
     while (!err && p.n == LIST_PAGE && !(err = store_read_begin(reader, NULL))) {
@@ -268,7 +268,7 @@ static int list_keys(struct task *task, struct store_reader *reader)
 
 static bool list_lease(void *data, const struct store_lease *lease)
 {
-    struct page *p = data;
+    struct lease_page *p = data;
     const struct listed_lease entry = {lease->id, store_lease_number(lease)};
 
     if (buf_append(&p->leases, &entry, sizeof entry))
@@ -301,7 +301,7 @@ static void encode_leases(struct encoder *out, struct listed_lease *leases, size
 static int list_leases(struct task *task, struct store_reader *reader)
 {
     struct lease_call *c = (struct lease_call *)task;
-    struct page p = {.c = c, .n = LIST_PAGE};
+    struct lease_page p = {.c = c, .n = LIST_PAGE};
     int err = 0;
 
     while (!err && p.n == LIST_PAGE) {

@@ -2,7 +2,7 @@
 
 /* ---- Steps ---- */
 
-static int add_step(struct plan *plan, const struct store_step *step)
+static int add_step(struct txn_plan *plan, const struct store_step *step)
 {
     if (step->range.key.len == 0)
         return KEYS_NO_KEY;
@@ -36,7 +36,7 @@ struct store_step plan_compare(const Etcdserverpb__Compare *c)
     return step;
 }
 
-static int add_compare(struct plan *plan, const Etcdserverpb__Compare *compare)
+static int add_compare(struct txn_plan *plan, const Etcdserverpb__Compare *compare)
 {
     struct store_step step;
 
@@ -48,7 +48,7 @@ static int add_compare(struct plan *plan, const Etcdserverpb__Compare *compare)
     return add_step(plan, &step);
 }
 
-static int add_range(struct plan *plan, const Etcdserverpb__RangeRequest *r)
+static int add_range(struct txn_plan *plan, const Etcdserverpb__RangeRequest *r)
 {
     const struct store_step step = {.kind = STORE_STEP_RANGE,
                                     .range = {bytes_of(r->key), bytes_of(r->range_end)},
@@ -64,7 +64,7 @@ static int add_range(struct plan *plan, const Etcdserverpb__RangeRequest *r)
     return add_step(plan, &step);
 }
 
-static int add_put(struct plan *plan, const Etcdserverpb__PutRequest *r)
+static int add_put(struct txn_plan *plan, const Etcdserverpb__PutRequest *r)
 {
     const struct store_step step = {.kind = STORE_STEP_PUT,
                                     .flags = (r->prev_kv ? STORE_STEP_SHOWS_OLD : 0u) |
@@ -88,7 +88,7 @@ static int add_put(struct plan *plan, const Etcdserverpb__PutRequest *r)
     return writes_add(&plan->writes, step.range, true);
 }
 
-static int add_delete(struct plan *plan, const Etcdserverpb__DeleteRangeRequest *r)
+static int add_delete(struct txn_plan *plan, const Etcdserverpb__DeleteRangeRequest *r)
 {
     const struct store_step step = {.kind = STORE_STEP_DELETE,
                                     .flags = r->prev_kv ? STORE_STEP_SHOWS_OLD : 0,
@@ -106,9 +106,10 @@ struct nesting {
     int depth;
 };
 
-static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struct nesting nesting);
+static int add_txn(struct txn_plan *plan, const Etcdserverpb__TxnRequest *txn,
+                   struct nesting nesting);
 
-static int add_op(struct plan *plan, const Etcdserverpb__RequestOp *op, struct nesting nesting)
+static int add_op(struct txn_plan *plan, const Etcdserverpb__RequestOp *op, struct nesting nesting)
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
@@ -130,7 +131,8 @@ static size_t larger(size_t a, size_t b)
     return a > b ? a : b;
 }
 
-static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struct nesting nesting)
+static int add_txn(struct txn_plan *plan, const Etcdserverpb__TxnRequest *txn,
+                   struct nesting nesting)
 {
     const size_t longest = larger(txn->n_compare, larger(txn->n_success, txn->n_failure));
     const struct store_step step = {.kind = STORE_STEP_TXN,
@@ -163,24 +165,24 @@ static int add_txn(struct plan *plan, const Etcdserverpb__TxnRequest *txn, struc
     return err;
 }
 
-int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct plan *plan)
+int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct txn_plan *plan)
 {
     int err;
 
-    *plan = (struct plan){.n_steps = 1,
-                          .oldest_rev = INT64_MAX,
-                          .needs_newest = txn->n_success + txn->n_failure == 0};
+    *plan = (struct txn_plan){.n_steps = 1,
+                              .oldest_rev = INT64_MAX,
+                              .needs_newest = txn->n_success + txn->n_failure == 0};
     err = add_txn(plan, txn, (struct nesting){list_max, 0});
     return err ? err : writes_check(&plan->writes);
 }
 
-void plan_fini(struct plan *plan)
+void plan_fini(struct txn_plan *plan)
 {
     buf_fini(&plan->steps);
     writes_fini(&plan->writes);
 }
 
-bool plan_frees(const struct plan *plan, struct store_reader *reader)
+bool plan_frees(const struct txn_plan *plan, struct store_reader *reader)
 {
     struct store_kv_view view = {.rows_left = LOOP_ROWS};
     struct store_kv_span span;

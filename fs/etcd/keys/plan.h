@@ -5,7 +5,7 @@
 #include "fs/etcd/keys/keys_parts.h"
 #include "fs/etcd/keys/writes.h"
 
-struct plan {
+struct txn_plan {
     struct buf steps;   /* owned */
     bool puts, deletes; /* in any branch */
     bool needs_newest;  /* it has a range that is not serializable, or none at all */
@@ -16,10 +16,10 @@ struct plan {
 };
 
 /* `list_max` is the setting max-txn-ops. `plan` needs plan_fini, also after an error. */
-int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct plan *plan);
-void plan_fini(struct plan *plan);
+int plan_make(const Etcdserverpb__TxnRequest *txn, size_t list_max, struct txn_plan *plan);
+void plan_fini(struct txn_plan *plan);
 /* Whether it deletes so few keys that it makes room on a disk that is nearly full. */
-bool plan_frees(const struct plan *plan, struct store_reader *reader);
+bool plan_frees(const struct txn_plan *plan, struct store_reader *reader);
 /* Of a compare that plan_make has accepted. */
 struct store_step plan_compare(const Etcdserverpb__Compare *compare);
 

@@ -57,7 +57,7 @@ void queue_finish(struct queue_call *q, int err, struct buf *answer)
 
 /* ---- Reading ---- */
 
-struct finding {
+struct queue_search {
     struct queue_call *q;
     int64_t before;
     struct store_kv *best;
@@ -65,7 +65,7 @@ struct finding {
 
 static int consider(void *data, const struct store_kv *kv)
 {
-    struct finding *f = data;
+    struct queue_search *f = data;
     const bool is_better = f->before
                                ? kv->create_rev < f->before && kv->create_rev > f->best->create_rev
                                : !f->best->seq || kv->create_rev < f->best->create_rev;
@@ -82,7 +82,7 @@ static int find_in_store(struct queue_call *q, int64_t rev, struct store_kv *out
 {
     const struct store_range range = queue_range(q);
     struct store_kv_view view = {.rev = rev, .user = &q->search.user, .rows_left = SHORT_ROWS};
-    struct finding f = {q, q->search.before, out};
+    struct queue_search f = {q, q->search.before, out};
     int err;
 
     *out = (struct store_kv){0};
@@ -155,15 +155,15 @@ int queue_find(struct queue_call *q, const struct store_kv_span *span, int64_t *
     return err == QE_2BIG ? QE_AGAIN : err;
 }
 
-struct recent {
-    struct finding finding;
+struct recent_search {
+    struct queue_search finding;
     int events_left;
     int64_t rows_left; /* for checks of rights */
 };
 
 static int consider_event(void *data, const struct store_kv_event *e)
 {
-    struct recent *r = data;
+    struct recent_search *r = data;
     struct queue_call *q = r->finding.q;
     const struct store_user user = user_of(door_client(q->task.call));
     const struct store_range range = queue_range(q);
@@ -195,7 +195,7 @@ int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, in
 {
     struct store_reader *reader = q->task.door->reader;
     struct store_kv_view view = {.rev = span->rev, .rows_left = LOOP_ROWS};
-    struct recent r = {{q, create_rev, out}, RECENT_EVENTS, LOOP_ROWS};
+    struct recent_search r = {{q, create_rev, out}, RECENT_EVENTS, LOOP_ROWS};
     const int64_t first =
         create_rev - RECENT_REVISIONS > span->kept ? create_rev - RECENT_REVISIONS : span->kept + 1;
     int err;

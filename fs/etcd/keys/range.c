@@ -16,8 +16,8 @@ struct candidate { /* a key that waits to be sorted */
     uint8_t bytes[];  /* the key, then the value */
 };
 
-struct listing {
-    struct answer *a;
+struct range_listing {
+    struct txn_answer *a;
     const Etcdserverpb__RangeRequest *request;
     int64_t limit;
     int64_t count, n_passed; /* keys of the range; those that pass the filters */
@@ -42,7 +42,7 @@ static bool has_filters(const Etcdserverpb__RangeRequest *r)
 }
 
 /* Counts the key. False: it is not shown. */
-static bool passes(struct listing *l, const struct store_kv *kv)
+static bool passes(struct range_listing *l, const struct store_kv *kv)
 {
     const Etcdserverpb__RangeRequest *r = l->request;
 
@@ -54,7 +54,7 @@ static bool passes(struct listing *l, const struct store_kv *kv)
     return true;
 }
 
-static void show(struct listing *l, const struct store_kv *kv)
+static void show(struct range_listing *l, const struct store_kv *kv)
 {
     encode_kv(&l->a->out, 2, kv, l->request->keys_only ? NULL : l->a->reader);
 }
@@ -63,7 +63,7 @@ static void show(struct listing *l, const struct store_kv *kv)
 
 static int list_key(void *data, const struct store_kv *kv)
 {
-    struct listing *l = data;
+    struct range_listing *l = data;
     int err;
 
     if (!passes(l, kv) || l->n_passed > l->limit)
@@ -78,7 +78,7 @@ static int list_key(void *data, const struct store_kv *kv)
 }
 
 /* QE_AGAIN: the loop would read values in vain, since a worker has to begin anew. */
-static int check_length(struct answer *a, const struct store_range *range)
+static int check_length(struct txn_answer *a, const struct store_range *range)
 {
     bool is_longer = false;
     int err = 0;
@@ -91,9 +91,9 @@ static int check_length(struct answer *a, const struct store_range *range)
     return QE_AGAIN;
 }
 
-static int list_in_order(struct listing *l, const struct store_range *range, int64_t rev)
+static int list_in_order(struct range_listing *l, const struct store_range *range, int64_t rev)
 {
-    struct answer *a = l->a;
+    struct txn_answer *a = l->a;
     struct list_memo *memo = a->task->door->keyspace->memo;
     struct list_name name = {rev ? rev : a->base, *range, a->user};
     const bool is_page = l->limit < INT64_MAX && range->end.len && !a->wrote &&
@@ -157,14 +157,14 @@ static bool descends(const Etcdserverpb__RangeRequest *r)
 static int by_request(const void *a, const void *b, void *data)
 {
     const struct candidate *x = *(struct candidate *const *)a, *y = *(struct candidate *const *)b;
-    const Etcdserverpb__RangeRequest *r = ((const struct listing *)data)->request;
+    const Etcdserverpb__RangeRequest *r = ((const struct range_listing *)data)->request;
     const int order =
         descends(r) ? compare_targets(y, x, r->sort_target) : compare_targets(x, y, r->sort_target);
 
     return order ? order : store_bytes_compare(x->kv.key, y->kv.key);
 }
 
-static void keep_first(struct listing *l, size_t n)
+static void keep_first(struct range_listing *l, size_t n)
 {
     while (l->n_candidates > n) {
         struct candidate *c = l->candidates[--l->n_candidates];
@@ -174,14 +174,14 @@ static void keep_first(struct listing *l, size_t n)
     }
 }
 
-static void keep_best(struct listing *l)
+static void keep_best(struct range_listing *l)
 {
     if (l->n_candidates > 1)
         qsort_r(l->candidates, l->n_candidates, sizeof *l->candidates, by_request, l);
     keep_first(l, (size_t)l->limit);
 }
 
-static int add_candidate(struct listing *l, const struct store_kv *kv)
+static int add_candidate(struct range_listing *l, const struct store_kv *kv)
 {
     struct candidate *c;
 
@@ -199,7 +199,7 @@ static int add_candidate(struct listing *l, const struct store_kv *kv)
 
 /* An answer with all values has the same size in any order. So they are not sorted while a large
  * one is measured. */
-static bool is_only_measured(struct listing *l)
+static bool is_only_measured(struct range_listing *l)
 {
     struct encoder *out = &l->a->out;
 
@@ -212,7 +212,7 @@ static bool is_only_measured(struct listing *l)
 
 static int collect_key(void *data, const struct store_kv *kv)
 {
-    struct listing *l = data;
+    struct range_listing *l = data;
     int err = 0;
 
     if (!passes(l, kv))
@@ -229,7 +229,7 @@ static int collect_key(void *data, const struct store_kv *kv)
     return err || l->candidate_bytes <= ANSWER_BYTES_MAX ? err : KEYS_ANSWER_TOO_LARGE;
 }
 
-static int list_sorted(struct listing *l, const struct store_range *range, int64_t rev)
+static int list_sorted(struct range_listing *l, const struct store_range *range, int64_t rev)
 {
     int err = answer_scan(l->a, range, rev, collect_key, l);
 
@@ -246,11 +246,11 @@ static int list_sorted(struct listing *l, const struct store_range *range, int64
     return err;
 }
 
-int range_answer(struct answer *a, const Etcdserverpb__RangeRequest *r)
+int range_answer(struct txn_answer *a, const Etcdserverpb__RangeRequest *r)
 {
     const struct store_range range = {bytes_of(r->key), bytes_of(r->range_end)};
     const int64_t rev = r->revision > 0 ? r->revision : 0;
-    struct listing l = {.a = a, .request = r, .limit = r->limit > 0 ? r->limit : INT64_MAX};
+    struct range_listing l = {.a = a, .request = r, .limit = r->limit > 0 ? r->limit : INT64_MAX};
     int err;
 
     if (r->sort_target == SORT_TARGET(KEY) && !descends(r))

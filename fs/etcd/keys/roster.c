@@ -13,16 +13,16 @@ enum {
     ROWS_A_LOOKUP = 4,
 };
 
-struct place {
+struct roster_place {
     int64_t create_rev;
     uint32_t key_at, key_len; /* in `keys` */
     /* So many places up to this one are known to have left. A search jumps over them. */
     uint32_t n_left;
 };
 
-struct listing {
+struct roster_listing {
     int64_t rev;
-    struct place *places; /* owned */
+    struct roster_place *places; /* owned */
     size_t n, cap;
     struct buf keys;
     size_t first; /* all places before it have left */
@@ -32,23 +32,23 @@ struct listing {
 struct roster {
     struct task task; /* of a renewal */
     size_t n_refs;
-    struct listing now, next; /* `next` is the worker's */
-    struct task *waiting;     /* a list of those that wait for the renewal */
+    struct roster_listing now, next; /* `next` is the worker's */
+    struct task *waiting;            /* a list of those that wait for the renewal */
     struct store_range queue;
     UT_hash_handle hh; /* by the queue's first key */
     uint8_t bytes[];
 };
 
-static size_t listing_bytes(const struct listing *l)
+static size_t listing_bytes(const struct roster_listing *l)
 {
     return l->n * sizeof *l->places + l->keys.len;
 }
 
-static void listing_fini(struct listing *l)
+static void listing_fini(struct roster_listing *l)
 {
     free(l->places);
     buf_fini(&l->keys);
-    *l = (struct listing){0};
+    *l = (struct roster_listing){0};
 }
 
 static void forget_keys(struct roster *roster)
@@ -104,16 +104,16 @@ bool roster_has_lost_keys(const struct roster *roster)
 
 /* ---- Renewing ---- */
 
-struct page {
-    struct listing *listing;
+struct roster_page {
+    struct roster_listing *listing;
     size_t n_keys;
     struct buf next_key; /* empty: the queue has ended */
 };
 
 static int add_place(void *data, const struct store_kv *kv)
 {
-    struct page *page = data;
-    struct listing *l = page->listing;
+    struct roster_page *page = data;
+    struct roster_listing *l = page->listing;
 
     if (page->n_keys++ == PAGE_KEYS)
         return buf_append(&page->next_key, kv->key.data, kv->key.len) ? QE_NOMEM : STORE_KV_STOP;
@@ -122,14 +122,14 @@ static int add_place(void *data, const struct store_kv *kv)
     if (ARRAY_RESERVE(l->places, l->cap, l->n + 1))
         return QE_NOMEM;
     l->places[l->n++] =
-        (struct place){kv->create_rev, (uint32_t)l->keys.len, (uint32_t)kv->key.len, 0};
+        (struct roster_place){kv->create_rev, (uint32_t)l->keys.len, (uint32_t)kv->key.len, 0};
     return buf_append(&l->keys, kv->key.data, kv->key.len);
 }
 
 /* It takes all keys, whoever may read them: that can change while the roster is in use. */
 static int read_page(struct roster *roster, struct store_reader *reader, struct buf *from)
 {
-    struct page page = {.listing = &roster->next};
+    struct roster_page page = {.listing = &roster->next};
     struct store_kv_view view = {.rows_left = INT64_MAX};
     struct store_kv_span span;
     int err = task_is_abandoned(&roster->task) ? QE_INTR : keys_read_begin(reader, &span);
@@ -149,7 +149,7 @@ static int read_page(struct roster *roster, struct store_reader *reader, struct 
 /* Keys of one revision stay in the order of their names. */
 static int by_creation(const void *a, const void *b)
 {
-    const struct place *x = a, *y = b;
+    const struct roster_place *x = a, *y = b;
 
     if (x->create_rev != y->create_rev)
         return x->create_rev < y->create_rev ? -1 : 1;
@@ -184,7 +184,7 @@ static void renewed(struct task *task)
     if (err)
         listing_fini(&roster->next);
     roster->now = roster->next;
-    roster->next = (struct listing){0};
+    roster->next = (struct roster_listing){0};
     ks->roster_bytes += listing_bytes(&roster->now);
     while (roster->waiting) {
         struct task *waiter = roster->waiting;
@@ -207,7 +207,7 @@ void roster_renew(struct roster *roster, struct task *task, task_cb then)
 
 /* ---- Searching ---- */
 
-struct lookup {
+struct roster_lookup {
     struct store_bytes key;
     int64_t create_rev;
     struct store_kv *found; /* its seq stays 0 if the key is not shown */
@@ -215,7 +215,7 @@ struct lookup {
 
 static int note_if_same(void *data, const struct store_kv *kv)
 {
-    struct lookup *lookup = data;
+    struct roster_lookup *lookup = data;
 
     if (kv->create_rev == lookup->create_rev && !store_bytes_compare(kv->key, lookup->key)) {
         *lookup->found = *kv;
@@ -229,8 +229,8 @@ static int look_up(struct roster *roster, struct store_kv_view *view, size_t i,
                    struct store_kv *out)
 {
     struct store_reader *reader = roster->task.door->reader;
-    struct place *place = &roster->now.places[i];
-    struct lookup lookup = {
+    struct roster_place *place = &roster->now.places[i];
+    struct roster_lookup lookup = {
         {roster->now.keys.data + place->key_at, place->key_len}, place->create_rev, out};
     struct store_kv_view of_root = {.rev = view->rev, .rows_left = INT64_MAX};
     int err;
@@ -250,7 +250,7 @@ static int look_up(struct roster *roster, struct store_kv_view *view, size_t i,
     return err == QE_2BIG ? 0 : err;
 }
 
-static size_t count_before(const struct listing *l, int64_t create_rev)
+static size_t count_before(const struct roster_listing *l, int64_t create_rev)
 {
     size_t low = 0, high = l->n;
 
@@ -266,7 +266,7 @@ static size_t count_before(const struct listing *l, int64_t create_rev)
 }
 
 /* Takes the places that have left off the end of the first `n`. Returns how many remain. */
-static size_t without_left(struct listing *l, size_t n)
+static size_t without_left(struct roster_listing *l, size_t n)
 {
     size_t remain = n;
 
@@ -282,7 +282,7 @@ static size_t without_left(struct listing *l, size_t n)
 }
 
 /* The next place that may be there, or SIZE_MAX. */
-static size_t next_place(struct listing *l, struct roster_search *search)
+static size_t next_place(struct roster_listing *l, struct roster_search *search)
 {
     size_t i;
 

@@ -21,7 +21,7 @@ enum {
     ROWS_TO_ENLIST = 2,
 };
 
-struct scan {
+struct log_scan {
     struct watchers *all;
     int64_t rows_left;
     bool is_paused;
@@ -62,7 +62,7 @@ static void enlist(struct watchers *all, struct watcher *w)
 
 static void note_event(void *data, struct interest *interest)
 {
-    struct scan *scan = data;
+    struct log_scan *scan = data;
     struct round *round = &scan->all->round;
     const bool goes_on = interest->n_runs && (round->n_events - interest->last_event <= GAP_MAX ||
                                               round->n_runs >= RUNS_MAX);
@@ -80,7 +80,7 @@ static void note_event(void *data, struct interest *interest)
 
 static int scan_event(void *data, const struct store_kv_event *e)
 {
-    struct scan *scan = data;
+    struct log_scan *scan = data;
     struct round *round = &scan->all->round;
     size_t n_found;
 
@@ -108,7 +108,7 @@ static int scan_event(void *data, const struct store_kv_event *e)
 static int scan_log(struct watchers *all, int64_t *rows_left)
 {
     struct round *round = &all->round;
-    struct scan scan = {.all = all, .rows_left = *rows_left};
+    struct log_scan scan = {.all = all, .rows_left = *rows_left};
     int err;
 
     if (round->is_closed || round->last_rev >= all->rev)

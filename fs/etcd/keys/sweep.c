@@ -35,7 +35,7 @@ struct doomed {
     char name[STORE_NAME_MAX];
 };
 
-struct sweep {
+struct dir_sweep {
     struct task task;
     struct door_timer timer;
     struct door_job job;
@@ -57,7 +57,7 @@ static bool hurried(void)
     return FAILPOINT("etcd.sweep.now");
 }
 
-static void rest(struct sweep *s)
+static void rest(struct dir_sweep *s)
 {
     free(s->doomed);
     s->doomed = NULL;
@@ -77,7 +77,7 @@ static int by_age(const void *a, const void *b)
     return (x->mtime_ns > y->mtime_ns) - (x->mtime_ns < y->mtime_ns);
 }
 
-static void keep_oldest(struct sweep *s, size_t n)
+static void keep_oldest(struct dir_sweep *s, size_t n)
 {
     if (s->n_doomed > 1)
         qsort(s->doomed, s->n_doomed, sizeof *s->doomed, by_age);
@@ -87,7 +87,7 @@ static void keep_oldest(struct sweep *s, size_t n)
 
 static int note_dir(void *data, const struct store_kv_dir *dir)
 {
-    struct sweep *s = data;
+    struct dir_sweep *s = data;
     struct doomed *d;
 
     s->n_empty++;
@@ -107,7 +107,7 @@ static int note_dir(void *data, const struct store_kv_dir *dir)
 /* After an error it has seen fewer directories, which does no harm. */
 static void look(struct door_job *job, struct store_reader *reader)
 {
-    struct sweep *s = DOOR_OWNER(job, struct sweep, job);
+    struct dir_sweep *s = DOOR_OWNER(job, struct dir_sweep, job);
     uint64_t after = 0;
     int err = 0;
 
@@ -126,7 +126,7 @@ static void removed(struct task *task);
 
 static void remove_some(struct task *task)
 {
-    struct sweep *s = (struct sweep *)task;
+    struct dir_sweep *s = (struct dir_sweep *)task;
     struct store_op ops[COMMAND_MAX];
     struct store_condition conditions[2 * COMMAND_MAX];
     struct store_command cmd = {
@@ -151,7 +151,7 @@ static void remove_some(struct task *task)
 
 static void removed(struct task *task)
 {
-    struct sweep *s = (struct sweep *)task;
+    struct dir_sweep *s = (struct dir_sweep *)task;
 
     s->goes_on = s->goes_on || (s->leaves_some && !task->err);
     remove_some(task);
@@ -164,7 +164,7 @@ static int64_t bytes_allowed(const struct store_glance *glance)
 
 static void looked(struct door_job *job)
 {
-    struct sweep *s = DOOR_OWNER(job, struct sweep, job);
+    struct dir_sweep *s = DOOR_OWNER(job, struct dir_sweep, job);
     struct store_glance glance;
     size_t n_due = 0;
 
@@ -182,7 +182,7 @@ static void looked(struct door_job *job)
 }
 
 /* A directory that becomes empty raises the surplus by one. */
-static bool is_due(struct sweep *s)
+static bool is_due(struct dir_sweep *s)
 {
     const int64_t now_ns = door_loop_now(s->task.door->loop);
     struct store_glance glance;
@@ -204,7 +204,7 @@ static bool is_due(struct sweep *s)
 
 static void begin(struct door_timer *timer)
 {
-    struct sweep *s = DOOR_OWNER(timer, struct sweep, timer);
+    struct dir_sweep *s = DOOR_OWNER(timer, struct dir_sweep, timer);
 
     /* A reader that has never written gets no session for this. */
     if (!is_due(s) || !keys_are_on(s->task.door) || !replica_session(s->task.door->replica)) {
@@ -218,7 +218,7 @@ static void begin(struct door_timer *timer)
 
 int sweep_open(struct door *door)
 {
-    struct sweep *s = calloc(1, sizeof *s);
+    struct dir_sweep *s = calloc(1, sizeof *s);
 
     if (!s)
         return QE_NOMEM;

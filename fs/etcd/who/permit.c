@@ -11,14 +11,14 @@ struct passed_lease {
     int64_t number, until_ns;
 };
 
-struct check {
+struct role_check {
     struct door *door;
-    struct client *client;
+    struct identity *client;
     struct permit *permit;
 };
 
 /* A revoked client has no rights. NULL also if memory is short. */
-static struct rights *rights_of(struct door *door, struct client *client)
+static struct rights *rights_of(struct door *door, struct identity *client)
 {
     const struct rules *rules = &door->who->rules;
 
@@ -27,12 +27,12 @@ static struct rights *rights_of(struct door *door, struct client *client)
     return client->revoked ? NULL : client->rights;
 }
 
-static bool is_limited(const struct client *client)
+static bool is_limited(const struct identity *client)
 {
     return client->is.by_roles && !client->is.privileged;
 }
 
-bool permit_read(struct door *door, struct client *client, const struct store_range *range)
+bool permit_read(struct door *door, struct identity *client, const struct store_range *range)
 {
     const struct rights *rights = is_limited(client) ? rights_of(door, client) : NULL;
 
@@ -42,7 +42,7 @@ bool permit_read(struct door *door, struct client *client, const struct store_ra
 /* ---- Requests ---- */
 
 /* The services refuse an empty key with an error of its own. */
-static int need(const struct check *c, unsigned want, ProtobufCBinaryData key,
+static int need(const struct role_check *c, unsigned want, ProtobufCBinaryData key,
                 ProtobufCBinaryData end)
 {
     const struct store_range range = {{key.data, key.len}, {end.data, end.len}};
@@ -50,12 +50,12 @@ static int need(const struct check *c, unsigned want, ProtobufCBinaryData key,
     return !key.len || rights_allow(c->permit->rights, want, &range) ? 0 : QE_ACCES;
 }
 
-static int need_key(const struct check *c, unsigned want, ProtobufCBinaryData key)
+static int need_key(const struct role_check *c, unsigned want, ProtobufCBinaryData key)
 {
     return need(c, want, key, (ProtobufCBinaryData){0});
 }
 
-static int need_lease(const struct check *c, unsigned want, int64_t number)
+static int need_lease(const struct role_check *c, unsigned want, int64_t number)
 {
     const struct passed_lease *passed =
         c->client->passed ? &c->client->passed[(uint64_t)number % PASSED_MAX] : NULL;
@@ -73,14 +73,14 @@ static int need_lease(const struct check *c, unsigned want, int64_t number)
     return 0;
 }
 
-static int range(const struct check *c, const void *request)
+static int range(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__RangeRequest *r = request;
 
     return need(c, ROLE_READ, r->key, r->range_end);
 }
 
-static int put(const struct check *c, const void *request)
+static int put(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__PutRequest *r = request;
     const int err = need_key(c, ROLE_WRITE | (r->prev_kv ? ROLE_READ : 0), r->key);
@@ -88,16 +88,16 @@ static int put(const struct check *c, const void *request)
     return err ? err : need_lease(c, ROLE_WRITE, r->lease);
 }
 
-static int delete_range(const struct check *c, const void *request)
+static int delete_range(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__DeleteRangeRequest *r = request;
 
     return need(c, ROLE_WRITE | (r->prev_kv ? ROLE_READ : 0), r->key, r->range_end);
 }
 
-static int txn(const struct check *c, const void *request);
+static int txn(const struct role_check *c, const void *request);
 
-static int branch(const struct check *c, Etcdserverpb__RequestOp *const *ops, size_t n)
+static int branch(const struct role_check *c, Etcdserverpb__RequestOp *const *ops, size_t n)
 {
     int err = 0;
 
@@ -113,7 +113,7 @@ static int branch(const struct check *c, Etcdserverpb__RequestOp *const *ops, si
     return err;
 }
 
-static int txn(const struct check *c, const void *request)
+static int txn(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__TxnRequest *r = request;
     int err = 0;
@@ -125,18 +125,18 @@ static int txn(const struct check *c, const void *request)
     return err ? err : branch(c, r->failure, r->n_failure);
 }
 
-static int revoke(const struct check *c, const void *request)
+static int revoke(const struct role_check *c, const void *request)
 {
     c->permit->needs_newest = true;
     return need_lease(c, ROLE_WRITE, ((const Etcdserverpb__LeaseRevokeRequest *)request)->id);
 }
 
-static int renew(const struct check *c, const void *request)
+static int renew(const struct role_check *c, const void *request)
 {
     return need_lease(c, ROLE_WRITE, ((const Etcdserverpb__LeaseKeepAliveRequest *)request)->id);
 }
 
-static int time_to_live(const struct check *c, const void *request)
+static int time_to_live(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__LeaseTimeToLiveRequest *r = request;
 
@@ -144,7 +144,7 @@ static int time_to_live(const struct check *c, const void *request)
     return r->keys ? need_lease(c, ROLE_READ, r->id) : 0;
 }
 
-static int leases(const struct check *c, const void *request)
+static int leases(const struct role_check *c, const void *request)
 {
     (void)request;
     c->permit->all_leases = c->permit->needs_newest = true;
@@ -153,7 +153,8 @@ static int leases(const struct check *c, const void *request)
 }
 
 /* The keys of a lock or an election are those below its name. */
-static int need_queue(const struct check *c, unsigned want, ProtobufCBinaryData name, int64_t lease)
+static int need_queue(const struct role_check *c, unsigned want, ProtobufCBinaryData name,
+                      int64_t lease)
 {
     struct buf both = {0};
     int err = QE_NOMEM;
@@ -167,32 +168,32 @@ static int need_queue(const struct check *c, unsigned want, ProtobufCBinaryData 
     return err ? err : need_lease(c, ROLE_WRITE, lease);
 }
 
-static int lock(const struct check *c, const void *request)
+static int lock(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__LockRequest *r = request;
 
     return need_queue(c, ROLE_READ | ROLE_WRITE, r->name, r->lease);
 }
 
-static int campaign(const struct check *c, const void *request)
+static int campaign(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__CampaignRequest *r = request;
 
     return need_queue(c, ROLE_READ | ROLE_WRITE, r->name, r->lease);
 }
 
-static int leader(const struct check *c, const void *request)
+static int leader(const struct role_check *c, const void *request)
 {
     return need_queue(c, ROLE_READ, ((const Etcdserverpb__LeaderRequest *)request)->name, 0);
 }
 
-static int unlock(const struct check *c, const void *request)
+static int unlock(const struct role_check *c, const void *request)
 {
     c->permit->as_text = true;
     return need_key(c, ROLE_WRITE, ((const Etcdserverpb__UnlockRequest *)request)->key);
 }
 
-static int resign(const struct check *c, const void *request)
+static int resign(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__LeaderKey *own = ((const Etcdserverpb__ResignRequest *)request)->leader;
 
@@ -200,7 +201,7 @@ static int resign(const struct check *c, const void *request)
     return own ? need_key(c, ROLE_READ | ROLE_WRITE, own->key) : 0;
 }
 
-static int proclaim(const struct check *c, const void *request)
+static int proclaim(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__LeaderKey *own = ((const Etcdserverpb__ProclaimRequest *)request)->leader;
     const int err = own ? need_key(c, ROLE_READ | ROLE_WRITE, own->key) : 0;
@@ -209,7 +210,7 @@ static int proclaim(const struct check *c, const void *request)
     return err || !own ? err : need_lease(c, ROLE_WRITE, own->lease);
 }
 
-static int alarm_list(const struct check *c, const void *request)
+static int alarm_list(const struct role_check *c, const void *request)
 {
     const Etcdserverpb__AlarmRequest *r = request;
 
@@ -221,7 +222,7 @@ static int alarm_list(const struct check *c, const void *request)
  * service decides. */
 static const struct {
     const ProtobufCMessageDescriptor *type;
-    int (*check)(const struct check *c, const void *request);
+    int (*check)(const struct role_check *c, const void *request);
 } calls[] = {
     {&etcdserverpb__range_request__descriptor, range},
     {&etcdserverpb__put_request__descriptor, put},
@@ -245,10 +246,10 @@ static const struct {
     {&etcdserverpb__auth_role_get_request__descriptor, NULL},
 };
 
-int permit_request(struct door *door, struct client *client, const ProtobufCMessage *request,
+int permit_request(struct door *door, struct identity *client, const ProtobufCMessage *request,
                    struct permit *out)
 {
-    const struct check check = {door, client, out};
+    const struct role_check check = {door, client, out};
 
     *out = (struct permit){0};
     if (!is_limited(client))
@@ -267,7 +268,7 @@ bool permit_has_leases(const struct permit *permit)
     return permit->n_leases || permit->all_leases;
 }
 
-void permit_remember(struct door *door, struct client *client, const struct permit *permit)
+void permit_remember(struct door *door, struct identity *client, const struct permit *permit)
 {
     if (permit->want != ROLE_WRITE || permit->rights != client->rights)
         return;
@@ -287,7 +288,7 @@ void permit_fini(struct permit *permit)
 
 /* ---- The keys of leases ---- */
 
-struct look {
+struct lease_look {
     const struct permit *permit;
     struct store_reader *reader;
     int64_t rows_left;
@@ -300,7 +301,7 @@ struct look {
 /* A file that is no key lies in no range. */
 static bool look_at_file(void *data, uint64_t ino)
 {
-    struct look *l = data;
+    struct lease_look *l = data;
 
     buf_clear(&l->key);
     l->last_ino = ino;
@@ -313,7 +314,7 @@ static bool look_at_file(void *data, uint64_t ino)
 }
 
 /* The service has the answer for a lease that does not exist. */
-static void look_at_lease(struct look *l, int64_t number)
+static void look_at_lease(struct lease_look *l, int64_t number)
 {
     l->last_ino = 0;
     for (l->page_left = 0; !l->err && !l->page_left;) {
@@ -338,7 +339,7 @@ static bool take_lease(void *data, const struct store_lease *lease)
     return false;
 }
 
-static void look_at_all_leases(struct look *l)
+static void look_at_all_leases(struct lease_look *l)
 {
     struct store_lease last = {0};
 
@@ -355,7 +356,7 @@ static void look_at_all_leases(struct look *l)
 
 int permit_leases(const struct permit *permit, struct store_reader *reader, int64_t rows)
 {
-    struct look l = {.permit = permit, .reader = reader, .rows_left = rows};
+    struct lease_look l = {.permit = permit, .reader = reader, .rows_left = rows};
 
     if (permit->all_leases)
         look_at_all_leases(&l);

@@ -166,8 +166,8 @@ static void connects_locally(struct door *door, int fd, struct caller *out)
     if (groups && !getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size)) {
         for (size_t i = 0; i < size / sizeof *groups; i++)
             groups[i] = mapped_group(door->who, groups[i]);
-        out->by_socket = client_new(door->who, peer.uid, mapped_group(door->who, peer.gid), groups,
-                                    size / sizeof *groups);
+        out->by_socket = identity_new(door->who, peer.uid, mapped_group(door->who, peer.gid),
+                                      groups, size / sizeof *groups);
     }
     if (out->by_socket)
         out->by_socket->is.pid = peer.pid;
@@ -193,12 +193,12 @@ void who_connects(struct door *door, int fd, struct caller *out)
     getnameinfo(peer, len, out->address, sizeof out->address, NULL, 0, NI_NUMERICHOST);
     snprintf(out->from, sizeof out->from, "a client at %s", out->address);
     if (door->who->etcd_user)
-        out->by_socket = client_ref(door->who->etcd_user);
+        out->by_socket = identity_ref(door->who->etcd_user);
     else if (!who_is_loopback(peer))
         out->lacks = "it needs a password or a certificate with a name in .etcd-users, or this "
                      "member needs the setting etcd-user";
     else if (!owner_of_peer(door->who, fd, peer, &uid))
         out->lacks = "the kernel does not tell who owns its socket; etcd-user would say who it is";
     else if (lets_in(door, uid, out))
-        out->by_socket = client_of_account(door, uid);
+        out->by_socket = identity_of_account(door, uid);
 }

@@ -19,7 +19,7 @@ struct user { /* its strings belong to struct users */
     size_t n_groups;   /* at least 1 */
     const char *roles; /* one string after the other; an empty one ends them */
     struct line_place place;
-    struct client *client; /* the caller's; NULL at first */
+    struct identity *client; /* the caller's; NULL at first */
 };
 
 struct users {

@@ -36,10 +36,10 @@ static void hand_clients_over(const struct users *old, const struct users *users
 
         if (is && users_are_equal(is, was)) {
             is->client = was->client;
-            client_renew(is);
+            identity_renew(is);
         } else if (was->client) {
             was->client->revoked = true;
-            client_unref(was->client);
+            identity_unref(was->client);
         }
     }
 }
@@ -81,7 +81,7 @@ bool who_needs_barrier(struct door *door, const char *token)
 
 static void forget_token(struct caller *caller)
 {
-    client_unref(caller->by_token);
+    identity_unref(caller->by_token);
     free(caller->token);
     caller->by_token = NULL;
     caller->token = NULL;
@@ -89,7 +89,7 @@ static void forget_token(struct caller *caller)
 
 /* These two give a client without a reference. */
 static int by_token(struct door *door, struct caller *caller, const char *token,
-                    struct client **out)
+                    struct identity **out)
 {
     const int64_t now_ns = door_loop_now(door->loop);
     struct user *user;
@@ -101,15 +101,15 @@ static int by_token(struct door *door, struct caller *caller, const char *token,
         caller->token_checked_ns = now_ns;
         if (!user)
             return AUTH_BAD_TOKEN;
-        if (!client_of_user(door->who, user) || !(caller->token = strdup(token)))
+        if (!identity_of_user(door->who, user) || !(caller->token = strdup(token)))
             return QE_NOMEM;
-        caller->by_token = client_ref(user->client);
+        caller->by_token = identity_ref(user->client);
     }
     *out = caller->by_token;
     return 0;
 }
 
-static int by_certificate(struct door *door, const struct caller *caller, struct client **out)
+static int by_certificate(struct door *door, const struct caller *caller, struct identity **out)
 {
     struct user *user = users_find(&door->who->rules.users, caller->common_name);
 
@@ -118,11 +118,11 @@ static int by_certificate(struct door *door, const struct caller *caller, struct
                       caller->from, caller->common_name);
         return QE_ACCES;
     }
-    *out = client_of_user(door->who, user);
+    *out = identity_of_user(door->who, user);
     return *out ? 0 : QE_NOMEM;
 }
 
-static int by_socket(struct door *door, const struct caller *caller, struct client **out)
+static int by_socket(struct door *door, const struct caller *caller, struct identity **out)
 {
     if (door->who->rules.enabled) {
         door_complain(door, "refused %s: authentication is enabled, and it has given no name",
@@ -140,7 +140,7 @@ static int by_socket(struct door *door, const struct caller *caller, struct clie
 bool who_knows(struct door *door, struct caller *caller, const char *token)
 {
     const struct rules *rules = &door->who->rules;
-    struct client *client = NULL;
+    struct identity *client = NULL;
     int err = QE_NOENT;
 
     if (rules->by_name && *token)
@@ -151,10 +151,10 @@ bool who_knows(struct door *door, struct caller *caller, const char *token)
     return !err && !who_still_counts(door, client);
 }
 
-int who_calls(struct door *door, struct caller *caller, const char *token, struct client **out)
+int who_calls(struct door *door, struct caller *caller, const char *token, struct identity **out)
 {
     const struct rules *rules = &door->who->rules;
-    struct client *client = NULL;
+    struct identity *client = NULL;
     int err;
 
     who_look(door);
@@ -166,11 +166,11 @@ int who_calls(struct door *door, struct caller *caller, const char *token, struc
     if (!err && (!client || who_still_counts(door, client)))
         err = by_socket(door, caller, &client);
     if (!err)
-        *out = client_ref(client);
+        *out = identity_ref(client);
     return err;
 }
 
-int who_still_counts(const struct door *door, const struct client *client)
+int who_still_counts(const struct door *door, const struct identity *client)
 {
     const bool enabled = door->who->rules.enabled;
 
@@ -182,7 +182,7 @@ int who_still_counts(const struct door *door, const struct client *client)
 void who_leaves(struct caller *caller)
 {
     forget_token(caller);
-    client_unref(caller->by_socket);
+    identity_unref(caller->by_socket);
     free(caller->common_name);
 }
 
@@ -200,7 +200,7 @@ int who_open(struct door *door, struct buf *why)
     who->changed_rev = 1;
     who->diag = socket(AF_NETLINK, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
     socket_find_unmapped(who);
-    err = *name ? client_of_setting(who, name, &who->etcd_user) : 0;
+    err = *name ? identity_of_setting(who, name, &who->etcd_user) : 0;
     if (err == QE_NOENT)
         buf_printf(why,
                    "bad value \"%s\" for etcd-user: this machine has no such user; allowed is "
@@ -214,13 +214,13 @@ void who_close(struct who *who)
     if (!who)
         return;
     for (size_t i = 0; i < who->rules.users.n; i++)
-        client_unref(who->rules.users.all[i].client);
+        identity_unref(who->rules.users.all[i].client);
     rules_free(&who->rules);
     tokens_forget(who);
     free(who->known);
     for (size_t i = 0; i < ACCOUNTS_KEPT; i++)
-        client_unref(who->accounts[i].client);
-    client_unref(who->etcd_user);
+        identity_unref(who->accounts[i].client);
+    identity_unref(who->etcd_user);
     if (who->diag >= 0)
         close(who->diag);
     free(who);

@@ -12,7 +12,7 @@
 #include "fs/etcd/base/door_parts.h"
 
 /* A user. Connections and calls share it. */
-struct client {
+struct identity {
     struct door_client is;
     unsigned refs;
     bool incomplete;       /* its groups are being looked up; review_calls tells the end of that */
@@ -20,19 +20,19 @@ struct client {
     struct rights *rights; /* of its roles; NULL: they were not asked for since a change */
     struct passed_lease *passed; /* permit.c; owned; NULL: none */
 };
-void client_unref(struct client *client); /* NULL is fine */
+void identity_unref(struct identity *client); /* NULL is fine */
 
 /* What a connection says about its client. */
 struct caller {
     char from[80];                      /* for the log */
     char address[INET6_ADDRSTRLEN + 1]; /* "": it uses a Unix socket */
-    struct client *by_socket;           /* NULL: its socket does not let it in */
+    struct identity *by_socket;         /* NULL: its socket does not let it in */
     const char *lacks;                  /* then: why not, for the log */
     bool forbidden;                     /* then: its user is known, and has no access */
     char *common_name;                  /* of its certificate; owned; NULL: it has none */
     /* The token that was checked last. */
     char *token;
-    struct client *by_token;
+    struct identity *by_token;
     int64_t token_checked_ns;
     /* Its logins since no password was waiting to be checked. */
     uint64_t login_round;
@@ -51,9 +51,9 @@ bool who_needs_barrier(struct door *door, const char *token);
 /* Whether the token, or else the certificate, is that of a user who counts at this moment. */
 bool who_knows(struct door *door, struct caller *caller, const char *token);
 /* The client of a call, with a reference. `token` may be "". 0, or an error for rpc_error_of. */
-int who_calls(struct door *door, struct caller *caller, const char *token, struct client **out);
+int who_calls(struct door *door, struct caller *caller, const char *token, struct identity **out);
 /* 0, or why the client's streams have to end. */
-int who_still_counts(const struct door *door, const struct client *client);
+int who_still_counts(const struct door *door, const struct identity *client);
 
 /* As door_changed. Any thread. */
 void who_changed(struct who *who, const struct store_change *changes, size_t n, int64_t rev);

@@ -9,7 +9,7 @@
 enum { ACCOUNTS_KEPT = 16 };
 
 struct account { /* a user of this machine, whose groups were looked up lately */
-    struct client *client;
+    struct identity *client;
     int64_t since_ns;
 };
 
@@ -18,8 +18,8 @@ struct who {
     /* The kernel shows these ids for users and groups that the member's namespace does not map.
      * UINT32_MAX: it maps all. */
     uint32_t unmapped_uid, unmapped_gid;
-    struct client *etcd_user; /* NULL: it is not set */
-    int diag;                 /* a netlink socket, or -1 */
+    struct identity *etcd_user; /* NULL: it is not set */
+    int diag;                   /* a netlink socket, or -1 */
     uint32_t diag_sequence;
     struct account accounts[ACCOUNTS_KEPT];
 
@@ -32,23 +32,23 @@ struct who {
     uint64_t login_round;           /* rises whenever no password waits to be checked */
     struct known_passwords *known;  /* the passwords' worker's; owned; NULL: none yet */
     struct used_token *used_tokens; /* a table; the one that was used last comes last */
-    struct change *changes;         /* a list of calls; the first one is at work */
+    struct auth_change *changes;    /* a list of calls; the first one is at work */
 };
 
-/* ---- client.c ---- */
+/* ---- identity.c ---- */
 
 /* `groups` need not have `gid`. NULL: out of memory. */
-struct client *client_new(const struct who *who, uint32_t uid, uint32_t gid, const uint32_t *groups,
-                          size_t n_groups);
-struct client *client_ref(struct client *client);
+struct identity *identity_new(const struct who *who, uint32_t uid, uint32_t gid,
+                              const uint32_t *groups, size_t n_groups);
+struct identity *identity_ref(struct identity *client);
 /* For NAME, UID or UID:GID. QE_NOENT: this machine has no such name. Waits. */
-int client_of_setting(const struct who *who, const char *text, struct client **out);
+int identity_of_setting(const struct who *who, const char *text, struct identity **out);
 /* A user of this machine. It may be incomplete. NULL: out of memory. */
-struct client *client_of_account(struct door *door, uint32_t uid);
+struct identity *identity_of_account(struct door *door, uint32_t uid);
 /* NULL: out of memory. The user keeps the reference. */
-struct client *client_of_user(const struct who *who, struct user *user);
+struct identity *identity_of_user(const struct who *who, struct user *user);
 /* The user's roles may have changed. */
-void client_renew(const struct user *user);
+void identity_renew(const struct user *user);
 
 /* ---- socket.c ---- */
 

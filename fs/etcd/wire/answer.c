@@ -34,7 +34,7 @@ bool call_take_output(struct rpc_call *call, size_t len, struct buf *out)
         return true;
     if (buf_reserve(out, len))
         return false;
-    queue_take(&call->out, len, out->data + out->len);
+    byte_queue_take(&call->out, len, out->data + out->len);
     out->len += len;
     call->out_since_ns = door_loop_now(call->wire->door->loop);
     limits_count_unsent(call->conn, 0, len);
@@ -49,7 +49,7 @@ void call_drop_output(struct rpc_call *call)
 {
     backlog_drop(call);
     limits_count_unsent(call->conn, 0, call->out.len);
-    queue_take(&call->out, call->out.len, NULL);
+    byte_queue_take(&call->out, call->out.len, NULL);
 }
 
 /* The queue has grown from `before`. If not all of a message went in, the client must see none. */
@@ -63,11 +63,11 @@ static void appended(struct rpc_call *call, size_t before, bool ok)
         conn_kill(call->conn);
 }
 
-void call_add_output(struct rpc_call *call, struct queue *framed, bool is_whole)
+void call_add_output(struct rpc_call *call, struct byte_queue *framed, bool is_whole)
 {
     const size_t before = call->out.len;
 
-    queue_join(&call->out, framed);
+    byte_queue_join(&call->out, framed);
     appended(call, before, is_whole);
     call->conn->protocol->has_output(call);
 }
@@ -80,20 +80,22 @@ struct framing framing_of(const struct rpc_call *call)
 }
 
 /* Takes `text`. */
-static bool frame_text(bool chunked, struct buf *text, struct queue *to)
+static bool frame_text(bool chunked, struct buf *text, struct byte_queue *to)
 {
     char size[24];
     bool ok = true;
 
     if (chunked)
-        ok = queue_append(to, size, (size_t)snprintf(size, sizeof size, "%zx\r\n", text->len)) &&
+        ok = byte_queue_append(to, size,
+                               (size_t)snprintf(size, sizeof size, "%zx\r\n", text->len)) &&
              !buf_append(text, "\r\n", 2);
-    ok = ok && queue_adopt(to, text);
+    ok = ok && byte_queue_adopt(to, text);
     buf_fini(text);
     return ok;
 }
 
-static bool frame_json(const struct framing *framing, const struct buf *message, struct queue *to)
+static bool frame_json(const struct framing *framing, const struct buf *message,
+                       struct byte_queue *to)
 {
     const bool stream = framing->method->flags & RPC_STREAMS_OUT;
     struct buf text = {0};
@@ -112,9 +114,9 @@ static bool frame_json(const struct framing *framing, const struct buf *message,
 }
 
 /* Appends the prefix of a message, and `room` more bytes, whose address is returned. */
-static uint8_t *append_prefix(struct queue *queue, size_t len, size_t room)
+static uint8_t *append_prefix(struct byte_queue *queue, size_t len, size_t room)
 {
-    uint8_t *to = len > UINT32_MAX ? NULL : queue_extend(queue, GRPC_PREFIX + room);
+    uint8_t *to = len > UINT32_MAX ? NULL : byte_queue_extend(queue, GRPC_PREFIX + room);
 
     if (!to)
         return NULL;
@@ -124,11 +126,11 @@ static uint8_t *append_prefix(struct queue *queue, size_t len, size_t room)
     return to + GRPC_PREFIX;
 }
 
-bool frame_message(const struct framing *framing, struct buf *message, struct queue *to)
+bool frame_message(const struct framing *framing, struct buf *message, struct byte_queue *to)
 {
     const bool ok = framing->body == BODY_JSON
                         ? frame_json(framing, message, to)
-                        : append_prefix(to, message->len, 0) && queue_adopt(to, message);
+                        : append_prefix(to, message->len, 0) && byte_queue_adopt(to, message);
 
     buf_fini(message);
     return ok;
@@ -271,7 +273,7 @@ void rpc_reply_page(struct rpc_call *call, int http_status, const char *text)
     if (call_may_send(call)) {
         call->http_status = http_status;
         call->plain_text = *text != '{';
-        appended(call, before, queue_append(&call->out, text, strlen(text)));
+        appended(call, before, byte_queue_append(&call->out, text, strlen(text)));
     }
     rpc_finish(call, RPC_OK, NULL);
 }

@@ -5,27 +5,27 @@
 
 #include "fs/etcd/wire/wire_parts.h"
 
-struct backlog {
+struct call_backlog {
     struct door_job job;
-    struct wire *wire;
-    struct rpc_call *call; /* NULL: it has ended */
-    struct queue later;    /* what was sent after the series */
-    size_t bytes;          /* of both; they count as unsent */
+    struct door_wire *wire;
+    struct rpc_call *call;   /* NULL: it has ended */
+    struct byte_queue later; /* what was sent after the series */
+    size_t bytes;            /* of both; they count as unsent */
     /* The rest is the worker's, until it is done. */
     struct framing framing;
     struct rpc_series *series; /* owned */
-    struct queue made;
+    struct byte_queue made;
     bool is_whole;
 };
 
-size_t backlog_bytes(const struct backlog *backlog)
+size_t backlog_bytes(const struct call_backlog *backlog)
 {
     return backlog ? backlog->bytes : 0;
 }
 
 static void make(struct door_job *job, struct store_reader *reader)
 {
-    struct backlog *b = DOOR_OWNER(job, struct backlog, job);
+    struct call_backlog *b = DOOR_OWNER(job, struct call_backlog, job);
     struct buf message = {0};
 
     (void)reader;
@@ -39,22 +39,22 @@ static void make(struct door_job *job, struct store_reader *reader)
 
 static void made(struct door_job *job)
 {
-    struct backlog *b = DOOR_OWNER(job, struct backlog, job);
+    struct call_backlog *b = DOOR_OWNER(job, struct call_backlog, job);
     struct rpc_call *call = b->call;
 
     b->wire->unsent -= b->bytes;
-    queue_join(&b->made, &b->later);
+    byte_queue_join(&b->made, &b->later);
     if (call) {
         call->backlog = NULL;
         call_add_output(call, &b->made, b->is_whole);
     }
-    queue_take(&b->made, b->made.len, NULL);
+    byte_queue_take(&b->made, b->made.len, NULL);
     free(b);
 }
 
 void rpc_send_series(struct rpc_call *call, struct rpc_series *series)
 {
-    struct backlog *b = call_may_send(call) ? malloc(sizeof *b) : NULL;
+    struct call_backlog *b = call_may_send(call) ? malloc(sizeof *b) : NULL;
 
     assert(!call->backlog && call->method->flags & RPC_STREAMS_OUT);
     if (!b) {
@@ -63,12 +63,12 @@ void rpc_send_series(struct rpc_call *call, struct rpc_series *series)
             conn_kill(call->conn);
         return;
     }
-    *b = (struct backlog){.job = {.run = make, .done = made},
-                          .wire = call->wire,
-                          .call = call,
-                          .bytes = series->bytes,
-                          .framing = framing_of(call),
-                          .series = series};
+    *b = (struct call_backlog){.job = {.run = make, .done = made},
+                               .wire = call->wire,
+                               .call = call,
+                               .bytes = series->bytes,
+                               .framing = framing_of(call),
+                               .series = series};
     call->backlog = b;
     call->wire->unsent += b->bytes;
     door_work(call->wire->door, &b->job);
@@ -77,7 +77,7 @@ void rpc_send_series(struct rpc_call *call, struct rpc_series *series)
 void backlog_add(struct rpc_call *call, struct buf *message)
 {
     const struct framing framing = framing_of(call);
-    struct backlog *b = call->backlog;
+    struct call_backlog *b = call->backlog;
 
     b->bytes += message->len;
     b->wire->unsent += message->len;

@@ -111,7 +111,7 @@ static void deadline_passed(struct door_timer *timer)
         call_abort(call, RPC_DEADLINE_EXCEEDED, TEXT_DEADLINE);
 }
 
-struct rpc_call *call_new(struct conn *conn)
+struct rpc_call *call_new(struct wire_conn *conn)
 {
     struct rpc_call *call = malloc(sizeof *call); /* calloc is slower: it has no cache */
 
@@ -134,7 +134,7 @@ static void call_free(struct rpc_call *call)
     limits_count_request(call, 0);
     call->wire->stats.calls--;
     gate_forget(call);
-    client_unref(call->client);
+    identity_unref(call->client);
     arena_clear(&call->arena);
     buf_fini(&call->in);
     free(call->text);
@@ -168,7 +168,7 @@ void call_abort(struct rpc_call *call, enum rpc_code code, const char *text)
 
 void call_detach(struct rpc_call *call)
 {
-    struct conn *conn = call->conn;
+    struct wire_conn *conn = call->conn;
 
     call_drop_output(call);
     door_timer_stop(call->wire->door->loop, &call->deadline);
@@ -400,7 +400,7 @@ static bool must_wait(struct rpc_call *call)
 /* While reads wait, a connection adds one call a turn. So it cannot fill their queue. */
 static bool has_had_its_turn(const struct rpc_call *call)
 {
-    struct conn *conn = call->conn;
+    struct wire_conn *conn = call->conn;
     const unsigned flags = call->method->flags;
     const bool is_rationed =
         call->wire->door->is_busy && (flags & RPC_RATIONED || !(flags & RPC_UNCOUNTED));
@@ -453,7 +453,7 @@ static void attend(struct rpc_call *call)
     }
 }
 
-void wire_attend(struct wire *wire)
+void wire_attend(struct door_wire *wire)
 {
     struct rpc_call *call = wire->ready, *next;
 

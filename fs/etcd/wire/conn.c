@@ -15,12 +15,12 @@ enum {
     PENDING_MAX = 4 * WIRE_WRITE_SIZE
 }; /* only TLS adds to what is pending, if it is asked to */
 
-static struct door_loop *loop_of(const struct conn *conn)
+static struct door_loop *loop_of(const struct wire_conn *conn)
 {
     return conn->wire->door->loop;
 }
 
-void conn_touch(struct conn *conn)
+void conn_touch(struct wire_conn *conn)
 {
     if (conn->dirty)
         return;
@@ -29,7 +29,7 @@ void conn_touch(struct conn *conn)
     conn->wire->dirty = conn;
 }
 
-void conn_kill(struct conn *conn)
+void conn_kill(struct wire_conn *conn)
 {
     conn->dead = true;
     conn_touch(conn);
@@ -37,7 +37,7 @@ void conn_kill(struct conn *conn)
 
 static void timed_out(struct door_timer *timer)
 {
-    struct conn *conn = DOOR_OWNER(timer, struct conn, timer);
+    struct wire_conn *conn = DOOR_OWNER(timer, struct wire_conn, timer);
 
     if (!conn->awaits_head && limits_allow_pause(conn)) {
         door_timer_start(conn->wire->door->loop, timer, conn->wire->limits.stall_ms);
@@ -47,7 +47,7 @@ static void timed_out(struct door_timer *timer)
     conn_kill(conn);
 }
 
-void conn_await_head(struct conn *conn, bool on)
+void conn_await_head(struct wire_conn *conn, bool on)
 {
     if (on == conn->awaits_head)
         return;
@@ -60,9 +60,9 @@ void conn_await_head(struct conn *conn, bool on)
         door_timer_stop(loop_of(conn), &conn->timer);
 }
 
-bool conn_admit(struct conn *conn)
+bool conn_admit(struct wire_conn *conn)
 {
-    struct wire *wire = conn->wire;
+    struct door_wire *wire = conn->wire;
 
     if (conn->admitted || wire->n_admitted >= wire->limits.connections)
         return conn->admitted;
@@ -75,7 +75,7 @@ bool conn_admit(struct conn *conn)
 
 /* ---- Reading ---- */
 
-void conn_received(struct conn *conn, const uint8_t *data, size_t len)
+void conn_received(struct wire_conn *conn, const uint8_t *data, size_t len)
 {
     if (!conn->protocol) {
         for (; len && conn->n_first < sizeof conn->first; len--)
@@ -94,8 +94,8 @@ void conn_received(struct conn *conn, const uint8_t *data, size_t len)
 
 static void conn_ready(struct door_socket *socket, uint32_t events)
 {
-    struct conn *conn = DOOR_OWNER(socket, struct conn, socket);
-    struct wire *wire = conn->wire;
+    struct wire_conn *conn = DOOR_OWNER(socket, struct wire_conn, socket);
+    struct door_wire *wire = conn->wire;
     ssize_t n;
 
     if (events & EPOLLOUT)
@@ -124,7 +124,7 @@ static void conn_ready(struct door_socket *socket, uint32_t events)
 /* ---- Writing ---- */
 
 /* Returns how much the socket took. */
-static size_t send_some(struct conn *conn, const struct buf *bytes)
+static size_t send_some(struct wire_conn *conn, const struct buf *bytes)
 {
     const ssize_t n = bytes->len ? send(conn->socket.fd, bytes->data, bytes->len, MSG_NOSIGNAL) : 0;
 
@@ -134,7 +134,7 @@ static size_t send_some(struct conn *conn, const struct buf *bytes)
     return n > 0 ? (size_t)n : 0;
 }
 
-static size_t send_pending(struct conn *conn)
+static size_t send_pending(struct wire_conn *conn)
 {
     struct buf *pending = &conn->pending;
     const size_t n = send_some(conn, pending);
@@ -148,7 +148,7 @@ static size_t send_pending(struct conn *conn)
 }
 
 /* `more`: the protocol may have more to send. */
-static size_t send_new(struct conn *conn, bool *more)
+static size_t send_new(struct wire_conn *conn, bool *more)
 {
     struct buf *out = &conn->wire->out;
     size_t n;
@@ -170,7 +170,7 @@ static size_t send_new(struct conn *conn, bool *more)
 
 /* Closing a socket with unread input would reset it, and the client could miss the last answer. So
  * an ending connection only ends its own side, and reads until the client closes. */
-static void conn_write(struct conn *conn)
+static void conn_write(struct wire_conn *conn)
 {
     bool more = true;
     const size_t sent = conn->pending.len ? send_pending(conn) : send_new(conn, &more);
@@ -196,9 +196,9 @@ static void conn_write(struct conn *conn)
 
 /* ---- Life ---- */
 
-static void conn_close(struct conn *conn)
+static void conn_close(struct wire_conn *conn)
 {
-    struct wire *wire = conn->wire;
+    struct door_wire *wire = conn->wire;
 
     conn->dirty = true; /* it must not come into the list again */
     conn->holds_calls = false;
@@ -226,9 +226,9 @@ static void conn_close(struct conn *conn)
     free(conn);
 }
 
-void wire_flush(struct wire *wire)
+void wire_flush(struct door_wire *wire)
 {
-    struct conn *conn = wire->dirty, *next;
+    struct wire_conn *conn = wire->dirty, *next;
 
     wire->dirty = NULL;
     for (; conn; conn = next) {
@@ -242,9 +242,9 @@ void wire_flush(struct wire *wire)
 }
 
 /* The oldest connection that has had no call of a known client makes room for a new one. */
-static void make_room(struct wire *wire)
+static void make_room(struct door_wire *wire)
 {
-    struct conn *conn;
+    struct wire_conn *conn;
 
     DL_FOREACH(wire->strangers, conn)
         if (!conn->dead) {
@@ -254,9 +254,9 @@ static void make_room(struct wire *wire)
         }
 }
 
-void conn_accept(struct wire *wire, int fd, bool tls)
+void conn_accept(struct door_wire *wire, int fd, bool tls)
 {
-    struct conn *conn = calloc(1, sizeof *conn);
+    struct wire_conn *conn = calloc(1, sizeof *conn);
 
     if (!conn) {
         close(fd);

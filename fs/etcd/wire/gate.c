@@ -17,7 +17,7 @@
 enum { LOOP_LEASE_ROWS = 32 };
 
 struct gate_wait {
-    struct wire *wire;
+    struct door_wire *wire;
     struct rpc_call *call; /* NULL: it is gone */
     void (*then)(struct gate_wait *wait);
     int err;

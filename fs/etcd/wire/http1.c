@@ -33,7 +33,7 @@ struct http1 {
 
 static struct http1 *state_of(const http_parser *parser)
 {
-    return ((struct conn *)parser->data)->state;
+    return ((struct wire_conn *)parser->data)->state;
 }
 
 /* ---- Receiving ---- */
@@ -92,7 +92,7 @@ static int on_value(http_parser *parser, const char *text, size_t len)
 
 static int on_head_end(http_parser *parser)
 {
-    struct conn *conn = parser->data;
+    struct wire_conn *conn = parser->data;
     struct http1 *h1 = conn->state;
     const bool old = parser->http_major < 1 || (parser->http_major == 1 && !parser->http_minor);
     struct rpc_call *call;
@@ -142,7 +142,7 @@ static int on_end(http_parser *parser)
     return 0;
 }
 
-static void parse(struct conn *conn, const uint8_t *data, size_t len)
+static void parse(struct wire_conn *conn, const uint8_t *data, size_t len)
 {
     static const http_parser_settings settings = {
         .on_message_begin = on_begin,
@@ -168,7 +168,7 @@ static void parse(struct conn *conn, const uint8_t *data, size_t len)
     }
 }
 
-static void http1_received(struct conn *conn, const uint8_t *data, size_t len)
+static void http1_received(struct wire_conn *conn, const uint8_t *data, size_t len)
 {
     struct http1 *h1 = conn->state;
 
@@ -205,7 +205,7 @@ static int put_head(struct http1 *h1, struct rpc_call *call, struct buf *out)
                       h1->last ? "Connection: close\r\n" : "");
 }
 
-static void put_fault(struct conn *conn, struct buf *out)
+static void put_fault(struct wire_conn *conn, struct buf *out)
 {
     const struct http1 *h1 = conn->state;
     char text[192];
@@ -220,7 +220,7 @@ static void put_fault(struct conn *conn, struct buf *out)
 }
 
 /* The response is written. */
-static void next_request(struct conn *conn)
+static void next_request(struct wire_conn *conn)
 {
     struct http1 *h1 = conn->state;
     struct buf later = h1->later;
@@ -243,7 +243,7 @@ static void next_request(struct conn *conn)
     buf_fini(&later);
 }
 
-static void http1_produce(struct conn *conn, struct buf *out)
+static void http1_produce(struct wire_conn *conn, struct buf *out)
 {
     struct http1 *h1 = conn->state;
     struct rpc_call *call = h1->call;
@@ -283,7 +283,7 @@ static void http1_reset(struct rpc_call *call)
 
 /* ---- Life ---- */
 
-static bool http1_open(struct conn *conn)
+static bool http1_open(struct wire_conn *conn)
 {
     struct http1 *h1 = conn->state = calloc(1, sizeof *h1);
 
@@ -294,7 +294,7 @@ static bool http1_open(struct conn *conn)
     return true;
 }
 
-static void http1_close(struct conn *conn)
+static void http1_close(struct wire_conn *conn)
 {
     struct http1 *h1 = conn->state;
 

@@ -26,7 +26,7 @@ struct http2 {
     struct request_head head; /* the headers of two streams never mix */
 };
 
-static nghttp2_session *session_of(const struct conn *conn)
+static nghttp2_session *session_of(const struct wire_conn *conn)
 {
     return ((struct http2 *)conn->state)->session;
 }
@@ -40,7 +40,7 @@ static bool is_request(const nghttp2_frame *frame)
 
 static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
-    struct conn *conn = data;
+    struct wire_conn *conn = data;
 
     (void)session;
     if (is_request(frame))
@@ -51,7 +51,7 @@ static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_len, const uint8_t *value, size_t len, uint8_t flags, void *data)
 {
-    struct conn *conn = data;
+    struct wire_conn *conn = data;
 
     (void)session, (void)flags;
     if (is_request(frame))
@@ -64,7 +64,7 @@ static void http2_has_output(struct rpc_call *call);
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
-    struct conn *conn = data;
+    struct wire_conn *conn = data;
     struct rpc_call *call;
 
     if (frame->hd.type == NGHTTP2_SETTINGS)
@@ -119,7 +119,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream, uint32_t er
     return 0;
 }
 
-static void http2_received(struct conn *conn, const uint8_t *data, size_t len)
+static void http2_received(struct wire_conn *conn, const uint8_t *data, size_t len)
 {
     const ssize_t n = nghttp2_session_mem_recv(session_of(conn), data, len);
 
@@ -192,7 +192,7 @@ static ssize_t plan_frame(nghttp2_session *session, int32_t stream, uint8_t *unu
 static int send_frame(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head,
                       size_t len, nghttp2_data_source *source, void *data)
 {
-    struct buf *out = ((struct http2 *)((struct conn *)data)->state)->out;
+    struct buf *out = ((struct http2 *)((struct wire_conn *)data)->state)->out;
 
     (void)session, (void)frame;
     if (buf_append(out, head, FRAME_HEAD) || !call_take_output(source->ptr, len, out))
@@ -263,7 +263,7 @@ static void http2_has_output(struct rpc_call *call)
 /* etcd's client opens a watch again after this error, and not after CANCEL. */
 static void http2_reset(struct rpc_call *call)
 {
-    struct conn *conn = call->conn;
+    struct wire_conn *conn = call->conn;
 
     if (conn->pending.len ||
         nghttp2_submit_rst_stream(session_of(conn), 0, call->stream, NGHTTP2_INTERNAL_ERROR))
@@ -271,7 +271,7 @@ static void http2_reset(struct rpc_call *call)
     conn_touch(conn);
 }
 
-static void http2_produce(struct conn *conn, struct buf *out)
+static void http2_produce(struct wire_conn *conn, struct buf *out)
 {
     struct http2 *h2 = conn->state;
     const uint8_t *bytes;
@@ -291,7 +291,7 @@ static void http2_produce(struct conn *conn, struct buf *out)
 
 /* ---- Life ---- */
 
-static void http2_goodbye(struct conn *conn)
+static void http2_goodbye(struct wire_conn *conn)
 {
     nghttp2_session *session = session_of(conn);
 
@@ -300,7 +300,7 @@ static void http2_goodbye(struct conn *conn)
     conn_touch(conn);
 }
 
-static bool http2_open(struct conn *conn)
+static bool http2_open(struct wire_conn *conn)
 {
     static const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
@@ -316,7 +316,7 @@ static bool http2_open(struct conn *conn)
            !nghttp2_session_set_local_window_size(h2->session, 0, 0, CONNECTION_WINDOW);
 }
 
-static void http2_close(struct conn *conn)
+static void http2_close(struct wire_conn *conn)
 {
     if (conn->state)
         nghttp2_session_del(session_of(conn));
@@ -334,7 +334,7 @@ const struct protocol http2_protocol = {
     .reset = http2_reset,
 };
 
-int http2_setup(struct wire *wire)
+int http2_setup(struct door_wire *wire)
 {
     struct http2_setup *setup = wire->http2 = calloc(1, sizeof *setup);
     nghttp2_session_callbacks *callbacks;
@@ -359,7 +359,7 @@ int http2_setup(struct wire *wire)
     return 0;
 }
 
-void http2_setup_free(struct wire *wire)
+void http2_setup_free(struct door_wire *wire)
 {
     if (!wire->http2)
         return;

@@ -28,7 +28,7 @@ enum {
     SWEEP_MS = 500,
 };
 
-bool limits_allow_message(const struct wire *wire, size_t len)
+bool limits_allow_message(const struct door_wire *wire, size_t len)
 {
     struct store_glance glance;
 
@@ -38,7 +38,7 @@ bool limits_allow_message(const struct wire *wire, size_t len)
     return len - MESSAGE_EXTRA <= (size_t)glance.max_value;
 }
 
-bool limits_allow_call(const struct conn *conn)
+bool limits_allow_call(const struct wire_conn *conn)
 {
     if (conn->n_calls < CALLS_SURE)
         return true;
@@ -48,8 +48,8 @@ bool limits_allow_call(const struct conn *conn)
 
 bool limits_count_request(struct rpc_call *call, size_t bytes)
 {
-    struct wire *wire = call->wire;
-    struct conn *conn = call->conn;
+    struct door_wire *wire = call->wire;
+    struct wire_conn *conn = call->conn;
     const size_t more = bytes - call->request_bytes; /* modulo, if it is less */
 
     if (bytes > call->request_bytes && conn && conn->request_bytes + more > REQUESTS_SURE) {
@@ -70,7 +70,7 @@ bool limits_count_request(struct rpc_call *call, size_t bytes)
 
 bool limits_allow_start(const struct rpc_call *call)
 {
-    const struct wire *wire = call->wire;
+    const struct door_wire *wire = call->wire;
 
     if (call->method->flags & RPC_UNCOUNTED)
         return true;
@@ -80,7 +80,7 @@ bool limits_allow_start(const struct rpc_call *call)
 
 bool limits_hold_back(const struct rpc_call *call)
 {
-    const struct conn *conn = call->conn;
+    const struct wire_conn *conn = call->conn;
 
     if (call->method->flags & RPC_UNCOUNTED && !call->out.len)
         return false;
@@ -93,7 +93,7 @@ bool limits_allow_answer(const struct rpc_call *call)
     return call->wire->unsent <= UNSENT_HARD || call->conn->unsent <= UNSENT_OF_CONNECTION;
 }
 
-static void wake_held(struct conn *conn)
+static void wake_held(struct wire_conn *conn)
 {
     struct rpc_call *call;
 
@@ -103,7 +103,7 @@ static void wake_held(struct conn *conn)
             call_wake(call);
 }
 
-void limits_count_unsent(struct conn *conn, size_t more, size_t less)
+void limits_count_unsent(struct wire_conn *conn, size_t more, size_t less)
 {
     const size_t before = conn->unsent, half = UNSENT_OF_CONNECTION / 2;
 
@@ -115,7 +115,7 @@ void limits_count_unsent(struct conn *conn, size_t more, size_t less)
 
 /* ---- What time brings ---- */
 
-static bool is_pressed(const struct wire *wire)
+static bool is_pressed(const struct door_wire *wire)
 {
     return wire->request_bytes > REQUESTS_MAX / 4 * 3 || wire->unsent > UNSENT_MAX ||
            wire->stats.calls >= CALLS_MAX;
@@ -131,7 +131,7 @@ static bool may_pause(const struct rpc_call *call)
            !is_pressed(call->wire);
 }
 
-bool limits_allow_pause(const struct conn *conn)
+bool limits_allow_pause(const struct wire_conn *conn)
 {
     const struct rpc_call *call;
 
@@ -162,12 +162,12 @@ static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool le
     }
 }
 
-static void sweep(struct wire *wire, int64_t now_ns)
+static void sweep(struct door_wire *wire, int64_t now_ns)
 {
     const int64_t stall_ms =
         is_pressed(wire) ? wire->limits.stall_pressed_ms : wire->limits.stall_ms;
     const bool leaderless = door_is_leaderless(wire->door);
-    struct conn *const lists[] = {wire->admitted, wire->strangers}, *conn;
+    struct wire_conn *const lists[] = {wire->admitted, wire->strangers}, *conn;
     struct rpc_call *call;
 
     for (size_t i = 0; i < 2; i++)
@@ -181,7 +181,7 @@ static void sweep(struct wire *wire, int64_t now_ns)
 
 static void tick(struct door_timer *timer)
 {
-    struct wire *wire = DOOR_OWNER(timer, struct wire, tick);
+    struct door_wire *wire = DOOR_OWNER(timer, struct door_wire, tick);
     const int64_t now = door_loop_now(wire->door->loop);
 
     if (now - wire->swept_ns >= SWEEP_MS * WIRE_MS) {
@@ -192,7 +192,7 @@ static void tick(struct door_timer *timer)
         limits_begin_ticks(wire);
 }
 
-void limits_begin_ticks(struct wire *wire)
+void limits_begin_ticks(struct door_wire *wire)
 {
     if (!door_timer_runs(&wire->tick))
         door_timer_start(wire->door->loop, &wire->tick, TICK_MS);
@@ -210,7 +210,7 @@ static int64_t shortened(int64_t ms)
     return ms;
 }
 
-void limits_init(struct wire *wire)
+void limits_init(struct door_wire *wire)
 {
     size_t sockets = CONNECTIONS_MAX + STRANGERS_MIN, strangers = STRANGERS_MIN;
     struct rlimit files;

@@ -21,10 +21,10 @@ enum {
     KEEPALIVE_PROBES = 4,
 };
 
-struct listener {
+struct wire_listener {
     struct door_socket socket;
     struct door_timer rest;
-    struct wire *wire;
+    struct door_wire *wire;
     struct url url;
     struct sockaddr_storage address;
     socklen_t address_len;
@@ -32,10 +32,10 @@ struct listener {
 
 /* ---- Addresses ---- */
 
-static int add_listener(struct wire *wire, const struct url *url, const void *address,
+static int add_listener(struct door_wire *wire, const struct url *url, const void *address,
                         socklen_t len)
 {
-    struct listener *all;
+    struct wire_listener *all;
 
     for (size_t i = 0; i < wire->n_listeners; i++)
         if (wire->listeners[i].url.scheme == url->scheme && wire->listeners[i].address_len == len &&
@@ -46,12 +46,12 @@ static int add_listener(struct wire *wire, const struct url *url, const void *ad
         return QE_NOMEM;
     wire->listeners = all;
     all[wire->n_listeners] =
-        (struct listener){.socket.fd = -1, .wire = wire, .url = *url, .address_len = len};
+        (struct wire_listener){.socket.fd = -1, .wire = wire, .url = *url, .address_len = len};
     memcpy(&all[wire->n_listeners++].address, address, len);
     return 0;
 }
 
-static int resolve_unix(struct wire *wire, const struct url *url, struct buf *why)
+static int resolve_unix(struct door_wire *wire, const struct url *url, struct buf *why)
 {
     const char *mountpoint = wire->door->opt->mountpoint;
     const size_t n = mountpoint ? strlen(mountpoint) : 0;
@@ -66,7 +66,7 @@ static int resolve_unix(struct wire *wire, const struct url *url, struct buf *wh
     return add_listener(wire, url, &address, sizeof address);
 }
 
-static int resolve_tcp(struct wire *wire, const struct url *url, struct buf *why)
+static int resolve_tcp(struct door_wire *wire, const struct url *url, struct buf *why)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *all;
@@ -93,7 +93,7 @@ static int resolve_tcp(struct wire *wire, const struct url *url, struct buf *why
     return err;
 }
 
-int listeners_resolve(struct wire *wire, struct buf *why)
+int listeners_resolve(struct door_wire *wire, struct buf *why)
 {
     const char *list = wire->door->opt->etcd;
     struct url url;
@@ -111,7 +111,7 @@ int listeners_resolve(struct wire *wire, struct buf *why)
 
 static void rested(struct door_timer *timer)
 {
-    struct listener *listener = DOOR_OWNER(timer, struct listener, rest);
+    struct wire_listener *listener = DOOR_OWNER(timer, struct wire_listener, rest);
     struct door_loop *loop = listener->wire->door->loop;
 
     if (door_loop_watch(loop, &listener->socket, EPOLLIN))
@@ -120,7 +120,7 @@ static void rested(struct door_timer *timer)
 
 static void accept_some(struct door_socket *socket, uint32_t events)
 {
-    struct listener *listener = DOOR_OWNER(socket, struct listener, socket);
+    struct wire_listener *listener = DOOR_OWNER(socket, struct wire_listener, socket);
     struct door *door = listener->wire->door;
 
     (void)events;
@@ -144,7 +144,7 @@ static void accept_some(struct door_socket *socket, uint32_t events)
 /* ---- Listening ---- */
 
 /* A socket that nobody listens at was left by a daemon that died. */
-static void remove_stale_socket(const struct listener *listener)
+static void remove_stale_socket(const struct wire_listener *listener)
 {
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     struct stat st;
@@ -163,9 +163,9 @@ static void set_option(int fd, int level, int name, int value)
     (void)setsockopt(fd, level, name, &value, sizeof value);
 }
 
-static bool has_ipv4_twin(const struct listener *listener)
+static bool has_ipv4_twin(const struct wire_listener *listener)
 {
-    const struct wire *wire = listener->wire;
+    const struct door_wire *wire = listener->wire;
 
     for (size_t i = 0; i < wire->n_listeners; i++)
         if (wire->listeners[i].address.ss_family == AF_INET &&
@@ -175,7 +175,7 @@ static bool has_ipv4_twin(const struct listener *listener)
 }
 
 /* Connections inherit these. Keepalives end the watches of a machine that has vanished. */
-static void set_tcp_options(const struct listener *listener, int fd)
+static void set_tcp_options(const struct wire_listener *listener, int fd)
 {
     set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -188,7 +188,7 @@ static void set_tcp_options(const struct listener *listener, int fd)
 }
 
 /* 0 or an errno. */
-static int open_listener(struct listener *listener)
+static int open_listener(struct wire_listener *listener)
 {
     const bool local = listener->url.scheme == URL_UNIX;
     const int fd =
@@ -215,7 +215,7 @@ static int open_listener(struct listener *listener)
 }
 
 /* Whether another address of the same URL listens, or is still to be tried. */
-static bool has_alternative(const struct wire *wire, size_t failed)
+static bool has_alternative(const struct door_wire *wire, size_t failed)
 {
     for (size_t i = 0; i < wire->n_listeners; i++)
         if ((i > failed || wire->listeners[i].socket.fd >= 0) &&
@@ -224,7 +224,7 @@ static bool has_alternative(const struct wire *wire, size_t failed)
     return false;
 }
 
-int wire_listen(struct wire *wire, struct buf *why)
+int wire_listen(struct door_wire *wire, struct buf *why)
 {
     for (size_t i = 0; i < wire->n_listeners; i++) {
         const int failure = open_listener(&wire->listeners[i]);
@@ -241,10 +241,10 @@ int wire_listen(struct wire *wire, struct buf *why)
     return 0;
 }
 
-void wire_stop_listening(struct wire *wire)
+void wire_stop_listening(struct door_wire *wire)
 {
     for (size_t i = 0; i < wire->n_listeners; i++) {
-        struct listener *listener = &wire->listeners[i];
+        struct wire_listener *listener = &wire->listeners[i];
 
         if (listener->socket.fd < 0)
             continue;

@@ -119,7 +119,7 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
 /* ---- Methods ---- */
 
 /* `*counted` is NULL for the first route of a method, and then becomes that route. */
-static int add_route(struct wire *wire, const char *path, const struct rpc_method *method,
+static int add_route(struct door_wire *wire, const char *path, const struct rpc_method *method,
                      struct route **counted)
 {
     struct route *route = calloc(1, sizeof *route);
@@ -136,7 +136,7 @@ static int add_route(struct wire *wire, const char *path, const struct rpc_metho
     return QE_NOMEM;
 }
 
-int wire_add_methods(struct wire *wire, const struct rpc_method *const *tables)
+int wire_add_methods(struct door_wire *wire, const struct rpc_method *const *tables)
 {
     int err = 0;
 
@@ -151,7 +151,7 @@ int wire_add_methods(struct wire *wire, const struct rpc_method *const *tables)
     return err;
 }
 
-void routes_free(struct wire *wire)
+void routes_free(struct door_wire *wire)
 {
     struct route *route = wire->routes, *next;
 
@@ -185,7 +185,7 @@ static void add_outcomes(const struct route *route, struct buf *out)
                        route->outcomes[code]);
 }
 
-void wire_series(const struct wire *wire, struct buf *out)
+void wire_series(const struct door_wire *wire, struct buf *out)
 {
     series_head(out, "grpc_server_handled_total", "counter",
                 "Calls that have ended, by gRPC and by JSON.");
@@ -205,7 +205,7 @@ static const char *json_path(const char *path)
     return NULL;
 }
 
-static struct route *find_route(struct wire *wire, const struct request_head *head)
+static struct route *find_route(struct door_wire *wire, const struct request_head *head)
 {
     const bool page = !head->grpc && head->verb == VERB_GET;
     const char *path = head->grpc || page ? head->path : json_path(head->path);
@@ -255,7 +255,7 @@ static bool find_client(struct rpc_call *call, const char *token)
 
 void route_call(struct rpc_call *call, const struct request_head *head)
 {
-    struct wire *wire = call->wire;
+    struct door_wire *wire = call->wire;
     const struct route *route = find_route(wire, head);
 
     call->body = head->grpc ? BODY_GRPC : BODY_JSON;

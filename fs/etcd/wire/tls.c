@@ -209,7 +209,7 @@ static long memory_control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH;
 }
 
-int tls_server_open(struct wire *wire, struct buf *why)
+int tls_server_open(struct door_wire *wire, struct buf *why)
 {
     struct tls_server *server;
 
@@ -245,7 +245,7 @@ void tls_server_close(struct tls_server *server)
 
 /* ---- Connections ---- */
 
-bool tls_begin(struct conn *conn)
+bool tls_begin(struct wire_conn *conn)
 {
     struct tls_server *server = conn->wire->tls;
     struct tls_session *tls = conn->tls = calloc(1, sizeof *tls);
@@ -264,7 +264,7 @@ bool tls_begin(struct conn *conn)
     return true;
 }
 
-void tls_end(struct conn *conn)
+void tls_end(struct wire_conn *conn)
 {
     if (conn->tls)
         SSL_free(conn->tls->ssl);
@@ -272,7 +272,7 @@ void tls_end(struct conn *conn)
 }
 
 /* False: the certificate has a common name that cannot be read. */
-static bool take_common_name(struct conn *conn)
+static bool take_common_name(struct wire_conn *conn)
 {
     const X509 *certificate = SSL_get0_peer_certificate(conn->tls->ssl);
     const X509_NAME *subject = certificate ? X509_get_subject_name(certificate) : NULL;
@@ -290,7 +290,7 @@ static bool take_common_name(struct conn *conn)
     return !len || conn->caller.common_name;
 }
 
-static void fail(struct conn *conn, int err)
+static void fail(struct wire_conn *conn, int err)
 {
     const long verdict = SSL_get_verify_result(conn->tls->ssl);
 
@@ -304,7 +304,7 @@ static void fail(struct conn *conn, int err)
     conn_touch(conn);
 }
 
-void tls_received(struct conn *conn, const uint8_t *data, size_t len)
+void tls_received(struct wire_conn *conn, const uint8_t *data, size_t len)
 {
     struct tls_session *tls = conn->tls;
     uint8_t plain[RECORD_MAX];
@@ -332,7 +332,7 @@ void tls_received(struct conn *conn, const uint8_t *data, size_t len)
         conn_touch(conn);
 }
 
-bool tls_seal(struct conn *conn, const struct buf *plain, bool last, struct buf *out)
+bool tls_seal(struct wire_conn *conn, const struct buf *plain, bool last, struct buf *out)
 {
     struct tls_session *tls = conn->tls;
     size_t n;

@@ -16,7 +16,7 @@ struct arena_block {
 
 static void *arena_alloc(void *data, size_t size)
 {
-    struct arena *arena = data;
+    struct request_arena *arena = data;
     struct arena_block *block = arena->blocks;
 
     size = (size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
@@ -45,13 +45,13 @@ static void arena_keep(void *data, void *pointer)
     (void)data, (void)pointer;
 }
 
-void arena_clear(struct arena *arena)
+void arena_clear(struct request_arena *arena)
 {
     for (struct arena_block *block = arena->blocks, *next; block; block = next) {
         next = block->next;
         free(block);
     }
-    *arena = (struct arena){0};
+    *arena = (struct request_arena){0};
 }
 
 bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out)
@@ -111,7 +111,7 @@ static int scan(const ProtobufCMessageDescriptor *type, const uint8_t *at, const
 }
 
 int unpack_request(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len,
-                   struct arena *arena, ProtobufCMessage **out)
+                   struct request_arena *arena, ProtobufCMessage **out)
 {
     ProtobufCAllocator allocator = {arena_alloc, arena_keep, arena};
     int err = len ? scan(type, data, data + len, 0) : 0;

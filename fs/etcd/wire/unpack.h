@@ -14,17 +14,17 @@ enum {
 };
 
 /* Memory that is freed all at once. {0} is an empty arena. */
-struct arena {
+struct request_arena {
     struct arena_block *blocks;
     size_t bytes, limit;
     bool full;
 };
-void arena_clear(struct arena *arena);
+void arena_clear(struct request_arena *arena);
 
 /* The message lives in `arena`, which must be empty. QE_INVAL: it is malformed; QE_LOOP: Txns are
  * nested too deeply; QE_2BIG: it needs too much memory. */
 int unpack_request(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len,
-                   struct arena *arena, ProtobufCMessage **out);
+                   struct request_arena *arena, ProtobufCMessage **out);
 
 /* One field, as the wire has it. */
 struct wire_field {

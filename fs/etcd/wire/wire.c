@@ -7,7 +7,7 @@
 
 int wire_make(struct door *door, struct buf *why)
 {
-    struct wire *wire = door->wire = calloc(1, sizeof *wire);
+    struct door_wire *wire = door->wire = calloc(1, sizeof *wire);
     int err;
 
     if (!wire)
@@ -19,7 +19,7 @@ int wire_make(struct door *door, struct buf *why)
     return err ? err : http2_setup(wire);
 }
 
-void wire_destroy(struct wire *wire)
+void wire_destroy(struct door_wire *wire)
 {
     if (!wire)
         return;
@@ -34,26 +34,26 @@ void wire_destroy(struct wire *wire)
     free(wire);
 }
 
-bool wire_has_work(const struct wire *wire)
+bool wire_has_work(const struct door_wire *wire)
 {
     return wire->ready || wire->dirty;
 }
 
-bool wire_idle(const struct wire *wire)
+bool wire_idle(const struct door_wire *wire)
 {
     return !wire->n_served && !wire->n_at_gate;
 }
 
-void wire_stats(const struct wire *wire, struct door_stats *out)
+void wire_stats(const struct door_wire *wire, struct door_stats *out)
 {
     *out = wire->stats;
     out->request_bytes = (int64_t)wire->request_bytes;
     out->unsent_bytes = (int64_t)wire->unsent;
 }
 
-static void each_conn(struct wire *wire, void (*visit)(struct conn *conn))
+static void each_conn(struct door_wire *wire, void (*visit)(struct wire_conn *conn))
 {
-    struct conn *conn;
+    struct wire_conn *conn;
 
     DL_FOREACH(wire->admitted, conn)
         visit(conn);
@@ -61,7 +61,7 @@ static void each_conn(struct wire *wire, void (*visit)(struct conn *conn))
         visit(conn);
 }
 
-static void review(struct conn *conn)
+static void review(struct wire_conn *conn)
 {
     struct rpc_call *call;
 
@@ -73,12 +73,12 @@ static void review(struct conn *conn)
     }
 }
 
-void wire_review(struct wire *wire)
+void wire_review(struct door_wire *wire)
 {
     each_conn(wire, review);
 }
 
-static void end_calls(struct conn *conn)
+static void end_calls(struct wire_conn *conn)
 {
     struct rpc_call *call;
 
@@ -89,7 +89,7 @@ static void end_calls(struct conn *conn)
         conn->protocol->goodbye(conn);
 }
 
-void wire_end_calls(struct wire *wire)
+void wire_end_calls(struct door_wire *wire)
 {
     wire_stop_listening(wire);
     wire->closing = true;
@@ -97,7 +97,7 @@ void wire_end_calls(struct wire *wire)
     wire_attend(wire);
 }
 
-void wire_hang_up(struct wire *wire)
+void wire_hang_up(struct door_wire *wire)
 {
     assert(wire->closing && wire_idle(wire));
     while (wire_has_work(wire)) { /* nothing is read any more, so this ends */

@@ -9,7 +9,7 @@
 
 #include "fs/etcd/who/who.h"
 #include "fs/etcd/wire/json.h"
-#include "fs/etcd/wire/queue.h"
+#include "fs/etcd/wire/byte_queue.h"
 #include "fs/etcd/wire/unpack.h"
 #include "fs/etcd/wire/wire.h"
 
@@ -29,15 +29,15 @@ enum {
 #define TEXT_DEADLINE "context deadline exceeded"
 #define TEXT_STOPPED "etcdserver: server stopped"
 
-struct conn;
+struct wire_conn;
 
 struct protocol {
-    bool (*open)(struct conn *conn); /* false: out of memory; `close` is called all the same */
-    void (*received)(struct conn *conn, const uint8_t *data, size_t len);
+    bool (*open)(struct wire_conn *conn); /* false: out of memory; `close` is called all the same */
+    void (*received)(struct wire_conn *conn, const uint8_t *data, size_t len);
     /* Appends what is to be sent, about WIRE_WRITE_SIZE at most. */
-    void (*produce)(struct conn *conn, struct buf *out);
-    void (*goodbye)(struct conn *conn); /* the door closes; may be NULL */
-    void (*close)(struct conn *conn);   /* the calls are detached already */
+    void (*produce)(struct wire_conn *conn, struct buf *out);
+    void (*goodbye)(struct wire_conn *conn); /* the door closes; may be NULL */
+    void (*close)(struct wire_conn *conn);   /* the calls are detached already */
 
     void (*has_output)(struct rpc_call *call);  /* it has more to send, or has ended */
     void (*wants_input)(struct rpc_call *call); /* its client may send more */
@@ -45,9 +45,9 @@ struct protocol {
 };
 extern const struct protocol http2_protocol, http1_protocol;
 
-struct conn {
+struct wire_conn {
     struct door_socket socket;
-    struct wire *wire;
+    struct door_wire *wire;
     const struct protocol *protocol; /* NULL until the first bytes tell */
     void *state;                     /* the protocol's */
     struct tls_session *tls;
@@ -71,7 +71,7 @@ struct conn {
     bool ending;             /* it is closed when all is written */
     bool dead;               /* it is closed at the end of the turn */
     bool dirty;              /* it is in wire.dirty */
-    struct conn *prev, *next, *next_dirty;
+    struct wire_conn *prev, *next, *next_dirty;
 };
 
 enum gate_step { GATE_NEW, GATE_HAS_NEWEST, GATE_HAS_LOOKED }; /* how far a message has come */
@@ -92,11 +92,11 @@ enum call_state {
 enum call_input { INPUT_OPEN, INPUT_ENDED, INPUT_END_TOLD };
 
 struct rpc_call {
-    struct wire *wire;
-    struct conn *conn; /* NULL: the protocol has let go of it */
+    struct door_wire *wire;
+    struct wire_conn *conn; /* NULL: the protocol has let go of it */
     const struct rpc_method *method;
     int64_t *outcomes; /* the counters of its method, by enum rpc_code; NULL: it has none */
-    struct client *client;
+    struct identity *client;
     void *data;
     enum call_body body;
     bool chunked;      /* HTTP/1.1: each message of a stream is a chunk */
@@ -107,9 +107,9 @@ struct rpc_call {
     struct buf in; /* the request's bytes; those before `in_pos` are used up */
     size_t in_pos;
     struct json_split split;
-    struct arena arena;   /* has the unpacked request */
-    size_t request_bytes; /* what `in` and `arena` are counted as */
-    int64_t in_since_ns;  /* when the message began that is not complete */
+    struct request_arena arena; /* has the unpacked request */
+    size_t request_bytes;       /* what `in` and `arena` are counted as */
+    int64_t in_since_ns;        /* when the message began that is not complete */
     enum call_input input;
     bool paused; /* by its service */
     bool held;   /* its next message waits, for that or another reason */
@@ -121,9 +121,9 @@ struct rpc_call {
     bool skipped_barrier; /* RPC_URGENT: the roles that the gate has may be old */
     int refusal;          /* of a stream without a client: the error that its first message gets */
 
-    struct queue out;
-    struct backlog *backlog; /* comes after `out`; NULL: nothing does */
-    int64_t out_since_ns;    /* when its client last took something, or had nothing to take */
+    struct byte_queue out;
+    struct call_backlog *backlog; /* comes after `out`; NULL: nothing does */
+    int64_t out_since_ns;         /* when its client last took something, or had nothing to take */
     bool has_sent, drained;
     int http_status;
     bool plain_text; /* the answer is no JSON */
@@ -147,18 +147,18 @@ struct wire_limits {
     int64_t handshake_ms, stall_ms, stall_pressed_ms;
 };
 
-struct wire {
+struct door_wire {
     struct door *door;
     struct wire_limits limits;
-    struct listener *listeners;
+    struct wire_listener *listeners;
     size_t n_listeners;
     struct tls_server *tls;
     struct route *routes;
     struct http2_setup *http2;
 
-    struct conn *admitted, *strangers; /* the oldest first */
+    struct wire_conn *admitted, *strangers; /* the oldest first */
     size_t n_admitted;
-    struct conn *dirty;
+    struct wire_conn *dirty;
     struct rpc_call *ready, **ready_end;
     size_t n_waiting; /* calls that count as waiting */
     size_t n_served;  /* calls that a service has */
@@ -176,21 +176,21 @@ struct wire {
 
 /* ---- listen.c ---- */
 
-int listeners_resolve(struct wire *wire, struct buf *why);
+int listeners_resolve(struct door_wire *wire, struct buf *why);
 
 /* ---- conn.c ---- */
 
 /* Takes the socket, also on failure. */
-void conn_accept(struct wire *wire, int fd, bool tls);
+void conn_accept(struct door_wire *wire, int fd, bool tls);
 /* The connection has something to write, or its `deaf` or `ending` has changed. */
-void conn_touch(struct conn *conn);
-void conn_kill(struct conn *conn);
+void conn_touch(struct wire_conn *conn);
+void conn_kill(struct wire_conn *conn);
 /* While this is on, the client has a few seconds to complete its handshake or request line. */
-void conn_await_head(struct conn *conn, bool on);
+void conn_await_head(struct wire_conn *conn, bool on);
 /* False: there are too many connections. */
-bool conn_admit(struct conn *conn);
+bool conn_admit(struct wire_conn *conn);
 /* Hands bytes to the protocol, which the first ones choose. */
-void conn_received(struct conn *conn, const uint8_t *data, size_t len);
+void conn_received(struct wire_conn *conn, const uint8_t *data, size_t len);
 
 /* ---- route.c ---- */
 
@@ -213,7 +213,7 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
               size_t len);
 /* Finds the call's method and client, or ends the call with the reason why not. */
 void route_call(struct rpc_call *call, const struct request_head *head);
-void routes_free(struct wire *wire);
+void routes_free(struct door_wire *wire);
 
 /* ---- gate.c ---- */
 
@@ -227,7 +227,7 @@ void gate_forget(struct rpc_call *call); /* it is freed */
 
 /* ---- call.c ---- */
 
-struct rpc_call *call_new(struct conn *conn); /* NULL: out of memory */
+struct rpc_call *call_new(struct wire_conn *conn); /* NULL: out of memory */
 void call_received(struct rpc_call *call, const uint8_t *data, size_t len);
 void call_input_ends(struct rpc_call *call);
 /* wire_attend will look at it. */
@@ -242,7 +242,7 @@ bool call_may_have_written(const struct rpc_call *call);
 
 /* ---- backlog.c ---- */
 
-size_t backlog_bytes(const struct backlog *backlog);          /* 0 for NULL */
+size_t backlog_bytes(const struct call_backlog *backlog);     /* 0 for NULL */
 void backlog_add(struct rpc_call *call, struct buf *message); /* it is empty afterwards */
 void backlog_drop(struct rpc_call *call);                     /* also if it has none */
 
@@ -255,11 +255,11 @@ struct framing { /* how the messages of a call go out */
 };
 struct framing framing_of(const struct rpc_call *call);
 /* Appends an encoded message, which is empty afterwards. False: out of memory. Any thread. */
-bool frame_message(const struct framing *framing, struct buf *message, struct queue *to);
+bool frame_message(const struct framing *framing, struct buf *message, struct byte_queue *to);
 /* False: the call has ended, perhaps just now because too much is unsent. */
 bool call_may_send(struct rpc_call *call);
 /* Takes framed messages. Unless they are whole, the connection ends. */
-void call_add_output(struct rpc_call *call, struct queue *framed, bool is_whole);
+void call_add_output(struct rpc_call *call, struct byte_queue *framed, bool is_whole);
 /* Sets the outcome, and tells the protocol. Only the first one counts. */
 void call_end(struct rpc_call *call, enum rpc_code code, const char *text);
 /* Moves so many bytes of the call's output to `out`. False: out of memory. */
@@ -269,11 +269,11 @@ const char *call_content_type(const struct rpc_call *call);
 
 /* ---- limits.c ---- */
 
-void limits_init(struct wire *wire);
-void limits_begin_ticks(struct wire *wire);
-bool limits_allow_message(const struct wire *wire, size_t len);
+void limits_init(struct door_wire *wire);
+void limits_begin_ticks(struct door_wire *wire);
+bool limits_allow_message(const struct door_wire *wire, size_t len);
 /* Whether the connection may open another call. */
-bool limits_allow_call(const struct conn *conn);
+bool limits_allow_call(const struct wire_conn *conn);
 /* Counts what the call's request takes now. False: that is too much. */
 bool limits_count_request(struct rpc_call *call, size_t bytes);
 /* Whether a service may get the first message of this call. */
@@ -281,25 +281,25 @@ bool limits_allow_start(const struct rpc_call *call);
 /* Whether its messages have to wait, since its client takes too few answers. */
 bool limits_hold_back(const struct rpc_call *call);
 /* Whether the connection stays although it takes nothing. */
-bool limits_allow_pause(const struct conn *conn);
+bool limits_allow_pause(const struct wire_conn *conn);
 bool limits_allow_answer(const struct rpc_call *call);
-void limits_count_unsent(struct conn *conn, size_t more, size_t less);
+void limits_count_unsent(struct wire_conn *conn, size_t more, size_t less);
 
 /* ---- http2.c ---- */
 
-int http2_setup(struct wire *wire);
-void http2_setup_free(struct wire *wire);
+int http2_setup(struct door_wire *wire);
+void http2_setup_free(struct door_wire *wire);
 
 /* ---- tls.c ---- */
 
-int tls_server_open(struct wire *wire, struct buf *why);
+int tls_server_open(struct door_wire *wire, struct buf *why);
 void tls_server_start(struct tls_server *server); /* when the member runs; NULL is fine */
 void tls_server_close(struct tls_server *server);
-bool tls_begin(struct conn *conn);
-void tls_end(struct conn *conn);
+bool tls_begin(struct wire_conn *conn);
+void tls_end(struct wire_conn *conn);
 /* Decrypts, for conn_received. What TLS itself has to answer is appended to conn->pending. */
-void tls_received(struct conn *conn, const uint8_t *data, size_t len);
+void tls_received(struct wire_conn *conn, const uint8_t *data, size_t len);
 /* Appends the records for `plain`; with `last`, the end of TLS, too. False: it has failed. */
-bool tls_seal(struct conn *conn, const struct buf *plain, bool last, struct buf *out);
+bool tls_seal(struct wire_conn *conn, const struct buf *plain, bool last, struct buf *out);
 
 #endif

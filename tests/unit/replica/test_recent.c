@@ -16,7 +16,7 @@ enum { START = 10, STEP = 2, SMALL = 100, BIG = 1 << 20 }; /* each second index 
 
 static struct {
     struct member place; /* only its directory */
-    struct recent recent;
+    struct recent_entries recent;
     struct buf entries[64]; /* by index */
     uint64_t last;
     uint8_t cluster[STORE_CLUSTER_ID_SIZE];

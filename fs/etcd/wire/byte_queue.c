@@ -1,4 +1,4 @@
-#include "fs/etcd/wire/queue.h"
+#include "fs/etcd/wire/byte_queue.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -12,28 +12,28 @@ enum {
     RELEASED_AT_ONCE = 8 << 20, /* a multiple of the size of a page */
 };
 
-struct queue_piece {
-    struct queue_piece *next;
+struct byte_queue_piece {
+    struct byte_queue_piece *next;
     uint8_t *data; /* `room`, or a buffer that was taken over */
     size_t pos, len, cap;
     uint8_t room[];
 };
 
-static struct queue_piece *add_piece(struct queue *queue, size_t cap)
+static struct byte_queue_piece *add_piece(struct byte_queue *queue, size_t cap)
 {
-    struct queue_piece *piece = malloc(sizeof *piece + cap);
+    struct byte_queue_piece *piece = malloc(sizeof *piece + cap);
 
     if (!piece)
         return NULL;
-    *piece = (struct queue_piece){.data = piece->room, .cap = cap};
+    *piece = (struct byte_queue_piece){.data = piece->room, .cap = cap};
     *(queue->last ? &queue->last->next : &queue->first) = piece;
     queue->last = piece;
     return piece;
 }
 
-uint8_t *queue_extend(struct queue *queue, size_t len)
+uint8_t *byte_queue_extend(struct byte_queue *queue, size_t len)
 {
-    struct queue_piece *piece = queue->last;
+    struct byte_queue_piece *piece = queue->last;
 
     assert(len);
     if (!piece || piece->cap - piece->len < len) {
@@ -50,19 +50,19 @@ uint8_t *queue_extend(struct queue *queue, size_t len)
     return piece->data + piece->len - len;
 }
 
-bool queue_append(struct queue *queue, const void *data, size_t len)
+bool byte_queue_append(struct byte_queue *queue, const void *data, size_t len)
 {
-    uint8_t *to = len ? queue_extend(queue, len) : NULL;
+    uint8_t *to = len ? byte_queue_extend(queue, len) : NULL;
 
     if (to)
         memcpy(to, data, len);
     return to || !len;
 }
 
-bool queue_adopt(struct queue *queue, struct buf *bytes)
+bool byte_queue_adopt(struct byte_queue *queue, struct buf *bytes)
 {
-    struct queue_piece *piece = bytes->len < ADOPT_MIN ? NULL : add_piece(queue, 0);
-    bool ok = piece || queue_append(queue, bytes->data, bytes->len);
+    struct byte_queue_piece *piece = bytes->len < ADOPT_MIN ? NULL : add_piece(queue, 0);
+    bool ok = piece || byte_queue_append(queue, bytes->data, bytes->len);
 
     if (piece) {
         piece->data = bytes->data;
@@ -75,19 +75,19 @@ bool queue_adopt(struct queue *queue, struct buf *bytes)
     return ok;
 }
 
-void queue_join(struct queue *queue, struct queue *more)
+void byte_queue_join(struct byte_queue *queue, struct byte_queue *more)
 {
     if (!more->first)
         return;
     *(queue->last ? &queue->last->next : &queue->first) = more->first;
     queue->last = more->last;
     queue->len += more->len;
-    *more = (struct queue){0};
+    *more = (struct byte_queue){0};
 }
 
 /* The kernel takes a tenth of a second to free 1G. So a long piece gives its pages back in parts,
  * while it is sent. The last `n` bytes have just been taken. */
-static void release_taken(const struct queue_piece *piece, size_t n)
+static void release_taken(const struct byte_queue_piece *piece, size_t n)
 {
     const size_t beyond = (uintptr_t)(piece->data + piece->pos) % RELEASED_AT_ONCE;
 
@@ -96,12 +96,12 @@ static void release_taken(const struct queue_piece *piece, size_t n)
                       MADV_DONTNEED);
 }
 
-void queue_take(struct queue *queue, size_t len, uint8_t *to)
+void byte_queue_take(struct byte_queue *queue, size_t len, uint8_t *to)
 {
     assert(len <= queue->len);
     queue->len -= len;
     while (len) {
-        struct queue_piece *piece = queue->first;
+        struct byte_queue_piece *piece = queue->first;
         size_t n;
 
         assert(piece);

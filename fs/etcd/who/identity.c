@@ -16,14 +16,14 @@ struct groups {
     size_t n;
 };
 
-struct lookup {
+struct group_lookup {
     struct door_job job;
     struct door *door;
-    struct client *client;
+    struct identity *client;
     struct groups groups;
 };
 
-static bool set_groups(struct client *client, uint32_t gid, const uint32_t *groups, size_t n)
+static bool set_groups(struct identity *client, uint32_t gid, const uint32_t *groups, size_t n)
 {
     uint32_t *all = malloc((n + 1) * sizeof *all);
 
@@ -39,10 +39,10 @@ static bool set_groups(struct client *client, uint32_t gid, const uint32_t *grou
     return true;
 }
 
-struct client *client_new(const struct who *who, uint32_t uid, uint32_t gid, const uint32_t *groups,
-                          size_t n_groups)
+struct identity *identity_new(const struct who *who, uint32_t uid, uint32_t gid,
+                              const uint32_t *groups, size_t n_groups)
 {
-    struct client *client = calloc(1, sizeof *client);
+    struct identity *client = calloc(1, sizeof *client);
 
     if (!client || !set_groups(client, gid, groups, n_groups)) {
         free(client);
@@ -54,13 +54,13 @@ struct client *client_new(const struct who *who, uint32_t uid, uint32_t gid, con
     return client;
 }
 
-struct client *client_ref(struct client *client)
+struct identity *identity_ref(struct identity *client)
 {
     client->refs++;
     return client;
 }
 
-void client_unref(struct client *client)
+void identity_unref(struct identity *client)
 {
     if (!client || --client->refs)
         return;
@@ -71,26 +71,26 @@ void client_unref(struct client *client)
     free(client);
 }
 
-struct client *client_of_user(const struct who *who, struct user *user)
+struct identity *identity_of_user(const struct who *who, struct user *user)
 {
-    struct client *client = user->client;
+    struct identity *client = user->client;
 
     if (client)
         return client;
-    client = client_new(who, user->uid, user->groups[0], user->groups, user->n_groups);
+    client = identity_new(who, user->uid, user->groups[0], user->groups, user->n_groups);
     if (!client || !(client->is.name = strdup(user->name))) {
-        client_unref(client);
+        identity_unref(client);
         return NULL;
     }
     client->is.by_roles = user->by_roles;
     user->client = client;
-    client_renew(user);
+    identity_renew(user);
     return client;
 }
 
-void client_renew(const struct user *user)
+void identity_renew(const struct user *user)
 {
-    struct client *client = user->client;
+    struct identity *client = user->client;
 
     if (!user->by_roles)
         return;
@@ -130,7 +130,7 @@ static bool take_number(const char **text, uint32_t *out)
     return ok;
 }
 
-int client_of_setting(const struct who *who, const char *text, struct client **out)
+int identity_of_setting(const struct who *who, const char *text, struct identity **out)
 {
     struct passwd entry, *found = NULL;
     struct groups groups = {0};
@@ -151,14 +151,14 @@ int client_of_setting(const struct who *who, const char *text, struct client **o
     } else {
         return QE_NOENT;
     }
-    *out = client_new(who, uid, groups.gid, groups.list, groups.n);
+    *out = identity_new(who, uid, groups.gid, groups.list, groups.n);
     free(groups.list);
     return *out ? 0 : QE_NOMEM;
 }
 
 static void lookup_run(struct door_job *job, struct store_reader *reader)
 {
-    struct lookup *lookup = DOOR_OWNER(job, struct lookup, job);
+    struct group_lookup *lookup = DOOR_OWNER(job, struct group_lookup, job);
 
     (void)reader;
     look_up_groups(lookup->client->is.uid, &lookup->groups);
@@ -166,45 +166,45 @@ static void lookup_run(struct door_job *job, struct store_reader *reader)
 
 static void lookup_done(struct door_job *job)
 {
-    struct lookup *lookup = DOOR_OWNER(job, struct lookup, job);
+    struct group_lookup *lookup = DOOR_OWNER(job, struct group_lookup, job);
 
     if (!set_groups(lookup->client, lookup->groups.gid, lookup->groups.list, lookup->groups.n))
         door_complain(lookup->door, "user %u gets no groups: out of memory",
                       lookup->client->is.uid);
     lookup->client->incomplete = false;
     lookup->door->review_calls(lookup->door->wire);
-    client_unref(lookup->client);
+    identity_unref(lookup->client);
     free(lookup->groups.list);
     free(lookup);
 }
 
-struct client *client_of_account(struct door *door, uint32_t uid)
+struct identity *identity_of_account(struct door *door, uint32_t uid)
 {
     const int64_t now = door_loop_now(door->loop);
     struct account *accounts = door->who->accounts, *oldest = accounts;
-    struct lookup *lookup;
-    struct client *client;
+    struct group_lookup *lookup;
+    struct identity *client;
 
     for (size_t i = 0; i < ACCOUNTS_KEPT; i++) {
         client = accounts[i].client;
         if (client && client->is.uid == uid &&
             (client->incomplete || now - accounts[i].since_ns < ACCOUNT_LASTS_NS))
-            return client_ref(client);
+            return identity_ref(client);
         if (accounts[i].since_ns < oldest->since_ns)
             oldest = &accounts[i];
     }
     lookup = calloc(1, sizeof *lookup);
-    client = lookup ? client_new(door->who, uid, NOGROUP, NULL, 0) : NULL;
+    client = lookup ? identity_new(door->who, uid, NOGROUP, NULL, 0) : NULL;
     if (!client) {
         free(lookup);
         return NULL;
     }
     client->incomplete = true;
-    client_unref(oldest->client);
-    *oldest = (struct account){client_ref(client), now};
-    *lookup = (struct lookup){.job = {.run = lookup_run, .done = lookup_done},
-                              .door = door,
-                              .client = client_ref(client)};
+    identity_unref(oldest->client);
+    *oldest = (struct account){identity_ref(client), now};
+    *lookup = (struct group_lookup){.job = {.run = lookup_run, .done = lookup_done},
+                                    .door = door,
+                                    .client = identity_ref(client)};
     door_work(door, &lookup->job);
     return client;
 }
