@@ -1,5 +1,6 @@
 #include "replica/fleet/contacts.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -69,6 +70,7 @@ static size_t place_of(const struct contacts *c, uint32_t id)
 
 static void put(struct contacts *c, size_t i, const struct relay_peer *peer)
 {
+    assert(i < CONTACTS_MAX);
     c->changed =
         c->changed || c->list[i].id != peer->id || strcmp(c->list[i].address, peer->address) != 0;
     c->list[i] = *peer;

@@ -1,5 +1,6 @@
 /* A reader as a node of the relay. Entries go to its store thread as those of libraft do on a
  * member. What client/ asks of a leader goes up the tree (fleet_reader_upstream). */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -80,6 +81,7 @@ static int take(void *data, const struct relay_entry *entries, size_t n, size_t 
 
         if (err)
             return err;
+        assert(e->index > r->fleet.relay.last);
         *crc = its_crc;
     }
     return 0;

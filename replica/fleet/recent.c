@@ -4,6 +4,7 @@
  *     4  CRC32C of the bytes above      then the entry, which has a checksum of its own */
 #include "replica/fleet/recent.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,6 +53,7 @@ static size_t find(const struct recent_file *f, uint64_t after)
  * entry. */
 static void cut(struct recent_file *f, size_t n)
 {
+    assert(n <= f->n);
     f->n = n;
     f->size = n ? f->places[n - 1].offset + f->places[n - 1].len : 0;
     if (f->fd >= 0 && ftruncate(f->fd, f->size))

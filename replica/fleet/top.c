@@ -1,5 +1,6 @@
 /* A member as a top of the relay. Its children get the committed entries of libraft's log, and its
  * own read barrier answers their questions. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -56,6 +57,7 @@ static void begin_barrier(struct replica *r)
 
     if (t->serves || t->wanted <= r->fleet.relay.answered)
         return;
+    assert(t->wanted <= r->fleet.relay.asked);
     t->serves = t->wanted;
     atomic_store(&t->result, NO_RESULT);
     t->barrier = (struct replica_request){.data = r, .cb = barrier_cb};
@@ -66,6 +68,7 @@ static void ask(void *data, uint64_t question)
 {
     struct replica *r = data;
 
+    assert(question > r->fleet.top.wanted);
     r->fleet.top.wanted = question;
     if (replica_fresh(r))
         relay_answer(&r->fleet.relay, question, replica_reached(r));

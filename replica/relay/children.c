@@ -1,4 +1,5 @@
 /* The children of a node: who gets a place, the beats that go down, the reports that come up. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,6 +40,8 @@ void relay__drop_child(struct relay *n, struct relay_child *c)
     DL_DELETE(n->children, c);
     n->n_children--;
     n->n_seated -= c->seated;
+    assert(n->n_seated <= n->n_children);
+    assert((n->n_children == 0) == (n->children == NULL));
     free(c);
 }
 
@@ -67,6 +70,7 @@ static void beat(struct relay *n, const struct relay_child *only)
     const struct relay_child *c;
     unsigned seated = 0;
 
+    assert(n->parent.n_way < RELAY_WAY_MAX);
     b.n_way = relay__parent_speaks(n) ? n->parent.n_way : 0;
     b.way = memcpy(way, n->parent.way, b.n_way * sizeof *way);
     way[b.n_way++] = n->id;

@@ -1,5 +1,6 @@
 /* Read barriers on their way up the tree. One question of a node serves all askers that came before
  * it left: its children and the node itself. The top answers with an index of the log. */
+#include <assert.h>
 #include <utlist.h>
 
 #include "replica/relay/parts.h"
@@ -25,6 +26,7 @@ void relay__questions_send(struct relay *n)
     struct relay_child *c;
     bool wanted;
 
+    assert(n->answered <= n->asked && n->asked - n->answered <= RELAY_QUESTIONS);
     if (n->asked - n->answered >= RELAY_QUESTIONS || (!n->is_top && !n->parent.link) ||
         !may_read(n))
         return;
@@ -54,6 +56,7 @@ static uint64_t uncover(const struct relay *n, struct relay_asker *a, uint64_t q
 {
     uint64_t id = 0;
 
+    assert(question <= n->asked);
     for (uint64_t q = n->answered + 1; q <= question; q++) {
         id = a->covered[q % RELAY_QUESTIONS] ? a->covered[q % RELAY_QUESTIONS] : id;
         a->covered[q % RELAY_QUESTIONS] = 0;

@@ -15,9 +15,10 @@ enum {
     REFERRED_MAX = 16,      /* readers that are asked in one round */
 };
 
-/* Whom the members name comes after all members. */
+/* Candidates are asked in the order of their ranks. A reader to which a member has referred us is
+ * asked after all members. */
 enum { RANK_NEAR, RANK_MEMBER, RANK_LEADER = RELAY_WAY_MAX, RANK_LAST };
-enum { RANK_OTHER = RANK_LAST + 2 * RELAY_CANDIDATES }; /* after all whom the members name */
+enum { RANK_OTHER = RANK_LAST + 2 * RELAY_CANDIDATES }; /* after those readers */
 
 /* ---- Whether to search ---- */
 

@@ -97,6 +97,9 @@ static void send_batch(struct relay *n, struct relay_child *c, struct entry_batc
         say_unfit(n, c, false);
         return;
     }
+    assert(b->m.after == c->sent);
+    assert(b->m.upto <= n->cleared);
+    assert(b->bytes.len <= RELAY_BATCH_BYTES || b->m.n_index == 1);
     if (b->bytes.len > RELAY_BATCH_BYTES) {
         n->large_after = c->sent;
         if (b->large_room <= 0)
@@ -248,10 +251,12 @@ void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *
         err = QE_AGAIN;
     else
         err = n->host->take(n->data, entries, count, &taken, &n->crc);
+    assert(taken <= count);
     if (taken > 0)
         n->upto = n->last = entries[taken - 1].index;
     if (!err && m->upto > n->upto)
         n->upto = m->upto;
+    assert(n->last <= n->upto);
     relay_feed(n);
     relay__note_progress(n);
     if (err == QE_CORRUPT)
