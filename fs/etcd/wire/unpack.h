@@ -33,7 +33,7 @@ struct wire_field {
     uint64_t value;      /* of a varint; else the length of `data` */
     const uint8_t *data; /* NULL for a varint */
 };
-/* These two move `*at` on. False: what stands there is malformed, or cut off by `end`. */
+/* Moves `*at` on. False: what stands there is malformed, or cut off by `end`. */
 bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out);
 
 #endif
