@@ -49,7 +49,9 @@ by_root() { has "$(as "$ROOT" "$@")" '{"header"'; }
     fails_with "invalid user ID or password" ctl --user ann:first get /app
     ctl --user ann:second put /apple v
     holds "$MNT/apple" v
-    has "$("$QUORUMFS" log --last 1 "$MNT/apple")" ann
+    has "$("$QUORUMFS" log --last 1 "$MNT/apple")" "ann as root from"
+    ctl --user root:first put /apple v
+    same "the writer" "$("$QUORUMFS" log --last 1 "$MNT/apple" | grep -o 'root.* from')" "root from"
     fails_with "permission denied" ctl --user ann:second get /other
     fails_with "permission denied" ctl --user ann:second auth disable
     ctl --user root:first auth disable

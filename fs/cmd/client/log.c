@@ -93,7 +93,8 @@ static void print_writer(struct log *l, const struct event *e)
     const char *const *names = e->author.name;
 
     print_name("", names[STORE_AUTHOR_LOGIN], " as ");
-    print_name("", names[STORE_AUTHOR_ETCD_USER], " as ");
+    if (strcmp(names[STORE_AUTHOR_ETCD_USER], user_of(l, e)) != 0)
+        print_name("", names[STORE_AUTHOR_ETCD_USER], " as ");
     print_name("", user_of(l, e), "");
     if (!*user_of(l, e))
         printf("uid %" PRId64, e->uid);
