@@ -130,6 +130,11 @@ int store_kv_range(struct store_reader *r, struct store_kv_view *view,
  * for one key, and for a range without an upper bound. */
 int store_kv_is_longer(struct store_reader *r, const struct store_range *range, int64_t n,
                        bool *is_longer);
+/* Takes a row off the view for each key that the range has now, without reading the keys. A scan
+ * would take at least as many. QE_2BIG, or QE_ACCES if the whole range is denied. For a range with
+ * an end, from level 6 on. */
+int store_kv_charge(struct store_reader *r, struct store_kv_view *view,
+                    const struct store_range *range);
 int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out); /* appends */
 int store_kv_value_size(struct store_reader *r, int64_t seq, size_t *size);
 int store_kv_holds(struct store_reader *r, struct store_kv_view *view,

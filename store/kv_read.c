@@ -91,6 +91,28 @@ int store_kv_is_longer(struct store_reader *r, const struct store_range *range, 
     return err;
 }
 
+int store_kv_charge(struct store_reader *r, struct store_kv_view *view,
+                    const struct store_range *range)
+{
+    const bool is_endless = !store_bytes_compare(range->end, KV_TEXT("\0"));
+    struct kv_guard guard = scan_of(r, view).guard;
+    sqlite3_stmt *q =
+        conn_stmt(guard.conn, is_endless ? STMT_KV_COUNT_FROM : STMT_KV_COUNT_BETWEEN);
+    int err = kv_guard_range(&guard, range);
+
+    assert(range->end.len);
+    if (err)
+        return err;
+    bind_b(q, 1, range->key.data, range->key.len);
+    bind_b(q, 2, range->end.data, range->end.len);
+    bind_i(q, 3, view->rows_left + 1);
+    err = conn_get(guard.conn, q, QE_CORRUPT);
+    if (!err)
+        err = kv_spend(&guard, col_i(q, 0), 0);
+    conn_reset(q);
+    return err;
+}
+
 int store_kv_holds(struct store_reader *r, struct store_kv_view *view,
                    const struct store_step *compare, bool *holds)
 {

@@ -215,6 +215,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_KV_FROM_VALUES] = {KV_WITH_VALUES "WHERE key >= ?1 ORDER BY key", READ | LEVEL_4},
     [STMT_KV_BETWEEN_VALUES] = {KV_WITH_VALUES "WHERE key >= ?1 AND key < ?2 ORDER BY key", READ | LEVEL_4},
     [STMT_KV_NTH] = {"SELECT 1 FROM kv WHERE key >= ?1 AND key < ?2 LIMIT 1 OFFSET ?3", READ | LEVEL_4},
+    [STMT_KV_COUNT_FROM] = {"SELECT count(*) FROM (SELECT 1 FROM kv WHERE key >= ?1 LIMIT ?3)", READ | LEVEL_4},
+    [STMT_KV_COUNT_BETWEEN] = {"SELECT count(*) FROM (SELECT 1 FROM kv WHERE key >= ?1 AND key < ?2 LIMIT ?3)", READ | LEVEL_4},
     [STMT_KV_SET] = {"INSERT INTO kv(" KV_COLUMNS ") VALUES(?1, ?2, ?3, ?4, ?5, ?6) "
                      "ON CONFLICT(key) DO UPDATE SET id = ?2, seq = ?3, create_rev = ?4, version = ?5, lease = ?6", WRITE | LEVEL_4},
     /* Both are about the ?2 oldest events below ?1. */

@@ -25,6 +25,7 @@ target_sources(qfs_fs PRIVATE
     keys/answer.c
     keys/behind.c
     keys/contend.c
+    keys/cost.c
     keys/encode.c
     keys/hash_kv.c
     keys/interests.c

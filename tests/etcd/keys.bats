@@ -74,6 +74,11 @@ entries() { find . -mindepth 1 | wc -l; }
     keys large_answers
 }
 
+@test "a write that would read too many keys is refused before it enters the log" {
+    chmod 755 .
+    keys too_many_rows
+}
+
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
 # bats test_tags=long

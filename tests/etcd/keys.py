@@ -202,6 +202,27 @@ def as_nobody() -> Iterator[None]:
         os.seteuid(0)
 
 
+def too_many_rows() -> None:
+    """The ranges of `gets` have 1,050,000 keys together."""
+    os.mkdir("d")
+    os.chmod("d", 0o777)
+    put_many(500, "d/{}")
+    gets = [{"request_txn": {"success": [{"request_range": ALL}] * 42}}] * 50
+    deletes = [{"request_txn": {"success": [{"request_delete_range": ALL}] * 42}}] * 50
+    writes = [{"request_put": {"key": b64(PREFIX + "d/new")}}, *gets]
+    exist = {**ALL, "target": "VERSION", "result": "GREATER"}
+    with as_nobody():
+        before = call("maintenance/status", {})["raftIndex"]
+        for _ in range(3):
+            error = json.load(send("kv/txn", {"compare": [exist], "success": writes}))["error"]
+            expect("the refusal", error, "etcdserver: request is too large")
+        entries = int(call("maintenance/status", {})["raftIndex"]) - int(before)
+        expect(f"{entries} new entries of the log are fewer than the refusals", entries < 3, True)
+        answer = call("kv/txn", {"compare": [exist], "success": deletes, "failure": writes})
+    expect("the other branch and deleted keys do not count", answer["succeeded"], True)
+    expect("what is left", os.listdir("d"), [])
+
+
 def unreadable() -> None:
     """A watcher's events lead to what a range shows, whatever root does to the files."""
     first = put(["conf"]) + 1

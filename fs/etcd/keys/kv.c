@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "fs/etcd/keys/answer.h"
-#include "fs/etcd/keys/plan.h"
+#include "fs/etcd/keys/cost.h"
 
 enum { STEPS_A_ROW = 4 }; /* so many are unpacked and checked in the time of one row */
 
@@ -20,9 +20,11 @@ struct kv_call {
     struct store_user user;
     int64_t oldest_rev; /* as in the plan */
     bool shows_state;
-    int64_t base;        /* the revision before its write; 0: it only reads */
-    struct buf answer;   /* a worker's */
-    struct buf left_out; /* as in the answer */
+    enum store_op_kind kind; /* of its command, */
+    struct buf steps;        /* which has these; empty once it is submitted */
+    int64_t base;            /* the revision before its write; 0: it only reads */
+    struct buf answer;       /* a worker's */
+    struct buf left_out;     /* as in the answer */
 };
 
 /* ---- Answering ---- */
@@ -103,6 +105,8 @@ static void answer(struct task *task)
         task_read_short(task, answer_on_loop);
 }
 
+/* ---- Writing ---- */
+
 static void applied(struct task *task)
 {
     if (task->err == QE_NOSPC)
@@ -110,6 +114,34 @@ static void applied(struct task *task)
     if (!task->err)
         ((struct kv_call *)task)->base = task->rev - (int64_t)task->ino;
     answer(task);
+}
+
+static void submit_or_fail(struct task *task)
+{
+    struct kv_call *c = (struct kv_call *)task;
+
+    if (task->err) {
+        buf_fini(&c->steps);
+        task_fail(task, task->err);
+        return;
+    }
+    if (c->shows_state)
+        task_keep(task, c->oldest_rev);
+    task_submit_steps(task, c->kind, bytes_in(&c->steps), applied);
+    buf_fini(&c->steps);
+}
+
+static int read_cost(struct task *task, struct store_reader *reader)
+{
+    return cost_check(task, ((struct kv_call *)task)->txn, reader);
+}
+
+static void check_cost(struct task *task)
+{
+    if (task->err)
+        submit_or_fail(task);
+    else
+        task_read_long(task, read_cost, submit_or_fail);
 }
 
 /* ---- Calls ---- */
@@ -128,11 +160,12 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
     if (err) {
         task_fail(task, err);
     } else if (plan.puts || plan.deletes) {
-        if (plan.shows_state)
-            task_keep(task, plan.oldest_rev);
-        task_submit_steps(task,
-                          plan_frees(&plan, task->door->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV,
-                          bytes_in(&plan.steps), applied);
+        c->kind = plan_frees(&plan, task->door->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV;
+        buf_move(&c->steps, &plan.steps);
+        if (cost_may_be_high(task, txn, &plan) && !door_may_write(task->door))
+            task_await_newest(task, check_cost);
+        else
+            submit_or_fail(task);
     } else if (plan.needs_newest) {
         task_await_newest(task, answer);
     } else {

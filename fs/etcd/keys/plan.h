@@ -12,6 +12,7 @@ struct txn_plan {
     bool shows_state;   /* its answer needs more than its revision */
     int64_t oldest_rev; /* that a range names; INT64_MAX: none does */
     size_t n_steps;     /* with the compares */
+    size_t n_ranges;    /* steps with an end; a delete that shows its keys counts twice */
     struct writes writes;
 };
 

@@ -1,0 +1,18 @@
+/* Finds out whether a write would read too many keys, before it enters the log.
+ *
+ * The store refuses such a write only when it reaches the limit, and all writes of all members wait
+ * until then. The door decides the compares as store/kv_op.c does, and only counts the keys of the
+ * other steps. It never counts more than the store, which has the last word. */
+#ifndef QFS_FS_ETCD_KEYS_COST_H
+#define QFS_FS_ETCD_KEYS_COST_H
+
+#include "fs/etcd/keys/plan.h"
+
+/* Whether it is worth a call of cost_check on a worker. Reads LOOP_ROWS rows at most. */
+bool cost_may_be_high(const struct task *task, const Etcdserverpb__TxnRequest *txn,
+                      const struct txn_plan *plan);
+/* 0, QE_2BIG, or QE_INTR if the task is abandoned. Any thread. */
+int cost_check(const struct task *task, const Etcdserverpb__TxnRequest *txn,
+               struct store_reader *reader);
+
+#endif
