@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/etcd/base/errors.h"
+#include "fs/etcd/who/who.h"
 
 void *task_for_call(struct rpc_call *call, size_t size)
 {

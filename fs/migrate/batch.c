@@ -54,7 +54,7 @@ int batch_flush(struct move_batch *b, int status)
     return status;
 }
 
-struct batch_change { /* one allocation; it begins with its operation */
+struct batched_key { /* one allocation; it begins with its operation */
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
     Etcdserverpb__DeleteRangeRequest deletion;
@@ -64,9 +64,9 @@ struct batch_change { /* one allocation; it begins with its operation */
 static Etcdserverpb__RequestOp *change_new(const Etcdserverpb__KeyValue *kv, bool deletes)
 {
     const size_t len = deletes ? 0 : kv->value.len;
-    struct batch_change *c = client_memory(malloc(sizeof *c + kv->key.len + len));
+    struct batched_key *c = client_memory(malloc(sizeof *c + kv->key.len + len));
 
-    *c = (struct batch_change){ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__PUT_REQUEST__INIT,
+    *c = (struct batched_key){ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__PUT_REQUEST__INIT,
                                ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT};
     c->put.key = c->deletion.key = (ProtobufCBinaryData){kv->key.len, c->bytes};
     c->put.value = (ProtobufCBinaryData){len, c->bytes + kv->key.len};
