@@ -193,6 +193,50 @@ static int look_at(struct kv_guard guard, const struct store_range *range, int64
     return err;
 }
 
+/* Whether the user may list a directory and all above it, and none has changed after `rev`. */
+static bool has_stayed_open(struct conn *c, const struct store_user *user, uint64_t dir,
+                            int64_t rev)
+{
+    struct content_at where;
+    struct store_attr attr;
+
+    for (; !attr_at(c, STORE_HEAD, dir, &attr, &where); dir = attr.parent) {
+        if (attr.mod_rev > rev || !kv_allows(user, &attr, KV_READ | KV_SEARCH))
+            return false;
+        if (dir == STORE_ROOT_INO)
+            return true;
+    }
+    return false;
+}
+
+static bool is_plainly_shown(struct conn *c, struct store_today *today, int64_t seq, int64_t rev)
+{
+    struct store_attr file;
+
+    if (!seq)
+        return true;
+    if (kv_file(c, seq, &file) || file.mod_rev > rev || !kv_allows(&today->user, &file, KV_READ))
+        return false;
+    if (file.parent != today->open_dir && !has_stayed_open(c, &today->user, file.parent, rev))
+        return false;
+    today->open_dir = file.parent;
+    return !today_allows(c, today, file.ino, KV_READ) && today->open_dir == file.parent;
+}
+
+/* The usual case: the user sees both sides of the event, and one walk of the directories proves it.
+ * Otherwise look_at decides. It walks them for each side, as they were and as they are today. */
+static bool is_plain(struct store_reader *r, const struct store_user *user,
+                     const struct store_kv_event *e, int64_t rev_before)
+{
+    struct store_today today = {.listed_from = STORE_ROOT_INO};
+
+    if (!user || !user->uid)
+        return true;
+    today.user = *user;
+    return is_plainly_shown(conn_of(r), &today, e->was.seq, rev_before) &&
+           is_plainly_shown(conn_of(r), &today, e->now.seq, e->now.mod_rev);
+}
+
 int store_kv_event_for(struct store_reader *r, const struct store_user *user,
                        const struct store_range *range, struct store_kv_event *e)
 {
@@ -200,10 +244,16 @@ int store_kv_event_for(struct store_reader *r, const struct store_user *user,
     /* An earlier step of the same transaction may have put the key. */
     const int64_t rev_before = rev - (e->was.mod_rev < rev);
     struct side was, now;
-    int err = look_at(guard_at(r, user, rev_before), range, e->was.seq, &was);
+    int err = 0;
 
-    if (!err)
-        err = look_at(guard_at(r, user, rev), range, e->now.seq, &now);
+    if (is_plain(r, user, e, rev_before)) {
+        was = (struct side){.sight = e->was.seq ? KV_SHOWN : KV_UNLISTED};
+        now = (struct side){.sight = e->now.seq ? KV_SHOWN : KV_UNLISTED};
+    } else {
+        err = look_at(guard_at(r, user, rev_before), range, e->was.seq, &was);
+        if (!err)
+            err = look_at(guard_at(r, user, rev), range, e->now.seq, &now);
+    }
     if (err)
         return err;
     if (r->conn.level < STORE_KEYS_2_LEVEL &&

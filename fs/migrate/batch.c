@@ -67,7 +67,7 @@ static Etcdserverpb__RequestOp *change_new(const Etcdserverpb__KeyValue *kv, boo
     struct batched_key *c = client_memory(malloc(sizeof *c + kv->key.len + len));
 
     *c = (struct batched_key){ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__PUT_REQUEST__INIT,
-                               ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT};
+                              ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT};
     c->put.key = c->deletion.key = (ProtobufCBinaryData){kv->key.len, c->bytes};
     c->put.value = (ProtobufCBinaryData){len, c->bytes + kv->key.len};
     c->put.lease = kv->lease;

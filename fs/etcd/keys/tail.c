@@ -93,6 +93,13 @@ static bool is_alike(const struct watcher *a, const struct watcher *b, int64_t r
            same_user(&a->user, &b->user);
 }
 
+/* The check of such a key uses up a turn. It is left to behind.c, which can pause after it. */
+static bool is_too_deep(const struct watcher *w, struct store_bytes key)
+{
+    return key.len > LOOP_ROWS && store_range_has(&w->range, key) &&
+           rows_of_rights(&w->user, key) > ROWS_A_TURN;
+}
+
 static int make_response(struct tail *t, const struct watcher *w)
 {
     int err = 0;
@@ -103,6 +110,9 @@ static int make_response(struct tail *t, const struct watcher *w)
         struct held_event *held = &t->events[i];
         struct store_kv_event event = event_of(t, held);
 
+        t->too_large = is_too_deep(w, event.now.key);
+        if (t->too_large)
+            break;
         err = watcher_sees(t->all, w, &event, &t->rows_left);
         if (err == QE_NOENT)
             err = 0;
