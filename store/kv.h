@@ -65,6 +65,11 @@ int kv_count_event(struct store *s, struct txn *t, struct store_bytes key);
 /* Writes that event. `was` is the key's row; `seq` 0 deletes the key. */
 int kv_note(struct store *s, struct txn *t, struct store_bytes key, const struct kv_row *was,
             int64_t seq, int64_t lease);
+/* For the deletion of all keys of a range, from level 6 on. kv_note_deletion writes only the event
+ * of each key, in order. kv_move_deleted then moves the rows of the last `n` events to kv_gone. */
+int kv_note_deletion(struct store *s, struct txn *t, struct store_bytes key,
+                     const struct kv_row *was);
+int kv_move_deleted(struct store *s, const struct txn *t, int64_t n);
 /* The file has a newer row in ver, and the key is as it was. */
 int kv_refresh(struct store *s, struct store_bytes key, const struct kv_row *was, int64_t seq);
 int kv_sum(struct conn *c, uint64_t *hash, int64_t *live_bytes); /* adds those of all live rows */
@@ -130,6 +135,7 @@ struct kv_scan {
     /* These three are as in store_kv_view. */
     bool with_values, was_allowed;
     struct buf *left_out;
+    struct kv_row row; /* during a callback: that of its key */
 };
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,
             store_kv_cb cb, void *data);

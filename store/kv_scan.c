@@ -148,6 +148,7 @@ static int scan_row(struct kv_scan *scan, const struct store_range *range, sqlit
         return leave_out(scan, range, &kv, sight);
     if (!err && scan->with_values && is_newest)
         kv.value = joined_value(q);
+    scan->row = row;
     return err || !cb ? err : cb(data, &kv);
 }
 

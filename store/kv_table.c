@@ -90,8 +90,8 @@ static int write_row(struct conn *c, struct store_bytes key, const struct kv_row
     return err;
 }
 
-static int put_row(struct store *s, struct store_bytes key, const struct kv_row *was,
-                   const struct kv_row *is)
+static void account_row(struct store *s, struct store_bytes key, const struct kv_row *was,
+                        const struct kv_row *is)
 {
     const int64_t cost = KV_ROW_COST + (int64_t)key.len;
 
@@ -103,6 +103,12 @@ static int put_row(struct store *s, struct store_bytes key, const struct kv_row 
         s->st.hash += hash_kv(key, is);
         s->st.live_bytes += cost;
     }
+}
+
+static int put_row(struct store *s, struct store_bytes key, const struct kv_row *was,
+                   const struct kv_row *is)
+{
+    account_row(s, key, was, is);
     return write_row(&s->conn, key, was, is);
 }
 
@@ -113,22 +119,54 @@ int kv_count_event(struct store *s, struct txn *t, struct store_bytes key)
     return t->key_events >= STORE_KV_ROWS_MAX || t->key_bytes > STORE_KV_BYTES_MAX ? QE_2BIG : 0;
 }
 
-int kv_note(struct store *s, struct txn *t, struct store_bytes key, const struct kv_row *was,
-            int64_t seq, int64_t lease)
+static int write_event(struct store *s, struct txn *t, struct store_bytes key,
+                       const struct kv_row *was, const struct kv_row *is)
 {
     sqlite3_stmt *q = conn_stmt(&s->conn, STMT_KV_LOG_INSERT);
-    const struct kv_row is = kv_row_after(was, seq_of(t->rev, t->key_events), seq, lease);
-    int err;
 
     invariant(t->key_events++ < INT64_C(1) << STORE_SUB_BITS);
     assert(t->takes_rev);
-    bind_i(q, 1, is.id);
+    bind_i(q, 1, is->id);
     bind_b(q, 2, key.data, key.len);
-    bind_i(q, 3, is.seq);
-    bind_i(q, 4, is.lease);
+    bind_i(q, 3, is->seq);
+    bind_i(q, 4, is->lease);
     bind_row(q, 5, was);
-    err = conn_run(&s->conn, q);
+    return conn_run(&s->conn, q);
+}
+
+int kv_note(struct store *s, struct txn *t, struct store_bytes key, const struct kv_row *was,
+            int64_t seq, int64_t lease)
+{
+    const struct kv_row is = kv_row_after(was, seq_of(t->rev, t->key_events), seq, lease);
+    const int err = write_event(s, t, key, was, &is);
+
     return err ? err : put_row(s, key, was, &is);
+}
+
+int kv_note_deletion(struct store *s, struct txn *t, struct store_bytes key,
+                     const struct kv_row *was)
+{
+    const struct kv_row is = {.id = seq_of(t->rev, t->key_events)};
+
+    account_row(s, key, was, &is);
+    return write_event(s, t, key, was, &is);
+}
+
+int kv_move_deleted(struct store *s, const struct txn *t, int64_t n)
+{
+    static const enum stmt steps[] = {STMT_KV_GONE_FILL, STMT_KV_DELETE_BETWEEN};
+    int err = 0;
+
+    for (size_t i = 0; !err && i < sizeof steps / sizeof *steps; i++) {
+        sqlite3_stmt *q = conn_stmt(&s->conn, steps[i]);
+
+        bind_i(q, 1, seq_of(t->rev, t->key_events - n));
+        bind_i(q, 2, seq_of(t->rev, t->key_events - 1));
+        err = conn_run(&s->conn, q);
+        if (!err && sqlite3_changes(s->conn.db) != n)
+            err = QE_CORRUPT;
+    }
+    return err;
 }
 
 int kv_refresh(struct store *s, struct store_bytes key, const struct kv_row *was, int64_t seq)

@@ -281,15 +281,24 @@ int kv_put(struct kv_command *c, const struct store_step *step, uint64_t lease)
 
 /* ---- Delete ---- */
 
-/* Appends the length of the key, and the key. */
+struct deletion {
+    struct kv_scan scan;
+    struct buf keys;     /* of each key its length, and its bytes */
+    struct kv_row *rows; /* owned */
+    size_t n, cap;
+};
+
 static int collect_key(void *data, const struct store_kv *kv)
 {
-    struct buf *keys = data;
+    struct deletion *d = data;
+    struct buf *keys = &d->keys;
     const uint32_t len = (uint32_t)kv->key.len;
     int err = buf_append(keys, &len, sizeof len);
 
     if (!err)
         err = buf_append(keys, kv->key.data, len);
+    if (!err && !(err = ARRAY_RESERVE(d->rows, d->cap, d->n + 1)))
+        d->rows[d->n++] = d->scan.row;
     return err || keys->len <= 2 * (size_t)STORE_KV_BYTES_MAX ? err : QE_2BIG;
 }
 
@@ -312,36 +321,57 @@ static int unlink_file(struct kv_command *c, uint64_t ino)
     return err == QE_NOENT ? QE_CORRUPT : err;
 }
 
-static int delete_key(struct kv_command *c, struct store_bytes key)
+/* Root needs no check of rights, so it reads only the inode's number. */
+static int find_removable(struct kv_command *c, int64_t seq, struct store_attr *file)
+{
+    sqlite3_stmt *q = conn_stmt(&c->s->conn, STMT_VER_INO);
+    int err;
+
+    if (c->user) {
+        err = kv_file(&c->s->conn, seq, file);
+        return err ? err : check_removal(c, file);
+    }
+    bind_i(q, 1, seq);
+    err = conn_get(&c->s->conn, q, QE_CORRUPT);
+    if (!err)
+        file->ino = col_u(q, 0);
+    conn_reset(q);
+    return err;
+}
+
+static int delete_key(struct kv_command *c, struct store_bytes key, const struct kv_row *was,
+                      bool in_bulk)
 {
     struct store_attr file;
-    struct kv_row was;
-    int err = kv_get(&c->s->conn, key, &was);
+    int err = find_removable(c, was->seq, &file);
 
-    if (!err)
-        err = kv_file(&c->s->conn, was.seq, &file);
-    if (!err)
-        err = check_removal(c, &file);
     if (!err)
         err = kv_count_event(c->s, c->t, key);
     if (!err)
         err = unlink_file(c, file.ino);
-    return err ? err : kv_note(c->s, c->t, key, &was, 0, 0);
+    if (err)
+        return err;
+    return in_bulk ? kv_note_deletion(c->s, c->t, key, was) : kv_note(c->s, c->t, key, was, 0, 0);
 }
 
 int kv_delete(struct kv_command *c, const struct store_step *step)
 {
-    struct kv_scan scan = kv_command_scan(c, 0);
-    struct buf keys = {0};
-    int err = kv_scan(&scan, &step->range, KV_TEXT(""), collect_key, &keys);
+    struct deletion d = {.scan = kv_command_scan(c, 0)};
+    int err = kv_scan(&d.scan, &step->range, KV_TEXT(""), collect_key, &d);
+    /* The range of another user than root may leave keys out. */
+    const bool in_bulk = d.n > 1 && !c->user && c->s->st.level >= STORE_KEYS_2_LEVEL;
 
-    for (size_t at = 0; !err && at < keys.len;) {
+    for (size_t i = 0, at = 0; !err && i < d.n; i++) {
         uint32_t len;
 
-        memcpy(&len, keys.data + at, sizeof len);
-        err = delete_key(c, (struct store_bytes){keys.data + at + sizeof len, len});
-        at += sizeof len + len;
+        memcpy(&len, d.keys.data + at, sizeof len);
+        at += sizeof len;
+        err = delete_key(c, (struct store_bytes){d.keys.data + at, len}, &d.rows[i], in_bulk);
+        at += len;
     }
-    buf_fini(&keys);
+    if (!err && in_bulk)
+        err = kv_move_deleted(c->s, c->t, (int64_t)d.n);
+    buf_fini(&d.keys);
+    free(d.rows);
     return err;
 }

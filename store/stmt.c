@@ -77,6 +77,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
                           "WHERE seq = ?4", WRITE | LEVEL_4},
     [STMT_VER_LINKS] = {"SELECT prev, jump, jver FROM ver WHERE seq = ?1", READ},
     [STMT_VER_ATTR] = {"SELECT " ATTR_COLUMNS ", op FROM ver WHERE seq = ?1", READ},
+    [STMT_VER_INO] = {"SELECT ino FROM ver WHERE seq = ?1", WRITE},
     [STMT_VER_DIR] = {"SELECT parent, name, mode, uid, gid FROM ver WHERE seq = ?1", READ},
     [STMT_VER_HEIRS] = {"WITH RECURSIVE ended(seq, prev, parent, name) AS (SELECT seq, prev, parent, name FROM ver WHERE seq = ?1 "
                         "UNION ALL SELECT v.seq, v.prev, v.old_parent, v.old_name FROM ended JOIN ver v ON v.seq = ended.prev LIMIT ?2) "
@@ -228,6 +229,10 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_KV_LOG_FROM] = {"SELECT id, key, seq, lease, " KV_WAS_COLUMNS " FROM kv_log WHERE id >= ?1 ORDER BY id", READ | LEVEL_4},
     [STMT_KV_SPAN_6] = {"SELECT kv_from, compact_to, kv_floor FROM meta WHERE id = 1", READ | LEVEL_6},
     [STMT_KV_DELETE] = {"DELETE FROM kv WHERE key = ?1", WRITE | LEVEL_6},
+    /* Both are about the events from ?1 to ?2. */
+    [STMT_KV_DELETE_BETWEEN] = {"DELETE FROM kv WHERE key BETWEEN (SELECT key FROM kv_log WHERE id = ?1) AND (SELECT key FROM kv_log WHERE id = ?2)",
+                                WRITE | LEVEL_6},
+    [STMT_KV_GONE_FILL] = {"INSERT INTO kv_gone(key, id) SELECT key, id FROM kv_log WHERE id BETWEEN ?1 AND ?2", WRITE | LEVEL_6},
     [STMT_KV_GONE_GET] = {"SELECT " KV_GONE_COLUMNS " FROM kv_gone WHERE key = ?1", READ | LEVEL_6},
     [STMT_KV_GONE_FROM] = {"SELECT " KV_GONE_COLUMNS " FROM kv_gone WHERE key >= ?1 ORDER BY key", READ | LEVEL_6},
     [STMT_KV_GONE_INSERT] = {"INSERT INTO kv_gone(key, id) VALUES(?1, ?2)", WRITE | LEVEL_6},
