@@ -214,13 +214,20 @@ def escaped_events() -> None:
     expect(f"a turn of {escaped:.3f} s beside one of {plain:.3f} s", escaped < 2 * plain, True)
 
 
-def queue_up(n: int) -> dict[str, http.client.HTTPConnection]:
+def lock_requests(n: int) -> list[Message]:
+    """Without a lease of its own a caller gets one of 60 s, which ends on a busy machine."""
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        leases = pool.map(lambda _: call("lease/grant", {"TTL": 3600})["ID"], range(n))
+        return [{**LOCK, "lease": lease} for lease in leases]
+
+
+def queue_up(requests: list[Message]) -> dict[str, http.client.HTTPConnection]:
     """Each caller of the lock has a connection. Returns them by their keys, in their order."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     watch, callers = Watch(filters=["NODELETE"]), {}
-    for _ in range(n):
+    for request in requests:
         caller = http.client.HTTPConnection(os.environ["ETCD"], timeout=100)
-        caller.request("POST", "/v3/lock/lock", json.dumps(LOCK))
+        caller.request("POST", "/v3/lock/lock", json.dumps(request))
         callers[watch.events(1)[0][2]] = caller
     watch.lines.close()
     return callers
@@ -239,7 +246,7 @@ def hand_over(held: str, callers: dict[str, http.client.HTTPConnection]) -> str:
 def long_queue() -> None:
     """Callers leave from the middle and the end, and others join."""
     held = name_of(call("lock/lock", LOCK))
-    callers = queue_up(200)
+    callers = queue_up([LOCK] * 200)
     observed = send("election/observe", LOCK)
     expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), held)
     watch, names = Watch(), list(callers)
@@ -251,7 +258,7 @@ def long_queue() -> None:
     expect("the leader", name_of(call("election/leader", LOCK)["kv"]), held)
     while name_of(json.loads(observed.readline())["result"]["kv"]) != held:
         pass
-    hand_over(held, callers | queue_up(5))
+    hand_over(held, callers | queue_up([LOCK] * 5))
 
 
 def hidden_in_long_queue() -> None:
@@ -271,16 +278,23 @@ def hidden_in_long_queue() -> None:
 
 
 def cost_of_queue() -> None:
-    held = name_of(call("lock/lock", LOCK))
-    with door_takes_less_than(2):
-        callers = queue_up(6000)
-    with door_takes_less_than(1):
+    scale = int(os.environ.get("QFS_TIME_SCALE", 1))  # above 1 with a sanitizer
+    requests = lock_requests(6001)
+    held = name_of(call("lock/lock", requests.pop()))
+    with door_takes_less_than(2 * scale):
+        before = door_seconds()
+        callers = queue_up(requests[:2000])
+        first_third = door_seconds() - before
+        callers |= queue_up(requests[2000:4000])
+        with door_takes_less_than(2.5 * first_third):  # a quadratic cost would make it 5 times
+            callers |= queue_up(requests[4000:])
+    with door_takes_less_than(scale):
         watch = Watch()
         for name in list(callers)[:2999:-1]:
             callers.pop(name).close()
         expect("what happens then", {kind for _, kind, _ in watch.events(3000)}, {"DELETE"})
         watch.lines.close()
-    with door_takes_less_than(1.5):
+    with door_takes_less_than(1.5 * scale):
         hand_over(held, callers)
 
 
