@@ -13,15 +13,23 @@ target_sources(qfs_fs PRIVATE
     admin/probes.c
     admin/snapshot.c
     admin/status.c
-    ask.c
+    auth/edit.c
+    auth/login.c
+    auth/manage.c
+    auth/show.c
+    base/door_parts.c
+    base/errors.c
+    base/loop.c
+    base/workers.c
     door.c
-    errors.c
     keys/answer.c
     keys/behind.c
     keys/contend.c
+    keys/cost.c
     keys/encode.c
     keys/hash_kv.c
     keys/interests.c
+    keys/keep.c
     keys/keepalive.c
     keys/keyspace.c
     keys/kv.c
@@ -37,27 +45,23 @@ target_sources(qfs_fs PRIVATE
     keys/round.c
     keys/sweep.c
     keys/tail.c
-    keys/task.c
     keys/watch.c
     keys/watch_response.c
     keys/watchers.c
     keys/writes.c
-    loop.c
-    who/client.c
-    who/edit.c
+    task.c
+    who/identity.c
     who/lines.c
-    who/login.c
-    who/manage.c
     who/permit.c
     who/roles.c
     who/rules.c
-    who/show.c
     who/socket.c
     who/token.c
     who/users.c
     who/who.c
     wire/answer.c
     wire/backlog.c
+    wire/byte_queue.c
     wire/call.c
     wire/conn.c
     wire/gate.c
@@ -67,11 +71,9 @@ target_sources(qfs_fs PRIVATE
     wire/json_out.c
     wire/limits.c
     wire/listen.c
-    wire/queue.c
     wire/route.c
     wire/tls.c
     wire/unpack.c
-    wire/wire.c
-    workers.c)
+    wire/wire.c)
 target_link_libraries(qfs_fs PUBLIC qfs_etcd_codec PRIVATE
     PkgConfig::NGHTTP2 PkgConfig::HTTP_PARSER PkgConfig::CRYPT PkgConfig::TLS PkgConfig::OPENSSL)

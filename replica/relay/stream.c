@@ -15,7 +15,7 @@ enum {
 
 /* ---- Sending ---- */
 
-struct batch { /* one message, for all children that are equally far */
+struct entry_batch { /* one message, for all children that are equally far */
     bool made;
     int64_t large_room; /* bytes of large entries that may still be sent in this call */
     Qfs__Entries m;
@@ -25,7 +25,7 @@ struct batch { /* one message, for all children that are equally far */
 };
 
 /* False: the entries after `after` cannot be had here. */
-static bool make_batch(struct relay *n, struct batch *b, uint64_t after)
+static bool make_batch(struct relay *n, struct entry_batch *b, uint64_t after)
 {
     struct relay_entry e = {.index = after};
     size_t count = 0;
@@ -89,7 +89,7 @@ static bool differs(struct relay *n, const struct relay_child *c)
     return err == QE_NOENT || (!err && (e.index != c->sent || crc != c->crc));
 }
 
-static void send_batch(struct relay *n, struct relay_child *c, struct batch *b)
+static void send_batch(struct relay *n, struct relay_child *c, struct entry_batch *b)
 {
     if (c->sent == n->large_after && b->large_room <= 0)
         return;
@@ -97,6 +97,9 @@ static void send_batch(struct relay *n, struct relay_child *c, struct batch *b)
         say_unfit(n, c, false);
         return;
     }
+    assert(b->m.after == c->sent);
+    assert(b->m.upto <= n->cleared);
+    assert(b->bytes.len <= RELAY_BATCH_BYTES || b->m.n_index == 1);
     if (b->bytes.len > RELAY_BATCH_BYTES) {
         n->large_after = c->sent;
         if (b->large_room <= 0)
@@ -109,7 +112,7 @@ static void send_batch(struct relay *n, struct relay_child *c, struct batch *b)
     c->sent = b->m.upto;
 }
 
-static void feed(struct relay *n, struct relay_child *c, struct batch *b)
+static void feed(struct relay *n, struct relay_child *c, struct entry_batch *b)
 {
     if (c->follows && c->crc && c->sent <= n->upto) {
         if (differs(n, c))
@@ -163,7 +166,7 @@ static void clear_entries(struct relay *n)
 void relay_feed(struct relay *n)
 {
     struct relay_child *c;
-    struct batch b;
+    struct entry_batch b;
 
     if (n->n_seated > 0)
         clear_entries(n);
@@ -248,10 +251,12 @@ void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *
         err = QE_AGAIN;
     else
         err = n->host->take(n->data, entries, count, &taken, &n->crc);
+    assert(taken <= count);
     if (taken > 0)
         n->upto = n->last = entries[taken - 1].index;
     if (!err && m->upto > n->upto)
         n->upto = m->upto;
+    assert(n->last <= n->upto);
     relay_feed(n);
     relay__note_progress(n);
     if (err == QE_CORRUPT)

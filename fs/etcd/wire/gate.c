@@ -9,16 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/etcd/ask.h"
-#include "fs/etcd/errors.h"
+#include "fs/etcd/base/errors.h"
 #include "fs/etcd/who/permit.h"
 #include "fs/etcd/wire/wire_parts.h"
-#include "fs/etcd/workers.h"
+#include "fs/etcd/base/workers.h"
 
 enum { LOOP_LEASE_ROWS = 32 };
 
 struct gate_wait {
-    struct wire *wire;
+    struct door_wire *wire;
     struct rpc_call *call; /* NULL: it is gone */
     void (*then)(struct gate_wait *wait);
     int err;
@@ -202,7 +201,7 @@ static int check_leases(struct rpc_call *call, struct permit *permit)
     struct gate_wait *wait;
     int err;
 
-    if (permit->needs_newest && call->gate_step == GATE_NEW && !ask_has_newest(door)) {
+    if (permit->needs_newest && call->gate_step == GATE_NEW && !door_has_newest(door)) {
         if ((wait = wait_new(call, "", has_newest)))
             await_barrier(wait);
         return QE_AGAIN;
@@ -250,7 +249,7 @@ void gate_review(struct rpc_call *call)
     if (!call->client || call_may_have_written(call))
         return;
     err = who_still_counts(door, call->client);
-    if (!err && call->started && !(call->method->flags & RPC_STREAMS_IN))
+    if (!err && call->state != CALL_UNSEEN && !(call->method->flags & RPC_STREAMS_IN))
         err = permit_request(door, call->client, call->request, &permit);
     if (err)
         refuse(call, err, permit.as_text);

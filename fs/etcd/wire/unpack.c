@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "fs/etcd/base/varint.h"
 #include "store/base/err.h"
 
 enum { BLOCK_MIN = 256, BLOCK_MAX = 256 << 10, ALIGNMENT = 8, FIELD_NUMBER_MAX = (1 << 29) - 1 };
@@ -15,7 +16,7 @@ struct arena_block {
 
 static void *arena_alloc(void *data, size_t size)
 {
-    struct arena *arena = data;
+    struct request_arena *arena = data;
     struct arena_block *block = arena->blocks;
 
     size = (size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
@@ -44,39 +45,26 @@ static void arena_keep(void *data, void *pointer)
     (void)data, (void)pointer;
 }
 
-void arena_clear(struct arena *arena)
+void arena_clear(struct request_arena *arena)
 {
     for (struct arena_block *block = arena->blocks, *next; block; block = next) {
         next = block->next;
         free(block);
     }
-    *arena = (struct arena){0};
-}
-
-bool unpack_varint(const uint8_t **at, const uint8_t *end, uint64_t *out)
-{
-    *out = 0;
-    for (unsigned shift = 0; *at < end && shift < 64; shift += 7) {
-        const uint8_t byte = *(*at)++;
-
-        *out |= (uint64_t)(byte & 0x7f) << shift;
-        if (!(byte & 0x80))
-            return true;
-    }
-    return false;
+    *arena = (struct request_arena){0};
 }
 
 bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out)
 {
     uint64_t tag;
 
-    if (!unpack_varint(at, end, &tag) || tag >> 3 == 0 || tag >> 3 > FIELD_NUMBER_MAX)
+    if (!varint_get(at, end, &tag) || tag >> 3 == 0 || tag >> 3 > FIELD_NUMBER_MAX)
         return false;
     *out =
         (struct wire_field){.number = (uint32_t)(tag >> 3), .type = (ProtobufCWireType)(tag & 7)};
     switch (out->type) {
     case PROTOBUF_C_WIRE_TYPE_VARINT:
-        return unpack_varint(at, end, &out->value);
+        return varint_get(at, end, &out->value);
     case PROTOBUF_C_WIRE_TYPE_64BIT:
         out->value = 8;
         break;
@@ -84,7 +72,7 @@ bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out
         out->value = 4;
         break;
     case PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED:
-        if (!unpack_varint(at, end, &out->value))
+        if (!varint_get(at, end, &out->value))
             return false;
         break;
     default:
@@ -123,7 +111,7 @@ static int scan(const ProtobufCMessageDescriptor *type, const uint8_t *at, const
 }
 
 int unpack_request(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len,
-                   struct arena *arena, ProtobufCMessage **out)
+                   struct request_arena *arena, ProtobufCMessage **out)
 {
     ProtobufCAllocator allocator = {arena_alloc, arena_keep, arena};
     int err = len ? scan(type, data, data + len, 0) : 0;

@@ -14,17 +14,17 @@ enum {
 };
 
 /* Memory that is freed all at once. {0} is an empty arena. */
-struct arena {
+struct request_arena {
     struct arena_block *blocks;
     size_t bytes, limit;
     bool full;
 };
-void arena_clear(struct arena *arena);
+void arena_clear(struct request_arena *arena);
 
 /* The message lives in `arena`, which must be empty. QE_INVAL: it is malformed; QE_LOOP: Txns are
  * nested too deeply; QE_2BIG: it needs too much memory. */
 int unpack_request(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len,
-                   struct arena *arena, ProtobufCMessage **out);
+                   struct request_arena *arena, ProtobufCMessage **out);
 
 /* One field, as the wire has it. */
 struct wire_field {
@@ -33,8 +33,7 @@ struct wire_field {
     uint64_t value;      /* of a varint; else the length of `data` */
     const uint8_t *data; /* NULL for a varint */
 };
-/* These two move `*at` on. False: what stands there is malformed, or cut off by `end`. */
-bool unpack_varint(const uint8_t **at, const uint8_t *end, uint64_t *out);
+/* Moves `*at` on. False: what stands there is malformed, or cut off by `end`. */
 bool unpack_field(const uint8_t **at, const uint8_t *end, struct wire_field *out);
 
 #endif
