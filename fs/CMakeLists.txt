@@ -15,6 +15,7 @@ add_library(qfs_fs STATIC
     ops.c
     serve.c
     cmd/below.c
+    cmd/check.c
     cmd/checksum.c
     cmd/client/announce.c
     cmd/client/backup.c
@@ -22,13 +23,13 @@ add_library(qfs_fs STATIC
     cmd/client/cleanup.c
     cmd/client/client.c
     cmd/client/clone.c
-    cmd/client/commands.c
     cmd/client/compare.c
     cmd/client/config.c
     cmd/client/diff.c
     cmd/client/events.c
     cmd/client/follow.c
     cmd/client/hook.c
+    cmd/client/invite.c
     cmd/client/lock.c
     cmd/client/log.c
     cmd/client/members.c
@@ -51,18 +52,21 @@ add_library(qfs_fs STATIC
     cmd/client/txn.c
     cmd/client/verify.c
     cmd/cmdline.c
+    cmd/commands.c
     cmd/daemon.c
     cmd/handover.c
     cmd/help.c
     cmd/init.c
-    cmd/invite.c
     cmd/joined.c
     cmd/list.c
+    cmd/member_options.c
     cmd/mounts.c
     cmd/preflight.c
     cmd/progress.c
     cmd/replace.c
     cmd/secret.c
+    cmd/served_socket.c
+    cmd/start.c
     commit/close.c
     commit/commit.c
     commit/flock.c

@@ -1,12 +1,5 @@
-# Completion for bash, with the package bash-completion. Commands, options, settings and values come from what `quorumfs help` prints;
-# only the mount options stand here. tests/lint/completion.sh compares.
-
-_quorumfs_mount_options='create nocreate protect noprotect show-control ro rw allow_other default_permissions noexec noatime nodiratime sync dirsync nosymfollow'
-
-# _quorumfs_settings HELP: their names
-_quorumfs_settings() {
-    sed -nE 's/^  ([a-z][a-z-]*)  .*/\1/p' <<<"$1"
-}
+# Completion for bash, with the package bash-completion. `quorumfs __complete` lists the commands and
+# what each takes (fs/cmd/help.h). The values of settings come from `quorumfs help`.
 
 # _quorumfs_values HELP NAME: what a setting may be, if these are some words, or else its default; `FILE` if it is a file
 _quorumfs_values() {
@@ -14,7 +7,7 @@ _quorumfs_values() {
     text=$(awk -v name="$2" '/^ ? ?[^ ]/ { on = $1 == name } on { $1 = $1; printf " %s", $0 }' <<<"$1")
     if [[ $text =~ \ (([a-z]+,\ )*)([a-z]+)\ or\ ([a-z]+)(;|$) ]]; then
         echo "${BASH_REMATCH[1]//,/} ${BASH_REMATCH[3]} ${BASH_REMATCH[4]}"
-    elif [[ $text == *' path of a file'* || $2 == @(from|join-file|?(to-)@(key|cert|cacert)) ]]; then
+    elif [[ $text == *' path of a file'* ]]; then
         echo FILE
     elif [[ $text =~ \;\ default\ (.*) ]]; then
         echo "${BASH_REMATCH[1]}"
@@ -33,58 +26,68 @@ _quorumfs_readers() {
     done 2>/dev/null | tr ' ' '\n' | grep -xE '[[:alnum:]._-]+'
 }
 
-# _quorumfs_argument PROGRAM: sets `allowed` for a word that is no option. compgen expands that
+# _quorumfs_kind PROGRAM KIND [OPTION]: sets `allowed` for a word or a value. compgen expands that
 # list, so it gets only names with harmless characters.
-_quorumfs_argument() {
+_quorumfs_kind() {
     local mount
-    case ${words[1]} in
-        status | invite | stop) allowed=$(_quorumfs_mounts) ;;
-        mount | init) allowed=DIR ;;
-        config) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
-        lock)
+    case $2 in
+        MOUNTPOINT) allowed=$(_quorumfs_mounts) ;;
+        DIR | FILE) allowed=$2 ;;
+        SUBCOMMAND) allowed=$("$1" __complete) ;;
+        READER) allowed=$(_quorumfs_readers) ;;
+        VALUE) allowed=$(_quorumfs_values "$("$1" help)" "${3#--}") ;;
+        SETTING) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
+        LOCK)
             allowed=$(_quorumfs_mounts | while read -r mount; do
                 timeout 1 ls -b "$mount/.quorum/locks"
             done 2>/dev/null | grep -xE '[[:alnum:]._:@+-]+')
             ;;
-        remove)
+        MEMBER)
             allowed=$("$1" status --json 2>/dev/null | grep -oE '"id":[0-9]+,"host":"[[:alnum:]._-]*' |
                 sed -E 's/"id":|"host":"//g; s/,/ /'; _quorumfs_readers)
             ;;
-        *) allowed=FILE ;;
+        [[:lower:]]*) allowed=${2//|/ } ;; # the values themselves, as yes|no
     esac
+}
+
+# _quorumfs_listed BEGINNING: the next word in each line of `takes` that begins so
+_quorumfs_listed() {
+    local line
+    while read -r line; do
+        [[ $line == "$1 "* ]] || continue
+        line=${line#"$1 "}
+        printf '%s\n' "${line%% *}"
+    done <<<"$takes"
 }
 
 # _quorumfs_words PROGRAM: sets `allowed`, and `word`, the part of `cur` that is to become one of them
 _quorumfs_words() {
-    local help name
-    help=$("$1" help "${words[1]}" 2>/dev/null) || help=$("$1" help)
+    local kind name
+    kind=$(_quorumfs_listed "option $prev")
     word=$cur
     [[ $prev != -o ]] || word=${cur##*,}
-    if [[ $cword == 1 || ${words[1]} == help ]]; then
-        allowed=$(sed -nE 's/^(usage:|      ) quorumfs ([a-z]+).*/\2/p' <<<"$help")
-    elif [[ $prev == --mount ]]; then
-        allowed=$(_quorumfs_mounts)
-    elif [[ ${words[1]} == status && $prev == --reader ]]; then
-        allowed=$(_quorumfs_readers)
-    elif [[ $prev == --?* && $prev != *=* && $prev != --@(json|wait|dry-run|follow|patch|reader|readers|leaf|read-only|once|replace) ]]; then
-        allowed=$(_quorumfs_values "$help" "${prev#--}")
+    if [[ $cword == 1 ]]; then
+        _quorumfs_kind "$1" SUBCOMMAND
     elif [[ $word == --*=* || $prev == -o && $word == *=* ]]; then
         name=${word%%=*} word=${word#*=}
-        allowed=$(_quorumfs_values "$help" "${name#--}")
+        _quorumfs_kind "$1" "$(_quorumfs_listed "option --${name#--}")" "$name"
         [[ $prev != -o ]] || allowed=${allowed##*,*} # such a value cannot be given there
     elif [[ $prev == -o ]]; then
-        allowed="$_quorumfs_mount_options $(_quorumfs_settings "$help" | sed 's/$/=/')"
+        allowed=$(_quorumfs_listed -o)
+    elif [[ $kind ]]; then
+        _quorumfs_kind "$1" "$kind" "$prev"
     elif [[ $cur == -* ]]; then
-        allowed="$(grep -owE -- '--[a-z-]+|-[a-z]' <<<"$help") $(_quorumfs_settings "$help" | sed 's/^/--/')"
+        allowed=$(_quorumfs_listed option)
     else
-        _quorumfs_argument "$1"
+        _quorumfs_kind "$1" "$(_quorumfs_listed word)"
     fi
 }
 
 _quorumfs() {
-    local cur prev words cword word allowed= breaks=${COMP_WORDBREAKS//[^=:]/}
+    local cur prev words cword word takes allowed= breaks=${COMP_WORDBREAKS//[^=:]/}
     _get_comp_words_by_ref -n =: cur prev words cword
-    if [[ ${words[1]} == @(lock|announce) ]]; then
+    takes=$("$1" __complete "${words[1]}" 2>/dev/null)
+    if [[ $(_quorumfs_listed runs) ]]; then
         local i
         for ((i = 3; i < COMP_CWORD; i++)); do
             [[ ${COMP_WORDS[i]} != -- ]] || { _command_offset $((i + 1)); return; }

@@ -404,7 +404,7 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
     return status;
 }
 
-int init_run(struct fs_options *o, struct buf *why)
+static int init_directory(struct fs_options *o, struct buf *why)
 {
     struct member_list l = {0};
     int status = run(o, &l, why);
@@ -412,5 +412,18 @@ int init_run(struct fs_options *o, struct buf *why)
     if (status && !why->len)
         buf_printf(why, "cannot make \"%s\": out of memory", o->dir);
     list_fini(&l);
+    return status;
+}
+
+int init_run(struct client *c)
+{
+    struct fs_options *o = &c->member;
+    struct buf *why = c->why;
+    int made = preflight_make_parents(o->dir), status = OPTS_EXIT_FAILED;
+
+    if (!preflight_dir(&o->dir, why) && !preflight_not_nested(o->dir, why))
+        status = init_directory(o, why);
+    if (status)
+        preflight_unmake_parents(o->dir, made);
     return status;
 }

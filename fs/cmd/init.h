@@ -2,12 +2,12 @@
 #ifndef QFS_FS_INIT_H
 #define QFS_FS_INIT_H
 
-#include "fs/settings/opts.h"
+#include "fs/cmd/client/client.h"
 
 /* Makes a cluster of one with the loaded options, and says so on stdout. 0 or QE_* with a
  * sentence. */
 int init_cluster(const struct fs_options *o, struct buf *why);
-/* The whole command. Returns an exit status, with a sentence in `why` unless it is 0. */
-int init_run(struct fs_options *o, struct buf *why);
+/* The whole command. Returns the exit status. */
+int init_run(struct client *c);
 
 #endif

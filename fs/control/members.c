@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/cmd/client/served.h"
+#include "fs/cmd/served_socket.h"
 #include "fs/control/listing.h"
 #include "fs/control/state.h"
 #include "fs/control/text.h"

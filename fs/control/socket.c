@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/cmd/client/served.h"
+#include "fs/cmd/served_socket.h"
 #include "fs/control/tree.h"
 #include "store/base/clock.h"
 

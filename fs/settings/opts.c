@@ -562,8 +562,6 @@ void opts_free(struct fs_options *o)
     free(o->listen);
     free(o->advertise);
     free(o->seeds);
-    free(o->invite_reads);
-    free(o->invite_forget);
     free(o->tls_ca);
     free(o->tls_cert);
     free(o->tls_key);
@@ -582,7 +580,5 @@ void opts_free(struct fs_options *o)
     free(o->carried);
     free(o->closed);
     free(o->key);
-    free(o->invite_for);
-    free(o->invite_uses);
     *o = (struct fs_options){0};
 }

@@ -11,8 +11,6 @@
 
 #include "store/base/buf.h"
 
-enum opts_command { OPTS_HELP, OPTS_VERSION, OPTS_MOUNT, OPTS_SERVE, OPTS_INIT, OPTS_CLIENT /* one of fs/cmd/client */, OPTS_INVITE, OPTS_CHECK };
-
 /* Where `quorumfs serve` listens if the setting etcd is empty. */
 #define SERVE_DEFAULT_URL "http://127.0.0.1:2379"
 
@@ -27,7 +25,6 @@ struct fs_options {
     bool create;       /* may make a new cluster in an empty or missing DIR */
     bool dead_mount;   /* the mount of a daemon that has died is on the mount point, until the new one is ready */
     bool from_mount8;  /* called by mount(8), not by a person */
-    enum opts_command about; /* of help: the command that is asked about; OPTS_HELP: all */
     bool fake;         /* mount -f: check the command line, mount nothing */
     char *cluster_list; /* init --cluster: "1=HOST:PORT,2=…"; "" */
     char *token;       /* init --token; "" */
@@ -36,12 +33,7 @@ struct fs_options {
     char *carried;     /* init: the settings that the line brings along, as text; NULL: those in DIR count */
     char *key;         /* init --key: the file with the secret of a list of members; "" */
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
-    char *invite_for;  /* invite --for: a time; "" */
-    char *invite_uses; /* invite --uses: a number; "" */
-    char *invite_forget; /* invite --forget-after; NULL */
     bool replace;      /* init --replace */
-    char *invite_reads; /* invite --reads; NULL */
-    unsigned invite_kind; /* invite --reader, --leaf, --read-only: enum store_invite_kind */
     char *from;        /* init --from: a snapshot; "" */
     char *bump;        /* init --bump-revision: a number; "" */
 
@@ -94,9 +86,6 @@ struct opts_pair {
 /* The exit status of a refused command line, and of everything else that fails. */
 enum { OPTS_EXIT_FAILED = 1, OPTS_EXIT_USAGE = 2, OPTS_EXIT_UNFIT = 3 /* the cluster has no place for this DIR any more */ };
 
-/* cmdline.c: takes the command line apart. `o` is overwritten. Paths stay as they were typed, and
- * values are not checked yet. Returns 0, or an exit status with a sentence in `why`. */
-int opts_parse(int argc, char *const argv[], struct fs_options *o, enum opts_command *command, struct buf *why);
 /* Fills in the settings from all places. A bad value is refused also if another place counts more.
  * o->dir must be known; DIR and quorumfs.conf may be missing. Returns 0 or an exit status. */
 int opts_load(struct fs_options *o, struct buf *why);
@@ -110,7 +99,6 @@ int opts_settle_id(struct fs_options *o, uint32_t member, struct buf *why);
 /* Whether this member serves etcd's API. */
 bool opts_has_door(const struct fs_options *o);
 void opts_free(struct fs_options *o);
-void opts_help(enum opts_command about, struct buf *out); /* help.c */
 
 /* Notes a setting of the command line, which counts more than an earlier one. QE_NOENT: there is no
  * such setting; QE_NOMEM. */

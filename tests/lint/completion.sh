@@ -21,7 +21,7 @@ END
 # What each line becomes when all that may stand there is put in (ESC *).
 lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
     'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
-    'invite --re')
+    'invite --re' 'stop --' 'publish --undo c' 'init data --closed ')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
     TERM=dumb INPUTRC=/dev/null timeout 60 script -qec "bash --noprofile --rcfile '$tmp/rc' -i" /dev/null >"$tmp/log" || true
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
@@ -30,7 +30,8 @@ mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 wanted=('announce backup check config control diff follow help init invite lock log migrate mount publish remove rollback rollout serve status stop version' help 'help mount' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
     [11]='log --follow --json --last --mount --patch --since' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
-    'init data --join-file cert' 'invite --read-only --reader --reads')
+    'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --keep-mount --mount' 'publish --undo cert'
+    'init data --closed no yes')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done

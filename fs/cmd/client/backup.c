@@ -166,12 +166,12 @@ static void report(const struct backup *b, bool current)
 int client_backup(struct client *c)
 {
     struct backup b = {.c = c};
-    int status = find_target(&b, c->words[c->n_words - 1]);
+    int status = find_target(&b, c->words[0]);
     bool current;
     int copy;
 
     if (!status)
-        status = place_find_member(c, c->n_words > 1 ? c->words[0] : NULL);
+        status = place_find_member(c);
     if (status)
         return status;
     /* When this is read, the member has all that the cluster has committed. */

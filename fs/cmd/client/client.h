@@ -1,5 +1,4 @@
-/* The commands that are plain users of a mount and of its control files. commands.c has their
- * table and their help, client.c takes their arguments apart. See README.md here. */
+/* A command that is running: its arguments, its memory and its error. See README.md here. */
 #ifndef QFS_FS_CLIENT_H
 #define QFS_FS_CLIENT_H
 
@@ -8,6 +7,7 @@
 
 #include "fs/settings/opts.h"
 
+/* The rows of fs/cmd/commands.c say how each option is spelled. */
 enum client_option {
     CLIENT_MOUNT,
     CLIENT_DRY_RUN,
@@ -43,15 +43,32 @@ enum client_option {
     CLIENT_TO_KEY,
     CLIENT_TO_USER,
     CLIENT_REPLACE,
+    CLIENT_LEAF,
+    CLIENT_READ_ONLY,
+    CLIENT_READS,
+    CLIENT_FORGET_AFTER,
+    CLIENT_FOR,
+    CLIENT_USES,
+    CLIENT_CLUSTER,
+    CLIENT_TOKEN,
+    CLIENT_JOIN,
+    CLIENT_JOIN_FILE,
+    CLIENT_CLOSED,
+    CLIENT_FROM,
+    CLIENT_BUMP_REVISION,
+    CLIENT_FOREGROUND,
+    CLIENT_FAKE,
+    CLIENT_NAMESPACE,
+    CLIENT_MOUNT_OPTIONS,
+    CLIENT_IGNORED,
+    CLIENT_QUESTION, /* --help and --version */
     CLIENT_OPTIONS
 };
-
-_Static_assert(CLIENT_OPTIONS <= 64, "struct client_command has a bit for each option");
 
 enum { CLIENT_WORDS_MAX = 2 };
 
 struct client {
-    const struct client_command *command;
+    const char *name, *usage;            /* of the command */
     char *const *argv;                   /* of the process; all else points into a copy of it */
     const char *words[CLIENT_WORDS_MAX]; /* the arguments that are no options; NULL: not given */
     int n_words;
@@ -59,6 +76,8 @@ struct client {
     const char *option[CLIENT_OPTIONS]; /* NULL: not given; "": given, and it has no value */
     const char **excludes;              /* each value of --exclude */
     size_t n_excludes;
+    const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
+    struct fs_options member;                /* for a command that takes settings */
     struct buf *why;
 
     /* place.h fills these in. */
@@ -70,23 +89,6 @@ struct client {
     struct buf kept; /* pointers that client_end frees */
 };
 
-struct client_command {
-    const char *name;
-    int (*run)(struct client *c);         /* returns the exit status */
-    const char *needed[CLIENT_WORDS_MAX]; /* names of the arguments that it cannot do without */
-    int max_words;
-    bool runs;        /* a COMMAND follows the arguments */
-    uint64_t options; /* a bit for each enum client_option */
-    const char *usage, *summary, *text;
-};
-
-/* commands.c. The table ends with a row whose name is NULL. */
-const struct client_command *client_commands(void);
-const struct client_command *client_find(const char *name);
-
-/* Runs `quorumfs COMMAND ...` or `quorumfs help COMMAND`. Returns the exit status. If that is not
- * 0, `why` may have a sentence. */
-int client_main(int argc, char *const argv[], struct buf *why);
 void client_end(struct client *c);
 
 /* These put a sentence into c->why, unless it has one, and return an exit status. */
@@ -94,6 +96,8 @@ void client_end(struct client *c);
 #define client_usage(c, ...) (client_explain(c, __VA_ARGS__), (int)OPTS_EXIT_USAGE)
 void client_explain(struct client *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Says that an argument is missing, and shows the usage. Returns the exit status. */
+int client_missing(struct client *c, const char *what);
 /* Prints a sentence to stderr at once. */
 void client_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* strerror, but in words that say what an error means on this file system. */
@@ -119,6 +123,7 @@ int client_config(struct client *c);
 int client_control(struct client *c);
 int client_diff(struct client *c);
 int client_follow(struct client *c);
+int client_invite(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);
 int client_migrate(struct client *c); /* fs/migrate */

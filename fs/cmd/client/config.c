@@ -62,7 +62,7 @@ static bool is_setting(const char *const *names, const char *name)
 
 int client_config(struct client *c)
 {
-    const int status = place_find_member(c, NULL);
+    const int status = place_find_member(c);
     const char *name = c->words[0], *file;
     const char *const *names;
 
@@ -90,7 +90,7 @@ int client_control(struct client *c)
         strstr(file, "..") || strstr(file, "snapshot.db"))
         return client_usage(c, "\"%s\" is no control file with text, like health or members/2/role",
                             file);
-    status = place_find_member(c, NULL);
+    status = place_find_member(c);
     if (status)
         return status;
     return c->words[1] ? write_file(c, file) : show_file(c, file);

@@ -186,7 +186,7 @@ static int remove_named(struct client *c)
     const struct listed_reader *reader = NULL;
     struct listed_members all = {0};
     size_t left = 0;
-    int status = place_find_member(c, NULL), error;
+    int status = place_find_member(c), error;
 
     if (!status && readers_is_this_one(c))
         status = client_fail(c, "cannot remove \"%s\": %s", c->words[0], readers_strerror(EPERM));
@@ -215,6 +215,6 @@ int client_remove(struct client *c)
     if (c->option[CLIENT_AWAY_FOR])
         return readers_remove_away(c);
     if (!c->n_words)
-        return client_usage(c, "MEMBER is missing; usage: quorumfs remove %s", c->command->usage);
+        return client_missing(c, "MEMBER");
     return remove_named(c);
 }

@@ -206,7 +206,7 @@ static int print_file(struct comparison *k, const char *path, const struct stat 
         return 0;
     print_label(binary ? "Binary files " : "--- ", "a/", path, was, binary ? " and " : "\n");
     print_label(binary ? "" : "+++ ", "b/", path, is, binary ? " differ\n" : "\n");
-    if (binary && k->c->command->run == client_diff)
+    if (binary && !strcmp(k->c->name, "diff"))
         client_warn("this diff will not apply: it lacks the content of the binary file \"%s\"",
                     path);
     return binary ? 0 : print_hunks(k);

@@ -182,10 +182,8 @@ static int find_default(struct client *c)
     if (s.n_trees == 0)
         return client_fail(c, "no quorumfs is mounted on this machine");
     if (s.n_trees > 1)
-        return client_usage(c, "more than one quorumfs is mounted: name one%s",
-                            c->command->options & UINT64_C(1) << CLIENT_MOUNT
-                                ? " with --mount MOUNTPOINT"
-                                : " as MOUNTPOINT");
+        return client_usage(c,
+                            "more than one quorumfs is mounted: name one with --mount MOUNTPOINT");
     return settle(c, s.found.point, "");
 }
 
@@ -222,9 +220,10 @@ bool place_take_directory(struct client *c, const char *path)
     return true;
 }
 
-int place_find_member(struct client *c, const char *path)
+int place_find_member(struct client *c)
 {
-    path = path ? path : c->option[CLIENT_MOUNT];
+    const char *path = c->option[CLIENT_MOUNT];
+
     if (!path || !place_take_directory(c, path))
         return place_find_mount(c, path);
     if (place_read(c, c->control, "leader"))
@@ -430,7 +429,7 @@ int place_too_old(struct client *c)
     return client_fail(c,
                        "the member at %s runs an older release, which cannot do %s: "
                        "unmount it and mount it again",
-                       c->mount, c->command->name);
+                       c->mount, c->name);
 }
 
 int place_status(struct client *c, const char *field, int64_t *out)

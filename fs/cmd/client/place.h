@@ -14,8 +14,8 @@
  * asking its member, which may have died. */
 int place_find_mount(struct client *c, const char *path);
 
-/* The same for a command that also works without a mount: `path` may be a data directory. */
-int place_find_member(struct client *c, const char *path);
+/* The same for a command that also works without a mount: --mount may name a data directory. */
+int place_find_member(struct client *c);
 /* Sets c->mount and c->control if `path` is a data directory, and says so. */
 bool place_take_directory(struct client *c, const char *path);
 

@@ -198,7 +198,7 @@ int readers_remove_away(struct client *c)
             client_usage(c, "bad value \"%s\" for --away-for: allowed is a time above 0, like 7d",
                          c->option[CLIENT_AWAY_FOR]);
     if (!status)
-        status = place_find_member(c, NULL);
+        status = place_find_member(c);
     if (status)
         return status;
     error = readers_list(c, NULL, &all);

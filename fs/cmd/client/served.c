@@ -10,14 +10,6 @@
 
 enum { HEAD_MAX = 1024 };
 
-struct sockaddr_un served_address(int dir_fd)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/" SERVED_SOCKET, dir_fd);
-    return address;
-}
-
 /* These three return 0 or an errno. */
 static int connect_to(int fd, const char *dir)
 {

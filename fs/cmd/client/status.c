@@ -158,6 +158,9 @@ static void print_notes(struct client *c, const struct report *r)
 {
     const int64_t voters = number_of(r, "voters"), level = number_of(r, "next_level");
 
+    if (strstr(r->problems, "waits for a majority"))
+        printf("  note: start the missing members; if they are gone for good, see "
+               "\"Recover from a lost majority\" in quorumfs(7)\n");
     if (voters && voters % 2 == 0) /* a note only: it is so while a member is being replaced */
         printf("  note: %" PRId64 " voters are no safer than %" PRId64
                ": add one more, since an odd number is better\n",
@@ -426,8 +429,8 @@ static bool look_at_all(struct client *c, struct buf *out)
     struct found f = {.c = c};
     bool healthy = true;
 
-    if (c->words[0])
-        return look_at(c, mount_meant(c, c->words[0]), out);
+    if (c->option[CLIENT_MOUNT])
+        return look_at(c, mount_meant(c, c->option[CLIENT_MOUNT]), out);
     if (mounts_each(note_mount, &f))
         client_explain(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
     else if (f.n == 0)

@@ -48,7 +48,7 @@ static int check_keeper(struct client *c)
 int client_stop(struct client *c)
 {
     int64_t pid = 0, namespace = 0;
-    int status = place_find_member(c, c->words[0]);
+    int status = place_find_member(c);
 
     if (status)
         return status;

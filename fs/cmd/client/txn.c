@@ -38,7 +38,7 @@ static int set_message(struct client_txn *t, const char *message)
 
 int client_txn_begin(struct client *c, struct client_txn *t)
 {
-    char *dir = client_format(c, "%s/txn/%s-XXXXXX", c->control, c->command->name);
+    char *dir = client_format(c, "%s/txn/%s-XXXXXX", c->control, c->name);
     int status;
 
     *t = (struct client_txn){.c = c, .dir = dir, .tree = {.root = -1, .top = ""}};

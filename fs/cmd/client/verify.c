@@ -83,7 +83,7 @@ int verify_backup(struct client *c, const char *file, const char *scratch_in, st
     cleanup_remove(CLEANUP_SCRATCH);
     if (err == QE_DISKFULL)
         client_explain(c, "the check needs room for a copy of the backup in \"%s\"%s", scratch_in,
-                       c->command ? "" : ": set TMPDIR to another directory");
+                       strcmp(c->name, "check") ? "" : ": set TMPDIR to another directory");
     else if (err)
         client_explain(c, "%s", why.len ? buf_cstr(&why) : qfs_strerror(err));
     buf_fini(&why);
@@ -100,17 +100,15 @@ void verify_print(const struct verified *v)
     printf(", %" PRId64 " file%s\n", v->n_files, v->n_files == 1 ? "" : "s");
 }
 
-int verify_run(const char *file, struct buf *why)
+int verify_run(struct client *c, const char *file)
 {
     const char *tmp = getenv("TMPDIR");
-    struct client c = {.why = why};
     struct verified v;
-    const int status = verify_backup(&c, file, tmp && *tmp ? tmp : "/var/tmp", &v);
+    const int status = verify_backup(c, file, tmp && *tmp ? tmp : "/var/tmp", &v);
 
     if (!status) {
         printf("\"%s\" is a sound backup: ", file);
         verify_print(&v);
     }
-    client_end(&c);
     return status;
 }

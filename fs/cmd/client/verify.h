@@ -17,6 +17,6 @@ int verify_backup(struct client *c, const char *file, const char *scratch_in, st
 void verify_print(const struct verified *v);
 
 /* `quorumfs check FILE`. Returns the exit status. */
-int verify_run(const char *file, struct buf *why);
+int verify_run(struct client *c, const char *file);
 
 #endif

@@ -10,7 +10,8 @@
 
 #include <cmocka.h>
 
-#include "fs/settings/opts.h"
+#include "fs/cmd/cmdline.h"
+#include "fs/cmd/help.h"
 #include "store/base/err.h"
 #include "store/store.h"
 
@@ -18,9 +19,9 @@
 
 struct fixture {
     char dir[64];
-    struct fs_options o;
+    struct client c;
     struct buf why;
-    enum opts_command command;
+    const struct command *command;
 };
 
 static int setup(void **state)
@@ -41,7 +42,7 @@ static int teardown(void **state)
     snprintf(conf, sizeof conf, "%s/quorumfs.conf", f->dir);
     unlink(conf);
     rmdir(f->dir);
-    opts_free(&f->o);
+    client_end(&f->c);
     buf_fini(&f->why);
     free(f);
     return 0;
@@ -55,18 +56,19 @@ static int run(struct fixture *f, const char *line)
     char copy[512], *argv[32], *rest = copy, *word;
     int argc = 0, status;
 
-    opts_free(&f->o);
+    client_end(&f->c);
+    f->c = (struct client){.why = &f->why};
     buf_clear(&f->why);
     snprintf(copy, sizeof copy, "%s", line);
     while ((word = strsep(&rest, " ")))
         argv[argc++] = word;
     argv[argc] = NULL;
-    status = opts_parse(argc, argv, &f->o, &f->command, &f->why);
-    if (status || f->command == OPTS_HELP || f->command == OPTS_VERSION)
+    status = cmdline_parse(&f->c, argc, argv, &f->command);
+    if (status || !(f->command->flags & COMMAND_SETTINGS))
         return status;
-    free(f->o.dir);
-    f->o.dir = strdup(f->dir);
-    return opts_load(&f->o, &f->why);
+    free(f->c.member.dir);
+    f->c.member.dir = strdup(f->dir);
+    return opts_load(&f->c.member, &f->why);
 }
 
 static void conf_is(struct fixture *f, const char *text)
@@ -97,15 +99,15 @@ static const char *shown(struct fixture *f, const char *name)
     static struct buf text;
 
     buf_clear(&text);
-    assert_int_equal(fs_options_show(&f->o, name, &text), 0);
+    assert_int_equal(fs_options_show(&f->c.member, name, &text), 0);
     return buf_cstr(&text);
 }
 
 static const char *cluster_value(struct fixture *f, const char *name)
 {
-    for (size_t i = 0; i < f->o.n_cluster; i++)
-        if (!strcmp(f->o.cluster[i].name, name))
-            return f->o.cluster[i].value;
+    for (size_t i = 0; i < f->c.member.n_cluster; i++)
+        if (!strcmp(f->c.member.cluster[i].name, name))
+            return f->c.member.cluster[i].value;
     return NULL;
 }
 
@@ -117,16 +119,16 @@ static void test_defaults(void **state)
     struct fixture *f = *state;
 
     assert_int_equal(run(f, "quorumfs mount d m"), 0);
-    assert_int_equal(f->command, OPTS_MOUNT);
-    assert_string_equal(f->o.mountpoint, "m");
-    assert_true(f->o.create && !f->o.foreground && !f->o.from_mount8 && !f->o.read_only);
-    assert_int_equal(f->o.timeout_ms, 5000);
+    assert_string_equal(f->command->name, "mount");
+    assert_string_equal(f->c.member.mountpoint, "m");
+    assert_true(f->c.member.create && !f->c.member.foreground && !f->c.member.from_mount8 && !f->c.member.read_only);
+    assert_int_equal(f->c.member.timeout_ms, 5000);
     assert_string_equal(shown(f, "id"), "1");
     assert_string_equal(shown(f, "listen"), "");
     assert_string_equal(shown(f, "timeout"), "5s");
     assert_string_equal(shown(f, "reads"), "leased");
     assert_string_equal(shown(f, "insecure"), "no");
-    assert_false(f->o.id_given);
+    assert_false(f->c.member.id_given);
 }
 
 /* quorumfs.conf < environment < command line, and among the words of the command line the last one counts. */
@@ -136,19 +138,19 @@ static void test_precedence(void **state)
 
     conf_is(f, "# a comment\ntimeout = 1s\nid = 7\n");
     assert_int_equal(run(f, "quorumfs mount d m"), 0);
-    assert_int_equal(f->o.timeout_ms, 1000);
-    assert_int_equal(f->o.id, 7);
-    assert_true(f->o.id_given);
+    assert_int_equal(f->c.member.timeout_ms, 1000);
+    assert_int_equal(f->c.member.id, 7);
+    assert_true(f->c.member.id_given);
     assert_int_equal(run(f, "quorumfs init d --from x.db"), 0);
-    assert_string_equal(f->o.from, "x.db");
+    assert_string_equal(f->c.member.from, "x.db");
     refused(f, OPTS_EXIT_USAGE, "quorumfs init d --from", "--from", "value");
     setenv("QUORUMFS_TIMEOUT", "2", 1);
     assert_int_equal(run(f, "quorumfs mount d m"), 0);
-    assert_int_equal(f->o.timeout_ms, 2000);
+    assert_int_equal(f->c.member.timeout_ms, 2000);
     assert_int_equal(run(f, "quorumfs mount d m -o timeout=250ms"), 0);
     assert_string_equal(shown(f, "timeout"), "250ms");
     assert_int_equal(run(f, "quorumfs mount d m -o timeout=3 --timeout=2m"), 0);
-    assert_int_equal(f->o.timeout_ms, 120000);
+    assert_int_equal(f->c.member.timeout_ms, 120000);
     assert_string_equal(shown(f, "timeout"), "2m");
     unsetenv("QUORUMFS_TIMEOUT");
 }
@@ -160,7 +162,7 @@ static void test_other_names(void **state)
 
     assert_int_equal(run(f, "quorumfs mount d m -o reads=asked"), 0);
     assert_string_equal(shown(f, "reads"), "linearizable");
-    assert_false(f->o.reads_leased || f->o.reads_local);
+    assert_false(f->c.member.reads_leased || f->c.member.reads_local);
 }
 
 /* As people and their editors save it. */
@@ -176,8 +178,8 @@ static void test_files_of_all_kinds(void **state)
         conf_is(f, texts[i]);
         if (run(f, "quorumfs mount d m"))
             fail_msg("file %zu: %s", i, buf_cstr(&f->why));
-        assert_int_equal(f->o.timeout_ms, 7000);
-        assert_true(f->o.reads_local);
+        assert_int_equal(f->c.member.timeout_ms, 7000);
+        assert_true(f->c.member.reads_local);
     }
 }
 
@@ -187,16 +189,45 @@ static void test_mount8(void **state)
     struct fixture *f = *state;
 
     assert_int_equal(run(f, "/usr/sbin/mount.fuse.quorumfs d m -sn -v -o rw,user=x,_netdev,x-systemd.requires=y,comment=z"), 0);
-    assert_true(f->o.from_mount8 && !f->o.create && !f->o.fake && !f->o.foreground);
+    assert_true(f->c.member.from_mount8 && !f->c.member.create && !f->c.member.fake && !f->c.member.foreground);
     assert_int_equal(run(f, "mount.fuse.quorumfs d m -f -o ro,noatime,create,noexec,dev,suid"), 0);
-    assert_true(f->o.create && f->o.fake && f->o.read_only && !f->o.foreground);
-    assert_string_equal(f->o.kernel_opts, "noatime,noexec");
+    assert_true(f->c.member.create && f->c.member.fake && f->c.member.read_only && !f->c.member.foreground);
+    assert_string_equal(f->c.member.kernel_opts, "noatime,noexec");
     assert_int_equal(run(f, "mount.fuse.quorumfs d m -N /proc/1/ns/mnt -o defaults"), 0);
-    assert_string_equal(f->o.namespace, "/proc/1/ns/mnt");
+    assert_string_equal(f->c.member.namespace, "/proc/1/ns/mnt");
     assert_int_equal(run(f, "quorumfs /d m -o rw,dev,suid,noatime"), 0); /* as mount.fuse of the package fuse3 calls it */
-    assert_true(f->o.from_mount8 && !f->o.create);
+    assert_true(f->c.member.from_mount8 && !f->c.member.create);
     assert_int_equal(run(f, "quorumfs mount d m -o nocreate -f"), 0);
-    assert_true(!f->o.create && f->o.foreground);
+    assert_true(!f->c.member.create && f->c.member.foreground);
+}
+
+static void test_spellings(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(run(f, "quorumfs publish -nm-h --ex=a --exclude --help - -- --json"), 0);
+    assert_true(f->c.option[CLIENT_DRY_RUN] && !f->c.option[CLIENT_JSON] && f->c.n_excludes == 2);
+    assert_string_equal(f->c.option[CLIENT_MESSAGE], "-h");
+    assert_string_equal(f->c.words[1], "--json");
+    assert_int_equal(run(f, "quorumfs lock db ls -h"), 0);
+    assert_string_equal(f->c.run[1], "-h");
+    refused(f, 2, "quorumfs publish a b --m x", "takes no option");
+    refused(f, 2, "quorumfs init d --tok x", "unknown setting");
+    refused(f, 2, "quorumfs init d --join=", "needs a value");
+}
+
+static void test_mount_as_word_or_option(void **state)
+{
+    struct fixture *f = *state;
+    const char *const lines[] = {"quorumfs status --mount m", "quorumfs invite --mount m", "quorumfs stop --mount=m",
+                                 "quorumfs stop m", "quorumfs backup file --mount m", "quorumfs backup m file"};
+
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        assert_int_equal(run(f, lines[i]), 0);
+        assert_string_equal(f->c.option[CLIENT_MOUNT], "m");
+    }
+    assert_string_equal(f->c.words[0], "file");
+    refused(f, 2, "quorumfs stop a --mount b", "named twice");
 }
 
 /* Cluster settings are collected in their canonical form for the creation of a cluster. */
@@ -205,13 +236,13 @@ static void test_cluster_settings(void **state)
     struct fixture *f = *state;
 
     assert_int_equal(run(f, "quorumfs init d --quota 3G --quota=4G --max-value 2M --id 9"), 0);
-    assert_int_equal(f->command, OPTS_INIT);
-    assert_int_equal(f->o.n_cluster, 2);
+    assert_string_equal(f->command->name, "init");
+    assert_int_equal(f->c.member.n_cluster, 2);
     assert_non_null(cluster_value(f, "quota"));
     assert_int_equal(store_setting_check("quota", cluster_value(f, "quota"), NULL, NULL), 0);
     assert_string_equal(cluster_value(f, "quota"), "4G");
     assert_string_equal(cluster_value(f, "max-value"), "2M");
-    assert_int_equal(f->o.id, 9);
+    assert_int_equal(f->c.member.id, 9);
 }
 
 static void test_save_keeps_member_settings(void **state)
@@ -220,14 +251,14 @@ static void test_save_keeps_member_settings(void **state)
     int64_t was;
 
     assert_int_equal(run(f, "quorumfs init d --quota 3G --id 9 --timeout 7s"), 0);
-    assert_int_equal(opts_save(&f->o, &was, &f->why), 0);
-    opts_unsave(&f->o, was); /* an init that failed */
+    assert_int_equal(opts_save(&f->c.member, &was, &f->why), 0);
+    opts_unsave(&f->c.member, was); /* an init that failed */
     assert_int_not_equal(access("d/quorumfs.conf", F_OK), 0);
-    assert_int_equal(opts_save(&f->o, &was, &f->why), 0);
+    assert_int_equal(opts_save(&f->c.member, &was, &f->why), 0);
     assert_int_equal(run(f, "quorumfs mount d m"), 0);
-    assert_int_equal(f->o.id, 9);
-    assert_int_equal(f->o.timeout_ms, 7000);
-    assert_int_equal(f->o.n_cluster, 0);
+    assert_int_equal(f->c.member.id, 9);
+    assert_int_equal(f->c.member.timeout_ms, 7000);
+    assert_int_equal(f->c.member.n_cluster, 0);
 }
 
 /* What init adds begins a line of its own, also behind a last line without an end; an init that failed leaves nothing. */
@@ -241,14 +272,14 @@ static void test_save_begins_a_line(void **state)
     snprintf(path, sizeof path, "%s/quorumfs.conf", f->dir);
     conf_is(f, "timeout = 7s");
     assert_int_equal(run(f, "quorumfs init d --reads local"), 0);
-    assert_int_equal(opts_save(&f->o, &was, &f->why), 0);
-    opts_unsave(&f->o, was);
+    assert_int_equal(opts_save(&f->c.member, &was, &f->why), 0);
+    opts_unsave(&f->c.member, was);
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_size, strlen("timeout = 7s"));
-    assert_int_equal(opts_save(&f->o, &was, &f->why), 0);
+    assert_int_equal(opts_save(&f->c.member, &was, &f->why), 0);
     assert_int_equal(run(f, "quorumfs mount d m"), 0);
-    assert_int_equal(f->o.timeout_ms, 7000);
-    assert_true(f->o.reads_local);
+    assert_int_equal(f->c.member.timeout_ms, 7000);
+    assert_true(f->c.member.reads_local);
 }
 
 /* Every member setting can be shown, and what is shown can be given again. */
@@ -275,17 +306,17 @@ static void test_help_names_every_setting(void **state)
     const struct store_setting_def *defs = store_setting_defs(&n);
 
     assert_int_equal(run(f, "quorumfs mount --help --nonsense"), 0);
-    assert_int_equal(f->command, OPTS_HELP);
-    assert_int_equal(f->o.about, OPTS_MOUNT);
+    assert_string_equal(f->command->name, "help");
+    assert_string_equal(f->c.words[0], "mount");
     assert_int_equal(run(f, "quorumfs help init"), 0);
-    assert_true(f->command == OPTS_HELP && f->o.about == OPTS_INIT);
+    assert_true(f->command->run == help_run && !strcmp(f->c.words[0], "init"));
     assert_int_equal(run(f, "quorumfs help"), 0);
-    assert_true(f->command == OPTS_HELP && f->o.about == OPTS_HELP);
+    assert_true(f->command->run == help_run && !f->c.words[0]);
     assert_int_equal(run(f, "quorumfs version"), 0);
-    assert_int_equal(f->command, OPTS_VERSION);
+    assert_string_equal(f->command->name, "version");
     assert_int_equal(run(f, "quorumfs --version"), 0);
-    assert_int_equal(f->command, OPTS_VERSION);
-    opts_help(OPTS_HELP, &help);
+    assert_string_equal(f->command->name, "version");
+    help_overview(&help);
     for (const char *const *name = fs_options_names(); *name; name++)
         assert_non_null(strstr(buf_cstr(&help), *name));
     for (size_t i = 0; i < n; i++)
@@ -309,10 +340,10 @@ static void test_settle_id(void **state)
     struct fixture *f = *state;
 
     assert_int_equal(run(f, "quorumfs mount d m"), 0);
-    assert_int_equal(opts_settle_id(&f->o, 5, &f->why), 0);
-    assert_int_equal(f->o.id, 5);
+    assert_int_equal(opts_settle_id(&f->c.member, 5, &f->why), 0);
+    assert_int_equal(f->c.member.id, 5);
     assert_int_equal(run(f, "quorumfs mount d m --id 4"), 0);
-    assert_int_equal(opts_settle_id(&f->o, 5, &f->why), QE_INVAL);
+    assert_int_equal(opts_settle_id(&f->c.member, 5, &f->why), QE_INVAL);
     assert_true(f->why.len > 0);
 }
 
@@ -396,13 +427,13 @@ static void test_cluster_options(void **state)
     struct fixture *f = *state;
 
     assert_int_equal(run(f, "quorumfs init d --id 2 --cluster 1=a:1,2=b:1 --token=x --listen b:1"), 0);
-    assert_string_equal(f->o.cluster_list, "1=a:1,2=b:1");
-    assert_string_equal(f->o.token, "x");
-    assert_string_equal(f->o.listen, "b:1");
-    assert_true(f->o.id_given);
+    assert_string_equal(f->c.member.cluster_list, "1=a:1,2=b:1");
+    assert_string_equal(f->c.member.token, "x");
+    assert_string_equal(f->c.member.listen, "b:1");
+    assert_true(f->c.member.id_given);
     refused(f, OPTS_EXIT_USAGE, "quorumfs init d --cluster", "--cluster", "value");
     assert_int_equal(run(f, "quorumfs init d --join a:1 --listen b:1"), 0);
-    assert_string_equal(f->o.join, "a:1");
+    assert_string_equal(f->c.member.join, "a:1");
     refused(f, OPTS_EXIT_USAGE, "quorumfs init d --token=", "--token", "value");
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount d m --cluster 1=a:1", "cluster");
 }
@@ -411,7 +442,9 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(defaults), TEST(precedence), TEST(other_names), TEST(files_of_all_kinds), TEST(mount8), TEST(cluster_settings),
+        TEST(defaults), TEST(precedence), TEST(other_names), TEST(files_of_all_kinds), TEST(mount8),
+        TEST(spellings),
+        TEST(mount_as_word_or_option), TEST(cluster_settings),
         TEST(save_keeps_member_settings), TEST(save_begins_a_line), TEST(shown_values_are_values), TEST(help_names_every_setting), TEST(settle_id),
         TEST(large_quota),
         TEST(wrong_usage), TEST(unknown_names_and_bad_values), TEST(bad_files), TEST(not_built_yet),

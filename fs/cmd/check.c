@@ -1,0 +1,82 @@
+#include "fs/cmd/check.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/cmd/client/verify.h"
+#include "fs/cmd/preflight.h"
+#include "fs/cmd/progress.h"
+#include "replica/replica.h"
+#include "store/base/err.h"
+
+struct check_report {
+    struct buf last;
+    struct progress progress;
+};
+
+/* Prints a line of the report when the next one comes: if there is none, it may be the reason why
+ * nothing was checked. */
+static void print_line(void *data, const char *line)
+{
+    struct check_report *r = data;
+
+    if (r->last.len) {
+        progress_end(&r->progress);
+        puts(buf_cstr(&r->last));
+        progress_begin(&r->progress);
+    }
+    buf_clear(&r->last);
+    buf_printf(&r->last, "%s", line);
+}
+
+static int check_directory(const char *dir, struct buf *why)
+{
+    struct check_report r = {.progress.doing = "checking"};
+    int err;
+
+    progress_begin(&r.progress);
+    err = replica_check(dir, print_line, &r);
+    if (err == QE_NOCLUSTER)
+        buf_printf(why, "%s", buf_cstr(&r.last));
+    else if (err == QE_LOCKED)
+        buf_printf(why, "%s: unmount it before a check", buf_cstr(&r.last));
+    else
+        print_line(&r, "");
+    progress_end(&r.progress);
+    buf_fini(&r.last);
+    if (err == QE_CORRUPT)
+        buf_printf(why, "\"%s\" is damaged: the report names what was found", dir);
+    else if (err == QE_FORMAT)
+        buf_printf(why,
+                   "\"%s\" was made by another version of quorumfs, which has to check it: the "
+                   "report says what this one met",
+                   dir);
+    else if (err && !why->len)
+        buf_printf(why, "cannot check \"%s\": %s", dir, qfs_strerror(err));
+    else if (!err)
+        printf("\"%s\" is sound\n", dir);
+    if (!fflush(stdout) && !ferror(stdout))
+        return err ? OPTS_EXIT_FAILED : 0;
+    buf_clear(why);
+    buf_printf(why, "cannot write the report: %s", strerror(errno));
+    return OPTS_EXIT_FAILED;
+}
+
+int check_run(struct client *c)
+{
+    struct stat st;
+    char *dir;
+    int status;
+
+    if (!*c->words[0])
+        return client_missing(c, "DIR or FILE");
+    if (stat(c->words[0], &st) == 0 && S_ISREG(st.st_mode))
+        return verify_run(c, c->words[0]);
+    dir = client_memory(strdup(c->words[0]));
+    status = preflight_dir(&dir, c->why) ? OPTS_EXIT_FAILED : check_directory(dir, c->why);
+    free(dir);
+    return status;
+}

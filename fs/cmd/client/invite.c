@@ -1,0 +1,209 @@
+/* `quorumfs invite` prints a line with which another machine joins. In .quorum, members/ tells who
+ * can be asked, and `invitations` takes the new one. The secret is in the printed line only. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "fs/cmd/client/members.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/readers.h"
+#include "fs/settings/kind.h"
+#include "fs/settings/value.h"
+#include "replica/replica.h"
+#include "store/base/err.h"
+#include "store/base/hex.h"
+
+enum { HOSTS_MAX = 3 };
+
+struct invite_terms {
+    unsigned kind; /* enum store_invite_kind */
+    long uses;
+    const char *time; /* for which it can be used */
+    struct replica_carried carried;
+};
+
+/* Some members that answer. */
+static size_t find_hosts(struct client *c, struct replica_invite hosts[HOSTS_MAX])
+{
+    struct listed_members all;
+    size_t n = 0;
+
+    (void)members_list(c, &all); /* after an error the list is empty */
+    for (size_t i = 0; i < all.n && n < HOSTS_MAX; i++) {
+        const struct listed_member *m = &all.list[i];
+        const char *key =
+            place_read(c, c->control, client_format(c, "members/%" PRId64 "/key", m->id));
+
+        hosts[n].address = m->address;
+        n += key && hex_take(key, hosts[n].key, STORE_KEY_SIZE) && *m->address &&
+             members_is_reached(m) && strcmp(m->state, "leaving") != 0;
+    }
+    return n;
+}
+
+/* Writes the invitation down. 0 or an errno. */
+static int announce(struct client *c, const uint8_t id[STORE_KEY_SIZE],
+                    const struct invite_terms *t)
+{
+    char hex[HEX_SIZE(STORE_KEY_SIZE)];
+
+    hex_put(id, STORE_KEY_SIZE, hex);
+    return place_write(c, c->control, "invitations",
+                       client_format(c, "%s %ld %s%s%s", hex, t->uses, t->time, t->kind ? " " : "",
+                                     t->kind ? kind_text(t->kind) : ""));
+}
+
+static const char *why_refused(int error)
+{
+    switch (error) {
+    case EACCES:
+        return "only root, or the user who has mounted, may";
+    case EINVAL:
+        return "--for may be at most 366d"; /* all else has been checked */
+    case ENOSPC:
+        return "there are too many invitations: withdraw some through .quorum/invitations";
+    default:
+        return strerror(error);
+    }
+}
+
+/* Fails with a sentence if this member cannot give such an invitation. */
+static int may_invite(struct client *c, const struct invite_terms *t)
+{
+    const char *level = place_read(c, c->control, "config/level"),
+               *closed = place_read(c, c->control, "config/closed");
+
+    if (readers_is_this_one(c))
+        return client_fail(c, "cannot invite: %s", readers_strerror(EPERM));
+    if (t->kind && level && strtol(level, NULL, 10) < STORE_FLEET_LEVEL)
+        return client_fail(c,
+                           "readers need level %d, and the cluster is at level %s: upgrade all "
+                           "members, then type %s",
+                           STORE_FLEET_LEVEL, level,
+                           place_how_to_set(c, "level", client_format(c, "%d", STORE_FLEET_LEVEL)));
+    if (!t->kind && closed && strcmp(closed, "yes") != 0)
+        return client_fail(c,
+                           "the cluster in \"%s\" is open: machines join it with init --join "
+                           "HOST:PORT, where a member listens; or close it first, with %s",
+                           c->mount, place_how_to_set(c, "closed", "yes"));
+    return 0;
+}
+
+/* Leaves add no places. This takes all members to feed as many as this one does. */
+static void warn_of_leaves(struct client *c, const struct invite_terms *t)
+{
+    const char *text = place_read(c, c->control, "config/feeds");
+    const int64_t feeds = text && *text ? strtol(text, NULL, 10) : REPLICA_FEEDS_OF_MEMBER;
+    int64_t members = 0, places;
+
+    if (!(t->kind & STORE_INVITE_LEAF) || place_status(c, "members", &members))
+        return;
+    places = feeds ? members * (feeds + REPLICA_FEEDS_SPARE) : 0;
+    if (t->uses > places)
+        client_warn("the members have room for about %" PRId64
+                    " readers, and leaves feed nobody: for more, raise feeds on the members, "
+                    "or invite some readers without --leaf",
+                    places);
+}
+
+static int invite(struct client *c, const struct invite_terms *t)
+{
+    struct replica_invite hosts[HOSTS_MAX];
+    uint8_t id[STORE_KEY_SIZE];
+    struct buf line = {0};
+    const size_t n = find_hosts(c, hosts);
+    int err;
+
+    if (n == 0)
+        return client_fail(
+            c, "no member has an address that others can reach: start one with the setting listen");
+    err = t->kind ? replica_invite_readers(hosts, n, &t->carried, id, &line)
+                  : replica_invite(hosts, n, id, &line);
+    if (err)
+        client_explain(c, "cannot make an invitation: %s", qfs_strerror(err));
+    else if ((err = announce(c, id, t)) != 0)
+        client_explain(c, "cannot invite: %s", why_refused(err));
+    else
+        printf("%s\n", buf_cstr(&line));
+    buf_fini(&line);
+    return err ? OPTS_EXIT_FAILED : 0;
+}
+
+/* Without MOUNTPOINT: the mount of the working directory, or the only one. */
+static int find_member(struct client *c, const char *typed)
+{
+    if (!typed)
+        return place_find_mount(c, NULL);
+    if (!place_take_directory(c, typed)) {
+        c->mount = typed;
+        c->control = client_format(c, "%s/.quorum", typed);
+    }
+    if (place_read(c, c->control, "status"))
+        return 0;
+    return client_fail(c, "%s: %s", typed,
+                       errno == ENOENT || errno == ENOTDIR ? "no quorumfs is mounted there"
+                                                           : client_strerror(errno));
+}
+
+/* Checks the settings that the line is to bring along. 0 or an exit status. */
+static int take_carried(struct client *c, struct invite_terms *t)
+{
+    const char *reads = c->option[CLIENT_READS], *forget = c->option[CLIENT_FORGET_AFTER];
+
+    t->carried.reads_local = reads;
+    if (reads && !t->kind)
+        return client_usage(
+            c, "--reads needs --reader: give a member its settings with quorumfs init");
+    if (forget && !t->kind)
+        return client_usage(c, "--forget-after needs --reader: a member is never forgotten");
+    if (forget && !opts_forget_after(forget, &t->carried.forget_after_s))
+        return client_usage(
+            c, "bad value \"%s\" for --forget-after: allowed is " OPTS_FORGET_ALLOWED, forget);
+    if (reads && strcasecmp(reads, "local") != 0)
+        return client_usage(c, "bad value \"%s\" for --reads: an invitation carries only local",
+                            reads);
+    return 0;
+}
+
+static int take_terms(struct client *c, struct invite_terms *t)
+{
+    char *end;
+    int64_t ns;
+    long max_uses;
+
+    t->kind = (c->option[CLIENT_READER] ? STORE_INVITE_READER : 0U) |
+              (c->option[CLIENT_LEAF] ? STORE_INVITE_LEAF : 0U) |
+              (c->option[CLIENT_READ_ONLY] ? STORE_INVITE_READ_ONLY : 0U);
+    if (t->kind && !(t->kind & STORE_INVITE_READER))
+        return client_usage(c, "%s needs --reader: a member has no such limit",
+                            t->kind & STORE_INVITE_LEAF ? "--leaf" : "--read-only");
+    t->time = c->option[CLIENT_FOR] ? c->option[CLIENT_FOR] : "1h";
+    if (!value_time(t->time, &ns) || ns <= 0)
+        return client_usage(c, "bad value \"%s\" for --for: allowed is a time, like 1h", t->time);
+    t->uses = strtol(c->option[CLIENT_USES] ? c->option[CLIENT_USES] : "1", &end, 10);
+    max_uses = kind_max_uses(t->kind);
+    if (*end || t->uses < 1 || t->uses > max_uses)
+        return client_usage(c, "bad value \"%s\" for --uses: allowed is a number from 1 to %ld%s",
+                            c->option[CLIENT_USES], max_uses,
+                            t->kind ? "" : "; more machines join with --reader");
+    return take_carried(c, t);
+}
+
+int client_invite(struct client *c)
+{
+    struct invite_terms t = {0};
+    int status = take_terms(c, &t);
+
+    if (!status)
+        status = find_member(c, c->option[CLIENT_MOUNT]);
+    if (!status)
+        status = may_invite(c, &t);
+    if (!status)
+        status = invite(c, &t);
+    if (!status)
+        warn_of_leaves(c, &t);
+    return status;
+}

@@ -1,0 +1,52 @@
+/* The table of commands. The parser, the help and the completion all read it. */
+#ifndef QFS_FS_COMMANDS_H
+#define QFS_FS_COMMANDS_H
+
+#include "fs/cmd/client/client.h"
+
+enum command_flag {
+    COMMAND_USES_MOUNT = 1 << 0, /* it takes --mount MOUNTPOINT */
+    COMMAND_MOUNT_WORD = 1 << 1, /* if all words are given, the first one stands for --mount */
+    COMMAND_SETTINGS = 1 << 2,   /* it takes --NAME VALUE, and gets c->member filled in */
+    COMMAND_RUNS = 1 << 3,       /* a COMMAND follows the words */
+    COMMAND_HELP_FIRST = 1 << 4, /* --help and --version count even as the value of an option */
+    COMMAND_ANY_WORDS = 1 << 5,  /* each argument is a word, and surplus ones are ignored */
+    COMMAND_HIDDEN = 1 << 6,     /* only programs call it, so it is in no list */
+};
+
+enum { COMMAND_OPTIONS_MAX = 12 };
+
+struct command_option {
+    enum client_option id;
+    char letter;       /* 0: it has none */
+    const char *name;  /* without the dashes; NULL: it has only a letter */
+    const char *value; /* what the help calls its value; NULL: it takes none */
+    const char *help;
+};
+
+struct command {
+    const char *name;
+    int (*run)(struct client *c);         /* returns the exit status */
+    unsigned flags;                       /* enum command_flag */
+    int max_words;                        /* a word is an argument that is no option */
+    const char *needed[CLIENT_WORDS_MAX]; /* names of the words that it cannot do without */
+    const char *completes; /* what TAB offers as a word: see fs/quorumfs.bash; NULL: files */
+    const char *usage;     /* a line for each form */
+    const char *summary;   /* one sentence */
+    const char *text;      /* lines above the options; may be NULL */
+    struct command_option options[COMMAND_OPTIONS_MAX];
+    const char *notes; /* lines below the options; may be NULL */
+};
+
+#define COMMAND_MOUNT_HELPER "mount.fuse.quorumfs" /* the row for calls by mount(8) */
+
+/* NULL: there is no such command. */
+const struct command *commands_find(const char *name);
+/* Goes through the commands that are not hidden. It begins and ends with NULL. */
+const struct command *commands_next(const struct command *command);
+/* Counts through the options of a command, with --mount as the last. NULL: there are no more. */
+const struct command_option *commands_option(const struct command *command, size_t i);
+/* Says that `name` is no command, or with NULL that one is missing. Returns the exit status. */
+int commands_refuse(struct client *c, const char *name);
+
+#endif

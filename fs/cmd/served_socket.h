@@ -1,0 +1,18 @@
+/* The way to the control files of `quorumfs serve`: a Unix socket in its data directory.
+ *
+ * A connection has one request. The client sends "read PATH\n" or "write PATH\nTEXT", and ends its
+ * side. PATH is as below .quorum. The answer is "ERRNO REASON\n", where 0 means success and the
+ * reason may be empty. Behind that comes the content of a file, or the names in a directory, a line
+ * for each. Writing SERVED_REMOVE to a member's directory stands for its rmdir. */
+#ifndef QFS_FS_SERVED_SOCKET_H
+#define QFS_FS_SERVED_SOCKET_H
+
+#include <sys/un.h>
+
+#define SERVED_SOCKET "control"
+#define SERVED_REMOVE "remove"
+
+/* The address of the socket in an open directory. It is short, however long the path is. */
+struct sockaddr_un served_address(int dir_fd);
+
+#endif

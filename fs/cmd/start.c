@@ -1,0 +1,195 @@
+#include "fs/cmd/start.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/cmd/below.h"
+#include "fs/cmd/daemon.h"
+#include "fs/cmd/init.h"
+#include "fs/cmd/preflight.h"
+#include "fs/etcd/door.h"
+#include "fs/mount.h"
+#include "fs/serve.h"
+#include "replica/replica.h"
+#include "store/base/err.h"
+#include "store/base/log.h"
+
+/* ---- quorumfs mount ---- */
+
+/* Whether DIR holds a cluster, or a new one is wanted and can be made. `create` becomes true only
+ * in the second case. */
+static int look_at_dir(struct fs_options *o, struct buf *why)
+{
+    struct buf what = {0};
+    enum replica_dir_state state = replica_dir_state(o->dir, &what);
+    int err = 0;
+
+    switch (state) {
+    case REPLICA_DIR_READY:
+        for (size_t i = 0; i < o->n_given; i++)
+            if (opts_is_cluster(o->given[i].name))
+                log_warn("mount",
+                         "\"%s\" has a cluster already: %s = %s is not used; write "
+                         ".quorum/config/%s to change it",
+                         o->dir, o->given[i].name, o->given[i].value, o->given[i].name);
+        o->create = false;
+        break;
+    case REPLICA_DIR_FOREIGN:
+        buf_printf(why, "\"%s\" is no data directory of quorumfs: it holds \"%s\"", o->dir,
+                   what.len ? buf_cstr(&what) : "something else");
+        err = QE_NOTEMPTY;
+        break;
+    case REPLICA_DIR_JOINING:
+        buf_printf(why, REPLICA_JOIN_UNFINISHED, o->dir);
+        err = QE_NOCLUSTER;
+        break;
+    case REPLICA_DIR_MISSING:
+    case REPLICA_DIR_EMPTY:
+        if (!o->create) {
+            buf_printf(
+                why, "\"%s\" %s: make a cluster with quorumfs init, or mount with option create",
+                o->dir, state == REPLICA_DIR_MISSING ? "does not exist" : "holds no cluster");
+            err = QE_NOCLUSTER;
+        } else {
+            err = preflight_not_nested(o->dir, why);
+        }
+    }
+    buf_fini(&what);
+    return err;
+}
+
+/* Goes to the mount namespace that mount(8) was asked for; all paths are looked up there. */
+static int enter_namespace(const char *name, struct buf *why)
+{
+    int fd, bad;
+
+    if (!*name)
+        return 0;
+    fd = open(name, O_RDONLY | O_CLOEXEC);
+    bad = fd < 0 || setns(fd, CLONE_NEWNS);
+    if (bad)
+        buf_printf(why, "cannot enter the mount namespace \"%s\": %s", name, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return bad ? QE_IO : 0;
+}
+
+/* Everything that can be refused while the caller's terminal is still ours. `made`: there was no
+ * mount point, and now there is one. */
+static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
+{
+    int status;
+
+    if (preflight_dir(&o->dir, why) || preflight_elsewhere(o->dir, why))
+        return OPTS_EXIT_FAILED;
+    status = opts_load(o, why);
+    if (status)
+        return status;
+    if (o->fake)
+        return 0;
+    *made = o->create;
+    if (preflight_fuse(why) ||
+        preflight_mountpoint(&o->mountpoint, o->dir, made, &o->dead_mount, why) ||
+        preflight_apart(o->dir, o->mountpoint, why))
+        return OPTS_EXIT_FAILED;
+    if (!*made && !o->dead_mount)
+        below_guard(o); /* also if the start fails */
+    if (look_at_dir(o, why) || door_check(o, why))
+        return OPTS_EXIT_FAILED;
+    /* A new cluster that needs TLS gets it. */
+    if (o->create && *o->listen && replica_may_listen(o->listen, true, why))
+        return OPTS_EXIT_FAILED;
+    if (o->create && preflight_make_dir(o->dir, why))
+        return OPTS_EXIT_FAILED;
+    if (preflight_writable(o->dir, why))
+        return OPTS_EXIT_FAILED;
+    if (*made)
+        below_guard(o); /* not sooner: a refused mount removes it again */
+    preflight_warn();
+    return 0;
+}
+
+static void tell_ready(void *data)
+{
+    daemon_ready(data);
+}
+
+int start_mount(struct client *c)
+{
+    struct fs_options *o = &c->member;
+    struct buf *why = c->why;
+    struct daemon d = {.pipe = -1};
+    bool made_point = false;
+    int made, status;
+
+    if (enter_namespace(o->namespace, why))
+        return OPTS_EXIT_FAILED;
+    made = o->create ? preflight_make_parents(o->dir) : 0;
+    status = prepare_mount(o, &made_point, why);
+    if (status && made_point)
+        (void)rmdir(o->mountpoint);
+    if (status)
+        preflight_unmake_parents(o->dir, made);
+    if (status || o->fake)
+        return status;
+    daemon_clean_fds();
+    umask(077); /* DIR is private; modes of files in the tree are the kernel's business */
+    if (!o->foreground && daemon_start(&d, why))
+        return OPTS_EXIT_FAILED;
+    if (o->create && init_cluster(o, why))
+        daemon_fail(&d, OPTS_EXIT_FAILED, why);
+    if (!o->foreground && daemon_open_log(o->dir, why))
+        daemon_fail(&d, OPTS_EXIT_FAILED, why);
+    status = mount_run(o, tell_ready, &d, why);
+    if (status && why->len)
+        daemon_fail(&d, status, why);
+    return status;
+}
+
+/* ---- quorumfs serve ---- */
+
+static int prepare_serve(struct fs_options *o, struct buf *why)
+{
+    int status;
+
+    if (preflight_dir(&o->dir, why) || preflight_elsewhere(o->dir, why))
+        return OPTS_EXIT_FAILED;
+    status = opts_load(o, why);
+    if (status)
+        return status;
+    if (!opts_has_door(o)) {
+        free(o->etcd);
+        o->etcd = strdup(SERVE_DEFAULT_URL);
+    }
+    if (!o->etcd || look_at_dir(o, why) || door_check(o, why))
+        return OPTS_EXIT_FAILED;
+    if (o->create && ((*o->listen && replica_may_listen(o->listen, true, why)) ||
+                      preflight_make_dir(o->dir, why)))
+        return OPTS_EXIT_FAILED;
+    return preflight_writable(o->dir, why) ? OPTS_EXIT_FAILED : 0;
+}
+
+int start_serve(struct client *c)
+{
+    struct fs_options *o = &c->member;
+    struct buf *why = c->why;
+    struct daemon d = {.pipe = -1};
+    int made = o->create ? preflight_make_parents(o->dir) : 0, status;
+
+    o->foreground = true;
+    status = prepare_serve(o, why);
+    if (status) {
+        preflight_unmake_parents(o->dir, made);
+        return status;
+    }
+    daemon_clean_fds();
+    umask(077);
+    if (o->create && init_cluster(o, why))
+        return OPTS_EXIT_FAILED;
+    return serve_run(o, tell_ready, &d, why);
+}
