@@ -137,6 +137,7 @@ install(FILES fs/quorumfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-complet
 install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS)
 install(FILES examples/systemd/quorumfs@.service examples/systemd/quorumfs-serve@.service examples/systemd/quorumfs-follow@.service
+    examples/systemd/quorumfs-join@.service examples/systemd/quorumfs-join@.timer
     DESTINATION lib/systemd/system) # where systemd looks, whatever the libdir is
 # The prefix is known only now, when it is installed: `cmake --install --prefix` may have changed it.
 install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quorumfs\")
@@ -144,7 +145,7 @@ install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quo
         set(program \"\\\"\${program}\\\"\")
     endif()
     foreach(unit \"lib/systemd/system\" \"${CMAKE_INSTALL_DOCDIR}/examples/systemd\")
-        foreach(name quorumfs quorumfs-serve quorumfs-follow)
+        foreach(name quorumfs quorumfs-serve quorumfs-follow quorumfs-join)
             set(path \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/\${unit}/\${name}@.service\")
             file(READ \"\${path}\" text)
             string(REPLACE \"/usr/bin/quorumfs\" \"\${program}\" text \"\${text}\")

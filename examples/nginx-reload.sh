@@ -4,8 +4,8 @@
 #   nginx-reload.sh TREE/nginx [CONFIG]     run it beside nginx on each machine, for instance by systemd
 #
 # CONFIG (default /etc/nginx/nginx.conf) should hold `include TREE/nginx/*.conf;`. Each single file is always whole. Publish several
-# at once with publish.sh, which leaves their directory in place. Do not exchange the directory: a reader
-# on another member can get ESTALE at that moment.
+# at once with publish.sh, which leaves their directory in place. Do not exchange the directory: a program
+# on another machine can get ESTALE at that moment.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [CONFIG]" >&2; exit 2; }

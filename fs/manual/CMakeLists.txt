@@ -4,6 +4,9 @@ set(pages
     guide.md:quorumfs.7
     command.md:quorumfs.8
     etcd.md:quorumfs-etcd.7
+    concepts.md:quorumfs-concepts.7
+    rare.md:quorumfs-rare.7
+    releases.md:quorumfs-releases.7
 )
 
 find_program(LOWDOWN lowdown)

@@ -3,6 +3,8 @@
 load ../lib/harness
 load ../lib/netns
 load ../lib/machines
+# The machines share /etc with the host, so what a recipe writes there goes below their own /var/lib.
+OWN_ETC='s,/etc/\(ssl/\)\?quorumfs,/var/lib&,g'
 setup_file() {
     machines_file 4 || return 1
     local id
@@ -12,7 +14,7 @@ setup_file() {
     cp -r "$QFS_EXAMPLES" "$HOME/examples"
     ln -s "$QUORUMFS" "$QFS_ROOT/bin/quorumfs"
     echo 'listen 80;' >"$HOME/conf/site.conf"
-    # What the reader has: their own programs.
+    # What the user has: their own programs.
     for id in nginx my-server make job deploy.sh nightly.sh; do printf '#!/bin/sh\necho %s "$@"\n' "$id" >"$HOME/$id"; done
     printf '#!/bin/sh\necho %s\n' "'{\"kvs\":[{\"key\":\"L2Zyb20vZXRjZA==\",\"value\":\"dg==\"}]}'" >"$HOME/etcdctl"
     stand_ins
@@ -39,7 +41,7 @@ teardown() {
 # Lines that are not run here, each with the reason.
 not_here() {
     case $1 in
-        'git clone <this repository>'*) ;;      # the reader knows where it is from
+        'git clone <this repository>'*) ;;      # the user knows where it is from
         'cmake --install '*) ;;                 # lint/install does it
         'tests/run.sh '*) ;;                    # runs this test
         *) return 1 ;;
@@ -49,10 +51,15 @@ not_here() {
 stand_ins() {
     # By its full name, so that what a killed test leaves is found.
     printf '#!/bin/sh\nexec "%s/bin/quorumfs" "$@"\n' "$QFS_ROOT" >"$QFS_ROOT/path/quorumfs"
-    # What systemd does for quorumfs@NAME: it runs what the unit says.
+    # What systemd does for quorumfs@NAME and quorumfs-join@NAME: it runs what the unit says.
     cat >"$QFS_ROOT/path/systemctl" <<E
 #!/bin/bash
-unit=\${!#} name=\${unit#quorumfs@}
+unit=\${!#} name=\${unit#*@}
+if [[ \$* = *quorumfs-join@* ]]; then
+    \$(sed -n 's|^ExecStart=/usr/bin/||p' '$QFS_EXAMPLES/systemd/quorumfs-join@.service' | sed "s|%i|\$name|g; $OWN_ETC") || exit
+    [[ \$unit = quorumfs@* ]] || exit 0
+fi
+[ "\$1" != disable ] || set -- stop
 if [[ \$1 = stop || \$1 = restart ]] && mountpoint -q "/mnt/\$name"; then
     kill "\$(cat "/var/lib/quorumfs/\$name/lock")" && flock -w 60 "/var/lib/quorumfs/\$name/lock" true || exit
 fi
@@ -84,7 +91,7 @@ blocks_of() {
         {inside = 0}' "$1"
 }
 
-# own_values FILE: in the place of a time and a revision of the past the reader puts real ones: those at which the test first came to them.
+# own_values FILE: in the place of a time and a revision of the past the user puts real ones: those at which the test first came to them.
 own_values() {
     [ -e "$QFS_ROOT/values" ] || echo "s/2026-[0-9-]*T[0-9:]*Z/$(date -u +%FT%T.%1NZ)/; s/\<1042\>/$(at 1 cat /mnt/q/.quorum/revision)/" >"$QFS_ROOT/values"
     sed -i -f "$QFS_ROOT/values" "$1"
@@ -94,7 +101,7 @@ own_values() {
 type_at() {
     local line typed
     typed=$(mktemp "$QFS_ROOT/typed.XXXXXX")
-    while IFS= read -r line; do not_here "$line" || printf '%s\n' "$line"; done <"$2" >"$typed"
+    while IFS= read -r line; do not_here "$line" || printf '%s\n' "$line"; done <"$2" | sed "$OWN_ETC" >"$typed"
     ! grep -q '\<1042\>' "$typed" || own_values "$typed"
     within 120 nsenter --net --mount --uts --target "$(cat "$QFS_ROOT/machine$1")" --wd="$HOME" -- \
         env -u QUORUMFS TMPDIR="$QFS_ROOT" PATH="$QFS_ROOT/path:$HOME:$HOME/examples:$PATH" bash "$BATS_TEST_DIRNAME/type.bash" "$typed" </dev/null 3>&- ||
@@ -127,9 +134,9 @@ type_line() {
     type_at "$1" "$QFS_ROOT/line$1"
 }
 
-# recipe HEADING [N]: prints the Nth block, by default the first, of this section of the guide.
+# recipe HEADING [N]: prints the Nth block, by default the first, of this section of the guide or of the page on etcd.
 recipe() {
-    [ -d "$QFS_ROOT/recipes" ] || blocks_of "$MANUAL/guide.md" "$QFS_ROOT/recipes"
+    [ -d "$QFS_ROOT/recipes" ] || blocks_of <(cat "$MANUAL"/{guide,etcd}.md) "$QFS_ROOT/recipes"
     local blocks=("$QFS_ROOT/recipes"/??" $1")
     cat "${blocks[${2:-1} - 1]}"
 }
@@ -145,7 +152,7 @@ members() { at 1 ls /mnt/q/.quorum/members | paste -sd' '; }
 
 add_machine() { # add_machine N: by the recipe, with an invitation from host1
     local line
-    line=$(follow 1 'Add a machine' 1) && follow "$1" 'Add a machine' 2 "s/LINE/$line/"
+    line=$(follow 1 'Add a member' 1) && follow "$1" 'Add a member' 2 "s/LINE/$line/"
 }
 
 cluster_of_three() {
@@ -197,7 +204,8 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
 # bats test_tags=long
 @test "what the guide types on one machine works, and again" {
     blocks_of "$MANUAL/guide.md" "$QFS_ROOT/guide"
-    rm "$QFS_ROOT/guide"/*{'Roll a change out','A secret was written by mistake','Create a cluster','Add a machine','Mount on many machines','Replace a machine','Move a member'} # other tests
+    rm "$QFS_ROOT/guide"/*{'Roll a change out','A secret was written by mistake','Create a cluster','Add a member','Mount on many machines','Replace a member','Move a member'} # other tests
+    rm "$QFS_ROOT/guide"/*{'Bring readers to a restored cluster',Uninstall}
     (($(cat "$QFS_ROOT/guide"/* | wc -l) >= 80))
     # The table of etcd is typed in the root of the tree, and looks back at a file that is there from the beginning. Its last line compacts that revision.
     sed -i -e '1i cd /mnt/q' -e '/compact$/s/1042/$(cat .quorum\/compact)/' "$QFS_ROOT/guide"/*'Coming from etcd'
@@ -209,7 +217,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
 @test "the guide's recipes make a cluster, and replace a dead machine" {
     cluster_of_three
     kill_member 2
-    follow 1 'Replace a machine'
+    follow 1 'Replace a member'
     add_machine 4
     becomes "what the fourth reads" hello at 4 cat /mnt/q/greeting
     same "members" "$(members)" '1 3 4'
@@ -220,7 +228,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     type_line 1 'quorumfs mount /var/lib/quorumfs/q /mnt/q; echo hello > /mnt/q/greeting; umount /mnt/q'
     type_line 1 'quorumfs mount /var/lib/quorumfs/q /mnt/q'
     wait_until 20 eval '[ "$(at 1 cat /mnt/q/.quorum/members/1/key)" ]'
-    follow 1 'Add a machine' 3
+    follow 1 'Add a member' 3
     add_machine 4
     becomes "what the newcomer reads" hello at 4 cat /mnt/q/greeting
 }
@@ -236,6 +244,35 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     same "members" "$(members)" '1 2 3'
     follow 1 'Mount on many machines' 3
     same "readers" "$(at 1 cat /mnt/q/.quorum/readers)" ''
+}
+
+# bats test_tags=long
+@test "a reader comes to a restored cluster by the guide" {
+    follow 1 'Create a cluster'
+    follow 4 'Mount on many machines' 2 "s/LINE/$(follow 1 'Mount on many machines')/"
+    follow 1 'Back up'
+    follow 1 'Restore a backup'
+    type_line 1 'echo restored > /mnt/q/greeting'
+    follow 4 'Bring readers to a restored cluster' 1 "s/LINE/$(follow 1 'Mount on many machines')/"
+    type_line 4 'flock -w 60 /var/lib/quorumfs/q/lock true; systemctl start quorumfs@q' # as Restart= does
+    becomes "what the reader reads" restored at 4 cat /mnt/q/greeting
+}
+
+# bats test_tags=long
+@test "another machine uses etcd's API by the manual" {
+    follow 1 'Create a cluster'
+    follow 1 'Serve other machines' 1
+    follow 1 'Serve other machines' 2
+    at 1 cp /var/lib/etc/ssl/quorumfs/etcd.pem "$HOME"
+    follow 2 'Serve other machines' 3 "s,^etcdctl,$(command -v etcdctl)," # not the stand-in
+    same "the key's file" "$(at 1 cat /mnt/q/app/conf)" v
+}
+
+# bats test_tags=long
+@test "a member is uninstalled by the guide, and leaves nothing" {
+    follow 1 'Create a cluster'
+    follow 1 Uninstall
+    same "what is left" "$(at 1 find /mnt /var/lib/quorumfs -mindepth 1)" ''
 }
 
 # bats test_tags=long
@@ -286,9 +323,9 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
 # bats test_tags=long
 @test "the examples of the reference pages work, and again" {
     local block
-    blocks_of "$MANUAL/command.md" "$QFS_ROOT/command"
+    blocks_of <(cat "$MANUAL"/{command,releases}.md) "$QFS_ROOT/command"
     blocks_of "$MANUAL/tree.md" "$QFS_ROOT/tree"
-    (($(cat "$QFS_ROOT"/{command,tree}/* | wc -l) >= 15))
+    (($(cat "$QFS_ROOT"/{command,tree}/* | wc -l) >= 14))
     # They are typed in the root of the tree. 1040 and 1042 stand for revisions of app/conf.
     cat >"$QFS_ROOT/before" <<'END'
 cd /mnt/q

@@ -47,6 +47,9 @@ has command.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/control/table.c)
 has tree.md '^(\| `|### (.*, )?)' "${words[@]}"
 
+# The program's messages send users to this section.
+grep -qx '## Upgrading' fs/manual/command.md || complain "command.md has no section Upgrading"
+
 # anchors FILE: the names by which a hosting site knows its headings.
 # shellcheck disable=SC2016
 anchors() { sed -nE '/^`{3}/,/^`{3}/d; /^#+ /{s/^#+ //; s/[^[:alnum:] _-]//g; s/ /-/g; s/.*/\L&/p}' "$1"; }
