@@ -1,7 +1,7 @@
 """The file names that a tree with etcd's keys on has for keys. from-etcd.py and to-etcd.py use it.
 
 A key is cut at each slash. A plain part is its own name; any other part gets the mark %%. Keys
-without a leading slash are below @. store/kv_name.c has the same rules for the daemon.
+without a leading slash are below @. store/state/keys/kv_name.c has the same rules for the daemon.
 """
 import os
 import re

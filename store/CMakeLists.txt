@@ -13,87 +13,87 @@ target_link_libraries(qfs_base PUBLIC qfs_flags Threads::Threads)
 # Generated: the schema as a string, the codec of commands.
 set(STORE_GEN ${CMAKE_CURRENT_BINARY_DIR})
 add_custom_command(OUTPUT ${STORE_GEN}/schema.c
-    COMMAND ${CMAKE_COMMAND} -DIN=${CMAKE_CURRENT_SOURCE_DIR}/schema.sql -DOUT=${STORE_GEN}/schema.c -DNAME=store__schema
-            -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
-    DEPENDS schema.sql embed.cmake VERBATIM)
+    COMMAND ${CMAKE_COMMAND} -DIN=${CMAKE_CURRENT_SOURCE_DIR}/db/schema.sql -DOUT=${STORE_GEN}/schema.c -DNAME=store__schema
+            -P ${CMAKE_CURRENT_SOURCE_DIR}/db/embed.cmake
+    DEPENDS db/schema.sql db/embed.cmake VERBATIM)
 add_custom_command(OUTPUT ${STORE_GEN}/command.pb-c.c ${STORE_GEN}/command.pb-c.h
-    COMMAND ${PROTOC_C} --c_out=${STORE_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} command.proto
-    DEPENDS command.proto VERBATIM)
+    COMMAND ${PROTOC_C} --c_out=${STORE_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/state command.proto
+    DEPENDS state/command.proto VERBATIM)
 set_source_files_properties(${STORE_GEN}/command.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
 
 # The state machine.
 add_library(qfs_store STATIC
-    apply.c
-    attr.c
-    author.c
-    bookmark.c
-    check.c
-    check_keys.c
-    check_lives.c
-    check_tree.c
-    check_versions.c
-    codec.c
-    compact.c
-    condition.c
-    convert.c
-    create.c
-    current.c
-    db.c
-    edits.c
-    entry.c
-    events.c
-    export.c
-    fleet.c
-    frozen.c
-    hash.c
-    history.c
-    install.c
-    invitation.c
-    kv_follow.c
-    kv_locate.c
-    kv_name.c
-    kv_op.c
-    kv_perm.c
-    kv_read.c
-    kv_regrant.c
-    kv_scan.c
-    kv_steps.c
-    kv_table.c
-    kv_write.c
-    lease.c
-    lease_end.c
-    level.c
-    lock.c
-    lock_deadlock.c
-    lock_read.c
-    lock_thing.c
-    maintain.c
-    member.c
-    meta.c
-    node.c
-    open.c
-    owners.c
-    past.c
-    prune.c
-    read.c
-    reader.c
-    recent.c
-    restore.c
-    retain.c
-    session.c
-    setting.c
-    skip.c
-    stage.c
-    today.c
-    touch.c
-    stmt.c
-    sums.c
-    tree.c
-    value.c
-    verify.c
-    whole.c
-    wipe.c
-    xattr.c
+    db/convert.c
+    db/db.c
+    db/reader.c
+    db/recent.c
+    db/stmt.c
+    disk/check.c
+    disk/check_keys.c
+    disk/check_lives.c
+    disk/check_tree.c
+    disk/check_versions.c
+    disk/compact.c
+    disk/create.c
+    disk/current.c
+    disk/export.c
+    disk/frozen.c
+    disk/install.c
+    disk/maintain.c
+    disk/open.c
+    disk/restore.c
+    disk/verify.c
+    disk/wipe.c
+    read/kv_read.c
+    read/kv_regrant.c
+    read/lock_read.c
+    read/past.c
+    read/read.c
+    read/whole.c
+    state/apply.c
+    state/attr.c
+    state/author.c
+    state/bookmark.c
+    state/codec.c
+    state/condition.c
+    state/edits.c
+    state/entry.c
+    state/events.c
+    state/fleet.c
+    state/hash.c
+    state/history.c
+    state/invitation.c
+    state/keys/kv_follow.c
+    state/keys/kv_locate.c
+    state/keys/kv_name.c
+    state/keys/kv_op.c
+    state/keys/kv_perm.c
+    state/keys/kv_scan.c
+    state/keys/kv_steps.c
+    state/keys/kv_table.c
+    state/keys/kv_write.c
+    state/lease.c
+    state/lease_end.c
+    state/level.c
+    state/lock.c
+    state/lock_deadlock.c
+    state/lock_thing.c
+    state/member.c
+    state/meta.c
+    state/node.c
+    state/owners.c
+    state/prune.c
+    state/retain.c
+    state/session.c
+    state/setting.c
+    state/skip.c
+    state/stage.c
+    state/sums.c
+    state/today.c
+    state/touch.c
+    state/tree.c
+    state/value.c
+    state/xattr.c
     ${STORE_GEN}/schema.c
     ${STORE_GEN}/command.pb-c.c)
 target_include_directories(qfs_store PRIVATE ${STORE_GEN})

@@ -10,9 +10,9 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "store/db.h"
+#include "store/db/db.h"
 #include "store/keys.h"
-#include "store/recent.h"
+#include "store/db/recent.h"
 
 enum {
     STORE_EDITS_MAX = 1 << 20,      /* edits of an operation */

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 
 #include "fs/cmd/client/verify.h"
-#include "fs/cmd/preflight.h"
-#include "fs/cmd/progress.h"
+#include "fs/mount/host/preflight.h"
+#include "fs/common/progress.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 

@@ -18,7 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 #include "store/base/err.h"
 #include "store/base/fds.h"
 #include "store/base/log.h"

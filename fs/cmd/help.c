@@ -5,7 +5,7 @@
 
 #include "fs/cmd/commands.h"
 #include "fs/cmd/member_options.h"
-#include "fs/settings/opts_table.h"
+#include "fs/common/settings/opts_table.h"
 
 enum { WIDTH = 100, MARGIN = 20 /* columns before what is said of an option or a setting */ };
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/settings/carried.h"
+#include "fs/common/settings/carried.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"

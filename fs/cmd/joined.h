@@ -2,7 +2,7 @@
 #ifndef QFS_FS_JOINED_H
 #define QFS_FS_JOINED_H
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 #include "replica/replica.h"
 
 struct replica_join joined_request(const struct fs_options *o); /* it borrows from `o` */

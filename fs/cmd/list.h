@@ -3,7 +3,7 @@
 #ifndef QFS_FS_LIST_H
 #define QFS_FS_LIST_H
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 #include "replica/replica.h"
 
 struct member_list {

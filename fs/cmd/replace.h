@@ -2,7 +2,7 @@
 #ifndef QFS_FS_REPLACE_H
 #define QFS_FS_REPLACE_H
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 
 /* Returns an exit status. If that is not 0, `why` has a sentence, and the old reader is intact. */
 int replace_run(struct fs_options *o, struct buf *why);

@@ -3,7 +3,7 @@
 #ifndef QFS_FS_SECRET_H
 #define QFS_FS_SECRET_H
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 
 /* For --join - and --join-file: reads the invitation into o->join. Returns 0, or an exit status
  * with a sentence that shows nothing of what was read. */

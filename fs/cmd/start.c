@@ -8,13 +8,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/cmd/below.h"
+#include "fs/mount/host/below.h"
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
-#include "fs/cmd/preflight.h"
+#include "fs/mount/host/preflight.h"
 #include "fs/etcd/door.h"
-#include "fs/mount.h"
-#include "fs/serve.h"
+#include "fs/mount/mount.h"
+#include "fs/cmd/serve.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"

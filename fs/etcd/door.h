@@ -5,7 +5,7 @@
 #ifndef QFS_FS_ETCD_DOOR_H
 #define QFS_FS_ETCD_DOOR_H
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 #include "replica/replica.h"
 
 struct door;

@@ -1,5 +1,5 @@
 /* versions: which releases speak with each other. Each side says in its greeting which versions of the protocol it speaks, and which levels
- * of the store (store/level.h) it knows. They speak the highest version that both know.
+ * of the store (store/state/level.h) it knows. They speak the highest version that both know.
  *
  * Version 6 is that of the first release. It stays in use until the level is raised: from then on a member of that release could not
  * follow the log, and is refused by the version alone, which is all that it looks at. */

@@ -1,4 +1,4 @@
-/* raise: may the cluster come to a higher level of the store (store/level.h)? */
+/* raise: may the cluster come to a higher level of the store (store/state/level.h)? */
 #ifndef QFS_REPLICA_RAISE_H
 #define QFS_REPLICA_RAISE_H
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The rules by which the kernel keeps names and attributes (fs/fresh/README.md). Here its timeouts
+# The rules by which the kernel keeps names and attributes (fs/mount/fresh/README.md). Here its timeouts
 # are 20 s, so no result depends on time. warm.bats has the real ones.
 # shellcheck disable=SC2030,SC2031
 load ../lib/harness

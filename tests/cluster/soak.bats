@@ -2,7 +2,7 @@
 # The memory of members and readers does not grow with the work that they have done.
 #
 # Some caches have limits, but take long to reach them. SQLite's and the log in memory are made small
-# here. The table of store/recent.h becomes resident page by page, so MALLOC_PERTURB_ has it all
+# here. The table of store/db/recent.h becomes resident page by page, so MALLOC_PERTURB_ has it all
 # touched at once. QFS_SOAK_ROUNDS makes the test longer.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=long

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/migrate/bolt.h"
+#include "fs/cmd/migrate/bolt.h"
 #include "store/base/le.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/control/at_name.h"
-#include "fs/control/tree.h"
+#include "fs/mount/control/at_name.h"
+#include "fs/mount/control/tree.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char *const seeds[] = {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "fs/etcd/who/roles.h"
-#include "fs/settings/url.h"
+#include "fs/common/settings/url.h"
 #include "store/base/err.h"
 #include "tests/fuzz/fuzz.h"
 

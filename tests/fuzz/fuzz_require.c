@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/control/txn/txn.h"
+#include "fs/mount/control/txn/txn.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char *const seeds[] = {

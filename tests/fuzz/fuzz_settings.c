@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/settings/value.h"
+#include "fs/common/settings/value.h"
 #include "store/store.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/control/state.h"
-#include "fs/control/txn/txn_take.h"
+#include "fs/mount/control/state.h"
+#include "fs/mount/control/txn/txn_take.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { MAX_VALUE = 1 << 20 };

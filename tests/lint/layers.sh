@@ -30,7 +30,7 @@ forbid fs 'replica/.*' 'fs sees replica/replica.h only' 'replica/replica\.h'
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'
 forbid replica 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|fuse.*' 'sqlite3 is for store, fuse is for fs, and of protobuf replica has its own messages' 'replica/net/peer\.pb-c\.h'
 forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica' 'fs/etcd/etcd\.pb-c\.h'
-[ ! -d fs/etcd ] || forbid fs/etcd 'fs/fs\.h|fuse.*' 'the door to etcd clients knows nothing of the mount'
+[ ! -d fs/etcd ] || forbid fs/etcd 'fs/mount/.*|fuse.*' 'the door to etcd clients knows nothing of the mount'
 
 # A header that ends in _parts.h or _internal.h is for its own folder and those inside it.
 hits=$(for room in store replica fs; do includes $room; done | awk -F: '$3 ~ /_(parts|internal)\.h$/ {
@@ -66,12 +66,12 @@ forbid_text() {
     [ -z "$hits" ] || { echo "$hits" | sed "s|\$|: $3|"; bad=1; }
 }
 
-# A process that waits for our answer may be locked against readers: fs/README.md, "Looking at callers".
-forbid_text '"/proc/["%]' 'fs/host/proc[a-z_]*\.c' 'other processes are read by proc*.c only'
-forbid_text 'include "fs/host/proc_table\.h"' 'fs/wait/look\.[ch]|fs/host/proc_table\.c' 'what may wait for a process is for look.c only'
+# A process that waits for our answer may be locked against readers: fs/mount/host/README.md, "Looking at callers".
+forbid_text '"/proc/["%]' 'fs/mount/host/proc[a-z_]*\.c' 'other processes are read by proc*.c only'
+forbid_text 'include "fs/mount/host/proc_table\.h"' 'fs/mount/wait/look\.[ch]|fs/mount/host/proc_table\.c' 'what may wait for a process is for look.c only'
 forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(' '-' 'this waits for a process in execve'
 forbid_text '\bpthread_cond_timedwait\(' '-' 'by default this waits for the wall clock, which can be set back: use cond_wait_until'
 # Two of these wait for the FUSE loop: kernel.h says which.
-forbid_text 'fuse_lowlevel_notify_(inval|delete)' 'fs/host/kernel\.c' 'the kernel is told to drop something by fs/host/kernel.h'
-forbid_text 'fuse_reply_(open|create)\(' 'fs/host/opened\.c|fs/inotify/replay_view\.c' 'an open file gets its number from fs/host/opened.h'
+forbid_text 'fuse_lowlevel_notify_(inval|delete)' 'fs/mount/host/kernel\.c' 'the kernel is told to drop something by fs/mount/host/kernel.h'
+forbid_text 'fuse_reply_(open|create)\(' 'fs/mount/host/opened\.c|fs/mount/inotify/replay_view\.c' 'an open file gets its number from fs/mount/host/opened.h'
 exit $bad

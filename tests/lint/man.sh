@@ -44,7 +44,7 @@ mapfile -t words < <(sed -nE 's/^(usage:| {6}) quorumfs ([a-z]+).*/\2/p' <<<"$he
 has command.md '^quorumfs ' "${words[@]}"
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
 has command.md '^\| [^|]*`' "${words[@]}"
-mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/control/table.c)
+mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)
 has tree.md '^(\| `|### (.*, )?)' "${words[@]}"
 
 # The program's messages send users to this section.

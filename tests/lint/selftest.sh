@@ -59,12 +59,12 @@ for check in layers state functions hygiene scripts registered tidy format versi
     "$here/$name.sh" "$tree" $arg >"$tmp/out" 2>&1 || { echo "$name.sh fails on a tree that is right:"; cat "$tmp/out"; exit 1; }
 done
 
-for line in 'store/a.c:replica/replica.h' 'store/a.c:raft.h' 'store/base/b.c:store/store.h' 'replica/c.c:fs/fs.h' 'replica/c.c:store/db.h' \
-    'replica/c.c:sqlite3.h' 'fs/d.c:replica/guard/guard.h' 'fs/d.c:store/db.h' 'fs/d.c:uv.h' 'fs/d.c:raft/uv.h' 'store/a.c:fuse.h'; do
+for line in 'store/a.c:replica/replica.h' 'store/a.c:raft.h' 'store/base/b.c:store/store.h' 'replica/c.c:fs/fs.h' 'replica/c.c:store/db/db.h' \
+    'replica/c.c:sqlite3.h' 'fs/d.c:replica/guard/guard.h' 'fs/d.c:store/db/db.h' 'fs/d.c:uv.h' 'fs/d.c:raft/uv.h' 'store/a.c:fuse.h'; do
     printf '#  include "%s"\n' "${line#*:}" >>"$tree/${line%%:*}"
     finds layers.sh "$line"
 done
-for line in 'fs/tree/t.c:fs/wait/w_parts.h' 'replica/dir/d.c:replica/member.h'; do
+for line in 'fs/mount/tree/t.c:fs/mount/wait/w_parts.h' 'replica/dir/d.c:replica/member.h'; do
     mkdir -p "$tree/$(dirname "${line%%:*}")"
     printf '#include "%s"\n' "${line#*:}" >"$tree/${line%%:*}"
     finds layers.sh "$line"
@@ -93,7 +93,7 @@ for line in store/disk/d.c:top store/state/s.c:time fs/attic/a.c:time; do
 done
 mv "$tree/store/a.c" "$tree/store/base"
 finds format.sh 'a name in the list of old files that is gone'
-for line in 'const char *p = "/proc/%d/stat";' '#include "fs/host/proc_table.h"' 'int n = process_vm_readv(1, 0, 0, 0, 0, 0);' \
+for line in 'const char *p = "/proc/%d/stat";' '#include "fs/mount/host/proc_table.h"' 'int n = process_vm_readv(1, 0, 0, 0, 0, 0);' \
     'int n = fuse_lowlevel_notify_inval_inode(0, 1, 0, 0);'; do
     echo "$line" >>"$tree/fs/d.c"
     finds layers.sh "$line"

@@ -8,25 +8,25 @@ a signal handler has nothing else
 fs/cmd/daemon.c: static volatile pid_t waited_for;
 fs/cmd/client/cleanup.c: static const char *volatile noted[CLEANUP_KINDS];
 fs/cmd/client/follow.c: static volatile sig_atomic_t ending;
-fs/migrate/migrate.c: static volatile sig_atomic_t stop;
+fs/cmd/migrate/migrate.c: static volatile sig_atomic_t stop;
 made of the table of settings, once
-fs/settings/opts.c: static const char *names[N_ROWS + 1];
+fs/common/settings/opts.c: static const char *names[N_ROWS + 1];
 a thread serves one mount
-fs/host/kernel.c: static _Thread_local bool is_loop;
+fs/mount/host/kernel.c: static _Thread_local bool is_loop;
 what the kernel tells of processes is the same for all mounts
-fs/host/proc.c: static _Atomic pid_t guesses[256];
-fs/host/proc_kept.c: static struct kept {
-fs/host/proc_kept.c: static pthread_mutex_t kept_lock =
-fs/host/proc_table.c: static struct known_mount known[KNOWN_MOUNTS];
-fs/host/proc_table.c: static pthread_mutex_t known_lock =
+fs/mount/host/proc.c: static _Atomic pid_t guesses[256];
+fs/mount/host/proc_kept.c: static struct kept {
+fs/mount/host/proc_kept.c: static pthread_mutex_t kept_lock =
+fs/mount/host/proc_table.c: static struct known_mount known[KNOWN_MOUNTS];
+fs/mount/host/proc_table.c: static pthread_mutex_t known_lock =
 the users of the machine are the same for all mounts
-fs/host/accounts.c: static struct accounts {
+fs/common/accounts.c: static struct accounts {
 a replayer is a process of its own
-fs/inotify/replayer.c: static int kept_root =
-fs/inotify/replayer_root.c: static struct {
-fs/inotify/replayer.c: static char message[REPLAYER_ORDER_MAX];
+fs/mount/inotify/replayer.c: static int kept_root =
+fs/mount/inotify/replayer_root.c: static struct {
+fs/mount/inotify/replayer.c: static char message[REPLAYER_ORDER_MAX];
 a number that no block has had
-fs/stream/feed_block.c: static atomic_uint_fast64_t blocks;
+fs/mount/stream/feed_block.c: static atomic_uint_fast64_t blocks;
 '
 
 # Looks at declarations up to their value. A variable is constant if `const` stands behind the last `*`

@@ -15,7 +15,7 @@
 #include "fs/cmd/client/scratch.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/client/verify.h"
-#include "fs/cmd/progress.h"
+#include "fs/common/progress.h"
 
 enum { PIECE_BYTES = 1 << 20 };
 

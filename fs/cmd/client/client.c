@@ -9,7 +9,7 @@
 
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/show.h"
-#include "fs/settings/value.h"
+#include "fs/common/settings/value.h"
 
 /* ---- Memory and errors ---- */
 

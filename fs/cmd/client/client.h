@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 
 /* The rows of fs/cmd/commands.c say how each option is spelled. */
 enum client_option {
@@ -126,7 +126,7 @@ int client_follow(struct client *c);
 int client_invite(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);
-int client_migrate(struct client *c); /* fs/migrate */
+int client_migrate(struct client *c); /* fs/cmd/migrate */
 int client_publish(struct client *c);
 int client_remove(struct client *c);
 int client_rollback(struct client *c);

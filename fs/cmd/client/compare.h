@@ -4,7 +4,7 @@
 
 #include "fs/cmd/client/client.h"
 #include "fs/cmd/client/side.h"
-#include "fs/cmd/progress.h"
+#include "fs/common/progress.h"
 
 struct json_object;
 

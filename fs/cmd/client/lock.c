@@ -21,7 +21,7 @@
 
 #include "fs/cmd/client/child.h"
 #include "fs/cmd/client/place.h"
-#include "fs/settings/value.h"
+#include "fs/common/settings/value.h"
 #include "store/base/clock.h"
 
 enum {

@@ -14,7 +14,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
-#include "fs/hash.h"
+#include "fs/common/hash.h"
 
 /* ---- What was touched ---- */
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/served.h"
-#include "fs/cmd/mounts.h"
+#include "fs/common/mounts.h"
 
 /* ---- Paths as text ---- */
 

@@ -13,7 +13,7 @@
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/side.h"
-#include "fs/settings/value.h"
+#include "fs/common/settings/value.h"
 #include "store/base/clock.h"
 
 #define DIGITS "0123456789"

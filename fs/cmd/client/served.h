@@ -3,7 +3,7 @@
 #define QFS_FS_CLIENT_SERVED_H
 
 #include "fs/cmd/client/client.h"
-#include "fs/cmd/served_socket.h"
+#include "fs/common/served_socket.h"
 
 /* Makes a request; `text` is NULL for a read. Returns a descriptor that has the content, or -1 with
  * errno, and perhaps with c->reason. ESRCH: no member serves the directory. */

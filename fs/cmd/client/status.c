@@ -16,7 +16,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
 #include "fs/cmd/client/show.h"
-#include "fs/cmd/mounts.h"
+#include "fs/common/mounts.h"
 #include "store/base/clock.h"
 
 enum { ANSWER_WAIT_MS = 5000, LOOK_AGAIN_MS = 200, MOUNTS_MAX = 256 };

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
-#include "fs/cmd/mounts.h"
+#include "fs/common/mounts.h"
 
 enum { LOOK_MS = 20 };
 

@@ -16,7 +16,7 @@
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
-#include "fs/settings/value.h"
+#include "fs/common/settings/value.h"
 
 enum { BLOCK_BYTES = 128 << 10 };
 

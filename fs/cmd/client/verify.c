@@ -11,7 +11,7 @@
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/scratch.h"
 #include "fs/cmd/client/show.h"
-#include "fs/cmd/progress.h"
+#include "fs/common/progress.h"
 #include "store/base/err.h"
 #include "store/base/fds.h"
 #include "store/store.h"

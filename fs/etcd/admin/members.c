@@ -6,7 +6,7 @@
 
 #include "fs/etcd/admin/admin.h"
 #include "fs/etcd/task.h"
-#include "fs/settings/url.h"
+#include "fs/common/settings/url.h"
 
 enum { URLS_MAX = REPLICA_URLS_SIZE / 8 }; /* none is shorter than that */
 

@@ -4,7 +4,7 @@
 
 #include "fs/etcd/admin/admin.h"
 #include "fs/etcd/wire/wire.h"
-#include "fs/report/series.h"
+#include "fs/common/report/series.h"
 
 void door_series(struct door *door, struct buf *out)
 {

@@ -8,7 +8,7 @@
 #include "fs/etcd/door.h"
 #include "fs/etcd/base/loop.h"
 #include "fs/etcd/base/rpc.h"
-#include "fs/settings/opts.h"
+#include "fs/common/settings/opts.h"
 #include "replica/replica.h"
 
 struct door {

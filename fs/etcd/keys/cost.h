@@ -1,8 +1,8 @@
 /* Finds out whether a write would read too many keys, before it enters the log.
  *
  * The store refuses such a write only when it reaches the limit, and all writes of all members wait
- * until then. The door decides the compares as store/kv_op.c does, and only counts the keys of the
- * other steps. It never counts more than the store, which has the last word. */
+ * until then. The door decides the compares as store/state/keys/kv_op.c does, and only counts the
+ * keys of the other steps. It never counts more than the store, which has the last word. */
 #ifndef QFS_FS_ETCD_KEYS_COST_H
 #define QFS_FS_ETCD_KEYS_COST_H
 

@@ -3,7 +3,7 @@
 #define QFS_FS_ETCD_KEYS_INTERESTS_H
 
 #include "fs/etcd/keys/range_tree.h"
-#include "fs/hash.h"
+#include "fs/common/hash.h"
 
 struct run {             /* a stretch of the log of events */
     int64_t first, last; /* positions */

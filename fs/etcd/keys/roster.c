@@ -5,7 +5,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "fs/hash.h"
+#include "fs/common/hash.h"
 
 enum {
     PAGE_KEYS = 8192,              /* of one transaction, which holds back the WAL */

@@ -5,7 +5,7 @@
 
 #include "fs/etcd/keys/watch_response.h"
 #include "fs/etcd/keys/watchers.h"
-#include "fs/hash.h"
+#include "fs/common/hash.h"
 
 /* clientv3 matches this whole text. */
 #define TEXT_DENIED "rpc error: code = PermissionDenied desc = etcdserver: permission denied"

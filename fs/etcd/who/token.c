@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "fs/etcd/who/who_parts.h"
-#include "fs/hash.h"
+#include "fs/common/hash.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 

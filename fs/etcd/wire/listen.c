@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "fs/etcd/wire/wire_parts.h"
-#include "fs/settings/url.h"
+#include "fs/common/settings/url.h"
 
 enum {
     ACCEPTS_PER_TURN = 16,

@@ -9,7 +9,7 @@
 #include <uthash.h>
 
 #include "fs/etcd/wire/wire_parts.h"
-#include "fs/report/series.h"
+#include "fs/common/report/series.h"
 
 struct route {
     const char *path; /* that of gRPC or a page begins with a slash; that of JSON does not */

@@ -1,4 +1,4 @@
-/* Open files and their commits: fs/file/handle.c and fs/commit/commit.c. The store is a real one. The way there is replaced: a command is kept, as
+/* Open files and their commits: fs/mount/file/handle.c and fs/mount/commit/commit.c. The store is a real one. The way there is replaced: a command is kept, as
  * on its way to the cluster, until the test lets it be applied or refused. Thread ids are made up: 123 is a thread of process 120 in session 100. */
 #include <errno.h>
 #include <fcntl.h>
@@ -10,10 +10,10 @@
 
 #include <cmocka.h>
 
-#include "fs/commit/commit.h"
-#include "fs/host/proc.h"
-#include "fs/inotify/replay.h"
-#include "fs/tree/tree.h"
+#include "fs/mount/commit/commit.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/inotify/replay.h"
+#include "fs/mount/tree/tree.h"
 #include "tests/unit/store/kit.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */

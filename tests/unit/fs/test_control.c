@@ -1,4 +1,4 @@
-/* The control tree's table and its writes: fs/control. Requests of FUSE and the way to the store are replaced, so that what a write
+/* The control tree's table and its writes: fs/mount/control. Requests of FUSE and the way to the store are replaced, so that what a write
  * would do can be looked at. */
 #include <errno.h>
 #include <setjmp.h>
@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "fs/control/at_name.h"
-#include "fs/control/tree.h"
-#include "fs/wait/pending.h"
+#include "fs/mount/control/at_name.h"
+#include "fs/mount/control/tree.h"
+#include "fs/mount/wait/pending.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
 

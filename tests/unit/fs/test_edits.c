@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "fs/file/edits.h"
+#include "fs/mount/file/edits.h"
 
 /* ---- Fixture ---- */
 

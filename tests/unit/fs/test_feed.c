@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fs/stream/feed.h"
+#include "fs/mount/stream/feed.h"
 
 #define MS INT64_C(1000000)
 

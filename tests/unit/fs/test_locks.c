@@ -1,4 +1,4 @@
-/* The client of the cluster's locks: fs/commit/locks.c. The way to the store is replaced: commands are kept, and answered by the test in whatever
+/* The client of the cluster's locks: fs/mount/commit/locks.c. The way to the store is replaced: commands are kept, and answered by the test in whatever
  * order a cluster could. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "fs/commit/locks.h"
-#include "fs/wait/pending.h"
+#include "fs/mount/commit/locks.h"
+#include "fs/mount/wait/pending.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
 

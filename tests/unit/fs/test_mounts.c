@@ -10,10 +10,10 @@
 
 #include <cmocka.h>
 
-#include "fs/control/claim.h"
-#include "fs/control/state.h"
-#include "fs/control/tree.h"
-#include "fs/wait/work.h"
+#include "fs/mount/control/claim.h"
+#include "fs/mount/control/state.h"
+#include "fs/mount/control/tree.h"
+#include "fs/mount/wait/work.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
 

@@ -1,4 +1,4 @@
-/* The command line, the settings and their precedence: fs/cmd/cmdline.c, fs/settings/opts_load.c, fs/settings/opts.c. */
+/* The command line, the settings and their precedence: fs/cmd/cmdline.c, fs/common/settings/opts_load.c, fs/common/settings/opts.c. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

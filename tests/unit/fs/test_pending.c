@@ -1,4 +1,4 @@
-/* Requests that wait: fs/wait/pending.c. Replica is replaced: the test gives the results, on this thread, which is the FUSE loop as well. */
+/* Requests that wait: fs/mount/wait/pending.c. Replica is replaced: the test gives the results, on this thread, which is the FUSE loop as well. */
 #include <errno.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "fs/host/kernel.h"
-#include "fs/host/proc.h"
-#include "fs/wait/pending.h"
+#include "fs/mount/host/kernel.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/wait/pending.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
 

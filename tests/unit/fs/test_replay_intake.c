@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "fs/file/inode.h"
-#include "fs/inotify/replay_parts.h"
+#include "fs/mount/file/inode.h"
+#include "fs/mount/inotify/replay_parts.h"
 #include "tests/unit/store/kit.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "fs/inotify/replay_queue.h"
+#include "fs/mount/inotify/replay_queue.h"
 #include "store/store.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */

@@ -1,4 +1,4 @@
-/* Sizes, times, yes and no as people write them: fs/settings/value.c. */
+/* Sizes, times, yes and no as people write them: fs/common/settings/value.c. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "fs/settings/value.h"
+#include "fs/common/settings/value.h"
 #include "store/base/err.h"
 #include "store/store.h"
 

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "fs/fresh/walk.h"
+#include "fs/mount/fresh/walk.h"
 #include "store/base/clock.h"
 #include "tests/unit/store/kit.h"
 

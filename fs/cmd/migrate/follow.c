@@ -1,0 +1,130 @@
+/* Watches all keys of the old side. */
+#include <inttypes.h>
+#include <poll.h>
+
+#include "fs/cmd/migrate/migrate_parts.h"
+
+enum { LOOK_MS = 200, QUIET_MS = 5000, SHOWN_MAX = 200 };
+
+/* `watch` is a twin of the old side. NULL: its outcome says why not. */
+static Etcdserverpb__WatchResponse *begin(struct remote *watch, int64_t after, bool with_old)
+{
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchResponse *response;
+
+    create.key = create.range_end = REMOTE_LOWEST_KEY;
+    create.start_revision = after + 1;
+    create.prev_kv = with_old;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    if (watch->logins[0].name && !remote_log_in(watch)) /* etcd only cancels for an old token */
+        return NULL;
+    response = remote_stream(watch, REMOTE_METHOD("Watch/Watch", watch), &request);
+    if (!response || !response->canceled || response->compact_revision)
+        return response;
+    watch->outcome.code = RPC_FAILED_PRECONDITION;
+    snprintf(watch->outcome.text, sizeof watch->outcome.text, "%s", response->cancel_reason);
+    remote_free(response);
+    return NULL;
+}
+
+static enum channel_event next(struct remote *watch, int quiet_ms, Etcdserverpb__WatchResponse **r)
+{
+    remote_free(*r);
+    return remote_next(watch, &etcdserverpb__watch_response__descriptor, quiet_ms, r);
+}
+
+static bool deletes(const Etcdserverpb__Event *event)
+{
+    return event->type == ETCDSERVERPB__EVENT__EVENT_TYPE__DELETE;
+}
+
+/* A response has whole revisions. */
+static int copy_events(struct move_batch *batch, const Etcdserverpb__WatchResponse *response)
+{
+    int status = response->canceled ? MOVE_COMPACTED : 0;
+
+    for (size_t i = 0; !status && i < response->n_events; i++) {
+        const Etcdserverpb__Event *event = response->events[i];
+
+        if (!event->kv)
+            continue;
+        if (deletes(event))
+            status = batch_add(batch, event->kv, BATCH_DELETE);
+        else
+            status =
+                batch_add(batch, event->kv, event->kv->version == 1 ? BATCH_CREATE : BATCH_UPDATE);
+        batch->move->revision = event->kv->mod_revision;
+    }
+    return status;
+}
+
+/* Changes are collected while more of them are there at once. Returns 0 when the stream ends. */
+static int follow_stream(struct move *m, const volatile sig_atomic_t *stop)
+{
+    struct remote watch = remote_twin(&m->old);
+    Etcdserverpb__WatchResponse *response = begin(&watch, m->revision, false);
+    struct move_batch batch = {.move = m};
+    int status = response ? 0 : remote_fail(&watch, "watch the keys");
+
+    while (!status && !*stop) {
+        status = response ? copy_events(&batch, response) : batch_flush(&batch, 0);
+        if (!status && next(&watch, batch.n ? 0 : LOOK_MS, &response) == CHANNEL_END)
+            break;
+    }
+    remote_free(response);
+    remote_hang_up(&watch);
+    return batch_flush(&batch, status);
+}
+
+int follow_until(struct move *m, const volatile sig_atomic_t *stop)
+{
+    int status = 0;
+
+    while (!*stop && !(status = follow_stream(m, stop)))
+        poll(NULL, 0, *stop ? 0 : LOOK_MS);
+    return status;
+}
+
+/* Leases end without a client, so the deletion of a key that had one does not count. */
+static int check_events(struct move *m, const Etcdserverpb__WatchResponse *response, int64_t *seen)
+{
+    for (size_t i = 0; i < response->n_events; i++) {
+        const Etcdserverpb__Event *event = response->events[i];
+        const Etcdserverpb__KeyValue *kv = event->kv;
+
+        if (kv && (!deletes(event) || !event->prev_kv || !event->prev_kv->lease))
+            return client_fail(m->c,
+                               "clients still write to the old etcd: \"%.*s\" has changed at "
+                               "revision %" PRId64 ", after the comparison; stop them, and repeat "
+                               "the move with --replace",
+                               kv->key.len < SHOWN_MAX ? (int)kv->key.len : SHOWN_MAX,
+                               (const char *)kv->key.data, kv->mod_revision);
+        *seen = kv ? kv->mod_revision : *seen;
+    }
+    return 0;
+}
+
+int follow_check_quiet(struct move *m)
+{
+    struct remote watch = remote_twin(&m->old);
+    Etcdserverpb__WatchResponse *response;
+    int64_t newest = 0, seen = m->revision;
+    bool has_keys;
+    int status = keys_glance(&m->old, &newest, &has_keys);
+
+    if (status || newest == seen)
+        return status;
+    response = begin(&watch, seen, true);
+    if (!response)
+        status = remote_fail(&watch, "watch the keys");
+    while (response && !(status = check_events(m, response, &seen)) && seen < newest)
+        next(&watch, QUIET_MS, &response);
+    if (!status && seen < newest)
+        status = client_fail(m->c, "the old etcd has changed after the comparison, and does not "
+                                   "tell how; repeat the move with --replace");
+    remote_free(response);
+    remote_hang_up(&watch);
+    return status;
+}

@@ -1,0 +1,82 @@
+/* What the steps of a move share. Functions return 0 or an exit status. */
+#ifndef QFS_FS_MIGRATE_PARTS_H
+#define QFS_FS_MIGRATE_PARTS_H
+
+#include <signal.h>
+
+#include "fs/cmd/migrate/image.h"
+
+enum { MOVE_COMPACTED = -1 }; /* in the place of an exit status: the old revision is gone */
+
+struct move {
+    struct client *c;
+    bool is_live; /* the old side is `old`; else it is `image` */
+    struct remote old, new;
+    struct image image; /* of a live etcd it has only users and roles */
+
+    int64_t revision;                        /* of the old side, that the new one shows */
+    size_t n_keys;                           /* at the last walk */
+    void *leases;                            /* a tree of tsearch(3): struct lease */
+    size_t n_leases;                         /* that were given their time */
+    bool has_users;                          /* they were copied once */
+    Etcdserverpb__PrepareResponse *prepared; /* it names the new side's users with a UID */
+    /* The users and roles that the new side had before, which stay. NULL: none. */
+    Etcdserverpb__AuthUserListResponse *own_users;
+    Etcdserverpb__AuthRoleListResponse *own_roles;
+};
+
+/* ---- batch.c: changes of keys on the new side, many in one Txn ---- */
+
+enum { BATCH_MAX = 128 };
+struct move_batch {
+    struct move *move;
+    Etcdserverpb__RequestOp *ops[BATCH_MAX];
+    size_t n, bytes;
+    int64_t created; /* the old create_revision of its new keys that have a lease; 0: it has none */
+};
+enum batch_change { BATCH_CREATE, BATCH_UPDATE, BATCH_DELETE };
+/* The change is copied, and is made by batch_flush at the latest. In locks and elections, the key
+ * that was created first wins. So keys with a lease get one revision only if they had one. */
+int batch_add(struct move_batch *b, const Etcdserverpb__KeyValue *kv, enum batch_change change);
+/* Makes the changes, unless `status` is an error. Returns that, or its own. */
+int batch_flush(struct move_batch *b, int status);
+
+/* ---- keys.c ---- */
+
+/* The newest revision of a side, and whether it has any key. */
+int keys_glance(struct remote *side, int64_t *revision, bool *has_keys);
+/* After keys_glance: fails if another endpoint of the side belongs to another cluster. */
+int keys_check_endpoints(struct remote *side);
+/* Whether the side has forgotten that revision, or never had it. */
+bool keys_are_compacted(struct remote *side, int64_t revision);
+/* Walks through the old side at m->revision, and makes the new side the same. `n_mended` gets the
+ * number of keys that differed. It may return MOVE_COMPACTED. */
+int keys_mend(struct move *m, size_t *n_mended);
+
+/* ---- follow.c ---- */
+
+/* Copies the changes behind m->revision until `stop` is set. It may return MOVE_COMPACTED. */
+int follow_until(struct move *m, const volatile sig_atomic_t *stop);
+/* Fails if a client has written to the old side behind m->revision. */
+int follow_check_quiet(struct move *m);
+
+/* ---- leases.c ---- */
+
+/* Notes the leases of a side, so that leases_finish looks at them. */
+int leases_note_all(struct move *m, struct remote *side);
+/* Makes sure that the lease exists on the new side, and does not end there before leases_finish. */
+int leases_hold(struct move *m, int64_t id);
+/* Gives each lease the TTL and the time left that it has on the old side, or revokes it. */
+int leases_finish(struct move *m);
+void leases_free(struct move *m);
+
+/* ---- users.c ---- */
+
+/* Notes the users and roles of the new side, so that they stay. */
+int users_spare_own(struct move *m);
+/* Copies users and roles, unless they are as at the last call, and reads them back. */
+int users_copy(struct move *m);
+/* Enables authentication on the new side if the old one has it. */
+int users_enable(struct move *m);
+
+#endif

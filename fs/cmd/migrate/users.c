@@ -1,0 +1,349 @@
+/* Users and roles. They come from a snapshot, and are made on the new side by etcd's calls. */
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cmd/migrate/migrate_parts.h"
+#include "store/keys.h"
+
+#define ROOT "root"
+
+static int fail(struct move *m, const char *what, const char *name)
+{
+    return remote_fail(&m->new, client_format(m->c, "%s \"%s\"", what, name));
+}
+
+static bool is_among(char *const *names, size_t n, const char *name)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(names[i], name))
+            return true;
+    return false;
+}
+
+static int list(struct remote *side, Etcdserverpb__AuthUserListResponse **users,
+                Etcdserverpb__AuthRoleListResponse **roles)
+{
+    const Etcdserverpb__AuthUserListRequest of_users = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    const Etcdserverpb__AuthRoleListRequest of_roles = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
+
+    *users = remote_call(side, REMOTE_METHOD("Auth/UserList", auth_user_list), &of_users);
+    *roles = *users ? remote_call(side, REMOTE_METHOD("Auth/RoleList", auth_role_list), &of_roles)
+                    : NULL;
+    return *roles ? 0 : remote_fail(side, "list users and roles");
+}
+
+int users_spare_own(struct move *m)
+{
+    return list(&m->new, &m->own_users, &m->own_roles);
+}
+
+/* ---- Roles ---- */
+
+static struct store_range range_of(const Etcdserverpb__Permission *p)
+{
+    return (struct store_range){{p->key.data, p->key.len}, {p->range_end.data, p->range_end.len}};
+}
+
+static int by_range(const void *one, const void *other)
+{
+    const struct store_range a = range_of(*(Etcdserverpb__Permission *const *)one);
+    const struct store_range b = range_of(*(Etcdserverpb__Permission *const *)other);
+    const int order = store_bytes_compare(a.key, b.key);
+
+    return order ? order : store_bytes_compare(a.end, b.end);
+}
+
+/* Older releases of etcd keep ranges without a key, empty ranges, and one range twice. This makes
+ * a sorted list that allows the same, in `copies`. Returns its length. */
+static size_t tidy(const Etcdserverpb__StoredRole *role, Etcdserverpb__Permission *copies,
+                   Etcdserverpb__Permission **out)
+{
+    size_t n = 0, kept = 0;
+
+    for (size_t i = 0; i < role->n_keypermission; i++) {
+        struct store_range range;
+
+        copies[i] = *role->keypermission[i];
+        if (!copies[i].key.len && copies[i].range_end.len)
+            copies[i].key = REMOTE_LOWEST_KEY;
+        range = range_of(&copies[i]);
+        if (range.key.len && store_range_has(&range, range.key))
+            out[n++] = &copies[i];
+    }
+    qsort(out, n, sizeof *out, by_range);
+    for (size_t i = 0; i < n; i++)
+        if (!kept || by_range(&out[kept - 1], &out[i]))
+            out[kept++] = out[i];
+        else if (out[kept - 1]->permtype != out[i]->permtype)
+            out[kept - 1]->permtype = ETCDSERVERPB__PERMISSION__TYPE__READWRITE;
+    return kept;
+}
+
+static bool grant_permission(struct move *m, char *role, Etcdserverpb__Permission *permission)
+{
+    Etcdserverpb__AuthRoleGrantPermissionRequest request =
+        ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+
+    request.name = role;
+    request.perm = permission;
+    return remote_do(&m->new, REMOTE_METHOD("Auth/RoleGrantPermission", auth_role_grant_permission),
+                     &request, NULL);
+}
+
+static bool revoke_permission(struct move *m, char *role,
+                              const Etcdserverpb__Permission *permission)
+{
+    Etcdserverpb__AuthRoleRevokePermissionRequest request =
+        ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
+
+    request.role = role;
+    request.key = permission->key;
+    request.range_end = permission->range_end;
+    return remote_do(&m->new,
+                     REMOTE_METHOD("Auth/RoleRevokePermission", auth_role_revoke_permission),
+                     &request, "permission is not granted");
+}
+
+/* The new side lists a role in the order of by_range. False: a call has failed. */
+static bool mend_permissions(struct move *m, char *role, Etcdserverpb__Permission **wanted,
+                             size_t n, size_t *n_mended)
+{
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    Etcdserverpb__AuthRoleGetResponse *has;
+    bool ok;
+
+    request.role = role;
+    has = remote_call(&m->new, REMOTE_METHOD("Auth/RoleGet", auth_role_get), &request);
+    ok = has != NULL;
+    for (size_t i = 0, k = 0; ok && (i < n || k < has->n_perm);) {
+        const int order = i == n ? 1 : k == has->n_perm ? -1 : by_range(&wanted[i], &has->perm[k]);
+
+        if (order || wanted[i]->permtype != has->perm[k]->permtype) {
+            ok = order > 0 ? revoke_permission(m, role, has->perm[k])
+                           : grant_permission(m, role, wanted[i]);
+            ++*n_mended;
+        }
+        i += order <= 0;
+        k += order >= 0;
+    }
+    remote_free(has);
+    return ok;
+}
+
+static int mend_role(struct move *m, const Etcdserverpb__StoredRole *role, size_t *n_mended)
+{
+    Etcdserverpb__AuthRoleAddRequest add = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    Etcdserverpb__Permission *copies =
+        client_memory(calloc(role->n_keypermission + 1, sizeof *copies));
+    Etcdserverpb__Permission **wanted =
+        client_memory(calloc(role->n_keypermission + 1, sizeof *wanted));
+    const size_t n = tidy(role, copies, wanted);
+    bool ok;
+
+    add.name = role->name;
+    ok = remote_do(&m->new, REMOTE_METHOD("Auth/RoleAdd", auth_role_add), &add, "already exists") &&
+         (!strcmp(role->name, ROOT) || mend_permissions(m, role->name, wanted, n, n_mended));
+    free(copies);
+    free(wanted);
+    return ok ? 0 : fail(m, "copy the role", role->name);
+}
+
+/* ---- Users ---- */
+
+static bool delete_user(struct move *m, char *name)
+{
+    Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+
+    request.name = name;
+    return remote_do(&m->new, REMOTE_METHOD("Auth/UserDelete", auth_user_delete), &request,
+                     "not found");
+}
+
+/* While authentication is enabled, root cannot be deleted. It then only gets the old password. */
+static int make_user(struct move *m, const Etcdserverpb__StoredUser *user)
+{
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserChangePasswordRequest change =
+        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    Etcdserverpb__UserAddOptions options = ETCDSERVERPB__USER_ADD_OPTIONS__INIT;
+    char *hash = client_keep(m->c, calloc(user->password.len / 3 + 2, 4));
+    bool ok;
+
+    EVP_EncodeBlock((uint8_t *)hash, user->password.data, (int)user->password.len);
+    options.no_password = !*hash || (user->options && user->options->no_password);
+    add.name = change.name = user->name;
+    add.hashedpassword = change.hashedpassword = hash;
+    add.options = &options;
+    if (delete_user(m, user->name))
+        ok = remote_do(&m->new, REMOTE_METHOD("Auth/UserAdd", auth_user_add), &add,
+                       "already exists");
+    else
+        ok =
+            remote_said(&m->new, "invalid auth management") &&
+            (options.no_password ||
+             remote_do(&m->new, REMOTE_METHOD("Auth/UserChangePassword", auth_user_change_password),
+                       &change, NULL));
+    return ok ? 0 : fail(m, "copy the user", user->name);
+}
+
+static int mend_roles_of(struct move *m, const Etcdserverpb__StoredUser *user, size_t *n_mended)
+{
+    Etcdserverpb__AuthUserGetRequest get = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest request =
+        ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Etcdserverpb__AuthUserGetResponse *has;
+    bool ok;
+
+    get.name = request.user = user->name;
+    has = remote_call(&m->new, REMOTE_METHOD("Auth/UserGet", auth_user_get), &get);
+    ok = has != NULL;
+    for (size_t i = 0; ok && i < user->n_roles; i++) {
+        request.role = user->roles[i];
+        if (is_among(has->roles, has->n_roles, request.role))
+            continue;
+        ++*n_mended;
+        ok = remote_do(&m->new, REMOTE_METHOD("Auth/UserGrantRole", auth_user_grant_role), &request,
+                       NULL);
+    }
+    remote_free(has);
+    return ok ? 0 : fail(m, "copy the roles of the user", user->name);
+}
+
+/* ---- All of them ---- */
+
+/* Both kinds of message begin with the name. */
+static bool is_stored(const struct image_list *stored, const char *name)
+{
+    _Static_assert(
+        offsetof(Etcdserverpb__StoredUser, name) == offsetof(Etcdserverpb__StoredRole, name), "");
+    for (size_t i = 0; i < stored->n; i++)
+        if (!strcmp(((const Etcdserverpb__StoredUser *)stored->all[i])->name, name))
+            return true;
+    return false;
+}
+
+static bool has_uid(const struct move *m, const char *name)
+{
+    return is_among(m->prepared->users_with_uid, m->prepared->n_users_with_uid, name);
+}
+
+static int check_names(struct move *m)
+{
+    for (size_t i = 0; i < m->image.users.n; i++) {
+        const Etcdserverpb__StoredUser *user = m->image.users.all[i];
+
+        if (has_uid(m, user->name))
+            return client_fail(m->c,
+                               "the old etcd has a user \"%s\", and the new cluster has one with "
+                               "a UID; remove or rename that line of .etcd-users",
+                               user->name);
+    }
+    return 0;
+}
+
+/* Root stays, since the new side may need it. */
+static int delete_others(struct move *m)
+{
+    Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    Etcdserverpb__AuthUserListResponse *users;
+    Etcdserverpb__AuthRoleListResponse *roles;
+    int status = list(&m->new, &users, &roles);
+
+    for (size_t i = 0; !status && i < users->n_users; i++) {
+        char *name = users->users[i];
+
+        if (!strcmp(name, ROOT) || is_stored(&m->image.users, name) || has_uid(m, name) ||
+            (m->own_users && is_among(m->own_users->users, m->own_users->n_users, name)))
+            continue;
+        status = delete_user(m, name) ? 0 : fail(m, "delete the user", name);
+    }
+    for (size_t i = 0; !status && i < roles->n_roles; i++) {
+        char *name = request.role = roles->roles[i];
+
+        if (!strcmp(name, ROOT) || is_stored(&m->image.roles, name) ||
+            (m->own_roles && is_among(m->own_roles->roles, m->own_roles->n_roles, name)))
+            continue;
+        if (!remote_do(&m->new, REMOTE_METHOD("Auth/RoleDelete", auth_role_delete), &request,
+                       "not found"))
+            status = fail(m, "delete the role", name);
+    }
+    remote_free(users);
+    remote_free(roles);
+    return status;
+}
+
+static int mend_all(struct move *m, bool makes_users, size_t *n_mended)
+{
+    int status = 0;
+
+    *n_mended = 0;
+    for (size_t i = 0; !status && i < m->image.roles.n; i++)
+        status = mend_role(m, m->image.roles.all[i], n_mended);
+    for (size_t i = 0; !status && i < m->image.users.n; i++) {
+        status = makes_users ? make_user(m, m->image.users.all[i]) : 0;
+        if (!status)
+            status = mend_roles_of(m, m->image.users.all[i], n_mended);
+    }
+    return status;
+}
+
+/* Only etcd 3.5 and later can tell. That saves a second snapshot while the clients are stopped. */
+static bool are_unchanged(struct move *m)
+{
+    const Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+    Etcdserverpb__AuthStatusResponse *status =
+        remote_call(&m->old, REMOTE_METHOD("Auth/AuthStatus", auth_status), &request);
+    const bool same = status && status->authrevision == m->image.auth_revision &&
+                      !status->enabled == !m->image.auth_is_enabled;
+
+    remote_free(status);
+    return same;
+}
+
+/* An etcd without users and roles is not asked for a snapshot. */
+static int fetch(struct move *m)
+{
+    Etcdserverpb__AuthUserListResponse *users;
+    Etcdserverpb__AuthRoleListResponse *roles;
+    int status = list(&m->old, &users, &roles);
+
+    image_close(&m->image);
+    if (!status && (users->n_users || roles->n_roles))
+        status = image_fetch_users(&m->old, &m->image);
+    remote_free(users);
+    remote_free(roles);
+    return status;
+}
+
+int users_copy(struct move *m)
+{
+    const uint64_t before = m->image.auth_revision;
+    size_t n_mended = 0;
+    int status = m->is_live && !(m->has_users && are_unchanged(m)) ? fetch(m) : 0;
+
+    if (status || (m->has_users && m->image.auth_revision == before))
+        return status;
+    m->has_users = true;
+    status = check_names(m);
+    if (!status)
+        status = mend_all(m, true, &n_mended);
+    if (!status)
+        status = delete_others(m);
+    if (!status)
+        status = mend_all(m, false, &n_mended);
+    if (!status && n_mended)
+        status =
+            client_fail(m->c, "the roles differ after the copy: somebody changes the new side");
+    return status;
+}
+
+int users_enable(struct move *m)
+{
+    const Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+
+    if (!m->image.auth_is_enabled ||
+        remote_do(&m->new, REMOTE_METHOD("Auth/AuthEnable", auth_enable), &request, NULL))
+        return 0;
+    return remote_fail(&m->new, "enable authentication");
+}

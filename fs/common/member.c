@@ -1,0 +1,117 @@
+#include "fs/common/member.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/signalfd.h>
+
+#include "fs/common/accounts.h"
+#include "fs/common/report/majority.h"
+#include "store/base/log.h"
+
+enum { LOCK_WAIT_MS = 10000 }; /* for an old process that is about to let go of DIR */
+
+int member_signals(void)
+{
+    sigset_t set;
+
+    signal(SIGPIPE, SIG_IGN);
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGHUP);
+    return sigprocmask(SIG_BLOCK, &set, NULL) ? -1 : signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/* In the foreground the log is on the terminal already. */
+static void tell_user(const struct fs_options *opt, struct buf *text)
+{
+    if (!opt->foreground)
+        fprintf(stderr, "quorumfs: warning: %s\n", buf_cstr(text));
+}
+
+/* The first of several members runs, and is usable for what needs no quorum. */
+static void tell_majority(const struct fs_options *opt, struct replica *replica, uint32_t id)
+{
+    struct replica_member *all;
+    struct buf text = {0};
+    size_t n;
+
+    if (replica_members(replica, &all, &n))
+        return;
+    if (majority_lacks(all, n, id, &text)) {
+        log_info("mount", "%s", buf_cstr(&text));
+        tell_user(opt, &text);
+    }
+    free(all);
+    buf_fini(&text);
+}
+
+/* This happens easily to the first member, if it got its address on the command line only. */
+static void tell_no_network(const struct fs_options *opt, struct replica *replica, uint32_t id)
+{
+    char address[STORE_ADDRESS_MAX + 1] = "";
+    struct buf text = {0};
+
+    (void)replica_member_address(replica, id, address, sizeof address);
+    buf_printf(&text,
+               "member %u has no network, and the cluster has others: its setting listen is empty; "
+               "the others look for it at \"%s\"",
+               id, address);
+    log_warn("mount", "%s", buf_cstr(&text));
+    tell_user(opt, &text);
+    buf_fini(&text);
+}
+
+static void tell_cut_off(const struct fs_options *opt, struct replica *replica, uint32_t id)
+{
+    struct replica_fleet fleet;
+    struct buf text = {0};
+
+    replica_fleet(replica, &fleet);
+    if (fleet.own.depth)
+        return;
+    buf_printf(&text,
+               "reader %u reaches no member yet, and keeps trying: .quorum/local shows what it has",
+               id);
+    log_info("mount", "%s", buf_cstr(&text));
+    tell_user(opt, &text);
+    buf_fini(&text);
+}
+
+int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,
+                 struct buf *why)
+{
+    struct replica_status status;
+    int err;
+
+    options->dir = opt->dir;
+    options->timeout_ms = opt->timeout_ms;
+    options->listen = opt->listen;
+    options->advertise = opt->advertise;
+    options->insecure = opt->insecure;
+    options->tls = (struct replica_tls){opt->tls_ca, opt->tls_cert, opt->tls_key};
+    options->asks = !opt->reads_leased;
+    options->behind_ms = opt->reads_leased ? opt->behind_ms : 0;
+    options->feeds = opt->feeds;
+    options->seeds = opt->seeds;
+    options->forget_after_s = opt->forget_after_s;
+    err = accounts_start();
+    if (!err)
+        err = replica_start(options, LOCK_WAIT_MS, out, why);
+    if (err)
+        return err;
+    replica_status(*out, &status);
+    if (replica_is_reader(*out))
+        tell_cut_off(opt, *out, status.member);
+    else if (status.n_members > 1 && !*opt->listen)
+        tell_no_network(opt, *out, status.member);
+    else if (status.n_members > 1 && !status.leader)
+        tell_majority(opt, *out, status.member);
+    return opts_settle_id(opt, status.member, why);
+}
+
+int member_exit_status(int err)
+{
+    return err == QE_STALE ? OPTS_EXIT_UNFIT : OPTS_EXIT_FAILED;
+}

@@ -1,0 +1,117 @@
+#include "fs/common/report/health.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/common/report/majority.h"
+#include "store/keys.h"
+
+enum {
+    QUOTA_NEARLY_PERCENT = 90, /* `health` warns from here on */
+    BEHIND_ENTRIES = 1000,     /* a reader that lacks more is behind, as a member is */
+};
+
+struct facts {
+    struct replica *replica;
+    const struct fs_options *opt;
+    struct replica_status status;
+    struct store_glance glance;
+    struct replica_fleet fleet;
+};
+
+int health_may_fail(struct replica *replica)
+{
+    struct replica_status status;
+    struct replica_member *all;
+    size_t n;
+    int spare;
+
+    if (replica_is_reader(replica) || replica_members(replica, &all, &n))
+        return -1;
+    replica_status(replica, &status);
+    spare = majority_spare(all, n, status.member);
+    free(all);
+    return spare;
+}
+
+/* Appends a line for each trouble with the members. */
+static int members_health(const struct facts *f, struct buf *out)
+{
+    struct replica_member *all;
+    size_t n;
+
+    if ((f->status.n_members > 1 || f->fleet.known) && !*f->opt->listen)
+        buf_printf(out, "this member has no network: its setting listen is empty\n");
+    if (replica_members(f->replica, &all, &n))
+        return QE_NOMEM;
+    for (size_t i = 0; i < n; i++) {
+        if (all[i].id == f->status.member && strcmp(all[i].state, "ok") != 0)
+            buf_printf(out, "this member is %s: it lacks %" PRIu64 " log entries\n", all[i].state,
+                       all[i].lag);
+        else if (!strcmp(all[i].state, "unreachable"))
+            buf_printf(out, "member %" PRIu32 " is unreachable at \"%s\"%s%s\n", all[i].id,
+                       all[i].address, *all[i].why ? ": " : "", all[i].why);
+        for (const char *line = all[i].warnings, *end; (end = strchr(line, '\n')); line = end + 1)
+            buf_printf(out, "member %" PRIu32 ": %.*s\n", all[i].id, (int)(end - line), line);
+    }
+    if (!f->status.leader && majority_lacks(all, n, f->status.member, out))
+        buf_printf(out, "\n");
+    free(all);
+    return 0;
+}
+
+/* Appends a line if the reader cannot keep up. replica_warnings has said whether it is cut off. */
+static int reader_health(const struct facts *f, struct buf *out)
+{
+    const struct replica_place *own = &f->fleet.own;
+
+    if (own->lag > BEHIND_ENTRIES &&
+        buf_printf(out, "this reader is behind: it lacks %" PRIu64 " log entries\n", own->lag))
+        return QE_NOMEM;
+    if (own->depth && f->status.leader && own->lag <= BEHIND_ENTRIES)
+        return 0;
+    return buf_printf(out, "%s\n",
+                      f->opt->reads_local ? "reads may show an old state"
+                                          : "reads-behind cannot be kept, so reads wait or fail");
+}
+
+/* A size as it is written in settings, like 196M. */
+static const char *size_text(int64_t bytes, char out[24])
+{
+    int unit = bytes < 1 << 20 ? 0 : bytes < INT64_C(10) << 30 ? 1 : 2;
+
+    snprintf(out, 24, "%" PRId64 "%c", bytes >> (10 * (unit + 1)), "KMG"[unit]);
+    return out;
+}
+
+int health_text(struct replica *replica, const struct fs_options *opt, struct buf *out)
+{
+    struct facts f = {.replica = replica, .opt = opt};
+    char size[24], quota[24];
+    int err;
+
+    replica_fleet(replica, &f.fleet);
+    replica_status(replica, &f.status);
+    replica_glance(replica, &f.glance);
+    err = replica_warnings(replica, out);
+    if (!err && !f.status.leader)
+        err = buf_printf(out, "no leader is known\n");
+    if (!err)
+        err = replica_is_reader(replica) ? reader_health(&f, out) : members_health(&f, out);
+    if (err)
+        return err;
+    err = replica_writable(replica);
+    if (err && err != QE_ROFS && !f.status.alarm[0])
+        buf_printf(out, "writes are refused: %s\n", qfs_strerror(err));
+    if (f.glance.live_bytes / QUOTA_NEARLY_PERCENT >= f.glance.quota / 100)
+        buf_printf(out, "the quota is nearly used up: %s of %s\n",
+                   size_text(f.glance.live_bytes, size), size_text(f.glance.quota, quota));
+    if (opts_has_door(opt) && !f.glance.keys)
+        buf_printf(out, "etcd's clients are refused, since %s\n",
+                   f.glance.level < STORE_KEYS_LEVEL
+                       ? HEALTH_KEYS_NEED_LEVEL
+                       : "etcd's keys are off: write on to .quorum/config/etcd-keys");
+    return out->len ? 0 : buf_printf(out, "ok\n");
+}

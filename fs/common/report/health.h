@@ -1,0 +1,16 @@
+/* What is wrong with a member or its cluster, as far as this member knows. Any thread. */
+#ifndef QFS_FS_REPORT_HEALTH_H
+#define QFS_FS_REPORT_HEALTH_H
+
+#include "fs/common/settings/opts.h"
+#include "replica/replica.h"
+
+#define HEALTH_KEYS_NEED_LEVEL \
+    "etcd's keys need level 4: upgrade all members, then write 4 to .quorum/config/level"
+
+/* Writes a line for each trouble, or `ok`, to an empty buffer. 0 or QE_NOMEM. */
+int health_text(struct replica *replica, const struct fs_options *opt, struct buf *out);
+/* How many more voters may fail. -1: there is no majority, or this is a reader. */
+int health_may_fail(struct replica *replica);
+
+#endif

@@ -1,0 +1,746 @@
+/* Sends what was written through an open file to the cluster.
+ *
+ *   1. commit_start is called by a close that commits (close.c), by fsync, and by others who need
+ *      the file in the store. It moves the edits from the open file to a `struct commit` and
+ *      submits them as one command. What is written from then on belongs to the next commit.
+ *   2. When the command has been applied, its caller is answered on replica's thread.
+ *   3. commit_settle runs on the loop. The open file goes on with the new version. After a failure
+ *      the edits are lost: it is logged, counted, and told by the next fsync of that file by that
+ *      user.
+ *
+ * Three have to wait (`struct commit_waiter`): a commit of a file whose first commit is on its way,
+ * since only its result says which inode has the name; an fsync or close that finds the edits
+ * already sent by another thread; and a commit behind one that its writer has not asked for, since
+ * it must not take effect if that one fails.
+ *
+ * The first commit of a new file demands that its name is free. If somebody else took it meanwhile,
+ * the edits go to his file (commit_name_taken), as they would have if open(2) had found it. The
+ * kernel has not been asked whether that file may be opened, so this is checked here. */
+#include "fs/mount/commit/commit.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <utlist.h>
+
+#include "fs/mount/commit/flock.h"
+#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/order.h"
+#include "fs/mount/file/dropped.h"
+#include "fs/mount/file/noted.h"
+#include "fs/mount/file/pages.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/inotify/replay.h"
+#include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+
+/* A call that cannot be served yet. */
+struct commit_waiter {
+    struct commit_waiter *next;
+    struct handle *h;  /* a reference */
+    bool has_nothing;  /* it waits for the result of commits that the open file has sent; else it has edits to send */
+    size_t n_others;   /* has_nothing: how many of them are on their way */
+    int err;           /* has_nothing: the first failure among them */
+    struct commit_call call;
+};
+
+/* A commit on its way. */
+struct commit {
+    struct handle *h;          /* a reference */
+    bool makes;              /* the first one of a new file: creation.h */
+    struct commit_call call;
+    uid_t uid;               /* who has written, for `user.quorum.writer` and the log */
+    pid_t pid;
+    char comm[16];
+
+    struct sent_edits sent;  /* owned; without a lock only until it is submitted; those of a new file are in its creation */
+    struct store_edit *list; /* owned; the edits as the store wants them */
+    bool whole;              /* they are a whole new content */
+    int64_t bare;            /* as in struct handle: they are an O_TRUNC alone, which a later content makes void */
+    bool kills_priv;         /* suid and sgid fall with it */
+    int64_t mtime_ns, ctime_ns;
+    uint64_t taken_by;       /* makes: somebody else's inode that has the name; 0: none is known */
+    int tries;               /* makes: how often the name was found taken, or free again */
+};
+enum { TRIES_MAX = 100 }; /* then somebody makes and removes that name all the time */
+#define STAMP_NS INT64_C(2000000000) /* commit_stamp */
+
+/* A failed commit that nobody was told of. The next fsync of that file by that user tells, once. */
+struct commit_failure {
+    struct commit_failure *next;
+    uint64_t ino;
+    uid_t uid;
+    int err;
+};
+enum { FAILURES_MAX = 1000 }; /* older ones are forgotten: they were logged */
+
+/* ---- Failures ---- */
+
+static void failure_add(struct fs *fs, uint64_t ino, uid_t uid, int err)
+{
+    struct commit_failure *f, **p = &fs->failures;
+    int n = 0;
+
+    for (f = fs->failures; f; f = f->next) {
+        if (f->ino == ino && f->uid == uid) {
+            f->err = err;
+            return;
+        }
+    }
+    f = calloc(1, sizeof *f);
+    if (!f)
+        return;
+    *f = (struct commit_failure){.next = fs->failures, .ino = ino, .uid = uid, .err = err};
+    fs->failures = f;
+    while (*p && n < FAILURES_MAX) {
+        p = &(*p)->next;
+        n++;
+    }
+    if (*p) {
+        free(*p);
+        *p = NULL;
+    }
+}
+
+static int failure_take(struct fs *fs, uint64_t ino, uid_t uid)
+{
+    for (struct commit_failure **p = &fs->failures; *p; p = &(*p)->next) {
+        struct commit_failure *f = *p;
+        int err = f->err;
+
+        if (f->ino != ino || f->uid != uid)
+            continue;
+        *p = f->next;
+        free(f);
+        return err;
+    }
+    return 0;
+}
+
+void commit_close(struct fs *fs)
+{
+    while (fs->failures) {
+        struct commit_failure *f = fs->failures;
+
+        fs->failures = f->next;
+        free(f);
+    }
+}
+
+/* The file in the making that it commits, until it is settled; or NULL. */
+static struct creation *commit_creation(const struct commit *k)
+{
+    return k->makes ? k->h->in->creation : NULL;
+}
+
+static void commit_failed(struct fs *fs, const struct commit *k, const struct inode *in, int err)
+{
+    struct buf path = {0};
+
+    atomic_fetch_add(&fs->failed_commits, 1);
+    dropped_path(fs, in, &path);
+    log_warn("commit", "commit of \"%s\" by uid %u pid %d (%s) failed: %s", buf_cstr(&path), k->uid, (int)k->pid, k->comm,
+             qfs_strerror(err));
+    buf_fini(&path);
+    if (k->call.kind != COMMIT_FSYNC && k->call.kind != COMMIT_WRITE)
+        failure_add(fs, in->ino, k->uid, err);
+}
+
+/* ---- Commits on their way ---- */
+
+static void commit_go_on(struct fs *fs, const struct commit_call *call, int err)
+{
+    if (call->then) /* which may want to submit more: not if the member has stopped */
+        call->then(fs, call->data, err || fs->stage != FS_STOPPED ? err : QE_SHUTDOWN);
+}
+
+/* Ends a call for which no command was sent. */
+static void commit_answer(struct handle *h, const struct commit_call *call, int err)
+{
+    if (call->req && err)
+        fuse_reply_err(call->req, fs_errno(err));
+    else if (call->req && call->kind == COMMIT_WRITE)
+        fuse_reply_write(call->req, call->size);
+    else if (call->req)
+        fuse_reply_err(call->req, 0);
+    commit_go_on(h->fs, call, err);
+}
+
+static void waiter_add(struct inode *in, struct handle *h, const struct commit_call *call)
+{
+    struct commit_waiter *w = calloc(1, sizeof *w);
+
+    if (!w) {
+        commit_answer(h, call, QE_NOMEM);
+        return;
+    }
+    *w = (struct commit_waiter){.h = h, .call = *call, .has_nothing = !h->dirty && h->in_flight, .n_others = h->dirty ? 0 : h->in_flight};
+    handle_ref(h);
+    if (w->has_nothing)
+        pending_awaited(h->fs, 1);
+    LL_APPEND(in->waiters, w);
+}
+
+/* A commit of the open file is settled: tells those who wait for its result. */
+static void waiters_note(struct inode *in, const struct handle *h, int err)
+{
+    for (struct commit_waiter *w = in->waiters; w; w = w->next) {
+        if (w->h != h || !w->n_others)
+            continue;
+        w->n_others--;
+        w->err = err ? err : w->err;
+    }
+}
+
+/* Serves those that need not wait any more. */
+static void waiters_run(struct inode *in)
+{
+    struct commit_waiter *w = in->waiters;
+
+    in->waiters = NULL;
+    while (w) {
+        struct commit_waiter *next = w->next;
+
+        if (w->n_others) {
+            LL_APPEND(in->waiters, w);
+        } else {
+            if (w->has_nothing) {
+                pending_awaited(w->h->fs, -1);
+                commit_answer(w->h, &w->call, w->err);
+            } else {
+                commit_start(w->h, &w->call);
+            }
+            handle_unref(w->h);
+            free(w);
+        }
+        w = next;
+    }
+}
+
+/* The first commit of a new file is settled: the name is bound to `ino`, or nothing of the file is
+ * left. */
+static void commit_settle_creation(struct fs *fs, struct inode *in, int err, uint64_t ino)
+{
+    if (!err) {
+        creation_stored(fs, in, ino);
+        if (in->mapped)
+            pages_mapped(fs, in);
+        for (struct handle *h = in->handles; h; h = h->next) /* readers that have not begun will read what is there now */
+            h->base_old = h->base_old || (!h->dirty && !h->base && !h->has_view);
+        return;
+    }
+    for (struct handle *h = in->handles; h; h = h->next)
+        handle_drop_edits(h);
+    creation_end(fs, in, err);
+}
+
+/* Keeps what fstat has to say if the file is deleted while it is open. */
+static void commit_keep(struct fs *fs, const struct commit *k)
+{
+    struct inode *in = k->h->in;
+    struct store_attr attr;
+
+    if (in->kept && !k->makes)
+        in->kept->size = k->h->size;
+    else if (in->handles && fs->stage != FS_STOPPED && !store_getattr(fs->reader, STORE_HEAD, in->ino, &attr))
+        inode_keep(in, &attr);
+}
+
+static void commit_free(struct commit *k)
+{
+    edits_fini(&k->sent.edits);
+    free(k->list);
+    free(k);
+}
+
+/* Somebody else's file has the name. Whether each open file of the new one could have opened that
+ * instead, for what it was opened for. Only the maker's groups are known, not those of other
+ * users. */
+static bool commit_may_open(const struct commit *k, const struct store_attr *a)
+{
+    const struct perm *maker = &commit_creation(k)->who;
+
+    for (const struct handle *h = k->h->in->handles; h; h = h->next) {
+        const struct perm other = {.uid = h->uid, .gid = (gid_t)-1};
+        const struct perm *who = h->uid == maker->uid ? maker : &other;
+        unsigned want = (h->readable ? PERM_READ : 0) | (h->writable || h == k->h ? PERM_WRITE : 0);
+
+        if (!perm_allows(who, a->mode, a->uid, a->gid, want))
+            return false;
+    }
+    return true;
+}
+
+/* Whether the maker could have attached that file to the lease that the new one is attached to. 0
+ * or QE_*. */
+static int commit_may_attach(struct fs *fs, const struct commit *k, const struct store_attr *a)
+{
+    const struct creation *c = commit_creation(k);
+    uint64_t lease = c->in->lease ? c->in->lease : c->lease;
+    struct store_attr dir;
+    int err = lease && lease != a->lease ? store_getattr(fs->reader, STORE_HEAD, c->parent, &dir) : 0;
+
+    return err || !lease || lease == a->lease ? err : perm_to_remove(&c->who, &dir, a);
+}
+
+static void commit_send(struct commit *k);
+
+/* The name was not free. Sends the edits to the file that has it; or once more to the name, if that
+ * is free again. 0: on its way; else QE_*. */
+static int commit_name_taken(struct fs *fs, struct commit *k)
+{
+    const struct creation *c = commit_creation(k);
+    struct store_attr attr;
+    int err = QE_SHUTDOWN;
+
+    if (fs->stage != FS_STOPPED)
+        err = store_lookup(fs->reader, STORE_HEAD, c->parent, c->name, c->name_len, &attr);
+    if (k->tries++ == TRIES_MAX)
+        return QE_STALE;
+    if (err && err != QE_NOENT)
+        return err;
+    if (!err && !S_ISREG(attr.mode))
+        return S_ISDIR(attr.mode) ? QE_ISDIR : QE_LOOP;
+    if (!err && !commit_may_open(k, &attr))
+        return QE_ACCES;
+    if (!err && (err = commit_may_attach(fs, k, &attr)))
+        return err;
+    k->taken_by = err ? 0 : attr.ino;
+    commit_send(k);
+    return 0;
+}
+
+/* The file has changed under a bare O_TRUNC. 0: it is on its way again; else QE_*. */
+static int commit_once_more(struct commit *k)
+{
+    if (k->tries++ == TRIES_MAX)
+        return QE_STALE;
+    commit_send(k);
+    return 0;
+}
+
+/* A commit has failed. What is written next must not be committed in two cases. If the writer is not
+ * told now, it would publish the second half of its change. If the commit was the beginning of a new
+ * content, the rest would be put into the old content. Writes fail until the file is emptied again. */
+static void commit_broken(const struct commit *k, int err)
+{
+    struct handle *h = k->h;
+
+    h->has_view = false;
+    holder_pages_lost(h, err);
+    if (edits_are_whole(&h->edits))
+        return;
+    if (k->call.kind == COMMIT_UNASKED || (k->whole && h->dirty))
+        handle_lose_edits(h, err);
+    if (k->whole) {
+        h->broken = err;
+        order_break(h, err);
+    }
+}
+
+/* The next commit of the open file has to wait if its writer would not hear of a failure of this one,
+ * or if this one may have to be sent again. */
+static bool holds_up_next(const struct commit *k)
+{
+    return k->call.kind == COMMIT_UNASKED || k->bare;
+}
+
+static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct commit *k = data;
+    struct handle *h = k->h;
+    struct inode *in = h->in;
+
+    assert(h->in_flight && k->makes == creation_is_sent(in));
+    if (err == QE_CANCELED && (k->makes || k->bare)) {
+        k->call.req = req; /* NULL: the caller was killed */
+        err = k->makes ? commit_name_taken(fs, k) : commit_once_more(k);
+        if (!err)
+            return;
+        if (req)
+            fuse_reply_err(req, fs_errno(err));
+    }
+    atomic_fetch_add(&fs->n_commits, 1);
+    if (err)
+        commit_failed(fs, k, in, err);
+    if (k->makes)
+        commit_settle_creation(fs, in, err, ino);
+    if (err)
+        commit_broken(k, err);
+    for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread that reads again finds what it has committed */
+        o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
+    handle_settled(h, &k->sent);
+    h->unasked -= holds_up_next(k);
+    waiters_note(in, h, err);
+    if (!err && k->whole && !h->dirty)
+        order_end(h);
+    if (!err)
+        commit_keep(fs, k);
+    if (!err && k->call.kind == COMMIT_CLOSE && !h->released && !in->lease)
+        replay_closed(fs, (uint64_t)(uintptr_t)h, in->ino, rev);
+    if (!creation_is_sent(in))
+        waiters_run(in);
+    noted_files(fs, in->node);
+    noted_settle(h);
+    commit_go_on(fs, &k->call, err);
+    handle_unref(h);
+    commit_free(k);
+}
+
+static void commit_op(const struct commit *k, struct store_op *op)
+{
+    const struct inode *in = k->h->in;
+    const struct creation *c = commit_creation(k);
+    const struct edits *edits = c ? &c->edits : &k->sent.edits;
+
+    edits_export(edits, k->list);
+    *op = (struct store_op){.kind = STORE_OP_COMMIT, .ino = c ? k->taken_by : in->ino, .edits = k->list, .n_edits = edits->n};
+    if (k->kills_priv)
+        op->valid |= STORE_ATTR_KILLPRIV;
+    if (k->mtime_ns != k->ctime_ns) {
+        op->valid |= STORE_ATTR_MTIME;
+        op->mtime_ns = k->mtime_ns;
+    }
+    if (in->lease || (c && c->lease)) {
+        op->valid |= STORE_ATTR_LEASE;
+        op->lease = in->lease ? in->lease : c->lease;
+    }
+    if (!c)
+        flock_fence(k->h, op);
+    if (!c || k->taken_by)
+        return;
+    op->parent = c->parent;
+    op->name = (struct store_bytes){c->name, c->name_len};
+    op->new_ino = in->ino;
+    op->mode = c->mode;
+    op->uid = c->uid;
+    op->gid = c->gid;
+    op->xattrs = c->xattrs;
+    op->n_xattrs = c->n_xattrs;
+}
+
+/* The time of the command: ctime_ns, but a file's time never goes back, and a directory's moves on
+ * with each new name. */
+static int64_t commit_time(const struct commit *k)
+{
+    const struct fs *fs = k->h->fs;
+    struct store_attr a;
+    bool makes = k->makes && !k->taken_by;
+    uint64_t ino = makes ? commit_creation(k)->parent : k->taken_by ? k->taken_by : k->h->in->ino;
+
+    if (fs->stage == FS_STOPPED || store_getattr(fs->reader, STORE_HEAD, ino, &a) || a.ctime_ns + makes <= k->ctime_ns)
+        return k->ctime_ns;
+    return a.ctime_ns + makes;
+}
+
+/* What the kernel has to drop when the commit takes effect, and what it tells watchers.
+ *
+ * It keeps no attributes of a file with edits, and pages.c looks after the pages of mappings. So
+ * there is something to drop only if the kernel knows the file by another number. Under a lock it
+ * keeps nothing by either number, and a drop would void the answer that an lseek(2) waits for. A new
+ * name changes the times of its directory. */
+static void commit_kernel(const struct commit *k, struct pending_call *call)
+{
+    const struct inode *in = k->h->in;
+    const bool alias = inode_has_alias(in) && !(in->real && holder_lock_of(k->h));
+
+    if (in->lease)
+        call->changed[0] = k->makes ? 0 : in->ino;
+    else if (k->taken_by || alias)
+        call->changed[0] = in->node;
+    if (k->makes)
+        call->changed[1] = commit_creation(k)->parent;
+    if (k->makes || alias)
+        call->expected = in->node;
+    call->news = inode_news(in);
+    if (call->news == PENDING_ANNOUNCED && (k->call.kind != COMMIT_CLOSE || k->h->moved))
+        call->news = PENDING_SILENT; /* only close(2) is told to watchers, by the name that was opened */
+}
+
+/* A bare O_TRUNC is void if somebody has committed a content since its open(2): on a disk that one
+ * would stay, too. Another member's commit may be on its way, so the command demands that the file
+ * is still as it is here. False: it needs no condition. */
+static bool commit_bare(const struct commit *k, struct store_op *op, struct store_condition *unchanged)
+{
+    struct fs *fs = k->h->fs;
+    struct store_attr a;
+
+    if (!k->bare || !op->ino || fs->stage == FS_STOPPED || store_getattr(fs->reader, STORE_HEAD, op->ino, &a))
+        return false;
+    if (k->makes || order_is_overtaken(k->bare, &a)) {
+        op->n_edits = 0;
+        op->valid &= STORE_ATTR_LEASE;
+        return false;
+    }
+    *unchanged = (struct store_condition){.kind = STORE_IF_UNCHANGED, .ino = op->ino, .number = a.mod_rev};
+    return true;
+}
+
+/* `k` may be settled, and freed, when this returns. */
+static void commit_send(struct commit *k)
+{
+    struct fs *fs = k->h->fs;
+    struct store_op op;
+    struct store_command cmd = {.ops = &op, .n_ops = 1, .time_ns = commit_time(k), .uid = k->uid, .gid = 0, .pid = k->pid, .comm = k->comm};
+    struct pending_call call = {.req = k->call.req, .done = k->call.kind == COMMIT_WRITE ? pending_done_write : pending_done_err,
+                                .arg = k->call.size, .settle = commit_settle, .data = k, .wake = k->makes};
+    struct store_condition condition;
+    struct edits edits = {0};
+    struct store_edit *list = NULL;
+
+    commit_op(k, &op);
+    commit_kernel(k, &call);
+    if (k->makes && !k->taken_by) {
+        condition = (struct store_condition){.kind = STORE_IF_BOUND, .parent = op.parent, .name = op.name};
+        cmd.n_conditions = 1;
+    } else {
+        cmd.n_conditions = commit_bare(k, &op, &condition);
+    }
+    if (cmd.n_conditions) {
+        cmd.conditions = &condition;
+        call.undecided = QE_CANCELED;
+    } else if (!k->makes && (holder_lock_of(k->h) || k->h->has_pages)) {
+        handle_sent(k->h, &k->sent);
+    } else if (!k->makes) { /* not needed any more when it is submitted */
+        edits = k->sent.edits;
+        list = k->list;
+        k->sent.edits = (struct edits){0};
+        k->list = NULL;
+    }
+    if (FAILPOINT("fs.commit.fail"))
+        pending_refuse(fs, &call, QE_TIMEDOUT);
+    else
+        pending_submit(fs, &cmd, &call);
+    edits_fini(&edits);
+    free(list);
+}
+
+/* The times of the new version are those that fstat(2) has told its writer since the last write:
+ * git and others remember them, and would take the file for changed. Times that lie more than
+ * STAMP_NS back become the time of the commit: whoever looks for what has changed since his last
+ * look must find the file. */
+static void commit_stamp(struct commit *k)
+{
+    const struct handle *h = k->h;
+    const struct creation *c = commit_creation(k);
+    int64_t now = clock_realtime_ns();
+
+    k->mtime_ns = c ? c->mtime_ns : h->mtime_ns;
+    k->ctime_ns = c ? c->ctime_ns : h->ctime_ns;
+    if (now - k->ctime_ns <= STAMP_NS && now >= k->ctime_ns)
+        return;
+    k->mtime_ns = k->mtime_ns == k->ctime_ns ? now : k->mtime_ns; /* else utimens has set it */
+    k->ctime_ns = now;
+}
+
+/* Takes the edits of the open file. NULL: out of memory. */
+static struct commit *commit_new(struct handle *h, const struct commit_call *call)
+{
+    const struct fuse_ctx *ctx = call->req ? fuse_req_ctx(call->req) : NULL;
+    struct creation *c = h->in->creation;
+    struct commit *k = calloc(1, sizeof *k);
+    struct edits *edits;
+
+    if (k)
+        k->list = calloc(h->edits.n + 1, sizeof *k->list);
+    if (!k || !k->list) {
+        free(k);
+        return NULL;
+    }
+    k->h = h;
+    k->makes = c;
+    k->whole = edits_are_whole(&h->edits);
+    k->kills_priv = h->kills_priv;
+    k->bare = holder_lock_of(h) || h->in->lease ? 0 : h->bare;
+    commit_stamp(k);
+    edits = c ? &c->edits : &k->sent.edits;
+    handle_give_edits(h, edits);
+    if (k->whole && edits->bytes > STORE_MAX_VALUE_CAP)
+        (void)edits_fold(edits); /* or the edits may not fit into one command */
+    k->call = *call;
+    k->uid = ctx ? ctx->uid : h->uid;
+    k->pid = h->tgid ? h->tgid : ctx ? ctx->pid : 0;
+    proc_comm(ctx && ctx->pid > 0 ? ctx->pid : h->tgid, k->comm); /* not the opener's: a shell has become another program */
+    return k;
+}
+
+void commit_start(struct handle *h, const struct commit_call *call)
+{
+    struct inode *in = h->in;
+    struct commit *k;
+
+    assert(h->refs);
+    if (creation_is_sent(in) || (!h->dirty && h->in_flight) || h->unasked) {
+        waiter_add(in, h, call);
+        return;
+    }
+    if (h->dirty && flock_refuses(h)) { /* others may have the lock under which this was written */
+        handle_lose_edits(h, QE_STALE);
+        commit_answer(h, call, QE_STALE);
+        return;
+    }
+    if (creation_is_gone(in) || !h->dirty) {
+        commit_answer(h, call, h->failed ? h->failed : in->gone_err);
+        return;
+    }
+    k = commit_new(h, call);
+    if (!k) {
+        handle_lose_edits(h, QE_NOMEM);
+        commit_answer(h, call, QE_NOMEM);
+        return;
+    }
+    handle_ref(h);
+    h->in_flight++;
+    h->unasked += holds_up_next(k);
+    if (k->makes)
+        creation_send(in);
+    commit_send(k);
+}
+
+void commit_abandon(struct handle *h)
+{
+    struct inode *in = h->in;
+
+    if (h->dirty && !creation_is_gone(in)) {
+        holder_pages_lost(h, QE_IO);
+        order_break(h, QE_IO);
+        h->failed = QE_IO; /* the rest of its writes, put into the old content, would be a mixture */
+    }
+    handle_drop_edits(h);
+    h->has_view = false;
+    if (!creation_is_local(in))
+        return;
+    for (const struct handle *o = in->handles; o; o = o->next)
+        if (o->dirty)
+            return;
+    creation_end(h->fs, in, QE_STALE); /* others that have it open cannot publish what they will write */
+}
+
+/* Commits of several open files, of which somebody waits for the last. */
+struct commit_group {
+    size_t left;
+    int err; /* the first one */
+    commit_then_cb then;
+    void *data;
+};
+
+static void commit_group_settled(struct fs *fs, void *data, int err)
+{
+    struct commit_group *g = data;
+
+    if (!g->err)
+        g->err = err;
+    if (--g->left)
+        return;
+    g->then(fs, g->data, g->err);
+    free(g);
+}
+
+/* Commits the open files that take part in a lock. With `process` also those of the opener of `h`,
+ * which is told the result. With a thread `tid` those of its script instead, and the pages of mappings. */
+static void commit_group(struct handle *h, bool process, pid_t tid, commit_then_cb then, void *data)
+{
+    struct commit_group *g = malloc(sizeof *g);
+
+    if (!g) {
+        then(h->fs, data, QE_NOMEM);
+        return;
+    }
+    *g = (struct commit_group){.left = 1, .then = then, .data = data};
+    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
+        const bool own = tid ? proc_is_in(tid, o->tgid) : process && (o == h || (h->tgid && o->tgid == h->tgid));
+
+        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o) || (tid && (o == h || o->has_pages || order_is_of_script(o, h, tid))))) {
+            g->left++;
+            commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_UNASKED, .then = commit_group_settled, .data = g});
+        }
+    }
+    commit_group_settled(h->fs, g, 0);
+}
+
+void commit_process(struct handle *h, commit_then_cb then, void *data)
+{
+    commit_group(h, true, 0, then, data);
+}
+
+void commit_script(struct handle *h, pid_t tid, commit_then_cb then, void *data)
+{
+    commit_group(h, true, tid, then, data);
+}
+
+void commit_locked(struct handle *h, commit_then_cb then, void *data)
+{
+    commit_group(h, false, 0, then, data);
+}
+
+static void reply_synced(struct fs *fs, void *req, int err)
+{
+    (void)fs;
+    fuse_reply_err(req, fs_errno(err));
+}
+
+void commit_fsync(fuse_req_t req, struct handle *h)
+{
+    const struct commit_call call = {.req = req, .kind = COMMIT_FSYNC};
+    const struct handle *writer = holder_writer(h->in);
+
+    if (flock_refuses(h)) {
+        fuse_reply_err(req, ESTALE);
+    } else if (writer && writer != h && !h->failed && (holder_lock_of(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
+        commit_process(h, reply_synced, req);
+    } else if (!h->failed && (order_has_written(h->in, h, fuse_req_ctx(req)->pid) || handle_has_other_pages(h))) {
+        commit_script(h, fuse_req_ctx(req)->pid, reply_synced, req);
+    } else if (h->dirty || h->in_flight) {
+        commit_start(h, &call);
+    } else {
+        fuse_reply_err(req, fs_errno(h->failed ? h->failed : failure_take(h->fs, h->in->ino, fuse_req_ctx(req)->uid)));
+        if (h->failed)
+            h->broken = h->failed; /* told, but not mended */
+        h->failed = 0;
+    }
+}
+
+void commit_write(fuse_req_t req, struct handle *h, size_t size)
+{
+    const struct commit_call call = {.req = req, .kind = COMMIT_WRITE, .size = size};
+
+    commit_start(h, &call);
+}
+
+void commit_create(struct handle *h, commit_then_cb then, void *data)
+{
+    const struct commit_call call = {.kind = COMMIT_FSYNC, .then = then, .data = data};
+    struct handle *maker = h->in->handles;
+
+    while (maker && !maker->dirty)
+        maker = maker->next;
+    commit_start(maker ? maker : h, &call);
+}
+
+void commit_idle(struct handle *h)
+{
+    const struct commit_call call = {.kind = COMMIT_UNASKED};
+
+    commit_start(h, &call);
+}
+
+void commit_log_lost(struct fs *fs)
+{
+    struct inode *in, *tmp;
+
+    HASH_ITER(hh, fs->inodes->by_node, in, tmp) {
+        for (struct handle *h = in->handles; h; h = h->next) {
+            struct buf path = {0};
+
+            if (!h->dirty)
+                continue;
+            dropped_path(fs, in, &path);
+            log_warn("commit", "uncommitted changes to \"%s\" by uid %u pid %d are lost: the member stops", buf_cstr(&path), h->uid,
+                     (int)h->tgid);
+            buf_fini(&path);
+        }
+    }
+}

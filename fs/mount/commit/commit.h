@@ -1,0 +1,48 @@
+/* Commits of what was written through open files, and what becomes of failures. close.h decides
+ * when a close commits. FUSE loop only. */
+#ifndef QFS_FS_COMMIT_H
+#define QFS_FS_COMMIT_H
+
+#include "fs/mount/file/handle.h"
+
+/* Called once, when all is committed or has failed; inside the call that asked for it, if there is
+ * nothing to wait for. */
+typedef void (*commit_then_cb)(struct fs *fs, void *data, int err);
+enum commit_kind {
+    COMMIT_CLOSE,
+    COMMIT_FSYNC,
+    COMMIT_WRITE,
+    COMMIT_UNASKED, /* the writer does not wait for the result: RELEASE, a rest, another's request */
+};
+
+/* Who asks for a commit, and is told its result. */
+struct commit_call {
+    fuse_req_t req;        /* is replied to; NULL: no request waits */
+    enum commit_kind kind;
+    size_t size;           /* COMMIT_WRITE: what the reply says */
+    commit_then_cb then;   /* may be NULL */
+    void *data;            /* for `then` */
+};
+
+/* Commits the edits of an open file. If it has none, but has sent some before, it waits for their
+ * result. */
+void commit_start(struct handle *h, const struct commit_call *call);
+/* Drops the edits, and the open file commits nothing more. A new file that no other open file will commit goes with them. */
+void commit_abandon(struct handle *h);
+void commit_fsync(fuse_req_t req, struct handle *h);  /* FSYNC; replies */
+void commit_write(fuse_req_t req, struct handle *h, size_t size); /* after a write of `size` bytes under O_SYNC; replies */
+/* Commits all that the opener's process has written to the file, also through its other open files:
+ * its fcntl locks stand for all of them. So do other open files that take part in a lock. */
+void commit_process(struct handle *h, commit_then_cb then, void *data);
+/* The same, and all that the script of the thread has written to the file: order.h. */
+void commit_script(struct handle *h, pid_t tid, commit_then_cb then, void *data);
+/* Commits all that was written to the file under a lock. The writers do not wait for the result. */
+void commit_locked(struct handle *h, commit_then_cb then, void *data);
+/* Commits a new file, by whichever of its open files has edits. */
+void commit_create(struct handle *h, commit_then_cb then, void *data);
+void commit_idle(struct handle *h); /* nobody waits; after a failure the next call of the writer fails */
+/* Logs what is lost because the member stops. */
+void commit_log_lost(struct fs *fs);
+void commit_close(struct fs *fs); /* frees the records of failures */
+
+#endif

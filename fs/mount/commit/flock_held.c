@@ -1,0 +1,195 @@
+/* The locks of flock(2) and fcntl(2) that are held: a list of each inode. And what becomes of open
+ * files when a lock is lost. */
+#include "fs/mount/commit/flock_parts.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "fs/mount/commit/locked.h"
+#include "fs/mount/file/noted.h"
+
+static bool overlaps(const struct file_lock *l, int64_t start, int64_t end)
+{
+    return l->start <= end && start <= l->end;
+}
+
+struct inode *flock__inode(const struct handle *h)
+{
+    return h->in->real ? h->in->real : h->in;
+}
+
+/* ---- What is held ---- */
+
+void flock__hold(struct file_lock *l, struct inode *in)
+{
+    l->in = in;
+    DL_PREPEND(in->locks, l);
+    l->fs->locks->n_held++;
+    l->h->n_locks++;
+    noted_file(l->h);
+}
+
+void flock__unhold(struct file_lock *l)
+{
+    DL_DELETE(l->in->locks, l);
+    l->fs->locks->n_held--;
+    l->h->n_locks--;
+    noted_file(l->h);
+    free(l);
+}
+
+struct file_lock *flock__whole(const struct handle *h)
+{
+    for (struct file_lock *l = h->lock_owner ? flock__inode(h)->locks : NULL; l; l = l->next)
+        if (l->whole && l->owner == h->lock_owner)
+            return l;
+    return NULL;
+}
+
+struct file_lock *flock__next_range(struct file_lock *l, uint64_t owner, int64_t start, int64_t end)
+{
+    while (l && (l->whole || l->owner != owner || !overlaps(l, start, end)))
+        l = l->next;
+    return l;
+}
+
+struct file_lock *flock__range(const struct handle *h, uint64_t owner, int64_t start, int64_t end)
+{
+    return flock__next_range(flock__inode(h)->locks, owner, start, end);
+}
+
+void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, struct file_lock **spare)
+{
+    struct file_lock *l = flock__next_range(in->locks, owner, start, end), *next;
+
+    for (; l; l = next) {
+        next = flock__next_range(l->next, owner, start, end);
+        if (start <= l->start && end >= l->end) {
+            flock__unhold(l);
+        } else if (start > l->start && end < l->end) {
+            struct file_lock *rest = *spare;
+
+            *spare = NULL;
+            *rest = *l;
+            rest->start = end + 1;
+            l->end = start - 1;
+            flock__hold(rest, in);
+            return;
+        } else if (start <= l->start) {
+            l->start = end + 1;
+        } else {
+            l->end = start - 1;
+        }
+    }
+}
+
+void flock__unheld(struct fs *fs, struct inode *in)
+{
+    if (!in->locks)
+        inode_unused(fs, in);
+}
+
+void flock__move_handles(const struct file_lock *l)
+{
+    for (struct handle *h = handle_first(l->in); h; h = handle_next(h))
+        if (!h->dirty && (h == l->h || h->tgid == l->h->tgid))
+            h->base_old = true;
+}
+
+/* ---- What is lost ---- */
+
+void flock__lose(struct handle *h)
+{
+    struct buf path = {0};
+
+    if (h->lock_lost)
+        return;
+    h->lock_lost = true;
+    noted_file(h);
+    if (store_path(h->fs->reader, h->in->ino, &path))
+        buf_printf(&path, "(inode %llu)", (unsigned long long)h->in->ino);
+    log_warn("lock", "a lock on \"%s\" of uid %u pid %d is lost: its descriptor is ESTALE from here on%s", buf_cstr(&path), h->uid, (int)h->tid,
+             h->dirty ? ", and what was written under it is dropped" : "");
+    buf_fini(&path);
+    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
+        if (o->dirty && (o == h || (!o->n_locks && holder_lock_of(o)))) {
+            atomic_fetch_add(&h->fs->failed_commits, 1);
+            handle_lose_edits(o, QE_STALE);
+        }
+    }
+    if (h->poll)
+        fuse_lowlevel_notify_poll(h->poll);
+}
+
+bool flock_lost(struct handle *h)
+{
+    if (!h->lock_lost && h->n_locks && !replica_session_holds(h->fs->replica))
+        flock__lose(h); /* flock__lapsed will follow, for all others */
+    return h->lock_lost;
+}
+
+bool flock_refuses(struct handle *h)
+{
+    const struct file_lock *l = holder_lock_of(h);
+
+    return flock_lost(h) || (l ? flock_lost(l->h) : (h->fs->locks || h->fs->notebook) && locked_has_lost(h->in, h->session));
+}
+
+void flock_fence(const struct handle *h, struct store_op *op)
+{
+    const struct file_lock *l = holder_lock_of(h);
+
+    if (!l)
+        return;
+    op->flags = l->whole ? STORE_LOCK_WHOLE : STORE_LOCK_RANGE;
+    op->owner = l->owner;
+}
+
+void flock_poll(fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
+{
+    const unsigned ready = POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM;
+
+    if (ph) {
+        if (h->poll)
+            fuse_pollhandle_destroy(h->poll);
+        h->poll = ph;
+    }
+    fuse_reply_poll(req, ready | (flock_lost(h) ? POLLERR : 0));
+}
+
+void flock__lapsed(struct fs *fs)
+{
+    struct inode *in, *tmp;
+    struct file_lock *l, *next;
+
+    HASH_ITER(hh, fs->inodes->by_node, in, tmp) {
+        if (!in->locks)
+            continue;
+        while (in->locks) {
+            l = in->locks;
+            flock__lose(l->h);
+            if (l->lock)
+                locks_drop(fs, l->lock, NULL, NULL);
+            flock__unhold(l);
+        }
+        flock__unheld(fs, in);
+    }
+    for (l = fs->locks->asking; l; l = next) {
+        next = l->next;
+        if (l->h->lock_lost)
+            flock__asking_end(l, ESTALE);
+    }
+}
+
+void flock__whole_lost(struct fs *fs, void *data)
+{
+    struct file_lock *l = data;
+    struct inode *in = l->in;
+
+    flock__lose(l->h);
+    locks_drop(fs, l->lock, NULL, NULL);
+    flock__unhold(l);
+    flock__unheld(fs, in);
+}

@@ -1,0 +1,44 @@
+/* What flock.c and flock_held.c share. FUSE loop only. */
+#ifndef QFS_FS_FLOCK_PARTS_H
+#define QFS_FS_FLOCK_PARTS_H
+
+#include "fs/mount/commit/flock.h"
+#include "fs/mount/file/holder.h"
+
+struct lock_table {
+    struct file_lock *asking;  /* of all files */
+    bool look;                 /* one of them got a signal: flock_look has something to do */
+    size_t n_signals;          /* how many got a signal and have not been answered */
+    size_t n_held;             /* on all inodes */
+    uint64_t last_owner;       /* the newest handle.lock_owner */
+    int64_t ticked_ns;         /* when flock_tick last looked */
+    bool ranges_used;          /* somebody has taken an fcntl lock on this mount */
+    bool told_read_only; /* the log has said why a reader refuses locks */
+};
+
+/* ---- flock_held.c ---- */
+
+/* The inode on whose list the locks of an open file are. If the file has an alias (inode.h), that
+ * is the inode which has the store's number as its node id. */
+struct inode *flock__inode(const struct handle *h);
+void flock__hold(struct file_lock *l, struct inode *in); /* puts it on the inode's list */
+void flock__unhold(struct file_lock *l);                 /* takes it off, and frees it */
+void flock__unheld(struct fs *fs, struct inode *in);     /* after flock__unhold: frees the inode if only its locks had kept it */
+struct file_lock *flock__whole(const struct handle *h);  /* the flock that the open file holds, or NULL */
+/* The first fcntl lock of an owner that overlaps start..end, or NULL; and the next one, beginning
+ * with `l`. */
+struct file_lock *flock__range(const struct handle *h, uint64_t owner, int64_t start, int64_t end);
+struct file_lock *flock__next_range(struct file_lock *l, uint64_t owner, int64_t start, int64_t end);
+/* Takes start..end out of what the owner holds. If that leaves two parts of one lock, `spare` is
+ * taken for the second. */
+void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, struct file_lock **spare);
+void flock__move_handles(const struct file_lock *l); /* the owner's open files without edits go on with the newest content */
+void flock__lose(struct handle *h);                  /* the open file has lost a lock: it is ESTALE from here on */
+void flock__lapsed(struct fs *fs);                   /* the session has lapsed: all that is held is lost */
+void flock__whole_lost(struct fs *fs, void *data);   /* `lost` of locks.h for a flock; data: the file_lock */
+
+/* ---- flock.c ---- */
+
+void flock__asking_end(struct file_lock *l, int error); /* replies to a request that is not decided yet, and ends it */
+
+#endif

@@ -1,0 +1,277 @@
+#include "fs/mount/commit/late.h"
+
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/mount/commit/flock.h"
+#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/order.h"
+#include "fs/mount/file/noted.h"
+#include "fs/mount/host/drops.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/inotify/replay.h"
+
+struct late_request {
+    struct late_request *next;
+    struct fuse_buf buf; /* owns its memory */
+    struct drops_wait wait;
+};
+
+struct late {
+    size_t n;            /* commits that nobody waits for and that are on their way */
+    bool look;           /* one of them was settled since late_serve looked */
+    uint64_t n_commits;  /* fs->n_commits when late_serve looked */
+    struct late_request *first, **last;
+};
+
+void late_begin(struct fs *fs, struct inode *in)
+{
+    in->n_late++;
+    fs->late->n++;
+}
+
+void late_end(struct fs *fs, struct inode *in)
+{
+    in->n_late--;
+    fs->late->n--;
+    fs->late->look = true;
+}
+
+/* Requests that name a file. Those of open files (READ, WRITE) already have the content that they
+ * need. */
+static bool is_about_files(uint32_t opcode)
+{
+    switch (opcode) {
+    case FUSE_LOOKUP:
+    case FUSE_GETATTR:
+    case FUSE_SETATTR:
+    case FUSE_OPEN:
+    case FUSE_CREATE:
+    case FUSE_OPENDIR:
+    case FUSE_UNLINK:
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_GETXATTR:
+    case FUSE_SETXATTR:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* Whether such a commit changes the node: the file itself, or the directory of a new file. */
+static bool is_late(struct fs *fs, uint64_t node)
+{
+    const struct inode *in = inode_find(fs, node);
+
+    if (in && in->n_late)
+        return true;
+    for (const struct creation *c = fs->inodes->creations; c; c = c->next)
+        if (c->in->n_late && c->parent == (in ? in->ino : node))
+            return true;
+    return false;
+}
+
+/* What a request does to a file of the live tree, as far as it is needed here. */
+struct use {
+    enum { USE_OTHER, USE_CONTENT, USE_SIZE, USE_CUT, USE_OPEN, USE_CREATE } kind;
+    pid_t tid;
+    struct handle *h;      /* the open file that it uses; NULL: it uses a name */
+    struct handle *source; /* of copy_file_range(2), or NULL */
+    int flags;             /* OPEN, CREATE: those of open(2) */
+    const char *name;      /* CREATE; borrowed from the request */
+};
+
+static struct handle *handle_of(uint64_t fh)
+{
+    return fh == REPLAY_FH ? NULL : (struct handle *)(uintptr_t)fh;
+}
+
+/* Pages of mappings count as USE_OTHER. They never wait: the store thread may be waiting for them
+ * (pages.c). The kernel's requests are whole, and their names end with a NUL. */
+static struct use use_of(const struct fuse_in_header *header)
+{
+    const union {
+        struct fuse_read_in read;
+        struct fuse_write_in write;
+        struct fuse_getattr_in getattr;
+        struct fuse_setattr_in setattr;
+        struct fuse_open_in open;
+        struct fuse_create_in create;
+        struct fuse_copy_file_range_in copy;
+    } *a = (const void *)(header + 1);
+    struct use u = {.tid = (pid_t)header->pid};
+    const bool is_live = !fs_is_control(header->nodeid);
+
+    if (header->opcode == FUSE_COPY_FILE_RANGE) {
+        u.kind = USE_CONTENT;
+        u.source = is_live ? handle_of(a->copy.fh_in) : NULL;
+        u.h = fs_is_control(a->copy.nodeid_out) ? NULL : handle_of(a->copy.fh_out);
+    } else if (!is_live) {
+        return u;
+    } else if (header->opcode == FUSE_READ && (a->read.read_flags & FUSE_READ_LOCKOWNER)) {
+        u.kind = USE_CONTENT;
+        u.h = handle_of(a->read.fh);
+    } else if (header->opcode == FUSE_WRITE && !(a->write.write_flags & FUSE_WRITE_CACHE)) {
+        u.kind = USE_CONTENT;
+        u.h = handle_of(a->write.fh);
+    } else if (header->opcode == FUSE_GETATTR) {
+        u.kind = USE_SIZE;
+        u.h = a->getattr.getattr_flags & FUSE_GETATTR_FH ? handle_of(a->getattr.fh) : NULL;
+    } else if (header->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_SIZE)) {
+        u.kind = USE_CUT;
+        u.h = a->setattr.valid & FATTR_FH ? handle_of(a->setattr.fh) : NULL;
+    } else if (header->opcode == FUSE_OPEN) {
+        u.kind = USE_OPEN;
+        u.flags = (int)a->open.flags;
+    } else if (header->opcode == FUSE_CREATE) {
+        u.kind = USE_CREATE;
+        u.flags = (int)a->create.flags;
+        u.name = (const char *)(&a->create + 1);
+    }
+    return u;
+}
+
+/* Begins the commits that a request has to wait for under a lock.
+ *
+ * A truncation only has to come behind the edits of the others. So it waits until they are sent,
+ * not until they are committed: the kernel writes no pages back until it is answered. */
+static bool waits_under_lock(struct inode *in, const struct use *u)
+{
+    switch (u->kind) {
+    case USE_CONTENT:
+        return (u->source && locked_before_use(u->source)) || (u->h && locked_before_use(u->h));
+    case USE_SIZE:
+        return in && locked_before_size(in, u->tid, u->h);
+    case USE_CUT:
+        return in && (u->h ? locked_before_use(u->h) : locked_before_cut(in, u->tid)) && locked_has_unsent(in, u->h);
+    case USE_OPEN:
+        return in && (u->flags & O_TRUNC) && locked_before_cut(in, u->tid);
+    default:
+        return false;
+    }
+}
+
+/* Begins the commits of what the caller's script has written before, by other open files. */
+static bool waits_for_script(const struct inode *in, const struct use *u)
+{
+    if (u->h && u->h->writable)
+        return u->kind == USE_SIZE ? order_before_seek(u->h, u->tid) : order_before_use(u->h->in, u->h, u->tid);
+    if (in && u->kind == USE_CUT)
+        return order_before_use(in, NULL, u->tid);
+    return in && u->kind == USE_OPEN && (u->flags & O_ACCMODE) != O_WRONLY && order_before_open(in, u->tid, u->flags);
+}
+
+/* Begins the first commit of a new file that a second process is about to share. `in` is the file of
+ * an OPEN, and the directory of a CREATE. */
+static bool waits_for_maker(struct fs *fs, uint64_t node, const struct inode *in, const struct use *u)
+{
+    const struct creation *c;
+
+    if (u->kind != USE_CREATE)
+        return in && u->kind == USE_OPEN && order_before_sharing(in, u->tid, u->flags);
+    c = creation_find(fs, 0, in ? in->ino : node, u->name, PROC_ANY_SESSION);
+    return c && order_before_sharing(c->in, u->tid, u->flags);
+}
+
+static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
+{
+    const struct fuse_in_header *header = request->mem;
+    struct inode *in;
+    struct use u;
+
+    if (!atomic_load(&fs->n_open) || request->size < sizeof *header || replay_is_worker_thread(fs, (pid_t)header->pid))
+        return false;
+    if (fs->late->n && is_about_files(header->opcode) && is_late(fs, header->nodeid))
+        return true;
+    u = use_of(header);
+    if (u.kind == USE_OTHER)
+        return false;
+    in = fs_is_control(header->nodeid) ? NULL : inode_find(fs, header->nodeid);
+    return (flock_any(fs) && waits_under_lock(in, &u)) || waits_for_script(in, &u) || waits_for_maker(fs, header->nodeid, in, &u);
+}
+
+/* Notes a request that is kept, if it is a truncation or an lseek. */
+static void note_wait(struct fs *fs, struct late_request *r)
+{
+    const struct fuse_in_header *header = r->buf.mem;
+    const struct use u = use_of(header);
+
+    if (u.kind == USE_CUT || (u.kind == USE_SIZE && u.h))
+        drops_wait_begin(fs, &r->wait, header->nodeid, u.kind == USE_CUT ? DROPS_CUT : DROPS_SEEK);
+}
+
+bool late_keep(struct fs *fs, const struct fuse_buf *request)
+{
+    struct late_request *r;
+
+    if (!has_to_wait(fs, request))
+        return false;
+    r = calloc(1, sizeof *r);
+    if (r)
+        r->buf = (struct fuse_buf){.size = request->size, .mem = malloc(request->size)};
+    if (!r || !r->buf.mem) {
+        free(r);
+        return false; /* out of memory: its caller may see the old content */
+    }
+    memcpy(r->buf.mem, request->mem, request->size);
+    note_wait(fs, r);
+    *fs->late->last = r;
+    fs->late->last = &r->next;
+    pending_awaited(fs, 1);
+    return true;
+}
+
+void late_serve(struct fs *fs)
+{
+    struct late_request *r = fs->late->first;
+
+    if (!r || (!fs->late->look && fs->late->n_commits == atomic_load(&fs->n_commits)))
+        return;
+    fs->late->look = false;
+    fs->late->n_commits = atomic_load(&fs->n_commits);
+    fs->late->first = NULL;
+    fs->late->last = &fs->late->first;
+    while (r) {
+        struct late_request *next = r->next;
+
+        r->next = NULL;
+        if (has_to_wait(fs, &r->buf)) {
+            *fs->late->last = r;
+            fs->late->last = &r->next;
+        } else {
+            pending_awaited(fs, -1);
+            drops_wait_end(fs, &r->wait);
+            noted_serve(fs, &r->buf);
+            free(r->buf.mem);
+            free(r);
+        }
+        r = next;
+    }
+}
+
+int late_open(struct fs *fs)
+{
+    fs->late = calloc(1, sizeof *fs->late);
+    if (!fs->late)
+        return QE_NOMEM;
+    fs->late->last = &fs->late->first;
+    return 0;
+}
+
+void late_close(struct fs *fs)
+{
+    struct late_request *r = fs->late ? fs->late->first : NULL;
+
+    while (r) { /* the kernel tells their callers when the connection ends */
+        struct late_request *next = r->next;
+
+        free(r->buf.mem);
+        free(r);
+        r = next;
+    }
+    free(fs->late);
+    fs->late = NULL;
+}

@@ -1,0 +1,25 @@
+/* Requests that have to wait for a commit which is not their own:
+ *   - those that come behind a close(2) which did not wait for its commit (close.c). Whoever asks
+ *     for the file then must see what was written;
+ *   - those for a locked file, to which another open file has written (locked.h);
+ *   - those of a script that has written to the file by another open file, and the open of a second
+ *     process that shares a new file (order.h).
+ * They are kept until the commit is settled: as the bytes that the kernel sent, of which libfuse
+ * knows nothing yet. They cannot be answered earlier, not even when their callers are killed; so
+ * this is for short waits only (compare numbers.h). FUSE loop only. */
+#ifndef QFS_FS_LATE_H
+#define QFS_FS_LATE_H
+
+#include "fs/mount/file/inode.h"
+
+/* Around a commit for which no close waits. */
+void late_begin(struct fs *fs, struct inode *in);
+void late_end(struct fs *fs, struct inode *in);
+/* Whether a request has to wait. Then it was copied, and late_serve will give it to libfuse. */
+bool late_keep(struct fs *fs, const struct fuse_buf *request);
+/* Gives libfuse the requests that need not wait any more. */
+void late_serve(struct fs *fs);
+int late_open(struct fs *fs);   /* 0 or QE_NOMEM */
+void late_close(struct fs *fs); /* requests that wait are dropped: the connection ends */
+
+#endif

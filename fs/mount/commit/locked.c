@@ -1,0 +1,180 @@
+#include "fs/mount/commit/locked.h"
+
+#include <stdlib.h>
+
+#include "fs/mount/host/kernel.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/wait/work.h"
+
+/* ---- What the open files of a holder see ---- */
+
+bool locked_has_lost(const struct inode *in, pid_t session)
+{
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (h->lock_lost && !h->released && h->session == session)
+            return true;
+    return false;
+}
+
+bool locked_refuses_cut(const struct inode *in, pid_t tid)
+{
+    return locked_has_lost(in, proc_session(tid)) && !holder_is_thread(in, tid, true);
+}
+
+struct handle *locked_pager(struct handle *h, bool writes)
+{
+    struct handle *writer = holder_writer(h->in);
+
+    if (!writer || !writer->readable || writer->released)
+        return h;
+    return writes || writer->has_pages || holder_lock_of(h) ? writer : h;
+}
+
+int locked_truncate(struct handle *h, int64_t size)
+{
+    struct handle *pager =
+        size > 0 && h->in->mapped && holder_lock_of(h) ? locked_pager(h, true) : h;
+    int err;
+
+    if (pager == h)
+        return handle_truncate(h, size);
+    err = handle_catch_up(pager);
+    pager->has_pages = true; /* it has another holder's edit from now on */
+    return err ? err : handle_truncate(pager, size);
+}
+
+bool locked_asks_as(const struct handle *writer, struct asker who)
+{
+    if (proc_is_in(who.tid, writer->tgid) || holder_is_thread(writer->in, who.tid, false))
+        return true;
+    if (proc_session(who.tid) != writer->session || who.fd == PROC_BY_PATH)
+        return false;
+    return who.fd == PROC_BY_UNKNOWN ||
+           proc_can_write(who.tid,
+                          who.fd); /* it has inherited that one, or opened it for writing */
+}
+
+int locked_catch_up(struct handle *h)
+{
+    return holder_may_be(h) || ((h->dirty || h->sent) && !edits_are_whole(&h->edits))
+               ? handle_catch_up(h)
+               : 0;
+}
+
+/* ---- What comes before a request ---- */
+
+/* Commits what was written under the lock, but not through `but`. True: commits are on their way.
+ */
+static bool commit_others(const struct inode *in, const struct handle *but)
+{
+    bool waits = false;
+
+    for (struct handle *h = handle_first(in); h; h = handle_next(h)) {
+        if (h != but && h->dirty && !h->released && holder_lock_of(h))
+            commit_idle(h);
+        waits = waits || (h->in_flight && holder_lock_of(h));
+    }
+    return waits;
+}
+
+bool locked_has_unsent(const struct inode *in, const struct handle *but)
+{
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (h != but && h->dirty && holder_lock_of(h))
+            return true;
+    return false;
+}
+
+bool locked_before_use(struct handle *h)
+{
+    return holder_lock_of(h) && commit_others(h->in, h);
+}
+
+bool locked_before_cut(struct inode *in, pid_t tid)
+{
+    return holder_writer(in) && holder_is_thread(in, tid, true) && commit_others(in, NULL);
+}
+
+/* Whether a holder can seek on the node although the kernel has not seen the edits there. */
+static bool seeks_past_writer(const struct inode *in, const struct handle *writer)
+{
+    for (const struct handle *h = in != writer->in ? in->handles : NULL; h; h = h->next)
+        if (!h->released && holder_lock_of(h))
+            return true;
+    return false;
+}
+
+/* Whether the thread can be told a size while the edits of the only writer stay private. A new
+ * content does: nobody must see it empty, or a part of it, because somebody has looked. But such a
+ * look voids the answer for an lseek, so the size that the kernel has must be right. */
+static bool stays_private(const struct inode *in, struct handle *writer, pid_t tid,
+                          const struct handle *asked)
+{
+    if (writer->in_flight)
+        return false;
+    return handle_catch_up(writer) || writer->size == writer->store_size ||
+           (edits_are_whole(&writer->edits) && !writer->size_crossed &&
+            !seeks_past_writer(in, writer)) ||
+           (asked && holder_lock_of(asked)) || proc_is_in(tid, writer->tgid);
+}
+
+bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
+{
+    struct handle *writer = NULL;
+
+    for (struct handle *h = holder_locks(in) ? handle_first(in) : NULL; h; h = handle_next(h)) {
+        if (!holder_has_written(h))
+            continue;
+        if (writer)
+            return commit_others(in, NULL);
+        writer = h;
+    }
+    return writer && !stays_private(in, writer, tid, asked) && commit_others(in, NULL);
+}
+
+/* ---- The end of a lock ---- */
+
+struct flushing {
+    struct handle *h; /* the caller has a reference */
+    fuse_ino_t node;
+    commit_then_cb then;
+    void *data;
+};
+
+/* On a worker's thread. The kernel writes changed pages back before it drops them. */
+static int flush_run(struct fs *fs, struct store_reader *reader, void *data)
+{
+    const struct flushing *f = data;
+
+    (void)reader;
+    return kernel_drop_file(fs, f->node) ? 0 : QE_STALE;
+}
+
+static void flushed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct flushing *f = data;
+
+    (void)req, (void)rev, (void)ino;
+    if (err || fs->stage == FS_STOPPED)
+        f->then(fs, f->data, err ? err : QE_SHUTDOWN);
+    else
+        commit_process(f->h, f->then, f->data);
+    free(f);
+}
+
+void locked_commit(struct handle *h, commit_then_cb then, void *data)
+{
+    struct flushing *f;
+
+    if (!h->in->mapped) {
+        commit_process(h, then, data);
+        return;
+    }
+    f = malloc(sizeof *f);
+    if (!f) {
+        then(h->fs, data, QE_NOMEM);
+        return;
+    }
+    *f = (struct flushing){h, h->in->node, then, data};
+    work_start(h->fs, flush_run, NULL, flushed, f);
+}

@@ -1,0 +1,43 @@
+/* A locked file behaves as on a local disk.
+ *
+ * The open files of a lock's owner "take part" in the lock (file/holder.h). They see one content:
+ *   1. What one of them has written is committed before another one is used.
+ *   2. Each of them shows the newest version, with its own edits on top.
+ *   3. The size that the kernel has for the file is theirs, whoever else asks for it.
+ * Other open files go on as without a lock. README.md has the reasons. FUSE loop only. */
+#ifndef QFS_FS_LOCKED_H
+#define QFS_FS_LOCKED_H
+
+#include "fs/mount/commit/commit.h"
+#include "fs/mount/file/asker.h"
+#include "fs/mount/file/holder.h"
+
+/* Whether a session has a descriptor of the file open whose lock is lost. */
+bool locked_has_lost(const struct inode *in, pid_t session);
+/* Whether a thread must not truncate the file by its name: as flock_refuses. */
+bool locked_refuses_cut(const struct inode *in, pid_t tid);
+/* The open file that serves a page which the kernel reads or writes through `h`. All mappings of a
+ * file share its pages, and the kernel takes any open file for them. They cannot wait for a commit.
+ * So they go to the open file that has written last, and stay in order with its edits. */
+struct handle *locked_pager(struct handle *h, bool writes);
+/* Truncates through an open file. Of a mapped file the truncation goes the way of its pages, since
+ * only one open file can show these. 0 or QE_*. */
+int locked_truncate(struct handle *h, int64_t size);
+/* Commits all that the owner has written, also to the pages of mappings: its lock is to end. */
+void locked_commit(struct handle *h, commit_then_cb then, void *data);
+/* Whether a thread that asks for attributes is to be told what `writer` has written. */
+bool locked_asks_as(const struct handle *writer, struct asker who);
+/* Moves an open file that takes part in a lock, or that edits an old content, to the newest
+ * version. 0 or QE_*. */
+int locked_catch_up(struct handle *h);
+
+/* These begin the commits that have to come before a request. True: they are on their way. */
+bool locked_before_use(struct handle *h);            /* it reads or writes through `h` */
+bool locked_before_cut(struct inode *in, pid_t tid); /* it truncates the file by name */
+bool locked_before_size(struct inode *in, pid_t tid,
+                        const struct handle *asked); /* it asks for the size */
+/* Whether an open file other than `but` has edits under the lock that are not sent yet. After the
+ * calls above that is so if they wait for an earlier commit of the same open file. */
+bool locked_has_unsent(const struct inode *in, const struct handle *but);
+
+#endif

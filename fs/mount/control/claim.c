@@ -1,0 +1,415 @@
+#include "fs/mount/control/claim.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/mount/commit/locks.h"
+#include "fs/mount/control/control.h"
+#include "fs/mount/control/state.h"
+
+/* Open files of locks/ at a time, as many as a cluster may have locks. A user other than root may
+ * have half of them. Beyond that, open fails with ENOMEM. */
+enum { FILES_MAX = 200000 };
+
+struct claim_wait { /* a request that waits for the lock */
+    struct claim_wait *next;
+    fuse_req_t req;
+    struct lock_file *file;   /* a reference */
+    claim_answer_cb answer;
+    bool patient;             /* it waits for any time; else only until the cluster has answered */
+    bool interrupted;         /* its caller got a signal */
+};
+
+struct claim {
+    struct claim *prev, *next; /* in claims.all */
+    struct fs *fs;
+    struct lock *lock;        /* NULL: not asked for, or refused */
+    uint64_t owner;           /* the number by which the store tells claims of this mount apart */
+    struct proc_id id;        /* the process; unknown: no other open file can join */
+    bool exclusive;
+    bool patient;             /* the cluster was told to queue the request if the lock is taken */
+    bool held, lost;
+    size_t n_files;           /* files with a part, and functions that still need the claim */
+    struct lock_file *parts;  /* files with a part */
+    struct claim_wait *waits; /* in order of arrival; owned */
+    char name[STORE_LOCK_NAME_MAX + 1];
+};
+
+static bool is_held(const struct claim *c)
+{
+    return c->held && !c->lost && locks_is_held(c->lock);
+}
+
+/* ---- The life of a claim ---- */
+
+static struct claim *claim_new(struct fs *fs, const char *name, bool exclusive, struct proc_id id)
+{
+    struct claims *claims = &fs->control->claims;
+    struct claim *c = calloc(1, sizeof *c);
+
+    if (!c)
+        return NULL;
+    c->fs = fs;
+    c->owner = ++claims->last_owner;
+    c->exclusive = exclusive;
+    c->id = id;
+    memcpy(c->name, name, strlen(name) + 1);
+    c->next = claims->all;
+    if (c->next)
+        c->next->prev = c;
+    claims->all = c;
+    return c;
+}
+
+/* The exclusive claim of a process, which another of its files can join. NULL: none. */
+static struct claim *claim_of(const struct fs *fs, const char *name, struct proc_id id)
+{
+    for (struct claim *c = fs->control->claims.all; c; c = c->next)
+        if (c->exclusive && proc_is_same(c->id, id) && (!c->held || is_held(c)) && !strcmp(c->name, name))
+            return c;
+    return NULL;
+}
+
+/* Frees the claim and gives back its lock, if it has neither files nor waiting requests. */
+static void claim_unused(struct claim *c, claim_settle_cb settle, void *data)
+{
+    struct fs *fs = c->fs;
+    struct lock *lock = c->lock;
+
+    if (c->n_files || c->waits) {
+        if (settle)
+            settle(fs, data, 0);
+        return;
+    }
+    assert(!c->parts); /* n_files counts them */
+    if (c->next)
+        c->next->prev = c->prev;
+    if (c->prev)
+        c->prev->next = c->next;
+    else
+        fs->control->claims.all = c->next;
+    free(c);
+    if (lock)
+        locks_drop(fs, lock, settle, data);
+    else if (settle)
+        settle(fs, data, 0);
+}
+
+/* Gives the file a part of the claim. */
+static void claim_join(struct claim *c, struct lock_file *f)
+{
+    if (f->claim == c) /* another thread of the process has asked with the same file */
+        return;
+    if (f->claim)
+        claim_leave(f, NULL, NULL);
+    f->claim = c;
+    c->n_files++;
+    f->next_part = c->parts;
+    if (c->parts)
+        c->parts->prev_part = f;
+    c->parts = f;
+}
+
+void claim_leave(struct lock_file *f, claim_settle_cb settle, void *data)
+{
+    struct claim *c = f->claim;
+
+    assert(c && c->n_files > 0);
+    if (f->next_part)
+        f->next_part->prev_part = f->prev_part;
+    if (f->prev_part)
+        f->prev_part->next_part = f->next_part;
+    else
+        c->parts = f->next_part;
+    f->prev_part = f->next_part = NULL;
+    f->claim = NULL;
+    c->n_files--;
+    claim_unused(c, settle, data);
+}
+
+/* ---- Waiting ---- */
+
+/* libfuse holds locks of its own here, so the request is only marked. claim_look answers it. */
+static void on_interrupt(fuse_req_t req, void *data)
+{
+    struct claim_wait *w = data;
+
+    w->interrupted = fs_of(req)->control->claims.interrupted = true;
+}
+
+/* Removes the request *p from its list and answers it. The answer may free the claim, unless the
+ * caller has raised n_files. */
+static void wait_end(struct claim_wait **p, int err)
+{
+    struct claim_wait w = **p;
+
+    free(*p);
+    *p = w.next;
+    w.file->fs->control->claims.n_waiting--;
+    fuse_req_interrupt_func(w.req, NULL, NULL);
+    w.answer(w.file, w.req, err);
+    lock_file_unref(w.file);
+}
+
+static int wait_add(struct claim *c, fuse_req_t req, struct lock_file *f, bool patient, claim_answer_cb answer)
+{
+    struct claim_wait *w = malloc(sizeof *w), **end = &c->waits;
+
+    if (!w)
+        return QE_NOMEM;
+    *w = (struct claim_wait){.req = req, .file = f, .answer = answer, .patient = patient};
+    lock_file_ref(f);
+    while (*end)
+        end = &(*end)->next;
+    *end = w;
+    c->fs->control->claims.n_waiting++;
+    fuse_req_interrupt_func(req, on_interrupt, w);
+    return 0;
+}
+
+/* Answers the requests that are not patient, or all. */
+static void refuse(struct claim *c, bool all, int err)
+{
+    c->n_files++; /* keeps the claim */
+    for (struct claim_wait **p = &c->waits; *p;) {
+        if (all || !(*p)->patient)
+            wait_end(p, err);
+        else
+            p = &(*p)->next;
+    }
+    c->n_files--;
+}
+
+static int submit(struct claim *c, const struct fuse_ctx *ctx, bool patient);
+
+/* The cluster has granted the lock: all requests get a part. */
+static void grant(struct claim *c)
+{
+    assert(!c->held);
+    c->held = true;
+    c->n_files++;
+    while (c->waits) {
+        claim_join(c, c->waits->file);
+        wait_end(&c->waits, 0);
+    }
+    c->n_files--;
+}
+
+static void on_done(struct fs *fs, void *data, int err, int64_t token)
+{
+    struct claim *c = data;
+
+    (void)fs, (void)token;
+    if (!err) {
+        grant(c);
+    } else {
+        c->lock = NULL;
+        refuse(c, err != QE_WOULDBLOCK, err);
+        if (c->waits) { /* patient requests came after an impatient one: ask again, for them */
+            err = submit(c, fuse_req_ctx(c->waits->req), true);
+            if (err)
+                refuse(c, true, err);
+        }
+    }
+    claim_unused(c, NULL, NULL);
+}
+
+static void on_lost(struct fs *fs, void *data)
+{
+    struct claim *c = data;
+
+    (void)fs;
+    c->lost = true;
+    for (struct lock_file *f = c->parts; f; f = f->next_part)
+        if (f->ph)
+            fuse_lowlevel_notify_poll(f->ph);
+}
+
+/* Asks the cluster for the lock. */
+static int submit(struct claim *c, const struct fuse_ctx *ctx, bool patient)
+{
+    static const struct lock_calls calls = {.done = on_done, .lost = on_lost};
+    const struct lock_want want = {.class = STORE_LOCK_NAMED, .name = c->name, .owner = c->owner, .exclusive = c->exclusive, .wait = patient,
+                                   .uid = ctx->uid, .gid = ctx->gid, .pid = c->id.tgid ? c->id.tgid : ctx->pid};
+
+    c->patient = patient;
+    c->lock = locks_ask(c->fs, &want, &calls, c);
+    return c->lock ? 0 : QE_NOMEM;
+}
+
+/* The process that a lock taken through the file belongs to: the one that opened the file, or the
+ * caller if that one has ended. */
+static struct proc_id identity(const struct lock_file *f, pid_t caller)
+{
+    return proc_exists(f->opener.tgid) ? f->opener : proc_identify(caller);
+}
+
+void claim_ask(fuse_req_t req, struct lock_file *f, bool exclusive, bool wait, claim_answer_cb answer)
+{
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    struct proc_id id = identity(f, ctx->pid);
+    struct claim *c = exclusive ? claim_of(f->fs, f->name, id) : NULL;
+    bool fresh = !c;
+    int err = 0;
+
+    if (c && c->held) {
+        claim_join(c, f);
+        answer(f, req, 0);
+        return;
+    }
+    if (c && c->patient && !wait)
+        err = QE_WOULDBLOCK;
+    else if (f->fs->stage >= FS_STOPPING)
+        err = QE_SHUTDOWN;
+    else if (fresh)
+        c = claim_new(f->fs, f->name, exclusive, id);
+    if (!err)
+        err = c ? wait_add(c, req, f, wait, answer) : QE_NOMEM;
+    if (err) {
+        answer(f, req, err);
+    } else if (!fresh || !(err = submit(c, ctx, wait))) {
+        return;
+    } else {
+        refuse(c, true, err);
+    }
+    if (fresh && c)
+        claim_unused(c, NULL, NULL);
+}
+
+/* ---- Questions about the claim of a file ---- */
+
+bool claim_is_exclusive(const struct lock_file *f)
+{
+    return f->claim && f->claim->exclusive;
+}
+
+bool claim_is_lost(const struct lock_file *f)
+{
+    return f->claim && !is_held(f->claim);
+}
+
+uint64_t claim_owner(const struct lock_file *f)
+{
+    return f->claim->owner;
+}
+
+int64_t claim_token(const struct lock_file *f)
+{
+    return locks_token(f->claim->lock);
+}
+
+/* ---- Open files ---- */
+
+/* Counts one more file of a user. False: too many, or out of memory. */
+static bool user_add(struct claims *claims, uid_t uid)
+{
+    if (claims->n_files >= FILES_MAX || (uid != 0 && usage_of(claims->users, uid) >= FILES_MAX / 2))
+        return false;
+    return usage_add(&claims->users, uid, 1);
+}
+
+struct lock_file *lock_file_new(struct fs *fs, const char *name, int flags, const struct fuse_ctx *who)
+{
+    struct claims *claims = &fs->control->claims;
+    struct lock_file *f = calloc(1, sizeof *f);
+
+    if (!f || !user_add(claims, who->uid)) {
+        free(f);
+        return NULL;
+    }
+    f->fs = fs;
+    f->refs = 1;
+    f->readable = (flags & O_ACCMODE) != O_WRONLY;
+    f->writable = (flags & O_ACCMODE) != O_RDONLY;
+    f->uid = who->uid;
+    f->opener = proc_identify(who->pid);
+    memcpy(f->name, name, strlen(name) + 1);
+    f->next = claims->files;
+    if (f->next)
+        f->next->prev = f;
+    claims->files = f;
+    claims->n_files++;
+    return f;
+}
+
+void lock_file_ref(struct lock_file *f)
+{
+    f->refs++;
+}
+
+void lock_file_unref(struct lock_file *f)
+{
+    struct claims *claims = &f->fs->control->claims;
+
+    assert(f->refs > 0);
+    if (--f->refs)
+        return;
+    if (f->next)
+        f->next->prev = f->prev;
+    if (f->prev)
+        f->prev->next = f->next;
+    else
+        claims->files = f->next;
+    claims->n_files--;
+    usage_drop(&claims->users, f->uid, 1);
+    buf_fini(&f->content);
+    free(f);
+}
+
+void lock_file_close(struct lock_file *f)
+{
+    if (f->claim)
+        claim_leave(f, NULL, NULL);
+    if (f->ph)
+        fuse_pollhandle_destroy(f->ph);
+    f->ph = NULL;
+    lock_file_unref(f);
+}
+
+/* ---- The mount (control.h) ---- */
+
+/* Answers the requests whose callers got a signal, or all. */
+static void end_waits(struct fs *fs, bool all, int err)
+{
+    for (struct claim *c = fs->control->claims.all, *next; c; c = next) {
+        c->n_files++;
+        for (struct claim_wait **p = &c->waits; *p;) {
+            if (all || (*p)->interrupted)
+                wait_end(p, err);
+            else
+                p = &(*p)->next;
+        }
+        c->n_files--;
+        next = c->next;
+        claim_unused(c, NULL, NULL);
+    }
+}
+
+void claim_look(struct fs *fs)
+{
+    if (!fs->control->claims.interrupted)
+        return;
+    fs->control->claims.interrupted = false;
+    end_waits(fs, false, QE_INTR);
+}
+
+void claim_stop(struct fs *fs)
+{
+    end_waits(fs, true, QE_SHUTDOWN);
+}
+
+size_t claim_waiting(struct fs *fs)
+{
+    return fs->control->claims.n_waiting;
+}
+
+void claim_close(struct fs *fs)
+{
+    claim_stop(fs);
+    for (struct lock_file *f = fs->control->claims.files, *next; f; f = next) {
+        next = f->next;
+        lock_file_close(f);
+    }
+}

@@ -1,0 +1,35 @@
+/* The file .quorum/config/etcd-keys: whether the store keeps the tree as etcd's keys, too. */
+#include <string.h>
+
+#include "fs/mount/control/tree.h"
+#include "fs/common/report/health.h"
+#include "fs/common/settings/value.h"
+#include "store/keys.h"
+
+int control__read_etcd_keys(struct fs *fs, struct buf *out)
+{
+    struct store_glance g;
+
+    replica_glance(fs->replica, &g);
+    return buf_printf(out, "%s", g.keys ? "on" : "off");
+}
+
+int control__command_etcd_keys(struct fs *fs, const char *line, struct control_command *cmd,
+                               struct buf *why)
+{
+    struct store_glance g;
+    bool on = !strcmp(line, "on");
+
+    if (!on && strcmp(line, "off") && !value_yes(line, &on)) {
+        buf_printf(why, "bad value \"%.40s\": allowed is on or off", line);
+        return QE_INVAL;
+    }
+    replica_glance(fs->replica, &g);
+    if (g.level >= STORE_KEYS_LEVEL) {
+        cmd->op = (struct store_op){.kind = STORE_OP_KEYS, .flags = on};
+    } else if (on) {
+        buf_printf(why, HEALTH_KEYS_NEED_LEVEL);
+        return QE_NOTSUP;
+    }
+    return 0;
+}

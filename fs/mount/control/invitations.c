@@ -1,0 +1,133 @@
+/* The file .quorum/invitations: who may still join, as a member or a reader. `quorumfs invite` writes to it.
+ * And .quorum/config/closed, which closes an open one. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/mount/control/tree.h"
+#include "fs/common/settings/kind.h"
+#include "fs/common/settings/value.h"
+#include "store/base/hex.h"
+
+struct list {
+    struct buf *out;
+    int err;
+};
+
+static void put_line(void *data, const struct store_invitation *i)
+{
+    struct list *l = data;
+    char id[HEX_SIZE(STORE_KEY_SIZE)];
+
+    if (i->uses == 0 || i->left_ns == 0)
+        return;
+    hex_put(i->id, sizeof i->id, id);
+    if (!l->err)
+        l->err = buf_printf(l->out, "%s %" PRId64 " %" PRId64 "s%s%s\n", id, i->uses, i->left_ns / 1000000000, i->kind ? " " : "",
+                            i->kind ? kind_text(i->kind) : "");
+}
+
+int control__read_invitations(struct fs *fs, const char *child, struct buf *out)
+{
+    struct list l = {out, 0};
+    int err = store_invitations(fs->reader, put_line, &l);
+
+    (void)child;
+    return err ? err : l.err;
+}
+
+static bool take_id(const char *text, struct buf *out)
+{
+    uint8_t id[STORE_KEY_SIZE];
+
+    buf_clear(out);
+    return strlen(text) == 2 * sizeof id && hex_take(text, id, sizeof id) && !buf_append(out, id, sizeof id);
+}
+
+/* Takes `ID USES TIME` or `ID USES TIME KIND`. */
+static bool take_invitation(const char *line, struct control_command *cmd)
+{
+    char id[HEX_SIZE(STORE_KEY_SIZE) + 1] = "", time[32] = "", kind[32] = "member", end;
+    unsigned uses = 0, flags = 0;
+    int64_t ns = 0;
+    const int n = sscanf(line, "%65s %u %31s %31s %c", id, &uses, time, kind, &end);
+
+    if (n < 3 || n > 4 || !kind_parse(kind, &flags) || uses < 1 || uses > kind_max_uses(flags) || !value_time(time, &ns) || ns <= 0 || !take_id(id, &cmd->hold))
+        return false;
+    cmd->op = (struct store_op){.kind = STORE_OP_INVITE, .bytes = {cmd->hold.data, cmd->hold.len}, .mode = uses, .rev = ns, .flags = flags};
+    return true;
+}
+
+/* Takes `revoke ID`. */
+static bool take_revocation(const char *line, struct control_command *cmd)
+{
+    char id[HEX_SIZE(STORE_KEY_SIZE) + 1] = "", end;
+
+    if (sscanf(line, "revoke %65s %c", id, &end) != 1 || !take_id(id, &cmd->hold))
+        return false;
+    cmd->op = (struct store_op){.kind = STORE_OP_INVITE, .bytes = {cmd->hold.data, cmd->hold.len}};
+    return true;
+}
+
+int control__command_invitations(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
+{
+    struct store_glance g;
+
+    (void)child;
+    if (!take_revocation(line, cmd) && !take_invitation(line, cmd)) {
+        buf_printf(why, "bad line \"%.40s\": allowed are ID USES TIME [KIND] and revoke ID; quorumfs invite writes them", line);
+        return QE_INVAL;
+    }
+    /* Below that level the store would ignore the kind, and invite members. */
+    replica_glance(fs->replica, &g);
+    if (cmd->op.flags && g.level < STORE_FLEET_LEVEL) {
+        buf_printf(why, "readers need level %d: upgrade all members, then write %d to .quorum/config/level", STORE_FLEET_LEVEL, STORE_FLEET_LEVEL);
+        return QE_NOTSUP;
+    }
+    return 0;
+}
+
+/* ---- config/closed ---- */
+
+int control__read_closed(struct fs *fs, struct buf *out)
+{
+    struct store_glance g;
+
+    replica_glance(fs->replica, &g);
+    return buf_printf(out, "%s", g.closed ? "yes" : "no");
+}
+
+/* Appends a sentence for the first member without a key. */
+static int who_has_none(struct fs *fs, struct buf *why)
+{
+    struct replica_member *all;
+    size_t n;
+    int err = replica_members(fs->replica, &all, &n);
+
+    if (err)
+        return err;
+    for (size_t i = 0; !err && i < n; i++)
+        if (!all[i].has_key) {
+            buf_printf(why, "member %" PRIu32 " has no key yet: it makes one in the first moments of running at level 2 or above", all[i].id);
+            err = QE_BUSY;
+        }
+    free(all);
+    return err;
+}
+
+int control__command_closed(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why)
+{
+    struct store_glance g;
+    bool yes;
+
+    replica_glance(fs->replica, &g);
+    if (!value_yes(line, &yes) || (!yes && g.closed)) {
+        buf_printf(why, "bad value \"%.40s\" for closed: %s", line, g.closed ? "a closed cluster stays so" : "allowed is yes");
+        return QE_INVAL;
+    }
+    if (yes == (g.closed != 0))
+        return 0;
+    cmd->op = (struct store_op){.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_CLOSE};
+    return who_has_none(fs, why);
+}

@@ -1,0 +1,28 @@
+/* Takes what the unpacker tells of an archive into a transaction. Private to fs/mount/control/txn. */
+#ifndef QFS_FS_CONTROL_TXN_TAKE_H
+#define QFS_FS_CONTROL_TXN_TAKE_H
+
+#include "fs/mount/control/tar/unpack.h"
+#include "fs/mount/control/txn/txn_place.h"
+
+struct txn_take { /* an archive under way; zeros at first, but for w.who */
+    struct txn_writer w;
+    /* A file whose content is coming: its record, with what follows it, and the content so far. */
+    struct buf header, content;
+    uint64_t linked;        /* it is a hard link to this file; 0: it is none */
+    struct txn_place place; /* of the entry */
+    struct txn_place source; /* of the target of a hard link */
+    /* An entry that has paused among its xattrs. */
+    uint64_t placed; /* its inode; 0: there is none */
+    size_t xattr_at; /* the bytes of them that are done */
+    struct taken_dir *dirs; /* by inode */
+    size_t n_repeated;      /* entries for a directory that had one before */
+};
+
+/* Takes a record. `bytes` are the r->len bytes that follow it. 0; TAKE_WAIT, TAKE_PAUSE: the record
+ * is to be taken again; QE_* with a sentence, or nothing, in `why`: the transaction shows a part of
+ * the archive only. */
+int txn_take(struct txn_take *k, struct txn *t, const struct unpack_record *r, const uint8_t *bytes, struct buf *why);
+void txn_take_fini(struct txn_take *k);
+
+#endif

@@ -1,0 +1,150 @@
+#include "fs/mount/file/asker.h"
+
+#include "fs/mount/host/proc.h"
+
+/* ---- By a path, or by a descriptor ---- */
+
+static struct found *found_by(struct fs *fs, pid_t tid)
+{
+    return &fs->inodes->found[(unsigned)tid % FOUND_MAX];
+}
+
+void asker_found(struct fs *fs, pid_t tid, uint64_t node)
+{
+    *found_by(fs, tid) = (struct found){tid, node};
+}
+
+void asker_forget(struct fs *fs, pid_t tid)
+{
+    if (found_by(fs, tid)->tid == tid)
+        found_by(fs, tid)->node = 0;
+}
+
+static bool has_written(const struct handle *h)
+{
+    return (h->dirty || h->in_flight) && !h->released;
+}
+
+/* All callers of other pid namespaces have the number 0, and count as one process. */
+static bool is_of_process(const struct handle *h, pid_t tid)
+{
+    return tid > 0 ? proc_is_in(tid, h->tgid) : h->tgid == tid;
+}
+
+bool asker_matters(const struct inode *in, pid_t tid)
+{
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h)) {
+        if (has_written(h) && h->session == proc_session(tid))
+            return true;
+        if (handle_is_clean_reader(h) && h->tid != tid && proc_is_in(tid, h->tgid))
+            return true;
+    }
+    return false;
+}
+
+/* No LOOKUP comes for a name that the kernel keeps. Then nothing tells how the thread asks. */
+struct asker asker_of(struct fs *fs, const struct inode *in, pid_t tid, int fd)
+{
+    const struct found *found = found_by(fs, tid);
+
+    if (fd != PROC_BY_UNKNOWN || !in)
+        return (struct asker){.tid = tid, .fd = fd};
+    if (tid > 0 && found->tid == tid && found->node == in->node)
+        return (struct asker){.tid = tid, .fd = PROC_BY_PATH};
+    return (struct asker){.tid = tid, .fd = fd, .may_walk = in->name_kept};
+}
+
+/* ---- Writers ---- */
+
+/* What the asker's process has opened. */
+struct opened {
+    struct handle *writer; /* with edits; the asking thread's own, if it has one */
+    bool reads;            /* it has a clean reader */
+    bool thread_reads;     /* the asking thread has opened one */
+};
+
+static struct opened opened_by(struct inode *in, pid_t tid)
+{
+    struct opened o = {0};
+
+    for (struct handle *h = in->handles; h; h = h->next) {
+        if (!is_of_process(h, tid))
+            continue;
+        if (has_written(h) && (!o.writer || h->tid == tid))
+            o.writer = h;
+        o.reads = o.reads || handle_is_clean_reader(h);
+        o.thread_reads = o.thread_reads || (handle_is_clean_reader(h) && h->tid == tid);
+    }
+    return o;
+}
+
+/* The descriptor is not known, and may be that of `writer` or that of a reader. The asker is told
+ * the writer's size, so the readers that it may mean are offered the writer's content. False: they
+ * cannot.
+ */
+static bool offer_edits(struct inode *in, pid_t tid, const struct opened *o,
+                        const struct handle *writer)
+{
+    for (struct handle *h = in->handles; h; h = h->next) {
+        const bool meant = o->thread_reads ? h->tid == tid : is_of_process(h, tid);
+
+        if (meant && handle_is_clean_reader(h) && !h->in_middle &&
+            (writer->in_flight || handle_offer_edits(h, tid, writer)))
+            return false;
+    }
+    return true;
+}
+
+/* A reader that another process of the session has opened may be the asker's by inheritance. */
+static bool may_inherit_reader(const struct inode *in, const struct handle *writer)
+{
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (handle_is_clean_reader(h) && !h->writable && h->session == writer->session)
+            return true;
+    return false;
+}
+
+struct handle *asker_writer(struct inode *in, struct asker who)
+{
+    struct handle *writer = who.fd == PROC_BY_PATH ? NULL : handle_dirty_of(in, who.tid);
+    struct opened o;
+
+    if (!writer)
+        return NULL;
+    o = opened_by(in, who.tid);
+    if (o.writer && !o.reads)
+        return o.writer;
+    if (o.writer)
+        writer = o.writer;
+    if (who.fd != PROC_BY_UNKNOWN)
+        return proc_can_write(who.tid, who.fd) ? writer : NULL;
+    if (!o.writer)
+        return who.tid <= 0 || who.may_walk || o.reads || may_inherit_reader(in, writer) ? NULL
+                                                                                         : writer;
+    if (who.tid <= 0 || (o.thread_reads && writer->tid != who.tid))
+        return NULL;
+    return offer_edits(in, who.tid, &o, writer) ? writer : NULL;
+}
+
+/* ---- Readers ---- */
+
+/* The asker means the open files that its thread has opened. If there are none, and it asks by a
+ * descriptor, it means those of its process. By a path it may ask for a purpose of its own, while
+ * other threads read the file. If nothing tells how it asks, the next read decides. */
+void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
+{
+    bool own = false;
+
+    for (const struct handle *h = in->handles; h; h = h->next)
+        own = own || (h->tid == who.tid && handle_is_clean_reader(h));
+    if (!own && who.fd == PROC_BY_PATH)
+        return;
+    for (struct handle *h = in->handles; h; h = h->next) {
+        if (!handle_is_clean_reader(h) || h->in_middle)
+            continue;
+        if (own ? h->tid != who.tid : !proc_is_in(who.tid, h->tgid))
+            continue;
+        if (own || !who.may_walk ? handle_choose(h, attr) : handle_offer(h, who.tid, attr))
+            return; /* they go on with what they have */
+    }
+}

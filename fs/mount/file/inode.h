@@ -1,0 +1,131 @@
+/* The nodes that the kernel knows, with what this mount has to remember of each.
+ *
+ * The kernel names a file by its node id, the store by its inode number. They are the same but for
+ * these nodes (inode_has_alias):
+ *   - a file in the making whose name somebody else took first: its edits went to that file, and
+ *     `ino` is that file's number from then on;
+ *   - a file that a transaction has replaced, and that is still bound somewhere (heir.h);
+ *   - the new content of a program whose old content still runs (program.h);
+ *   - a file below .quorum/leases/NAME/keys, which has a node id of that view.
+ *
+ * All but the last kind are linked to the node that has the store's number (`real`). The locks of
+ * the file are there, and handle_first finds the open files of all these nodes.
+ *
+ * A node lives here while the kernel has looked it up, a program has it open, a lock is held on it,
+ * or an alias is linked to it. FUSE loop only. */
+#ifndef QFS_FS_INODE_H
+#define QFS_FS_INODE_H
+
+#include "fs/mount/file/creation.h"
+#include "fs/mount/fs.h"
+#include "fs/common/hash.h"
+#include "fs/mount/wait/pending.h"
+
+struct handle;
+struct content;
+struct commit_waiter;
+struct file_lock;
+
+struct inode {
+    uint64_t node;       /* key: the kernel's node id */
+    uint64_t ino;        /* inode number in the store */
+    uint64_t heir;       /* the file that it becomes an alias of when it is not open any more; or 0 */
+    uint64_t nlookup;    /* the kernel's lookup count */
+    bool asked;          /* a program has looked it up, not only the replayer: it can be watched */
+    bool seen;           /* the kernel has asked for its attributes, so a drop finds it */
+    bool name_kept;      /* the last LOOKUP has let the kernel keep its name: kept.h */
+    bool untold;         /* of a directory: the replayer has left out a change of a name in it */
+    pid_t changer;       /* of a directory: a thread that may still be changing a name in it; or 0 */
+    uint64_t kept_name;  /* the key of the last name that the kernel could keep; or 0 */
+    uint64_t lease;      /* a file of leases/NAME/keys: commits attach it to this lease; 0: of the live tree */
+    struct handle *handles;       /* open files */
+    struct inode *real;           /* of an alias in the live tree; else NULL */
+    struct inode *next_alias;     /* the list of a file's aliases; it begins at their `real` */
+    enum creation_state making;   /* creation.h; only creation.c changes it */
+    struct creation *creation;    /* owned; LOCAL, SENT: the file in the making, else NULL */
+    int gone_err;                 /* GONE: what commits are told; 0: not gone, or unlinked, which is no failure */
+    bool mapped;                  /* a program has mapped it: the kernel may have pages */
+    bool emptied;                 /* opened with O_TRUNC, and not looked up since: tree/file.c */
+    struct file_lock *locks;      /* held on the file */
+    uint64_t unseen_name;         /* hash of the name by which a caller without a number found it last: fresh/lookup.c */
+    unsigned unseen_doubles;      /* how often such callers have found it by another name since */
+    uint64_t doubled;             /* of a directory: the node that was found in it so */
+    int64_t granted_size;         /* of the file when the last lock was granted: flock.c */
+    bool size_told;               /* an answer with its size may be on its way to the kernel: size.c */
+    size_t n_late;                /* commits on their way for which no close waits: late.c */
+    struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
+    struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */
+    struct buf mirror;            /* of the kernel's pages: mirror.h */
+    size_t mirror_counted;        /* what content_count knows of it */
+    struct content *program;      /* a reference; the content that its pages show, or NULL: program.h */
+    bool runs;                    /* that content is executed or mapped */
+    bool stands_in;               /* an alias that lookups get while `real` runs an old content */
+    struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */
+    struct note *note;            /* noted.h; or NULL */
+    UT_hash_handle hh;
+};
+
+/* What a user has written and not committed. */
+struct dirty_count {
+    uid_t uid;     /* key */
+    size_t n;      /* open files */
+    int64_t bytes; /* memory that their edits take */
+    UT_hash_handle hh;
+};
+
+/* A thread whose open(2) was answered ESTALE, so that the kernel walks its path again: tree/file.c. */
+struct sent_back {
+    pid_t tid;        /* 0: none */
+    int64_t until_ns; /* it has come back, or never will */
+};
+enum { SENT_BACK_MAX = 64 };
+
+/* The file that a thread has just found by its name: asker.c. */
+struct found {
+    pid_t tid;
+    uint64_t node; /* 0: none */
+};
+enum { FOUND_MAX = 1024 };
+
+struct inode_table {
+    struct found found[FOUND_MAX];             /* by thread id */
+    struct sent_back sent_back[SENT_BACK_MAX]; /* by thread id */
+    struct inode *by_node;
+    struct creation *creations;    /* all files in the making */
+    struct dirty_count *dirty;     /* by uid */
+    _Atomic int64_t content_bytes; /* content.c: contents of open files, shared by version */
+    bool settling;                 /* sharing.c: the other members are gone, what they did is being applied */
+};
+
+int inode_open_table(struct fs *fs);
+void inode_close_table(struct fs *fs); /* frees all nodes; no handle is open any more */
+
+struct inode *inode_find(struct fs *fs, uint64_t node); /* NULL: unknown */
+struct inode *inode_add(struct fs *fs, uint64_t node);  /* finds or makes; NULL: out of memory */
+/* The kernel was answered one more lookup: a program has found the file's name. */
+void inode_remember(struct inode *in);
+void inode_remember_worker(struct inode *in); /* the same by a worker of the replayer */
+void inode_forget(struct fs *fs, uint64_t node, uint64_t nlookup);
+void inode_unused(struct fs *fs, struct inode *in); /* frees it if nothing needs it any more; or lets it follow its heir */
+/* Keeps attributes for after a deletion. Out of memory: fstat of a deleted file will fail. */
+void inode_keep(struct inode *in, const struct store_attr *attr);
+/* The inode number in the store for a node id. */
+uint64_t inode_ino(struct fs *fs, uint64_t node);
+/* The node stands for inode `ino` of the store from now on. It must not be an alias. */
+void inode_bind(struct fs *fs, struct inode *in, uint64_t ino);
+/* The store has the file by another number than the kernel. */
+static inline bool inode_has_alias(const struct inode *in) { return in->ino != in->node; }
+
+/* What the kernel tells watchers of a change that a program makes through this node. A file below
+ * leases/NAME/keys is another file to the kernel than the one in the tree, which is what they
+ * watch. */
+enum pending_news inode_news(const struct inode *in); /* NULL: a node of the tree */
+
+/* Whether all callers are told the same of the node. They are not while the file is in the making,
+ * has aliases, runs, is open for writing, or is locked. */
+bool inode_is_plain(const struct inode *in);
+/* Whether an fstat(2) has to choose what an open file reads next (asker.h): it shows an older
+ * content than that of `attr`, or it stays open to be read again. */
+bool inode_has_old_reader(const struct inode *in, const struct store_attr *attr);
+
+#endif

@@ -1,0 +1,87 @@
+#include "fs/mount/file/mirror.h"
+
+#include <string.h>
+
+#include "fs/mount/file/holder.h"
+
+static bool may_be_written(const struct inode *in)
+{
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (h->readable && h->writable)
+            return true;
+    return false;
+}
+
+int mirror_note(struct handle *h, off_t off, size_t size, const void *data, size_t len)
+{
+    struct inode *in = h->in;
+    struct buf *mirror = &in->mirror;
+    const size_t end = (size_t)off + len;
+    int err = 0;
+
+    if (!may_be_written(in))
+        return 0;
+    if (len && end > mirror->len)
+        err = content_admit(h->fs, end - mirror->len, h->uid);
+    if (!err && len)
+        err = buf_write_at(mirror, (size_t)off, data, len);
+    if (!err && end < mirror->len)
+        memset(mirror->data + end, 0,
+               size - len < mirror->len - end ? size - len : mirror->len - end);
+    content_count(h->fs, mirror->cap, &in->mirror_counted);
+    return err;
+}
+
+static bool is_changed(const struct inode *in, size_t at, uint8_t byte)
+{
+    return byte != (at < in->mirror.len ? in->mirror.data[at] : 0);
+}
+
+/* Whether a write may include unchanged bytes, which keeps the edits few. It must not if a process
+ * on another member may be changing these bytes under a lock of its own. */
+static bool may_rewrite(const struct handle *h, off_t off, size_t size)
+{
+    return size == 0 || !h->fs->shared || holder_excludes(h->in, off, size);
+}
+
+/* Puts into `out` what `h` shows at `off`, padded with zeros. */
+static int copy_shown(struct handle *h, off_t off, size_t size, struct buf *out)
+{
+    const void *shown = NULL;
+    size_t len = 0;
+    int err = handle_read_page(h, size, off, &shown, &len);
+
+    if (!err)
+        err = buf_append(out, shown, len);
+    return err ? err : buf_resize(out, size);
+}
+
+int mirror_write_changes(const struct inode *in, struct handle *h, off_t off, const void *pages,
+                         size_t size)
+{
+    const uint8_t *bytes = pages;
+    struct buf merged = {0};
+    size_t begin = 0, end = 0; /* of the write that is being collected */
+    int err = copy_shown(h, off, size, &merged);
+
+    for (size_t i = 0; !err && i < size; i++) {
+        if (!is_changed(in, (size_t)off + i, bytes[i]))
+            continue;
+        merged.data[i] = bytes[i];
+        if (begin == end || !may_rewrite(h, off + (off_t)end, i - end)) {
+            err = handle_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
+            begin = i;
+        }
+        end = i + 1;
+    }
+    if (!err && begin < end)
+        err = handle_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
+    buf_fini(&merged);
+    return err;
+}
+
+void mirror_free(struct fs *fs, struct inode *in)
+{
+    buf_fini(&in->mirror);
+    content_count(fs, 0, &in->mirror_counted);
+}

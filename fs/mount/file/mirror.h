@@ -1,0 +1,22 @@
+/* What the kernel's pages of a file had before programs changed them.
+ *
+ * The kernel writes a changed page back as a whole. Meanwhile the file may have changed in the same
+ * page, by write(2), through another node or on another member, and the page would undo that. The
+ * mirror tells which bytes the mapping has changed. It is kept only while the file is open with
+ * O_RDWR, which a shared mapping needs for writing; such an open makes the kernel drop the pages
+ * that it had.
+ *
+ * FUSE loop only. */
+#ifndef QFS_FS_MIRROR_H
+#define QFS_FS_MIRROR_H
+
+#include "fs/mount/file/handle.h"
+
+/* The kernel has these bytes at `off` now, and zeros from there up to `size`. 0 or QE_NOMEM. */
+int mirror_note(struct handle *h, off_t off, size_t size, const void *data, size_t len);
+/* Writes through `h` what the pages at `off` have changed against the mirror of `in`. 0 or QE_*. */
+int mirror_write_changes(const struct inode *in, struct handle *h, off_t off, const void *pages,
+                         size_t size);
+void mirror_free(struct fs *fs, struct inode *in);
+
+#endif

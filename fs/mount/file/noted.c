@@ -1,0 +1,136 @@
+#include "fs/mount/file/noted.h"
+
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <string.h>
+
+/* The rest is left for open files, which cannot do without a note. */
+enum { NODES_MAX = NOTES_MAX / 4 * 3 };
+
+static uint32_t bit(bool is_set, enum note_bit b)
+{
+    return is_set ? b : 0;
+}
+
+void noted_node_begin(struct fs *fs, struct inode *in)
+{
+    if (!fs->notebook || fs_is_control(in->node))
+        return;
+    in->note = HASH_COUNT(fs->inodes->by_node) < NODES_MAX ? note_new(fs->notebook) : NULL;
+    if (!in->note) {
+        fs->notebook->is_full = true;
+        return;
+    }
+    in->note->node = in->node;
+    noted_node(in);
+    note_publish(in->note, NOTE_NODE);
+}
+
+void noted_node(const struct inode *in)
+{
+    struct note *n = in->note;
+
+    if (!n)
+        return;
+    n->inode.ino = in->ino;
+    n->inode.nlookup = in->nlookup;
+    n->inode.heir = in->heir;
+    n->bits = bit(in->asked, NOTE_ASKED) | bit(in->stands_in, NOTE_STANDS_IN);
+}
+
+bool noted_has_writes(const struct handle *h)
+{
+    return h->dirty || h->in_flight || h->truncates || h->peeks || h->in->making != CREATION_NONE;
+}
+
+enum note_kind noted_file_begin(void *handle, struct note *n)
+{
+    struct handle *h = handle;
+    const int access = !h->writable ? O_RDONLY : h->readable ? O_RDWR : O_WRONLY;
+
+    h->note = n;
+    if (!n)
+        return NOTE_FREE;
+    n->node = h->in->node;
+    n->file.number = h->number;
+    n->file.flags = access | (h->append ? O_APPEND : 0) | (h->sync ? O_DSYNC : 0);
+    n->file.tid = h->tid;
+    n->file.tgid = h->tgid;
+    n->file.session = h->session;
+    n->file.uid = h->uid;
+    noted_file(h);
+    return NOTE_FILE;
+}
+
+void noted_file(const struct handle *h)
+{
+    const struct content *shown = h->in->runs ? h->in->program : h->base_old ? NULL : h->base;
+    /* After the daemon has left, an unlock cannot fetch the changed pages of a mapping. */
+    const uint32_t stay =
+        NOTE_SERVED | NOTE_WROTE | bit(h->fs->has_left && h->in->mapped, NOTE_LOCKED);
+    struct note *n = h->note;
+
+    if (!n)
+        return;
+    n->file.rev = shown ? shown->rev : 0;
+    n->file.content = shown ? shown->id : 0;
+    n->bits = (n->bits & stay) | bit(noted_has_writes(h) || h->failed || h->broken, NOTE_WROTE) |
+              bit(h->n_locks || h->lock_lost, NOTE_LOCKED) | bit(h->in->mapped, NOTE_MAPPED) |
+              bit(h->in->runs, NOTE_RUNS) | bit(h->began, NOTE_BEGAN) |
+              bit(h->in_middle, NOTE_IN_MIDDLE) | bit(h->at_end, NOTE_AT_END) |
+              bit(h->was_read, NOTE_WAS_READ) | bit(h->follows, NOTE_FOLLOWS);
+}
+
+void noted_files(struct fs *fs, uint64_t node)
+{
+    const struct inode *in = fs->notebook ? inode_find(fs, node) : NULL;
+
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+        noted_file(h);
+}
+
+void noted_serve(struct fs *fs, const struct fuse_buf *request)
+{
+    const uint64_t node = ((const struct fuse_in_header *)request->mem)->nodeid;
+
+    fuse_session_process_buf(fs->se, request);
+    noted_files(fs, node);
+}
+
+/* A write may have gone to another open file of its script (commit/order.h). */
+void noted_settle(const struct handle *h)
+{
+    noted_file(h);
+    if (!h->note || !(h->note->bits & NOTE_WROTE))
+        return;
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (noted_has_writes(o))
+            return;
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (o->note && !o->failed && !o->broken)
+            o->note->bits &= ~(uint32_t)NOTE_WROTE;
+}
+
+/* Each note is written once more, which must change nothing. */
+void noted_compare(struct fs *fs)
+{
+    const struct notebook *book = fs->notebook;
+
+    for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        invariant(in->note || in->node == STORE_ROOT_INO || fs_is_control(in->node) ||
+                  book->is_full);
+    for (const struct note *n = book->notes + NOTE_FIRST; n < book->notes + book->n_notes; n++) {
+        const struct note was = *n;
+        const struct inode *in = inode_find(fs, n->node);
+
+        if (n->kind == NOTE_NODE) {
+            invariant(in && in->note == n);
+            noted_node(in);
+        } else if (n->kind == NOTE_FILE && (n->bits & NOTE_SERVED)) {
+            noted_file((const struct handle *)(uintptr_t)n->object);
+        }
+        if (was.bits != n->bits || memcmp(was.spare, n->spare, sizeof was.spare))
+            log_error("linger", "a note is out of date kind=%u bits=%#x wanted=%#x", n->kind,
+                      was.bits, n->bits);
+    }
+}

@@ -1,0 +1,29 @@
+/* Files that are mapped (mmap). All processes share the pages that the kernel has of such a file,
+ * and see the newest content. So when a commit changes the file, by whichever member, the kernel is
+ * told to drop them, and is told the new size, before anybody here hears of the commit. */
+#ifndef QFS_FS_PAGES_H
+#define QFS_FS_PAGES_H
+
+#include "fs/mount/file/inode.h"
+
+struct pages;
+
+int pages_open(struct fs *fs);   /* before replica starts; 0 or QE_NOMEM */
+void pages_close(struct fs *fs); /* when replica has stopped */
+/* The store thread: something was committed. */
+void pages_changed(struct fs *fs, const struct store_change *changes, size_t n);
+
+/* The kernel may have pages of the file from now on. Has to be called again when in->ino has
+ * changed. FUSE loop. */
+void pages_mapped(struct fs *fs, struct inode *in);
+/* A READ of pages is about to be answered with less than it has asked for. The kernel takes `end` for
+ * the size of the file then, also if a writer has made it longer. FUSE loop. */
+void pages_ended(struct fs *fs, const struct inode *in, int64_t end);
+/* The open file that holds changed pages of the file, or NULL. The kernel writes pages through any open
+ * file, and they have to stay in order. So further ones go to this one. */
+struct handle *pages_writer(const struct inode *in);
+/* The open file other than `h` that got its pages next after `last`, or first if that is NULL. */
+const struct handle *pages_next_writer(const struct handle *h, const struct handle *last);
+void pages_unmapped(struct fs *fs, const struct inode *in); /* the kernel has forgotten it */
+
+#endif

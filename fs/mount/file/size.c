@@ -1,0 +1,63 @@
+#include "fs/mount/file/size.h"
+
+#include "fs/mount/file/holder.h"
+#include "fs/mount/file/program.h"
+#include "fs/mount/host/kernel.h"
+
+static bool has_written(const struct handle *h)
+{
+    return h->dirty || h->in_flight;
+}
+
+static const struct handle *last_writer(const struct inode *in)
+{
+    const struct handle *writer = NULL;
+
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (has_written(h) && !h->released && (!writer || handle_wrote_later(h, writer)))
+            writer = h;
+    return writer;
+}
+
+int64_t size_of_pages(const struct inode *in, int64_t size)
+{
+    for (const struct handle *h = in->mapped ? in->handles : NULL; h; h = h->next)
+        if (has_written(h) && h->size > size)
+            size = h->size;
+    return program_size(in, size);
+}
+
+/* Under a lock only the holder's size counts. Without a lock the replayer must not undo what the
+ * kernel has learnt from the last write: a program that is alone with its file would find a wrong
+ * end. */
+int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
+{
+    const struct handle *writer;
+
+    if (whom != SIZE_FOR_PROGRAM && (writer = holder_writer(in)))
+        size = handle_newest_size(writer);
+    else if (whom == SIZE_FOR_REPLAYER && !holder_locks(in) && (writer = last_writer(in)))
+        size = handle_newest_size(writer);
+    for (struct handle *h = whom == SIZE_FOR_PROGRAM ? NULL : in->handles; h; h = h->next)
+        h->size_crossed = h->size_crossed || (h->dirty && h->size != size);
+    if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
+        in->size_told = true;
+    return size_of_pages(in, size);
+}
+
+/* The kernel takes an answer only when its caller runs again. By then the size may be old, and it
+ * would displace the answer for an lseek. The kernel voids such answers by itself, but only for the
+ * node through which the size changes. A node that was told nothing is left alone, because a drop
+ * would also void the answer for an lseek of another thread. */
+void size_changed(struct fs *fs, struct inode *in)
+{
+    struct inode *real = in->real ? in->real : in;
+
+    if (!real->locks || !real->next_alias)
+        return;
+    for (struct inode *node = real; node; node = node->next_alias) {
+        if (node->size_told)
+            kernel_drop_attributes(fs, node->node);
+        node->size_told = false;
+    }
+}

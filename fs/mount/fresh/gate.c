@@ -1,0 +1,350 @@
+/* The rule of the gate is the same for each request, whichever system call it is of.
+ *
+ * A request passes at once if this member has a read lease, and has applied all that touches what
+ * the request shows (replica_fresh_for). Else it waits for a read barrier. The answer to a barrier
+ * brings a lease, so the requests behind it pass at once. README.md lists who never waits.
+ *
+ * A reader has no lease. There a plain read passes at once if the store is at most `reads-behind`
+ * old (replica_recent), and a strict request always waits. */
+#include "fs/mount/fresh/gate.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/mount/file/handle.h"
+#include "fs/mount/fresh/fence.h"
+#include "fs/mount/fresh/grant.h"
+#include "fs/mount/fresh/keys.h"
+#include "fs/mount/fresh/lookup.h"
+#include "fs/mount/fresh/moves.h"
+#include "fs/mount/fresh/walk.h"
+#include "fs/mount/host/drops.h"
+#include "fs/mount/host/kernel.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/tree/tree.h"
+#include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+
+/* A thread sleeps so soon after its request, also on a busy machine. */
+#define AWAKE_NS INT64_C(500000000)
+#define LEAVING_NS INT64_C(5000000000) /* a walk that leaves a directory has come to the root by then */
+
+enum read_kind {
+    READ_LOOKUP, READ_GETATTR, READ_OPEN, READ_CREATE, READ_READDIR, READ_READLINK, READ_GETXATTR,
+    READ_LISTXATTR, READ_SIZE, READ_CONTENT, READ_OPEN_BY_OLD_NAMES,
+};
+
+/* A request that may have to wait. */
+struct read {
+    enum read_kind kind;
+    fuse_ino_t node;   /* LOOKUP, CREATE: the parent */
+    const char *name;  /* LOOKUP, CREATE, GETXATTR; else NULL */
+    size_t size;
+    off_t off;
+    mode_t mode;
+    struct fuse_file_info fi;
+    gate_open_cb open; /* OPEN: of a file, a directory or a control file */
+    bool strict;       /* a recent state will not do: it prepares a write, or is of a control file */
+    int64_t since_ns;  /* when the request began to wait */
+    struct drops_wait seek; /* SIZE: noted while it waits */
+    int owed;          /* an earlier barrier of the same call has failed so; or 0 */
+};
+
+static void answer_getattr(fuse_req_t req, fuse_ino_t node)
+{
+    struct fs *fs = fs_of(req);
+    const bool is_left_for = node == STORE_ROOT_INO && clock_boottime_ns() < fs->leaving_until_ns;
+
+    attr_get(req, node, is_left_for ? 0 : grant_attributes(fs, node));
+}
+
+/* OPEN for writing where names may be old, behind its barrier. The names of its path were looked up
+ * before that. After ESTALE the kernel looks them up again. */
+static void open_by_old_names(fuse_req_t req, struct read *r)
+{
+    if (!walk_must_repeat(req, r->node, r->since_ns)) {
+        file_open(req, r->node, &r->fi);
+        return;
+    }
+    file_send_back(fs_of(req), fuse_req_ctx(req)->pid);
+    fuse_reply_err(req, ESTALE);
+}
+
+static void answer(fuse_req_t req, struct read *r)
+{
+    switch (r->kind) {
+    case READ_LOOKUP: lookup_answer(req, r->node, r->name); break;
+    case READ_GETATTR: fence_pass(req, r->node, answer_getattr); break;
+    case READ_OPEN_BY_OLD_NAMES: open_by_old_names(req, r); break;
+    case READ_OPEN: r->open(req, r->node, &r->fi); break;
+    case READ_CREATE: file_create(req, r->node, r->name, r->mode, &r->fi); break;
+    case READ_READDIR: dir_read(req, r->node, r->size, r->off, &r->fi); break;
+    case READ_READLINK: name_readlink(req, r->node); break;
+    case READ_GETXATTR: xattrs_get(req, r->node, r->name, r->size); break;
+    case READ_LISTXATTR: xattrs_list(req, r->node, r->size); break;
+    case READ_SIZE: attr_get_open(req, r->node, &r->fi); break;
+    case READ_CONTENT: file_read(req, r->node, r->size, r->off, &r->fi); break;
+    }
+}
+
+/* ---- By a lease ---- */
+
+/* An entry of the log goes by the number of an inode, or by its name. Finds both keys for what the
+ * request shows. False: they are not known. */
+static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
+{
+    const uint64_t ino = inode_ino(fs, r->node);
+    struct store_attr attr;
+
+    if (r->kind == READ_LOOKUP) {
+        keys[0] = store_name_hash(ino, r->name, strlen(r->name));
+        keys[1] = name_look(fs, r->node, r->name, &attr) ? keys[0] : attr.ino;
+        return true;
+    }
+    keys[1] = ino;
+    return keys_of_name(fs, ino, &keys[0]);
+}
+
+/* Whether the store is new enough for what the request shows. */
+static bool is_fresh(struct fs *fs, const struct read *r)
+{
+    const uint64_t reached = replica_reached(fs->replica); /* before the store is read */
+    uint64_t keys[4] = {0, 0, STORE_TOUCHES_BELOW, STORE_TOUCHES_MOVED};
+
+    if (r->strict ? replica_fresh(fs->replica) : replica_recent(fs->replica))
+        return true;
+    if (replica_is_reader(fs->replica) || fs_is_control(r->node) || !keys_of(fs, r, keys))
+        return false;
+    if (replica_fresh_for(fs->replica, reached, keys, 3))
+        return true;
+    /* Perhaps only etcd's clients write, and elsewhere in the tree. */
+    keys[2] = keys[0];
+    return replica_fresh_for(fs->replica, reached, keys, 4) && keys_of_top(fs, inode_ino(fs, r->node), &keys[2]) &&
+           replica_fresh_for(fs->replica, reached, keys, 4);
+}
+
+/* ---- By a barrier ---- */
+
+/* The kernel checks the permissions of a working directory also for a path that leaves it at once,
+ * like ../.quorum/status. That must work without a quorum. So this GETATTR is answered, and the error
+ * goes to the next request about the same directory. The GETATTR of the root shows that none comes. */
+static bool let_leave(fuse_req_t req, fuse_ino_t dir, int err)
+{
+    struct fs *fs = fs_of(req);
+    uint64_t shape = 0;
+    const enum proc_call call = proc_call_of(fuse_req_ctx(req)->pid, &shape);
+
+    if (call == PROC_CALL_AWAKE)
+        return false;
+    if (call == PROC_CALL_DESCRIPTOR) {
+        fuse_reply_err(req, fs_errno(err));
+        return true;
+    }
+    walk_owe_error(req, dir, err, shape); /* if not, that request waits for a barrier of its own */
+    fs->leaving_until_ns = clock_boottime_ns() + LEAVING_NS;
+    kernel_drop_attributes(fs, STORE_ROOT_INO);
+    attr_get(req, dir, 0);
+    return true;
+}
+
+/* Answers a request whose barrier has failed. False: that cannot be done before its caller sleeps. */
+static bool refuse(fuse_req_t req, const struct read *r, int err)
+{
+    const bool may_leave = r->kind == READ_GETATTR && err == QE_TIMEDOUT && !r->owed &&
+                           store_ino_kind(r->node) == STORE_DIR && fs_of(req)->opt->default_permissions;
+
+    if (may_leave || r->kind == READ_LOOKUP) {
+        if (may_leave ? let_leave(req, r->node, err) : lookup_refuse(req, r->node, r->name, err))
+            return true;
+        if (clock_boottime_ns() - r->since_ns < AWAKE_NS)
+            return false;
+    }
+    fuse_reply_err(req, fs_errno(err));
+    return true;
+}
+
+static bool refuse_late(fuse_req_t req, void *data)
+{
+    return refuse(req, data, QE_TIMEDOUT);
+}
+
+static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct read *r = data;
+
+    (void)rev, (void)ino;
+    if (r->owed)
+        err = r->owed;
+    if (req && err && !refuse(req, r, err)) {
+        sched_yield(); /* the caller may want this processor */
+        pending_barrier_late(fs, req, settle, refuse_late, r);
+        return;
+    }
+    drops_wait_end(fs, &r->seek);
+    if (req && !err)
+        answer(req, r);
+    free(r);
+}
+
+/* A call whose barrier has failed once does not wait for another. */
+static void wait_for_barrier(fuse_req_t req, const struct read *want)
+{
+    struct fs *fs = fs_of(req);
+    const size_t name_size = want->name ? strlen(want->name) + 1 : 0;
+    struct read *r = malloc(sizeof *r + name_size);
+
+    if (!r) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    *r = *want;
+    if (want->name)
+        r->name = memcpy(r + 1, want->name, name_size);
+    r->since_ns = clock_boottime_ns();
+    if (r->owed) {
+        settle(fs, req, r->owed, 0, 0, r);
+        return;
+    }
+    if (r->kind == READ_SIZE)
+        drops_wait_begin(fs, &r->seek, r->node, DROPS_SEEK);
+    atomic_fetch_add(&fs->n_barriers, 1);
+    pending_barrier_late(fs, req, settle, refuse_late, r);
+}
+
+/* ---- The gate ---- */
+
+/* Then the store has every change before its writer is answered. */
+static bool is_alone_with_door(struct fs *fs)
+{
+    return fs->door && !replica_barrier_needed(fs->replica);
+}
+
+/* `newest`: the request has to show the newest state of the cluster. */
+static void pass(fuse_req_t req, struct read *r, bool newest)
+{
+    struct fs *fs = fs_of(req);
+
+    r->owed = walk_take_error(req, r->node);
+    if (r->kind != READ_LOOKUP)
+        walk_pause(req);
+    newest = newest && fs->shared && !is_alone_with_door(fs) && !FAILPOINT("fs.barrier.off") &&
+             (fs_is_control(r->node) || !creation_is_private(fs, inode_find(fs, r->node)));
+    if (!r->owed && !newest) {
+        answer(req, r);
+    } else if (!r->owed && fs->opt->reads_leased && is_fresh(fs, r)) {
+        atomic_fetch_add(&fs->n_fresh, 1);
+        answer(req, r);
+    } else {
+        wait_for_barrier(req, r);
+    }
+}
+
+static bool reads_newest(fuse_req_t req)
+{
+    return !fs_of(req)->opt->reads_local;
+}
+
+/* Whether a LOOKUP may have been answered from an older state than the newest. */
+static bool names_may_be_old(fuse_req_t req)
+{
+    const struct fs *fs = fs_of(req);
+
+    return fs->opt->reads_local || (replica_is_reader(fs->replica) && fs->opt->reads_leased && fs->opt->behind_ms);
+}
+
+void gate_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    pass(req, &(struct read){.kind = READ_LOOKUP, .node = parent, .name = name}, reads_newest(req));
+}
+
+static void getattr_pass(fuse_req_t req, fuse_ino_t node)
+{
+    pass(req, &(struct read){.kind = READ_GETATTR, .node = node}, reads_newest(req) && node != STORE_ROOT_INO);
+}
+
+void gate_getattr(fuse_req_t req, fuse_ino_t node)
+{
+    if (store_ino_kind(node) == STORE_DIR)
+        lookup_walks_again(req, node);
+    if (store_ino_kind(node) != STORE_DIR || !moves_wait(req, node, getattr_pass))
+        getattr_pass(req, node);
+}
+
+void gate_getattr_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    pass(req, &(struct read){.kind = READ_SIZE, .node = node, .fi = *fi}, reads_newest(req) && file_shows_newest(fi));
+}
+
+void gate_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    file_read_begins(fi, size);
+    if (file_reads_anew(fi, off) && fs_of(req)->shared && reads_newest(req))
+        pass(req, &(struct read){.kind = READ_CONTENT, .node = node, .size = size, .off = off, .fi = *fi}, true);
+    else
+        file_read(req, node, size, off, fi);
+}
+
+/* A kernel that checks permissions asks for the attributes of a file before each OPEN, unless it may
+ * keep them. That GETATTR has passed the gate for the same call. */
+void gate_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_OPEN, .node = node, .fi = *fi, .open = file_open};
+    const bool writes = (fi->flags & O_ACCMODE) != O_RDONLY || (fi->flags & O_TRUNC);
+
+    r.strict = writes && names_may_be_old(req);
+    if (r.strict && fs_of(req)->shared)
+        r.kind = READ_OPEN_BY_OLD_NAMES;
+    pass(req, &r, r.strict || (reads_newest(req) && (fs_of(req)->keeps || !fs_of(req)->opt->default_permissions)));
+}
+
+/* The LOOKUP before it has shown the newest state, unless names may be old. */
+void gate_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+                 struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_CREATE, .node = parent, .name = name, .mode = mode, .fi = *fi, .strict = true};
+
+    pass(req, &r, names_may_be_old(req));
+}
+
+void gate_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_OPEN, .node = node, .fi = *fi, .open = dir_open};
+
+    pass(req, &r, reads_newest(req));
+}
+
+/* OPENDIR has passed the gate for the first listing. rewinddir begins another one. */
+void gate_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                  struct fuse_file_info *fi)
+{
+    struct read r = {.kind = READ_READDIR, .node = node, .size = size, .off = off, .fi = *fi};
+
+    pass(req, &r, reads_newest(req) && off == 0 && !dir_is_fresh(fi));
+}
+
+void gate_readlink(fuse_req_t req, fuse_ino_t node)
+{
+    pass(req, &(struct read){.kind = READ_READLINK, .node = node}, reads_newest(req));
+}
+
+/* Only user.* is stored. The kernel asks for others by itself, for instance before a write. */
+void gate_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
+{
+    struct read r = {.kind = READ_GETXATTR, .node = node, .name = name, .size = size};
+
+    pass(req, &r, reads_newest(req) && !strncmp(name, "user.", 5));
+}
+
+void gate_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
+{
+    pass(req, &(struct read){.kind = READ_LISTXATTR, .node = node, .size = size}, reads_newest(req));
+}
+
+void gate_control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, gate_open_cb open)
+{
+    pass(req, &(struct read){.kind = READ_OPEN, .node = node, .fi = *fi, .open = open, .strict = true}, true);
+}

@@ -1,0 +1,15 @@
+/* lookup: what the kernel is told of a name, behind the gate. FUSE loop only. */
+#ifndef QFS_FS_LOOKUP_H
+#define QFS_FS_LOOKUP_H
+
+#include "fs/mount/fs.h"
+
+/* Answers a LOOKUP from the store. */
+void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name);
+/* Has to be called for each GETATTR of a directory. */
+void lookup_walks_again(fuse_req_t req, fuse_ino_t node);
+/* Answers a LOOKUP whose barrier has failed with `err`. False: it is not answered, because the
+ * caller does not sleep yet, and its system call cannot be seen. */
+bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err);
+
+#endif

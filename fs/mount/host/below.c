@@ -1,0 +1,100 @@
+#include "fs/mount/host/below.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <linux/fs.h>
+#include <mntent.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "store/base/log.h"
+
+/* In the background the log is not on the terminal, and both should have it. */
+static void __attribute__((format(printf, 2, 3)))
+warn(const struct fs_options *o, const char *fmt, ...)
+{
+    char text[1024];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    log_warn("mount", "%s", text);
+    if (!o->foreground && o->dead_mount)
+        fprintf(stderr, "quorumfs: warning: %s\n", text);
+}
+
+/* Only the lines of quorumfs are followed: another mount point may hang. */
+static bool is_in_fstab(const char *mountpoint)
+{
+    FILE *fstab = setmntent("/etc/fstab", "re");
+    bool found = false;
+    struct mntent line;
+    char text[4096];
+
+    while (fstab && !found && getmntent_r(fstab, &line, text, sizeof text)) {
+        bool ours = strstr(line.mnt_type, "quorumfs") || !strncmp(line.mnt_fsname, "quorumfs#", 9);
+        char *real = ours ? realpath(line.mnt_dir, NULL) : NULL;
+
+        found = real && !strcmp(real, mountpoint);
+        free(real);
+    }
+    if (fstab)
+        endmntent(fstab);
+    return found;
+}
+
+static bool is_wanted(const struct fs_options *o)
+{
+    if (o->protect != OPTS_PROTECT_FSTAB)
+        return o->protect == OPTS_PROTECT_YES;
+    return o->from_mount8 && geteuid() == 0 && is_in_fstab(o->mountpoint);
+}
+
+/* 0 or an errno. */
+static int make_immutable(int fd)
+{
+    int flags = 0;
+
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags))
+        return errno;
+    if (flags & FS_IMMUTABLE_FL)
+        return 0;
+    flags |= FS_IMMUTABLE_FL;
+    return ioctl(fd, FS_IOC_SETFLAGS, &flags) && errno != EROFS ? errno : 0;
+}
+
+static void warn_of_entries(const struct fs_options *o, DIR *d)
+{
+    struct dirent *e;
+
+    while ((e = readdir(d)))
+        if (strcmp(e->d_name, ".") && strcmp(e->d_name, "..") && strcmp(e->d_name, "lost+found")) {
+            warn(o,
+                 "the mount point \"%s\" is not empty: it holds \"%s\", which is not in the tree "
+                 "and is hidden now. Programs may have written there while nothing was mounted: "
+                 "unmount, and move it away",
+                 o->mountpoint, e->d_name);
+            return;
+        }
+}
+
+void below_guard(const struct fs_options *o)
+{
+    DIR *d = opendir(o->mountpoint);
+    int err = !is_wanted(o) ? 0 : d ? make_immutable(dirfd(d)) : EACCES;
+
+    if (err)
+        warn(o,
+             "cannot make the mount point \"%s\" immutable (%s): programs can write into it "
+             "while the member is down",
+             o->mountpoint, strerror(err));
+    if (!d)
+        return;
+    warn_of_entries(o, d);
+    closedir(d);
+}

@@ -1,0 +1,22 @@
+/* The kernel's side of a mount: /dev/fuse, mount(2) and umount(2), or fusermount3 for those who are
+ * not root. */
+#ifndef QFS_FS_DEVICE_H
+#define QFS_FS_DEVICE_H
+
+#include "fs/mount/fs.h"
+
+/* Mounts fs->se, whose userdata is `fs`, on opt->mountpoint. 0, or QE_IO with a sentence in
+ * `why`. */
+int device_mount(struct fs *fs, struct buf *why);
+/* Detaches the mount, if there is one. Its open files go on until the session is destroyed. */
+void device_unmount(struct fs *fs);
+/* Serves a mount that exists, by its descriptor and device number. 0 or QE_IO. */
+int device_adopt(struct fs *fs, int fd, const char *dev);
+/* Another descriptor of the connection, or -1 with errno. A request has to be answered on the descriptor
+ * from which it was read, and fails when that one is closed. */
+int device_clone(struct fs *fs);
+uint64_t device_options(const struct fs_options *opt); /* all that the kernel was told, as a number */
+/* Makes the arguments for fuse_session_new. 0 or QE_NOMEM. */
+int device_args(const struct fs_options *opt, struct fuse_args *args);
+
+#endif

@@ -1,0 +1,83 @@
+#include "fs/mount/host/features.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/common/mounts.h"
+#include "fs/mount/host/proc.h"
+#include "store/base/failpoint.h"
+
+/* The first minor versions of the protocol whose kernels surely behave in the newer way. */
+enum { MINOR_UNLINKS_REPLACED = 35 /* Linux 5.16 */, MINOR_SPLICES_PAGES = 39 /* Linux 6.6 */ };
+enum { FIRST_WARNING = 2 }; /* control/status.c sets the warnings before it */
+_Static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");
+
+void features_lack(struct fs *fs, enum lack lack)
+{
+    static const char *const sentences[LACKS_N] = {
+        [LACKS_EVENTS] = "inotify may miss changes: this kernel lacks, or a seccomp filter "
+                         "refuses, statx or utimensat as Linux 5.8 has them",
+        [LACKS_NOSYMFOLLOW] = "symbolic links are followed: nosymfollow needs Linux 5.10 and a "
+                              "mount by root",
+        [LACKS_SPLICE] = "a stream that is read by sendfile or splice may block its pipe until "
+                         "the first event: Linux is older than 6.6, and the reader cannot be seen",
+        [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone",
+    };
+
+    if (fs->features.lacks >> lack & 1)
+        return;
+    fs->features.lacks |= 1U << lack;
+    log_warn("kernel", "%s", sentences[lack]);
+    replica_warn(fs->replica, FIRST_WARNING + lack, sentences[lack]);
+}
+
+/* The replayer sets times by a descriptor, and needs the ids of mounts if openat2 is missing. */
+static bool replayer_has_its_calls(void)
+{
+    const int fd = memfd_create("quorumfs-trial", MFD_CLOEXEC);
+    struct statx stx;
+    const bool has = fd >= 0 && !utimensat(fd, "", NULL, AT_EMPTY_PATH) &&
+                     !statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &stx) &&
+                     (stx.stx_mask & STATX_MNT_ID);
+
+    if (fd >= 0)
+        close(fd);
+    return has && !FAILPOINT("fs.features.old");
+}
+
+static bool check_nosymfollow(void *data, const struct mount_line *m)
+{
+    struct fs *fs = data;
+    char dev[sizeof fs->dev];
+
+    snprintf(dev, sizeof dev, "%u:%u", m->major, m->minor);
+    if (strcmp(dev, fs->dev))
+        return false;
+    if (!strstr(m->options, "nosymfollow"))
+        features_lack(fs, LACKS_NOSYMFOLLOW);
+    return true;
+}
+
+int features_try(struct fs *fs)
+{
+    if (!fs->opt->read_only && !replayer_has_its_calls())
+        features_lack(fs, LACKS_EVENTS);
+    if (fs->opt->kernel_opts && strstr(fs->opt->kernel_opts, "nosymfollow"))
+        mounts_each(check_nosymfollow, fs);
+    /* Then only a LOOKUP tells stat from fstat (file/asker.h), so each walk has to cause one. */
+    if (proc_calls_are_hidden()) {
+        fs->needs_lookups = true;
+        log_info("kernel", "Yama hides the system calls of programs: the kernel keeps no names");
+    }
+    return 0;
+}
+
+void features_hello(struct fs *fs, unsigned minor)
+{
+    fs->features.keeps_replaced = minor < MINOR_UNLINKS_REPLACED;
+    fs->features.splices_by_reads = minor < MINOR_SPLICES_PAGES;
+}

@@ -1,0 +1,72 @@
+#include "fs/mount/host/opened.h"
+
+#include <errno.h>
+#include <linux/fuse.h>
+
+#include "store/base/clock.h"
+
+typedef int (*send_cb)(fuse_req_t req, const struct fuse_entry_param *e,
+                       const struct fuse_file_info *fi);
+
+static int send_plain(fuse_req_t req, const struct fuse_entry_param *e,
+                      const struct fuse_file_info *fi)
+{
+    return e ? fuse_reply_create(req, e, fi) : fuse_reply_open(req, fi);
+}
+
+/* If a file has a position, the kernel lets its reads wait for each other, and no signal reaches
+ * them there. The flag for a file without one has no name in libfuse 3.14. */
+static int send_stream(fuse_req_t req, const struct fuse_entry_param *e,
+                       const struct fuse_file_info *fi)
+{
+    const uint32_t direct = fi->direct_io ? FOPEN_DIRECT_IO : 0;
+    const uint32_t unseekable = fi->nonseekable ? FOPEN_NONSEEKABLE : 0;
+    const struct fuse_open_out out = {.fh = fi->fh,
+                                      .open_flags = FOPEN_STREAM | direct | unseekable};
+
+    (void)e;
+    return fuse_reply_buf(req, (const char *)&out, sizeof out);
+}
+
+static bool reply(fuse_req_t req, const struct fuse_entry_param *e, const struct fuse_file_info *fi,
+                  opened_note_cb describe, send_cb send)
+{
+    struct notebook *book = fs_of(req)->notebook;
+    struct note *n = book ? note_new(book) : NULL;
+    struct fuse_file_info numbered = *fi;
+    void *object = (void *)(uintptr_t)fi->fh;
+
+    if (!book)
+        return send(req, e, fi) != -ENOENT;
+    if (!n) {
+        fuse_reply_err(req, ENFILE);
+        return false;
+    }
+    n->object = fi->fh;
+    n->bits = NOTE_SERVED;
+    n->opened_ns = clock_boottime_ns();
+    note_publish(n, describe ? describe(object, n) : NOTE_CONTROL);
+    numbered.fh = (uint64_t)(n - book->notes);
+    if (send(req, e, &numbered) != -ENOENT)
+        return true;
+    if (describe)
+        describe(object, NULL);
+    note_free(book, n);
+    return false;
+}
+
+bool opened_reply(fuse_req_t req, const struct fuse_entry_param *e, const struct fuse_file_info *fi,
+                  opened_note_cb describe)
+{
+    return reply(req, e, fi, describe, send_plain);
+}
+
+bool opened_reply_control(fuse_req_t req, const struct fuse_file_info *fi)
+{
+    return reply(req, NULL, fi, NULL, send_plain);
+}
+
+bool opened_reply_stream(fuse_req_t req, const struct fuse_file_info *fi)
+{
+    return reply(req, NULL, fi, NULL, send_stream);
+}

@@ -1,0 +1,168 @@
+/* Callers of this mount, by system calls and by files of /proc that can be read without waiting:
+ * proc.h tells which these are. */
+#include "fs/mount/host/proc.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/common/mounts.h"
+#include "fs/mount/host/proc_kept.h"
+#include "fs/mount/host/proc_text.h"
+
+pid_t proc_session(pid_t tid)
+{
+    pid_t session = tid > 0 ? getsid(tid) : PROC_NO_SESSION;
+
+    return session < 0 ? PROC_NO_SESSION : session;
+}
+
+bool proc_is_in(pid_t tid, pid_t tgid)
+{
+    return tid > 0 && tgid > 0 && (tid == tgid || !tgkill(tgid, tid, 0) || errno != ESRCH);
+}
+
+bool proc_is_of_init(pid_t tid)
+{
+    char own[1024], init[sizeof own];
+
+    return tid == 1 || (tid > 0 && proc_read_text(tid, "cgroup", own, sizeof own) > 0 && strstr(own, "/init.scope\n") &&
+                        proc_read_text(1, "cgroup", init, sizeof init) > 0 && !strcmp(own, init));
+}
+
+bool proc_exists(pid_t tgid)
+{
+    return tgid > 0 && (!kill(tgid, 0) || errno != ESRCH);
+}
+
+/* The process that was found last for a thread is tried first, since that needs no look into /proc. */
+pid_t proc_tgid(pid_t tid)
+{
+    static _Atomic pid_t guesses[256];
+    _Atomic pid_t *place = &guesses[(unsigned)tid % 256];
+    const pid_t guess = atomic_load(place);
+    char text[PROC_STATUS_MAX];
+    uint64_t tgid;
+
+    if (tid <= 0 || !tgkill(tid, tid, 0) || errno != ESRCH) /* most callers are their process's first thread */
+        return tid;
+    if (guess != tid && proc_is_in(tid, guess))
+        return guess;
+    if (proc_read_text(tid, "status", text, sizeof text) <= 0 || !proc_find_field(text, "\nTgid:", 10, &tgid))
+        return tid;
+    atomic_store(place, (pid_t)tgid);
+    return (pid_t)tgid;
+}
+
+pid_t proc_parent(pid_t tid)
+{
+    char text[PROC_STATUS_MAX];
+    uint64_t parent;
+
+    return proc_read_text(tid, "status", text, sizeof text) > 0 && proc_find_field(text, "\nPPid:", 10, &parent) ? (pid_t)parent : 0;
+}
+
+/* When the thread began, in ticks since boot: field 22 of /proc/TID/stat. 0: not known. */
+static uint64_t start_of(pid_t tid)
+{
+    char text[512], *p;
+    uint64_t start;
+
+    if (tid <= 0 || proc_kept_read(tid, PROC_STAT, text, sizeof text) <= 0)
+        return 0;
+    p = strrchr(text, ')'); /* the command name may hold anything */
+    if (!p || sscanf(p + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %*d %*d %" SCNu64, &start) != 1)
+        return 0;
+    return start;
+}
+
+struct proc_id proc_identify(pid_t tid)
+{
+    pid_t tgid = proc_tgid(tid);
+    uint64_t start = start_of(tgid);
+
+    return start ? (struct proc_id){tgid, start} : (struct proc_id){0};
+}
+
+void proc_comm(pid_t pid, char out[16])
+{
+    char text[64];
+    ssize_t n = pid > 0 ? proc_kept_read(pid, PROC_COMM, text, sizeof text) : -1;
+
+    if (n > 0 && text[n - 1] == '\n')
+        text[n - 1] = 0;
+    snprintf(out, 16, "%.15s", n > 0 ? text : "?");
+    for (char *p = out; *p; p++) /* a name may have any bytes, and is shown in lines */
+        if ((unsigned char)*p < ' ' || *p == 0x7f)
+            *p = '?';
+}
+
+bool proc_login(pid_t pid, uid_t *out)
+{
+    char text[16];
+
+    return pid > 0 && proc_kept_read(pid, PROC_LOGINUID, text, sizeof text) > 0 && sscanf(text, "%u", out) == 1 && *out != (uid_t)-1;
+}
+
+bool proc_is_dying(pid_t tid)
+{
+    char text[PROC_STATUS_MAX];
+    uint64_t own = 0, shared = 0;
+    const uint64_t kill_bit = UINT64_C(1) << 8; /* SIGKILL is 9 */
+
+    if (tid <= 0)
+        return false;
+    if (proc_read_text(tid, "status", text, sizeof text) <= 0) /* /proc may hide a thread that lives */
+        return !proc_exists(tid);
+    proc_find_field(text, "\nSigPnd:", 16, &own);
+    proc_find_field(text, "\nShdPnd:", 16, &shared);
+    return (own | shared) & kill_bit;
+}
+
+bool proc_is_exiting(pid_t tid)
+{
+    char text[PROC_STATUS_MAX];
+
+    if (tid <= 0)
+        return false;
+    if (proc_read_text(tid, "status", text, sizeof text) <= 0)
+        return !proc_exists(tid);
+    return !strstr(text, "\nVmSize:"); /* a process gives up its memory before its files */
+}
+
+bool proc_is_in_exec(pid_t tid)
+{
+    char text[PROC_STATUS_MAX];
+    uint64_t program_kb;
+
+    return tid > 0 && proc_read_text(tid, "status", text, sizeof text) > 0 && proc_find_field(text, "\nVmExe:", 10, &program_kb) && program_kb == 0;
+}
+
+struct find { /* proc_find_mount */
+    const char *mountpoint;
+    char *dev, *type;
+    bool found;
+};
+
+static bool note_mount(void *data, const struct mount_line *m)
+{
+    struct find *f = data;
+
+    if (strcmp(m->point, f->mountpoint))
+        return false;
+    snprintf(f->dev, 32, "%u:%u", m->major, m->minor);
+    snprintf(f->type, 64, "%s", m->type);
+    f->found = true;
+    return false; /* a later mount there lies above this one */
+}
+
+bool proc_find_mount(const char *mountpoint, char dev[32], char type[64])
+{
+    struct find f = {.mountpoint = mountpoint, .dev = dev, .type = type};
+
+    return mounts_each(note_mount, &f) == 0 && f.found;
+}

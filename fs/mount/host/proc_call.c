@@ -1,0 +1,193 @@
+/* Which system call a thread is in. /proc/TID/syscall has its number and arguments while the thread
+ * sleeps; from these follows what kind of call it is. */
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "fs/mount/host/proc.h"
+#include "fs/mount/host/proc_kept.h"
+#include "fs/mount/host/proc_text.h"
+#include "store/base/failpoint.h"
+
+/* Newer architectures do not have the calls without "at". */
+#ifdef SYS_open
+enum { OLD_OPEN = SYS_open, OLD_CREAT = SYS_creat };
+#else
+enum { OLD_OPEN = -1, OLD_CREAT = -1 };
+#endif
+
+/* Whether the arguments of a *at call say that its descriptor is meant and not a path. */
+static bool is_by_descriptor(unsigned long path, unsigned long flags)
+{
+    return (flags & AT_EMPTY_PATH) || path == 0;
+}
+
+static enum proc_call open_kind(unsigned long flags)
+{
+    return (flags & O_CREAT) && (flags & O_EXCL) ? PROC_CALL_MAKE : PROC_CALL_OTHER;
+}
+
+/* The same for calls without "at", which newer architectures do not have. */
+static enum proc_call old_call_kind(long nr, const unsigned long args[6])
+{
+    switch (nr) {
+#ifdef SYS_stat
+    case SYS_open:
+        return open_kind(args[1]);
+    case SYS_mkdir:
+    case SYS_mknod:
+    case SYS_symlink:
+    case SYS_link:
+        return PROC_CALL_MAKE;
+    case SYS_chmod:
+    case SYS_chown:
+    case SYS_lchown:
+    case SYS_utime:
+    case SYS_utimes:
+    case SYS_futimesat:
+    case SYS_unlink:
+    case SYS_rmdir:
+        return PROC_CALL_CHANGE;
+    case SYS_rename:
+        return PROC_CALL_RENAME;
+    case SYS_fstat:
+        return PROC_CALL_DESCRIPTOR;
+#endif
+    default:
+        (void)args;
+        return PROC_CALL_OTHER;
+    }
+}
+
+/* What kind of call it is, by its number: one switch. */
+static enum proc_call call_kind(long nr, const unsigned long args[6])
+{
+    switch (nr) {
+#ifdef SYS_newfstatat
+    case SYS_newfstatat:
+        return is_by_descriptor(args[1], args[3]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_OTHER;
+#endif
+    case SYS_statx:
+        return is_by_descriptor(args[1], args[2]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_OTHER;
+    case SYS_openat:
+        return open_kind(args[2]);
+    case SYS_mkdirat:
+    case SYS_mknodat:
+    case SYS_symlinkat:
+    case SYS_linkat:
+        return PROC_CALL_MAKE;
+    case SYS_fchmodat:
+    case SYS_unlinkat:
+        return PROC_CALL_CHANGE;
+    case SYS_fchownat:
+        return is_by_descriptor(args[1], args[4]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_CHANGE;
+    case SYS_utimensat:
+        return is_by_descriptor(args[1], args[3]) ? PROC_CALL_DESCRIPTOR : PROC_CALL_CHANGE;
+#ifdef SYS_renameat
+    case SYS_renameat:
+#endif
+    case SYS_renameat2:
+        return PROC_CALL_RENAME;
+    case SYS_fgetxattr:
+    case SYS_flistxattr:
+    case SYS_fsetxattr:
+    case SYS_fremovexattr:
+    case SYS_fchmod:
+    case SYS_fchown:
+    case SYS_ftruncate:
+        return PROC_CALL_DESCRIPTOR;
+    case SYS_openat2:        /* its flags are in memory */
+    case SYS_io_uring_enter: /* any call may be in it */
+        return PROC_CALL_UNKNOWN;
+    default:
+        return old_call_kind(nr, args);
+    }
+}
+
+struct call {
+    char text[256]; /* what /proc says of it */
+    ssize_t len;
+    long nr;
+    unsigned long args[6];
+};
+
+/* Reads number and arguments. Anything but OTHER: they are not known. */
+static enum proc_call read_call(pid_t tid, struct call *c)
+{
+    enum { TRIES = 8 }; /* a thread that has just sent its request may not sleep yet */
+    unsigned long sp;
+
+    if (tid <= 0 || FAILPOINT("fs.call.forbidden") || FAILPOINT("fs.call.foreign"))
+        return PROC_CALL_UNKNOWN;
+    if (FAILPOINT("fs.call.awake"))
+        return PROC_CALL_AWAKE;
+    c->len = 0;
+    for (int i = 0; i < TRIES && (c->len = proc_kept_read(tid, PROC_SYSCALL, c->text, sizeof c->text)) > 0 && c->text[0] == 'r'; i++)
+        ; /* "running" */
+    if (c->len > 0 && c->text[0] == 'r')
+        return PROC_CALL_AWAKE;
+    if (c->len <= 0 || sscanf(c->text, "%ld %lx %lx %lx %lx %lx %lx %lx", &c->nr, &c->args[0], &c->args[1], &c->args[2], &c->args[3],
+                              &c->args[4], &c->args[5], &sp) != 8)
+        return PROC_CALL_UNKNOWN;
+    return c->nr < 0 || (sizeof sp == 8 && sp >> 32 == 0) ? PROC_CALL_UNKNOWN : PROC_CALL_OTHER; /* a program of 32 bits has other numbers */
+}
+
+enum proc_call proc_call_of(pid_t tid, uint64_t *shape)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    struct call c;
+    enum proc_call kind = read_call(tid, &c);
+
+    if (kind != PROC_CALL_OTHER)
+        return kind;
+    for (ssize_t i = 0; i < c.len; i++) /* FNV-1a */
+        hash = (hash ^ (unsigned char)c.text[i]) * UINT64_C(0x100000001b3);
+    if (shape)
+        *shape = hash;
+    return call_kind(c.nr, c.args);
+}
+
+struct proc_seen proc_see(pid_t tid)
+{
+    struct call c;
+    struct proc_seen seen = {.kind = read_call(tid, &c), .fd = PROC_BY_UNKNOWN};
+
+    if (seen.kind != PROC_CALL_OTHER)
+        return seen;
+    seen.kind = call_kind(c.nr, c.args);
+    seen.opens = c.nr == SYS_openat || c.nr == SYS_openat2 || c.nr == OLD_OPEN;
+    seen.creates = c.nr == OLD_CREAT || (c.nr == SYS_openat && (c.args[2] & O_CREAT)) || (c.nr == OLD_OPEN && (c.args[1] & O_CREAT));
+    seen.splices = c.nr == SYS_sendfile || c.nr == SYS_splice;
+    if (seen.kind == PROC_CALL_DESCRIPTOR && (int)c.args[0] >= 0)
+        seen.fd = (int)c.args[0];
+    else if (seen.kind != PROC_CALL_UNKNOWN || seen.opens)
+        seen.fd = PROC_BY_PATH;
+    return seen;
+}
+
+/* Scopes 1 and 2 of Yama let a process look if it has CAP_SYS_PTRACE. Scope 3 lets nobody look. */
+bool proc_calls_are_hidden(void)
+{
+    char text[PROC_STATUS_MAX];
+    FILE *f = fopen("/proc/sys/kernel/yama/ptrace_scope", "re");
+    const int scope = f ? fgetc(f) : '0';
+    uint64_t rights = 0;
+
+    if (f)
+        fclose(f);
+    if (proc_read_text(getpid(), "status", text, sizeof text) > 0)
+        proc_find_field(text, "\nCapEff:", 16, &rights);
+    return FAILPOINT("fs.call.forbidden") || scope == '3' || (scope != '0' && !(rights >> CAP_SYS_PTRACE & 1));
+}
+
+bool proc_can_write(pid_t tid, int fd)
+{
+    char file[32], text[1024];
+    uint64_t flags;
+
+    snprintf(file, sizeof file, "fdinfo/%d", fd);
+    return proc_read_text(tid, file, text, sizeof text) > 0 && proc_find_field(text, "flags:", 8, &flags) && (flags & O_ACCMODE) != O_RDONLY;
+}

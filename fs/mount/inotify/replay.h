@@ -1,0 +1,104 @@
+/* Inotify is told of changes that this kernel has not seen: the replayer makes them once more on
+ * the mount. README.md beside this file tells the whole way of a change.
+ *
+ * The store's thread hands each change over when it is applied (replay_changed). The answer to the
+ * command tells whether the kernel knows of the change already (replay_answered). If not, the
+ * change waits in a queue until a worker of the replayer has carried it out. What the worker asks
+ * for meanwhile is answered by replay_view_*. FUSE loop only unless a function says otherwise. */
+#ifndef QFS_FS_REPLAY_H
+#define QFS_FS_REPLAY_H
+
+#include "fs/mount/wait/pending.h"
+
+struct replay_stats {
+    uint64_t replayed;   /* carried out */
+    uint64_t skipped;    /* nobody can be watching */
+    uint64_t superseded; /* a later change of the file, or a local one of the name, tells enough */
+    uint64_t failed;     /* could not be carried out */
+    uint64_t reread;     /* read from the store again, because too many came at once */
+    uint64_t queued;     /* waiting now */
+    struct replica_hist lag; /* from applied to carried out */
+};
+void replay_stats(struct fs *fs, struct replay_stats *out);
+
+/* ---- Life (mount.c) ---- */
+
+/* Makes fs->replay, before requests can come. 0 or QE_*. */
+int replay_begin(struct fs *fs);
+/* Begins to take changes, when the tree is mounted. */
+int replay_open(struct fs *fs);
+int replay_fd(struct fs *fs);                    /* readable when replay_woken has work */
+void replay_woken(struct fs *fs);
+void replay_drain(struct fs *fs);                /* before each request: takes changes in */
+void replay_look(struct fs *fs);                 /* between requests: reads what workers report */
+/* What has to be done by the clock. Returns how many ms the loop may wait: `wait_ms` or less. */
+int replay_tick(struct fs *fs, int wait_ms);
+void replay_stop(struct fs *fs);                 /* no changes are told any more */
+void replay_close(struct fs *fs);                /* when the mount is gone and replica has stopped */
+
+/* ---- What was changed (store thread) ---- */
+
+/* A batch was applied: all its changes, in order. `n` > 0. */
+void replay_changed(struct fs *fs, const struct store_change *changes, size_t n);
+/* The command of this member that made revision `rev` is answered. Comes after replay_changed, and
+ * before the caller gets its answer. */
+void replay_answered(struct fs *fs, int64_t rev, enum pending_news news);
+/* A caller was told ETIMEDOUT. Its command may still be applied, and then nobody is answered. Any
+ * thread. */
+void replay_timed_out(struct fs *fs);
+/* Another member's database has taken the place of ours. What has changed up to `rev` can only be
+ * found by looking at all that the kernel knows. */
+void replay_installed(struct fs *fs, int64_t rev);
+
+/* ---- Control files (FUSE loop) ---- */
+
+/* The file .quorum/ROW/NAME shows something new. `dir` is the node of .quorum/ROW, and `row` lives
+ * as long as the mount. The kernel knows the file or its directory. */
+void replay_control(struct fs *fs, const char *row, fuse_ino_t dir, fuse_ino_t node, const char *name);
+
+/* ---- Local operations ---- */
+
+/* A local operation submits a command. Its files and directories are locked in the kernel until it
+ * is answered, so workers keep away from them until replay_let_go. */
+void replay_hold(struct fs *fs, struct pending_hold *hold, const struct store_command *cmd);
+void replay_let_go(struct fs *fs, struct pending_hold *hold);
+/* A close has committed. A worker causes IN_MODIFY, since the kernel's came before the commit. The
+ * kernel tells of the close with the release of the open file, which comes at once unless another
+ * process has inherited the file. If no release comes soon, a worker tells of that too.
+ * `file` is any number that names the open file. */
+void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev);
+void replay_released(struct fs *fs, uint64_t file);
+/* Whether inotify is still to be told that the inode is deleted. Until then it must not look
+ * deleted, or watchers would hear of it too early. */
+bool replay_will_delete(struct fs *fs, uint64_t ino);
+
+/* Whether the kernel knows of all applied changes of names in `dir` that are before revision `rev`. */
+bool replay_has_told(struct fs *fs, uint64_t dir, int64_t rev);
+/* For how many seconds the kernel may keep the attributes of a node without a grant. For a directory
+ * that is the time of one walk, unless walks have to wait for the replayer. */
+double replay_directory_s(struct fs *fs, fuse_ino_t node);
+
+/* Directories that others have moved to other directories, and that are not moved in the kernel
+ * yet. */
+bool replay_moves_wait(const struct fs *fs);          /* whether there are any */
+bool replay_is_moving(struct fs *fs, uint64_t dir);   /* whether `dir` is one */
+bool replay_moves_in(struct fs *fs, uint64_t parent); /* whether one moves from or to `parent` soon */
+
+/* ---- Requests of the replayer (ops.c) ---- */
+
+#define REPLAY_FH UINT64_C(1) /* of all files that workers open: nothing of them is stored */
+
+bool replay_is_worker(fuse_req_t req);
+bool replay_is_worker_thread(struct fs *fs, pid_t tid);
+void replay_view_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
+void replay_view_getattr(fuse_req_t req, fuse_ino_t node);
+void replay_view_setattr(fuse_req_t req, fuse_ino_t node);
+void replay_view_write(fuse_req_t req, fuse_ino_t node, size_t size);
+void replay_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void replay_view_create(fuse_req_t req, fuse_ino_t parent, const char *name, struct fuse_file_info *fi);
+/* MKNOD, MKDIR and SYMLINK; UNLINK and RMDIR. */
+void replay_view_make(fuse_req_t req, fuse_ino_t parent, const char *name);
+void replay_view_remove(fuse_req_t req, fuse_ino_t parent, const char *name);
+void replay_view_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t parent2, const char *name2);
+
+#endif

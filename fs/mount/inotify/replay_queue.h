@@ -1,0 +1,115 @@
+/* What inotify is still to be told: a queue of items, and which of them may run now.
+ *
+ * An item touches up to four nodes: one or two directories, what the change is about, and what it
+ * replaced. Each node has a line of its items. An item may run when it is the first in all its
+ * lines, so items with a node in common run in the order of their revisions, others in any order.
+ *
+ * A local operation that waits for its command has a directory or file locked in the kernel. A
+ * worker of the replayer would wait for that lock. So the operation holds the node, and no item of
+ * the node runs meanwhile. FUSE loop only. */
+#ifndef QFS_FS_REPLAY_QUEUE_H
+#define QFS_FS_REPLAY_QUEUE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "fs/common/hash.h"
+
+enum replay_kind {
+    REPLAY_FILE,     /* a file with its content */
+    REPLAY_NAME,     /* the name of a file alone */
+    REPLAY_CONTENT,
+    REPLAY_MKDIR,
+    REPLAY_SYMLINK,
+    REPLAY_UNLINK,
+    REPLAY_RMDIR,
+    REPLAY_RENAME,
+    REPLAY_EXCHANGE,
+    REPLAY_ATTRIB,
+    REPLAY_MODIFY,   /* a close has committed: the kernel tells of the close, and told of the writes too early */
+    REPLAY_END,      /* a rename has replaced the file, and the kernel still counts its link */
+    REPLAY_TOUCH,    /* only in a plan: the time of a file was set */
+};
+
+struct replay_key;
+struct replay_item;
+
+struct replay_link { /* an item's place in the line of one node */
+    struct replay_item *item;
+    struct replay_key *key;
+    struct replay_link *prev, *next;
+    bool ends;                               /* the item takes a name away from the node */
+    struct replay_link *prev_end, *next_end; /* other links of the line with `ends` */
+};
+
+enum { REPLAY_KEYS_MAX = 4 };
+struct replay_item {
+    int64_t rev;
+    int64_t applied_ns;       /* when the store had it */
+    enum replay_kind kind;
+    uint64_t ino;             /* what was changed; CONTENT: may be the node of a control file */
+    uint64_t other;           /* RENAME: the inode that was replaced, or 0; EXCHANGE: the other one */
+    uint64_t parent;          /* directory of the name that was made, removed or changed */
+    uint64_t old_parent;      /* RENAME, EXCHANGE: the directory of the old name */
+    const char *row;          /* of a control file: its directory in .quorum; else NULL */
+    char *name, *old_name;    /* in the item's own memory */
+    size_t bytes;             /* of memory */
+    unsigned tries;           /* how often it has failed and was planned again */
+    bool running;             /* replay_queue_take has given it out */
+    bool done;                /* the kernel has been answered, and tells inotify */
+    int64_t rests_ns;         /* since when it has had to wait for something else; 0: it has not */
+
+    /* The queue's own. */
+    bool listed;              /* in `ready` */
+    struct replay_item *prev_ready, *next_ready; /* there; next: also in `resting` */
+    size_t n_links;
+    struct replay_link links[REPLAY_KEYS_MAX];
+};
+
+struct replay_key {
+    uint64_t node; /* key */
+    struct replay_link *line;
+    struct replay_link *ends; /* those of the line with `ends`: few, while a line may be long */
+    size_t held;              /* local operations that hold the node */
+    UT_hash_handle hh;
+};
+
+struct replay_queue {
+    struct replay_key *keys;
+    struct replay_item *ready; /* may run, as far as is known: replay_queue_take looks again */
+    size_t n, bytes;
+    size_t n_names; /* of n: those that change names */
+    size_t n_moves; /* of n: those that move directories to other directories */
+};
+
+void replay_queue_init(struct replay_queue *q);
+void replay_queue_fini(struct replay_queue *q); /* frees all items */
+
+/* A copy of `from` with the names, in no queue yet. NULL: out of memory. */
+struct replay_item *replay_item_new(const struct replay_item *from, const void *name, size_t len, const void *old_name, size_t old_len);
+void replay_item_free(struct replay_item *item); /* NULL is fine */
+bool replay_item_changes_names(const struct replay_item *item);
+/* Whether the item moves directory `dir` (0: any) to another directory. */
+bool replay_item_moves(const struct replay_item *item, uint64_t dir);
+
+/* Adds the item behind all others, and owns it. QE_NOMEM: the caller still owns it. */
+int replay_queue_add(struct replay_queue *q, struct replay_item *item);
+/* Gives out an item that may run, or NULL. The item keeps its place in its lines until it is
+ * returned or removed. */
+struct replay_item *replay_queue_take(struct replay_queue *q);
+/* The item has to run again. */
+void replay_queue_return(struct replay_queue *q, struct replay_item *item);
+/* Frees the item. */
+void replay_queue_remove(struct replay_queue *q, struct replay_item *item);
+/* The first and the last link in the line of a node, or NULL. */
+struct replay_link *replay_queue_line(struct replay_queue *q, uint64_t node);
+struct replay_link *replay_queue_last(struct replay_queue *q, uint64_t node);
+/* The first item that takes a name away from the node, by a removal or a rename, or NULL. Others
+ * follow by next_end. */
+struct replay_link *replay_queue_ends(struct replay_queue *q, uint64_t node);
+/* A local operation holds the node, or lets go of it. Out of memory: the node is not held. */
+void replay_queue_hold(struct replay_queue *q, uint64_t node);
+void replay_queue_let_go(struct replay_queue *q, uint64_t node);
+
+#endif

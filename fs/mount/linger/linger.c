@@ -1,0 +1,408 @@
+#include "fs/mount/linger/linger.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/mount/host/handover.h"
+#include "fs/mount/file/noted.h"
+#include "fs/mount/host/device.h"
+#include "fs/mount/host/kernel.h"
+#include "fs/mount/host/features.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/inotify/replay.h"
+#include "fs/mount/linger/backlog.h"
+#include "fs/mount/linger/edge.h"
+#include "fs/mount/linger/keeper.h"
+#include "fs/mount/linger/revive.h"
+#include "fs/mount/tree/tree.h"
+#include "fs/mount/wait/look.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+
+#define MS INT64_C(1000000)
+#define UNKNOWN_UNIQUE (UINT64_C(1) << 62) /* no request has this number */
+enum {
+    WRITERS_MS = 1000, /* a daemon that leaves waits so long for writers to close */
+    CONTROL_MS = 250,  /* a control file that is open for longer is taken to stay open */
+    LEAVE_LOOK_MS = 2,
+    SIFT_MS = 100,
+};
+
+struct lingering {
+    int to_keeper, notebook;
+    bool listens;       /* DIR/keeper is ours */
+    struct buf backlog; /* handover.h */
+    size_t served;      /* bytes of it */
+    struct old_workers workers;
+    struct handover ended; /* the mount that a new one replaces; `device` is -1 without one */
+    int64_t leave_ns;      /* when linger_leave was called; or 0 */
+    struct buf held;       /* the uniques of the opens that were held back since */
+};
+
+int linger_open(struct fs *fs)
+{
+    struct lingering *l = calloc(1, sizeof *l);
+    int ends[2];
+    pid_t pid;
+
+    if (!l)
+        return QE_NOMEM;
+    fs->linger = l;
+    l->to_keeper = l->notebook = l->ended.device = -1;
+    if (!fs->opt->linger_ms)
+        return 0;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+        return QE_IO;
+    pid = fork();
+    if (pid == 0)
+        keeper_main(ends[1]);
+    close(ends[1]);
+    l->to_keeper = ends[0];
+    fs->keeper = pid < 0 ? 0 : pid;
+    return pid < 0 ? QE_NOMEM : 0;
+}
+
+/* ---- Coming ---- */
+
+static struct notebook_mount describe_mount(struct fs *fs)
+{
+    struct notebook_mount m = {
+        .options = device_options(fs->opt), .member = fs->member, .uid = fs->owner_uid};
+    struct replica_status status;
+    char type[64];
+
+    replica_status(fs->replica, &status);
+    memcpy(m.cluster, status.cluster_id, sizeof m.cluster);
+    (void)proc_find_mount(fs->opt->mountpoint, m.dev, type);
+    return m;
+}
+
+/* Why this daemon cannot go on with that mount. NULL: it can. */
+static const char *misfit(struct fs *fs, const struct notebook *book)
+{
+    const struct notebook_mount own = describe_mount(fs);
+    struct store_glance g;
+
+    replica_glance(fs->replica, &g);
+    if (!book)
+        return "this release cannot read the notes of the last one";
+    if (book->is_full || !book->init[0])
+        return "the notes of the last daemon are incomplete";
+    if (strcmp(own.dev, book->mount.dev))
+        return "it is not on this mount point";
+    if (memcmp(own.cluster, book->mount.cluster, sizeof own.cluster) ||
+        own.member != book->mount.member)
+        return "it was that of another cluster or member";
+    if (own.options != book->mount.options || own.uid != book->mount.uid)
+        return "it has other mount options";
+    return g.rev < book->told ? "it has shown a later revision than this member has" : NULL;
+}
+
+/* libfuse serves nothing until it has seen an INIT. The kernel ignores the answer to this one. */
+static void repeat_init(struct fs *fs)
+{
+    union {
+        struct fuse_in_header header;
+        char bytes[sizeof fs->notebook->init];
+    } init;
+
+    memcpy(&init, fs->notebook->init, sizeof init);
+    init.header.unique = UNKNOWN_UNIQUE;
+    fuse_session_process_buf(fs->se, &(struct fuse_buf){.size = init.header.len, .mem = &init});
+}
+
+static void close_ended(struct lingering *l)
+{
+    if (l->ended.device >= 0)
+        close(l->ended.device);
+    l->ended.device = -1;
+    buf_fini(&l->ended.backlog);
+}
+
+/* Unmounts a mount that does not fit. Its calls go on waiting, until linger_hold redirects them. */
+static void end_misfit(struct fs *fs, const struct handover *old, const struct notebook *book)
+{
+    const struct notebook_mount own = describe_mount(fs);
+
+    close(old->notebook);
+    fs->linger->ended = *old;
+    if (!book || strcmp(own.dev, book->mount.dev)) {
+        close_ended(fs->linger);
+        return;
+    }
+    fs->mounted = true;
+    device_unmount(fs);
+}
+
+int linger_take(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+    struct handover old;
+    const bool is_taken = handover_take(fs->opt->dir, &old);
+    struct notebook *book = is_taken ? notebook_map(old.notebook) : NULL;
+    const char *reason = is_taken ? misfit(fs, book) : NULL;
+    int err;
+
+    handover_unlink(fs->opt->dir);
+    if (reason) {
+        log_warn("linger", "the mount that was kept ends, and the tree is mounted anew: %s",
+                 reason);
+        end_misfit(fs, &old, book);
+        notebook_unmap(book);
+    }
+    if (!book || reason)
+        return QE_NOENT;
+    l->notebook = old.notebook;
+    l->backlog = old.backlog;
+    old_workers_load(&l->workers, book);
+    err = device_adopt(fs, old.device, book->mount.dev);
+    if (!err)
+        err = revive_all(fs, book);
+    if (err)
+        return err;
+    repeat_init(fs);
+    raw_wake_polls(old.device, book);
+    log_info("linger", "took over the mount restarts=%u files=%u", book->generation,
+             HASH_COUNT(fs->inodes->by_node));
+    return 0;
+}
+
+/* False: errno says why not. */
+static bool give_to_keeper(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+    int fds[KEEPER_FDS] = {[KEEPER_SERVED] = fuse_session_fd(fs->se),
+                           [KEEPER_CLONE] = device_clone(fs),
+                           [KEEPER_NOTEBOOK] = l->notebook};
+    bool is_given;
+
+    if (fds[KEEPER_CLONE] < 0)
+        return false;
+    fds[KEEPER_LISTENER] = handover_listen(fs->opt->dir);
+    l->listens = fds[KEEPER_LISTENER] >= 0;
+    is_given =
+        l->listens && handover_send(l->to_keeper, (uint64_t)fs->opt->linger_ms, fds, KEEPER_FDS);
+    if (l->listens)
+        close(fds[KEEPER_LISTENER]);
+    close(fds[KEEPER_CLONE]);
+    return is_given;
+}
+
+/* A member serves also if it cannot have a keeper, as on a full disk. */
+int linger_hold(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+
+    if (l->ended.device >= 0)
+        backlog_redirect(l->ended.device, &l->ended.backlog);
+    close_ended(l);
+    if (!fs->keeper)
+        return 0;
+    if (!fs->notebook && (l->notebook = notebook_create()) >= 0)
+        fs->notebook = notebook_map(l->notebook);
+    if (fs->notebook)
+        fs->notebook->mount = describe_mount(fs);
+    if (!fs->notebook || !give_to_keeper(fs)) {
+        log_warn("linger", "cannot give the mount to a keeper: %s", strerror(errno));
+        linger_lost(fs);
+    }
+    return 0;
+}
+
+/* ---- Serving ---- */
+
+bool linger_has_next(const struct fs *fs)
+{
+    return fs->linger->served < fs->linger->backlog.len;
+}
+
+bool linger_next(struct fs *fs, struct fuse_buf *out)
+{
+    struct lingering *l = fs->linger;
+    struct fuse_in_header *h;
+
+    if (!linger_has_next(fs)) {
+        buf_fini(&l->backlog);
+        return false;
+    }
+    h = (void *)(l->backlog.data + l->served);
+    l->served += HANDOVER_PADDED(h->len);
+    assert(h->len >= sizeof *h && l->served <= l->backlog.len);
+    *out = (struct fuse_buf){.size = h->len, .mem = h};
+    return true;
+}
+
+/* Whether the request opens what the next daemon could not go on with. */
+static bool begins_work(struct fs *fs, const struct fuse_in_header *h)
+{
+    const struct fuse_open_in *in = (const void *)(h + 1);
+    const bool opens = h->opcode == FUSE_OPEN || h->opcode == FUSE_OPENDIR;
+
+    if (replay_is_worker_thread(fs, (pid_t)h->pid))
+        return false;
+    return h->opcode == FUSE_CREATE ||
+           (opens && (fs_is_control(h->nodeid) || (in->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY));
+}
+
+bool linger_pass(struct fs *fs, struct fuse_buf *request)
+{
+    struct lingering *l = fs->linger;
+    struct fuse_in_header *h = request->mem;
+
+    if (!fs->notebook)
+        return true;
+    if (FAILPOINT("fs.notebook.compare"))
+        noted_compare(fs);
+    if (old_workers_have(&l->workers, h)) {
+        raw_refuse(fuse_session_fd(fs->se), fs->notebook, h, ENOTCONN);
+        return false;
+    }
+    if (l->leave_ns && begins_work(fs, h) && !buf_append(&l->held, &h->unique, sizeof h->unique))
+        return false;
+    return edge_pass(fs, h);
+}
+
+int linger_tick(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+
+    if (linger_has_next(fs))
+        return 0;
+    old_workers_sift(&l->workers, fs->notebook);
+    return l->leave_ns || fs->has_left ? LEAVE_LOOK_MS : l->workers.n ? SIFT_MS : -1;
+}
+
+int linger_fd(const struct fs *fs)
+{
+    return fs->keeper ? fs->linger->to_keeper : -1;
+}
+
+/* ---- Going ---- */
+
+/* After ESTALE the kernel walks the path once more. That waits for whoever serves next. */
+static void send_back_held(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+    const uint64_t *uniques = (const void *)l->held.data;
+
+    for (size_t i = 0; i < l->held.len / sizeof *uniques; i++)
+        raw_fail(fuse_session_fd(fs->se), uniques[i], ESTALE);
+    buf_fini(&l->held);
+    l->leave_ns = 0;
+}
+
+static void end_keeper(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+
+    if (fs->keeper) {
+        kill(fs->keeper, SIGKILL);
+        waitpid(fs->keeper, NULL, 0);
+    }
+    if (l->listens)
+        handover_unlink(fs->opt->dir);
+    fs->keeper = 0;
+    l->listens = false;
+}
+
+void linger_dismiss(struct fs *fs)
+{
+    end_keeper(fs);
+    send_back_held(fs);
+}
+
+void linger_lost(struct fs *fs)
+{
+    end_keeper(fs);
+    features_lack(fs, LACKS_KEEPER);
+}
+
+bool linger_leave(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+
+    if (fs->keeper && !l->leave_ns && fs->stage == FS_SERVING)
+        l->leave_ns = clock_boottime_ns();
+    return fs->keeper;
+}
+
+/* Whether a program would lose something that it is about to finish. */
+static bool is_in_use(const struct note *n, int64_t now)
+{
+    const bool is_young = now - n->opened_ns < CONTROL_MS * MS;
+
+    if (n->kind < NOTE_FILE || !(n->bits & NOTE_SERVED))
+        return false;
+    if (n->kind == NOTE_CONTROL || fs_is_control(n->node))
+        return is_young;
+    return n->kind == NOTE_FILE && noted_has_writes((const struct handle *)(uintptr_t)n->object);
+}
+
+static bool is_quiet(struct fs *fs, int64_t now)
+{
+    const struct notebook *book = fs->notebook;
+
+    if (pending_has_older(fs, fs->linger->leave_ns) || atomic_load(&fs->n_dirty) || !look_none(fs))
+        return false;
+    for (uint32_t i = NOTE_FIRST; i < book->n_notes; i++)
+        if (is_in_use(&book->notes[i], now))
+            return false;
+    return true;
+}
+
+bool linger_lets_go(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+    const int64_t now = l->leave_ns ? clock_boottime_ns() : 0;
+
+    if (!l->leave_ns || linger_has_next(fs))
+        return false;
+    if ((now - l->leave_ns < WRITERS_MS * MS && !is_quiet(fs, now)) || !kernel_let_go(fs))
+        return false;
+    fs->has_left = true;
+    (void)send(l->to_keeper, "", 1, MSG_NOSIGNAL); /* linger_fd tells of a dead keeper */
+    send_back_held(fs);
+    return true;
+}
+
+void linger_freeze(struct fs *fs)
+{
+    if (!fs->has_left)
+        return;
+    for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        for (const struct handle *h = in->handles; h; h = h->next)
+            noted_settle(h);
+    notebook_freeze(fs->notebook, fs->linger->notebook);
+    for (const struct note *n = fs->notebook->notes;
+         n < fs->notebook->notes + fs->notebook->n_notes; n++)
+        if (n->kind == NOTE_DIRECTORY)
+            dir_abandon(n);
+    fs->mounted = fs->mounted && !fs->keeper;
+}
+
+void linger_close(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+
+    if (!l)
+        return;
+    if (!fs->has_left)
+        end_keeper(fs);
+    notebook_unmap(fs->notebook);
+    if (l->notebook >= 0)
+        close(l->notebook);
+    if (l->to_keeper >= 0)
+        close(l->to_keeper);
+    close_ended(l);
+    buf_fini(&l->backlog);
+    free(l);
+    fs->notebook = NULL;
+    fs->linger = NULL;
+}

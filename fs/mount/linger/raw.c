@@ -1,0 +1,87 @@
+#include "fs/mount/linger/raw.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/uio.h>
+
+#include "fs/mount/host/proc.h"
+
+enum { MINOR_KEEPS_ON_EINTR = 39 }; /* of the protocol: Linux 6.6 */
+
+/* The kernel refuses an answer for which nobody waits, and that does no harm. */
+static void send_message(int device, uint64_t unique, int code, void *data, size_t len)
+{
+    struct fuse_out_header h = {.len = (uint32_t)(sizeof h + len), .error = code, .unique = unique};
+    const struct iovec parts[] = {{&h, sizeof h}, {data, len}};
+
+    (void)!writev(device, parts, 2);
+}
+
+void raw_fail(int device, uint64_t unique, int error)
+{
+    send_message(device, unique, -error, NULL, 0);
+}
+
+void raw_poll_lost(int device, uint64_t unique)
+{
+    struct fuse_poll_out out = {.revents = POLLIN | POLLOUT | POLLERR};
+
+    send_message(device, unique, 0, &out, sizeof out);
+}
+
+void raw_wake_polls(int device, const struct notebook *book)
+{
+    for (const struct note *n = book->notes; n < book->notes + book->n_notes; n++) {
+        struct fuse_notify_poll_wakeup_out out = {.kh = n->poll};
+
+        if (n->kind != NOTE_FREE && out.kh)
+            send_message(device, 0, FUSE_NOTIFY_POLL, &out, sizeof out);
+    }
+}
+
+bool raw_may_refuse(const struct fuse_in_header *h)
+{
+    return h->opcode != FUSE_FORGET && h->opcode != FUSE_BATCH_FORGET &&
+           h->opcode != FUSE_RELEASE && h->opcode != FUSE_RELEASEDIR &&
+           h->opcode != FUSE_INTERRUPT && h->opcode != FUSE_INIT;
+}
+
+int raw_lookup_errno(const struct notebook *book)
+{
+    struct fuse_init_in init;
+
+    memcpy(&init, (const char *)book->init + sizeof(struct fuse_in_header), sizeof init);
+    return init.minor >= MINOR_KEEPS_ON_EINTR ? EINTR : ENOMEM;
+}
+
+void raw_refuse(int device, const struct notebook *book, const struct fuse_in_header *h, int error)
+{
+    raw_fail(device, h->unique, h->opcode == FUSE_LOOKUP ? raw_lookup_errno(book) : error);
+}
+
+void old_workers_load(struct old_workers *w, const struct notebook *book)
+{
+    w->n = 0;
+    for (size_t i = 0; i < NOTEBOOK_WORKERS; i++)
+        if (book->workers[i])
+            w->pids[w->n++] = book->workers[i];
+}
+
+void old_workers_sift(struct old_workers *w, struct notebook *book)
+{
+    for (size_t i = w->n; i-- > 0;) {
+        if (proc_exists(w->pids[i]))
+            continue;
+        notebook_set_worker(book, w->pids[i], 0);
+        w->pids[i] = w->pids[--w->n];
+    }
+}
+
+bool old_workers_have(const struct old_workers *w, const struct fuse_in_header *h)
+{
+    for (size_t i = 0; i < w->n; i++)
+        if (w->pids[i] == (pid_t)h->pid)
+            return raw_may_refuse(h);
+    return false;
+}

@@ -1,0 +1,31 @@
+/* Requests and answers as they are on /dev/fuse, for what libfuse must not see. The daemon and the
+ * keeper both use these functions. */
+#ifndef QFS_FS_RAW_H
+#define QFS_FS_RAW_H
+
+#include <linux/fuse.h>
+
+#include "fs/mount/host/notebook.h"
+
+void raw_fail(int device, uint64_t unique, int error);        /* an errno, or 0 */
+void raw_poll_lost(int device, uint64_t unique);              /* answers a POLL with POLLERR */
+void raw_wake_polls(int device, const struct notebook *book); /* each poll(2) asks again */
+
+/* Whether a process waits for the answer, and the daemon has nothing to free for the request. */
+bool raw_may_refuse(const struct fuse_in_header *h);
+/* The errno for a LOOKUP that cannot be served. After most errors the kernel would take the name
+ * for gone, and unmount what is on it. */
+int raw_lookup_errno(const struct notebook *book);
+void raw_refuse(int device, const struct notebook *book, const struct fuse_in_header *h, int error);
+
+/* The replayers of earlier daemons. Their calls repeat old changes, and must not take effect. */
+struct old_workers {
+    size_t n;
+    pid_t pids[NOTEBOOK_WORKERS];
+};
+void old_workers_load(struct old_workers *w, const struct notebook *book);
+/* Forgets those that have ended, since their pids will be used again. */
+void old_workers_sift(struct old_workers *w, struct notebook *book);
+bool old_workers_have(const struct old_workers *w, const struct fuse_in_header *h);
+
+#endif

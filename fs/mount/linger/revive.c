@@ -1,0 +1,230 @@
+#include "fs/mount/linger/revive.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "fs/mount/control/control.h"
+#include "fs/mount/file/dropped.h"
+#include "fs/mount/file/noted.h"
+#include "fs/mount/file/pages.h"
+#include "fs/mount/file/program.h"
+#include "fs/mount/tree/tree.h"
+#include "fs/mount/wait/work.h"
+
+typedef int (*revive_cb)(struct fs *fs, struct note *n);
+
+static int for_each(struct fs *fs, struct notebook *book, enum note_kind kind, revive_cb revive)
+{
+    int err = 0;
+
+    for (uint32_t i = NOTE_FIRST; !err && i < book->n_notes; i++)
+        if (book->notes[i].kind == kind)
+            err = revive(fs, &book->notes[i]);
+    return err;
+}
+
+/* ---- Nodes ---- */
+
+static int revive_node(struct fs *fs, struct note *n)
+{
+    struct inode *in = inode_add(fs, n->node);
+
+    if (!in)
+        return QE_NOMEM;
+    in->note = n;
+    in->nlookup = n->inode.nlookup;
+    in->heir = n->inode.heir;
+    in->asked = n->bits & NOTE_ASKED;
+    in->stands_in = n->bits & NOTE_STANDS_IN;
+    return 0;
+}
+
+static int revive_alias(struct fs *fs, struct note *n)
+{
+    if (n->inode.ino != n->node)
+        inode_bind(fs, inode_find(fs, n->node), n->inode.ino);
+    return 0;
+}
+
+/* A lost open file may have been all that needed the node. */
+static int sift_node(struct fs *fs, struct note *n)
+{
+    noted_files(fs, n->node);
+    inode_unused(fs, inode_find(fs, n->node));
+    return 0;
+}
+
+/* ---- Open files ---- */
+
+static struct handle *handle_of(const struct note *n)
+{
+    return n->bits & NOTE_SERVED ? (struct handle *)(uintptr_t)n->object : NULL;
+}
+
+/* Gives a reader its version from history. QE_STALE: that was compacted. */
+static int go_back(struct handle *h, const struct note *n)
+{
+    struct store_glance g;
+    struct store_attr attr;
+    struct content *c = NULL;
+
+    replica_glance(h->fs->replica, &g);
+    if (content_load_at(h->fs, h->in, MAX(n->file.rev, g.compacted), h->uid, &c, &attr) ||
+        c->id != n->file.content) {
+        content_unref(c);
+        return QE_STALE;
+    }
+    content_unref(h->base);
+    h->base = c;
+    h->size = h->store_size = attr.size;
+    return 0;
+}
+
+/* What was written to a deleted file was only in the memory of the last daemon. A file that has not
+ * been read yet can do without its version. */
+static int load_version(struct handle *h, const struct note *n)
+{
+    struct store_attr attr;
+    int err = h->writable && h->readable
+                  ? store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr)
+                  : 0;
+
+    if (!err)
+        err = handle_load(h);
+    if (err || !h->base || !n->file.rev || h->base->id == n->file.content)
+        return err;
+    err = go_back(h, n);
+    return n->bits & (NOTE_WAS_READ | NOTE_RUNS) ? err : 0;
+}
+
+/* A file that cannot go on gets `failed`. One that was lost before has NOTE_LOST. */
+static int revive_file(struct fs *fs, struct note *n)
+{
+    struct inode *in = n->bits & NOTE_LOST ? NULL : inode_find(fs, n->node);
+    const struct fuse_ctx opener = {.uid = n->file.uid};
+    struct handle *h = in ? handle_new(fs, in, n->file.flags, &opener) : NULL;
+
+    if (!h)
+        return in ? QE_NOMEM : 0;
+    h->tid = n->file.tid;
+    h->tgid = n->file.tgid;
+    h->session = n->file.session;
+    h->number = n->file.number;
+    h->flushed = true;
+    h->moved = true; /* it may have been, and then the kernel reports its close by an old name */
+    h->lock_lost = n->bits & NOTE_LOCKED;
+    h->failed = load_version(h, n) || (n->bits & NOTE_WROTE) ? QE_STALE : 0;
+    h->began = n->bits & NOTE_BEGAN;
+    h->in_middle = n->bits & NOTE_IN_MIDDLE;
+    h->at_end = n->bits & NOTE_AT_END;
+    h->was_read = n->bits & NOTE_WAS_READ;
+    h->follows = n->bits & NOTE_FOLLOWS;
+    if (!h->failed && h->base && (n->bits & NOTE_RUNS))
+        program_runs(h);
+    if ((n->bits & NOTE_MAPPED) && !in->mapped)
+        pages_mapped(fs, in);
+    h->note = n;
+    n->object = (uintptr_t)h;
+    n->bits |= NOTE_SERVED;
+    return 0;
+}
+
+/* The open files of a script write one content together, and its rest must not go into the old one.
+ * So lost writes count as a lost lock: until that file is closed, its session cannot write. */
+static int spread_loss(struct fs *fs, struct note *n)
+{
+    struct handle *h = handle_of(n);
+
+    (void)fs;
+    if (!h || !h->writable || !(n->bits & NOTE_WROTE))
+        return 0;
+    dropped_note(h, "the member has restarted, and only what was committed stays");
+    h->lock_lost = true;
+    for (struct handle *other = handle_first(h->in); other; other = handle_next(other))
+        if (other->writable && other->session == h->session)
+            other->failed = QE_STALE;
+    return 0;
+}
+
+/* edge.c answers for a lost file. A lost lock stays known, since it keeps the whole session of its
+ * holder from writing. */
+static int drop_lost(struct fs *fs, struct note *n)
+{
+    struct handle *h = handle_of(n);
+
+    (void)fs;
+    if (!h || !h->failed || h->lock_lost)
+        return 0;
+    n->bits = (n->bits | NOTE_LOST) & ~(uint32_t)NOTE_SERVED;
+    h->note = NULL;
+    h->released = true;
+    handle_unref(h);
+    return 0;
+}
+
+int revive_all(struct fs *fs, struct notebook *book)
+{
+    static const struct {
+        enum note_kind kind;
+        revive_cb revive;
+    } passes[] = {{NOTE_NODE, revive_alias},     {NOTE_FILE, revive_file},
+                  {NOTE_FILE, spread_loss},      {NOTE_FILE, drop_lost},
+                  {NOTE_NODE, sift_node},        {NOTE_DIRECTORY, dir_revive},
+                  {NOTE_TRANSACTION, txn_revive}};
+    int err;
+
+    book->generation++;
+    book->free_note = 0; /* a crash may have torn that list */
+    for (struct note *n = book->notes + NOTE_FIRST; n < book->notes + book->n_notes; n++) {
+        n->bits &= ~(uint32_t)NOTE_SERVED;
+        if (n->kind == NOTE_FREE)
+            note_free(book, n);
+    }
+    err = for_each(fs, book, NOTE_NODE, revive_node);
+    fs->notebook = book; /* from here on new nodes get new notes */
+    for (size_t i = 0; !err && i < sizeof passes / sizeof *passes; i++)
+        err = for_each(fs, book, passes[i].kind, passes[i].revive);
+    return err;
+}
+
+/* ---- Pages ---- */
+
+static int drop_pages(struct fs *fs, struct store_reader *reader, void *data)
+{
+    struct store_change change = {.op = STORE_EV_PUT, .ino = *(uint64_t *)data, .unasked = true};
+    struct store_attr attr;
+    struct buf content = {0};
+
+    if (!store_content(reader, STORE_HEAD, change.ino, &content, &attr)) {
+        change.rev = attr.mod_rev;
+        change.size = attr.size;
+        change.last_byte = content.len ? content.data[content.len - 1] : 0;
+        pages_changed(fs, &change, 1);
+    }
+    buf_fini(&content);
+    return 0;
+}
+
+static void dropped_pages(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                          void *data)
+{
+    (void)fs, (void)req, (void)rev, (void)ino;
+    if (err == QE_NOMEM)
+        log_warn("linger", "out of memory: a mapping may miss what was written during the restart");
+    free(data);
+}
+
+void revive_pages(struct fs *fs)
+{
+    for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next) {
+        uint64_t *ino = in->mapped ? malloc(sizeof *ino) : NULL;
+
+        if (ino) {
+            *ino = in->ino;
+            work_start(fs, drop_pages, NULL, dropped_pages, ino);
+        } else if (in->mapped) {
+            dropped_pages(fs, NULL, QE_NOMEM, 0, 0, NULL);
+        }
+    }
+}

@@ -1,0 +1,200 @@
+/* feed: the events of the store, on their way to the streams that are open.
+ *
+ * One thread reads events into blocks, with a reader of its own. New events go into the ring, once
+ * for all streams that are up to date. A stream that is behind gets blocks of its own until it has
+ * caught up. A block has whole revisions. A stream is a position in a block, so a thousand streams
+ * that show the same cost what one does.
+ *
+ *     AT_TAIL   has had everything up to tail_rev (or up to `after`, if that is later)
+ *        |  thread: an event of a new block is for the stream  ^
+ *        v                                                     |  loop: the block is read, no newer one is there
+ *     READING   somewhere in a block; belongs to the loop -----+
+ *        ^                                                     |  loop: the block is read, the next one has left the ring
+ *        |  thread: a page with an event for the stream        v
+ *     BEHIND    the thread reads page after page, in turn with the other streams that are behind
+ *
+ *     CLOSED    freed by feed_close, or by the thread or feed_tell if these still use it
+ *     FAILED    events after `after` have been compacted (QE_STALE), or the store cannot be read
+ *
+ * While no stream is AT_TAIL the ring is not filled. It begins anew where the next stream comes to
+ * it. The loop never waits here for the store. */
+#ifndef QFS_FS_FEED_H
+#define QFS_FS_FEED_H
+
+#include "fs/mount/fs.h"
+#include "fs/common/hash.h"
+#include "fs/mount/host/perm.h"
+#include "store/base/buf.h"
+
+/* ---- Blocks (feed_block.c): immutable once made ---- */
+
+enum {
+    FEED_PATH_MAX = 4096, /* bytes of a stream's path */
+    FEED_PAGE = 512,      /* events of a block, or about 1 MiB, and then the rest of the revision */
+};
+
+struct feed_dir { /* a directory as it was when an event of the block happened */
+    uint64_t ino;
+    uint32_t up;           /* index of the one above it; the root has its own */
+    uint32_t mode, uid, gid;
+    size_t name, name_len; /* in `text` */
+};
+
+/* The name that an event is about. Its path stands in `text`, but a tree may be deeper than any
+ * path that a system call takes: of a path longer than FEED_PATH_MAX, `text` has the first
+ * FEED_PATH_MAX + 1 bytes and the last name. The rest follows from the names of the directories. */
+struct feed_place {
+    uint32_t dir;     /* index of the directory that has the name */
+    size_t path, len; /* where it begins in `text`; the length of the whole path */
+    size_t name_len;  /* of the last name */
+};
+
+struct feed_event {
+    int64_t rev;
+    int32_t sub;
+    enum store_event_op op;
+    enum store_kind kind;
+    uint64_t ino;
+    struct feed_place now, was; /* `was`: of a rename */
+    size_t cause, cause_len;    /* in `text` */
+};
+
+struct feed_block {
+    uint64_t id;                    /* no other block ever has the same */
+    size_t refs;                    /* with the feed's lock */
+    struct feed_block *prev, *next; /* in the ring */
+    int64_t after, last;            /* revisions behind `after`, `last` included */
+    struct feed_event *events;      /* owned */
+    size_t n_events, cap_events;
+    struct feed_dir *dirs;          /* owned */
+    size_t n_dirs, cap_dirs;
+    struct buf text;
+
+    struct usage **users; /* the table that has its bytes, for `uid`; NULL: a block of the ring */
+    uid_t uid;
+    size_t charged;
+};
+
+/* Directories as they were after the last event that was read. */
+struct feed_cache {
+    struct feed_cached *dirs; /* by inode; owned */
+    uint64_t generation;      /* raised when the directories in the new block are old */
+};
+void feed_cache_clear(struct feed_cache *c);
+
+/* Reads the block behind `after`. The cache is empty, or as the block before has left it. Returns
+ * 0, QE_STALE, or what the store says; after an error the cache has to be cleared. */
+int feed_block_read(struct store_reader *reader, int64_t after, struct feed_cache *cache,
+                    struct feed_block **out);
+void feed_block_free(struct feed_block *b);
+size_t feed_block_bytes(const struct feed_block *b);
+
+/* feed_limit.c: counts the block's bytes as the user's until it is freed. False: the user has too
+ * many, or out of memory. With the feed's lock. */
+bool feed_block_charge(struct feed_block *b, struct usage **users, uid_t uid);
+void feed_block_discharge(struct feed_block *b);
+
+/* ---- What a stream shows (feed_block.c) ---- */
+
+struct feed_filter {
+    char *path;      /* owned; without slashes at its ends; "": everything */
+    size_t len;
+    struct perm who; /* owned; who reads the stream */
+};
+
+/* What is known of the directories of one block for one filter, so that each is looked at once. */
+struct feed_sight {
+    const struct feed_filter *filter; /* NULL: nothing is known */
+    uint64_t block;                   /* its id */
+    uint8_t *above;                   /* owned; for each directory */
+};
+void feed_sight_clear(struct feed_sight *s); /* also before the filter is freed */
+
+/* What a stream shows of event `i`: nothing, or of a rename the old name, the new one or both.
+ *
+ * A stream shows events of its path and of everything below it. It also shows the rename of a
+ * directory above its path. A name is shown only to those who could have found it when the event
+ * happened: they may search every directory above it, and may read those whose entry is not on the
+ * stream's own path. A rename with one visible name is shown as a deletion or as something new.
+ * `sight` may be NULL. */
+enum feed_seen { FEED_HIDDEN = 0, FEED_OLD = 1, FEED_NEW = 2, FEED_BOTH = 3 };
+enum feed_seen feed_sees(const struct feed_filter *f, const struct feed_block *b, size_t i,
+                         struct feed_sight *sight);
+
+/* The word for event `i`, as "put". A rename with one hidden end gets another word. */
+const char *feed_word(const struct feed_block *b, size_t i, enum feed_seen seen);
+/* Appends a tab and a path as lines show it. 0 or QE_NOMEM. */
+int feed_append_path(const struct feed_block *b, const struct feed_place *p, struct buf *out);
+/* Appends the line of event `i`. 0 or QE_NOMEM. */
+int feed_line(const struct feed_block *b, size_t i, enum feed_seen seen, struct buf *out);
+/* Appends a name or a path as lines show it: without line breaks, whatever it has. 0 or
+ * QE_NOMEM. */
+int feed_append_name(const char *p, size_t len, struct buf *out);
+
+/* ---- Streams (feed.c, feed_read.c): FUSE loop ---- */
+
+enum feed_state { FEED_CLOSED, FEED_AT_TAIL, FEED_READING, FEED_BEHIND, FEED_FAILED };
+
+struct feed_stream {
+    /* Set before feed_open. */
+    struct feed_filter filter;            /* owned */
+    void (*ready)(struct feed_stream *s); /* called when feed_ready may have become true */
+
+    /* With the feed's lock. */
+    _Atomic enum feed_state state;
+    bool waiting; /* `ready` is to be called */
+    bool queued;  /* in the feed's list `ready` */
+    bool busy;    /* the thread reads a page for it */
+    struct feed_stream *next_ready;
+    struct feed_stream *prev_behind, *next_behind;
+    struct feed_stream *prev_same, *next_same; /* other streams of the same path */
+    UT_hash_handle hh;                         /* of the first stream of a path */
+
+    /* With the feed's lock; the loop's while the state is READING. */
+    int64_t after;            /* AT_TAIL, BEHIND: has had everything up to here */
+    struct feed_block *block; /* READING: a reference; else NULL */
+    size_t at, line_off;      /* the next event, and how much of its line has been read */
+    int err;                  /* FAILED */
+};
+
+/* Opens a stream of the events behind `after`; below 0: of those that come from now on. The first
+ * stream starts the thread. Returns 0; QE_RANGE: `after` is in the future; QE_STALE: these events
+ * have been compacted; QE_NOMEM. */
+int feed_open(struct fs *fs, struct feed_stream *s, int64_t after);
+void feed_close(struct fs *fs, struct feed_stream *s); /* owns `s` from now on */
+
+/* Appends at most `size` bytes: whole revisions if the first one fits, else whole lines if one
+ * fits, else a part of a line. Nothing appended and 0: there is nothing yet, or after feed_stop the
+ * end. Other results as of feed_open, or what the store says. */
+int feed_read(struct fs *fs, struct feed_stream *s, size_t size, struct buf *out);
+/* Whether feed_read has something to say. If not, `ready` will be called. */
+bool feed_ready(struct fs *fs, struct feed_stream *s);
+/* Whether the next byte belongs to a revision that has been read in part. */
+bool feed_amid(const struct feed_stream *s);
+
+/* No more events are read from the store. A stream amid a revision still ends that one. */
+void feed_stop(struct fs *fs);
+bool feed_stopped(const struct fs *fs);
+void feed_end(struct fs *fs);  /* ends the thread, before the store is closed */
+void feed_free(struct fs *fs); /* when all streams are closed */
+
+/* For feed_read.c. Leaves the block, which has been read. False: the thread looks for the next one,
+ * and the stream must not be looked at. */
+bool feed_next_block(struct fs *fs, struct feed_stream *s);
+/* What is known for the stream that was looked at last. */
+struct feed_sight *feed_sight(struct fs *fs);
+/* Has `ready` called when there is something. False: there is already. */
+bool feed_wait(struct fs *fs, struct feed_stream *s);
+
+/* ---- Others ---- */
+
+/* The store has applied up to `rev`. Any thread. */
+void feed_changed(struct fs *fs, int64_t rev);
+size_t feed_count(struct fs *fs); /* streams, for metrics */
+
+/* feed_limit.c: while somebody writes, streams that are behind must not take the processor and the
+ * loop from that. Returns how long no page is read for them. The last page took `work_ns` and
+ * covered so many revisions for each of them; `written` is how many were written in `since_ns`. */
+int64_t feed_rest_ns(int64_t work_ns, int64_t covered, int64_t written, int64_t since_ns);
+
+#endif

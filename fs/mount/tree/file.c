@@ -1,0 +1,600 @@
+/* Opening, creating, reading and writing files. handle.h explains open files, commit.c how their
+ * edits are committed.
+ *
+ * open(2) with O_CREAT of a name that is free has two ways. Without O_EXCL the file is in the
+ * making until its first commit (creation.h). With O_EXCL the name is taken by a command at once,
+ * so that only one caller on all members succeeds. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/mount/commit/close.h"
+#include "fs/mount/commit/commit.h"
+#include "fs/mount/commit/flock.h"
+#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/order.h"
+#include "fs/mount/file/kept.h"
+#include "fs/mount/file/mirror.h"
+#include "fs/mount/file/noted.h"
+#include "fs/mount/file/pages.h"
+#include "fs/mount/file/program.h"
+#include "fs/mount/file/size.h"
+#include "fs/mount/host/kernel.h"
+#include "fs/mount/host/opened.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/tree/tree.h"
+#include "fs/mount/wait/numbers.h"
+#include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+
+#define SENT_BACK_NS INT64_C(60000000000) /* a thread that was told ESTALE comes back in much less */
+enum { STOPPING_KEEP_S = 10 };            /* attributes of a new file on a mount that stops: longer than its open(2) takes */
+
+static struct handle *file_handle(const struct fuse_file_info *fi)
+{
+    return (struct handle *)(uintptr_t)fi->fh;
+}
+
+void file_info(struct handle *h, struct fuse_file_info *fi)
+{
+    fi->fh = (uint64_t)(uintptr_t)h;
+    fi->direct_io = 1; /* the kernel keeps no content: each open file may show another version */
+    fi->noflush = !h->writable && !flock_wants_flush(h->fs);
+}
+
+void file_drop(struct handle *h)
+{
+    if (h->dirty)
+        order_break(h, QE_IO);
+    handle_drop_edits(h);
+    close_release(h);
+}
+
+void file_make_writer(struct handle *h, const struct fuse_ctx *ctx)
+{
+    if (h->writable)
+        return;
+    h->writable = true;
+    handle_opener(h, ctx->pid);
+}
+
+int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fuse_ctx *ctx, bool made, struct handle **out)
+{
+    const bool writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC);
+    struct handle *h;
+    int err;
+
+    if (writes) /* the kernel would put the writer's size into what it keeps */
+        kept_take_attributes(fs, in->node);
+    h = handle_new(fs, in, flags, ctx);
+    err = h ? 0 : QE_NOMEM;
+    if (!err && creation_is_gone(in))
+        err = QE_STALE;
+    if (!err && !made && writes)
+        err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
+    if (!err && !creation_is_hidden(fs, in))
+        err = handle_load(h);
+    if (!err)
+        order_opened(h, ctx->pid);
+    if (!err && (flags & O_TRUNC) && (order_empty(h, ctx->pid) || h->size > 0)) {
+        file_make_writer(h, ctx); /* O_RDONLY | O_TRUNC truncates too */
+        err = handle_truncate(h, 0);
+        h->bare = err ? 0 : in->kept ? in->kept->version + 1 : 1;
+        if (err)
+            order_break(h, err);
+    } else if (!err) {
+        h->truncates = (flags & O_TRUNC) && !holder_lock_of(h);
+    }
+    if (!err && !h->writable)
+        err = handle_peek(h, ctx->pid);
+    if (err && h) {
+        h->released = true;
+        handle_unref(h);
+    }
+    if (!err) {
+        h->makes = made;
+        *out = h;
+    }
+    return err == QE_NOENT ? QE_STALE : err; /* after ESTALE the kernel looks the name up again */
+}
+
+bool file_send_back(struct fs *fs, pid_t tid)
+{
+    struct sent_back *s = &fs->inodes->sent_back[(unsigned)tid % SENT_BACK_MAX];
+    int64_t now = clock_boottime_ns();
+
+    if (s->tid && now < s->until_ns)
+        return false;
+    *s = (struct sent_back){tid, now + SENT_BACK_NS};
+    return true;
+}
+
+/* Whether this open(2) is the second try. The program would be told another ESTALE. */
+static bool came_back(struct fs *fs, pid_t tid)
+{
+    struct sent_back *s = &fs->inodes->sent_back[(unsigned)tid % SENT_BACK_MAX];
+
+    if (s->tid != tid)
+        return false;
+    s->tid = 0;
+    return true;
+}
+
+/* Whether the kernel takes the file for empty, since a writer has opened it with O_TRUNC, while readers
+ * still have the old content. sendfile(2) and splice(2) go by the kernel's size. So the first reader who
+ * opens the file then is answered ESTALE: the kernel walks the path again, and asks for the size. */
+static bool seems_empty(const struct inode *in, int flags)
+{
+    if (!in->emptied || (flags & O_TRUNC) || (flags & O_ACCMODE) == O_WRONLY)
+        return false;
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (h->dirty || h->in_flight)
+            return true;
+    return false;
+}
+
+void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct fs *fs = fs_of(req);
+    struct inode *in = inode_add(fs, node);
+    struct handle *h;
+    pid_t tid = fuse_req_ctx(req)->pid;
+    bool again = came_back(fs, tid);
+    int err = in ? 0 : QE_NOMEM;
+
+    if (!err && !again && seems_empty(in, fi->flags) && file_send_back(fs, tid))
+        err = QE_STALE;
+    if (!err)
+        err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
+    if (err) {
+        if (err == QE_STALE && !again)
+            file_send_back(fs, tid);
+        fuse_reply_err(req, fs_errno(err));
+        return;
+    }
+    if (!program_admits(h, fi->flags)) {
+        file_drop(h);
+        fuse_reply_err(req, !again && file_send_back(fs, tid) ? ESTALE : ETXTBSY); /* a new lookup finds a stand-in */
+        return;
+    }
+    file_info(h, fi);
+    if (h->dirty && in->name_kept)
+        in->emptied = true;
+    (void)FAILPOINT("fs.open");
+    if (!opened_reply(req, NULL, fi, noted_file_begin))
+        file_drop(h);
+}
+
+/* ---- Creating ---- */
+
+static void file_reply_create(fuse_req_t req, const struct store_attr *attr, struct handle *h, struct fuse_file_info *fi)
+{
+    struct fs *fs = fs_of(req);
+    struct fuse_entry_param e;
+    int err;
+
+    file_info(h, fi);
+    err = name_entry(fs, attr, &e);
+    /* Without attributes to keep, the kernel asks for them before open(2) returns. A daemon that
+     * has ended by then would make the call fail, although O_EXCL has made the file. */
+    if (fs->stage >= FS_STOPPING)
+        e.attr_timeout = STOPPING_KEEP_S;
+    (void)FAILPOINT("fs.open");
+    if (err) {
+        file_drop(h);
+        fuse_reply_err(req, fs_errno(err));
+    } else if (!opened_reply(req, &e, fi, noted_file_begin)) {
+        file_drop(h);
+        inode_forget(fs, e.ino, 1);
+    }
+}
+
+/* Whether the caller may open a file. The kernel has not checked it, since it had not found the
+ * name. */
+static int file_may_open(fuse_req_t req, uint64_t node, int flags)
+{
+    const unsigned want = ((flags & O_ACCMODE) != O_WRONLY ? PERM_READ : 0) | ((flags & O_ACCMODE) != O_RDONLY || flags & O_TRUNC ? PERM_WRITE : 0);
+    struct perm who;
+    struct store_attr a;
+    int err = attr_of(fs_of(req), node, fuse_req_ctx(req)->pid, &a);
+
+    if (!err)
+        err = perm_of(req, &who);
+    if (err)
+        return err;
+    if (!perm_allows(&who, a.mode, a.uid, a.gid, want))
+        err = QE_ACCES;
+    perm_fini(&who);
+    return err;
+}
+
+/* CREATE of a name that exists by now: opens it. `mine`: this request has made it, with O_EXCL. */
+static void file_create_existing(fuse_req_t req, uint64_t node, struct fuse_file_info *fi, bool mine)
+{
+    struct fs *fs = fs_of(req);
+    int err = mine ? 0 : file_may_open(req, node, fi->flags);
+    struct inode *in = err ? NULL : inode_add(fs, node);
+    struct store_attr attr;
+    struct handle *h;
+
+    if (!err)
+        err = in ? file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), mine, &h) : QE_NOMEM;
+    if (!err) {
+        err = attr_of(fs, node, fuse_req_ctx(req)->pid, &attr);
+        if (err)
+            file_drop(h);
+    }
+    if (err)
+        fuse_reply_err(req, fs_errno(mine ? QE_TIMEDOUT : err)); /* mine, and deleted again: ETIMEDOUT says that something may have happened */
+    else
+        file_reply_create(req, &attr, h, fi);
+}
+
+static void file_settle_exclusive(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct fuse_file_info *fi = data;
+
+    (void)rev;
+    if (req && err)
+        fuse_reply_err(req, fs_errno(err));
+    else if (req)
+        file_create_existing(req, ino, fi, true);
+    fs->left_ns = clock_boottime_ns();
+    free(fi);
+}
+
+
+static void file_create_exclusive(fuse_req_t req, struct store_op *op, const struct fuse_file_info *fi)
+{
+    struct store_command cmd = {.ops = op, .n_ops = 1};
+    struct fuse_file_info *kept = malloc(sizeof *kept);
+    struct pending_call call = {.req = req, .settle = file_settle_exclusive, .data = kept};
+
+    if (!kept) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    *kept = *fi;
+    kept->flags &= ~O_TRUNC;
+    pending_submit(fs_of(req), &cmd, &call);
+}
+
+int file_create_pending(fuse_req_t req, struct inode *in, const struct store_op *op, const char *name, int flags, struct handle **out)
+{
+    struct fs *fs = fs_of(req);
+    struct creation *c = creation_new(fs, in, op->parent, name);
+    struct handle *h = c && !perm_of(req, &c->who) ? handle_new(fs, in, flags, fuse_req_ctx(req)) : NULL;
+
+    if (!h) {
+        inode_unused(fs, in);
+        return QE_NOMEM;
+    }
+    if ((flags & O_TRUNC) && edits_truncate(&h->edits, 0)) { /* it counts if somebody else's file takes the name first */
+        handle_unref(h);
+        return QE_NOMEM;
+    }
+    c->mode = op->mode;
+    c->uid = op->uid;
+    c->gid = op->gid;
+    file_make_writer(h, fuse_req_ctx(req)); /* O_RDONLY | O_CREAT creates too */
+    c->session = h->session;
+    h->makes = h->dirty = true;
+    h->cuts = flags & O_TRUNC;
+    h->bare = h->cuts;
+    handle_count(h);
+    *out = h;
+    return 0;
+}
+
+int file_create_check(struct fs *fs, const struct fuse_ctx *ctx, fuse_ino_t parent, const char *name)
+{
+    struct store_glance g;
+    int err = name_refused(parent, name);
+
+    if (!err)
+        err = handle_admit(fs, ctx->uid);
+    if (!err)
+        err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
+    replica_glance(fs->replica, &g);
+    if (!err && g.live_bytes + STORE_ENTRY_COST + (int64_t)strlen(name) > g.quota)
+        err = QE_NOSPC;
+    return err;
+}
+
+/* Whether the name is taken, also by a file that the session is making: 0 with its node; QE_NOENT;
+ * or why it cannot be opened. */
+static int file_create_look(fuse_req_t req, uint64_t parent, const char *name, int flags, uint64_t *node)
+{
+    struct fs *fs = fs_of(req);
+    struct store_attr attr;
+    struct creation *c;
+    int err = store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr);
+
+    if (!err && S_ISDIR(attr.mode))
+        return QE_ISDIR;
+    if (!err && S_ISLNK(attr.mode))
+        return QE_LOOP;
+    *node = attr.ino;
+    if (err == QE_NOENT) {
+        c = creation_find(fs, 0, parent, name, proc_session(fuse_req_ctx(req)->pid));
+        if (c) {
+            *node = c->in->node;
+            err = 0;
+        }
+    }
+    return !err && (flags & O_EXCL) ? QE_EXIST : err;
+}
+
+/* The kernel takes the size in the answer to a CREATE even if the file has grown since, and drops
+ * the changed pages behind it. So a process that is to share an open file is sent back: the answer
+ * to a LOOKUP does no such harm. */
+static bool file_is_shared(struct fs *fs, uint64_t node, int flags)
+{
+    const struct inode *in = inode_find(fs, node);
+
+    for (const struct handle *h = in && order_shares(flags) ? in->handles : NULL; h; h = h->next)
+        if (h->readable && h->writable && !h->released)
+            return true;
+    return false;
+}
+
+static void file_create_again(fuse_req_t req, const struct making *m)
+{
+    struct fuse_file_info fi = m->fi;
+
+    file_create(req, m->parent, m->name, m->mode, &fi);
+}
+
+void file_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
+{
+    struct fs *fs = fs_of(req);
+    struct store_op op = {.kind = STORE_OP_CREATE, .parent = inode_ino(fs, parent), .name = {name, strlen(name)}, .mode = mode & 07777};
+    const pid_t tid = fuse_req_ctx(req)->pid;
+    struct store_attr attr;
+    struct inode *in;
+    struct handle *h;
+    uint64_t node;
+    int err = file_create_check(fs, fuse_req_ctx(req), parent, name);
+
+    if (!err)
+        err = file_create_look(req, op.parent, name, fi->flags, &node);
+    if (!err && file_is_shared(fs, node, fi->flags) && !came_back(fs, tid) && file_send_back(fs, tid))
+        err = QE_STALE;
+    if (!err) {
+        file_create_existing(req, node, fi, false);
+        return;
+    }
+    if (err == QE_NOENT)
+        err = name_owner(fs, fuse_req_ctx(req), op.parent, &op);
+    if (!err && numbers_wait(req, &(struct making){.handle = file_create_again, .parent = parent, .name = name, .mode = mode, .fi = *fi}))
+        return;
+    if (!err && !(op.new_ino = replica_new_ino(fs->replica, STORE_FILE)))
+        err = QE_TIMEDOUT;
+    if (!err && (fi->flags & O_EXCL)) {
+        file_create_exclusive(req, &op, fi);
+        return;
+    }
+    if (!err) {
+        in = inode_add(fs, op.new_ino);
+        err = in ? file_create_pending(req, in, &op, name, fi->flags, &h) : QE_NOMEM;
+    }
+    if (err) {
+        fuse_reply_err(req, fs_errno(err));
+        return;
+    }
+    creation_attr(h->in->creation, 0, &attr);
+    file_reply_create(req, &attr, h, fi);
+}
+
+/* ---- Reading and writing ---- */
+
+static int file_may_read(struct handle *h)
+{
+    return flock_lost(h) ? QE_STALE : locked_catch_up(h);
+}
+
+int file_may_change(struct handle *h, pid_t tid, bool empties)
+{
+    if (flock_refuses(h))
+        return QE_STALE;
+    if (!empties && (h->failed || h->broken))
+        return h->failed ? h->failed : h->broken;
+    h->lent = h->lent || (tid > 0 && tid != h->tid && !proc_is_in(tid, h->tgid));
+    return locked_catch_up(h);
+}
+
+bool file_shows_newest(const struct fuse_file_info *fi)
+{
+    const struct handle *h = file_handle(fi);
+
+    return !edits_are_whole(&h->edits) && !h->lock_lost && !holder_lock_of(h);
+}
+
+void file_read_begins(const struct fuse_file_info *fi, size_t size)
+{
+    if (!kernel_reads_page(fi))
+        handle_end_choice(file_handle(fi), size);
+}
+
+bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
+{
+    return !kernel_reads_page(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
+}
+
+/* The open file that serves a page which the kernel reads or writes through `mapper`. */
+static struct handle *file_pager(struct handle *mapper, bool writes)
+{
+    struct handle *writer;
+
+    if (!mapper->in->mapped)
+        pages_mapped(mapper->fs, mapper->in);
+    if (holder_locks(mapper->in))
+        return locked_pager(mapper, writes);
+    writer = writes ? pages_writer(mapper->in) : NULL;
+    return writer ? writer : order_last_writer(mapper, mapper->tgid);
+}
+
+static int file_read_page(struct handle *mapper, size_t size, off_t off, const void **data, size_t *len)
+{
+    struct handle *h = file_pager(mapper, false);
+    int err = file_may_read(h);
+
+    if (!err)
+        err = program_read_page(h, size, off, data, len);
+    if (!err && *len < size)
+        pages_ended(h->fs, mapper->in, off + (off_t)*len);
+    return err ? err : mirror_note(mapper, off, size, *data, *len);
+}
+
+static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t off, const void **data, size_t *len)
+{
+    struct handle *h = order_content(used->in, used, tid);
+    int err = file_may_read(h);
+
+    if (off == 0 && used->was_read && !used->rereads) {
+        used->rereads = true;
+        kept_take_attributes(used->fs, used->in->node);
+    }
+    handle_take_offer(h, tid, size);
+    return err ? err : handle_read(h, size, off, data, len);
+}
+
+void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    const void *data;
+    size_t len;
+    int err = kernel_reads_page(fi) ? file_read_page(file_handle(fi), size, off, &data, &len)
+                                    : file_read_bytes(file_handle(fi), fuse_req_ctx(req)->pid, size, off, &data, &len);
+
+    (void)node;
+    noted_file(file_handle(fi));
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        fuse_reply_buf(req, data, len);
+}
+
+static int file_may_write(struct handle *h, pid_t tid)
+{
+    int err = file_may_change(h, tid, false);
+
+    return err ? err : replica_writable(h->fs->replica);
+}
+
+/* Writes, and replies. `sync`: when it is committed. */
+static void file_put(fuse_req_t req, struct handle *used, const void *data, size_t size, off_t off, bool sync)
+{
+    struct handle *h = used;
+    int err = file_may_write(used, fuse_req_ctx(req)->pid);
+
+    if (!err)
+        err = order_edit(used->in, &h, fuse_req_ctx(req)->pid);
+    h->append = used->append; /* each WRITE says anew whether it appends */
+    if (!err)
+        err = handle_write(h, data, size, off, false);
+    if (err) {
+        handle_fail(h, err);
+        if (h->failed)
+            order_break(h, err);
+        fuse_reply_err(req, fs_errno(err));
+    } else if (sync) {
+        commit_write(req, h, size);
+    } else {
+        fuse_reply_write(req, size);
+    }
+}
+
+/* How many bytes of a page belong to the file. The kernel writes a page up to the last size that it was
+ * told, which may be that of another version. A mapping never makes a file longer. */
+static size_t file_part_of(const struct handle *h, size_t size, off_t off)
+{
+    const int64_t left = size_of_pages(h->in, handle_newest_size(h)) - off;
+
+    return left <= 0 ? 0 : (uint64_t)left < size ? (size_t)left : size;
+}
+
+/* Pages of a shared mapping. Under a lock only the bytes that were changed in them are written. */
+static void file_put_page(fuse_req_t req, struct handle *mapper, const void *data, size_t size, off_t off)
+{
+    struct handle *h = file_pager(mapper, true);
+    const bool locked = holder_locks(h->in);
+    int err = file_may_write(h, fuse_req_ctx(req)->pid);
+
+    if (!err && locked)
+        err = handle_catch_up(h); /* it takes part from now on */
+    order_outdate(h->in, h, h->tgid);
+    if (!err)
+        err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : handle_write(h, data, file_part_of(h, size, off), off, true);
+    if (!err)
+        err = mirror_note(mapper, off, size, data, size);
+    if (err) {
+        h->has_pages = true;
+        handle_lose_edits(h, err); /* no call of the program is told of a page */
+        fuse_reply_err(req, fs_errno(err));
+    } else {
+        fuse_reply_write(req, size);
+    }
+}
+
+void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    struct handle *h = file_handle(fi);
+
+    (void)node;
+    if (fi->writepage) {
+        file_put_page(req, h, data, size, off);
+        return;
+    }
+    h->append = fi->flags & O_APPEND; /* as it is now: fcntl(2) can change it */
+    file_put(req, h, data, size, off, h->sync || fi->flags & O_DSYNC); /* pwritev2(2) has RWF_DSYNC */
+}
+
+/* copy_file_range(2) copies no further than the size that the kernel knows, which is that of the
+ * newest version. Whether the open file shows a longer one, so that the copy would end too
+ * early. */
+static bool file_is_cut(const struct handle *h, int64_t end)
+{
+    struct store_attr attr;
+
+    return !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr) && attr.size == end && attr.size < h->size;
+}
+
+/* copy_file_range(2). Without it the kernel would copy page by page, which may be of several
+ * versions. After EINVAL programs copy by read and write. */
+void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, struct fuse_file_info *to, off_t to_off, size_t size)
+{
+    struct handle *h = file_handle(from);
+    struct buf copy = {0}; /* both may be one open file */
+    const void *data;
+    size_t len = 0;
+    int err = file_may_read(h);
+
+    if (!err)
+        err = handle_read(h, SIZE_MAX, from_off, &data, &len);
+    if (!err && size < len)
+        h->in_middle = true;
+    noted_file(h);
+    if (!err && size < len && file_is_cut(h, from_off + (int64_t)size))
+        err = QE_INVAL;
+    if (!err)
+        err = buf_append(&copy, data, size < len ? size : len);
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else if (copy.len == 0)
+        fuse_reply_write(req, 0);
+    else
+        file_put(req, file_handle(to), copy.data, copy.len, to_off, file_handle(to)->sync);
+    buf_fini(&copy);
+}
+
+void file_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    struct handle *h = file_handle(fi);
+
+    (void)node;
+    fuse_reply_err(req, 0);
+    close_release(h);
+}

@@ -1,0 +1,420 @@
+/* Names of the live tree: looked up in the store, changed by commands. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/mount/commit/commit.h"
+#include "fs/mount/commit/order.h"
+#include "fs/mount/file/asker.h"
+#include "fs/mount/file/program.h"
+#include "fs/mount/file/size.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/host/view.h"
+#include "fs/mount/tree/tree.h"
+#include "fs/mount/wait/numbers.h"
+#include "fs/mount/wait/pending.h"
+#include "fs/mount/wait/work.h"
+#include "store/base/failpoint.h"
+
+int name_refused(fuse_ino_t parent, const char *name)
+{
+    if (strlen(name) > STORE_NAME_MAX)
+        return QE_NAMETOOLONG;
+    if (parent == STORE_ROOT_INO && !strcmp(name, ".quorum"))
+        return QE_PERM;
+    return 0;
+}
+
+/* Fills in an entry for the node `in`, and counts it as a lookup. */
+static void entry_for(struct inode *in, const struct store_attr *attr, struct fuse_entry_param *e)
+{
+    inode_remember(in);
+    memset(e, 0, sizeof *e);
+    in->emptied = false;
+    e->ino = in->node;
+    view_stat(attr, in->node, &e->attr);
+    e->attr.st_size = size_to_tell(in, attr->size, SIZE_FOR_KERNEL);
+}
+
+int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_param *e)
+{
+    struct inode *in = inode_add(fs, attr->ino);
+
+    if (!in)
+        return QE_NOMEM;
+    entry_for(in, attr, e);
+    return 0;
+}
+
+/* Tests hold the answer to a LOOKUP back, as if its caller had to wait for a processor. */
+static int entry_hold(struct fs *fs, struct store_reader *reader, void *data)
+{
+    (void)fs, (void)reader, (void)data;
+    (void)FAILPOINT("fs.entry.hold");
+    return 0;
+}
+
+static void entry_send_late(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct fuse_entry_param *e = data;
+
+    (void)err, (void)rev, (void)ino;
+    if (!req || fuse_reply_entry(req, e) == -ENOENT)
+        inode_forget(fs, e->ino, 1);
+    free(e);
+}
+
+void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name_timeouts keep)
+{
+    struct fs *fs = fs_of(req);
+    struct inode *in = inode_add(fs, attr->ino);
+    struct fuse_entry_param e, *late;
+
+    if (!in) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    in->name_kept = keep.name_s > 0;
+    if (in->name_kept)
+        in->kept_name = keep.key;
+    entry_for(program_node(fs, in), attr, &e);
+    asker_found(fs, fuse_req_ctx(req)->pid, e.ino);
+    e.entry_timeout = keep.name_s;
+    e.attr_timeout = keep.attr_s;
+    late = FAILPOINT("fs.entry.late") ? malloc(sizeof e) : NULL;
+    if (late)
+        work_start(fs, entry_hold, req, entry_send_late, memcpy(late, &e, sizeof e));
+    else if (fuse_reply_entry(req, &e) == -ENOENT)
+        inode_forget(fs, e.ino, 1);
+}
+
+bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    struct fuse_entry_param e = {0};
+    struct creation *c = creation_find(fs, 0, parent, name, PROC_ANY_SESSION);
+    struct store_attr attr;
+
+    if (c)
+        c = creation_find(fs, 0, parent, name, proc_session(fuse_req_ctx(req)->pid));
+    if (!c || attr_of(fs, c->in->node, fuse_req_ctx(req)->pid, &attr))
+        return false;
+    e.ino = c->in->node;
+    view_stat(&attr, attr.ino, &e.attr);
+    inode_remember(c->in);
+    if (fuse_reply_entry(req, &e) == -ENOENT)
+        inode_forget(fs, e.ino, 1);
+    return true;
+}
+
+int name_look(struct fs *fs, fuse_ino_t parent, const char *name, struct store_attr *attr)
+{
+    if (strlen(name) > STORE_NAME_MAX)
+        return QE_NAMETOOLONG;
+    return store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, parent), name, strlen(name), attr);
+}
+
+/* ---- New entries ---- */
+
+void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct store_attr attr;
+
+    (void)rev, (void)data;
+    if (!req)
+        return;
+    if (!err && store_getattr(fs->reader, STORE_HEAD, ino, &attr))
+        err = QE_TIMEDOUT; /* it was made and is gone again: this error says that something may have happened */
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        name_reply_entry(req, &attr, (struct name_timeouts){0});
+}
+
+int name_owner(struct fs *fs, const struct fuse_ctx *ctx, uint64_t parent, struct store_op *op)
+{
+    struct store_attr attr;
+    int err = store_getattr(fs->reader, STORE_HEAD, parent, &attr);
+
+    if (err)
+        return err;
+    op->uid = ctx->uid;
+    op->gid = attr.mode & S_ISGID ? attr.gid : ctx->gid;
+    if ((attr.mode & S_ISGID) && op->kind == STORE_OP_MKDIR)
+        op->mode |= S_ISGID;
+    return 0;
+}
+
+/* Makes an entry by one command, and replies with it. */
+static void name_make(fuse_req_t req, const struct making *m)
+{
+    static const enum store_kind kinds[] = {[STORE_OP_CREATE] = STORE_FILE, [STORE_OP_MKDIR] = STORE_DIR, [STORE_OP_SYMLINK] = STORE_SYMLINK};
+    struct fs *fs = fs_of(req);
+    struct store_op op = {.kind = (enum store_op_kind)m->kind, .parent = inode_ino(fs, m->parent), .name = {m->name, strlen(m->name)}, .mode = m->mode & 07777};
+    struct store_command cmd = {.ops = &op, .n_ops = 1};
+    struct pending_call call = {.req = req, .settle = name_settle_entry};
+    int err = name_refused(m->parent, m->name);
+
+    if (m->target)
+        op.bytes = (struct store_bytes){m->target, strlen(m->target)};
+    if (!err)
+        err = replica_writable(fs->replica);
+    if (!err)
+        err = name_owner(fs, fuse_req_ctx(req), op.parent, &op);
+    if (!err && numbers_wait(req, m))
+        return;
+    if (!err && !(op.new_ino = replica_new_ino(fs->replica, kinds[m->kind])))
+        err = QE_TIMEDOUT;
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        pending_submit(fs, &cmd, &call);
+}
+
+void name_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+{
+    name_make(req, &(struct making){.handle = name_make, .kind = STORE_OP_MKDIR, .parent = parent, .name = name, .mode = mode});
+}
+
+void name_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+{
+    (void)rdev;
+    if (S_ISREG(mode))
+        name_make(req, &(struct making){.handle = name_make, .kind = STORE_OP_CREATE, .parent = parent, .name = name, .mode = mode});
+    else
+        fuse_reply_err(req, EPERM); /* no devices, FIFOs, sockets: they would mean something else on each machine */
+}
+
+void name_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
+{
+    name_make(req, &(struct making){.handle = name_make, .kind = STORE_OP_SYMLINK, .parent = parent, .name = name, .target = target, .mode = 0777});
+}
+
+/* ---- Names that go or move ---- */
+
+/* The file of that name which the caller's session is making, if nothing of it was sent yet. */
+static struct creation *name_pending(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    struct store_attr attr;
+    struct creation *c = creation_find(fs, 0, parent, name, PROC_ANY_SESSION);
+
+    if (c)
+        c = creation_find(fs, 0, parent, name, proc_session(fuse_req_ctx(req)->pid));
+    if (!c || creation_is_sent(c->in))
+        return NULL;
+    return store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, parent), name, strlen(name), &attr) == QE_NOENT ? c : NULL;
+}
+
+/* A file in the making loses its name. Those who have it open go on with it. */
+static void drop_pending(struct fs *fs, struct creation *c)
+{
+    struct store_attr attr;
+
+    creation_attr(c, 0, &attr);
+    inode_keep(c->in, &attr);
+    creation_end(fs, c->in, 0);
+}
+
+/* Submits a deletion, also if the disk is full: it makes room. */
+static void name_remove(fuse_req_t req, const struct store_op *op)
+{
+    struct fs *fs = fs_of(req);
+    struct store_command cmd = {.ops = op, .n_ops = 1};
+    int err = replica_writable(fs->replica);
+
+    if (err && err != QE_DISKFULL)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        pending_submit(fs, &cmd, &(struct pending_call){.req = req, .done = pending_done_err});
+}
+
+void name_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    struct store_op op = {.kind = STORE_OP_UNLINK, .parent = inode_ino(fs, parent), .name = {name, strlen(name)}};
+    struct creation *c = name_pending(req, parent, name);
+
+    if (c) {
+        drop_pending(fs, c);
+        fuse_reply_err(req, 0);
+        return;
+    }
+    name_remove(req, &op);
+}
+
+/* Whether anybody on this member is making a file in this directory, which makes it not empty. */
+static bool name_holds_pending(fuse_req_t req, uint64_t parent, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    struct store_attr attr;
+
+    return fs->inodes->creations && !store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr) &&
+           creation_any_below(fs, attr.ino, PROC_ANY_SESSION);
+}
+
+void name_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    struct store_op op = {.kind = STORE_OP_RMDIR, .parent = inode_ino(fs, parent), .name = {name, strlen(name)}};
+
+    if (name_holds_pending(req, op.parent, name))
+        fuse_reply_err(req, ENOTEMPTY);
+    else
+        name_remove(req, &op);
+}
+
+/* A rename has replaced a file that the session is making: that has no name any more. */
+static void name_renamed(struct fs *fs, void *data, int err)
+{
+    const uint64_t *replaced = data;
+    struct inode *in = inode_find(fs, *replaced);
+
+    if (!err && creation_is_local(in))
+        drop_pending(fs, in->creation);
+    free(data);
+}
+
+static void name_settle_rename(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    (void)req, (void)rev, (void)ino;
+    name_renamed(fs, data, err);
+}
+
+/* RENAME_EXCHANGE: the second file was committed. If that has failed, the rename will not find
+ * it. */
+static void name_created(struct fs *fs, void *data, int err)
+{
+    (void)fs, (void)data, (void)err;
+}
+
+/* A rename that waits for commits. */
+struct renaming {
+    fuse_req_t req;
+    struct store_op op;
+    char name[STORE_NAME_MAX + 1], name2[STORE_NAME_MAX + 1];
+    uint64_t replaced; /* node of a file in the making that has the new name; 0: none */
+};
+
+static void name_submit_rename(struct fs *fs, void *data, int err)
+{
+    struct renaming *r = data;
+    struct store_command cmd = {.ops = &r->op, .n_ops = 1};
+    uint64_t *replaced = malloc(sizeof *replaced);
+    struct pending_call call = {.req = r->req, .done = pending_done_err, .settle = name_settle_rename, .data = replaced};
+
+    if (!err)
+        err = replaced ? replica_writable(fs->replica) : QE_NOMEM;
+    if (err) {
+        fuse_reply_err(r->req, fs_errno(err));
+        free(replaced);
+    } else {
+        *replaced = r->replaced;
+        pending_submit(fs, &cmd, &call);
+    }
+    free(r);
+}
+
+/* The file that is renamed may be in the making. It is committed first, with what it holds now. */
+static void name_create_first(struct fs *fs, struct creation *c, struct renaming *r)
+{
+    if (c && c->in->handles)
+        commit_create(c->in->handles, name_submit_rename, r);
+    else
+        name_submit_rename(fs, r, 0);
+}
+
+/* An open file through which the caller's script has written to the file that it renames. These
+ * edits are committed first. Else a program that renames its temporary file before it closes it
+ * would replace the old file by an empty one. */
+static struct handle *name_edited(fuse_req_t req, uint64_t parent, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    struct store_attr attr;
+    struct inode *in;
+
+    if (!atomic_load(&fs->n_dirty) || store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr))
+        return NULL;
+    in = inode_find(fs, attr.ino);
+    return in ? order_has_written(in, NULL, fuse_req_ctx(req)->pid) : NULL;
+}
+
+/* The edits are committed. After ESTALE the kernel would try the rename again, without them. */
+static void name_committed(struct fs *fs, void *data, int err)
+{
+    name_submit_rename(fs, data, err == QE_STALE ? QE_IO : err);
+}
+
+/* This kernel knows of the new name that the file gets: finding it there is no surprise (fresh/lookup.c). */
+static void name_moves(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct store_attr attr;
+    struct inode *in = fuse_req_ctx(req)->pid <= 0 && !name_look(fs_of(req), parent, name, &attr) ? inode_find(fs_of(req), attr.ino) : NULL;
+
+    if (in)
+        in->unseen_name = 0;
+}
+
+static int name_rename_refused(fuse_req_t req, fuse_ino_t parent2, const char *name2, unsigned flags, const struct creation *target)
+{
+    int err = name_refused(parent2, name2);
+
+    if (!err && (flags & ~(unsigned)(RENAME_NOREPLACE | RENAME_EXCHANGE)))
+        err = QE_INVAL;
+    if (!err && target && (flags & RENAME_NOREPLACE))
+        err = QE_EXIST;
+    if (!err && !(flags & RENAME_EXCHANGE) && name_holds_pending(req, inode_ino(fs_of(req), parent2), name2))
+        err = QE_NOTEMPTY;
+    return err;
+}
+
+void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t parent2, const char *name2, unsigned flags)
+{
+    struct fs *fs = fs_of(req);
+    struct creation *c = name_pending(req, parent, name), *target = name_pending(req, parent2, name2);
+    int err = strlen(name) > STORE_NAME_MAX ? QE_NAMETOOLONG : name_rename_refused(req, parent2, name2, flags, target);
+    struct renaming *r = err ? NULL : calloc(1, sizeof *r);
+    struct handle *edited;
+
+    if (!r) {
+        fuse_reply_err(req, fs_errno(err ? err : QE_NOMEM));
+        return;
+    }
+    r->req = req;
+    strcpy(r->name, name);
+    strcpy(r->name2, name2);
+    r->op = (struct store_op){.kind = STORE_OP_RENAME, .parent = inode_ino(fs, parent), .name = {r->name, strlen(name)},
+                              .parent2 = inode_ino(fs, parent2), .name2 = {r->name2, strlen(name2)}};
+    r->op.flags = (flags & RENAME_NOREPLACE ? STORE_RENAME_NOREPLACE : 0) | (flags & RENAME_EXCHANGE ? STORE_RENAME_EXCHANGE : 0);
+    if (target && (flags & RENAME_EXCHANGE) && target->in->handles)
+        commit_create(target->in->handles, name_created, NULL); /* that command comes before the rename */
+    else if (target)
+        r->replaced = target->in->node;
+    name_moves(req, parent, name);
+    edited = c ? NULL : name_edited(req, r->op.parent, name);
+    if (edited)
+        commit_script(edited, fuse_req_ctx(req)->pid, name_committed, r);
+    else
+        name_create_first(fs, c, r);
+}
+
+void name_readlink(fuse_req_t req, fuse_ino_t node)
+{
+    struct fs *fs = fs_of(req);
+    struct buf target = {0};
+    const uint64_t ino = inode_ino(fs, node);
+    struct store_attr attr;
+    int64_t at;
+    int err = store_content(fs->reader, STORE_HEAD, ino, &target, NULL);
+
+    if (err == QE_NOENT && (at = content_deleted_at(fs, ino, &attr))) /* it was replaced after the kernel had found its name */
+        err = store_content(fs->reader, at, ino, &target, NULL);
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        fuse_reply_readlink(req, buf_cstr(&target));
+    buf_fini(&target);
+}

@@ -1,0 +1,533 @@
+/* pending.h tells how a request waits. What makes it safe between threads:
+ *
+ * - Two may want to answer a request: the completion, on replica's thread, and the FUSE loop, when
+ *   the caller is being killed. Whoever sets `claimed` first does.
+ * - The completion (pending_finish) works in this order: it disarms the interrupt callback, puts
+ *   the record into the mailbox, and replies. So the caller's next request finds the record
+ *   settled.
+ * - Only the FUSE loop frees a record. Behind the mailbox the completion uses copies.
+ * - The kernel sends one interrupt for a request, whatever the signal. libfuse calls
+ *   pending_interrupted with its own locks held, so that only marks the record. pending_look
+ *   decides: at once, and every 100 ms from then on, since the fatal signal may be a later one.
+ * - A read has to end. So pending_look also ends barriers whose time is up, should replica not do
+ *   it. */
+#include "fs/mount/wait/pending.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "fs/common/accounts.h"
+#include "fs/mount/host/drops.h"
+#include "fs/mount/host/kernel.h"
+#include "fs/mount/host/proc.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+
+enum { LOOK_AGAIN_MS = 100 };
+
+struct pending {
+    /* Set before submitting. */
+    struct replica_request request;
+    struct fs *fs;
+    struct pending_call call;
+    pid_t tid;                /* the caller's thread */
+    struct pending_hold hold; /* what the kernel has locked for the caller */
+    bool command;             /* it waits for a command */
+    bool posted;              /* by pending_post: nothing waits, and it is not on `live` */
+    int64_t since_ns;         /* of a command or a barrier; else 0 */
+    int64_t deadline_ns;      /* of a barrier; 0: none */
+    pending_late_cb late; /* may reply at the deadline; or NULL */
+
+    atomic_bool claimed; /* somebody answers call.req */
+
+    /* The result: set before it is in the mailbox. */
+    int err;
+    int64_t rev;
+    uint64_t ino;
+    bool finished;    /* by pending_finish */
+    bool reply_later; /* settle has to reply */
+    struct pending *next_done;
+
+    /* FUSE loop only. */
+    bool marked; /* the caller got a signal */
+    bool held;   /* by a failpoint: replica has not been asked yet */
+    struct pending *prev, *next;
+};
+
+struct pending_queue {
+    const struct pending_hooks *hooks;
+    int fd;    /* epoll of the next two; -1 when not open */
+    int wake;  /* eventfd: the mailbox has something for the loop to do at once */
+    int timer; /* timerfd: look at marked callers again */
+    pthread_mutex_t lock;
+    struct pending *done, **done_tail; /* under lock: the mailbox, in order */
+    atomic_bool has_done;              /* the mailbox is not empty */
+    atomic_int awaited;                /* not 0: each completion wakes the loop */
+
+    /* FUSE loop only. */
+    struct pending *live; /* all that are not settled */
+    bool look;            /* one was marked since the last look */
+    bool timer_armed;
+};
+
+int pending_open(struct fs *fs, const struct pending_hooks *hooks)
+{
+    struct pending_queue *q = calloc(1, sizeof *q);
+    struct epoll_event ev = {.events = EPOLLIN};
+
+    if (!q)
+        return QE_NOMEM;
+    pthread_mutex_init(&q->lock, NULL);
+    q->hooks = hooks;
+    q->done_tail = &q->done;
+    q->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    q->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+    q->fd = epoll_create1(EPOLL_CLOEXEC);
+    fs->pending = q;
+    if (q->wake < 0 || q->timer < 0 || q->fd < 0 || epoll_ctl(q->fd, EPOLL_CTL_ADD, q->wake, &ev) ||
+        epoll_ctl(q->fd, EPOLL_CTL_ADD, q->timer, &ev)) {
+        pending_close(fs);
+        return QE_IO;
+    }
+    return 0;
+}
+
+void pending_close(struct fs *fs)
+{
+    struct pending_queue *q = fs->pending;
+    const int fds[] = {q ? q->fd : -1, q ? q->timer : -1, q ? q->wake : -1};
+
+    if (!q)
+        return;
+    for (size_t i = 0; i < sizeof fds / sizeof *fds; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+    pthread_mutex_destroy(&q->lock);
+    free(q);
+    fs->pending = NULL;
+}
+
+int pending_fd(struct fs *fs)
+{
+    return fs->pending->fd;
+}
+
+bool pending_none(struct fs *fs)
+{
+    return !fs->pending->live;
+}
+
+bool pending_has_older(struct fs *fs, int64_t ns)
+{
+    pending_drain(fs);
+    for (const struct pending *p = fs->pending->live; p; p = p->next)
+        if (p->since_ns && p->since_ns <= ns)
+            return true;
+    return false;
+}
+
+void pending_stopping(struct fs *fs)
+{
+    pending_awaited(fs, 1);
+}
+
+void pending_awaited(struct fs *fs, int change)
+{
+    atomic_fetch_add(&fs->pending->awaited, change);
+}
+
+void pending_done_err(fuse_req_t req, int err, uint64_t ino, uint64_t arg)
+{
+    (void)ino, (void)arg;
+    fuse_reply_err(req, fs_errno(err));
+}
+
+void pending_done_write(fuse_req_t req, int err, uint64_t ino, uint64_t arg)
+{
+    (void)ino;
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        fuse_reply_write(req, arg);
+}
+
+/* libfuse calls this with locks of its own held, on the FUSE loop. */
+static void pending_interrupted(fuse_req_t req, void *data)
+{
+    struct pending *p = data;
+
+    (void)req;
+    p->marked = true;
+    p->fs->pending->look = true;
+}
+
+static void mailbox_push(struct pending_queue *q, struct pending *p, bool wake)
+{
+    pthread_mutex_lock(&q->lock);
+    p->next_done = NULL;
+    *q->done_tail = p;
+    q->done_tail = &p->next_done;
+    pthread_mutex_unlock(&q->lock);
+    atomic_store(&q->has_done, true);
+    if (wake || atomic_load(&q->awaited)) /* in this order: whoever begins to wait on the loop drains afterwards */
+        eventfd_write(q->wake, 1); /* fails only when the counter is full, and then it is readable anyway */
+}
+
+/* The kernel drops what it keeps of the nodes that have changed. Replica's thread, for which the
+ * FUSE loop never waits. */
+static void pending_invalidate(const struct pending *p, uint64_t ino)
+{
+    const fuse_ino_t *changed = p->call.changed;
+
+    for (int i = 0; i < 2; i++)
+        if (changed[i])
+            drops_file(p->fs, changed[i]);
+    if (p->call.expected && ino && ino != p->call.expected)
+        drops_file(p->fs, ino);
+}
+
+/* What the kernel tells watchers in the end. `mine`: the caller is answered the result. */
+static enum pending_news pending_news_of(const struct pending_call *call, bool mine)
+{
+    if (call->news != PENDING_ANNOUNCED)
+        return call->news;
+    return !call->req ? PENDING_SILENT : mine ? PENDING_ANNOUNCED : PENDING_ORPHAN;
+}
+
+bool pending_is_awaited(struct pending *p)
+{
+    return p->call.req && !atomic_load(&p->claimed);
+}
+
+void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
+{
+    struct pending_queue *q = p->fs->pending;
+    const struct pending_call call = p->call;
+    bool mine = call.req && !atomic_exchange(&p->claimed, true);
+    bool done = mine && call.done && !(err && err == call.undecided);
+
+    assert(!p->finished);
+    p->finished = true;
+    p->err = err;
+    p->rev = rev;
+    p->ino = ino;
+    p->reply_later = mine && !done;
+    if (!err && p->command)
+        q->hooks->applied(p->fs, rev, pending_news_of(&call, mine));
+    if (!err)
+        pending_invalidate(p, ino);
+    else if (err == QE_TIMEDOUT && p->command)
+        q->hooks->timed_out(p->fs);
+    if (mine)
+        fuse_req_interrupt_func(call.req, NULL, NULL);
+    /* A caller that is answered here brings the loop to settle by its next request; nobody else
+     * does. */
+    mailbox_push(q, p, !done || call.wake);
+    if (done)
+        call.done(call.req, err, ino, call.arg);
+}
+
+/* Replica's thread. */
+static void pending_complete(struct replica_request *request, int err, int64_t rev, uint64_t ino)
+{
+    pending_finish(request->data, err, rev, ino);
+}
+
+static void pending_free(struct pending *p)
+{
+    p->fs->pending->hooks->let_go(p->fs, &p->hold);
+    if (!p->posted)
+        DL_DELETE(p->fs->pending->live, p);
+    free(p);
+}
+
+int pending_post(struct fs *fs, pending_settle_cb settle, void *data)
+{
+    struct pending *p = calloc(1, sizeof *p);
+
+    if (!p)
+        return QE_NOMEM;
+    p->fs = fs;
+    p->posted = true;
+    p->call.settle = settle;
+    p->call.data = data;
+    mailbox_push(fs->pending, p, true);
+    return 0;
+}
+
+static void pending_settle(struct pending *p)
+{
+    struct fs *fs = p->fs;
+    const struct pending_call call = p->call;
+    fuse_req_t req = p->reply_later ? call.req : NULL;
+    int err = p->err;
+    int64_t rev = p->rev;
+    uint64_t ino = p->ino;
+
+    pending_free(p);
+    if (call.settle)
+        call.settle(fs, req, err, rev, ino, call.data);
+}
+
+/* In LOOK_AGAIN_MS, if it is not set already. */
+static void pending_set_timer(struct pending_queue *q)
+{
+    const struct itimerspec t = {.it_value = {.tv_nsec = LOOK_AGAIN_MS * 1000000L}};
+
+    if (!q->timer_armed)
+        q->timer_armed = timerfd_settime(q->timer, 0, &t, NULL) == 0;
+}
+
+static void pending_give_up(struct pending *p, int error)
+{
+    if (atomic_exchange(&p->claimed, true))
+        return;
+    fuse_req_interrupt_func(p->call.req, NULL, NULL);
+    if (error != ETIMEDOUT || !p->late || !p->late(p->call.req, p->call.data))
+        fuse_reply_err(p->call.req, error);
+}
+
+/* Answers callers that are being killed, and barriers whose time is up. As long as others have a
+ * signal or a deadline, it is called again. */
+static void pending_look(struct pending_queue *q)
+{
+    int64_t now = clock_boottime_ns();
+    bool again = false;
+
+    for (struct pending *p = q->live, *next; p; p = next) {
+        next = p->next;
+        if (p->held && !FAILPOINT("fs.barrier.hold")) {
+            p->held = false;
+            replica_barrier(p->fs->replica, &p->request);
+        }
+        again = again || p->held;
+        if (!p->call.req || atomic_load(&p->claimed) || (!p->marked && !p->deadline_ns))
+            continue;
+        if (p->deadline_ns && now >= p->deadline_ns)
+            pending_give_up(p, ETIMEDOUT);
+        else if (p->marked && proc_is_dying(p->tid))
+            pending_give_up(p, EINTR);
+        else
+            again = true;
+    }
+    q->look = false;
+    if (again)
+        pending_set_timer(q);
+}
+
+void pending_drain(struct fs *fs)
+{
+    struct pending_queue *q = fs->pending;
+    struct pending *p;
+
+    while (atomic_load(&q->has_done) && atomic_exchange(&q->has_done, false)) {
+        pthread_mutex_lock(&q->lock);
+        p = q->done;
+        q->done = NULL;
+        q->done_tail = &q->done;
+        pthread_mutex_unlock(&q->lock);
+        while (p) {
+            struct pending *next = p->next_done;
+
+            pending_settle(p);
+            p = next;
+        }
+    }
+    if (q->look)
+        pending_look(q);
+}
+
+void pending_woken(struct fs *fs)
+{
+    struct pending_queue *q = fs->pending;
+    eventfd_t count;
+    uint64_t n;
+
+    if (q->timer_armed && read(q->timer, &n, sizeof n) == sizeof n) {
+        q->timer_armed = false;
+        q->look = true;
+    }
+    eventfd_read(q->wake, &count); /* before the drain: what is pushed after it writes again */
+    pending_drain(fs);
+}
+
+void pending_end(struct fs *fs)
+{
+    for (struct pending *p = fs->pending->live, *next; p; p = next) {
+        next = p->next;
+        if (p->held)
+            pending_complete(&p->request, QE_SHUTDOWN, 0, 0);
+        if (p->reply_later) /* what took effect must not be told as if it had not: there is only nobody left to say how */
+            fuse_reply_err(p->call.req, fs_errno(p->err ? p->err : QE_TIMEDOUT));
+        p->reply_later = false;
+    }
+    pending_drain(fs);
+}
+
+struct pending *pending_refuse(struct fs *fs, const struct pending_call *call, int err)
+{
+    if (call->req)
+        fuse_reply_err(call->req, fs_errno(err));
+    if (call->settle)
+        call->settle(fs, NULL, err, 0, 0, call->data);
+    return NULL;
+}
+
+struct pending *pending_wait(struct fs *fs, const struct pending_call *call)
+{
+    struct pending *p = calloc(1, sizeof *p);
+
+    assert(kernel_is_loop());
+    assert(call->settle || call->done); /* else nobody replies */
+    if (!p)
+        return pending_refuse(fs, call, QE_NOMEM);
+    p->fs = fs;
+    p->call = *call;
+    p->tid = call->req ? fuse_req_ctx(call->req)->pid : 0;
+    p->request.data = p;
+    p->request.cb = pending_complete;
+    DL_PREPEND(fs->pending->live, p);
+    if (call->req)
+        fuse_req_interrupt_func(call->req, pending_interrupted, p);
+    return p;
+}
+
+/* The same for what replica is asked for. */
+static struct pending *pending_wait_replica(struct fs *fs, const struct pending_call *call)
+{
+    struct pending *p = fs->stage != FS_STOPPED ? pending_wait(fs, call) : pending_refuse(fs, call, QE_SHUTDOWN);
+
+    if (p)
+        p->since_ns = clock_boottime_ns();
+    return p;
+}
+
+struct user_names {
+    char user[ACCOUNTS_NAME_SIZE], login[ACCOUNTS_NAME_SIZE];
+};
+
+/* A copy of the command with the names of its user, which are kept in `names`. A login whose name
+ * is not known is given by its number. */
+static struct store_command with_names(const struct store_command *cmd, struct user_names *names)
+{
+    struct store_command named = *cmd;
+    uid_t login;
+
+    if (accounts_name(cmd->uid, names->user))
+        named.author.name[STORE_AUTHOR_USER] = names->user;
+    if (!proc_login(cmd->pid, &login) || login == cmd->uid)
+        return named;
+    if (!accounts_name(login, names->login))
+        snprintf(names->login, sizeof names->login, "%u", login);
+    named.author.name[STORE_AUTHOR_LOGIN] = names->login;
+    return named;
+}
+
+void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data)
+{
+    struct pending *p = pending_wait_replica(fs, &(struct pending_call){.news = news, .settle = settle, .data = data});
+    struct user_names names;
+    struct store_command named;
+
+    assert(cmd->comm); /* there is no request to take it from */
+    if (!p)
+        return;
+    p->command = true;
+    named = with_names(cmd, &names);
+    replica_submit_patiently(fs->replica, &p->request, &named);
+}
+
+void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call)
+{
+    const struct fuse_ctx *ctx = call->req ? fuse_req_ctx(call->req) : NULL;
+    struct pending *p = pending_wait_replica(fs, call);
+    struct user_names names;
+    struct store_command named;
+    char comm[16];
+
+    if (!p)
+        return;
+    if (ctx && !cmd->comm) {
+        proc_comm(ctx->pid, comm);
+        cmd->comm = comm;
+        cmd->uid = ctx->uid;
+        cmd->gid = ctx->gid;
+        cmd->pid = ctx->pid;
+    }
+    p->command = true;
+    if (call->req)
+        fs->pending->hooks->hold(fs, &p->hold, cmd);
+    named = with_names(cmd, &names);
+    replica_submit(fs->replica, &p->request, &named);
+}
+
+void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    pending_barrier_late(fs, req, settle, NULL, data);
+}
+
+void pending_newest(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    if (fs->opt->reads_leased && replica_fresh(fs->replica)) {
+        atomic_fetch_add(&fs->n_fresh, 1);
+        settle(fs, req, 0, 0, 0, data);
+        return;
+    }
+    atomic_fetch_add(&fs->n_barriers, 1);
+    pending_barrier(fs, req, settle, data);
+}
+
+void pending_barrier_late(struct fs *fs, fuse_req_t req, pending_settle_cb settle, pending_late_cb late, void *data)
+{
+    struct pending *p = pending_wait_replica(fs, &(struct pending_call){.req = req, .settle = settle, .data = data});
+
+    if (!p)
+        return;
+    p->late = late;
+    if (fs->opt->timeout_ms > 0) {
+        p->deadline_ns = clock_boottime_ns() + (int64_t)fs->opt->timeout_ms * 1000000;
+        pending_set_timer(fs->pending);
+    }
+    if (FAILPOINT("fs.barrier.fail"))
+        pending_complete(&p->request, QE_TIMEDOUT, 0, 0);
+    else if (FAILPOINT("fs.barrier.hold"))
+        p->held = true;
+    else
+        replica_barrier(fs->replica, &p->request);
+}
+
+void pending_renew(struct fs *fs, uint64_t lease, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    struct pending *p = pending_wait_replica(fs, &(struct pending_call){.req = req, .settle = settle, .data = data});
+
+    if (p)
+        replica_lease_renew(fs->replica, &p->request, lease);
+}
+
+void pending_remaining(struct fs *fs, uint64_t lease, fuse_req_t req, pending_settle_cb settle, void *data)
+{
+    struct pending *p = pending_wait_replica(fs, &(struct pending_call){.req = req, .settle = settle, .data = data});
+
+    if (p)
+        replica_lease_remaining(fs->replica, &p->request, lease);
+}
+
+void pending_submit_op(fuse_req_t req, const struct store_op *op)
+{
+    struct store_command cmd = {.ops = op, .n_ops = 1};
+    struct pending_call call = {.req = req, .done = pending_done_err};
+    int err = replica_writable(fs_of(req)->replica);
+
+    if (err)
+        fuse_reply_err(req, fs_errno(err));
+    else
+        pending_submit(fs_of(req), &cmd, &call);
+}

@@ -1,0 +1,329 @@
+/* What readers know of keys. Each function works within the reader's transaction. */
+#include <assert.h>
+
+#include "store/state/keys/kv.h"
+#include "store/db/reader.h"
+
+enum { DIRS_PAGE = 8192 }; /* inodes that one look for empty directories covers */
+
+static struct conn *conn_of(struct store_reader *r)
+{
+    assert(r->begun);
+    return &r->conn;
+}
+
+void store_keep(struct store *s, int64_t rev)
+{
+    atomic_store(&s->keep, rev);
+}
+
+int store_kv_span(struct store_reader *r, struct store_kv_span *out)
+{
+    struct conn *c = conn_of(r);
+    sqlite3_stmt *q;
+    int64_t from, deleted, clients_floor;
+    int err;
+
+    *out = (struct store_kv_span){.rev = r->rev, .kept = INT64_MAX};
+    if (c->level < STORE_KEYS_LEVEL)
+        return 0;
+    q = conn_stmt(c, c->level >= STORE_KEYS_2_LEVEL ? STMT_KV_SPAN_6 : STMT_KV_SPAN);
+    err = conn_get(c, q, QE_CORRUPT);
+    if (err)
+        return err;
+    from = col_i(q, 0);
+    deleted = col_i(q, 1);
+    clients_floor = col_i(q, 2);
+    conn_reset(q);
+    if (from) {
+        out->floor = kv_floor(from, r->compacted, clients_floor);
+        out->kept = from > deleted ? from : deleted;
+    }
+    return 0;
+}
+
+static struct kv_guard guard_at(struct store_reader *r, const struct store_user *user, int64_t rev)
+{
+    return (struct kv_guard){.conn = conn_of(r),
+                             .user = user && user->uid ? user : NULL,
+                             .at = rev == r->rev ? STORE_HEAD : rev};
+}
+
+static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view)
+{
+    struct kv_guard guard = guard_at(r, view->user, view->rev + (view->changes > 0));
+
+    assert(view->rev <= r->rev);
+    /* A transaction makes directories and changes no mode. So the modes after it hold within it. */
+    assert(!view->changes || !view->user || view->was_allowed);
+    guard.rows_left = &view->rows_left;
+    guard.is_history = view->is_history;
+    return (struct kv_scan){.guard = guard,
+                            .want = view->names_only ? 0 : KV_READ,
+                            .position =
+                                view->rev == r->rev ? KV_NOW : seq_of(view->rev + 1, view->changes),
+                            .counts_from = 0,
+                            .with_values = view->with_values,
+                            .was_allowed = view->was_allowed,
+                            .left_out = view->left_out};
+}
+
+int store_kv_range(struct store_reader *r, struct store_kv_view *view,
+                   const struct store_range *range, struct store_bytes from, store_kv_cb cb,
+                   void *data)
+{
+    struct kv_scan scan = scan_of(r, view);
+
+    return kv_scan(&scan, range, from, cb, data);
+}
+
+int store_kv_is_longer(struct store_reader *r, const struct store_range *range, int64_t n,
+                       bool *is_longer)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_KV_NTH);
+    int err;
+
+    bind_b(q, 1, range->key.data, range->key.len);
+    bind_b(q, 2, range->end.data, range->end.len);
+    bind_i(q, 3, n);
+    err = conn_row(&r->conn, q, is_longer);
+    conn_reset(q);
+    return err;
+}
+
+int store_kv_charge(struct store_reader *r, struct store_kv_view *view,
+                    const struct store_range *range)
+{
+    const bool is_endless = !store_bytes_compare(range->end, KV_TEXT("\0"));
+    struct kv_guard guard = scan_of(r, view).guard;
+    sqlite3_stmt *q =
+        conn_stmt(guard.conn, is_endless ? STMT_KV_COUNT_FROM : STMT_KV_COUNT_BETWEEN);
+    int err = kv_guard_range(&guard, range);
+
+    assert(range->end.len);
+    if (err)
+        return err;
+    bind_b(q, 1, range->key.data, range->key.len);
+    bind_b(q, 2, range->end.data, range->end.len);
+    bind_i(q, 3, view->rows_left + 1);
+    err = conn_get(guard.conn, q, QE_CORRUPT);
+    if (!err)
+        err = kv_spend(&guard, col_i(q, 0), 0);
+    conn_reset(q);
+    return err;
+}
+
+int store_kv_holds(struct store_reader *r, struct store_kv_view *view,
+                   const struct store_step *compare, bool *holds)
+{
+    struct kv_scan scan = scan_of(r, view);
+
+    return kv_holds(&scan, compare, holds);
+}
+
+int store_kv_value(struct store_reader *r, int64_t seq, struct buf *out)
+{
+    return kv_value(conn_of(r), seq, out);
+}
+
+int store_kv_value_size(struct store_reader *r, int64_t seq, size_t *size)
+{
+    struct store_attr file;
+    const int err = kv_file(conn_of(r), seq, &file);
+
+    if (!err)
+        *size = (size_t)file.size;
+    return err;
+}
+
+/* ---- Events ---- */
+
+int64_t store_kv_position(int64_t rev)
+{
+    return seq_of(rev, 0);
+}
+
+int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb cb, void *data)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_KV_LOG_FROM);
+    bool found;
+    int err = 0;
+
+    bind_i(q, 1, position);
+    while (!err && !(err = conn_row(&r->conn, q, &found)) && found) {
+        const struct store_bytes key = col_b(q, 1);
+        const struct kv_row was = kv_row_at(q, 4);
+        const struct kv_row now = kv_row_after(&was, col_i(q, 0), col_i(q, 2), col_i(q, 3));
+
+        err = cb(data, &(struct store_kv_event){now.id, kv_shown(key, &now), kv_shown(key, &was)});
+    }
+    conn_reset(q);
+    return err == STORE_KV_STOP ? 0 : err;
+}
+
+int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range)
+{
+    struct kv_guard guard = guard_at(r, user, r->rev);
+
+    return kv_guard_range(&guard, range);
+}
+
+struct side {       /* what a user sees of a key before an event, or after it */
+    bool is_denied; /* the whole range */
+    enum kv_sight sight;
+    bool is_hidden_today; /* though it was shown then */
+};
+
+static int look_at(struct kv_guard guard, const struct store_range *range, int64_t seq,
+                   struct side *out)
+{
+    enum kv_sight today = KV_SHOWN;
+    int err = seq ? kv_guard_range(&guard, range) : 0;
+
+    *out = (struct side){.is_denied = err == QE_ACCES, .sight = KV_UNLISTED};
+    if (err || !seq)
+        return out->is_denied ? 0 : err;
+    err = kv_guard_key(&guard, seq, KV_READ, &out->sight);
+    if (err || out->sight != KV_SHOWN || guard.at == STORE_HEAD)
+        return err;
+    guard.is_history = true;
+    err = kv_guard_key(&guard, seq, KV_READ, &today);
+    out->is_hidden_today = today != KV_SHOWN;
+    return err;
+}
+
+/* Whether the user may list a directory and all above it, and none has changed after `rev`. */
+static bool has_stayed_open(struct conn *c, const struct store_user *user, uint64_t dir,
+                            int64_t rev)
+{
+    struct content_at where;
+    struct store_attr attr;
+
+    for (; !attr_at(c, STORE_HEAD, dir, &attr, &where); dir = attr.parent) {
+        if (attr.mod_rev > rev || !kv_allows(user, &attr, KV_READ | KV_SEARCH))
+            return false;
+        if (dir == STORE_ROOT_INO)
+            return true;
+    }
+    return false;
+}
+
+static bool is_plainly_shown(struct conn *c, struct store_today *today, int64_t seq, int64_t rev)
+{
+    struct store_attr file;
+
+    if (!seq)
+        return true;
+    if (kv_file(c, seq, &file) || file.mod_rev > rev || !kv_allows(&today->user, &file, KV_READ))
+        return false;
+    if (file.parent != today->open_dir && !has_stayed_open(c, &today->user, file.parent, rev))
+        return false;
+    today->open_dir = file.parent;
+    return !today_allows(c, today, file.ino, KV_READ) && today->open_dir == file.parent;
+}
+
+/* The usual case: the user sees both sides of the event, and one walk of the directories proves it.
+ * Otherwise look_at decides. It walks them for each side, as they were and as they are today. */
+static bool is_plain(struct store_reader *r, const struct store_user *user,
+                     const struct store_kv_event *e, int64_t rev_before)
+{
+    struct store_today today = {.listed_from = STORE_ROOT_INO};
+
+    if (!user || !user->uid)
+        return true;
+    today.user = *user;
+    return is_plainly_shown(conn_of(r), &today, e->was.seq, rev_before) &&
+           is_plainly_shown(conn_of(r), &today, e->now.seq, e->now.mod_rev);
+}
+
+int store_kv_event_for(struct store_reader *r, const struct store_user *user,
+                       const struct store_range *range, struct store_kv_event *e)
+{
+    const int64_t rev = e->now.mod_rev;
+    /* An earlier step of the same transaction may have put the key. */
+    const int64_t rev_before = rev - (e->was.mod_rev < rev);
+    struct side was, now;
+    int err = 0;
+
+    if (is_plain(r, user, e, rev_before)) {
+        was = (struct side){.sight = e->was.seq ? KV_SHOWN : KV_UNLISTED};
+        now = (struct side){.sight = e->now.seq ? KV_SHOWN : KV_UNLISTED};
+    } else {
+        err = look_at(guard_at(r, user, rev_before), range, e->was.seq, &was);
+        if (!err)
+            err = look_at(guard_at(r, user, rev), range, e->now.seq, &now);
+    }
+    if (err)
+        return err;
+    if (r->conn.level < STORE_KEYS_2_LEVEL &&
+        ((e->was.seq && was.sight != KV_SHOWN) || (e->now.seq && now.sight != KV_SHOWN) ||
+         now.is_hidden_today))
+        return QE_ACCES;
+    if ((now.sight == KV_UNREADABLE && e->now.lease) || (now.is_denied && was.sight == KV_SHOWN))
+        return QE_PERM;
+    /* A put of a key that is hidden today is left out. Its deletion is told without the old value,
+     * because the watcher may still have the key. */
+    if (now.is_hidden_today || (was.sight != KV_SHOWN && now.sight != KV_SHOWN))
+        return QE_NOENT;
+    if (was.sight != KV_SHOWN || was.is_hidden_today)
+        e->was = (struct store_kv){.key = e->now.key};
+    if (now.sight != KV_SHOWN)
+        e->now = (struct store_kv){.key = e->now.key, .mod_rev = rev};
+    return 0;
+}
+
+/* ---- Leases and directories ---- */
+
+int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out)
+{
+    return kv_lease_by_number(conn_of(r), number, out);
+}
+
+int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out)
+{
+    struct kv_locator locator = {.conn = conn_of(r)};
+    int err = kv_locate(&locator, ino);
+
+    if (!err)
+        buf_move(out, &locator.key);
+    kv_locator_fini(&locator);
+    return err;
+}
+
+int store_kv_may_name(struct store_reader *r, const struct store_user *user, uint64_t ino)
+{
+    struct kv_guard guard = guard_at(r, user, r->rev);
+    enum kv_sight sight = KV_SHOWN;
+    struct content_at where;
+    struct store_attr file;
+    int err;
+
+    if (!guard.user || r->conn.level < STORE_KEYS_2_LEVEL)
+        return 0;
+    guard.top = STORE_ROOT_INO;
+    guard.want = KV_READ | KV_SEARCH;
+    err = attr_at(&r->conn, STORE_HEAD, ino, &file, &where);
+    if (!err)
+        err = kv_guard_key(&guard, where.seq, 0, &sight);
+    return err || sight == KV_SHOWN ? err : QE_ACCES;
+}
+
+int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_NODE_MADE_FOR_KEYS);
+    bool found;
+    int err = 0;
+
+    bind_u(q, 1, *after);
+    bind_i(q, 2, DIRS_PAGE);
+    bind_t(q, 3, STORE_CAUSE_KEY);
+    *after = 0;
+    while (!err && !(err = conn_row(&r->conn, q, &found)) && found) {
+        *after = col_u(q, 0);
+        if (col_i(q, 4))
+            err = cb(data, &(struct store_kv_dir){*after, col_u(q, 1), col_b(q, 2), col_i(q, 3)});
+    }
+    conn_reset(q);
+    return err;
+}
