@@ -38,7 +38,7 @@ static void put_settings(struct buf *out)
     const struct store_setting_def *defs = store_setting_defs(&n_defs);
     char text[512];
 
-    buf_printf(out, "\nSettings of a member (command line or -o, else environment QUORUMFS_NAME, "
+    buf_printf(out, "\nSettings of a machine (command line or -o, else environment QUORUMFS_NAME, "
                     "else DIR/quorumfs.conf, else default):\n");
     for (size_t i = 0; i < n_rows; i++) {
         buf_printf(out, "  %-17s %s\n%*s", rows[i].name, rows[i].help, MARGIN, "");

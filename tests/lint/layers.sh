@@ -36,6 +36,7 @@ forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and 
 hits=$(for room in store replica fs; do includes $room; done | awk -F: '$3 ~ /_(parts|internal)\.h$/ {
     folder = $3
     sub(/[^\/]*$/, "", folder)
+    sub(/^fs\/etcd\/.*/, "fs/etcd/", folder) # the folders of the door share theirs
     if (index($1, folder) != 1)
         print $0 ": this header is for its own folder"
 }')

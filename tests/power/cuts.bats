@@ -160,6 +160,7 @@ survives_cuts() {
         writers_end
         within 60 ackwriter verify "$QFS_ROOT/m1" "$QFS_ROOT/state"
         wait_until 30 hashes_agree
+        du -sm d? d1/*
     done
     all_is_sound
     recording_ends

@@ -84,8 +84,9 @@ def surviving(writes: list[tuple[int, bytes]], how: str) -> Iterator[tuple[int, 
     if how == "all":
         yield from writes
     elif how != "nothing":
-        size = 4096 if how == "blocks" else 512
         for offset, data in writes:
+            # ext4 cannot be mounted if its superblock is torn, which lies in the first block.
+            size = 4096 if how == "blocks" or offset < 4096 else 512
             for at in range(0, len(data), size):
                 if random.random() < 0.5:
                     yield offset + at, data[at : at + size]

@@ -9,7 +9,9 @@ is shrunk, and printed. steps.py has what programs do.
 """
 
 import argparse
+import fcntl
 import sys
+import tempfile
 from random import Random
 from typing import NamedTuple
 
@@ -83,6 +85,9 @@ def main() -> int:
     parser.add_argument("reference")
     parser.add_argument("trees", nargs="+")
     args = parser.parse_args()
+    for tree in args.trees:  # the manual's exception "The first fcntl lock of a mount"
+        with tempfile.NamedTemporaryFile(dir=tree) as file:
+            fcntl.lockf(file, fcntl.LOCK_EX)
     for seed in range(args.seed, args.seed + args.programs):
         program = make_program(seed, args.without.split(","))
         if failure := run(program, args.trees, args.reference):
