@@ -284,5 +284,5 @@ while True:
 
 @test "random programs go on over restarts, or are told that their writes are lost" {
     QUORUMFS_FAILPOINTS=fs.notebook.compare=error within 500 python3 -B \
-        "$BATS_TEST_DIRNAME/../programs/restarts.py" "$QFS_SEED" "$(rounds_of 3 40)" "$S"
+        "$BATS_TEST_DIRNAME/../programs/restarted.py" "$QFS_SEED" "$(rounds_of 3 40)" "$S"
 }

@@ -1,6 +1,6 @@
 """The programs of descriptors.py, with restarts of the member between any two calls.
 
-    restarts.py SEED PROGRAMS DIRECTORY
+    restarted.py SEED PROGRAMS DIRECTORY
 
 It mounts a member of $QUORUMFS in DIRECTORY. Each call has the result of the reference, or it
 fails with ESTALE on a file that had uncommitted writes at a restart. The program then ends, and
