@@ -185,8 +185,11 @@ def read_what_was_told(world: World, process: Process, file: File) -> None:
 def read_again(world: World, process: Process, chance: Random) -> None:
     fd = pick(process, chance, "u")
     if fd and not process.fds[fd].writable and process.fds[fd].file.name:
+        file = process.fds[fd].file
+        edited = any(o.file is file and o.edits for p in world.processes for o in p.fds.values())
         for call in chance.sample(["size", "end"], chance.randint(0, 2)):
-            world.both(process, call, fd)
+            if call == "size" or not edited:  # the manual's exception "File sizes"
+                world.both(process, call, fd)
         world.both(process, "pread", fd, 0, READ_MAX)
 
 
