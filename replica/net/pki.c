@@ -387,7 +387,7 @@ void pki_say_dates(const struct pki_dates *d, const char *path, char *text, size
 {
     const int64_t now = time(NULL);
     const int i = find_ending(d, now);
-    char which[200];
+    char which[sizeof d->chain->subject + 160];
 
     for (size_t k = 0; k < d->n; k++)
         if (d->chain[k].from > now)
