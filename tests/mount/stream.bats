@@ -137,6 +137,7 @@ sys.exit(libc.renameat2(-100, b"b", -100, b"c", 2) and ctypes.get_errno())'
 
 # bats test_tags=long
 @test "in a tree that is deeper than any path each change is told, and costs little" {
+    allow_log 'replay: watchers were not told of a change .*: File name too long' # streams have no such limit
     local before after
     before=$(awk '/^VmHWM/ { print $2 }' "/proc/$(daemon_pid)/status")
     within 100 python3 - "$T" "$Q/since/$R0/$t/.events" "$Q/watch/$t/.events" <<'P'
