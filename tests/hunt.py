@@ -81,8 +81,6 @@ def tests_of(builds: Path, preset: str) -> list[Test]:
 def run_test(builds: Path, test: Test) -> Run:
     seed = random.randrange(1, 10**9)
     settings = [f"QFS_SEED={seed}"]
-    if test.preset == "coverage":  # other users cannot write the counters, and must not complain
-        settings.append("GCOV_ERROR_FILE=/dev/null")
     if test.preset not in EVERYDAY:
         settings.append("QFS_LONG=1")
     if "TMPDIR" in os.environ:
@@ -93,6 +91,16 @@ def run_test(builds: Path, test: Test) -> Run:
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     seconds = time.monotonic() - begun
     return Run(test, seed, shlex.join(command), done.returncode == 0, seconds, done.stdout)
+
+
+def share_counters(build: Path) -> None:
+    """Tests run programs as other users. These complain if they cannot write gcov's counters."""
+    for notes in build.rglob("*.gcno"):
+        counters = notes.with_suffix(".gcda")
+        if counters.exists() and counters.stat().st_mtime < notes.stat().st_mtime:
+            counters.unlink()  # they are of an earlier build
+        counters.touch()
+        counters.chmod(0o666)
 
 
 def branch_coverage(build: Path, room: str) -> str:
@@ -198,6 +206,7 @@ def main(arguments: list[str]) -> int:
         return 0
     if len(arguments) != 4 or arguments[0] != "run":
         raise SystemExit(__doc__)
+    share_counters(Path(arguments[1], "coverage"))
     hunt = Hunt(Path(arguments[1]), int(arguments[3]))
     try:
         hunt.go(float(arguments[2]))

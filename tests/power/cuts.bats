@@ -34,7 +34,7 @@ cluster_on() {
     local id
     export CLUSTER_SIZE=$2
     for id in $(seq "${3:-$2}"); do
-        truncate -s 320M "images/d$id"
+        truncate -s "${DISK_SIZE:-320M}" "images/d$id"
         "mkfs.$1" -q "images/d$id"
     done
     recording_begins
@@ -140,7 +140,7 @@ survives_cuts() {
 
 @test "one member loses power while the others go on, and catches up" {
     local round length
-    cluster_on ext4 3 1
+    DISK_SIZE=1G cluster_on ext4 3 1 # the writers add about 60M in each round
     for round in $(seq "${QFS_CUTS:-4}"); do
         hand_over $((round % 2 ? 1 : 3)) # it leads in every second round
         writers_begin 2
@@ -160,7 +160,6 @@ survives_cuts() {
         writers_end
         within 60 ackwriter verify "$QFS_ROOT/m1" "$QFS_ROOT/state"
         wait_until 30 hashes_agree
-        du -sm d? d1/*
     done
     all_is_sound
     recording_ends
