@@ -105,7 +105,10 @@ def share_counters(build: Path) -> None:
 
 def branch_coverage(build: Path, room: str) -> str:
     """Counts all runs since the build. A process that is killed counts nothing."""
-    notes = [str(path) for path in (build / room).rglob("*.gcno") if ".pb-c." not in path.name]
+    counters = [path for path in (build / room).rglob("*.gcda") if path.stat().st_size]
+    notes = [str(path) for path in counters if ".pb-c." not in path.name]
+    if not notes:
+        return "no test has counted its branches"
     command = ["gcov", "--branch-probabilities", "--json-format", "--stdout", *notes]
     taken = [
         branch["count"] > 0
