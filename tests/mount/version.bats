@@ -109,7 +109,7 @@ assert torn == 0, "%d torn" % torn'
 @test "who asks for the size all the time is never told one that a writer has not committed" {
     needs_quorumfs
     local rounds=$(rounds_of 100 2000)
-    [ -z "${QUORUMFS_FAILPOINTS-}${QFS_TEST_FAILPOINTS-}" ] || rounds=100 # the kernel may keep nothing, and then each stat is a request
+    [[ ${QUORUMFS_READS-} == cached && -z ${QUORUMFS_FAILPOINTS-}${QFS_TEST_FAILPOINTS-} ]] || rounds=100 # the kernel may keep nothing, and then each stat is a request
     put f "$(printf 'a%.0s' {1..50})"
     within 60 python3 -c '
 import os, sys, time
