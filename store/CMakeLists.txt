@@ -63,6 +63,7 @@ add_library(qfs_store STATIC
     state/hash.c
     state/history.c
     state/invitation.c
+    state/keys/kv_delete.c
     state/keys/kv_follow.c
     state/keys/kv_locate.c
     state/keys/kv_name.c

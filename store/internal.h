@@ -223,6 +223,7 @@ void author_of(struct store_bytes signature, struct store_author *out);
 void node_clear(struct node *n, uint64_t ino); /* empty, without a row */
 /* QE_NOENT when there is no row. A deleted inode is loaded too, with live false. node_fini in every case. */
 int node_load(struct store *s, uint64_t ino, struct node *n);
+int node_load_of_version(struct store *s, int64_t seq, struct node *n); /* the inode that has this row of ver */
 int node_load_name(struct store *s, uint64_t parent, struct store_bytes name, struct node *n);
 void node_fini(struct node *n);
 int ino_compare(const void *a, const void *b); /* two inode numbers, for qsort */
@@ -237,6 +238,9 @@ int64_t node_cost(const struct node *n);
 int node_save(struct store *s, struct txn *t, struct node *n, enum store_event_op op, const struct store_bytes *content);
 /* The inode is gone: a last version, its name into name_h. */
 int node_delete(struct store *s, struct txn *t, struct node *n);
+/* The same in two parts, which is quicker for many: node_end for each of `n` inodes in a row, then nodes_end_bindings. */
+int node_end(struct store *s, struct txn *t, struct node *n);
+int nodes_end_bindings(struct store *s, const struct txn *t, int64_t n);
 /* Takes the name out of the way for a moment (EXCHANGE); a node_save must follow. */
 int node_unbind(struct store *s, const struct node *n);
 /* A directory's times and nlink, without a version. */

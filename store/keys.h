@@ -148,6 +148,7 @@ int64_t store_kv_position(int64_t rev); /* of the first event that a revision ca
 typedef int (*store_kv_event_cb)(void *data, const struct store_kv_event *e);
 /* The events from a position on. The revision before it has to be kept. */
 int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb cb, void *data);
+int store_kv_count_events(struct store_reader *r, int64_t rev, int64_t *n); /* of a kept revision */
 /* Whether the user may watch a range now. 0 or QE_ACCES. */
 int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
                        const struct store_range *range);

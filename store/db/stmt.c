@@ -42,6 +42,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_META_TIME] = {"SELECT time FROM meta WHERE id = 1", READ},
 
     [STMT_NODE_GET] = {"SELECT " NODE_COLUMNS " FROM node WHERE ino = ?1", WRITE},
+    [STMT_NODE_OF_VERSION] = {"SELECT " NODE_COLUMNS ", ino FROM node WHERE ino = (SELECT ino FROM ver WHERE seq = ?1)", WRITE},
     [STMT_NODE_ALL] = {"SELECT " NODE_COLUMNS ", ino FROM node ORDER BY ino", WRITE},
     [STMT_NODE_ATTR] = {"SELECT " ATTR_COLUMNS ", nlink FROM node WHERE ino = ?1", READ},
     [STMT_NODE_XATTR] = {"SELECT xattr FROM node WHERE ino = ?1 AND parent IS NOT NULL", READ},
@@ -77,7 +78,6 @@ const struct stmt_def stmt_defs[STMT_N] = {
                           "WHERE seq = ?4", WRITE | LEVEL_4},
     [STMT_VER_LINKS] = {"SELECT prev, jump, jver FROM ver WHERE seq = ?1", READ},
     [STMT_VER_ATTR] = {"SELECT " ATTR_COLUMNS ", op FROM ver WHERE seq = ?1", READ},
-    [STMT_VER_INO] = {"SELECT ino FROM ver WHERE seq = ?1", WRITE},
     [STMT_VER_DIR] = {"SELECT parent, name, mode, uid, gid FROM ver WHERE seq = ?1", READ},
     [STMT_VER_HEIRS] = {"WITH RECURSIVE ended(seq, prev, parent, name) AS (SELECT seq, prev, parent, name FROM ver WHERE seq = ?1 "
                         "UNION ALL SELECT v.seq, v.prev, v.old_parent, v.old_name FROM ended JOIN ver v ON v.seq = ended.prev LIMIT ?2) "
@@ -105,6 +105,9 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_BIG_DELETE] = {"DELETE FROM big WHERE vid = ?1", WRITE},
 
     [STMT_NAMEH_INSERT] = {"INSERT INTO name_h(parent, name, from_rev, to_rev, ino) VALUES(?1, ?2, ?3, ?4, ?5)", WRITE},
+    /* For the deletions from position ?1 on, which are of revision ?2. */
+    [STMT_NAMEH_FILL] = {"INSERT OR FAIL INTO name_h(parent, name, from_rev, to_rev, ino) SELECT v.parent, v.name, born, ?2, ino "
+                         "FROM ver v CROSS JOIN node USING (ino) WHERE v.seq >= ?1 AND born < ?2", WRITE},
     /* Bindings of a name do not overlap: only the newest one that had begun can be the one. A
      * name may have had many. */
     [STMT_NAMEH_GET] = {"SELECT ino FROM (SELECT ino, to_rev FROM name_h WHERE parent = ?1 AND name = ?2 AND from_rev <= ?3 ORDER BY from_rev DESC "
@@ -227,12 +230,14 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_KV_LOG_INSERT] = {"INSERT INTO kv_log(id, key, seq, lease, " KV_WAS_COLUMNS ") VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)", WRITE | LEVEL_4},
     [STMT_KV_LOG_WAS] = {"SELECT " KV_WAS_COLUMNS " FROM kv_log WHERE id = ?1", READ | LEVEL_4},
     [STMT_KV_LOG_FROM] = {"SELECT id, key, seq, lease, " KV_WAS_COLUMNS " FROM kv_log WHERE id >= ?1 ORDER BY id", READ | LEVEL_4},
+    [STMT_KV_LOG_LAST] = {"SELECT coalesce(max(id), 0) FROM kv_log WHERE id < ?1", READ | LEVEL_4},
     [STMT_KV_SPAN_6] = {"SELECT kv_from, compact_to, kv_floor FROM meta WHERE id = 1", READ | LEVEL_6},
     [STMT_KV_DELETE] = {"DELETE FROM kv WHERE key = ?1", WRITE | LEVEL_6},
-    /* Both are about the events from ?1 to ?2. */
-    [STMT_KV_DELETE_BETWEEN] = {"DELETE FROM kv WHERE key BETWEEN (SELECT key FROM kv_log WHERE id = ?1) AND (SELECT key FROM kv_log WHERE id = ?2)",
-                                WRITE | LEVEL_6},
-    [STMT_KV_GONE_FILL] = {"INSERT INTO kv_gone(key, id) SELECT key, id FROM kv_log WHERE id BETWEEN ?1 AND ?2", WRITE | LEVEL_6},
+    /* These three delete the keys behind ?1, up to ?2. Event ?3 is the newest before, so SQLite numbers the new ones from it on. */
+    [STMT_KV_LOG_FILL] = {"INSERT OR FAIL INTO kv_log(key, seq, lease, " KV_WAS_COLUMNS ") SELECT key, 0, 0, id, seq, create_rev, version, lease FROM kv "
+                          "WHERE key > ?1 AND key <= ?2 ORDER BY key", WRITE | LEVEL_6},
+    [STMT_KV_GONE_FILL] = {"INSERT OR FAIL INTO kv_gone(key, id) SELECT key, id FROM kv_log WHERE id > ?3", WRITE | LEVEL_6},
+    [STMT_KV_DELETE_BETWEEN] = {"DELETE FROM kv WHERE key > ?1 AND key <= ?2", WRITE | LEVEL_6},
     [STMT_KV_GONE_GET] = {"SELECT " KV_GONE_COLUMNS " FROM kv_gone WHERE key = ?1", READ | LEVEL_6},
     [STMT_KV_GONE_FROM] = {"SELECT " KV_GONE_COLUMNS " FROM kv_gone WHERE key >= ?1 ORDER BY key", READ | LEVEL_6},
     [STMT_KV_GONE_INSERT] = {"INSERT INTO kv_gone(key, id) VALUES(?1, ?2)", WRITE | LEVEL_6},

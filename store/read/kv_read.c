@@ -161,6 +161,19 @@ int store_kv_events(struct store_reader *r, int64_t position, store_kv_event_cb 
     return err == STORE_KV_STOP ? 0 : err;
 }
 
+int store_kv_count_events(struct store_reader *r, int64_t rev, int64_t *n)
+{
+    sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_KV_LOG_LAST);
+    int err;
+
+    bind_i(q, 1, seq_of(rev + 1, 0));
+    err = conn_get(&r->conn, q, QE_CORRUPT);
+    if (!err)
+        *n = rev_of(col_i(q, 0)) == rev ? sub_of(col_i(q, 0)) + 1 : 0;
+    conn_reset(q);
+    return err;
+}
+
 int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
                        const struct store_range *range)
 {

@@ -78,21 +78,34 @@ void node_clear(struct node *n, uint64_t ino)
     remember(n);
 }
 
-int node_load(struct store *s, uint64_t ino, struct node *n)
+static int load(struct store *s, enum stmt which, int64_t number, struct node *n)
 {
-    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_NODE_GET);
+    sqlite3_stmt *q = conn_stmt(&s->conn, which);
     int err;
 
-    node_clear(n, ino);
-    bind_u(q, 1, ino);
+    bind_i(q, 1, number);
     err = conn_get(&s->conn, q, QE_NOENT);
     if (err)
         return err;
+    if (which == STMT_NODE_OF_VERSION)
+        n->ino = col_u(q, 23);
     err = from_row(q, n);
     conn_reset(q);
     if (!err)
         remember(n);
     return err;
+}
+
+int node_load(struct store *s, uint64_t ino, struct node *n)
+{
+    node_clear(n, ino);
+    return load(s, STMT_NODE_GET, (int64_t)ino, n);
+}
+
+int node_load_of_version(struct store *s, int64_t seq, struct node *n)
+{
+    node_clear(n, 0);
+    return load(s, STMT_NODE_OF_VERSION, seq, n);
 }
 
 int node_load_name(struct store *s, uint64_t parent, struct store_bytes name, struct node *n)
@@ -461,7 +474,7 @@ int node_save(struct store *s, struct txn *t, struct node *n, enum store_event_o
     return err;
 }
 
-int node_delete(struct store *s, struct txn *t, struct node *n)
+int node_end(struct store *s, struct txn *t, struct node *n)
 {
     static const struct store_bytes nothing = {"", 0};
     int op = store_ino_kind(n->ino) == STORE_DIR ? STORE_EV_RMDIR : STORE_EV_DELETE;
@@ -486,10 +499,25 @@ int node_delete(struct store *s, struct txn *t, struct node *n)
     n->live = false;
     if (!err)
         err = put_node(s, n);
-    if (!err)
-        err = end_binding(s, t, n);
     account(s, n);
     return err;
+}
+
+int node_delete(struct store *s, struct txn *t, struct node *n)
+{
+    const int err = end_binding(s, t, n);
+
+    return err ? err : node_end(s, t, n);
+}
+
+int nodes_end_bindings(struct store *s, const struct txn *t, int64_t n)
+{
+    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_NAMEH_FILL);
+
+    assert(n <= t->sub);
+    bind_i(q, 1, seq_of(t->rev, t->sub - n));
+    bind_i(q, 2, t->rev);
+    return conn_run(&s->conn, q);
 }
 
 int node_touch(struct store *s, struct txn *t, struct node *dir, int subdirs)

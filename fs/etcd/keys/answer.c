@@ -148,6 +148,8 @@ static int answer_delete(struct txn_answer *a, const Etcdserverpb__DeleteRangeRe
 
     if (r->prev_kv && a->user->uid == 0) {
         deleted.n = shown.n;
+    } else if (a->is_alone && a->user->uid == 0) { /* all events of the revision are its own */
+        err = a->took_rev ? store_kv_count_events(a->reader, a->base + 1, &deleted.n) : 0;
     } else if (!err) { /* other users may delete keys that they cannot read */
         a->names_only = true;
         err = answer_scan(a, &range, 0, old_key, &deleted);
@@ -213,7 +215,7 @@ static int answer_txn(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn)
     return err;
 }
 
-static int answer_once(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
+static int answer_once(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn)
 {
     int err;
 
@@ -223,24 +225,24 @@ static int answer_once(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn
     if (!err && !a->base)
         a->oldest = a->base = a->span.rev;
     if (!err)
-        err = alone ? answer_op(a, txn->success[0]) : answer_txn(a, txn);
+        err = a->is_alone ? answer_op(a, txn->success[0]) : answer_txn(a, txn);
     store_read_end(a->reader);
     encode_header(&a->out, a->task->door, revision_now(a));
     return err ? err : a->out.err;
 }
 
-int answer_make(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn, bool alone)
+int answer_make(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn)
 {
     int err;
 
     a->wrote = a->base != 0;
     a->oldest = a->wrote ? a->base : INT64_MAX;
     a->out.measures_from = UNMEASURED_MAX;
-    err = answer_once(a, txn, alone);
+    err = answer_once(a, txn);
     if (err || !a->out.measured)
         return err;
     err = check_size(a);
     a->out.measures_from = a->out.measured = 0;
     buf_clear(&a->out.bytes);
-    return err ? err : answer_once(a, txn, alone);
+    return err ? err : answer_once(a, txn);
 }

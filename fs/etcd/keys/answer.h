@@ -13,9 +13,11 @@ struct txn_answer {
     /* The caller's. */
     const struct task *task;
     struct store_reader *reader;
-    bool on_loop;                  /* QE_AGAIN beyond LOOP_ROWS or LOOP_BYTES */
-    bool reads_nothing;            /* only puts, which show nothing */
-    int64_t base;                  /* the revision before a write; 0: nothing was written */
+    bool on_loop;       /* QE_AGAIN beyond LOOP_ROWS or LOOP_BYTES */
+    bool reads_nothing; /* only puts, which show nothing */
+    bool is_alone;      /* it stands for a call with one step, and has that step's answer */
+    bool took_rev;      /* its write has changed something */
+    int64_t base;       /* the revision before a write; 0: nothing was written */
     const struct store_user *user; /* who reads */
     struct encoder out;            /* the caller frees it */
     struct buf left_out;           /* likewise: the first key that the user may not read */
@@ -29,8 +31,7 @@ struct txn_answer {
     size_t rows_since_pause, bytes_at_pause;
 };
 
-/* `alone`: the transaction stands for a call with one step, and the answer is that step's. */
-int answer_make(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn, bool alone);
+int answer_make(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn);
 
 /* ---- For range.c ---- */
 

@@ -23,6 +23,7 @@ struct kv_call {
     enum store_op_kind kind; /* of its command, */
     struct buf steps;        /* which has these; empty once it is submitted */
     int64_t base;            /* the revision before its write; 0: it only reads */
+    bool took_rev;           /* the write has changed something */
     struct buf answer;       /* a worker's */
     struct buf left_out;     /* as in the answer */
 };
@@ -35,9 +36,11 @@ static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_l
                            .reader = reader,
                            .on_loop = on_loop,
                            .reads_nothing = c->base && !c->shows_state,
+                           .is_alone = c->txn == &c->alone.txn,
+                           .took_rev = c->took_rev,
                            .base = c->base,
                            .user = &c->user};
-    int err = answer_make(&a, c->txn, c->txn == &c->alone.txn);
+    int err = answer_make(&a, c->txn);
 
     if (on_loop)
         keys_spend(c->task.door, LOOP_ROWS - a.rows_left + (int64_t)a.out.bytes.len / BYTES_A_ROW);
@@ -109,10 +112,14 @@ static void answer(struct task *task)
 
 static void applied(struct task *task)
 {
+    struct kv_call *c = (struct kv_call *)task;
+
     if (task->err == QE_NOSPC)
         door_note_no_space(task->door);
-    if (!task->err)
-        ((struct kv_call *)task)->base = task->rev - (int64_t)task->ino;
+    if (!task->err) {
+        c->took_rev = task->ino != 0;
+        c->base = task->rev - c->took_rev;
+    }
     answer(task);
 }
 

@@ -65,11 +65,12 @@ int kv_count_event(struct store *s, struct txn *t, struct store_bytes key);
 /* Writes that event. `was` is the key's row; `seq` 0 deletes the key. */
 int kv_note(struct store *s, struct txn *t, struct store_bytes key, const struct kv_row *was,
             int64_t seq, int64_t lease);
-/* For the deletion of all keys of a range, from level 6 on. kv_note_deletion writes only the event
- * of each key, in order. kv_move_deleted then moves the rows of the last `n` events to kv_gone. */
-int kv_note_deletion(struct store *s, struct txn *t, struct store_bytes key,
-                     const struct kv_row *was);
-int kv_move_deleted(struct store *s, const struct txn *t, int64_t n);
+/* For the deletion of all keys of a range, from level 6 on. The first key gets kv_note. Each other
+ * one gets kv_count_deletion, in order. kv_note_deletions then writes the rows of these `n`. */
+void kv_count_deletion(struct store *s, struct txn *t, struct store_bytes key,
+                       const struct kv_row *was);
+int kv_note_deletions(struct store *s, const struct txn *t, int64_t n, struct store_bytes first,
+                      struct store_bytes last);
 /* The file has a newer row in ver, and the key is as it was. */
 int kv_refresh(struct store *s, struct store_bytes key, const struct kv_row *was, int64_t seq);
 int kv_sum(struct conn *c, uint64_t *hash, int64_t *live_bytes); /* adds those of all live rows */
@@ -161,6 +162,10 @@ struct kv_command { /* a STORE_OP_KV under way */
 struct kv_scan kv_command_scan(struct kv_command *c, unsigned want);
 /* `lease` is the store's id of the step's lease. */
 int kv_put(struct kv_command *c, const struct store_step *step, uint64_t lease);
+int kv_check_removal(struct kv_command *c, const struct store_attr *file); /* QE_ACCES */
+
+/* ---- kv_delete.c ---- */
+
 int kv_delete(struct kv_command *c, const struct store_step *step);
 
 #endif

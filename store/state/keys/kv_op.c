@@ -3,8 +3,8 @@
  * 1. All compares are decided on the state before, nested ones too. That chooses the steps.
  * 2. The chosen steps are checked in order, on the state before: revisions, leases, the keys whose
  *    value or lease is kept, and the right to read what the answer will show.
- * 3. The puts and deletes run in order (kv_write.c), in a savepoint. A lone put of a key that is
- *    there needs none, since it is refused before it writes.
+ * 3. The puts and deletes run in order (kv_write.c, kv_delete.c), in a savepoint. A lone put of a
+ *    key that is there needs none, since it is refused before it writes.
  *
  * The store makes no answer. The member that was asked reads it afterwards, from the history. */
 #include <stdlib.h>

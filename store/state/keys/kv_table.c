@@ -143,29 +143,32 @@ int kv_note(struct store *s, struct txn *t, struct store_bytes key, const struct
     return err ? err : put_row(s, key, was, &is);
 }
 
-int kv_note_deletion(struct store *s, struct txn *t, struct store_bytes key,
-                     const struct kv_row *was)
+void kv_count_deletion(struct store *s, struct txn *t, struct store_bytes key,
+                       const struct kv_row *was)
 {
-    const struct kv_row is = {.id = seq_of(t->rev, t->key_events)};
-
-    account_row(s, key, was, &is);
-    return write_event(s, t, key, was, &is);
+    invariant(t->key_events++ < INT64_C(1) << STORE_SUB_BITS);
+    account_row(s, key, was, &(struct kv_row){0});
 }
 
-int kv_move_deleted(struct store *s, const struct txn *t, int64_t n)
+int kv_note_deletions(struct store *s, const struct txn *t, int64_t n, struct store_bytes first,
+                      struct store_bytes last)
 {
-    static const enum stmt steps[] = {STMT_KV_GONE_FILL, STMT_KV_DELETE_BETWEEN};
+    static const enum stmt steps[] = {STMT_KV_LOG_FILL, STMT_KV_GONE_FILL, STMT_KV_DELETE_BETWEEN};
     int err = 0;
 
     for (size_t i = 0; !err && i < sizeof steps / sizeof *steps; i++) {
         sqlite3_stmt *q = conn_stmt(&s->conn, steps[i]);
 
-        bind_i(q, 1, seq_of(t->rev, t->key_events - n));
-        bind_i(q, 2, seq_of(t->rev, t->key_events - 1));
+        bind_b(q, 1, first.data, first.len);
+        bind_b(q, 2, last.data, last.len);
+        if (steps[i] == STMT_KV_GONE_FILL)
+            bind_i(q, 3, seq_of(t->rev, t->key_events - n - 1));
         err = conn_run(&s->conn, q);
         if (!err && sqlite3_changes(s->conn.db) != n)
             err = QE_CORRUPT;
     }
+    if (!err && sqlite3_last_insert_rowid(s->conn.db) != seq_of(t->rev, t->key_events - 1))
+        err = QE_CORRUPT;
     return err;
 }
 

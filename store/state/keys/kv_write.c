@@ -1,7 +1,4 @@
-/* Puts and deletes of keys, made of the operations on the tree. A put makes the directories that it
- * needs. A delete never removes one. */
-#include <stdlib.h>
-#include <string.h>
+/* Puts of keys, made of the operations on the tree. A put makes the directories that it needs. */
 #include <sys/stat.h>
 
 #include "store/state/keys/kv.h"
@@ -60,7 +57,7 @@ static int64_t last_seq(const struct kv_command *c)
     return seq_of(c->t->rev, c->t->sub - 1);
 }
 
-static int check_removal(struct kv_command *c, const struct store_attr *file)
+int kv_check_removal(struct kv_command *c, const struct store_attr *file)
 {
     struct store_attr dir;
     int err = c->user ? attr_of(c, file->parent, &dir) : 0;
@@ -129,7 +126,7 @@ static int step_aside(struct kv_command *c, const struct place *p, struct store_
     int err = attr_of(c, *ino, &file);
 
     if (!err)
-        err = check_removal(c, &file);
+        err = kv_check_removal(c, &file);
     if (err)
         return err;
     /* Those who could read the file still can, and no group gets the right to remove it. */
@@ -231,7 +228,7 @@ static int find_file(struct kv_command *c, const struct store_step *step, int64_
     if (!err && !kv_allows(c->user, &file, KV_WRITE))
         err = QE_ACCES;
     if (!err && attaches)
-        err = check_removal(c, &file);
+        err = kv_check_removal(c, &file);
     if (!err)
         *op = (struct store_op){
             .kind = STORE_OP_COMMIT, .ino = file.ino, .valid = c->user ? STORE_ATTR_KILLPRIV : 0};
@@ -276,102 +273,5 @@ int kv_put(struct kv_command *c, const struct store_step *step, uint64_t lease)
         err = kv_note(c->s, c->t, key, &was, last_seq(c),
                       step->flags & STORE_STEP_KEEPS_LEASE ? was.lease : step->number);
     buf_fini(&path);
-    return err;
-}
-
-/* ---- Delete ---- */
-
-struct deletion {
-    struct kv_scan scan;
-    struct buf keys;     /* of each key its length, and its bytes */
-    struct kv_row *rows; /* owned */
-    size_t n, cap;
-};
-
-static int collect_key(void *data, const struct store_kv *kv)
-{
-    struct deletion *d = data;
-    struct buf *keys = &d->keys;
-    const uint32_t len = (uint32_t)kv->key.len;
-    int err = buf_append(keys, &len, sizeof len);
-
-    if (!err)
-        err = buf_append(keys, kv->key.data, len);
-    if (!err && !(err = ARRAY_RESERVE(d->rows, d->cap, d->n + 1)))
-        d->rows[d->n++] = d->scan.row;
-    return err || keys->len <= 2 * (size_t)STORE_KV_BYTES_MAX ? err : QE_2BIG;
-}
-
-/* Does what STORE_OP_UNLINK does. A directory that loses many files is written only once. */
-static int unlink_file(struct kv_command *c, uint64_t ino)
-{
-    struct node file, dir;
-    int err;
-
-    if (c->t->sub >= STORE_KV_ROWS_MAX)
-        return QE_2BIG;
-    node_clear(&dir, 0);
-    err = node_load(c->s, ino, &file);
-    if (!err)
-        err = file.live ? node_delete(c->s, c->t, &file) : QE_CORRUPT;
-    if (!err && c->t->touched != file.parent && !(err = dir_load(c->s, file.parent, &dir)))
-        err = node_touch(c->s, c->t, &dir, 0);
-    node_fini(&dir);
-    node_fini(&file);
-    return err == QE_NOENT ? QE_CORRUPT : err;
-}
-
-/* Root needs no check of rights, so it reads only the inode's number. */
-static int find_removable(struct kv_command *c, int64_t seq, struct store_attr *file)
-{
-    sqlite3_stmt *q = conn_stmt(&c->s->conn, STMT_VER_INO);
-    int err;
-
-    if (c->user) {
-        err = kv_file(&c->s->conn, seq, file);
-        return err ? err : check_removal(c, file);
-    }
-    bind_i(q, 1, seq);
-    err = conn_get(&c->s->conn, q, QE_CORRUPT);
-    if (!err)
-        file->ino = col_u(q, 0);
-    conn_reset(q);
-    return err;
-}
-
-static int delete_key(struct kv_command *c, struct store_bytes key, const struct kv_row *was,
-                      bool in_bulk)
-{
-    struct store_attr file;
-    int err = find_removable(c, was->seq, &file);
-
-    if (!err)
-        err = kv_count_event(c->s, c->t, key);
-    if (!err)
-        err = unlink_file(c, file.ino);
-    if (err)
-        return err;
-    return in_bulk ? kv_note_deletion(c->s, c->t, key, was) : kv_note(c->s, c->t, key, was, 0, 0);
-}
-
-int kv_delete(struct kv_command *c, const struct store_step *step)
-{
-    struct deletion d = {.scan = kv_command_scan(c, 0)};
-    int err = kv_scan(&d.scan, &step->range, KV_TEXT(""), collect_key, &d);
-    /* The range of another user than root may leave keys out. */
-    const bool in_bulk = d.n > 1 && !c->user && c->s->st.level >= STORE_KEYS_2_LEVEL;
-
-    for (size_t i = 0, at = 0; !err && i < d.n; i++) {
-        uint32_t len;
-
-        memcpy(&len, d.keys.data + at, sizeof len);
-        at += sizeof len;
-        err = delete_key(c, (struct store_bytes){d.keys.data + at, len}, &d.rows[i], in_bulk);
-        at += len;
-    }
-    if (!err && in_bulk)
-        err = kv_move_deleted(c->s, c->t, (int64_t)d.n);
-    buf_fini(&d.keys);
-    free(d.rows);
     return err;
 }
