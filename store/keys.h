@@ -16,6 +16,8 @@ enum {
     /* Of those steps, with an end. Only below level 6, where each may pass many deleted keys. */
     STORE_KV_RANGES_MAX = 3 * 128,
     STORE_KV_ROWS_MAX = 1000000,   /* keys that a command changes; rows that it looks at (kv.h) */
+    STORE_KV_ROW_BYTES = 4096,     /* so many bytes of keys and values count as one more row */
+    STORE_KV_UNDO_ROWS = 17,       /* what the way to an old row of a key counts at most */
     STORE_KV_BYTES_MAX = 128 << 20 /* of the keys that a command changes, without their values */
 };
 
@@ -107,6 +109,8 @@ struct store_kv_view {
     bool was_allowed;     /* the store has let a command show this, so there is no QE_ACCES */
     bool is_history;      /* the client named the revision: today's permissions count, too */
     struct buf *left_out; /* if it is empty, it gets the first key that is left out; may be NULL */
+    /* QE_2BIG when compares have read so many bytes of values; may be NULL. */
+    int64_t *compare_bytes_left;
 };
 
 struct store_kv {

@@ -65,7 +65,8 @@ static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view
                             .counts_from = 0,
                             .with_values = view->with_values,
                             .was_allowed = view->was_allowed,
-                            .left_out = view->left_out};
+                            .left_out = view->left_out,
+                            .compare_bytes_left = view->compare_bytes_left};
 }
 
 int store_kv_range(struct store_reader *r, struct store_kv_view *view,

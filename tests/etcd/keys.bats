@@ -79,6 +79,12 @@ entries() { find . -mindepth 1 | wc -l; }
     keys too_many_rows
 }
 
+# bats test_tags=long
+@test "so is one that would read too many directories, old versions or long values" {
+    chmod 755 .
+    keys too_many_other_rows
+}
+
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
 # bats test_tags=long

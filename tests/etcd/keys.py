@@ -202,25 +202,61 @@ def as_nobody() -> Iterator[None]:
         os.seteuid(0)
 
 
+def many(step: Message, field: str, lists: int, each: int = 42) -> list[Message]:
+    return [{"request_txn": {field: [step] * each}}] * lists
+
+
+def refused_outside_the_log(what: str, txn: Message) -> None:
+    """Another entry may come meanwhile by chance, but not beside each of three tries."""
+    put_first = [{"request_put": {"key": b64(PREFIX + "d/new")}}, *txn["success"]]
+    for _ in range(3):
+        before = call("maintenance/status", {})["raftIndex"]
+        error = json.load(send("kv/txn", {**txn, "success": put_first}))["error"]
+        expect(f"the refusal of {what}", error, "etcdserver: request is too large")
+        if call("maintenance/status", {})["raftIndex"] == before:
+            return
+    sys.exit(f"{what}: each refusal has made an entry of the log")
+
+
 def too_many_rows() -> None:
     """The ranges of `gets` have 1,050,000 keys together."""
     os.mkdir("d")
     os.chmod("d", 0o777)
     put_many(500, "d/{}")
-    gets = [{"request_txn": {"success": [{"request_range": ALL}] * 42}}] * 50
-    deletes = [{"request_txn": {"success": [{"request_delete_range": ALL}] * 42}}] * 50
-    writes = [{"request_put": {"key": b64(PREFIX + "d/new")}}, *gets]
+    gets = many({"request_range": ALL}, "success", 50)
+    deletes = many({"request_delete_range": ALL}, "success", 50)
     exist = {**ALL, "target": "VERSION", "result": "GREATER"}
     with as_nobody():
-        before = call("maintenance/status", {})["raftIndex"]
-        for _ in range(3):
-            error = json.load(send("kv/txn", {"compare": [exist], "success": writes}))["error"]
-            expect("the refusal", error, "etcdserver: request is too large")
-        entries = int(call("maintenance/status", {})["raftIndex"]) - int(before)
-        expect(f"{entries} new entries of the log are fewer than the refusals", entries < 3, True)
-        answer = call("kv/txn", {"compare": [exist], "success": deletes, "failure": writes})
+        refused_outside_the_log("many keys", {"compare": [exist], "success": gets})
+        answer = call("kv/txn", {"compare": [exist], "success": deletes, "failure": gets})
     expect("the other branch and deleted keys do not count", answer["succeeded"], True)
     expect("what is left", os.listdir("d"), [])
+
+
+def too_many_other_rows() -> None:
+    """Each Txn reads fewer than a million keys. It is over a limit by what else it reads."""
+    os.mkdir("d")
+    os.chmod("d", 0o777)
+    put_many(500, "d/" + "deep/" * 200 + "{}/key")
+    deep = {"key": b64(PREFIX + "d/deep/"), "range_end": b64(PREFIX + "d/deep0")}
+    with as_nobody():
+        refused_outside_the_log("deep keys", {"success": [{"request_range": deep}] * 11})
+
+    put_many(500, "d/old/{}")
+    old = {"key": b64(PREFIX + "d/old/"), "range_end": b64(PREFIX + "d/old0")}
+    old["revision"] = str(revision(call("maintenance/status", {})))
+    for _ in range(2):
+        put_many(500, "d/old/{}")
+    with as_nobody():
+        refused_outside_the_log("old keys", {"success": many({"request_range": old}, "success", 3)})
+
+    with open("d/long", "wb") as file:
+        file.write(b"v" * 2**20)
+    compare = {"key": b64(PREFIX + "d/long"), "target": "VALUE", "result": "GREATER"}
+    refused_outside_the_log("a long value", {"success": many(compare, "compare", 4, 65)})
+    delete = {"request_delete_range": {"key": compare["key"]}}
+    call("kv/txn", {"success": [*many(compare, "compare", 4, 64), delete]})
+    expect("256M may be compared", os.path.exists("d/long"), False)
 
 
 def unreadable() -> None:

@@ -1,20 +1,36 @@
 #include "fs/etcd/keys/cost.h"
 
+enum {
+    /* The store's limit of rows lets a write compare 4G, which holds up others for seconds. */
+    COMPARED_BYTES_MAX = 256 << 20,
+    DELETED_KEY_BYTES = 64, /* what a deleted key counts in the history at least */
+};
+
 struct txn_cost {
     const struct task *task;
     struct store_reader *reader;
     struct store_kv_span span;
     struct store_kv_view view;
+    bool is_exact; /* it reads the keys and their directories; else it only counts keys */
     /* Deletes may overlap, and a key is deleted only once. So a delete counts only if it begins
      * behind this key, where the earlier ones end. */
     struct store_bytes deleted_to;
     bool deleted_to_end;
 };
 
+static int count_keys(struct txn_cost *c, const struct store_range *range)
+{
+    if (task_is_abandoned(c->task))
+        return QE_INTR;
+    if (c->is_exact)
+        return store_kv_range(c->reader, &c->view, range, (struct store_bytes){0}, NULL, NULL);
+    return range->end.len ? store_kv_charge(c->reader, &c->view, range) : 0;
+}
+
 /* The store reads the keys of an answer only to check rights. */
 static int count_shown(struct txn_cost *c, struct store_range range)
 {
-    return c->view.user->uid && range.end.len ? store_kv_charge(c->reader, &c->view, &range) : 0;
+    return c->view.user->uid ? count_keys(c, &range) : 0;
 }
 
 static int count_range(struct txn_cost *c, const Etcdserverpb__RangeRequest *r)
@@ -35,14 +51,18 @@ static int count_delete(struct txn_cost *c, const Etcdserverpb__DeleteRangeReque
     const struct store_bytes end = range.end.len ? range.end : range.key;
     const bool may_overlap =
         c->deleted_to_end || store_bytes_compare(range.key, c->deleted_to) <= 0;
-    const int err = r->prev_kv ? count_shown(c, range) : 0;
+    int err = r->prev_kv ? count_shown(c, range) : 0;
 
     if (range.end.len == 1 && r->range_end.data[0] == 0)
         c->deleted_to_end = true;
     else if (store_bytes_compare(end, c->deleted_to) > 0)
         c->deleted_to = end;
-    return err || may_overlap || !range.end.len ? err
-                                                : store_kv_charge(c->reader, &c->view, &range);
+    if (err || may_overlap)
+        return err;
+    c->view.names_only = true;
+    err = count_keys(c, &range);
+    c->view.names_only = false;
+    return err;
 }
 
 static int count_txn(struct txn_cost *c, const Etcdserverpb__TxnRequest *txn)
@@ -71,47 +91,86 @@ static int count_txn(struct txn_cost *c, const Etcdserverpb__TxnRequest *txn)
 
 /* Other errors than QE_2BIG and QE_INTR are left to the store, which knows which of them comes
  * first. */
-static int count(const struct task *task, const Etcdserverpb__TxnRequest *txn,
-                 struct store_reader *reader, int64_t *rows_left)
+static int count(struct txn_cost c, const Etcdserverpb__TxnRequest *txn, int64_t *rows_left)
 {
-    const struct store_user user = user_of(door_client(task->call));
-    struct txn_cost c = {.task = task, .reader = reader, .deleted_to = {"", 0}};
+    const struct store_user user = user_of(door_client(c.task->call));
+    int64_t bytes_left = COMPARED_BYTES_MAX;
     int err;
 
-    if (keys_read_begin(reader, &c.span))
+    if (keys_read_begin(c.reader, &c.span))
         return 0;
-    c.view = (struct store_kv_view){.rev = c.span.rev, .user = &user, .rows_left = *rows_left};
+    c.view = (struct store_kv_view){.rev = c.span.rev,
+                                    .user = &user,
+                                    .rows_left = *rows_left,
+                                    .compare_bytes_left = &bytes_left};
+    c.deleted_to = (struct store_bytes){"", 0};
     err = count_txn(&c, txn);
-    store_read_end(reader);
+    store_read_end(c.reader);
     *rows_left = c.view.rows_left;
     return err == QE_2BIG || err == QE_INTR ? err : 0;
+}
+
+static bool is_root(const struct task *task)
+{
+    return user_of(door_client(task->call)).uid == 0;
+}
+
+/* For another user than root, each key may need a walk of its directories, and a range may be of an
+ * old revision. A step of one key counts fewer rows than it has bytes, apart from its value. */
+static double most_rows(const struct task *task, const struct txn_plan *plan,
+                        const struct store_glance *tree)
+{
+    const double rows_of_bytes = (double)tree->live_bytes / STORE_KV_ROW_BYTES;
+    double keys = (double)tree->n_files, rows_of_key = 1;
+
+    if (!is_root(task))
+        rows_of_key += (double)tree->n_dirs;
+    if (!is_root(task) && plan->oldest_rev != INT64_MAX) {
+        keys += (double)tree->hist_bytes / DELETED_KEY_BYTES;
+        rows_of_key += STORE_KV_UNDO_ROWS;
+    }
+    return (double)plan->n_ranges * (keys * rows_of_key + rows_of_bytes) + (double)plan->steps.len;
+}
+
+/* Tells by upper bounds, without reading a key. */
+static bool is_within_limits(const struct task *task, const struct txn_plan *plan,
+                             const struct store_glance *tree)
+{
+    const int64_t each_compare = plan->n_ranges ? tree->live_bytes : tree->max_value;
+    const double compared = (double)plan->n_values * (double)each_compare;
+
+    return compared <= COMPARED_BYTES_MAX &&
+           most_rows(task, plan, tree) + compared / STORE_KV_ROW_BYTES <= STORE_KV_ROWS_MAX;
 }
 
 bool cost_may_be_high(const struct task *task, const Etcdserverpb__TxnRequest *txn,
                       const struct txn_plan *plan)
 {
     struct door *door = task->door;
+    const struct txn_cost cost = {.task = task, .reader = door->reader, .is_exact = true};
     int64_t rows_left = LOOP_ROWS - (int64_t)plan->n_steps;
     struct store_glance glance;
     int err;
 
-    if (!plan->n_ranges)
+    if (!plan->shows_state)
         return false;
     replica_glance(door->replica, &glance);
-    if (glance.level < STORE_KEYS_2_LEVEL ||
-        (int64_t)plan->n_ranges * (glance.n_files + glance.n_dirs) <= STORE_KV_ROWS_MAX)
+    if (glance.level < STORE_KEYS_2_LEVEL || is_within_limits(task, plan, &glance))
         return false;
     if (rows_left <= 0 || door->is_busy)
         return true;
-    err = count(task, txn, door->reader, &rows_left);
+    err = count(cost, txn, &rows_left);
     keys_spend(door, LOOP_ROWS - rows_left);
     return err != 0;
 }
 
+/* Counting is far quicker than reading, and for root it is all that the store does. */
 int cost_check(const struct task *task, const Etcdserverpb__TxnRequest *txn,
                struct store_reader *reader)
 {
-    int64_t rows_left = STORE_KV_ROWS_MAX;
+    struct txn_cost cost = {.task = task, .reader = reader};
+    int err = count(cost, txn, &(int64_t){STORE_KV_ROWS_MAX});
 
-    return count(task, txn, reader, &rows_left);
+    cost.is_exact = true;
+    return err || is_root(task) ? err : count(cost, txn, &(int64_t){STORE_KV_ROWS_MAX});
 }

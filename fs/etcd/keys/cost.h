@@ -1,8 +1,8 @@
-/* Finds out whether a write would read too many keys, before it enters the log.
+/* Finds out whether a write would read too much, before it enters the log.
  *
  * The store refuses such a write only when it reaches the limit, and all writes of all members wait
- * until then. The door decides the compares as store/state/keys/kv_op.c does, and only counts the
- * keys of the other steps. It never counts more than the store, which has the last word. */
+ * until then. So the door decides the compares as the store does, and counts what the chosen steps
+ * read. The store has the last word on a write that the door lets pass. */
 #ifndef QFS_FS_ETCD_KEYS_COST_H
 #define QFS_FS_ETCD_KEYS_COST_H
 

@@ -167,9 +167,11 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
     if (err) {
         task_fail(task, err);
     } else if (plan.puts || plan.deletes) {
+        const bool may_cost = cost_may_be_high(task, txn, &plan);
+
         c->kind = plan_frees(&plan, task->door->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV;
         buf_move(&c->steps, &plan.steps);
-        if (cost_may_be_high(task, txn, &plan) && !door_may_write(task->door))
+        if (may_cost && !door_may_write(task->door))
             task_await_newest(task, check_cost);
         else
             submit_or_fail(task);

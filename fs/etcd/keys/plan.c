@@ -46,6 +46,7 @@ static int add_compare(struct txn_plan *plan, const Etcdserverpb__Compare *compa
         (unsigned)compare->result > ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL)
         return KEYS_BAD_COMPARE;
     step = plan_compare(compare);
+    plan->n_values += step.target == STORE_TARGET_VALUE;
     plan->shows_state = true;
     return add_step(plan, &step);
 }

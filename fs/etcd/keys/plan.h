@@ -13,6 +13,7 @@ struct txn_plan {
     int64_t oldest_rev; /* that a range names; INT64_MAX: none does */
     size_t n_steps;     /* with the compares */
     size_t n_ranges;    /* steps with an end; a delete that shows its keys counts twice */
+    size_t n_values;    /* compares of a value */
     struct writes writes;
 };
 

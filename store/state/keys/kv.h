@@ -133,9 +133,10 @@ struct kv_scan {
     /* Undone events count as rows, and so does the row of a key that was deleted at this position
      * or later. KV_NOW: neither counts. */
     int64_t counts_from;
-    /* These three are as in store_kv_view. */
+    /* These four are as in store_kv_view. */
     bool with_values, was_allowed;
     struct buf *left_out;
+    int64_t *compare_bytes_left;
     struct kv_row row; /* during a callback: that of its key */
 };
 int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_bytes from,

@@ -75,7 +75,7 @@ int kv_spend(const struct kv_guard *g, int64_t rows, size_t bytes)
 {
     if (!g->rows_left)
         return 0;
-    *g->rows_left -= rows + (int64_t)(bytes / 4096);
+    *g->rows_left -= rows + (int64_t)(bytes / STORE_KV_ROW_BYTES);
     return *g->rows_left < 0 ? QE_2BIG : 0;
 }
 

@@ -8,8 +8,9 @@
 #include "store/state/keys/kv.h"
 
 enum {
-    MILESTONE_ROWS = 16, /* what the way over a milestone counts: the longest that it can be */
-    RECENT_EVENTS = 32,  /* so many are read to learn that a scan can do without kv_gone */
+    /* What the way over a milestone counts: the longest that it can be. */
+    MILESTONE_ROWS = STORE_KV_UNDO_ROWS - 1,
+    RECENT_EVENTS = 32, /* so many are read to learn that a scan can do without kv_gone */
 };
 
 int kv_file(struct conn *c, int64_t seq, struct store_attr *out)
@@ -252,7 +253,7 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
 /* ---- Compares ---- */
 
 struct comparing {
-    const struct kv_guard *guard;
+    const struct kv_scan *scan;
     const struct store_step *step;
     struct buf value;
     bool any, holds;
@@ -284,18 +285,26 @@ static bool number_holds(const struct store_step *step, const struct store_kv *k
     return order_is(step->compare, (number > step->number) - (number < step->number));
 }
 
+static int read_compared(struct comparing *c, int64_t seq)
+{
+    int64_t *bytes_left = c->scan->compare_bytes_left;
+    int err;
+
+    buf_clear(&c->value);
+    err = kv_value(c->scan->guard.conn, seq, &c->value);
+    if (!err && bytes_left && (*bytes_left -= (int64_t)c->value.len) < 0)
+        err = QE_2BIG;
+    return err ? err : kv_spend(&c->scan->guard, 0, c->value.len);
+}
+
 static int compare_key(void *data, const struct store_kv *kv)
 {
     struct comparing *c = data;
 
     c->any = true;
     if (c->step->target == STORE_TARGET_VALUE) {
-        int err;
+        const int err = read_compared(c, kv->seq);
 
-        buf_clear(&c->value);
-        err = kv_value(c->guard->conn, kv->seq, &c->value);
-        if (!err)
-            err = kv_spend(c->guard, 0, c->value.len);
         if (err)
             return err;
         c->holds =
@@ -309,7 +318,7 @@ static int compare_key(void *data, const struct store_kv *kv)
 /* Each key of the range must hold. A missing key has zeros, but no value. */
 int kv_holds(struct kv_scan *scan, const struct store_step *compare, bool *holds)
 {
-    struct comparing c = {.guard = &scan->guard, .step = compare};
+    struct comparing c = {.scan = scan, .step = compare};
     int err = kv_scan(scan, &compare->range, KV_TEXT(""), compare_key, &c);
 
     buf_fini(&c.value);
