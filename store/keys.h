@@ -98,6 +98,11 @@ struct store_user {
     const uint32_t *groups;
     size_t n_groups;
 };
+/* The one check of modes, for keys and for the mount. Root is no exception here. `want` has the
+ * bits 4 (read), 2 (write) and 1 (search). */
+bool store_user_in_group(const struct store_user *user, uint32_t gid);
+bool store_user_may(const struct store_user *user, uint32_t mode, uint32_t uid, uint32_t gid,
+                    unsigned want);
 
 struct store_kv_view {
     int64_t rev;                   /* the keys as of this revision, which is kept, */

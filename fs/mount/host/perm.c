@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "store/keys.h"
+
 enum { GROUPS_GUESS = 64 };
 
 int perm_of(fuse_req_t req, struct perm *out)
@@ -39,19 +41,23 @@ void perm_fini(struct perm *p)
     p->n_groups = 0;
 }
 
+static struct store_user as_user(const struct perm *p)
+{
+    return (struct store_user){p->uid, p->gid, p->groups, p->n_groups};
+}
+
 bool perm_in_group(const struct perm *p, gid_t gid)
 {
-    for (size_t i = 0; i < p->n_groups; i++)
-        if (p->groups[i] == gid)
-            return true;
-    return p->gid == gid;
+    const struct store_user user = as_user(p);
+
+    return store_user_in_group(&user, gid);
 }
 
 bool perm_allows(const struct perm *p, uint32_t mode, uint32_t uid, uint32_t gid, unsigned want)
 {
-    unsigned have = p->uid == uid ? mode >> 6 : perm_in_group(p, gid) ? mode >> 3 : mode;
+    const struct store_user user = as_user(p);
 
-    return p->uid == 0 || (have & want) == want;
+    return p->uid == 0 || store_user_may(&user, mode, uid, gid, want);
 }
 
 int perm_find(const struct perm *p, struct store_reader *r, int64_t at, const char *path, size_t len, struct store_attr *out)

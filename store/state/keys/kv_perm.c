@@ -7,7 +7,7 @@
 
 #include "store/state/keys/kv.h"
 
-static bool in_group(const struct store_user *user, uint32_t gid)
+bool store_user_in_group(const struct store_user *user, uint32_t gid)
 {
     for (size_t i = 0; i < user->n_groups; i++)
         if (user->groups[i] == gid)
@@ -15,17 +15,19 @@ static bool in_group(const struct store_user *user, uint32_t gid)
     return user->gid == gid;
 }
 
+bool store_user_may(const struct store_user *user, uint32_t mode, uint32_t uid, uint32_t gid,
+                    unsigned want)
+{
+    const unsigned have = user->uid == uid                 ? mode >> 6
+                          : store_user_in_group(user, gid) ? mode >> 3
+                                                           : mode;
+
+    return (have & want) == want;
+}
+
 bool kv_allows(const struct store_user *user, const struct store_attr *attr, unsigned want)
 {
-    unsigned have = attr->mode;
-
-    if (!user)
-        return true;
-    if (user->uid == attr->uid)
-        have >>= 6;
-    else if (in_group(user, attr->gid))
-        have >>= 3;
-    return (have & want) == want;
+    return !user || store_user_may(user, attr->mode, attr->uid, attr->gid, want);
 }
 
 bool kv_may_remove(const struct store_user *user, const struct store_attr *dir, uint32_t owner)
