@@ -1,6 +1,10 @@
-# Three members on one machine, to try it: podman-compose -f examples/container/compose.yaml up --build
-# On three machines run one service each, with real host names in INIT. They share a secret until each has made a key of its own:
-# openssl rand -hex 32 > examples/container/quorumfs.key
+# Three members on one machine, to try it. As root:
+#     openssl rand -hex 32 > examples/container/quorumfs.key
+#     podman-compose --podman-run-args=--pid=host -f examples/container/compose.yaml up --build
+#     echo v > /mnt/quorumfs/a/q/f; cat /mnt/quorumfs/b/q/f
+# The option is for Debian 12's podman-compose, which ignores `pid: host`.
+# The members share the secret in quorumfs.key until each has made a key of its own.
+# On three machines run one service each, with real host names in INIT and port 7400 published.
 x-member: &member
   build: {context: ../.., dockerfile: examples/container/Containerfile}
   devices: [/dev/fuse]
@@ -26,4 +30,4 @@ services:
     environment: {INIT: "--id 3 --cluster 1=a:7400,2=b:7400,3=c:7400 --key /run/secrets/quorumfs.key"}
     volumes: [data-c:/var/lib/quorumfs, {type: bind, source: /mnt/quorumfs/c, target: /mnt, bind: {propagation: rshared, create_host_path: true}}]
 volumes: {data-a: {}, data-b: {}, data-c: {}}
-secrets: {quorumfs.key: {file: quorumfs.key}}
+secrets: {quorumfs.key: {file: ./quorumfs.key}} # without ./, podman-compose makes a volume of that name

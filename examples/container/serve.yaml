@@ -43,4 +43,4 @@ services:
     ports: ["127.0.0.1:23793:2379"]
     volumes: [data-c:/var/lib/quorumfs]
 volumes: {data-a: {}, data-b: {}, data-c: {}}
-secrets: {quorumfs.key: {file: quorumfs.key}}
+secrets: {quorumfs.key: {file: ./quorumfs.key}} # without ./, podman-compose makes a volume of that name

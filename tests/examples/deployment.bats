@@ -132,6 +132,15 @@ for s in services.values():
 EOF
 }
 
+@test "the compose files name their secret by a path, which podman-compose cannot take for a volume" {
+    python3 - "$QFS_EXAMPLES"/container/*.yaml <<'EOF'
+import sys, yaml
+for name in sys.argv[1:]:
+    secret, = yaml.safe_load(open(name))["secrets"].values()
+    assert secret["file"].startswith("./"), (name, secret)
+EOF
+}
+
 @test "the container's entry point makes the data directory once and mounts it" {
     mkdir "$S/volume"
     start_it() {
