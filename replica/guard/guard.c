@@ -262,7 +262,7 @@ static void guard_tick(struct raft_io *io)
 {
     struct guard *g = guard_of(io);
 
-    if (g->failed)
+    if (g->failed || g->close_cb) /* raft_uv ticks on while the connections close, which waits for the resolver */
         return;
     guard_peer_tick(g);
     g->tick(io);

@@ -166,3 +166,27 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     mounts 1
     same "where it waits" "$(waits_at)" 127.0.1.1:7400
 }
+
+# bats test_tags=long
+@test "a member that is stopped while the name server is silent logs no error" {
+    local server member
+    echo 'nameserver 127.0.0.1' >"$QFS_ROOT/resolv.conf"
+    at 1 mount --bind "$QFS_ROOT/resolv.conf" /etc/resolv.conf
+    quorumfs_at 1 init DIR --id 1 --cluster 1=host1:7400,2=b:7400,3=c:7400 --insecure yes
+    at 1 timeout 60 python3 -c 'import socket, sys, os
+s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("127.0.0.1", 53)); open(sys.argv[1], "w").write(str(os.getpid()))
+s.recv(512); open(sys.argv[2], "w")
+while True: s.recv(512)' "$QFS_ROOT/server" "$QFS_ROOT/asked" &
+    server=$!
+    wait_until 10 test -s "$QFS_ROOT/server"
+    at 1 sh -c 'echo $$ >"$1" && shift && exec "$@"' sh "$QFS_ROOT/member" \
+        env RES_OPTIONS='timeout:3 attempts:1' "$QUORUMFS" serve "$QFS_ROOT/d1" 2>"$QFS_ROOT/log" &
+    member=$!
+    wait_until 30 test -e "$QFS_ROOT/asked"
+    kill "$(cat "$QFS_ROOT/member")"
+    wait "$member"
+    kill "$(cat "$QFS_ROOT/server")"
+    wait "$server" || true
+    at 1 umount /etc/resolv.conf
+    same "the errors in its log" "$(grep error "$QFS_ROOT/log")" ""
+}
