@@ -135,7 +135,8 @@ endif()
 install(TARGETS quorumfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES fs/quorumfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME quorumfs)
 install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS)
+install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS
+    PATTERN quorumfs.key EXCLUDE) # the secret of the compose files
 install(FILES examples/systemd/quorumfs@.service examples/systemd/quorumfs-serve@.service examples/systemd/quorumfs-follow@.service
     examples/systemd/quorumfs-join@.service examples/systemd/quorumfs-join@.timer
     DESTINATION lib/systemd/system) # where systemd looks, whatever the libdir is
