@@ -53,6 +53,48 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     wait_until 10 grep -q "is refused: \"$live/conf\" was made by somebody else" out
 }
 
+draft_is_ready() { [ "$(find "$live"/..0.* -type f 2>/dev/null | wc -l)" = 1001 ]; }
+
+follow_large_directory() {
+    mkdir -p src/d && echo 1 >src/conf && touch src/d/{1..1000}
+    quorumfs publish src "$T" >/dev/null
+    follow "${hooks[@]}"
+    wait_until 20 draft_is_ready
+}
+
+@test "the next copy of a large directory is linked in advance, and no old copy is used again" {
+    local draft round
+    follow_large_directory
+    exec 8<"$live/..data"
+    for round in 2 3; do
+        draft=$(stat -c %i "$live"/..0.*)
+        echo $round >"$T/conf"
+        runs $round
+        same "the copy in use" "$(stat -Lc %i "$live/..data")" "$draft"
+        wait_until 10 draft_is_ready
+    done
+    same "the first copy" "$(ls /dev/fd/8/)" ''
+    kill "$job"
+    wait "$job" || true
+    same layout "$(layout)" 'COPY ..data conf d'
+}
+
+# bats test_tags=long
+@test "links that were made in advance keep nothing of a refused revision, and hide no local edit" {
+    follow_large_directory
+    mv "$T/d/1" "$T/d/refused" && echo typo >"$T/conf"
+    wait_until 10 grep -q 'is refused' out
+    mv "$T/d/refused" "$T/d/1" && echo 2 >"$T/conf"
+    runs 2
+    is_equal
+    wait_until 10 draft_is_ready
+    rm "$live/d/2"
+    daemon_kill
+    daemon_start
+    wait_until 20 test -e "$live/d/2"
+    is_equal
+}
+
 @test "a failed check switches nothing, and a failed reload brings the last good revision back" {
     once "${hooks[@]}"
     echo typo >"$T/conf"

@@ -63,9 +63,43 @@ static int set_owner_and_mode(int fd, const struct stat *st)
 
 /* ---- The copy before ---- */
 
-static int link_entry(void *data, int dir, const struct dirent *e);
+/* 0: the type cannot be read, and errno says why. */
+static mode_t type_of(int dir, const struct dirent *e)
+{
+    struct stat st;
 
-static int link_directory(int from, const char *from_name, int to, const char *to_name)
+    if (e->d_type != DT_UNKNOWN)
+        return (mode_t)DTTOIF(e->d_type);
+    return fstatat(dir, e->d_name, &st, AT_SYMLINK_NOFOLLOW) ? 0 : st.st_mode & S_IFMT;
+}
+
+static int count_entry(void *data, int dir, const struct dirent *e)
+{
+    size_t *left = data;
+
+    if (--*left == 0)
+        return ECANCELED;
+    return S_ISDIR(type_of(dir, e)) ? clone_each(dir, e->d_name, count_entry, left) : 0;
+}
+
+bool clone_has_names(int dir, const char *name, size_t n)
+{
+    return n == 0 || clone_each(dir, name, count_entry, &n) == ECANCELED;
+}
+
+static int link_entry(void *data, int dir, const struct dirent *e)
+{
+    const int to = *(const int *)data;
+    const mode_t type = type_of(dir, e);
+
+    if (!type)
+        return errno;
+    if (!S_ISDIR(type))
+        return linkat(dir, e->d_name, to, e->d_name, 0) ? errno : 0;
+    return mkdirat(to, e->d_name, 0700) ? errno : clone_link(dir, e->d_name, to, e->d_name);
+}
+
+int clone_link(int from, const char *from_name, int to, const char *to_name)
 {
     int fd = openat(to, to_name, OPEN_DIRECTORY);
     int error = fd < 0 ? errno : clone_each(from, from_name, link_entry, &fd);
@@ -77,18 +111,6 @@ static int link_directory(int from, const char *from_name, int to, const char *t
     if (fd >= 0)
         close(fd);
     return error;
-}
-
-static int link_entry(void *data, int dir, const struct dirent *e)
-{
-    const int to = *(const int *)data;
-    struct stat st = {.st_mode = (mode_t)DTTOIF(e->d_type)};
-
-    if (e->d_type == DT_UNKNOWN && fstatat(dir, e->d_name, &st, AT_SYMLINK_NOFOLLOW))
-        return errno;
-    if (!S_ISDIR(st.st_mode))
-        return linkat(dir, e->d_name, to, e->d_name, 0) ? errno : 0;
-    return mkdirat(to, e->d_name, 0700) ? errno : link_directory(dir, e->d_name, to, e->d_name);
 }
 
 /* ---- Changes ---- */
@@ -151,12 +173,10 @@ static int change(struct side *to, const char *path, const struct stat *st, stru
     return error;
 }
 
-int clone_with_changes(struct comparison *k, struct side *to)
+int clone_change(struct comparison *k, struct side *to)
 {
     const char *path = to->top;
-    int error = faccessat(k->old->root, k->old->name, F_OK, 0)
-                    ? 0
-                    : link_directory(k->old->root, k->old->name, to->root, to->name);
+    int error = 0;
 
     for (size_t i = 0; !error && i < k->changes.n; i++) {
         const struct change *x = &k->changes.list[i];

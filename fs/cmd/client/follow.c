@@ -89,6 +89,9 @@ static void forget_touched(struct follower *f, bool compares_all)
 {
     patch_clear(&f->touched);
     f->n_events = compares_all ? EVENTS_MAX : 0;
+    if (compares_all) /* with the copy in use, since that is the one that somebody may have edited
+                       */
+        mirror_drop_draft(&f->mirror);
 }
 
 /* `age_ns`: how long ago it was made. */
@@ -289,6 +292,8 @@ static int follow_round(struct follower *f)
     if (!ending) /* a check that the signal has ended is no refusal */
         report(f, false);
     mirror_sweep(&f->mirror);
+    if (!ending && f->n_events < EVENTS_MAX)
+        mirror_make_draft(&f->mirror);
     until_ns = clock_boottime_ns() + ROUND_NS;
     status = await_change(f, f->next_ns < until_ns ? f->next_ns : until_ns);
     return status || ending ? status : read_log(f, false);
@@ -323,6 +328,8 @@ static int follow_for_ever(struct follower *f)
         if (!ending)
             (void)poll(NULL, 0, (int)(ABSENT_NS / MS));
     }
+    mirror_drop_draft(&f->mirror);
+    mirror_sweep(&f->mirror);
     return 0;
 }
 

@@ -19,6 +19,8 @@
 #define NEW_DATA "..data_tmp"
 #define NO_COPY "..none" /* where BACK leads when the directory is filled for the first time */
 
+enum { DRAFT_NAMES = 1000 }; /* a copy with fewer is linked within about 20 ms */
+
 static int cannot(struct mirror *m, const char *doing, int error)
 {
     return client_fail(m->c, "cannot %s \"%s\": %s", doing, m->dir, strerror(error));
@@ -47,8 +49,9 @@ int64_t mirror_revision(const struct mirror *m)
 
 struct side mirror_side(const struct mirror *m, const char *path)
 {
-    return (struct side){
-        .root = m->fd, .top = path, .name = *m->good ? m->good : NO_COPY, .said = m->dir};
+    const char *name = *m->draft ? m->draft : *m->good ? m->good : NO_COPY;
+
+    return (struct side){.root = m->fd, .top = path, .name = name, .said = m->dir};
 }
 
 /* ---- The links at the top. These functions return 0 or an errno. ---- */
@@ -170,6 +173,50 @@ void mirror_close(struct mirror *m)
     m->fd = -1;
 }
 
+/* ---- New copies ---- */
+
+/* Makes an empty directory for a copy. 0 or an errno. */
+static int make_copy(struct mirror *m, int64_t rev, char name[MIRROR_NAME_SIZE])
+{
+    char *path = client_format(m->c, "%s/..%" PRId64 ".XXXXXX", m->dir, rev);
+
+    if (!mkdtemp(path))
+        return errno;
+    snprintf(name, MIRROR_NAME_SIZE, "%s", strrchr(path, '/') + 1);
+    return 0;
+}
+
+void mirror_make_draft(struct mirror *m)
+{
+    if (m->draft_tried || !*m->good)
+        return;
+    m->draft_tried = true;
+    if (!clone_has_names(m->fd, m->good, DRAFT_NAMES) || make_copy(m, 0, m->draft) ||
+        !clone_link(m->fd, m->good, m->fd, m->draft))
+        return;
+    *m->draft = 0;
+    mirror_sweep(m);
+}
+
+void mirror_drop_draft(struct mirror *m)
+{
+    *m->draft = 0;
+    m->draft_tried = false;
+}
+
+/* Makes m->next equal to mirror_side. 0 or an errno. */
+static int begin_next(struct mirror *m, int64_t rev)
+{
+    int error = make_copy(m, rev, m->next);
+
+    if (!error && *m->draft)
+        error = renameat(m->fd, m->draft, m->fd, m->next) ? errno : 0;
+    else if (!error && *m->good && !faccessat(m->fd, m->good, F_OK, 0))
+        error = clone_link(m->fd, m->good, m->fd, m->next);
+    mirror_drop_draft(m);
+    return error;
+}
+
 /* ---- Switching ---- */
 
 /* `below` is the path of a change from the top. Somebody may also have replaced its link. */
@@ -186,9 +233,8 @@ static bool needs_links(const struct mirror *m, const char *below, enum change_k
 int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev)
 {
     const size_t top = strlen(k->old->top);
-    char *path = client_format(m->c, "%s/..%" PRId64 ".XXXXXX", m->dir, rev);
     struct side next = mirror_side(m, k->old->top);
-    int status;
+    int status, error;
 
     m->links_differ = false;
     for (size_t i = 0; i < k->changes.n; i++) {
@@ -201,11 +247,11 @@ int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev)
                                "the name \"%s\" begins with two dots, as only follow's own may",
                                k->changes.list[i].path);
     }
-    if (!mkdtemp(path))
-        return cannot(m, "write to", errno);
-    snprintf(m->next, sizeof m->next, "%s", strrchr(path, '/') + 1);
+    error = begin_next(m, rev);
+    if (error)
+        return cannot(m, "write to", error);
     next.name = m->next;
-    status = clone_with_changes(k, &next);
+    status = clone_change(k, &next);
     side_forget(&next);
     return status ? status : syncfs(m->fd) ? cannot(m, "write to", errno) : 0;
 }
@@ -258,7 +304,7 @@ static int remove_unused(void *data, int dir, const struct dirent *e)
     char in_use[MIRROR_NAME_SIZE];
     int error;
 
-    if (!is_copy(e->d_name) || !strcmp(e->d_name, m->good))
+    if (!is_copy(e->d_name) || !strcmp(e->d_name, m->good) || !strcmp(e->d_name, m->draft))
         return 0;
     read_link(m, DATA, in_use);
     error = strcmp(e->d_name, in_use) ? clone_remove(dir, e->d_name) : 0;
