@@ -21,6 +21,7 @@ add_library(qfs_fs STATIC
     cmd/client/patch.c
     cmd/client/patience.c
     cmd/client/place.c
+    cmd/client/preload.c
     cmd/client/publish.c
     cmd/client/readers.c
     cmd/client/reports.c

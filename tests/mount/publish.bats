@@ -166,6 +166,42 @@ paused_before_commit() {
 revision $(rev): 1 added, 0 changed, 0 removed"
 }
 
+@test "rollback of many files reads them from archives, and misses no kind of difference" {
+    local good odd=$'\xff \xc3\xa4' long
+    long=$(printf 'n%.0s' {1..200})
+    mkdir -p app/d && cd app
+    echo 1 | tee same{1..20} content mode owner lost gained empty-value "$odd" "d/$long" >/dev/null
+    ln -s "$odd" link && ln -s "$long" same-link && setfattr -n 'user.a%20b' -v 1 lost
+    good=$(rev)
+    echo 2 | tee content "$odd" "d/$long" >/dev/null
+    chmod 600 mode && chown 3000000 owner && chmod 700 d && ln -sfn other link
+    setfattr -x 'user.a%20b' lost && setfattr -n user.later -v 1 gained && setfattr -n user.later empty-value
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 within 30 strace -o "$S/calls" -e trace=%file \
+        "$QUORUMFS" rollback . "$good" >"$S/out" 3>&-
+    grep -qx "revision $(rev): 0 added, 10 changed, 0 removed" "$S/out"
+    same differences "$(rsync -aXcni --no-times --delete "$MNT/.quorum/at/$good/$t/app/" .)" ''
+    same "calls for files that are the same" "$(grep -c '"same' "$S/calls")" 0
+}
+
+@test "rollback changes nothing if a file that it has found equal is changed meanwhile" {
+    local good name status tracer
+    echo 1 | tee f{1..20} set-gid >/dev/null && chmod 2755 set-gid
+    for name in f2 set-gid; do
+        good=$(rev) status=0
+        echo wrong >>f1
+        rm -f "$S/calls"
+        ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 strace -o "$S/calls" -P "$MNT/.quorum/config/max-value" \
+            -e trace=close -e inject=close:signal=STOP:when=1 "$QUORUMFS" rollback "$T" "$good" >"$S/out" 2>&1 3>&- &
+        tracer=$!
+        wait_until 10 grep -q 'stopped by SIGSTOP' "$S/calls"
+        echo 2 >"$name"
+        kill -CONT "$(pgrep -P "$tracer")"
+        wait "$tracer" || status=$?
+        same status "$status" 1
+        grep -q "$name\" has changed meanwhile" "$S/out"
+    done
+}
+
 @test "rollback gives a changed file a new time, and a second one finds nothing to do" {
     local good
     echo 1 | tee changed gone mode

@@ -19,7 +19,8 @@ static const char *const kind_names[CHANGE_KINDS] = {"added", "changed", "remove
 void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type)
 {
     client_memory(ARRAY_RESERVE(changes->list, changes->cap, changes->n + 1) ? NULL : changes);
-    changes->list[changes->n++] = (struct change){client_memory(strdup(path)), kind, type, false};
+    changes->list[changes->n++] =
+        (struct change){.path = client_memory(strdup(path)), .kind = kind, .type = type};
 }
 
 void changes_sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
@@ -44,6 +45,15 @@ static bool is_made(const struct change *x, const void *data)
 void changes_drop_spared(struct changes *changes)
 {
     changes_sift(changes, is_made, NULL);
+}
+
+size_t changes_differing(const struct changes *changes)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < changes->n; i++)
+        n += !changes->list[i].same;
+    return n;
 }
 
 void changes_print(const struct changes *changes)

@@ -15,6 +15,7 @@ struct change {
     enum change_kind kind;
     mode_t type; /* S_IFREG, S_IFDIR or S_IFLNK */
     bool spared; /* it is not to be made (spare.h) */
+    bool same;   /* it is listed as changed, but both sides are known to be equal */
 };
 
 /* A directory comes before what is in it. A name that changes its type is removed, and then
@@ -53,6 +54,8 @@ void changes_add(struct changes *changes, const char *path, enum change_kind kin
 /* Leaves out the changes for which `keeps` is false. */
 void changes_sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
                   const void *data);
+/* The number of those that are not `same`. */
+size_t changes_differing(const struct changes *changes);
 void changes_drop_spared(struct changes *changes);
 void changes_print(const struct changes *changes);
 struct json_object *changes_json(const struct changes *changes);

@@ -6,8 +6,9 @@
  *   2. The differences are staged and committed.
  *   3. The log of that revision says which files have really changed.
  *
- * publish compares only names in the first step. It sends all files, which is quicker than to read
- * the old ones. -n does all but the commit, and then compares the files that both sides have. */
+ * The first step compares only names. All files are sent, which is quicker than to read the old
+ * ones in the transaction. -n does all but the commit, and then compares the files that both sides
+ * have. rollback always does that, and does it first: leases count only where something differs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,6 +19,7 @@
 
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/rollout.h"
 #include "fs/cmd/client/show.h"
@@ -30,6 +32,7 @@ struct copy {
     const char *path; /* in the tree */
     struct side source;
     int64_t source_rev; /* of a rollback; else 0 */
+    struct side now;    /* the revision txn.seen, once mark_same has opened it */
     struct comparison k;
     struct progress progress;
     struct client_txn txn;
@@ -103,6 +106,51 @@ static bool is_below_root(const struct change *x, const void *data)
     return *x->path;
 }
 
+static bool differs(const struct change *x, const void *data)
+{
+    (void)data;
+    return !x->same;
+}
+
+/* An archive pays only for more than a few names. */
+static void preload_sides(struct copy *p)
+{
+    enum { FEW = 8 };
+    size_t n[CHANGE_KINDS] = {0};
+
+    for (size_t i = 0; i < p->k.changes.n; i++)
+        n[p->k.changes.list[i].kind]++;
+    if (n[CHANGE_CHANGED] > FEW)
+        preload(p->c, &p->now, p->txn.seen, p->path);
+    if (p->source_rev && n[CHANGE_CHANGED] + n[CHANGE_ADDED] > FEW)
+        preload(p->c, &p->source, p->source_rev, p->path);
+}
+
+/* Looks closely at the names that both sides have. */
+static int mark_same(struct copy *p)
+{
+    struct comparison k = {.c = p->c,
+                           .old = &p->now,
+                           .new = &p->source,
+                           .owners = p->k.owners,
+                           .lost_xattrs = p->source_rev != 0};
+    int status = revision_open(p->c, p->txn.seen, &p->now.root);
+
+    if (!status)
+        preload_sides(p);
+    for (size_t i = 0; !status && i < p->k.changes.n; i++) {
+        struct change *x = &p->k.changes.list[i];
+        const size_t before = k.changes.n;
+
+        if (x->kind != CHANGE_CHANGED)
+            continue;
+        status = compare(&k, x->path, false);
+        x->same = k.changes.n == before;
+    }
+    compare_fini(&k);
+    return status;
+}
+
 static int find_changes(struct copy *p, struct side *dest)
 {
     struct side_entry e;
@@ -119,9 +167,13 @@ static int find_changes(struct copy *p, struct side *dest)
     p->progress = (struct progress){.doing = "comparing", .unit = "files"};
     progress_begin(&p->progress);
     status = compare(&p->k, p->path, true);
-    progress_end(&p->progress);
     changes_sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
-    return status ? status : spare_changes(&p->k, p->path, p->source_rev != 0, &p->leased);
+    if (!status && p->source_rev)
+        status = mark_same(p);
+    progress_end(&p->progress);
+    if (status)
+        return status;
+    return spare_changes(&p->k, p->path, p->source_rev ? &p->now : NULL, &p->leased);
 }
 
 /* ---- What an archive cannot do ---- */
@@ -148,8 +200,13 @@ static int remove_later_xattrs(struct copy *p, const struct change *x)
 {
     struct side_entry then, now;
     struct side_xattr has, had;
-    int error = side_find(&p->source, x->path, &then), fd = -1;
+    struct stat st;
+    int error = side_stat(&p->now, x->path, &now, &st), fd = -1;
 
+    if (!error && now.known) /* it has none */
+        return 0;
+    if (!error)
+        error = side_find(&p->source, x->path, &then);
     if (!error)
         error = side_find(&p->txn.tree, x->path, &now);
     if (!error)
@@ -172,7 +229,7 @@ static int finish_rollback(struct copy *p)
 {
     for (size_t i = 0; i < p->k.changes.n; i++) {
         const struct change *x = &p->k.changes.list[i];
-        const int error = x->kind == CHANGE_CHANGED ? remove_later_xattrs(p, x) : 0;
+        const int error = x->kind == CHANGE_CHANGED && !x->same ? remove_later_xattrs(p, x) : 0;
 
         if (error)
             return client_txn_fail(&p->txn, "put back", x->path, error);
@@ -217,28 +274,6 @@ static void keep_what_happened(struct copy *p)
     events_free(&events);
 }
 
-/* What keep_what_happened is for the real run. */
-static int keep_what_would_happen(struct copy *p)
-{
-    struct side old = {.root = -1, .top = ""};
-    struct comparison k = {.c = p->c, .old = &old, .new = &p->source, .owners = p->k.owners};
-    int status = revision_open(p->c, p->rev, &old.root);
-
-    for (size_t i = 0; !status && p->k.names_only && i < p->k.changes.n; i++) {
-        struct change *x = &p->k.changes.list[i];
-        const size_t before = k.changes.n;
-
-        if (x->kind != CHANGE_CHANGED)
-            continue;
-        status = compare(&k, x->path, false);
-        x->spared = k.changes.n == before;
-    }
-    changes_drop_spared(&p->k.changes);
-    compare_fini(&k);
-    side_close(&old);
-    return status;
-}
-
 static int stage_and_commit(struct copy *p)
 {
     const bool dry = p->c->option[CLIENT_DRY_RUN];
@@ -248,8 +283,8 @@ static int stage_and_commit(struct copy *p)
 
     rest.changes.list += parents;
     rest.changes.n -= parents;
-    p->progress =
-        (struct progress){.doing = "sending", .unit = "files", .total = (int64_t)rest.changes.n};
+    p->progress = (struct progress){
+        .doing = "sending", .unit = "files", .total = (int64_t)changes_differing(&rest.changes)};
     progress_begin(&p->progress);
     if (!status)
         status = client_txn_stage(&p->txn, &rest);
@@ -259,9 +294,9 @@ static int stage_and_commit(struct copy *p)
         status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
                              : client_txn_commit(&p->txn, &p->rev);
     progress_end(&p->progress);
-    if (!status && dry)
-        return keep_what_would_happen(p);
-    if (!status)
+    if (!status && dry && !p->source_rev)
+        status = mark_same(p);
+    if (!status && !dry)
         keep_what_happened(p);
     return status;
 }
@@ -345,7 +380,6 @@ static int transact(struct copy *p)
 {
     int status = client_txn_begin(p->c, &p->txn);
 
-    p->k.names_only = !p->source_rev;
     p->rev = p->txn.seen;
     /* Programs such as BIND and make ignore a file whose time has gone back. */
     p->txn.time_ns = p->source_rev ? clock_realtime_ns() : 0;
@@ -355,8 +389,9 @@ static int transact(struct copy *p)
         status = check_removals(p);
     if (!status && p->undoes)
         status = check_is_last(p);
-    if (!status && p->k.changes.n > 0)
+    if (!status && changes_differing(&p->k.changes) > 0)
         status = stage_and_commit(p);
+    changes_sift(&p->k.changes, differs, NULL);
     client_txn_end(&p->txn);
     return status;
 }
@@ -414,12 +449,17 @@ static void report(const struct copy *p)
 
 static int copy(struct copy *p)
 {
+    int status;
+
     p->k = (struct comparison){.c = p->c,
                                .new = &p->source,
+                               .names_only = true,
                                .owners = geteuid() == 0,
-                               .lost_xattrs = p->source_rev != 0,
                                .progress = &p->progress};
-    return transact(p);
+    p->now = (struct side){.root = -1, .top = ""};
+    status = transact(p);
+    side_close(&p->now);
+    return status;
 }
 
 static void copy_fini(struct copy *p)

@@ -13,6 +13,29 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/common/hash.h"
+
+struct side_known {
+    UT_hash_handle hh;
+    struct stat st;
+    char bytes[]; /* the content, and then the path */
+};
+
+size_t side_remember(struct side *s, const char *path, const struct stat *st,
+                     const struct buf *content)
+{
+    const size_t len = strlen(path), size = sizeof(struct side_known) + content->len + len + 1;
+    struct side_known *known = client_memory(calloc(1, size));
+
+    known->st = *st;
+    known->st.st_size = (off_t)content->len;
+    if (content->len > 0)
+        memcpy(known->bytes, content->data, content->len);
+    memcpy(known->bytes + content->len, path, len + 1);
+    HASH_ADD_KEYPTR(hh, s->known, known->bytes + content->len, len, known);
+    client_memory(known->hh.tbl);
+    return size;
+}
 
 void side_forget(struct side *s)
 {
@@ -24,6 +47,15 @@ void side_forget(struct side *s)
 
 void side_close(struct side *s)
 {
+    struct side_known *known = s->known;
+
+    HASH_CLEAR(hh, s->known);
+    while (known) {
+        struct side_known *next = known->hh.next;
+
+        free(known);
+        known = next;
+    }
     side_forget(s);
     if (s->root >= 0)
         close(s->root);
@@ -57,7 +89,7 @@ int side_find(struct side *s, const char *path, struct side_entry *out)
     assert(place_is_within(path, s->top));
     below += *below == '/';
     if (!*below) {
-        *out = (struct side_entry){s->root, s->name ? s->name : "."};
+        *out = (struct side_entry){.dir = s->root, .name = s->name ? s->name : "."};
         return 0;
     }
     slash = strrchr(below, '/');
@@ -74,7 +106,7 @@ int side_find(struct side *s, const char *path, struct side_entry *out)
         s->dir = dir;
         s->dir_fd = fd;
     }
-    *out = (struct side_entry){s->dir_fd, slash ? slash + 1 : below};
+    *out = (struct side_entry){.dir = s->dir_fd, .name = slash ? slash + 1 : below};
     return 0;
 }
 
@@ -104,8 +136,16 @@ static void drop_acl(struct side *s, const struct side_entry *e, mode_t *mode)
 
 int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
 {
-    int error = side_find(s, path, entry);
+    const struct side_known *known;
+    int error;
 
+    HASH_FIND_STR(s->known, path, known);
+    if (known) {
+        *entry = (struct side_entry){.dir = -1, .name = "", .known = known};
+        *st = known->st;
+        return 0;
+    }
+    error = side_find(s, path, entry);
     if (error)
         return error;
     if (fstatat(entry->dir, entry->name, st, AT_SYMLINK_NOFOLLOW))
@@ -125,6 +165,10 @@ int side_content(const struct side_entry *e, mode_t mode, struct buf *out)
     int fd, error;
 
     buf_clear(out);
+    if (e->known) {
+        client_memory(buf_append(out, e->known->bytes, (size_t)e->known->st.st_size) ? NULL : out);
+        return 0;
+    }
     if (S_ISLNK(mode)) {
         ssize_t n;
 
@@ -165,7 +209,7 @@ int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out)
     int fd, error;
 
     buf_clear(out);
-    if (S_ISLNK(mode))
+    if (S_ISLNK(mode) || e->known)
         return 0;
     fd = side_open(e);
     if (fd < 0)

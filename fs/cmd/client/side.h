@@ -19,12 +19,19 @@ struct side {
 
     char *dir; /* owned; the directory that was opened last, */
     int dir_fd;
+    struct side_known *known; /* owned; see side_remember */
 };
 
 struct side_entry {
-    int dir;          /* borrowed until the side is used again */
-    const char *name; /* in it; "." for the root */
+    int dir;                        /* borrowed until the side is used again */
+    const char *name;               /* in it; "." for the root */
+    const struct side_known *known; /* if this is not NULL, the two above are not set */
 };
+
+/* From now on side_stat answers for this path from memory. Its entry serves only side_content and
+ * side_xattrs, and has no attributes. Returns the bytes that this takes. */
+size_t side_remember(struct side *s, const char *path, const struct stat *st,
+                     const struct buf *content);
 
 /* All of these return 0 or an errno. */
 

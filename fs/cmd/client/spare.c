@@ -30,20 +30,23 @@ static int has_lease(struct comparison *k, struct side *s, const char *path, boo
 }
 
 /* publish writes what SRC has, so only its removals count. */
-static int touches_lease(struct comparison *k, const struct change *x, bool rolls_back,
+static int touches_lease(struct comparison *k, const struct change *x, struct side *now,
                          bool *leased)
 {
+    const bool rolls_back = now != NULL;
     int status = 0;
 
-    if (x->kind == CHANGE_REMOVED || (rolls_back && x->kind == CHANGE_CHANGED))
+    if (x->kind == CHANGE_REMOVED)
         status = has_lease(k, k->old, x->path, leased);
+    else if (rolls_back && x->kind == CHANGE_CHANGED)
+        status = has_lease(k, now, x->path, leased);
     if (!status && !*leased && rolls_back && x->kind != CHANGE_REMOVED)
         status = has_lease(k, k->new, x->path, leased);
     return status;
 }
 
 /* The list is read from its end, so a directory comes after what is in it. */
-int spare_changes(struct comparison *k, const char *top, bool rolls_back, size_t *leased)
+int spare_changes(struct comparison *k, const char *top, struct side *now, size_t *leased)
 {
     const char *stays = NULL; /* the last name of the old side that was spared */
     const char *added = NULL; /* the last name that is added */
@@ -52,9 +55,9 @@ int spare_changes(struct comparison *k, const char *top, bool rolls_back, size_t
     for (size_t i = k->changes.n; !status && i-- > 0;) {
         struct change *x = &k->changes.list[i];
 
-        if (!x->spared && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
+        if (!x->spared && !x->same && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
             strcmp(x->path, top) != 0) {
-            status = touches_lease(k, x, rolls_back, &x->spared);
+            status = touches_lease(k, x, now, &x->spared);
             *leased += x->spared;
         }
         if (x->kind == CHANGE_ADDED && !x->spared)

@@ -6,8 +6,9 @@
 #include "fs/cmd/client/compare.h"
 
 /* Takes them out of k->changes, with the removal of the directories in which they lie. `top` is the
- * path that was compared. `rolls_back`: the new side is a revision, which has leases too. `leased`
- * gets the number of files that were left for their lease. 0 or an exit status. */
-int spare_changes(struct comparison *k, const char *top, bool rolls_back, size_t *leased);
+ * path that was compared. `now` is NULL for publish. For a rollback it is the revision that k->old
+ * shows, and the new side has leases too. `leased` gets the number of files that were left for
+ * their lease. 0 or an exit status. */
+int spare_changes(struct comparison *k, const char *top, struct side *now, size_t *leased);
 
 #endif

@@ -189,6 +189,16 @@ static void describe(struct packing *p, const char *path, const struct stat *st)
         add_xattr(p->entry, &x);
 }
 
+/* The commit then fails if somebody else changes that name, as it does for those in the archive. */
+static int look_at(struct client_txn *t, const char *path)
+{
+    struct side_entry e;
+    struct stat st;
+    const int error = side_stat(&t->tree, path, &e, &st);
+
+    return error ? client_txn_fail(t, "look at", path, error) : 0;
+}
+
 static int pack_one(struct packing *p, const struct change *x)
 {
     struct side_entry e;
@@ -198,6 +208,8 @@ static int pack_one(struct packing *p, const struct change *x)
     if (!error && (st.st_mode & S_IFMT) != x->type)
         return client_fail(p->t->c, "nothing was changed: the source of \"%s\" has just changed",
                            x->path);
+    if (!error && x->same && ((st.st_mode & S_ISGID) || st.st_size > p->max_value))
+        return look_at(p->t, x->path); /* the archive might take that bit away, or be refused */
     if (!error && S_ISREG(st.st_mode) && st.st_size > p->max_value)
         return client_fail(p->t->c,
                            "nothing was changed: \"%s\" has %" PRId64
@@ -237,7 +249,7 @@ static int pack_all(struct packing *p, int fd)
                            archive_error_string(p->archive));
     for (size_t i = 0; !status && i < changes->n; i++) {
         status = is_packed(&changes->list[i]) ? pack_one(p, &changes->list[i]) : 0;
-        p->k->progress->done = (int64_t)i + 1;
+        p->k->progress->done += !changes->list[i].same;
     }
     if (!status && archive_write_close(p->archive))
         status = refused(p->t, archive_errno(p->archive));
