@@ -166,6 +166,26 @@ paused_before_commit() {
 revision $(rev): 1 added, 0 changed, 0 removed"
 }
 
+@test "the owner of a read-only directory publishes into it and rolls it back, but nobody else" {
+    local good dry
+    chmod 777 .
+    mkdir -p "$S/src"/{d,gone/deep,kept} && (cd "$S/src" && echo 1 | tee d/f d/old gone/deep/f kept/{f,x} >/dev/null)
+    chmod -R a-w "$S/src"
+    as_user publish "$S/src" app
+    good=$(rev)
+    same again "$(as_user publish "$S/src" app)" "nothing differs at revision $good"
+    (cd "$S/src" && rm -r d/old gone kept && echo 2 | tee d/f d/new >/dev/null)
+    dry=$(as_user publish -n --exclude x "$S/src" app | grep -v '^dry')
+    same report "$(as_user publish --exclude x "$S/src" app | grep -v '^revision\|^to undo')" "$dry"
+    same differences "$(rsync -acniO --no-times --no-owner --no-group --delete --exclude kept "$S/src/" app/)" ''
+    same "what stays for an excluded file" "$(stat -c %a app/kept) $(ls app/kept)" '555 x'
+    as_user rollback app "$good"
+    same differences "$(rsync -acni --no-times --delete "$MNT/.quorum/at/$good/$t/app/" app/)" ''
+    ends_with 1 'permission denied' as_user publish "$S/src/d" app/beside
+    chown 0 app/d
+    ends_with 1 'ermission denied' as_user publish "$S/src" app
+}
+
 @test "rollback of many files reads them from archives, and misses no kind of difference" {
     local good odd=$'\xff \xc3\xa4' long
     long=$(printf 'n%.0s' {1..200})

@@ -151,6 +151,15 @@ static int mark_same(struct copy *p)
     return status;
 }
 
+/* Opening such a directory is a change, which must not be made if nothing in it differs. */
+static bool meets_read_only_directory(struct copy *p)
+{
+    for (size_t i = 0; i < p->k.changes.n; i++)
+        if (client_txn_must_open(&p->txn, &p->k.changes.list[i]))
+            return true;
+    return false;
+}
+
 static int find_changes(struct copy *p, struct side *dest)
 {
     struct side_entry e;
@@ -168,7 +177,7 @@ static int find_changes(struct copy *p, struct side *dest)
     progress_begin(&p->progress);
     status = compare(&p->k, p->path, true);
     changes_sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
-    if (!status && p->source_rev)
+    if (!status && (p->source_rev || meets_read_only_directory(p)))
         status = mark_same(p);
     progress_end(&p->progress);
     if (status)
@@ -287,14 +296,14 @@ static int stage_and_commit(struct copy *p)
         .doing = "sending", .unit = "files", .total = (int64_t)changes_differing(&rest.changes)};
     progress_begin(&p->progress);
     if (!status)
-        status = client_txn_stage(&p->txn, &rest);
+        status = client_txn_stage(&p->txn, &rest, p->path);
     if (!status && p->source_rev)
         status = finish_rollback(p);
     if (!status && !dry)
         status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
                              : client_txn_commit(&p->txn, &p->rev);
     progress_end(&p->progress);
-    if (!status && dry && !p->source_rev)
+    if (!status && dry && p->now.root < 0)
         status = mark_same(p);
     if (!status && !dry)
         keep_what_happened(p);

@@ -279,21 +279,96 @@ static int send_archive(struct client_txn *t, struct comparison *k)
     return status;
 }
 
-int client_txn_stage(struct client_txn *t, struct comparison *k)
-{
-    bool sends = false;
+/* ---- Read-only directories ----
+ *
+ * Their owner may change what is in them, as with rsync. They are writable meanwhile, which nobody
+ * sees outside the transaction. */
 
-    for (size_t i = k->changes.n; i-- > 0;) {
-        const struct change *x = &k->changes.list[i];
+static bool is_own_and_read_only(const struct stat *st)
+{
+    return geteuid() != 0 && st->st_uid == geteuid() && !(st->st_mode & S_IWUSR);
+}
+
+bool client_txn_must_open(struct client_txn *t, const struct change *x)
+{
+    struct side_entry e;
+    struct stat st;
+
+    return geteuid() != 0 && x->kind == CHANGE_CHANGED && x->type == S_IFDIR &&
+           !side_stat(&t->tree, x->path, &e, &st) && is_own_and_read_only(&st);
+}
+
+/* Whether a name in the directory at this index is added, changed or removed. */
+static bool entries_differ(const struct changes *changes, size_t dir)
+{
+    const char *path = changes->list[dir].path;
+
+    for (size_t i = dir + 1; i < changes->n && place_is_within(changes->list[i].path, path); i++) {
+        const struct change *x = &changes->list[i];
+
+        if (!x->same && !strchr(x->path + strlen(path) + 1, '/'))
+            return true;
+    }
+    return false;
+}
+
+/* The archive has these directories, and gives them their modes at its end. */
+static int open_directories(struct client_txn *t, struct changes *changes)
+{
+    for (size_t i = 0; i < changes->n; i++) {
+        struct change *x = &changes->list[i];
         struct side_entry e;
+        struct stat st;
         int error;
 
-        sends = sends || is_packed(x);
-        if (x->kind != CHANGE_REMOVED)
+        if (!client_txn_must_open(t, x) || !entries_differ(changes, i))
             continue;
-        error = side_find(&t->tree, x->path, &e);
-        if (error || unlinkat(e.dir, e.name, x->type == S_IFDIR ? AT_REMOVEDIR : 0))
-            return client_txn_fail(t, "remove", x->path, error ? error : errno);
+        error = side_stat(&t->tree, x->path, &e, &st);
+        if (error || fchmodat(e.dir, e.name, (st.st_mode & 07777) | S_IWUSR, 0))
+            return client_txn_fail(t, "write to", x->path, error ? error : errno);
+        x->same = false;
+    }
+    return 0;
+}
+
+/* The archive does not have a directory that is to be removed. So that is opened here, if
+ * `may_open`. It is closed again, since it may stay for the sake of an excluded name. 0 or an
+ * errno. */
+static int remove_name(struct client_txn *t, const struct change *x, bool may_open)
+{
+    const int flags = x->type == S_IFDIR ? AT_REMOVEDIR : 0;
+    struct side_entry e;
+    struct stat dir;
+    int error = side_find(&t->tree, x->path, &e);
+
+    if (error || !unlinkat(e.dir, e.name, flags))
+        return error;
+    error = errno;
+    if (error != EACCES || !may_open || fstat(e.dir, &dir) || !is_own_and_read_only(&dir))
+        return error;
+    if (fchmodat(e.dir, ".", (dir.st_mode & 07777) | S_IWUSR, 0) ||
+        unlinkat(e.dir, e.name, flags) || fchmodat(e.dir, ".", dir.st_mode & 07777, 0))
+        return errno;
+    return 0;
+}
+
+/* ---- Staging ---- */
+
+int client_txn_stage(struct client_txn *t, struct comparison *k, const char *top)
+{
+    bool sends = false;
+    const int status = open_directories(t, &k->changes);
+
+    if (status)
+        return status;
+    for (size_t i = k->changes.n; i-- > 0;) {
+        const struct change *x = &k->changes.list[i];
+        const bool is_below = place_is_within(x->path, top) && strcmp(x->path, top) != 0;
+        const int error = x->kind == CHANGE_REMOVED ? remove_name(t, x, is_below) : 0;
+
+        if (error)
+            return client_txn_fail(t, "remove", x->path, error);
+        sends = sends || is_packed(x);
     }
     side_forget(&t->tree);
     return sends ? send_archive(t, k) : 0;

@@ -16,8 +16,12 @@ struct client_txn {
 };
 
 int client_txn_begin(struct client *c, struct client_txn *t);
-/* Removes what is to be removed, and sends the rest from k->new as one archive. */
-int client_txn_stage(struct client_txn *t, struct comparison *k);
+/* Removes what is to be removed, and sends the rest from k->new as one archive. `top` is the path
+ * that was compared. */
+int client_txn_stage(struct client_txn *t, struct comparison *k, const char *top);
+/* Whether `x` is a read-only directory of this user. Staging opens it if a name in it is not
+ * `same`. */
+bool client_txn_must_open(struct client_txn *t, const struct change *x);
 /* `rev` gets the revision of the commit. If nothing has changed, it is an older one. */
 int client_txn_commit(struct client_txn *t, int64_t *rev);
 /* The same for changes of `path`. If an outage hides the result, it waits to learn it. */
