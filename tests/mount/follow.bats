@@ -95,6 +95,16 @@ follow_large_directory() {
     is_equal
 }
 
+@test "a follower that compares all does not ask the mount for each file" {
+    touch "$T"/same{1..3}
+    once
+    echo 2 >"$T/conf"
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 within 30 strace -y -o calls -e trace=%file \
+        "$QUORUMFS" follow --once "$T" "$live" 3>&-
+    is_equal
+    same "calls for single files" "$(grep -c '/.quorum/at/.*"same' calls)" 0
+}
+
 @test "a failed check switches nothing, and a failed reload brings the last good revision back" {
     once "${hooks[@]}"
     echo typo >"$T/conf"

@@ -17,6 +17,7 @@
 #include "fs/cmd/client/mirror.h"
 #include "fs/cmd/client/patch.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/reports.h"
 #include "fs/cmd/client/revision.h"
 #include "store/base/clock.h"
@@ -196,9 +197,10 @@ static int find_changes(struct follower *f, struct comparison *k)
         return client_fail(f->c, "there is no directory \"%s\" in the tree", f->path);
     if (error)
         return compare_unreadable(k, k->new, f->path, error);
-    if (f->n_events == EVENTS_MAX || side_stat(k->old, f->path, &e, &st))
-        return compare(k, f->path, true);
-    return patch_compare(&f->touched, k);
+    if (f->n_events < EVENTS_MAX && !side_stat(k->old, f->path, &e, &st))
+        return patch_compare(&f->touched, k);
+    preload(f->c, k->new, f->seen, f->path);
+    return compare(k, f->path, true);
 }
 
 /* True: the good copy is in use and reloaded. The first failure stays in c->why. */
