@@ -17,6 +17,7 @@
 #include "fs/cmd/client/mirror.h"
 #include "fs/cmd/client/patch.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/reports.h"
 #include "fs/cmd/client/revision.h"
 #include "store/base/clock.h"
@@ -89,6 +90,9 @@ static void forget_touched(struct follower *f, bool compares_all)
 {
     patch_clear(&f->touched);
     f->n_events = compares_all ? EVENTS_MAX : 0;
+    if (compares_all) /* with the copy in use, since that is the one that somebody may have edited
+                       */
+        mirror_drop_draft(&f->mirror);
 }
 
 /* `age_ns`: how long ago it was made. */
@@ -193,9 +197,10 @@ static int find_changes(struct follower *f, struct comparison *k)
         return client_fail(f->c, "there is no directory \"%s\" in the tree", f->path);
     if (error)
         return compare_unreadable(k, k->new, f->path, error);
-    if (f->n_events == EVENTS_MAX || side_stat(k->old, f->path, &e, &st))
-        return compare(k, f->path, true);
-    return patch_compare(&f->touched, k);
+    if (f->n_events < EVENTS_MAX && !side_stat(k->old, f->path, &e, &st))
+        return patch_compare(&f->touched, k);
+    preload(f->c, k->new, f->seen, f->path);
+    return compare(k, f->path, true);
 }
 
 /* True: the good copy is in use and reloaded. The first failure stays in c->why. */
@@ -289,6 +294,8 @@ static int follow_round(struct follower *f)
     if (!ending) /* a check that the signal has ended is no refusal */
         report(f, false);
     mirror_sweep(&f->mirror);
+    if (!ending && f->n_events < EVENTS_MAX)
+        mirror_make_draft(&f->mirror);
     until_ns = clock_boottime_ns() + ROUND_NS;
     status = await_change(f, f->next_ns < until_ns ? f->next_ns : until_ns);
     return status || ending ? status : read_log(f, false);
@@ -323,6 +330,8 @@ static int follow_for_ever(struct follower *f)
         if (!ending)
             (void)poll(NULL, 0, (int)(ABSENT_NS / MS));
     }
+    mirror_drop_draft(&f->mirror);
+    mirror_sweep(&f->mirror);
     return 0;
 }
 
