@@ -154,7 +154,9 @@ install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quo
     endforeach()")
 install(DIRECTORY DESTINATION ${CMAKE_INSTALL_SBINDIR})
 install(CODE "file(RELATIVE_PATH to \"/\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_SBINDIR}\" \"/\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quorumfs\")
-    file(CREATE_LINK \"\${to}\" \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_SBINDIR}/mount.fuse.quorumfs\" SYMBOLIC)")
+    set(link \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_SBINDIR}/mount.fuse.quorumfs\")
+    file(CREATE_LINK \"\${to}\" \"\$ENV{DESTDIR}\${link}\" SYMBOLIC)
+    list(APPEND CMAKE_INSTALL_MANIFEST_FILES \"\${link}\")")
 
 include(fs/package/deb.cmake)
 option(QFS_PORTABLE "Link all libraries but glibc into the program" OFF)

@@ -16,6 +16,7 @@ qfs_lint(symbols ${CMAKE_CURRENT_SOURCE_DIR}/symbols.py ${PROJECT_SOURCE_DIR} ${
 qfs_lint(install ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${PROJECT_BINARY_DIR})
 qfs_lint(completion ${CMAKE_CURRENT_SOURCE_DIR}/completion.sh ${PROJECT_SOURCE_DIR} $<TARGET_FILE:quorumfs>)
 qfs_lint(package ${CMAKE_CURRENT_SOURCE_DIR}/package.sh ${PROJECT_BINARY_DIR})
+set_tests_properties(lint/install lint/package PROPERTIES RESOURCE_LOCK install_manifest)
 if(QFS_HARDEN)
     qfs_lint(hardened ${CMAKE_CURRENT_SOURCE_DIR}/hardened.sh $<TARGET_FILE:quorumfs>)
 endif()

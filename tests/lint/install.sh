@@ -37,6 +37,15 @@ verify() {
     exit 1
 }
 
+# uninstall DESTDIR: the manual's recipe leaves only directories.
+uninstall() {
+    local left
+    sed "s|^|$1|" "$build/install_manifest.txt" | xargs -d '\n' rm
+    left=$(find "$1" ! -type d)
+    [ -z "$left" ] || { echo "install_manifest.txt lacks: $left"; exit 1; }
+}
+
 check /usr "$tmp/dest"
+uninstall "$tmp/dest"
 check "$tmp/a prefix" ''
 verify "$tmp/a prefix"
