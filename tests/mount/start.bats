@@ -740,6 +740,22 @@ by_mount8() { # it makes no cluster, and mounts one that is there
 }
 
 # bats test_tags=long
+@test "status counts the voters that it lists, also if one has joined between two of its reads" {
+    local id control=$S/joined/.quorum
+    for id in 1 2 3; do
+        mkdir -p "$control/members/$id"
+        echo "host$id:7400" >"$control/members/$id/address"
+        echo voter >"$control/members/$id/role"
+        echo ok >"$control/members/$id/state"
+        echo 0 >"$control/members/$id/lag"
+    done
+    echo ok >"$control/health"
+    echo '{"member": 1, "leader": 1, "revision": 7, "members": 2, "voters": 2, "may_fail": 0}' >"$control/status.json"
+    same "the summary" "$("$QUORUMFS" status "$S/joined" | grep -v 'host[123]:\|MEMBER')" \
+        "$S/joined: healthy, revision 7, 1 more voter may fail"
+    "$QUORUMFS" status "$S/joined" --json | grep -q '"voters": *3'
+}
+
 @test "status of a mount that does not answer, or whose process has died, says so soon" {
     local rc=0 begin=$(date +%s%N)
     daemon_start

@@ -47,6 +47,11 @@ bool members_is_reached(const struct listed_member *m)
     return strcmp(m->state, "unreachable") != 0;
 }
 
+bool members_is_voter(const struct listed_member *m)
+{
+    return !strcmp(m->role, "voter");
+}
+
 /* ---- quorumfs remove ---- */
 
 /* Whether `text` is `word`, or begins with it and one of the characters in `ends`. */
@@ -115,11 +120,6 @@ static int find_reader(struct client *c, const struct listed_member *m,
     return 0;
 }
 
-static bool is_voter(const struct listed_member *m)
-{
-    return !strcmp(m->role, "voter");
-}
-
 /* The cluster decides. This says beforehand what it would refuse, and why. */
 static int check_majority(struct client *c, const struct listed_members *all,
                           const struct listed_member *going, size_t *left)
@@ -129,7 +129,7 @@ static int check_majority(struct client *c, const struct listed_members *all,
 
     *left = 0;
     for (const struct listed_member *m = all->list; m < all->list + all->n; m++) {
-        if (m == going || !is_voter(m))
+        if (m == going || !members_is_voter(m))
             continue;
         ++*left;
         answer += members_is_reached(m);
@@ -137,11 +137,11 @@ static int check_majority(struct client *c, const struct listed_members *all,
     }
     if (*left == 0)
         return client_fail(c, "%s is the last voter, so it cannot be removed", describe(c, going));
-    if (silent &&
-        (answer + (is_voter(going) && members_is_reached(going))) * 2 <= *left + is_voter(going))
+    if (silent && (answer + (members_is_voter(going) && members_is_reached(going))) * 2 <=
+                      *left + members_is_voter(going))
         return client_fail(c, "%s cannot be removed: %s", describe(c, going),
                            client_strerror(ETIMEDOUT));
-    if (silent && is_voter(going) && members_is_reached(going))
+    if (silent && members_is_voter(going) && members_is_reached(going))
         return client_fail(c,
                            "removing %s would put the majority at risk: %s does not answer; "
                            "start or remove that one first",

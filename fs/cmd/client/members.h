@@ -16,6 +16,7 @@ struct listed_members {
 
 /* 0 or an errno. */
 int members_list(struct client *c, struct listed_members *out);
+bool members_is_voter(const struct listed_member *m);
 bool members_is_reached(const struct listed_member *m);
 
 #endif

@@ -17,6 +17,7 @@
 #include "fs/cmd/client/readers.h"
 #include "fs/cmd/client/show.h"
 #include "fs/common/mounts.h"
+#include "fs/common/report/majority.h"
 #include "store/base/clock.h"
 
 enum { ANSWER_WAIT_MS = 5000, LOOK_AGAIN_MS = 200, MOUNTS_MAX = 256 };
@@ -54,6 +55,21 @@ static bool is_of_reader(const struct report *r)
 static const char *or_else(const char *text, const char *otherwise)
 {
     return *text ? text : otherwise;
+}
+
+/* The members may have changed since status.json was read. So the report counts those it lists. */
+static void count_members(struct report *r)
+{
+    size_t voters = 0, there = 0;
+
+    for (const struct listed_member *m = r->members.list; m < r->members.list + r->members.n; m++) {
+        voters += members_is_voter(m);
+        there += members_is_voter(m) && members_is_reached(m);
+    }
+    show_json_number(r->status, "members", (int64_t)r->members.n);
+    show_json_number(r->status, "voters", (int64_t)voters);
+    if (!is_of_reader(r) && json_object_object_get(r->status, "may_fail"))
+        show_json_number(r->status, "may_fail", majority_spare_of(voters, there));
 }
 
 /* Ends the first line: how safe the cluster is. */
@@ -292,6 +308,7 @@ static bool print_report(struct client *c, bool on_terminal)
         print_failure(c, why_unread(error ? error : EBADMSG));
         return false;
     }
+    count_members(&r);
     failure = call_readers(c, &r);
     if (failure) {
         print_failure(c, failure);

@@ -20,11 +20,16 @@ static size_t count_voters(const struct replica_member *all, size_t n, uint32_t 
     return there;
 }
 
+int majority_spare_of(size_t voters, size_t there)
+{
+    return there > voters / 2 ? (int)(there - voters / 2 - 1) : -1;
+}
+
 int majority_spare(const struct replica_member *all, size_t n, uint32_t self)
 {
     size_t voters, there = count_voters(all, n, self, &voters);
 
-    return there > voters / 2 ? (int)(there - voters / 2 - 1) : -1;
+    return majority_spare_of(voters, there);
 }
 
 bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out)

@@ -11,5 +11,6 @@
 bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out);
 /* How many more voters may fail before there is no majority; -1: there is none. */
 int majority_spare(const struct replica_member *all, size_t n, uint32_t self);
+int majority_spare_of(size_t voters, size_t there); /* the same, if `there` of them answer */
 
 #endif
