@@ -95,7 +95,7 @@ add_library(qfs_replica STATIC
     quorum/fsm.c
     quorum/inbox.c
     quorum/intake.c
-    quorum/known_urls.c
+    quorum/known.c
     quorum/propose.c
     quorum/publish.c
     quorum/raise.c

@@ -372,8 +372,9 @@ int replica_member_address(struct replica *r, uint32_t id, char *out, size_t siz
 
 /* ---- Members ------------------------------------------------------------------------------------------------------------- */
 
-struct replica_about { /* what a member says of itself; "": it has not been heard, or is of an older release */
-    char host[65];
+enum { REPLICA_HOST_SIZE = 65 };
+struct replica_about { /* what a member last said of itself; "": it has not been heard, or is of an older release */
+    char host[REPLICA_HOST_SIZE];
     char release[32];
 };
 

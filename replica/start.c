@@ -15,7 +15,7 @@
 #include "replica/dir/transport.h"
 #include "replica/dir/successor.h"
 #include "replica/member.h"
-#include "replica/quorum/known_urls.h"
+#include "replica/quorum/known.h"
 #include "replica/join/reach.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -514,7 +514,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         disk_measure(r, clock_boottime_ns());
     } else if (!err) {
         disk_prepare(r);
-        known_urls_read(&r->standing, r->dir.path);
+        known_read(&r->standing, r->dir.path);
     }
     if (!err)
         err = number_start(r, why);

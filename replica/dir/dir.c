@@ -397,7 +397,7 @@ static bool is_ours(const char *name)
            !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp") ||
            !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT) || !strcmp(name, DIR_URLS) ||
            !strcmp(name, DIR_URLS ".tmp") || !strcmp(name, DIR_MEMBERS) || !strcmp(name, DIR_MEMBERS ".tmp") ||
-           !strcmp(name, DIR_SEEN);
+           !strcmp(name, DIR_SEEN) || !strcmp(name, DIR_HOSTS) || !strcmp(name, DIR_HOSTS ".tmp");
 }
 
 enum replica_dir_state dir_state(const char *path, struct buf *what)

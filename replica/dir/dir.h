@@ -11,7 +11,8 @@
  *   members         what a reader knows of them without its database (fleet/blank.c)
  *   seen            when a member has last heard of each reader (fleet/seen.h)
  *   next/           a reader's directory for another cluster (successor.h)
- *   urls            where clients reach the other members (quorum/known_urls.h)
+ *   urls            where clients reach the other members (quorum/known.h)
+ *   hosts           the names of their machines (likewise)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
@@ -44,6 +45,7 @@
 #define DIR_RECENT "recent."
 #define DIR_PARENT "parent"
 #define DIR_URLS "urls"
+#define DIR_HOSTS "hosts"
 #define DIR_MEMBERS "members"
 #define DIR_SEEN "seen"
 #define DIR_NEXT "next"

@@ -8,7 +8,7 @@
 #include <sys/utsname.h>
 
 #include "replica/member.h"
-#include "replica/quorum/known_urls.h"
+#include "replica/quorum/known.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
@@ -173,10 +173,14 @@ static void take_word(char *to, size_t size, const char *word)
             *to = '?';
 }
 
-static void take_about(struct replica_about *about, const char *host, const char *release)
+/* Returns whether the host has changed. */
+static bool take_about(struct replica_about *about, const char *host, const char *release)
 {
+    const struct replica_about was = *about;
+
     take_word(about->host, sizeof about->host, host);
     take_word(about->release, sizeof about->release, release);
+    return strcmp(was.host, about->host) != 0;
 }
 
 static void own_about(struct replica_about *about)
@@ -318,7 +322,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     const Qfs__Standing *m = message->standing;
     struct standing *s = &r->standing;
     struct standing_member *member;
-    bool has_new_urls = false;
+    bool has_new_urls = false, has_new_host = false;
     uint64_t odd = 0;
 
     if (message->kind_case != QFS__PEER_MESSAGE__KIND_STANDING)
@@ -330,7 +334,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         member->installing = m->installing;
         take_warnings(member, m);
         has_new_urls = take_urls(member, m);
-        take_about(&member->about, m->host, m->release);
+        has_new_host = take_about(&member->about, m->host, m->release);
         take_connections(r);
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
@@ -338,7 +342,9 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     }
     pthread_mutex_unlock(&s->lock);
     if (has_new_urls)
-        known_urls_write(s, r->dir.path);
+        known_write(s, KNOWN_URLS, r->dir.path);
+    if (has_new_host)
+        known_write(s, KNOWN_HOSTS, r->dir.path);
     if (odd)
         stop_as_odd(r, odd);
     return true;

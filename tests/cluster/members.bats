@@ -132,6 +132,27 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 }
 
 # bats test_tags=long
+@test "a dead member is removed by its host name, also on a member that has restarted since" {
+    begin_alone
+    join 2 1
+    members_start 2
+    join 3 1
+    unshare --uts sh -c 'echo lost >/proc/sys/kernel/hostname && exec "$@"' sh \
+        "$QUORUMFS" mount "$QFS_ROOT/d3" "$QFS_ROOT/m3" 3>&-
+    wait_until 30 is 1 3 'voter ok'
+    wait_until 30 is 2 3 'voter ok'
+    becomes "the host" lost fact 2 3 host
+    "$QUORUMFS" stop "$QFS_ROOT/m3"
+    member_end 2
+    members_start 2
+    wait_until 30 is 2 1 'voter ok'
+    same "the host after the restart" "$(fact 2 3 host)" lost
+    wait_until 30 "$QUORUMFS" remove lost --mount "$QFS_ROOT/m2"
+    becomes members 2 said_by 2 members
+    member_take_out 2 # the last of two would wait long for a majority
+    on 2 expect_log 'member 2 was removed'
+}
+
 @test "a removed member does not start again" {
     begin_alone
     join 2 1
