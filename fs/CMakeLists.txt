@@ -160,6 +160,7 @@ add_library(qfs_fs STATIC
     mount/fresh/moves.c
     mount/fresh/walk.c
     mount/host/below.c
+    mount/host/beneath.c
     mount/host/device.c
     mount/host/drops.c
     mount/host/errmap.c
@@ -196,6 +197,7 @@ add_library(qfs_fs STATIC
     mount/linger/keeper.c
     mount/linger/linger.c
     mount/linger/raw.c
+    mount/linger/remains.c
     mount/linger/revive.c
     mount/mount.c
     mount/ops.c

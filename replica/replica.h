@@ -194,11 +194,15 @@ struct replica_options {
      * could not be kept alive. What is submitted from now on is of its next life. Must return at
      * once. May be NULL. */
     void (*lapsed)(void *data);
+    /* replica_replace has made another directory for this reader, which the next start takes. The
+     * reader goes on until it is stopped. Raft loop; called each second. NULL: that is fatal. */
+    void (*superseded)(void *data);
     /* The member must stop (fail-stop): all waiting requests have been answered. Any thread;
      * called once; must not call back. `err` is QE_STALE if the cluster has removed this member,
      * else QE_IO. */
     void (*fatal)(void *data, int err, const char *why);
 };
+#define REPLICA_SUPERSEDED "this reader has joined anew: mount it again"
 
 /* Takes DIR/lock (waits up to `lock_wait_ms` for an old process to let go of it), compares
  * raft's log with the store, starts the threads, and returns when this member can serve: for a

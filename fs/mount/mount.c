@@ -73,6 +73,8 @@ struct mount {
     int fatal;               /* eventfd: the member has to stop */
     char why_fatal[512];     /* set before `fatal` is written */
     int err_fatal;           /* likewise */
+    int superseded;          /* eventfd: this reader has joined anew */
+    bool moves;              /* so it leaves the mount to the next daemon */
     bool is_gone;            /* the connection to the kernel has ended */
     int64_t stop_deadline_ns; /* while stopping */
     int64_t stop_reads_ns;   /* while stopping: until when readers of streams are waited for */
@@ -94,6 +96,14 @@ static void mount_on_fatal(void *data, int err, const char *why)
     m->err_fatal = err;
     snprintf(m->why_fatal, sizeof m->why_fatal, "%s", why);
     eventfd_write(m->fatal, 1);
+}
+
+/* The raft loop. */
+static void mount_on_superseded(void *data)
+{
+    const struct mount *m = data;
+
+    eventfd_write(m->superseded, 1);
 }
 
 /* The raft loop. */
@@ -209,7 +219,8 @@ static int signals_open(struct fs *fs)
 
     m->signals = member_signals();
     m->fatal = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    return m->signals < 0 || m->fatal < 0 ? QE_IO : 0;
+    m->superseded = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    return m->signals < 0 || m->fatal < 0 || m->superseded < 0 ? QE_IO : 0;
 }
 
 static void signals_close(struct fs *fs)
@@ -220,6 +231,8 @@ static void signals_close(struct fs *fs)
         close(m->signals);
     if (m->fatal >= 0)
         close(m->fatal);
+    if (m->superseded >= 0)
+        close(m->superseded);
 }
 
 static int helpers_open(struct fs *fs)
@@ -293,7 +306,7 @@ static int member_open(struct fs *fs)
         .listen_wider = mount_on_listen_wider, .data = m,
         .changed = mount_on_changed, .installed = mount_on_installed, .membership = mount_on_membership,
         .leases_gone = mount_on_leases_gone, .locks = mount_on_locks, .lapsed = mount_on_lapsed,
-        .heard = mount_on_heard, .switching = mount_on_switching, .fatal = mount_on_fatal};
+        .heard = mount_on_heard, .switching = mount_on_switching, .superseded = mount_on_superseded, .fatal = mount_on_fatal};
     int err = member_start(fs->opt, &options, &fs->replica, m->why);
 
     fs->member = fs->opt->id;
@@ -346,13 +359,15 @@ static int device_open(struct fs *fs)
 
     if (err != QE_NOENT)
         return err;
+    if (linger_replaces(fs))
+        return device_mount(fs, true, why);
     err = fs->opt->dead_mount ? preflight_unmount_dead(fs->opt->mountpoint, why) : 0;
     if (!err && fs->opt->dead_mount) {
         if (!fs->opt->foreground)
             fprintf(stderr, "quorumfs: took away the mount of a daemon that died\n");
         below_guard(fs->opt);
     }
-    return err ? err : device_mount(fs, why);
+    return err ? err : device_mount(fs, false, why);
 }
 
 /* The parts of a mount in the order in which they are opened. They are closed in the opposite order,
@@ -420,7 +435,7 @@ static int mount_open(struct fs_options *opt, struct buf *why, struct mount **ou
     if (!m)
         return QE_NOMEM;
     m->why = why;
-    m->signals = m->fatal = -1;
+    m->signals = m->fatal = m->superseded = -1;
     m->fs.opt = opt;
     m->fs.owner_uid = geteuid();
     m->fs.owner_gid = getegid();
@@ -594,18 +609,29 @@ static int mount_failed(struct mount *m)
     return status;
 }
 
+/* False: no keeper can hold the mount. It stays dead then, as after a failure. */
+static bool mount_move(struct mount *m)
+{
+    m->moves = linger_move(&m->fs);
+    log_line(m->moves ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR, "mount", "the member stops: " REPLICA_SUPERSEDED);
+    return m->moves;
+}
+
 /* Waits for something to happen, and handles it. Returns 0, or the exit status after a failure. */
 static int mount_turn(struct mount *m)
 {
-    enum { REQUESTS, PENDING, SIGNALS, FATAL, REPLAY, KEEPER, N };
+    enum { REQUESTS, PENDING, SIGNALS, FATAL, REPLAY, KEEPER, SUPERSEDED, N };
     struct fs *fs = &m->fs;
     struct pollfd fds[N] = {{m->is_gone || fs->has_left ? -1 : fuse_session_fd(fs->se), POLLIN, 0}, {pending_fd(fs), POLLIN, 0},
-                            {m->signals, POLLIN, 0}, {m->fatal, POLLIN, 0}, {replay_fd(fs), POLLIN, 0}, {linger_fd(fs), POLLIN, 0}};
+                            {m->signals, POLLIN, 0}, {m->fatal, POLLIN, 0}, {replay_fd(fs), POLLIN, 0}, {linger_fd(fs), POLLIN, 0},
+                            {m->moves ? -1 : m->superseded, POLLIN, 0}};
 
     if (poll(fds, N, mount_tick(fs)) < 0 && errno != EINTR)
         return 1;
     if (fds[FATAL].revents && !eventfd_read(m->fatal, &(eventfd_t){0})) /* the read orders this behind the writes of the reason */
         return mount_failed(m);
+    if (fds[SUPERSEDED].revents && !mount_move(m))
+        return OPTS_EXIT_FAILED;
     if (fds[PENDING].revents) {
         pending_woken(fs);
         late_serve(fs);
@@ -661,7 +687,8 @@ int mount_run(struct fs_options *opt, void (*ready)(void *data), void *data, str
     status = mount_loop(m, ready, data);
     if (status) /* the member has failed and its threads may be stuck: nothing more can be saved by an orderly end */
         _exit(status);
+    status = m->moves ? OPTS_EXIT_FAILED : 0; /* at which its unit starts the next daemon */
     mount_close(m, N_PARTS);
     log_info("mount", "stopped");
-    return 0;
+    return status;
 }

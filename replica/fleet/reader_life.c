@@ -194,8 +194,12 @@ static void look_for_successor(struct replica *r, int64_t now_ns)
     if (now_ns - r->fleet.reader.successor_ns < SUCCESSOR_NS)
         return;
     r->fleet.reader.successor_ns = now_ns;
-    if (successor_waits(&r->dir))
-        member_fail(r, "this reader has joined anew: mount it again");
+    if (!successor_waits(&r->dir))
+        return;
+    if (r->opt.superseded)
+        r->opt.superseded(r->opt.data);
+    else
+        member_fail(r, REPLICA_SUPERSEDED);
 }
 
 void fleet_reader_beat(struct replica *r, int64_t now_ns)

@@ -8,18 +8,22 @@ load ../lib/readers
 setup_file() {
     root_file && allow_readers && allow_coming_and_going || return 1
     allow_log 'serving .* before it has caught up|was removed from the cluster|has joined anew'
+    mount --bind "$QFS_ROOT" "$QFS_ROOT" # so that a test can choose its propagation
 }
-teardown_file() { log_check && nothing_left; }
+teardown_file() { umount -l "$QFS_ROOT" && log_check && nothing_left; }
 setup() {
     A=a$BATS_TEST_NUMBER R=r$BATS_TEST_NUMBER
     M=$QFS_ROOT/m$A
     export INVITER=$A
+    mount --make-private "$QFS_ROOT"
     q init "$QFS_ROOT/d$A" --listen "127.0.0.1:$(free_port)" --closed yes "${PATIENT[@]}" >/dev/null
     members_start "$A"
     write_on "$A" f one
 }
 teardown() {
     local rc=0
+    rm -f "$QFS_ROOT/cats" "$QFS_ROOT/hold"
+    actors_end
     [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
     readers_end || rc=1
     ! member_runs "$A" || member_end "$A" || rc=1
@@ -33,7 +37,7 @@ names() { cut -d' ' -f2 "$M/.quorum/readers" | paste -sd' '; }
 away_for() { awk -v id="$1" '$1 == id {print $3}' "$M/.quorum/readers-seen"; }
 is_away_for() { (($(away_for "$1") >= $2)); }
 
-# restore: the member begins a new cluster from its backup, at the same address.
+# restore [TEXT]: the member begins a new cluster from its backup, at the same address.
 restore() {
     local listen
     listen=$(cat "$M/.quorum/config/listen")
@@ -42,7 +46,7 @@ restore() {
     rm -r "$QFS_ROOT/d$A"
     q init "$QFS_ROOT/d$A" --from "$QFS_ROOT/$A.db" --listen "$listen" >/dev/null
     members_start "$A"
-    write_on "$A" f two
+    write_on "$A" f "${1:-two}"
 }
 
 # ---- init --replace ----
@@ -98,6 +102,143 @@ restore() {
     has "$(again "$line")" 'its key is lost'
     readers_start "$R"
 }
+
+# ---- Reads during a move ----
+
+begin_lingering() { # begin_lingering LINGER
+    export QUORUMFS_LINGER=$1
+    RM=$QFS_ROOT/m$R
+    again "$(reader_line --reads local)"
+    readers_start "$R"
+}
+leave_old_cluster() { restore "$@" && again "$(reader_line --reads local)" && on "$R" daemon_gone 1; }
+mounts_there() { grep -c " $RM " /proc/self/mountinfo; }
+is_detached() { ! grep -q " $1 / $RM " /proc/self/mountinfo; }
+old_mounts_ended() { grep -c 'the mount of the old cluster has ended' "$RM.log"; }
+
+# The next daemon stands still just after it has detached the old mount.
+open_files_go_on() {
+    local long old
+    needs_failpoints
+    long=$(printf '%0200d' 0)
+    mkdir "$M/d" "$M/d/$long"{100..399}
+    begin_lingering 10m
+    old=$(findmnt -rno MAJ:MIN "$RM")
+    actor_start A
+    actor_start B
+    A open 3 "$RM/f" r
+    A open 4 "$RM/f" r
+    A open 5 "$RM/d" rD
+    A read 3 1
+    mv "$M/f" "$M/g"
+    rm "$M/g" # the backup lacks this file
+    leave_old_cluster
+
+    actor_begin B get "$RM/f"
+    waits "${ACTOR_PID[B]}"
+    touch "$QFS_ROOT/hold"
+    QUORUMFS_FAILPOINTS=fs.beneath.detached=hold:$QFS_ROOT/hold$1 on "$R" daemon_launch
+    wait_until 30 is_detached "$old"
+    same "mounts" "$(mounts_there)" 1
+    rm "$QFS_ROOT/hold"
+    actor_end B
+    same "a read that has waited" "$(said)" 'two\n'
+
+    A size 3
+    same "the size" "$(said)" 4
+    A read 3 9
+    same "the rest of the file" "$(said)" 'ne\n'
+    A read 3 9
+    same "its end" "$(said)" ''
+    A read 4 9
+    same "a file that was not read before" "$(said)" 'one\n'
+    A close 3
+    A close 4
+    A list 5
+    same "the entries of a directory" "$(said)" 302
+    A close 5
+    A exit
+    B exit
+    becomes "old mounts that have ended" 1 old_mounts_ended
+}
+
+@test "a move ends no read: open files go on, and the mount point is never bare" {
+    mount --make-shared "$QFS_ROOT"
+    open_files_go_on ,fs.beneath.flag=error
+}
+
+# bats test_tags=long
+@test "so it is in a private mount" {
+    needs_linux 6.5 "mounts beneath others"
+    open_files_go_on
+}
+
+# bats test_tags=long
+@test "a move replaces only the topmost mount of the mount point" {
+    mount --make-shared "$QFS_ROOT"
+    mkdir "$QFS_ROOT/m$R"
+    mount -t tmpfs below "$QFS_ROOT/m$R"
+    begin_lingering 10m
+    leave_old_cluster
+    readers_start "$R"
+    file_is "$R" f two
+    readers_end "$R"
+    same "what stays" "$(findmnt -no SOURCE "$RM")" below
+    umount "$RM"
+}
+
+# bats test_tags=long
+@test "the old mount ends after linger, also where Linux cannot mount beneath it" {
+    needs_failpoints
+    begin_lingering 5s
+    actor_start A
+    A open 3 "$RM/f" r
+    leave_old_cluster
+    QUORUMFS_FAILPOINTS=fs.beneath.flag=error readers_start "$R"
+    A read 3 1
+    file_is "$R" f two
+    grep -q 'was empty for a moment' "$RM.log"
+    becomes "old mounts that have ended" 1 old_mounts_ended
+    A fails ENOTCONN read 3 1
+    A _exit
+}
+
+# reads NAME COMMAND...: repeats it, and notes all that it prints and each failure.
+reads() {
+    while [ -e "$QFS_ROOT/cats" ]; do "${@:2}" || echo "failed with $?"; done >"$QFS_ROOT/read.$1" 2>&1 3>&-
+}
+without_fork() { local line && read -r line <"$1" && echo "$line"; }
+all_have_read() { ! grep -Lx "$1" "$QFS_ROOT"/read.f* | grep -q .; }
+
+# bats test_tags=long
+@test "no cat fails in 30 moves" {
+    local round pids=()
+    mount --make-shared "$QFS_ROOT"
+    write_on "$A" f round0
+    begin_lingering 10m
+    touch "$QFS_ROOT/cats"
+    for round in 1 2; do
+        reads "f$round" cat "$RM/f" &
+        pids+=($!)
+        reads "fast$round" without_fork "$RM/f" &
+        pids+=($!)
+    done
+    reads ls ls "$RM" &
+    pids+=($!)
+    for round in $(seq 30); do
+        leave_old_cluster "round$round"
+        readers_start "$R"
+        wait_until 30 all_have_read "round$round"
+    done
+    rm "$QFS_ROOT/cats"
+    wait "${pids[@]}"
+    echo "# $(cat "$QFS_ROOT"/read.* | wc -l) reads" >&3
+    same "failures" "$(grep -hvxE 'round[0-9]+|f' "$QFS_ROOT"/read.* | sort | uniq -c)" ''
+    same "mounts" "$(mounts_there)" 1
+    becomes "old mounts that have ended" 30 old_mounts_ended
+}
+
+# ---- Settings of a line ----
 
 setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
 

@@ -7,6 +7,7 @@
  *   write FD TEXT | pwrite FD OFF TEXT | fill FD CHAR COUNT | read FD COUNT | pread FD OFF COUNT | seek FD OFF
  *   ftruncate FD SIZE | fsync FD | fdatasync FD | close FD | dup FD NEWFD | size FD | nlink FD | fchmod FD MODE | futimens FD SEC
  *   end FD                                     lseek to the end: the offset; append FD TEXT: that, and a write
+ *   list FD                                    reads a directory to its end, a few entries a call: how many there were
  *   ino FD | stat PATH                         the inode number; the size and the inode number
  *   get PATH | truncate PATH SIZE | unlink PATH | rename OLD NEW | symlink TARGET PATH   (get: open, read, close)
  *   lock FD r|w|u [START LEN] | flock FD s|x|u (both without waiting); lockw, flockw: with
@@ -20,6 +21,7 @@
  *   setsid | abort | _exit | exit
  */
 #include <ctype.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -169,6 +171,19 @@ static int do_end(int fd)
 
     snprintf(answer, sizeof answer, "%lld", (long long)end);
     return end < 0 ? -1 : 0;
+}
+
+static int do_list(int fd)
+{
+    _Alignas(struct dirent64) char entries[1024];
+    ssize_t len;
+    int n = 0;
+
+    while ((len = getdents64(fd, entries, sizeof entries)) > 0)
+        for (ssize_t at = 0; at < len; n++)
+            at += ((const struct dirent64 *)(const void *)(entries + at))->d_reclen;
+    snprintf(answer, sizeof answer, "%d", n);
+    return len < 0 ? -1 : 0;
 }
 
 static int do_get(const struct words *w)
@@ -359,6 +374,7 @@ static int execute(const struct words *w)
     if (!strcmp(c, "size") || !strcmp(c, "nlink") || !strcmp(c, "ino")) return do_stat(w);
     if (!strcmp(c, "stat")) return do_stat_path(w);
     if (!strcmp(c, "end")) return do_end(fd);
+    if (!strcmp(c, "list")) return do_list(fd);
     if (!strcmp(c, "append")) return do_end(fd) ? -1 : write_whole(fd, w->w[2], w->len[2], -1);
     if (!strcmp(c, "get")) return do_get(w);
     if (!strcmp(c, "truncate")) return truncate(w->w[1], atoll(w->w[2]));

@@ -18,6 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/mount/host/beneath.h"
 #include "fs/mount/host/proc.h"
 #include "store/base/failpoint.h"
 
@@ -126,9 +127,10 @@ static unsigned long device_flags(const struct fs_options *opt)
     return flags;
 }
 
-static int device_mount_root(struct fs *fs, struct buf *why)
+static int device_mount_root(struct fs *fs, bool replaces, struct buf *why)
 {
     const struct fs_options *opt = fs->opt;
+    struct beneath_mount m = {opt->dir, opt->mountpoint, "fuse.quorumfs", device_flags(opt), NULL};
     struct buf data = {0};
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC), err = 0;
 
@@ -138,7 +140,8 @@ static int device_mount_root(struct fs *fs, struct buf *why)
     }
     buf_printf(&data, "fd=%d,rootmode=%o,user_id=%u,group_id=%u%s%s", fd, S_IFDIR, fs->owner_uid, fs->owner_gid,
                opt->allow_other ? ",allow_other" : "", opt->default_permissions ? ",default_permissions" : "");
-    if (mount(opt->dir, opt->mountpoint, "fuse.quorumfs", device_flags(opt), buf_cstr(&data))) {
+    m.data = buf_cstr(&data);
+    if (replaces ? beneath_replace(&m) : mount(m.source, m.target, m.type, m.flags, m.data)) {
         buf_printf(why, "cannot mount on \"%s\": %s%s", opt->mountpoint, strerror(errno),
                    errno == EPERM ? "; a container needs --cap-add SYS_ADMIN --cap-add SYS_PTRACE" : "");
         err = QE_IO;
@@ -172,14 +175,18 @@ int device_args(const struct fs_options *opt, struct fuse_args *args)
     return bad ? QE_NOMEM : 0;
 }
 
-int device_mount(struct fs *fs, struct buf *why)
+int device_mount(struct fs *fs, bool replaces, struct buf *why)
 {
     char type[64];
     int err;
 
     assert(fs->se && !fs->mounted);
+    if (replaces && geteuid() != 0) {
+        fs->mounted = true;
+        device_unmount(fs);
+    }
     if (geteuid() == 0) {
-        err = device_mount_root(fs, why);
+        err = device_mount_root(fs, replaces, why);
     } else if (fuse_session_mount(fs->se, fs->opt->mountpoint)) {
         buf_printf(why, "cannot mount on \"%s\": fusermount3 (package fuse3) refused", fs->opt->mountpoint);
         err = QE_IO;

@@ -6,8 +6,8 @@
 #include "fs/mount/fs.h"
 
 /* Mounts fs->se, whose userdata is `fs`, on opt->mountpoint. 0, or QE_IO with a sentence in
- * `why`. */
-int device_mount(struct fs *fs, struct buf *why);
+ * `why`. `replaces`: it takes the place of the mount that is there, which is detached. */
+int device_mount(struct fs *fs, bool replaces, struct buf *why);
 /* Detaches the mount, if there is one. Its open files go on until the session is destroyed. */
 void device_unmount(struct fs *fs);
 /* Serves a mount that exists, by its descriptor and device number. 0 or QE_IO. */

@@ -12,7 +12,8 @@
 
 enum { GENERATIONS = 1024, COUNTER_BITS = 32 };
 
-_Static_assert(sizeof(struct note) == 128 && offsetof(struct notebook, workers) == 4096 &&
+_Static_assert(sizeof(struct note) == 128 && sizeof(struct remain) == 120 &&
+                   offsetof(struct notebook, workers) == 4096 &&
                    offsetof(struct notebook, notes) == 823552,
                "another layout needs another NOTEBOOK_VERSION");
 
@@ -42,7 +43,7 @@ struct notebook *notebook_map(int fd)
     uint32_t version = 0;
 
     if (pread(fd, &version, sizeof version, 0) < 0 || version != own_version() || fstat(fd, &st) ||
-        st.st_size != sizeof *book)
+        st.st_size < (off_t)sizeof *book)
         return NULL;
     book = mmap(NULL, sizeof *book, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (book == MAP_FAILED)

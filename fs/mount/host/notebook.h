@@ -7,6 +7,8 @@
 #ifndef QFS_FS_NOTEBOOK_H
 #define QFS_FS_NOTEBOOK_H
 
+#include <linux/fuse.h>
+
 #include "fs/mount/fs.h"
 
 /* Other releases read this format. A new field takes spare room, and 0 must mean "as before". Any
@@ -77,6 +79,13 @@ struct notebook_mount {
     uint32_t member, uid;
 };
 
+/* An open file or directory that outlives its cluster: linger/remains.h. */
+struct remain {
+    uint64_t fh, node;
+    uint64_t at, len; /* its content in the notebook's file; of a directory, struct fuse_dirent */
+    struct fuse_attr attr;
+};
+
 struct notebook {
     uint32_t version;
     uint32_t generation; /* so many daemons have had the mount before */
@@ -87,7 +96,11 @@ struct notebook {
     int64_t told;         /* watchers know of all changes up to this revision */
     uint64_t last_unique; /* of the newest request that was read */
     uint64_t init[32];    /* the kernel's INIT request */
-    uint8_t spare[3736];
+    struct {
+        uint64_t ms;    /* so long they are served; 0: the last daemon has left none */
+        uint64_t at, n; /* a table of struct remain, in the file behind this struct */
+    } remains;
+    uint8_t spare[3712];
     int32_t workers[NOTEBOOK_WORKERS];  /* pids of replayers; 0: free */
     uint64_t lookups[NOTEBOOK_LOOKUPS]; /* a ring with the uniques of the last LOOKUPs */
     char locks[NOTEBOOK_LOCKS][STORE_NAME_MAX + 1]; /* names in locks/ that may be watched */

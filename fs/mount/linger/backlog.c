@@ -13,7 +13,6 @@
 #include "store/base/clock.h"
 
 enum {
-    REQUEST_PAGES_MAX = 1024, /* more than libfuse lets a WRITE have */
     BYTES_MAX = 64 << 20,
     LOOKS_MAX = 1024, /* into /proc, in one call */
     REDIRECT_MS = 250,
@@ -31,14 +30,9 @@ static const struct fuse_in_header *header_of(const struct backlog_request *r)
     return (const void *)r->message;
 }
 
-static size_t room_size(void)
-{
-    return REQUEST_PAGES_MAX * (size_t)getpagesize();
-}
-
 bool backlog_begin(struct backlog *b)
 {
-    b->room = malloc(room_size());
+    b->room = malloc(raw_request_size());
     old_workers_load(&b->workers, b->book);
     raw_wake_polls(b->device, b->book);
     return b->room;
@@ -86,7 +80,7 @@ bool backlog_read(struct backlog *b)
 {
     const struct fuse_in_header *h = b->room;
 
-    if (read(b->device, b->room, room_size()) < 0)
+    if (read(b->device, b->room, raw_request_size()) < 0)
         return errno == EAGAIN || errno == EINTR || errno == ENOENT;
     if ((raw_may_refuse(h) && proc_is_of_init((pid_t)h->pid)) || old_workers_have(&b->workers, h))
         raw_refuse(b->device, b->book, h, ENOTCONN);
@@ -132,7 +126,7 @@ void backlog_redirect(int device, const struct buf *sent)
 {
     const int64_t end_ms = clock_boottime_ns() / 1000000 + REDIRECT_MS;
     struct pollfd more = {.fd = device, .events = POLLIN};
-    struct fuse_in_header *room = malloc(room_size());
+    struct fuse_in_header *room = malloc(raw_request_size());
     int64_t left_ms;
 
     for (size_t at = 0; at < sent->len;) {
@@ -143,7 +137,7 @@ void backlog_redirect(int device, const struct buf *sent)
     }
     while (room && (left_ms = end_ms - clock_boottime_ns() / 1000000) > 0 &&
            poll(&more, 1, (int)left_ms) > 0 && !(more.revents & POLLERR))
-        if (read(device, room, room_size()) > 0)
+        if (read(device, room, raw_request_size()) > 0)
             raw_fail(device, room->unique, ESTALE);
     free(room);
 }

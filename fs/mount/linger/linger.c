@@ -20,6 +20,7 @@
 #include "fs/mount/linger/backlog.h"
 #include "fs/mount/linger/edge.h"
 #include "fs/mount/linger/keeper.h"
+#include "fs/mount/linger/remains.h"
 #include "fs/mount/linger/revive.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/look.h"
@@ -42,6 +43,8 @@ struct lingering {
     size_t served;      /* bytes of it */
     struct old_workers workers;
     struct handover ended; /* the mount that a new one replaces; `device` is -1 without one */
+    bool has_remains;      /* `ended` has a notebook with them, and is served on */
+    bool moves;            /* the next daemon has another cluster */
     int64_t leave_ns;      /* when linger_leave was called; or 0 */
     struct buf held;       /* the uniques of the opens that were held back since */
 };
@@ -122,18 +125,30 @@ static void close_ended(struct lingering *l)
 {
     if (l->ended.device >= 0)
         close(l->ended.device);
+    if (l->has_remains)
+        close(l->ended.notebook);
     l->ended.device = -1;
+    l->has_remains = false;
     buf_fini(&l->ended.backlog);
 }
 
-/* Unmounts a mount that does not fit. Its calls go on waiting, until linger_hold redirects them. */
-static void end_misfit(struct fs *fs, const struct handover *old, const struct notebook *book)
+/* Unmounts a mount that does not fit, or leaves one with remains to be replaced. Its calls go on
+ * waiting until linger_hold. */
+static void end_misfit(struct fs *fs, const struct handover *old, const struct notebook *book,
+                       const char *reason)
 {
     const struct notebook_mount own = describe_mount(fs);
+    const bool is_here = book && !strcmp(own.dev, book->mount.dev);
 
-    close(old->notebook);
     fs->linger->ended = *old;
-    if (!book || strcmp(own.dev, book->mount.dev)) {
+    fs->linger->has_remains = is_here && book->remains.ms;
+    if (fs->linger->has_remains) {
+        log_info("linger", "the tree is mounted anew, and the old mount serves what is open there");
+        return;
+    }
+    log_warn("linger", "the mount that was kept ends, and the tree is mounted anew: %s", reason);
+    close(old->notebook);
+    if (!is_here) {
         close_ended(fs->linger);
         return;
     }
@@ -152,13 +167,12 @@ int linger_take(struct fs *fs)
 
     handover_unlink(fs->opt->dir);
     if (reason) {
-        log_warn("linger", "the mount that was kept ends, and the tree is mounted anew: %s",
-                 reason);
-        end_misfit(fs, &old, book);
+        end_misfit(fs, &old, book, reason);
         notebook_unmap(book);
     }
     if (!book || reason)
         return QE_NOENT;
+    book->remains.ms = 0;
     l->notebook = old.notebook;
     l->backlog = old.backlog;
     old_workers_load(&l->workers, book);
@@ -172,6 +186,11 @@ int linger_take(struct fs *fs)
     log_info("linger", "took over the mount restarts=%u files=%u", book->generation,
              HASH_COUNT(fs->inodes->by_node));
     return 0;
+}
+
+bool linger_replaces(const struct fs *fs)
+{
+    return fs->linger->has_remains;
 }
 
 /* False: errno says why not. */
@@ -200,8 +219,13 @@ int linger_hold(struct fs *fs)
 {
     struct lingering *l = fs->linger;
 
-    if (l->ended.device >= 0)
+    if (l->has_remains) {
+        remains_serve(&l->ended);
+        l->ended = (struct handover){.device = -1};
+        l->has_remains = false;
+    } else if (l->ended.device >= 0) {
         backlog_redirect(l->ended.device, &l->ended.backlog);
+    }
     close_ended(l);
     if (!fs->keeper)
         return 0;
@@ -264,7 +288,9 @@ bool linger_pass(struct fs *fs, struct fuse_buf *request)
         raw_refuse(fuse_session_fd(fs->se), fs->notebook, h, ENOTCONN);
         return false;
     }
-    if (l->leave_ns && begins_work(fs, h) && !buf_append(&l->held, &h->unique, sizeof h->unique))
+    /* The kernel repeats an open only once. In a move, the old mount needs that for itself. */
+    if (l->leave_ns && !l->moves && begins_work(fs, h) &&
+        !buf_append(&l->held, &h->unique, sizeof h->unique))
         return false;
     return edge_pass(fs, h);
 }
@@ -333,6 +359,12 @@ bool linger_leave(struct fs *fs)
     return fs->keeper;
 }
 
+bool linger_move(struct fs *fs)
+{
+    fs->linger->moves = true;
+    return linger_leave(fs);
+}
+
 /* Whether a program would lose something that it is about to finish. */
 static bool is_in_use(const struct note *n, int64_t now)
 {
@@ -379,6 +411,8 @@ void linger_freeze(struct fs *fs)
     for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
         for (const struct handle *h = in->handles; h; h = h->next)
             noted_settle(h);
+    if (fs->linger->moves)
+        remains_save(fs, fs->linger->notebook);
     notebook_freeze(fs->notebook, fs->linger->notebook);
     for (const struct note *n = fs->notebook->notes;
          n < fs->notebook->notes + fs->notebook->n_notes; n++)

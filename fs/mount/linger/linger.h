@@ -8,7 +8,8 @@
 int linger_open(struct fs *fs); /* forks the keeper, so there must be no threads yet */
 /* Takes the mount of an earlier daemon over. QE_NOENT: there is none that fits. */
 int linger_take(struct fs *fs);
-int linger_hold(struct fs *fs); /* gives the mount to the keeper */
+bool linger_replaces(const struct fs *fs); /* it has left an old cluster's mount in the way */
+int linger_hold(struct fs *fs);            /* gives the mount to the keeper */
 
 /* The next request that the last keeper has read, if one is left. It is valid until the next call.
  */
@@ -22,6 +23,7 @@ void linger_lost(struct fs *fs);
 
 /* Begins to leave the mount to the next daemon. False: there is no keeper. */
 bool linger_leave(struct fs *fs);
+bool linger_move(struct fs *fs); /* the same, if the next daemon has another cluster */
 /* True, once, when the time has come. The loop must read no more requests then. */
 bool linger_lets_go(struct fs *fs);
 void linger_dismiss(struct fs *fs); /* the mount ends, and so does the keeper */

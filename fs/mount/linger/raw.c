@@ -4,10 +4,17 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 #include "fs/mount/host/proc.h"
 
 enum { MINOR_KEEPS_ON_EINTR = 39 }; /* of the protocol: Linux 6.6 */
+enum { REQUEST_PAGES_MAX = 1024 };  /* more than libfuse lets a WRITE have */
+
+size_t raw_request_size(void)
+{
+    return REQUEST_PAGES_MAX * (size_t)getpagesize();
+}
 
 /* The kernel refuses an answer for which nobody waits, and that does no harm. */
 static void send_message(int device, uint64_t unique, int code, void *data, size_t len)
@@ -16,6 +23,11 @@ static void send_message(int device, uint64_t unique, int code, void *data, size
     const struct iovec parts[] = {{&h, sizeof h}, {data, len}};
 
     (void)!writev(device, parts, 2);
+}
+
+void raw_reply(int device, uint64_t unique, void *data, size_t len)
+{
+    send_message(device, unique, 0, data, len);
 }
 
 void raw_fail(int device, uint64_t unique, int error)

@@ -197,6 +197,30 @@ static bool dir_is_old(struct fs *fs, const struct dir *d, pid_t tid)
            creation_any_below(fs, d->node, proc_session(tid));
 }
 
+/* Returns the size of entry `i`, and writes it if `room` is enough. */
+static size_t dir_put(const struct dir *d, size_t i, char *out, size_t room)
+{
+    const struct dir_name *e = (const struct dir_name *)(const void *)d->list.data + i;
+    const struct stat st = {.st_ino = e->node, .st_mode = dir_type(e->node)};
+
+    return fuse_add_direntry(NULL, out, room, (const char *)d->names.data + e->at, &st, (off_t)i + 1);
+}
+
+int dir_entries(const struct note *n, struct buf *out)
+{
+    const struct dir *d = (const struct dir *)(uintptr_t)n->object;
+    int err = d->is_revived ? QE_STALE : 0;
+
+    for (size_t i = 0; !err && i < dir_count(d); i++) {
+        const size_t size = dir_put(d, i, NULL, 0);
+
+        err = buf_reserve(out, size);
+        if (!err)
+            out->len += dir_put(d, i, (char *)out->data + out->len, size);
+    }
+    return err;
+}
+
 void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct dir *d = (struct dir *)(uintptr_t)fi->fh;
@@ -220,9 +244,7 @@ void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fu
     }
     n = dir_count(d);
     for (size_t i = (size_t)off; i < n; i++) {
-        const struct dir_name *e = (const struct dir_name *)(const void *)d->list.data + i;
-        struct stat st = {.st_ino = e->node, .st_mode = dir_type(e->node)};
-        size_t need = fuse_add_direntry(req, out + used, size - used, (const char *)d->names.data + e->at, &st, (off_t)i + 1);
+        size_t need = dir_put(d, i, out + used, size - used);
 
         if (need > size - used)
             break;
