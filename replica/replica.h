@@ -194,11 +194,15 @@ struct replica_options {
      * could not be kept alive. What is submitted from now on is of its next life. Must return at
      * once. May be NULL. */
     void (*lapsed)(void *data);
+    /* replica_replace has made another directory for this reader, which the next start takes. The
+     * reader goes on until it is stopped. Raft loop; called each second. NULL: that is fatal. */
+    void (*superseded)(void *data);
     /* The member must stop (fail-stop): all waiting requests have been answered. Any thread;
      * called once; must not call back. `err` is QE_STALE if the cluster has removed this member,
      * else QE_IO. */
     void (*fatal)(void *data, int err, const char *why);
 };
+#define REPLICA_SUPERSEDED "this reader has joined anew: mount it again"
 
 /* Takes DIR/lock (waits up to `lock_wait_ms` for an old process to let go of it), compares
  * raft's log with the store, starts the threads, and returns when this member can serve: for a
@@ -372,8 +376,9 @@ int replica_member_address(struct replica *r, uint32_t id, char *out, size_t siz
 
 /* ---- Members ------------------------------------------------------------------------------------------------------------- */
 
-struct replica_about { /* what a member says of itself; "": it has not been heard, or is of an older release */
-    char host[65];
+enum { REPLICA_HOST_SIZE = 65 };
+struct replica_about { /* what a member last said of itself; "": it has not been heard, or is of an older release */
+    char host[REPLICA_HOST_SIZE];
     char release[32];
 };
 
