@@ -90,8 +90,8 @@ static void forget_touched(struct follower *f, bool compares_all)
 {
     patch_clear(&f->touched);
     f->n_events = compares_all ? EVENTS_MAX : 0;
-    if (compares_all) /* with the copy in use, since that is the one that somebody may have edited
-                       */
+    /* A full comparison needs the copy in use, since somebody may have edited that one. */
+    if (compares_all)
         mirror_drop_draft(&f->mirror);
 }
 
