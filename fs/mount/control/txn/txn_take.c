@@ -47,6 +47,15 @@ static bool owns(const struct txn_take *k, const struct store_attr *a)
     return k->w.who->uid == 0 || k->w.who->uid == a->uid;
 }
 
+/* The owner may change a read-only file, as after chmod(2). So it keeps its lease and its attributes. */
+static int may_change(struct txn_take *k, struct txn *t, uint64_t ino)
+{
+    const int refused = txn_writer_may(&k->w, ino, PERM_WRITE);
+    struct store_attr a;
+
+    return refused == QE_ACCES && !txn_attr(t, ino, &a) && owns(k, &a) ? 0 : refused;
+}
+
 /* What chmod(2) leaves of a mode. */
 static uint32_t allowed_mode(const struct txn_take *k, uint32_t mode, uint32_t gid)
 {
@@ -78,7 +87,7 @@ static int set_xattr(struct txn_take *k, struct txn *t, uint64_t ino, const char
     buf_fini(&old);
     if (same)
         return 0;
-    err = is_fresh(t, ino) ? 0 : txn_writer_may(&k->w, ino, PERM_WRITE);
+    err = is_fresh(t, ino) ? 0 : may_change(k, t, ino);
     return err ? err : txn_setxattr(t, ino, name, value, 0);
 }
 
@@ -261,7 +270,7 @@ static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, c
     *changed = !err && !same;
     if (err || same)
         return err;
-    refused = txn_writer_may(&k->w, ino, PERM_WRITE);
+    refused = may_change(k, t, ino);
     if (anew || refused == QE_ACCES) { /* rsync(1) replaces files, too */
         err = make_way(k, t, parent, name, ino);
         if (refused || (err != QE_ACCES && err != QE_PERM))
