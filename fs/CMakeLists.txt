@@ -23,6 +23,7 @@ add_library(qfs_fs STATIC
     cmd/client/place.c
     cmd/client/preload.c
     cmd/client/publish.c
+    cmd/client/put_back.c
     cmd/client/readers.c
     cmd/client/reports.c
     cmd/client/revision.c

@@ -166,6 +166,35 @@ paused_before_commit() {
 revision $(rev): 1 added, 0 changed, 0 removed"
 }
 
+@test "the owner's read-only file keeps its lease and attributes, and is rolled back" {
+    local good file
+    chmod 777 . && echo 1 >"$S/src/f" && chmod 444 "$S/src/f"
+    as_user publish "$S/src" app
+    mkdir "$MNT/.quorum/leases/$t" && setfattr -n user.quorum.lease -v "$t" app/f
+    good=$(rev) file=$(stat -c '%i %a' app/f)
+    setfattr -n user.later -v 1 app/f && echo 2 >"$S/src/f"
+    as_user publish "$S/src" app
+    same "after publish" "$(cat app/f) $(getfattr --only-values -n user.later app/f)" '2 1'
+    as_user rollback --leased app "$good"
+    same "after rollback" "$(cat app/f) $(stat -c '%i %a' app/f)" "1 $file"
+    same "its lease" "$(getfattr --only-values -n user.quorum.lease app/f)" "$t"
+    fails_with 'No such attribute' getfattr -n user.later app/f
+    rmdir "$MNT/.quorum/leases/$t"
+}
+
+@test "a user's rollback puts back the groups of that user, and warns of another one" {
+    local good
+    mkdir app && echo 1 | tee app/{regrouped,removed,foreign} && chown -R 1234:77 app
+    chmod 2750 app/removed && chgrp 78 app/foreign
+    good=$(rev)
+    chgrp 1234 app/regrouped && rm app/{removed,foreign}
+    same warning "$(GROUPS_OF_USER=77 as_user rollback app "$good" 2>&1 >/dev/null)" \
+        'quorumfs: only root can give 1 of the names their old owner and group'
+    same groups "$(stat -c '%g %a' app/{regrouped,removed,foreign} | paste -sd,)" \
+        '77 644,77 2750,1234 644'
+    GROUPS_OF_USER=77 ends_with 0 'nothing differs' as_user rollback app "$good"
+}
+
 @test "the owner of a read-only directory publishes into it and rolls it back, but nobody else" {
     local good dry
     chmod 777 .

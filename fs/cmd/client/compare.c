@@ -130,6 +130,11 @@ mode_t compare_plain_mode(mode_t mode)
     return S_ISREG(mode) ? mode & ~(mode_t)(S_ISUID | S_ISGID) : mode;
 }
 
+bool compare_may_regroup(const struct stat *st, gid_t gid)
+{
+    return st->st_gid != gid && st->st_uid == geteuid() && (gid == getegid() || group_member(gid));
+}
+
 static bool stats_differ(const struct comparison *k, const struct stat *a, const struct stat *b)
 {
     const bool dir = S_ISDIR(a->st_mode);
@@ -137,7 +142,9 @@ static bool stats_differ(const struct comparison *k, const struct stat *a, const
     if (a->st_mode != (k->plain ? compare_plain_mode(b->st_mode) : b->st_mode) ||
         (!dir && a->st_size != b->st_size))
         return true;
-    return k->owners && (a->st_uid != b->st_uid || a->st_gid != b->st_gid);
+    if (k->owners)
+        return a->st_uid != b->st_uid || a->st_gid != b->st_gid;
+    return k->own_groups && compare_may_regroup(a, b->st_gid);
 }
 
 /* Whether `all` has each attribute of `some`, with the same value. */

@@ -30,6 +30,7 @@ struct comparison {
     struct side *old, *new;
     bool names_only;  /* whatever both sides have counts as changed, and is not looked at */
     bool owners;      /* owner and group count */
+    bool own_groups;  /* a group counts if this process may put it back */
     bool lost_xattrs; /* an attribute that only the old side has counts */
     bool plain;   /* the old side is a local copy, which has no attributes and no set-id files */
     bool lenient; /* what may not be read is a warning, and is counted in `unread` */
@@ -48,6 +49,8 @@ int compare(struct comparison *k, const char *path, bool deep);
 int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error);
 /* The mode that a name has in such a local copy. */
 mode_t compare_plain_mode(mode_t mode);
+/* Whether the file is this user's, and `gid` is another of this user's groups than its own. */
+bool compare_may_regroup(const struct stat *st, gid_t gid);
 void compare_fini(struct comparison *k);
 
 void changes_add(struct changes *changes, const char *path, enum change_kind kind, mode_t type);

@@ -14,12 +14,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/preload.h"
+#include "fs/cmd/client/put_back.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/rollout.h"
 #include "fs/cmd/client/show.h"
@@ -133,6 +133,7 @@ static int mark_same(struct copy *p)
                            .old = &p->now,
                            .new = &p->source,
                            .owners = p->k.owners,
+                           .own_groups = p->source_rev != 0,
                            .lost_xattrs = p->source_rev != 0};
     int status = revision_open(p->c, p->txn.seen, &p->now.root);
 
@@ -204,48 +205,6 @@ static int make_parents(struct copy *p, size_t *n)
     return 0;
 }
 
-/* 0 or an errno. */
-static int remove_later_xattrs(struct copy *p, const struct change *x)
-{
-    struct side_entry then, now;
-    struct side_xattr has, had;
-    struct stat st;
-    int error = side_stat(&p->now, x->path, &now, &st), fd = -1;
-
-    if (!error && now.known) /* it has none */
-        return 0;
-    if (!error)
-        error = side_find(&p->source, x->path, &then);
-    if (!error)
-        error = side_find(&p->txn.tree, x->path, &now);
-    if (!error)
-        error = side_xattrs(&now, x->type, &p->k.old_bytes);
-    if (!error && p->k.old_bytes.len > 0)
-        error = side_xattrs(&then, x->type, &p->k.new_bytes);
-    for (size_t at = 0; !error && side_next_xattr(&p->k.old_bytes, &at, &has);) {
-        if (side_find_xattr(&p->k.new_bytes, has.name, &had))
-            continue;
-        fd = fd < 0 ? side_open(&now) : fd;
-        error = fd < 0 || fremovexattr(fd, has.name) ? errno : 0;
-    }
-    if (fd >= 0)
-        close(fd);
-    return error;
-}
-
-/* An archive removes no attribute. */
-static int finish_rollback(struct copy *p)
-{
-    for (size_t i = 0; i < p->k.changes.n; i++) {
-        const struct change *x = &p->k.changes.list[i];
-        const int error = x->kind == CHANGE_CHANGED && !x->same ? remove_later_xattrs(p, x) : 0;
-
-        if (error)
-            return client_txn_fail(&p->txn, "put back", x->path, error);
-    }
-    return 0;
-}
-
 /* ---- Committing ---- */
 
 static int by_path(const void *a, const void *b)
@@ -298,7 +257,7 @@ static int stage_and_commit(struct copy *p)
     if (!status)
         status = client_txn_stage(&p->txn, &rest, p->path);
     if (!status && p->source_rev)
-        status = finish_rollback(p);
+        status = put_back_all(&p->txn, &p->k, &p->now);
     if (!status && !dry)
         status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
                              : client_txn_commit(&p->txn, &p->rev);
