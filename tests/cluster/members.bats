@@ -196,6 +196,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     for id in $(members); do member_kill "$id"; done # the last to stop would wait so long for a successor
 }
 
+# bats test_tags=long
 @test "a member that was away for long gets the database, and its mount shows it" {
     local i
     cluster_init; members_start; wait_leader >/dev/null

@@ -24,6 +24,7 @@ programs() { # programs COUNT [JUDGE [TREE]]
     programs "$(rounds_of 8 150)"
 }
 
+# bats test_tags=long
 @test "so do random shell scripts, and watchers on members and readers get the final contents" {
     programs "$(rounds_of 8 200)" scripts "$QFS_ROOT/mr1/$T"
 }

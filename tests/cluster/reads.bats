@@ -282,6 +282,7 @@ at_once() {
     absent "$m/$T.new"
 }
 
+# bats test_tags=long
 @test "with reads=local files can be read without a quorum, and opening for writing asks" {
     local f=3 m=$QFS_ROOT/m3 id
     write_on 3 "$T" x

@@ -75,6 +75,7 @@ teardown() { leave_cluster_test; }
     everywhere "$T" new
 }
 
+# bats test_tags=long
 @test "without a quorum requests fail in time, and what needs none works" {
     local l f began=$SECONDS
     l=$(wait_leader)

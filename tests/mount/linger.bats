@@ -282,6 +282,7 @@ while True:
     holds "$T/f" old
 }
 
+# bats test_tags=long
 @test "random programs go on over restarts, or are told that their writes are lost" {
     QUORUMFS_FAILPOINTS=fs.notebook.compare=error within 500 python3 -B \
         "$BATS_TEST_DIRNAME/../programs/restarted.py" "$QFS_SEED" "$(rounds_of 3 40)" "$S"

@@ -9,6 +9,7 @@ teardown() {
     leave_test
 }
 
+# bats test_tags=long
 @test "random programs that keep to their locks get the results of a tmpfs" {
     mount -t tmpfs none "$S"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" "$QFS_SEED" \

@@ -23,6 +23,7 @@ foreach(list leases writes changes wishes)
         set_tests_properties(sim/scenes/${list} PROPERTIES WORKING_DIRECTORY /dev/shm)
     endif()
 endforeach()
+qfs_long_tests(sim/scenes/leases) # it lets timeouts run, with each rule and without it
 
 # qfs_sim_test(NAME OPTION...)
 function(qfs_sim_test name)

@@ -199,7 +199,7 @@ static void an_old_binding_is_found_at_once(void **state)
     int64_t took[2] = {INT64_MAX, INT64_MAX}, first = 0, last = 0;
     struct store_attr a;
 
-    for (int i = 0; i < 5000; i++) {
+    for (int i = 0; i < (tier_is_long() ? 5000 : 200); i++) {
         assert_int_equal(kit_put(k, ROOT, "f", "v"), 0);
         last = k->res.rev;
         first = first ? first : last;
