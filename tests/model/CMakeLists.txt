@@ -11,8 +11,8 @@ function(qfs_model_test name program everyday long)
 endfunction()
 
 qfs_model_test(store check_model 5000 100000 generate.c model.c)
-qfs_model_test(locks check_locks 5000 50000 pair.c)     # locks by themselves
-qfs_model_test(leases check_leases 5000 40000 pair.c)   # leases, and the files that are attached to them
+qfs_model_test(locks check_locks 2500 50000 pair.c)     # locks by themselves
+qfs_model_test(leases check_leases 2500 40000 pair.c)   # leases, and the files that are attached to them
 qfs_model_test(keys check_keys 1500 40000 pair.c keys_model.c) # the tree as etcd's keys
 qfs_model_test(members check_members 5000 20000 pair.c) # the table of members, and invitations to it
 qfs_model_test(fleet check_fleet 3000 20000 pair.c)     # readers, and what they may do

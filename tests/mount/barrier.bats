@@ -132,6 +132,7 @@ assert count(d) == 3
 END
 }
 
+# bats test_tags=long
 @test "readers of a file that is replaced all the time always read one version" {
     put f '0'
     python3 - <<'END' &

@@ -496,6 +496,7 @@ E
 }
 
 # Each finds the end of the file by lseek(2), for which the kernel asks for the size. The answers to several who ask at once can cross.
+# bats test_tags=long
 @test "mailboxes that several append to under lockf lose no line" {
     within 60 python3 - <<'E'
 import fcntl, os

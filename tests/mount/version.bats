@@ -79,6 +79,7 @@ os.write(3, b\"def\")"; exec 3>&-'
     holds f abcdef
 }
 
+# bats test_tags=long
 @test "threads of one process read whole versions while others of it write in place" {
     needs_quorumfs
     put f "$(printf 'a%.0s' {1..50})"

@@ -12,9 +12,7 @@ foreach(run ${runs} "alloc" "alloc retry" "io" "io retry" "io lasting" "full" "f
     add_test(NAME fault/store/${name} COMMAND fault_store ${args})
     set_tests_properties(fault/store/${name} PROPERTIES TIMEOUT 1200)
     qfs_busy_tests(20 fault/store/${name})
-    if(NOT run STREQUAL crash)
-        qfs_long_tests(fault/store/${name})
-    endif()
+    qfs_long_tests(fault/store/${name})
     if(IS_DIRECTORY /dev/shm) # thousands of small databases, none of which need reach a disk
         set_tests_properties(fault/store/${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
     endif()
