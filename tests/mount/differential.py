@@ -197,6 +197,7 @@ class OpenFile:
     def __init__(self, number, owner, ino, path, flags, new):
         self.number, self.owner, self.ino, self.path, self.flags = number, owner, ino, path, flags
         self.dirty = new or bool(flags & os.O_TRUNC)
+        self.looked_at = False  # paths were used while it had edits, so the kernel may have the committed size
 
 
 def has_xattrs(path: bytes) -> bool:
@@ -256,6 +257,12 @@ class Driver:
         for f in list(self.files.values()):
             if f.owner != who:
                 self.settle(f)
+
+    def append_from_end(self, f):
+        """The kernel counts the offset after an append from the size that it has. A seek gives it the writer's again."""
+        if f.looked_at and f.flags & os.O_APPEND:
+            self.do(f.owner, "lseek", f.number, 0, os.SEEK_END)
+        f.looked_at = False
 
     def meet_at(self, who, path):
         """What others have not committed there; its own session may name a file that is not committed yet."""
@@ -375,8 +382,10 @@ class Driver:
         elif what == 10:
             if self.do(f.owner, "pwrite", f.number, self.bytes(), r.choice((0, 1, 50, 4000, 80000)))[0] == "ok":
                 f.dirty = not f.flags & os.O_SYNC
-        elif self.do(f.owner, "write", f.number, self.bytes())[0] == "ok":
-            f.dirty = not f.flags & os.O_SYNC
+        else:
+            self.append_from_end(f)
+            if self.do(f.owner, "write", f.number, self.bytes())[0] == "ok":
+                f.dirty = not f.flags & os.O_SYNC
 
     def look(self, who):
         p = self.path()
@@ -393,6 +402,8 @@ class Driver:
         call(who)
         who = r.randrange(len(self.actors))
         self.meet(who)
+        for f in self.files.values():
+            f.looked_at = f.looked_at or f.dirty
         for _ in range(3):
             self.look(who)
         if r.randrange(10) == 0:

@@ -163,6 +163,28 @@ beside_stat() {
     actor_end Z
 }
 
+# Appends three times, and a bystander looks at the file in between. Prints the offset after that.
+append_beside_stat() {
+    put f 0
+    within 60 python3 -c '
+import fcntl, os, subprocess, sys
+fd = os.open("f", os.O_WRONLY | os.O_APPEND)
+if sys.argv[1] == "locked":
+    fcntl.flock(fd, fcntl.LOCK_EX)
+for data in b"1", b"22", b"333":
+    subprocess.run(["stat", "f"], stdout=subprocess.DEVNULL, check=True, start_new_session=True)
+    os.write(fd, data)
+print(os.lseek(fd, 0, os.SEEK_CUR))
+os.close(fd)' "$1"
+}
+
+@test "appends go to the end although a bystander looks, and under a lock the offset is right too" {
+    append_beside_stat unlocked
+    holds f 0122333
+    same offset "$(append_beside_stat locked)" 7
+    holds f 0122333
+}
+
 @test "the holder finds the end while a bystander asks for the size" {
     put f x
     actor_start A
@@ -466,6 +488,7 @@ assert open("f").read() == "first second"'
 
 # bats test_tags=long
 @test "a put costs such a process little more than one without sockets" {
+    [[ ${QFS_TEST_FAILPOINTS-} != *fs.call.forbidden* ]] || skip "the daemon cannot see which descriptor is closed, and searches them all"
     with_sockets '
 few, many = [], []
 for _ in range(9):
