@@ -187,6 +187,7 @@ commit_unseen() {
     member_end 1
     QUORUMFS_FAILPOINTS="replica.store=hold:$S/hold" members_start 1
     wait_all_serve
+    absent "$M1/begun3" # member 1 has applied the last probe, so the typo is the entry that is held
     touch "$S/hold"
     publish_typo
     wait_until 10 file_is 2 "$T/conf" typo
