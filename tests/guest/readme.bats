@@ -35,8 +35,13 @@ teardown() { leave_cluster_test; }
     same "status of flock below quorumfs lock: $output" "$status" 7
 }
 
+# An old kernel reads for sendfile as for read(2), and Yama hides from a user's member which call it is.
+hides_sendfile() {
+    ((EUID != 0)) && ! linux_is_at_least 6.6 && grep -qvx 0 /proc/sys/kernel/yama/ptrace_scope
+}
+
 @test "a transaction changes two files in one revision, and a stream tells of both" {
-    local before txn=$M1/.quorum/txn/t stream first second
+    local before txn=$M1/.quorum/txn/t stream first second lack='may block its pipe'
     mkdir "$M1/conf" "$txn"
     before=$(on 2 rev)
     exec {stream}<"$M2/.quorum/watch/conf/.events"
@@ -51,6 +56,10 @@ teardown() { leave_cluster_test; }
     read -r -u "$stream" second
     exec {stream}<&-
     [[ $first == *conf/a* && $second == *conf/b* ]] || fail "the stream says: $first, $second"
+    if hides_sendfile; then
+        allow_log "$lack"
+        grep "$lack" "$M2/.quorum/health"
+    fi
 }
 
 @test "a writer that is killed publishes nothing, and health stays as it is" {
