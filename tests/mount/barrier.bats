@@ -300,6 +300,20 @@ END
     holds "../../.quorum/local/${T##*/}/d/f" 'x'
 }
 
+@test "a caller that is never seen asleep keeps its working directory too, and the way from it to .quorum" {
+    daemon_stop
+    QUORUMFS_FAILPOINTS+=,fs.call.awake=error daemon_start
+    cd "$T"
+    on barrier.fail
+    fails_with 'timed out' cat "$T/f"
+    same "working directory" "$(readlink /proc/self/cwd)" "$T"
+    read -r <../.quorum/status
+    off barrier.fail
+    daemon_stop
+    daemon_start
+    cd "$T"
+}
+
 # bats test_tags=long
 @test "a barrier that is not answered in time leaves the working directory, and the way from it to .quorum" {
     daemon_stop

@@ -132,13 +132,13 @@ static bool is_fresh(struct fs *fs, const struct read *r)
 /* The kernel checks the permissions of a working directory also for a path that leaves it at once,
  * like ../.quorum/status. That must work without a quorum. So this GETATTR is answered, and the error
  * goes to the next request about the same directory. The GETATTR of the root shows that none comes. */
-static bool let_leave(fuse_req_t req, fuse_ino_t dir, int err)
+static bool let_leave(fuse_req_t req, fuse_ino_t dir, int err, bool can_wait)
 {
     struct fs *fs = fs_of(req);
     uint64_t shape = 0;
     const enum proc_call call = proc_call_of(fuse_req_ctx(req)->pid, &shape);
 
-    if (call == PROC_CALL_AWAKE)
+    if (call == PROC_CALL_AWAKE && can_wait)
         return false;
     if (call == PROC_CALL_DESCRIPTOR) {
         fuse_reply_err(req, fs_errno(err));
@@ -151,25 +151,24 @@ static bool let_leave(fuse_req_t req, fuse_ino_t dir, int err)
     return true;
 }
 
-/* Answers a request whose barrier has failed. False: that cannot be done before its caller sleeps. */
-static bool refuse(fuse_req_t req, const struct read *r, int err)
+/* Answers a request whose barrier has failed. False: it can wait, and has to until its caller sleeps.
+ * If it cannot wait, a caller that does not sleep counts as one that cannot be seen. */
+static bool refuse(fuse_req_t req, const struct read *r, int err, bool can_wait)
 {
     const bool may_leave = r->kind == READ_GETATTR && err == QE_TIMEDOUT && !r->owed &&
                            store_ino_kind(r->node) == STORE_DIR && fs_of(req)->opt->default_permissions;
 
-    if (may_leave || r->kind == READ_LOOKUP) {
-        if (may_leave ? let_leave(req, r->node, err) : lookup_refuse(req, r->node, r->name, err))
-            return true;
-        if (clock_boottime_ns() - r->since_ns < AWAKE_NS)
-            return false;
-    }
+    if (may_leave)
+        return let_leave(req, r->node, err, can_wait);
+    if (r->kind == READ_LOOKUP)
+        return lookup_refuse(req, r->node, r->name, err, can_wait);
     fuse_reply_err(req, fs_errno(err));
     return true;
 }
 
 static bool refuse_late(fuse_req_t req, void *data)
 {
-    return refuse(req, data, QE_TIMEDOUT);
+    return refuse(req, data, QE_TIMEDOUT, false);
 }
 
 static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -179,7 +178,7 @@ static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
     (void)rev, (void)ino;
     if (r->owed)
         err = r->owed;
-    if (req && err && !refuse(req, r, err)) {
+    if (req && err && !refuse(req, r, err, clock_boottime_ns() - r->since_ns < AWAKE_NS)) {
         sched_yield(); /* the caller may want this processor */
         pending_barrier_late(fs, req, settle, refuse_late, r);
         return;

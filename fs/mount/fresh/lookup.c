@@ -127,15 +127,16 @@ void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name)
  * getcwd fails for who works below. So a name that the store has is answered, and the error goes to
  * the next request of the call. Calls that change something have no such request. A call that cannot
  * be seen is taken to go on from a directory. */
-bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err)
+bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err, bool can_wait)
 {
     struct store_attr attr;
     uint64_t shape = 0;
     const bool found = err == QE_TIMEDOUT && !name_look(fs_of(req), parent, name, &attr);
     const enum proc_call call = found ? proc_call_of(fuse_req_ctx(req)->pid, &shape) : PROC_CALL_UNKNOWN;
-    const bool goes_on = found && (call == PROC_CALL_OTHER || (call == PROC_CALL_UNKNOWN && S_ISDIR(attr.mode)));
+    const bool unseen = call == PROC_CALL_UNKNOWN || call == PROC_CALL_AWAKE;
+    const bool goes_on = found && (call == PROC_CALL_OTHER || (unseen && S_ISDIR(attr.mode)));
 
-    if (call == PROC_CALL_AWAKE)
+    if (call == PROC_CALL_AWAKE && can_wait)
         return false;
     if (goes_on && walk_owe_error(req, attr.ino, err, shape))
         name_reply_entry(req, &attr, (struct name_timeouts){0});

@@ -9,7 +9,7 @@ void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name);
 /* Has to be called for each GETATTR of a directory. */
 void lookup_walks_again(fuse_req_t req, fuse_ino_t node);
 /* Answers a LOOKUP whose barrier has failed with `err`. False: it is not answered, because the
- * caller does not sleep yet, and its system call cannot be seen. */
-bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err);
+ * request can wait and its caller does not sleep yet. */
+bool lookup_refuse(fuse_req_t req, fuse_ino_t parent, const char *name, int err, bool can_wait);
 
 #endif
