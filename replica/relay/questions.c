@@ -81,6 +81,7 @@ void relay_answer(struct relay *n, uint64_t question, uint64_t index)
         return;
     answer.index = index;
     DL_FOREACH(n->children, c) {
+        relay__compare(n, c); /* a child with another history has to hear that first */
         answer.id = served(n, &c->asker, question);
         if (answer.id)
             relay__send(n, c->link, MESSAGE(BARRIER_ANSWER, barrier_answer, &answer));

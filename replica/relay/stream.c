@@ -112,13 +112,18 @@ static void send_batch(struct relay *n, struct relay_child *c, struct entry_batc
     c->sent = b->m.upto;
 }
 
+void relay__compare(struct relay *n, struct relay_child *c)
+{
+    if (!c->follows || !c->crc || c->sent > n->upto)
+        return;
+    if (differs(n, c))
+        say_unfit(n, c, true);
+    c->crc = 0;
+}
+
 static void feed(struct relay *n, struct relay_child *c, struct entry_batch *b)
 {
-    if (c->follows && c->crc && c->sent <= n->upto) {
-        if (differs(n, c))
-            say_unfit(n, c, true);
-        c->crc = 0;
-    }
+    relay__compare(n, c);
     if (c->follows && c->sent < n->cleared && !n->host->is_removed(n->data, c->peer.id) &&
         (n->host->queued(n->data, c->link) < WINDOW_BYTES || !relay__rule(n, RELAY_WINDOW)))
         send_batch(n, c, b);

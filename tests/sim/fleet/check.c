@@ -154,11 +154,28 @@ int64_t await_placed(int64_t bound)
     return await(lacks_place, world.cluster.commit, bound, "has no way, or lacks entries,");
 }
 
+/* Whether a node that may feed the reader, and is not below it, has a free place. */
+static bool has_other_place(const struct node *n)
+{
+    EACH_NODE(o) {
+        bool is_below = o == n;
+
+        for (unsigned i = 0; i < o->relay.parent.n_way; i++)
+            is_below = is_below || o->relay.parent.way[i] == n->id;
+        if (counts(o) && !is_below && relay_may_feed(o->kind, n->kind) &&
+            o->relay.n_seated < o->relay.places)
+            return true;
+    }
+    return false;
+}
+
 static bool is_restless(const struct node *n, uint64_t unused)
 {
     const struct node *leader = world.cluster.leader;
 
     (void)unused;
+    if (leader && n->relay.search.reason == RELAY_ADVISED && !has_other_place(n))
+        return false;
     return n->relay.search.reason != RELAY_CONTENT || !leader ||
            (n->relay.parent.peer.id == leader->id && world.shape.tops > 1);
 }

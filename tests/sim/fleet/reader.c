@@ -30,6 +30,17 @@ uint64_t reader_reached(const struct node *n)
     return r->applied + 1 == r->n ? n->relay.upto : r->list[r->applied].entry->index;
 }
 
+/* A parent cannot compare the entry before its first one. If that is of a history which the cluster
+ * has lost, only the next hash shows it. The same holds for the children of such a reader. */
+static bool goes_on_unseen(const struct node *n)
+{
+    const struct entry *last = n->reader.list[n->reader.n - 1].entry;
+    struct node *parent = world_node(n->relay.parent.peer.id);
+
+    return world.cluster.was_put_back && last != world.cluster.log[last->index] &&
+           (last->index == parent->relay.host->first(parent) || parent->reader.damaged);
+}
+
 /* ---- Reads and letters ---- */
 
 static void serve(struct node *n)
@@ -39,6 +50,7 @@ static void serve(struct node *n)
     if (r->served == r->answered || reader_reached(n) < r->answer || n->relay.astray)
         return;
     r->served = r->answered;
+    r->damaged = r->damaged || goes_on_unseen(n);
     check_read(n);
 }
 
@@ -142,17 +154,6 @@ static bool can_take(void *data)
     const struct reader *r = &((const struct node *)data)->reader;
 
     return !r->full && r->n - r->applied <= BATCHES_WAIT * world.shape.batch;
-}
-
-/* A parent cannot compare the entry before its first one. If that is of a history which the cluster
- * has lost, only the next hash shows it. The same holds for the children of such a reader. */
-static bool goes_on_unseen(const struct node *n)
-{
-    const struct entry *last = n->reader.list[n->reader.n - 1].entry;
-    struct node *parent = world_node(n->relay.parent.peer.id);
-
-    return world.cluster.was_put_back && last != world.cluster.log[last->index] &&
-           (last->index == parent->relay.host->first(parent) || parent->reader.damaged);
 }
 
 /* A disk may be full for a moment, in the middle of a message. */
