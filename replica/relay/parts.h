@@ -36,8 +36,8 @@ void relay__beat(struct relay *n);
 void relay__children_tick(struct relay *n, int64_t now_ms);
 
 /* stream.c */
-/* Compares a new child's last entry with ours, once, as soon as this node has that index. */
-void relay__compare(struct relay *n, struct relay_child *c);
+/* Compares a new child's last entry with ours, once. False: this node lacks that index still. */
+bool relay__compare(struct relay *n, struct relay_child *c);
 void relay__take_follow(struct relay *n, struct relay_child *c, const Qfs__Follow *follow);
 void relay__take_entries(struct relay *n, const Qfs__Entries *m, const uint8_t *payload,
                          size_t len);
@@ -64,6 +64,7 @@ void relay__search_end(struct relay *n);
 
 /* questions.c */
 void relay__questions_send(struct relay *n);
+void relay__answer_child(struct relay *n, struct relay_child *c); /* if its answer may leave */
 void relay__take_answer(struct relay *n, const Qfs__BarrierAnswer *answer);
 int64_t relay__questions_age_ms(const struct relay *n, int64_t now_ms);
 

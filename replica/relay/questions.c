@@ -71,20 +71,36 @@ static uint64_t served(const struct relay *n, struct relay_asker *a, uint64_t qu
     return a->waiting && !relay__rule(n, RELAY_COVER) ? a->waiting : id;
 }
 
-void relay_answer(struct relay *n, uint64_t question, uint64_t index)
+/* A child with another history has to hear that before it serves a read. So its answer waits until
+ * this node has the entry to compare. An answer below that entry tells the child by itself. */
+void relay__answer_child(struct relay *n, struct relay_child *c)
 {
     Qfs__BarrierAnswer answer = QFS__BARRIER_ANSWER__INIT;
+    const bool is_compared = relay__compare(n, c);
+
+    if (!c->answer_id || (!is_compared && c->answer_index >= c->sent))
+        return;
+    answer.id = c->answer_id;
+    answer.index = c->answer_index;
+    c->answer_id = 0;
+    relay__send(n, c->link, MESSAGE(BARRIER_ANSWER, barrier_answer, &answer));
+}
+
+void relay_answer(struct relay *n, uint64_t question, uint64_t index)
+{
     struct relay_child *c;
     uint64_t own;
 
     if (question <= n->answered || question > n->asked)
         return;
-    answer.index = index;
     DL_FOREACH(n->children, c) {
-        relay__compare(n, c); /* a child with another history has to hear that first */
-        answer.id = served(n, &c->asker, question);
-        if (answer.id)
-            relay__send(n, c->link, MESSAGE(BARRIER_ANSWER, barrier_answer, &answer));
+        const uint64_t id = served(n, &c->asker, question);
+
+        if (!id)
+            continue;
+        c->answer_id = id;
+        c->answer_index = index;
+        relay__answer_child(n, c);
     }
     own = served(n, &n->own, question);
     n->answered = question;

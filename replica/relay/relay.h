@@ -123,6 +123,7 @@ struct relay_child {
     struct relay_sum sum; /* of it and all below it */
     uint32_t free;        /* hops from it to a free place */
     struct relay_asker asker;
+    uint64_t answer_id, answer_index; /* an answer that waits for the comparison; id 0: none */
 };
 
 struct relay_candidate {

@@ -112,18 +112,22 @@ static void send_batch(struct relay *n, struct relay_child *c, struct entry_batc
     c->sent = b->m.upto;
 }
 
-void relay__compare(struct relay *n, struct relay_child *c)
+bool relay__compare(struct relay *n, struct relay_child *c)
 {
-    if (!c->follows || !c->crc || c->sent > n->upto)
-        return;
+    if (!c->follows || !c->crc)
+        return true;
+    if (c->sent > n->upto)
+        return false;
     if (differs(n, c))
         say_unfit(n, c, true);
     c->crc = 0;
+    return true;
 }
 
 static void feed(struct relay *n, struct relay_child *c, struct entry_batch *b)
 {
-    relay__compare(n, c);
+    if (relay__compare(n, c))
+        relay__answer_child(n, c);
     if (c->follows && c->sent < n->cleared && !n->host->is_removed(n->data, c->peer.id) &&
         (n->host->queued(n->data, c->link) < WINDOW_BYTES || !relay__rule(n, RELAY_WINDOW)))
         send_batch(n, c, b);
