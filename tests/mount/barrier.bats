@@ -304,11 +304,15 @@ END
     daemon_stop
     QUORUMFS_FAILPOINTS+=,fs.call.awake=error daemon_start
     cd "$T"
+    mkdir m
+    mount -t tmpfs none m
     on barrier.fail
     fails_with 'timed out' cat "$T/f"
+    fails_with 'timed out' ls "$T/m"
     same "working directory" "$(readlink /proc/self/cwd)" "$T"
     read -r <../.quorum/status
     off barrier.fail
+    umount "$T/m"
     daemon_stop
     daemon_start
     cd "$T"
