@@ -11,10 +11,10 @@ enum {
 
 /* ---- After every event ---- */
 
-static bool is_own_ancestor(const struct relay *r)
+static bool is_below(const struct relay *r, uint32_t id)
 {
     for (unsigned i = 0; i < r->parent.n_way; i++)
-        if (r->parent.way[i] == r->id)
+        if (r->parent.way[i] == id)
             return true;
     return false;
 }
@@ -23,7 +23,7 @@ void check_node(const struct node *n)
 {
     const struct relay *r = &n->relay;
 
-    if (is_own_ancestor(r))
+    if (is_below(r, r->id))
         world_fail(n, "feeds itself in a loop");
     for (const struct relay_child *c = r->children; c; c = c->next) {
         const size_t queued = net_queued(NULL, c->link);
@@ -157,15 +157,10 @@ int64_t await_placed(int64_t bound)
 /* Whether a node that may feed the reader, and is not below it, has a free place. */
 static bool has_other_place(const struct node *n)
 {
-    EACH_NODE(o) {
-        bool is_below = o == n;
-
-        for (unsigned i = 0; i < o->relay.parent.n_way; i++)
-            is_below = is_below || o->relay.parent.way[i] == n->id;
-        if (counts(o) && !is_below && relay_may_feed(o->kind, n->kind) &&
-            o->relay.n_seated < o->relay.places)
+    EACH_NODE(o)
+        if (counts(o) && o != n && !is_below(&o->relay, n->id) &&
+            relay_may_feed(o->kind, n->kind) && o->relay.n_seated < o->relay.places)
             return true;
-    }
     return false;
 }
 
