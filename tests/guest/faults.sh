@@ -4,10 +4,14 @@ set -euo pipefail
 cd "$(dirname "$0")/../mount"
 child="a child that writes to its parent's file finds the end"
 splice='a stream does not seem to end for a program that uses sendfile or splice'
-awake='a caller that is never seen asleep .*'
 
-[ "$(bats --count --filter "^($child|$splice|$awake)\$" version.bats copies.bats barrier.bats)" = 3 ]
-bats --print-output-on-failure --timing --filter "^($child|$splice|$awake)\$" version.bats copies.bats barrier.bats
+[ "$(bats --count --filter "^($child|$splice)\$" version.bats copies.bats)" = 2 ]
+bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.bats copies.bats
+if [ -n "${QFS_LONG:-}" ]; then
+    awake='^a caller that is never seen asleep '
+    [ "$(bats --count --filter "$awake" barrier.bats)" = 1 ]
+    bats --print-output-on-failure --timing --filter "$awake" barrier.bats
+fi
 # Failpoints act alike on each kernel, so the everyday guest leaves their tests to the host.
 [ -n "${QFS_LONG:-}" ] || export QFS_FAILPOINTS=0
 ../lib/tier.sh kernel.bats
