@@ -47,12 +47,15 @@ EVERYDAY = ("shipped", "coverage")  # these builds run the everyday tests as the
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.
 RESERVED = ("power/", "guest/")
 # These tests limit times and need all processors. No other test runs beside them.
-ALONE = ("cluster/canaries",)
+ALONE = ("cluster/canaries", "cluster/fleet")
 
 
 class Test(NamedTuple):
     preset: str
     name: str
+
+    def runs_alone(self) -> bool:
+        return self.name in ALONE and self.preset not in EVERYDAY
 
     def group(self) -> str:
         """Groups take turns. They are the builds, each kernel, and the power failures."""
@@ -149,7 +152,7 @@ class Hunt:
             (
                 t
                 for t in self.tests
-                if t.name.startswith(RESERVED) == reserved and t.name not in ALONE
+                if t.name.startswith(RESERVED) == reserved and not t.runs_alone()
             ),
             key=lambda test: (self.turns[test], used(test.group()), test.preset != "dev"),
         )
@@ -177,7 +180,7 @@ class Hunt:
         end = time.monotonic() + hours * 3600
         running: dict[concurrent.futures.Future[Run], Test] = {}
         for test in self.tests:
-            if test.name in ALONE:
+            if test.runs_alone():
                 self.turns[test] += 1
                 self.record(run_test(self.builds, test))
         with concurrent.futures.ThreadPoolExecutor(self.jobs) as pool:
