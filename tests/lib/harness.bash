@@ -350,7 +350,11 @@ root_file() {
     ASAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:exitcode=99:${ASAN_OPTIONS:-}"
     UBSAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:print_stacktrace=1:${UBSAN_OPTIONS:-}"
     TSAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:exitcode=99:${TSAN_OPTIONS:-}"
-    export QFS_ROOT DIR MNT PATH ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
+    # libfuse 3.14 copies the path of an ordinary user's mount, once, and fuse_session_destroy does
+    # not free it. Only fuse_session_unmount does, which would also unmount another mount at that path.
+    echo 'leak:^fuse_session_mount$' >"$QFS_ROOT/known-leaks"
+    LSAN_OPTIONS="suppressions=$QFS_ROOT/known-leaks:print_suppressions=0:${LSAN_OPTIONS:-}"
+    export QFS_ROOT DIR MNT PATH ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS LSAN_OPTIONS
     if in_hunt; then
         # What a slow build needs longer for is no timeout. (QFS_TIMEOUTS=wanted: for tests that are about what comes of one.)
         [ "$QFS_TIME_SCALE" = 1 ] || [ "${QFS_TIMEOUTS:-}" = wanted ] || export QUORUMFS_TIMEOUT=$((5 * QFS_TIME_SCALE))s
