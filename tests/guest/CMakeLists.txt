@@ -8,7 +8,8 @@ endif()
 function(qfs_guest_test name)
     add_test(NAME guest/${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.sh --build ${PROJECT_BINARY_DIR} --timeout 600 ${ARGN})
-    set_tests_properties(guest/${name} PROPERTIES TIMEOUT 3600)
+    # ctest gives the label of a folder only to tests that run in its build directory.
+    set_tests_properties(guest/${name} PROPERTIES LABELS guest TIMEOUT 3600)
 endfunction()
 
 qfs_guest_test(everyday readme.bats faults.sh)
