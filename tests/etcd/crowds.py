@@ -31,7 +31,7 @@ def door_takes_less_than(seconds: float) -> Iterator[None]:
     before = door_seconds()
     yield
     spent = door_seconds() - before
-    expect(f"{spent:.2f} s of the door's thread are less than {seconds} s", spent < seconds, True)
+    expect(f"{spent:.2f} s of the door's thread are below {seconds:.2f} s", spent < seconds, True)
 
 
 def creation(first: str, end: str = "", **options: object) -> Message:
@@ -277,24 +277,34 @@ def hidden_in_long_queue() -> None:
     expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), names[0])
 
 
+def cost_of_free_lock() -> float:
+    """The door's seconds for a caller without a queue, under the present load."""
+    requests = [{**r, "name": b64(f"{PREFIX}free{i}")} for i, r in enumerate(lock_requests(1000))]
+    before = door_seconds()
+    for caller in queue_up(requests).values():
+        caller.getresponse().read()
+        caller.close()
+    return (door_seconds() - before) / len(requests)
+
+
 def cost_of_queue() -> None:
-    scale = int(os.environ.get("QFS_TIME_SCALE", 1))  # above 1 with a sanitizer
     requests = lock_requests(6001)
     held = name_of(call("lock/lock", requests.pop()))
-    with door_takes_less_than(2 * scale):
+    free = cost_of_free_lock()
+    with door_takes_less_than(6000 * 1.5 * free):
         before = door_seconds()
         callers = queue_up(requests[:2000])
         first_third = door_seconds() - before
         callers |= queue_up(requests[2000:4000])
         with door_takes_less_than(2.5 * first_third):  # a quadratic cost would make it 5 times
             callers |= queue_up(requests[4000:])
-    with door_takes_less_than(scale):
+    with door_takes_less_than(3000 * free):
         watch = Watch()
         for name in list(callers)[:2999:-1]:
             callers.pop(name).close()
         expect("what happens then", {kind for _, kind, _ in watch.events(3000)}, {"DELETE"})
         watch.lines.close()
-    with door_takes_less_than(1.5 * scale):
+    with door_takes_less_than(3000 * 2 * free):
         hand_over(held, callers)
 
 
