@@ -102,29 +102,35 @@ all_is_held() {
     all_is_held
 }
 
-# The replayer mends a stale name a moment later, so looking for one would be a race. A name that
-# the kernel does not keep is asked for at each use, and requests can be counted.
+# A name that the kernel does not keep costs a request at each use.
 requests() { sed -n 's/^quorumfs_requests_total //p' "$Q/metrics"; }
-is_asked_for() {
+is_kept() {
     local before between
-    test -e "$1"
+    test -e "$1" || return 1
     before=$(requests)
     between=$(requests)
     for _ in {1..20}; do test -e "$1"; done
-    (($(requests) - between >= between - before + 20))
+    (($(requests) - between < between - before + 10))
 }
 
-@test "the kernel keeps the name of no file that is attached to a lease" {
-    echo 1 | tee plain set put staged >/dev/null
-    stat plain set put staged >/dev/null
-    ! is_asked_for plain || skip "this kernel keeps no names"
+restart_with() { # restart_with FAILPOINTS
+    cd / && daemon_stop && QUORUMFS_FAILPOINTS=$1 daemon_start --reads cached && cd "$T" || return
+}
+
+# Here the kernel keeps names for 20 s and the replayer is slow, so neither hides a stale name.
+@test "the names that the kernel keeps of a lease's files are gone when the lease ends" {
+    needs_failpoints
     mkdir "$Q/leases/l"
+    echo 3600 >"$Q/leases/l/ttl"
+    echo 1 | tee set put staged >/dev/null
     setfattr -n user.quorum.lease -v l set
     echo 2 >"$Q/leases/l/keys/$t/put"
     in_txn 'setfattr -n user.quorum.lease -v l staged'
-    for name in set put staged; do wait_until 5 is_asked_for $name; done
+    restart_with fs.keep.long=error,replayer.call=stall:300
+    for name in set put staged; do wait_until 5 is_kept $name; done
     rmdir "$Q/leases/l"
     for name in set put staged; do absent $name; done
+    restart_with ''
 }
 
 @test "a transaction leaves no stale name, also where the replayer cannot tell of it" {
