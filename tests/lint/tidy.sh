@@ -10,23 +10,28 @@ shift
 
 # The analyzer's steps for each function. Its default takes ten times as long as the hunt's number,
 # and finds the same. The everyday run has time only for the shorter paths.
-steps=4000
-[ "${QFS_LONG:-0}" != 1 ] || steps=20000
-options=(--quiet --config-file="$here/../../.clang-tidy")
+# A third of the time is the start of clang-tidy, so the everyday run gives it several files at once.
+# The check of va_list is wrong for all files but the first.
+steps=4000 files_at_once=16 options=('--checks=-clang-analyzer-valist.*')
+[ "${QFS_LONG:-0}" != 1 ] || steps=20000 files_at_once=1 options=()
+options+=(--quiet --config-file="$here/../../.clang-tidy")
 for word in -analyzer-config "max-nodes=$steps"; do options+=(--extra-arg={-Xclang,"$word"}); done
+flags=(-std=c11 -I"$here/tidy" -I. "$@")
 
-# check FILE ARGUMENT...: clang-tidy follows calls into headers, whose faults are not the file's.
+# check FILE...: clang-tidy follows calls into headers, whose faults are not the files'.
 check() {
-    local said
-    if ! said=$(clang-tidy "$@" 2>&1) || grep -q "/$1:[0-9:]* warning: " <<<"$said"; then
-        echo "$said"
-        return 1
-    fi
+    local said file faulty=0
+    said=$(clang-tidy "${options[@]}" "$@" -- "${flags[@]}" 2>&1) || faulty=1
+    for file; do ! grep -q "/$file:[0-9:]* warning: " <<<"$said" || faulty=1; done
+    ((faulty == 0)) || { echo "$said"; return 1; }
 }
-export -f check
 
-if ! new_files tests/lint/tidy/old '\.[ch]$' | xargs -rd '\n' -P "$(nproc)" -I{} bash -c 'check "$@"' - \
-    {} "${options[@]}" -- -std=c11 -I"$here/tidy" -I. "$@"; then
+check_all() { # check_all PATTERN
+    new_files tests/lint/tidy/old "$1" | xargs -rd '\n' -P "$(nproc)" -n "$files_at_once" \
+        bash -c "$(declare -p options flags && declare -f check); check \"\$@\"" -
+}
+
+if ! check_all '\.h$' || ! check_all '\.c$'; then
     echo "If a file is not new, but has another name now, write that into tests/lint/tidy/old."
     exit 1
 fi
