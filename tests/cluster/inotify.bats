@@ -211,17 +211,17 @@ skipped_more() { (($(metric_on "$1" replay_skipped_total) >= $2)); }
 }
 
 @test "a member that was away tells what it missed" {
-    local l=$(wait_leader) f
+    local l=$(wait_leader) n=$(rounds_of 50 200) f
     f=$(others "$l" | head -1)
     echo old >"$QFS_ROOT/m$l/$T/f"
     wait_until 10 quiet "$f"
     record "$S/events" "$QFS_ROOT/m$f/$T"
     member_pause "$f"
-    for i in {1..200}; do write_on "$l" "$T/f$i" "$i"; done
+    for i in $(seq "$n"); do write_on "$l" "$T/f$i" "$i"; done
     rm "$QFS_ROOT/m$l/$T/f"
     member_resume "$f"
     wait_until 30 quiet "$f"
     recorded
-    same closed "$(grep -c 'CLOSE_WRITE' "$S/events")" 200
+    same closed "$(grep -c 'CLOSE_WRITE' "$S/events")" "$n"
     grep -q $'1\tf\tDELETE' "$S/events"
 }

@@ -94,14 +94,14 @@ lags() {
 @test "counters in a shared mapping, under a lock of the whole file, lose nothing" {
     needs_shared_mappings
     mkdir "$M1/$T"
-    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" flock "$(rounds_of 10 200)" \
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" flock "$(rounds_of 4 200)" \
         "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
 @test "so do counters in one page that members change at once, each under its own lock" {
     needs_shared_mappings
     mkdir "$M1/$T"
-    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 10 200)" \
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 4 200)" \
         "$M1/$T" "$M2/$T" "$M3/$T" "$M1/$T" "$M2/$T"
 }
 

@@ -40,8 +40,8 @@ teardown() {
     rm "$M2/gone"
     absent "$M1/gone"
     holds "$M1/e/inside/f" 'kept\n'
-    within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M2" "$M1" "$T" 10
-    within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M1" "$M2" "$T.2" 10
+    within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M2" "$M1" "$T" "$(rounds_of 1 10)"
+    within 60 python3 "$BATS_TEST_DIRNAME/reads.py" "$M1" "$M2" "$T.2" "$(rounds_of 1 10)"
     # What was kept for open descriptors, too.
     chmod 700 "$M2/d"
     same "mode by an open directory" "$(stat -L -c %a /proc/self/fd/8)" 700

@@ -155,9 +155,9 @@ END
 }
 
 @test "what is replaced all the time can be used by name without a failure, whether there are others or not" {
-    within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 10 40)"
+    within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 4 40)"
     off shared
-    within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 20 80)"
+    within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 8 80)"
 }
 
 @test "git works behind barriers" {

@@ -524,8 +524,9 @@ E
 
 # An open for writing can make the kernel drop attributes, and with them the answer that lseek(2) waits for.
 @test "who holds a lock finds the end of the file, while others open it for writing" {
-    within 120 python3 - <<'E'
-import fcntl, os, signal
+    within 120 python3 - "$(rounds_of 100 400)" <<'E'
+import fcntl, os, signal, sys
+rounds = int(sys.argv[1])
 def start(work, *args):
     pid = os.fork()
     if pid == 0:
@@ -534,7 +535,7 @@ def start(work, *args):
     return pid
 def append():
     f = os.open("box", os.O_RDWR)
-    for _ in range(400):
+    for _ in range(rounds):
         fcntl.lockf(f, fcntl.LOCK_EX)
         os.lseek(f, 0, os.SEEK_END)
         os.write(f, b"x")
@@ -549,7 +550,7 @@ results = [os.waitpid(pid, 0)[1] for pid in [start(append), start(append)]]
 for pid in openers:
     os.kill(pid, signal.SIGKILL)
     os.waitpid(pid, 0)
-assert results == [0, 0] and os.stat("box").st_size == 800, (results, os.stat("box").st_size)
+assert results == [0, 0] and os.stat("box").st_size == 2 * rounds, (results, os.stat("box").st_size)
 E
 }
 

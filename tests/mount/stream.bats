@@ -419,6 +419,7 @@ P
     becomes "from the compacted revision on" 'put a' here "$r"
 }
 
+# bats test_tags=long
 @test "a stream that is behind a compaction ends with ESTALE, never with a gap" {
     within 60 python3 - "$Q" "$t" "$T" <<'P'
 import errno, os, sys

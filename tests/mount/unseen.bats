@@ -19,7 +19,7 @@ teardown() { leave_test; }
 
 @test "what was written is there for whoever looks behind the close" {
     put f old
-    for i in $(seq 100); do
+    for i in $(seq "$(rounds_of 20 100)"); do
         echo "$i" >f
         same read "$(cat f)" "$i"
         same size "$(stat -c %s f)" $((${#i} + 1))
@@ -44,11 +44,11 @@ teardown() { leave_test; }
 }
 
 @test "flock and appends of many lose nothing" {
-    local i
-    for i in $(seq 20); do (for j in $(seq 10); do flock lock sh -c 'echo $(($(cat n 2>/dev/null || echo 0) + 1)) >n'; echo "$i $j" >>log; done) & done
+    local i n=$(rounds_of 3 10)
+    for i in $(seq 20); do (for j in $(seq "$n"); do flock lock sh -c 'echo $(($(cat n 2>/dev/null || echo 0) + 1)) >n'; echo "$i $j" >>log; done) & done
     wait
-    holds n '200\n'
-    same lines "$(sort -u log | wc -l)" 200
+    holds n "$((20 * n))\n"
+    same lines "$(sort -u log | wc -l)" $((20 * n))
 }
 
 @test "health and the log say so" {

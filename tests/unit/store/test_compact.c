@@ -150,14 +150,15 @@ static void a_deleted_file_is_no_directory_on_any_member(void **state)
 /* One deletion of a name must not delete what all its former bindings left. */
 static void a_name_that_came_and_went_often_is_forgotten_bit_by_bit(void **state)
 {
+    const int times = tier_is_long() ? 200 : 20;
     struct kit *k = *state;
 
-    for (int i = 0; i < 200; i++) {
+    for (int i = 0; i < times; i++) {
         assert_int_equal(kit_put(k, ROOT, "f", "v"), 0);
         assert_int_equal(kit_unlink(k, ROOT, "f"), 0);
     }
     assert_int_equal(kit_compact(k, k->res.rev), 0);
-    for (int64_t left = 200, now, tries = 0; left > 0; left = now) {
+    for (int64_t left = times, now, tries = 0; left > 0; left = now) {
         bool more = piece(k);
 
         assert_true(tries++ < 1000);
