@@ -294,6 +294,7 @@ struct watch_stream { /* an open file */
     struct fuse_pollhandle *ph;    /* wakes processes that poll the file; NULL: none; owned */
     uid_t uid;                     /* of the process that opened the file */
     bool ended;                    /* a read has returned the end of the file */
+    bool unseen;                   /* it was read by a system call that could not be seen */
     struct watch_stream *prev, *next;
 };
 
@@ -375,6 +376,14 @@ void watch_look(struct fs *fs)
         }
 }
 
+static bool any_is_unseen(const struct fs *fs)
+{
+    for (const struct watch_stream *s = fs->control->streams.all; s; s = s->next)
+        if (s->unseen)
+            return true;
+    return false;
+}
+
 static void stream_close(struct fs *fs, struct watch_stream *s)
 {
     if (s->prev)
@@ -383,6 +392,8 @@ static void stream_close(struct fs *fs, struct watch_stream *s)
         fs->control->streams.all = s->next;
     if (s->next)
         s->next->prev = s->prev;
+    if (s->unseen && !any_is_unseen(fs))
+        features_lack_ends(fs, LACKS_SPLICE);
     while (s->reads) {
         fuse_reply_buf(s->reads->req, NULL, 0);
         read_end(&s->reads);
@@ -567,14 +578,20 @@ static void stream_read(fuse_req_t req, struct watch_stream *s, size_t size)
 
 static void stream_read_seen(fuse_req_t req, const struct caller_request *what, struct proc_seen seen)
 {
-    if (seen.kind == PROC_CALL_UNKNOWN)
-        features_lack(fs_of(req), LACKS_SPLICE);
-    if (!fs_of(req)->control->streams.all) /* the member has closed them meanwhile */
+    struct watch_stream *s = what->file;
+
+    if (!fs_of(req)->control->streams.all) { /* the member has closed them meanwhile */
         fuse_reply_buf(req, NULL, 0);
-    else if (seen.splices)
+        return;
+    }
+    if (seen.kind == PROC_CALL_UNKNOWN) {
+        s->unseen = true;
+        features_lack(fs_of(req), LACKS_SPLICE);
+    }
+    if (seen.splices)
         fuse_reply_err(req, EINVAL);
     else
-        stream_read(req, what->file, what->size);
+        stream_read(req, s, what->size);
 }
 
 /* Replies: lines; no bytes when the member stops. Errors: EAGAIN: O_NONBLOCK, and there are no

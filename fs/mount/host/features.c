@@ -28,11 +28,15 @@ void features_lack(struct fs *fs, enum lack lack)
         [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone",
     };
 
-    if (fs->features.lacks >> lack & 1)
-        return;
+    if (!(fs->features.lacks >> lack & 1))
+        log_warn("kernel", "%s", sentences[lack]);
     fs->features.lacks |= 1U << lack;
-    log_warn("kernel", "%s", sentences[lack]);
     replica_warn(fs->replica, FIRST_WARNING + lack, sentences[lack]);
+}
+
+void features_lack_ends(struct fs *fs, enum lack lack)
+{
+    replica_warn(fs->replica, FIRST_WARNING + lack, NULL);
 }
 
 /* The replayer sets times by a descriptor, and needs the ids of mounts if openat2 is missing. */

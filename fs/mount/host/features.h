@@ -13,5 +13,7 @@ void features_hello(struct fs *fs, unsigned minor);
 enum lack { LACKS_EVENTS, LACKS_NOSYMFOLLOW, LACKS_SPLICE, LACKS_KEEPER, LACKS_N };
 /* Says in the log, once, and from now on in `health`, that a guarantee is gone. */
 void features_lack(struct fs *fs, enum lack lack);
+/* Takes the line out of `health`: the lack concerns no program any more. */
+void features_lack_ends(struct fs *fs, enum lack lack);
 
 #endif
