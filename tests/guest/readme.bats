@@ -54,12 +54,13 @@ hides_sendfile() {
     same contents "$(cat "$M2"/conf/{a,b})" $'1\n2'
     read -r -u "$stream" first
     read -r -u "$stream" second
-    exec {stream}<&-
     [[ $first == *conf/a* && $second == *conf/b* ]] || fail "the stream says: $first, $second"
     if hides_sendfile; then
         allow_log "$lack"
         grep "$lack" "$M2/.quorum/health"
     fi
+    exec {stream}<&-
+    wait_until 10 sh -c '! grep "$0" "$@"' "$lack" {"$M1","$M2"}/.quorum/health
 }
 
 @test "a writer that is killed publishes nothing, and health stays as it is" {
@@ -69,4 +70,9 @@ hides_sendfile() {
     sh -c 'exec >"$0"; echo whole' "$M1/killed"
     holds "$M2/killed" 'whole\n'
     same "complaints" "$(grep -c SYS_PTRACE "$M1/.quorum/health")" 0
+}
+
+@test "an ordinary user who invites is told that only root may" {
+    ((EUID != 0)) || skip "the members run as root"
+    fails_with 'only root may' "$QUORUMFS" invite "$M1"
 }

@@ -60,7 +60,8 @@ static const char *why_refused(int error)
 {
     switch (error) {
     case EACCES:
-        return "only root, or the user who has mounted, may";
+    case EPERM:
+        return "only root may";
     case EINVAL:
         return "--for may be at most 366d"; /* all else has been checked */
     case ENOSPC:
