@@ -136,3 +136,17 @@ lags() {
         A close 3
     done
 }
+
+@test "appends by RWF_APPEND on two members lose nothing under a lock" {
+    write_on 1 "$T" old
+    within 60 python3 - "$M1/$T" "$M2/$T" <<'END'
+import fcntl, os, sys
+files = [os.open(path, os.O_WRONLY) for path in sys.argv[1:]]
+for lock in fcntl.flock, fcntl.lockf:
+    for i in range(4):
+        lock(files[i % 2], fcntl.LOCK_EX)
+        os.pwritev(files[i % 2], [b"%d" % i], 0, os.RWF_APPEND)
+        lock(files[i % 2], fcntl.LOCK_UN)
+END
+    holds "$M3/$T" 'old\n01230123'
+}
