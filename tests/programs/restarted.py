@@ -108,7 +108,9 @@ class Restarted(Program):
                         opened.file.contents.add(opened.file.content())
                     self.restart()
             for fd in sorted(self.fds):
+                file = self.fds[fd].file
                 self.close(fd, self.fds[fd])
+                file.contents.add(file.content())  # a later close may end the program
             self.killed = False
         except Lost:
             pass
