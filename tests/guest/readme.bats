@@ -60,7 +60,7 @@ hides_sendfile() {
         grep "$lack" "$M2/.quorum/health"
     fi
     exec {stream}<&-
-    wait_until 10 sh -c '! grep "$0" "$@"' "$lack" {"$M1","$M2"}/.quorum/health
+    wait_until 10 sh -c 'grep "$0" "$@"; [ $? = 1 ]' "$lack" {"$M1","$M2"}/.quorum/health
 }
 
 @test "a writer that is killed publishes nothing, and health stays as it is" {
