@@ -114,7 +114,7 @@ is_kept() {
 }
 
 restart_with() { # restart_with FAILPOINTS
-    cd / && daemon_stop && QUORUMFS_FAILPOINTS=$1 daemon_start --reads cached && cd "$T" || return
+    daemon_stop && QUORUMFS_FAILPOINTS=$1 daemon_start --reads cached && cd "$T" || return
 }
 
 # Here the kernel keeps names for 20 s and the replayer is slow, so neither hides a stale name.
