@@ -54,12 +54,14 @@ has_bytes() { grep -rqa "$2" "$QFS_ROOT/d$1"; }
     becomes "the leader" 1 said_by rparent leader
     write_on 1 "$T" committed
     wait_until 30 file_is rparent "$T" committed
+    mkfifo "$QFS_ROOT/text"
     exec 7>>"$M1/$T" # opening needs the majority
+    dd if="$QFS_ROOT/text" conv=fsync status=none >&7 3>&- &
+    writer=$!
+    exec 7>&- # after the write, this close would wait for its commit
     member_pause 2
     member_pause 3
-    printf UNCOMMITTED | dd conv=fsync status=none >&7 3>&- &
-    writer=$!
-    exec 7>&-
+    printf UNCOMMITTED >"$QFS_ROOT/text"
     wait_until 30 has_bytes 1 UNCOMMITTED
     # The answer comes after all that the leader has sent before.
     wait_until 30 grep -qE ' rparent reader (ok|warning)' "$M1/.quorum/readers"
