@@ -79,6 +79,7 @@ add_library(qfs_fs STATIC
     mount/commit/commit.c
     mount/commit/flock.c
     mount/commit/flock_held.c
+    mount/commit/granted.c
     mount/commit/late.c
     mount/commit/locked.c
     mount/commit/locks.c
@@ -189,6 +190,7 @@ add_library(qfs_fs STATIC
     mount/inotify/replay_plan.c
     mount/inotify/replay_queue.c
     mount/inotify/replay_resume.c
+    mount/inotify/replay_size.c
     mount/inotify/replay_stock.c
     mount/inotify/replay_view.c
     mount/inotify/replayer.c

@@ -21,6 +21,57 @@ load ../lib/replay
     usual_daemon
 }
 
+@test "a lock gives the kernel the size that others have left, before the replayer has told of it" {
+    put f old
+    inject hold
+    within 120 python3 - "${T##*/}/f" <<'END'
+import fcntl, itertools, os, subprocess, sys
+plain, appends = os.open("f", os.O_RDWR), os.open("f", os.O_WRONLY | os.O_APPEND)
+for lock, fd in itertools.product([fcntl.flock, fcntl.lockf], [plain, appends]):
+    for theirs in "a-longer-content", "short", "short", "x":
+        subprocess.run(["inject", "put", sys.argv[1], theirs], check=True)
+        lock(fd, fcntl.LOCK_EX)
+        os.pwritev(fd, [b"+mine"], -1, os.RWF_APPEND if fd == plain else 0)
+        seen = os.lseek(fd, 0, os.SEEK_CUR), os.pread(plain, 100, 0).decode()
+        lock(fd, fcntl.LOCK_UN)
+        assert seen == (len(theirs) + 5, theirs + "+mine"), (lock, fd, theirs, seen)
+END
+}
+
+@test "watchers hear nothing of that" {
+    put f old
+    actor_start A
+    A open 3 f w
+    remote 'put f longer'; told
+    record "$S/events" "$T" "$T/f" "$MNT"
+    A flock 3 x
+    recorded
+    same events "$(cat "$S/events")" ""
+}
+
+@test "a lock waits for that size until the timeout, or until the member stops" {
+    cd "$QFS_ROOT" && daemon_stop
+    QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start --timeout 2s
+    put "$T/f" old
+    actor_start A
+    A open 3 "$T/f" w
+    touch "$S/hold"
+    inject hold
+    remote 'put f longer'
+    A flock 3 x
+    expect_log 'lock: the kernel may have an old size of inode .*: Connection timed out'
+    A flock 3 u
+    actor_begin A flockw 3 x
+    becomes locks 1 sed -n 's/^locks: //p' "$MNT/.quorum/status"
+    kill -TERM "$(daemon_pid)"
+    actor_end A
+    rm "$S/hold"
+    actors_end
+    daemon_gone 0
+    daemon_start
+    cd "$T"
+}
+
 @test "a mapping shows a holder's write whose commit waits, also after another holder's truncation" {
     needs_shared_mappings
     held_daemon

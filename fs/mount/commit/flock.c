@@ -9,7 +9,7 @@
  *      meantime (locks_leave), since POSIX wants a call that ends with EINTR to have changed
  *      nothing.
  *   3. When the lock is granted, this member has all that was committed before. The owner's open
- *      files go on with the newest content.
+ *      files go on with the newest content, and the kernel gets its size (granted.h).
  *
  * Releasing a lock: what the owner wrote is committed, the lock is given back, the caller is
  * answered.
@@ -27,6 +27,7 @@
 #include <utlist.h>
 
 #include "fs/mount/commit/commit.h"
+#include "fs/mount/commit/granted.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/host/kernel.h"
@@ -98,9 +99,8 @@ static void asking_free(struct file_lock *l)
     handle_unref(h);
 }
 
-/* Replies, unless that was done before. -ENOENT: the caller was killed and does not get the
- * answer. */
-static int asking_answer(struct file_lock *l, int error)
+/* Takes the request away, to answer it. NULL: it was answered before. */
+static fuse_req_t asking_take(struct file_lock *l)
 {
     fuse_req_t req = l->req;
 
@@ -108,10 +108,17 @@ static int asking_answer(struct file_lock *l, int error)
     if (l->signal_ns)
         l->fs->locks->n_signals--;
     l->signal_ns = 0;
-    if (!req)
-        return 0;
-    fuse_req_interrupt_func(req, NULL, NULL);
-    return fuse_reply_err(req, error);
+    if (req)
+        fuse_req_interrupt_func(req, NULL, NULL);
+    return req;
+}
+
+static void asking_answer(struct file_lock *l, int error)
+{
+    fuse_req_t req = asking_take(l);
+
+    if (req)
+        fuse_reply_err(req, error);
 }
 
 /* Ends a request that is not decided yet. While it waits for a commit, it is answered here and
@@ -156,6 +163,7 @@ static void asking_granted(struct file_lock *l)
 {
     struct handle *h = l->h;
     struct inode *in = flock__inode(h);
+    fuse_req_t req = asking_take(l);
     struct lock *other;
 
     void_old_sizes(l->fs, in);
@@ -171,7 +179,7 @@ static void asking_granted(struct file_lock *l)
     l->granted_ns = clock_boottime_ns();
     flock__hold(l, in);
     flock__move_handles(l);
-    if (asking_answer(l, 0) == -ENOENT) {
+    if (req && granted_answer(req, h) == -ENOENT) {
         if (l->whole)
             locks_drop(l->fs, l->lock, NULL, NULL);
         else

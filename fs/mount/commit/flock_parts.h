@@ -14,6 +14,7 @@ struct lock_table {
     int64_t ticked_ns;         /* when flock_tick last looked */
     bool ranges_used;          /* somebody has taken an fcntl lock on this mount */
     bool told_read_only; /* the log has said why a reader refuses locks */
+    bool told_old_size;  /* the last try to give the kernel a size has failed: granted.c */
 };
 
 /* ---- flock_held.c ---- */

@@ -26,6 +26,13 @@ struct content;
 struct commit_waiter;
 struct file_lock;
 
+/* What is known of the size that the kernel has for a node. Only size.c changes it. */
+struct kernel_size {
+    int64_t told;    /* the size of the last answer */
+    bool is_taken;   /* the kernel has that size for certain */
+    uint64_t doubts; /* how often it may have got another one */
+};
+
 struct inode {
     uint64_t node;       /* key: the kernel's node id */
     uint64_t ino;        /* inode number in the store */
@@ -52,6 +59,7 @@ struct inode {
     uint64_t doubled;             /* of a directory: the node that was found in it so */
     int64_t granted_size;         /* of the file when the last lock was granted: flock.c */
     bool size_told;               /* an answer with its size may be on its way to the kernel: size.c */
+    struct kernel_size kernel_size;
     size_t n_late;                /* commits on their way for which no close waits: late.c */
     struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */

@@ -27,6 +27,21 @@ int64_t size_of_pages(const struct inode *in, int64_t size)
     return program_size(in, size);
 }
 
+static void doubt(struct inode *in)
+{
+    in->kernel_size.is_taken = false;
+    in->kernel_size.doubts++;
+}
+
+/* The kernel may drop any answer. So after two different sizes, it may have either. */
+static int64_t note_told(struct inode *in, int64_t size)
+{
+    if (size != in->kernel_size.told)
+        doubt(in);
+    in->kernel_size.told = size;
+    return size;
+}
+
 /* Under a lock only the holder's size counts. Without a lock the replayer must not undo what the
  * kernel has learnt from the last write: a program that is alone with its file would find a wrong
  * end. */
@@ -42,7 +57,22 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
         h->size_crossed = h->size_crossed || (h->dirty && h->size != size);
     if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
         in->size_told = true;
-    return size_of_pages(in, size);
+    size = size_of_pages(in, size);
+    return whom == SIZE_FOR_PROGRAM ? size : note_told(in, size);
+}
+
+bool size_is_taken(struct inode *in, int64_t committed)
+{
+    const struct handle *writer = holder_writer(in);
+
+    note_told(in, size_of_pages(in, writer ? handle_newest_size(writer) : committed));
+    return in->kernel_size.is_taken;
+}
+
+void size_taken(struct inode *in, uint64_t doubts)
+{
+    if (doubts == in->kernel_size.doubts)
+        in->kernel_size.is_taken = true;
 }
 
 /* The kernel takes an answer only when its caller runs again. By then the size may be old, and it
@@ -53,6 +83,7 @@ void size_changed(struct fs *fs, struct inode *in)
 {
     struct inode *real = in->real ? in->real : in;
 
+    doubt(in);
     if (!real->locks || !real->next_alias)
         return;
     for (struct inode *node = real; node; node = node->next_alias) {

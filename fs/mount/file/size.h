@@ -23,6 +23,10 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom);
 /* The size that the mappings of a file need, at least `size`. A smaller one would make the kernel
  * drop pages, also changed ones, and end the programs that use them by SIGBUS. */
 int64_t size_of_pages(const struct inode *in, int64_t size);
+/* Whether the kernel has the size of the lock's holder for certain. */
+bool size_is_taken(struct inode *in, int64_t committed);
+/* The kernel has taken an answer. `doubts` is what inode.kernel_size had before it was asked. */
+void size_taken(struct inode *in, uint64_t doubts);
 /* Has to be called when a request changes the size of a file, before that request is answered. If
  * the file is locked, the kernel takes no earlier answer from then on, for any of its nodes. */
 void size_changed(struct fs *fs, struct inode *in);

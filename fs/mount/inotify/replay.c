@@ -25,7 +25,6 @@
 #include "store/base/clock.h"
 
 enum {
-    TRIES_MAX = 3,       /* of an item whose names change while it is carried out */
     STUCK_LOOK_MS = 500, /* how often the loop looks for workers that are stuck */
     NO_WORKER_MS = 20,   /* how often it asks for a worker while there is none */
     LINE_LOOK_MAX = 256, /* so many changes of a directory are looked at for one question */
@@ -223,10 +222,9 @@ static bool told_names(const struct replay_mail *m)
 static void add_end(struct replay *r, const struct replay_mail *deleted)
 {
     const struct replay_item item = {.kind = REPLAY_END, .rev = deleted->rev, .applied_ns = deleted->applied_ns, .ino = deleted->ino, .parent = STORE_ROOT_INO};
-    char name[STORE_NAME_MAX + 1];
 
     if (r->fs->features.keeps_replaced && deleted->op == STORE_EV_DELETE && replay__is_known(r, deleted->ino))
-        add(r, &item, memset(name, '-', sizeof name), sizeof name, "", 0);
+        add(r, &item, r->no_name, strlen(r->no_name), "", 0);
 }
 
 static void note_moved(struct replay *r, uint64_t ino)
@@ -369,8 +367,7 @@ static void end_rest(struct replay *r, int64_t now_ns)
     }
 }
 
-/* Plans an item and sends it to the worker. */
-static void run(struct replay *r, struct replay_worker *w, struct replay_item *item)
+int replay__send(struct replay *r, struct replay_worker *w, struct replay_item *item)
 {
     struct buf order = {0};
     int err;
@@ -382,12 +379,20 @@ static void run(struct replay *r, struct replay_worker *w, struct replay_item *i
         err = replay__crew_send(r, w, &order);
     }
     buf_fini(&order);
+    if (err)
+        w->frame.item = NULL;
+    return err;
+}
+
+static void run(struct replay *r, struct replay_worker *w, struct replay_item *item)
+{
+    const int err = replay__send(r, w, item);
+
     if (!err)
         return;
-    w->frame.item = NULL;
     if (err == QE_AGAIN && rest(r, item))
         return;
-    if (err == QE_IO && item->tries++ < TRIES_MAX) { /* the worker is gone */
+    if (err == QE_IO && item->tries++ < REPLAY_TRIES_MAX) { /* the worker is gone */
         replay_queue_return(&r->queue, item);
         return;
     }
@@ -404,6 +409,7 @@ void replay__dispatch(struct replay *r)
     struct replay_worker *w;
     struct replay_item *item;
 
+    replay__size_send(r);
     while (r->queue.ready && replay__crew_is_gone(r) && (item = replay_queue_take(&r->queue)))
         give_up(r, item);
     while (r->running && !r->held && r->queue.ready && replay__crew_idle(r, 0) && (item = replay_queue_take(&r->queue))) {
@@ -424,7 +430,7 @@ static bool is_rebound(int error)
 /* Whether it is worth planning again: the names have changed, or the worker was lost. */
 static bool may_try_again(const struct replay_frame *f, int error)
 {
-    if (f->done || f->item->tries >= TRIES_MAX)
+    if (f->done || f->item->tries >= REPLAY_TRIES_MAX)
         return false;
     return error == ECANCELED || is_rebound(error) || error == EEXIST || error == ETIMEDOUT || error == EIO;
 }
@@ -435,6 +441,10 @@ void replay__reported(struct replay *r, struct replay_frame *f, int error)
 
     assert(item && item->running);
     f->item = NULL;
+    if (item->kind == REPLAY_SIZE) {
+        replay__size_reported(r, item, error);
+        return;
+    }
     if (!error) {
         if (f->kind != item->kind) /* only one half was told */
             note_untold(r, item);
@@ -596,7 +606,7 @@ static void look(struct replay *r)
 {
     replay__crew_look(r);
     replay_drain(r->fs);
-    if (r->queue.ready)
+    if (r->queue.ready || r->sizes)
         replay__dispatch(r);
     if (r->queue.n == 0)
         read_again(r);
@@ -635,13 +645,14 @@ int replay_tick(struct fs *fs, int wait_ms)
     int64_t now;
 
     replay__note_told(r, false);
-    if (!r->running || (!r->queue.n && !r->silent && !r->closing && !atomic_load(&r->mail_bytes) && !atomic_load(&r->behind)))
+    if (!r->running || (!r->queue.n && !r->sizes && !r->silent && !r->closing && !atomic_load(&r->mail_bytes) && !atomic_load(&r->behind)))
         return wait_ms;
     now = clock_boottime_ns();
     wait_ms = sooner(wait_ms, replay__mail_expire(r, now));
     replay_drain(fs);
     replay__own_tell(r, now);
     end_rest(r, now);
+    replay__size_expire(r, now - (int64_t)fs->opt->timeout_ms * 1000000, ETIMEDOUT);
     replay__dispatch(r);
     if (atomic_load(&r->behind))
         read_again(r);
@@ -649,7 +660,7 @@ int replay_tick(struct fs *fs, int wait_ms)
         replay__crew_replace(r, now - patience_ns(r));
         wait_ms = sooner(wait_ms, STUCK_LOOK_MS);
     }
-    if (r->queue.ready && !r->held)
+    if ((r->queue.ready && !r->held) || r->sizes)
         wait_ms = sooner(wait_ms, NO_WORKER_MS);
     if (r->resting)
         wait_ms = sooner(wait_ms, (int)(REST_NS / 1000000));
@@ -667,6 +678,7 @@ int replay_begin(struct fs *fs)
         return QE_NOMEM;
     fs->replay = r;
     r->fs = fs;
+    memset(r->no_name, '-', sizeof r->no_name - 1);
     r->crew.gone = fs->opt->read_only; /* then there are no helpers */
     r->inject = r->crew.epoll = r->poll = r->wake = -1;
     for (size_t i = 0; i < CREW_MAX + CREW_LOST_MAX; i++)
@@ -713,6 +725,7 @@ void replay_stop(struct fs *fs)
     pthread_mutex_lock(&r->lock);
     r->accepting = false;
     pthread_mutex_unlock(&r->lock);
+    replay__size_expire(r, INT64_MAX, ESHUTDOWN);
     replay__crew_stop(r);
 }
 

@@ -84,6 +84,13 @@ bool replay_moves_wait(const struct fs *fs);          /* whether there are any *
 bool replay_is_moving(struct fs *fs, uint64_t dir);   /* whether `dir` is one */
 bool replay_moves_in(struct fs *fs, uint64_t parent); /* whether one moves from or to `parent` soon */
 
+/* ---- Sizes ---- */
+
+/* A worker makes the kernel take the size that file/size.h has for the node. `done` is called once,
+ * with 0 or an errno: perhaps before this returns, and after `timeout` at the latest. */
+typedef void (*replay_size_cb)(void *data, int error);
+void replay_size(struct fs *fs, fuse_ino_t node, replay_size_cb done, void *data);
+
 /* ---- Requests of the replayer (ops.c) ---- */
 
 #define REPLAY_FH UINT64_C(1) /* of all files that workers open: nothing of them is stored */

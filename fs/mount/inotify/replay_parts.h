@@ -102,10 +102,21 @@ void replay__crew_look(struct replay *r);
 void replay__crew_replace(struct replay *r, int64_t before_ns);
 void replay__crew_stop(struct replay *r);  /* no more orders; workers end when their call returns */
 void replay__crew_close(struct replay *r);
+/* replay.c: plans an item and sends its order to the worker. 0, or an error of these two steps. */
+int replay__send(struct replay *r, struct replay_worker *w, struct replay_item *item);
 /* replay.c: the order of the frame has ended, with an errno or 0. */
 void replay__reported(struct replay *r, struct replay_frame *f, int error);
 
+/* ---- Sizes (replay_size.c) ---- */
+
+void replay__size_send(struct replay *r); /* gives waiting orders to idle workers */
+void replay__size_reported(struct replay *r, struct replay_item *item, int error);
+/* Ends the waits that began before that time, with an errno. */
+void replay__size_expire(struct replay *r, int64_t before_ns, int error);
+
 /* ---- The replay ---- */
+
+enum { REPLAY_TRIES_MAX = 3 }; /* of an item whose names change, or whose worker is gone */
 
 enum replay_mail_state {
     MAIL_REMOTE,     /* another member's, or made for no caller: to be told */
@@ -201,6 +212,8 @@ struct replay {
     int64_t silent_next_ns;      /* when the next of `silent` may be told */
     struct replay_item *resting; /* go back into the queue at rested_ns */
     int64_t rested_ns;
+    struct replay_size *sizes;   /* the oldest comes first */
+    char no_name[STORE_NAME_MAX + 2]; /* a name that is too long for any file */
     struct replay_stats stats;
     int inject;                  /* a test's socket, or -1 */
     bool warned;                 /* a failure was logged, at warned_ns */

@@ -222,6 +222,7 @@ static int plan_kind(struct replay *r, const struct replay_item *item, struct pl
     case REPLAY_TOUCH:
     case REPLAY_MODIFY:
     case REPLAY_CONTENT: return plan_content(r, item, p);
+    case REPLAY_SIZE:
     case REPLAY_END: return 0;
     case REPLAY_RENAME:
     case REPLAY_EXCHANGE: return plan_rename(r, item, p);
@@ -250,7 +251,7 @@ static enum replayer_call call_of(enum replay_kind kind)
         [REPLAY_MKDIR] = REPLAYER_MKDIR, [REPLAY_SYMLINK] = REPLAYER_SYMLINK, [REPLAY_UNLINK] = REPLAYER_UNLINK,
         [REPLAY_RMDIR] = REPLAYER_RMDIR, [REPLAY_RENAME] = REPLAYER_RENAME, [REPLAY_EXCHANGE] = REPLAYER_EXCHANGE,
         [REPLAY_ATTRIB] = REPLAYER_ATTRIB, [REPLAY_TOUCH] = REPLAYER_TOUCH, [REPLAY_MODIFY] = REPLAYER_MODIFY,
-        [REPLAY_END] = REPLAYER_END,
+        [REPLAY_END] = REPLAYER_END, [REPLAY_SIZE] = REPLAYER_SIZE,
     };
 
     return calls[kind];
@@ -297,6 +298,7 @@ static int frame_add_own(struct replay_frame *f, const struct plan *p)
     case REPLAY_MODIFY:
     case REPLAY_ATTRIB: before = after = f->ino; break;
     case REPLAY_END:
+    case REPLAY_SIZE:
     case REPLAY_UNLINK:
     case REPLAY_RMDIR: before = f->ino; break;
     case REPLAY_RENAME:

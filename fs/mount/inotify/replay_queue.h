@@ -29,6 +29,7 @@ enum replay_kind {
     REPLAY_ATTRIB,
     REPLAY_MODIFY,   /* a close has committed: the kernel tells of the close, and told of the writes too early */
     REPLAY_END,      /* a rename has replaced the file, and the kernel still counts its link */
+    REPLAY_SIZE,     /* never in the queue: replay_size.c */
     REPLAY_TOUCH,    /* only in a plan: the time of a file was set */
 };
 

@@ -23,7 +23,7 @@
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 
-enum { ESTALE_TRIES = 8, BYTE_ITSELF = 1, NOT_REPORTED = -2, NO_SOCKET = -2, LEASE_LOOK_MS = 2, LEASE_WAIT_MS = 100 };
+enum { ESTALE_TRIES = 8, SIZE_TRIES = 8, BYTE_ITSELF = 1, NOT_REPORTED = -2, NO_SOCKET = -2, LEASE_LOOK_MS = 2, LEASE_WAIT_MS = 100 };
 
 /* ---- A worker ---- */
 
@@ -155,6 +155,22 @@ static int do_end(const struct places *p)
     return err;
 }
 
+/* The kernel drops an answer if the file has changed meanwhile. So the size of the answer is
+ * compared with the one that the kernel has afterwards. */
+static int do_size(const struct places *p)
+{
+    for (int i = 0; i < SIZE_TRIES; i++) {
+        struct statx told, kept;
+
+        if (statx(p->dir, p->name, AT_STATX_FORCE_SYNC, STATX_SIZE, &told) ||
+            statx(p->dir, p->name, AT_STATX_DONT_SYNC, STATX_SIZE, &kept))
+            return errno;
+        if (told.stx_size == kept.stx_size)
+            return 0;
+    }
+    return EAGAIN;
+}
+
 static int do_calls(const struct places *p, const struct replayer_order *o)
 {
     if (FAILPOINT("replayer.call"))
@@ -174,6 +190,7 @@ static int do_calls(const struct places *p, const struct replayer_order *o)
     case REPLAYER_TOUCH: return do_touch(p);
     case REPLAYER_MODIFY: return do_modify(p);
     case REPLAYER_END: return do_end(p);
+    case REPLAYER_SIZE: return do_size(p);
     }
     return EINVAL;
 }

@@ -37,6 +37,8 @@ static void entry_for(struct inode *in, const struct store_attr *attr, struct fu
     e->ino = in->node;
     view_stat(attr, in->node, &e->attr);
     e->attr.st_size = size_to_tell(in, attr->size, SIZE_FOR_KERNEL);
+    if (in->nlookup == 1) /* the kernel makes its inode from this answer */
+        size_taken(in, in->kernel_size.doubts);
 }
 
 int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_param *e)
