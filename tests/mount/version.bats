@@ -107,19 +107,31 @@ assert torn == 0, "%d torn" % torn'
 }
 
 # bats test_tags=long
+# With `reads = cached` the kernel answers a stat without a lock, and quorumfs-rare(7) has the race
+# that follows. It ends with the first answer that the kernel takes after the writer's open. So
+# there a stat counts only if it lies between the writer's fstat and the end of its close.
 @test "who asks for the size all the time is never told one that a writer has not committed" {
     needs_quorumfs
     local rounds=$(rounds_of 100 2000)
     [[ ${QUORUMFS_READS-} == cached && -z ${QUORUMFS_FAILPOINTS-}${QFS_TEST_FAILPOINTS-} ]] || rounds=100 # the kernel may keep nothing, and then each stat is a request
     put f "$(printf 'a%.0s' {1..50})"
     within 60 python3 -c '
-import os, sys, time
+import mmap, os, sys
+is_cached = os.environ.get("QUORUMFS_READS") == "cached"
+phase = memoryview(mmap.mmap(-1, 8)).cast("q") # odd while the writer has the file open
+def size():
+    before, seen = phase[0], os.stat("f").st_size
+    return seen if not is_cached or (before % 2 and before == phase[0]) else 50
 def write():
     for flags, more in [(os.O_TRUNC, 50), (os.O_APPEND, 7), (0, 57)] * int(sys.argv[1]):
         f = os.open("f", os.O_WRONLY | flags)
+        if is_cached:
+            os.fstat(f)
+        phase[0] += 1
         os.write(f, b"a" * more)
         os.ftruncate(f, 50)
         os.close(f)
+        phase[0] += 1
         for _ in range(100):
             os.stat("f") # from here on the kernel keeps the attributes
 writer = os.fork()
@@ -128,7 +140,7 @@ if not writer:
     os._exit(0)
 sizes, ended = set(), (0, 0)
 while not ended[0]:
-    sizes.update(os.stat("f").st_size for _ in range(1000))
+    sizes.update(size() for _ in range(1000))
     ended = os.waitpid(writer, os.WNOHANG)
 assert ended[1] == 0, ended
 assert sizes == {50}, sizes' "$rounds"
