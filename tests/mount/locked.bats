@@ -250,6 +250,24 @@ os.close(fd)' "$1"
     same size "$(stat -c %s f)" 4
 }
 
+@test "and the end is where the truncation has put it, also if the file has been mapped" {
+    within 120 python3 -c '
+import fcntl, mmap, os
+for i in range(20):
+    b = os.open(f"f{i}", os.O_RDWR | os.O_CREAT | os.O_SYNC)
+    os.write(b, b"0123456789")
+    assert mmap.mmap(b, 0, mmap.MAP_PRIVATE)[0] == ord("0")
+    a, c = os.open(f"f{i}", os.O_WRONLY | os.O_APPEND), os.open(f"f{i}", os.O_RDWR)
+    fcntl.flock(a, fcntl.LOCK_EX)
+    os.write(a, b"ab")
+    os.ftruncate(c, i % 4)
+    os.pwritev(c, [b"X"], -1, os.RWF_APPEND)
+    seen = os.lseek(c, 0, os.SEEK_END), os.pread(c, 100, 0)
+    assert seen == (i % 4 + 1, b"0123"[: i % 4] + b"X"), (i, seen)
+    for fd in a, b, c:
+        os.close(fd)'
+}
+
 @test "fsync through one descriptor of the holder commits what another one has written" {
     put f old
     actor_start A
