@@ -142,6 +142,7 @@ add_library(qfs_fs STATIC
     mount/file/asker.c
     mount/file/content.c
     mount/file/creation.c
+    mount/file/dirty.c
     mount/file/dropped.c
     mount/file/edits.c
     mount/file/handle.c

@@ -309,6 +309,42 @@ assert see("g") == b"one\ntwo\n"'
     absent g
 }
 
+@test "a descriptor finds what was committed before its file was deleted or replaced" {
+    within 120 python3 -c '
+import fcntl, itertools, os
+def put(name, mode, text):
+    with open(name, mode) as f:
+        f.write(text)
+def drains(fd):
+    return b"".join(iter(lambda: os.read(fd, 100), b""))
+def reads_again(fd):
+    return os.pread(fd, 100, 0) and os.pread(fd, 100, 0)
+def reads_its_size(fd):
+    size = os.fstat(fd).st_size
+    assert os.fstat(fd).st_size == size == len(os.pread(fd, 100, 0)), size
+    return os.pread(fd, size, 0)
+def locks(fd):
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    return os.pread(fd, 100, 0)
+def appends(fd):
+    os.pwrite(fd, b"X", os.lseek(fd, 0, os.SEEK_END))
+    os.fsync(fd)
+    return reads_its_size(fd).removesuffix(b"X") if reads_again(fd).endswith(b"X") else None
+changes = [("a", "def", b"abcdef"), ("w", "z", b"z")]
+uses = [drains, reads_again, reads_its_size, locks, appends]
+for (mode, text, last), use, replaces in itertools.product(changes, uses, [False, True]):
+    if use == drains and mode == "w":
+        continue # a reader keeps its version unless the next one continues it
+    put("f", "w", "abc")
+    put("new", "w", "another file")
+    fd = os.open("f", os.O_RDWR)
+    put("f", mode, text)
+    os.rename("new", "f") if replaces else os.unlink("f")
+    seen = use(fd)
+    assert seen == last, (mode, use, replaces, seen)
+    os.close(fd)'
+}
+
 @test "edits of a deleted file do not touch the name's new file" {
     put f 'old\n'
     actor_start A

@@ -101,6 +101,20 @@ shell_puts_are_atomic() {
     within 60 python3 -B "$BATS_TEST_DIRNAME/sizes.py"
 }
 
+@test "with Yama, a reader gets all that its process has committed, not the part before an fstat" {
+    with_failpoints fs.call.forbidden=error
+    put f old
+    within 60 python3 -c '
+import os
+reader, writer = os.open("f", os.O_RDONLY), os.open("f", os.O_WRONLY | os.O_TRUNC)
+os.write(writer, b"half")
+assert os.fstat(writer).st_size == 4
+os.write(writer, b" and half")
+os.close(writer)
+seen = os.read(reader, 100)
+assert seen == b"half and half", seen'
+}
+
 @test "puts are atomic when fdinfo has no inode numbers" {
     with_failpoints fs.fdinfo.old=error
     shell_puts_are_atomic

@@ -144,7 +144,9 @@ void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
             continue;
         if (own ? h->tid != who.tid : !proc_is_in(who.tid, h->tgid))
             continue;
-        if (own || !who.may_walk ? handle_choose(h, attr) : handle_offer(h, who.tid, attr))
+        if (!attr->nlink)
+            (void)handle_show_last(h); /* or it goes on with what it has */
+        else if (own || !who.may_walk ? handle_choose(h, attr) : handle_offer(h, who.tid, attr))
             return; /* they go on with what they have */
     }
 }

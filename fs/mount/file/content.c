@@ -110,7 +110,7 @@ int content_edited(const struct content *base, const struct edits *edits, uid_t 
     err = buf_append(&c->bytes, base->bytes.data, base->bytes.len);
     if (!err)
         err = edits_apply(edits, &c->bytes);
-    return content_loaded(c, err, uid, &(struct store_attr){.content = -1}, out);
+    return content_loaded(c, err, uid, &(struct store_attr){.content = CONTENT_EDITED}, out);
 }
 
 int64_t content_deleted_at(struct fs *fs, uint64_t ino, struct store_attr *attr)

@@ -6,6 +6,8 @@
 
 #define CONTENT_BYTES_MAX (INT64_C(1) << 30) /* of all open files: then open(2) for reading fails with ENOMEM; for others than root earlier */
 
+enum { CONTENT_EDITED = -1 }; /* the id of what content_edited makes */
+
 struct content {
     struct fs *fs;
     int64_t id;       /* store_attr.content: other versions have other ids */

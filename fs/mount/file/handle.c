@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "fs/mount/file/asker.h"
+#include "fs/mount/file/dirty.h"
 #include "fs/mount/file/dropped.h"
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/noted.h"
@@ -127,66 +128,6 @@ void handle_unref(struct handle *h)
     free(h);
 }
 
-int handle_admit(struct fs *fs, uid_t uid)
-{
-    const struct dirty_count *d;
-
-    HASH_FIND(hh, fs->inodes->dirty, &uid, sizeof uid, d);
-    return d && d->n >= HANDLE_DIRTY_PER_UID ? QE_MFILE : 0;
-}
-
-/* Whether the user may have `size` more bytes of edits. 0 or QE_NOMEM. */
-static int dirty_room(const struct fs *fs, uid_t uid, size_t size)
-{
-    const struct dirty_count *d;
-
-    if (atomic_load(&fs->dirty_bytes) + (int64_t)size > HANDLE_DIRTY_BYTES_MAX)
-        return QE_NOMEM;
-    HASH_FIND(hh, fs->inodes->dirty, &uid, sizeof uid, d);
-    return uid != 0 && d && d->bytes + (int64_t)size > HANDLE_DIRTY_BYTES_MAX / 2 ? QE_NOMEM : 0;
-}
-
-static void dirty_change(struct inode_table *t, uid_t uid, int files, int64_t bytes)
-{
-    struct dirty_count *d;
-
-    HASH_FIND(hh, t->dirty, &uid, sizeof uid, d);
-    if (!d) {
-        d = files > 0 ? calloc(1, sizeof *d) : NULL;
-        if (!d)
-            return; /* out of memory: these edits are not counted, neither now nor when they go */
-        d->uid = uid;
-        HASH_ADD(hh, t->dirty, uid, sizeof d->uid, d);
-        if (!d->hh.tbl) {
-            free(d);
-            return;
-        }
-    }
-    d->n += (size_t)files;
-    d->bytes += bytes;
-    if (d->n == 0) {
-        HASH_DEL(t->dirty, d);
-        free(d);
-    }
-}
-
-void handle_count(struct handle *h)
-{
-    int64_t bytes = (int64_t)edits_cost(&h->edits) - (int64_t)h->edits_counted;
-    int files = h->dirty - h->dirty_counted;
-
-    assert(h->dirty || !h->edits.n);
-    if (files > 0)
-        h->dirty_ns = clock_boottime_ns();
-    atomic_fetch_add(&h->fs->dirty_bytes, bytes);
-    atomic_fetch_add(&h->fs->n_dirty, (uint64_t)files);
-    if (files || bytes)
-        dirty_change(h->fs->inodes, h->uid, files, bytes);
-    h->edits_counted = edits_cost(&h->edits);
-    h->dirty_counted = h->dirty;
-    noted_file(h);
-}
-
 void handle_give_edits(struct handle *h, struct edits *out)
 {
     assert(!out->n);
@@ -194,7 +135,7 @@ void handle_give_edits(struct handle *h, struct edits *out)
     h->edits = (struct edits){0};
     h->dirty = h->wrote = h->lent = h->kills_priv = false;
     h->bare = 0;
-    handle_count(h);
+    dirty_note(h);
 }
 
 void handle_drop_edits(struct handle *h)
@@ -262,12 +203,45 @@ static int64_t size_with_edits(const struct handle *h, int64_t size)
 static void handle_show(struct handle *h, struct content *c, const struct store_attr *attr)
 {
     content_unref(h->base);
+    content_unref(h->offer);
     h->base = c;
+    h->offer = NULL;
     h->base_old = h->began = h->in_middle = false;
     drop_view(h);
     h->store_size = attr->size;
     h->size = size_with_edits(h, attr->size);
     noted_file(h);
+}
+
+/* Loads the version that a deleted file had last. QE_NOENT: the open file has nothing to get from it. */
+static int load_last(struct handle *h, struct content **c, struct store_attr *attr)
+{
+    int64_t at;
+
+    if (h->has_last || h->in_flight || h->peeks || creation_is_private(h->fs, h->in) || h->fs->stage == FS_STOPPED)
+        return QE_NOENT;
+    at = content_deleted_at(h->fs, h->in->ino, attr);
+    if (!at)
+        return QE_NOENT;
+    *c = NULL;
+    if (h->base && h->base->id == attr->content) {
+        *c = h->base;
+        h->base->refs++;
+    }
+    return *c || !h->readable ? 0 : content_load_at(h->fs, h->in, at, h->uid, c, attr);
+}
+
+int handle_show_last(struct handle *h)
+{
+    struct content *c;
+    struct store_attr attr;
+    const int err = load_last(h, &c, &attr);
+
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    handle_show(h, c, &attr);
+    h->has_last = true;
+    return 0;
 }
 
 /* Moves an open file to the newest version. */
@@ -281,9 +255,9 @@ static int handle_advance(struct handle *h)
         return 0;
     c = NULL;
     err = h->readable ? content_load(h->fs, h->in, h->uid, &c, &attr) : store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
-    if (err == QE_NOENT) { /* deleted: there is nothing newer */
+    if (err == QE_NOENT) {
         h->base_old = false;
-        return 0;
+        return handle_show_last(h);
     }
     if (err)
         return err;
@@ -317,7 +291,7 @@ int handle_catch_up(struct handle *h)
     int err = newest_attr(h, &attr);
 
     if (err)
-        return err == QE_NOENT ? 0 : err;
+        return err == QE_NOENT ? handle_show_last(h) : err;
     if (h->base_old || (h->readable ? !h->base || h->base->id != attr.content : h->store_size != attr.size))
         err = handle_advance(h);
     return !err && (h->dirty || h->sent) && h->readable ? handle_make_view(h) : err; /* it is shown while the edits are on their way */
@@ -345,14 +319,28 @@ void handle_sent(struct handle *h, struct sent_edits *sent)
     sent->edits = edits;
 }
 
+/* Readers that were offered edits are offered the newest version instead. The writer may have gone on before it committed. */
+static void renew_offers(const struct inode *in)
+{
+    struct store_attr attr;
+
+    for (struct handle *o = in->handles; o; o = o->next)
+        if (o->offer && o->offer->id == CONTENT_EDITED && o->fs->stage != FS_STOPPED)
+            (void)handle_offer(o, o->offered_to, &attr); /* or it goes on with what it has */
+}
+
 void handle_settled(struct handle *h, struct sent_edits *sent)
 {
+    struct store_attr attr;
+
     assert(h->in_flight);
+    h->has_last = stored_attr(h, &attr) == QE_NOENT; /* then only its view may have these edits */
     if (h->sent)
         LL_DELETE(h->sent, sent);
     h->in_flight--;
     h->cuts = h->cuts && (h->in_flight || h->dirty);
     h->base_old = true;
+    renew_offers(h->in);
 }
 
 bool handle_is_clean_reader(const struct handle *h)
@@ -457,7 +445,7 @@ static int handle_make_view(struct handle *h)
 /* A clean open file is about to get edits. They begin with the newest version. */
 static int handle_first_edit(struct handle *h)
 {
-    int err = handle_admit(h->fs, h->uid);
+    int err = dirty_admit(h->fs, h->uid);
 
     return !err && !h->in_flight ? handle_catch_up(h) : err;
 }
@@ -526,7 +514,7 @@ int handle_write(struct handle *h, const void *data, size_t size, off_t off, boo
     h->has_pages = paged || (h->has_pages && (h->dirty || h->in_flight));
     h->dirty = h->wrote = true;
     h->bare = 0;
-    handle_count(h);
+    dirty_note(h);
     return 0;
 }
 
@@ -563,7 +551,7 @@ int handle_truncate(struct handle *h, int64_t size)
     if (size == 0)
         h->failed = h->broken = 0;
     handle_touched(h);
-    handle_count(h);
+    dirty_note(h);
     return 0;
 }
 
@@ -664,6 +652,8 @@ static int handle_follow(struct handle *h)
     if (creation_is_hidden(h->fs, h->in))
         return h->peeks ? handle_show_made(h, handle_shown(h)) : 0;
     err = content_load(h->fs, h->in, h->uid, &c, &attr);
+    if (err == QE_NOENT)
+        err = load_last(h, &c, &attr);
     if (err)
         return err == QE_NOENT ? 0 : err;
     if (c != h->base && begins_with(&c->bytes, handle_shown(h))) {

@@ -19,9 +19,6 @@
 #include "fs/mount/file/edits.h"
 #include "fs/mount/file/inode.h"
 
-enum { HANDLE_DIRTY_PER_UID = 20000 };              /* open files with edits, of one user */
-#define HANDLE_DIRTY_BYTES_MAX (INT64_C(256) << 20) /* memory for edits, of all users: 16 files of the largest max-value; half of it for one who is not root */
-
 /* The edits of a commit under a lock or with pages, while it is on its way. Pages of mappings cannot wait for it,
  * and have to show these edits on top of the newest version, which may have them already. */
 struct sent_edits {
@@ -55,6 +52,7 @@ struct handle {
     /* What is read. */
     struct content *base;  /* a reference; NULL: it cannot read, or there was no version yet */
     bool base_old;         /* the next read begins with the newest version */
+    bool has_last;         /* the file is deleted, and the store has nothing newer for it */
     bool follows;          /* every read does: its script has written by another open file (order.h) */
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
@@ -74,7 +72,7 @@ struct handle {
     int64_t size;       /* of the file as this open file shows it */
     int64_t store_size; /* of the version that it shows; the quota counts growth from there */
     bool dirty;         /* there is something to commit: edits, or a new file */
-    bool dirty_counted; /* what handle_count knows of `dirty` and of the memory for edits */
+    bool dirty_counted; /* what dirty_note knows of `dirty` and of the memory for edits */
     size_t edits_counted;
     size_t in_flight;   /* commits on their way */
     struct sent_edits *sent; /* borrowed from those of them that were made under a lock or with pages; the oldest first */
@@ -118,6 +116,8 @@ int handle_load(struct handle *h);
 
 /* Moves to the newest version. Edits stay, on top of it. 0 or QE_*. */
 int handle_catch_up(struct handle *h);
+/* The same for a deleted file: moves once, to the version that it had last. */
+int handle_show_last(struct handle *h);
 /* The size that it would show after handle_catch_up. */
 int64_t handle_newest_size(const struct handle *h);
 /* Notes the edits of the commit that was counted in `in_flight` last. They are borrowed until
@@ -171,10 +171,6 @@ void handle_give_edits(struct handle *h, struct edits *out);
 void handle_drop_edits(struct handle *h);
 /* Drops edits that a later truncation has made void. It goes on with the newest version. */
 void handle_void_edits(struct handle *h);
-/* Whether one more open file of this user may get edits: 0 or QE_MFILE. */
-int handle_admit(struct fs *fs, uid_t uid);
-/* Has to be called after each change of `edits` or `dirty`: counts them for the limits. */
-void handle_count(struct handle *h);
 
 /* Notes who opens, or who is the first to write. */
 void handle_opener(struct handle *h, pid_t tid);

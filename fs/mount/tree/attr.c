@@ -34,6 +34,9 @@ static int attr_of_deleted(const struct inode *in, struct store_attr *out)
     *out = *in->kept;
     out->nlink = 0;
     for (const struct handle *h = in->handles; h; h = h->next)
+        if (h->has_last) /* it knows better than `kept` */
+            out->size = 0;
+    for (const struct handle *h = in->handles; h; h = h->next)
         if (h->size > out->size || h->dirty)
             out->size = h->size;
     return 0;
@@ -90,6 +93,8 @@ static int attr_told_by(struct fs *fs, fuse_ino_t node, pid_t tid, int fd, const
     asked = attr_writer(in, who, asked);
     if (!asked) {
         asker_told(in, who, out);
+        if (!out->nlink) /* its readers may have moved */
+            (void)attr_of_deleted(in, out);
         asked = handle_made(in, tid);
     }
     if (asked)

@@ -15,6 +15,7 @@
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
+#include "fs/mount/file/dirty.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/file/mirror.h"
 #include "fs/mount/file/noted.h"
@@ -284,7 +285,7 @@ int file_create_pending(fuse_req_t req, struct inode *in, const struct store_op 
     h->makes = h->dirty = true;
     h->cuts = flags & O_TRUNC;
     h->bare = h->cuts;
-    handle_count(h);
+    dirty_note(h);
     *out = h;
     return 0;
 }
@@ -295,7 +296,7 @@ int file_create_check(struct fs *fs, const struct fuse_ctx *ctx, fuse_ino_t pare
     int err = name_refused(parent, name);
 
     if (!err)
-        err = handle_admit(fs, ctx->uid);
+        err = dirty_admit(fs, ctx->uid);
     if (!err)
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
     replica_glance(fs->replica, &g);

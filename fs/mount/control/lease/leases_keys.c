@@ -25,6 +25,7 @@
 #include "fs/mount/control/lease/leases.h"
 #include "fs/mount/control/listing.h"
 #include "fs/mount/control/state.h"
+#include "fs/mount/file/dirty.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/fresh/gate.h"
 #include "fs/mount/host/opened.h"
@@ -288,7 +289,7 @@ static void create_existing(fuse_req_t req, uint64_t lease, const struct store_a
     if (!err && attr->lease != lease) {
         file_make_writer(h, fuse_req_ctx(req));
         h->dirty = true;
-        handle_count(h);
+        dirty_note(h);
     }
     if (err)
         fuse_reply_err(req, fs_errno(mine ? QE_TIMEDOUT : err));

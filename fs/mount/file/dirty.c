@@ -1,0 +1,72 @@
+#include "fs/mount/file/dirty.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "fs/mount/file/noted.h"
+#include "store/base/clock.h"
+
+enum { DIRTY_PER_UID = 20000 }; /* open files with edits, of one user */
+
+/* The edits of all users may take as much memory as 16 files of the largest max-value. A user other
+ * than root gets half of it. */
+#define DIRTY_BYTES_MAX (INT64_C(256) << 20)
+
+int dirty_admit(struct fs *fs, uid_t uid)
+{
+    const struct dirty_count *d;
+
+    HASH_FIND(hh, fs->inodes->dirty, &uid, sizeof uid, d);
+    return d && d->n >= DIRTY_PER_UID ? QE_MFILE : 0;
+}
+
+int dirty_room(const struct fs *fs, uid_t uid, size_t size)
+{
+    const struct dirty_count *d;
+
+    if (atomic_load(&fs->dirty_bytes) + (int64_t)size > DIRTY_BYTES_MAX)
+        return QE_NOMEM;
+    HASH_FIND(hh, fs->inodes->dirty, &uid, sizeof uid, d);
+    return uid != 0 && d && d->bytes + (int64_t)size > DIRTY_BYTES_MAX / 2 ? QE_NOMEM : 0;
+}
+
+static void dirty_change(struct inode_table *t, uid_t uid, int files, int64_t bytes)
+{
+    struct dirty_count *d;
+
+    HASH_FIND(hh, t->dirty, &uid, sizeof uid, d);
+    if (!d) {
+        d = files > 0 ? calloc(1, sizeof *d) : NULL;
+        if (!d)
+            return; /* out of memory: these edits are not counted, neither now nor when they go */
+        d->uid = uid;
+        HASH_ADD(hh, t->dirty, uid, sizeof d->uid, d);
+        if (!d->hh.tbl) {
+            free(d);
+            return;
+        }
+    }
+    d->n += (size_t)files;
+    d->bytes += bytes;
+    if (d->n == 0) {
+        HASH_DEL(t->dirty, d);
+        free(d);
+    }
+}
+
+void dirty_note(struct handle *h)
+{
+    int64_t bytes = (int64_t)edits_cost(&h->edits) - (int64_t)h->edits_counted;
+    int files = h->dirty - h->dirty_counted;
+
+    assert(h->dirty || !h->edits.n);
+    if (files > 0)
+        h->dirty_ns = clock_boottime_ns();
+    atomic_fetch_add(&h->fs->dirty_bytes, bytes);
+    atomic_fetch_add(&h->fs->n_dirty, (uint64_t)files);
+    if (files || bytes)
+        dirty_change(h->fs->inodes, h->uid, files, bytes);
+    h->edits_counted = edits_cost(&h->edits);
+    h->dirty_counted = h->dirty;
+    noted_file(h);
+}
