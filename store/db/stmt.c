@@ -132,7 +132,7 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_SESSION_DELETE] = {"DELETE FROM session WHERE id = ?1", WRITE},
     [STMT_RESULT_ALL] = {"SELECT session, seq, acked, err, rev, ino FROM result ORDER BY session, seq", WRITE},
     [STMT_RESULT_INSERT] = {"INSERT INTO result(session, seq, acked, err, rev, ino) VALUES(?1, ?2, ?3, ?4, ?5, ?6)", WRITE},
-    [STMT_RESULT_PRUNE] = {"DELETE FROM result WHERE session = ?1 AND seq < ?2", WRITE},
+    [STMT_RESULT_PRUNE] = {"DELETE FROM result WHERE session = ?1 AND seq <= ?2", WRITE},
 
     [STMT_STAGE_ALL] = {"SELECT session, id, max(part), sum(length(data)) FROM stage GROUP BY session", WRITE},
     [STMT_STAGE_INSERT] = {"INSERT INTO stage(session, part, id, hash, data) VALUES(?1, ?2, ?3, ?4, ?5)", WRITE},

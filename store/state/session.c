@@ -265,12 +265,12 @@ int session_keep(struct store *s, const struct store_command *cmd, const struct 
 
 /* ---- Writing through ----------------------------------------------------------------------------------------------------- */
 
-static int prune(struct store *s, uint64_t id, uint64_t below)
+static int prune(struct store *s, uint64_t id, uint64_t last)
 {
     sqlite3_stmt *q = conn_stmt(&s->conn, STMT_RESULT_PRUNE);
 
     bind_u(q, 1, id);
-    bind_u(q, 2, below);
+    bind_u(q, 2, last);
     return conn_run(&s->conn, q);
 }
 
@@ -316,7 +316,7 @@ static int flush_one(struct store *s, struct session *ss)
     if (ss->isnew)
         err = put_session(s, ss);
     if (!err && ss->pruned)
-        err = prune(s, ss->id, ss->n_results ? ss->results[0].seq : ss->last_seq);
+        err = prune(s, ss->id, (ss->n_results ? ss->results[0].seq : ss->last_seq) - 1);
     if (!err && ss->n_fresh)
         err = put_results(s, ss);
     return err;

@@ -293,6 +293,17 @@ static void an_unknown_session_applies_nothing(void **state)
     kit_assert_list(k, STORE_HEAD, ROOT, "");
 }
 
+static void a_session_ends_whole_after_its_highest_number(void **state)
+{
+    struct kit *k = *state;
+    const struct store_op op = mkdir_op(k, "d");
+
+    assert_int_equal(send(k, k->session, INT64_MAX, 0, &op), 0);
+    kit_start(k);
+    kit_reopen(k);
+    kit_assert_list(k, STORE_HEAD, ROOT, "d");
+}
+
 static void an_ended_session_applies_nothing(void **state)
 {
     struct kit *k = *state;
@@ -330,6 +341,7 @@ int main(void)
         KIT_TEST(inode_numbers_are_reserved_in_blocks_and_never_twice),
         KIT_TEST(a_session_needs_a_nonce),
         KIT_TEST(an_unknown_session_applies_nothing),
+        KIT_TEST(a_session_ends_whole_after_its_highest_number),
         KIT_TEST(an_ended_session_applies_nothing),
     };
 
