@@ -90,6 +90,7 @@ struct fs {
     struct pending_queue *pending;
     struct commit_failure *failures; /* commits that failed at close and were not told by fsync yet */
     struct late *late;
+    struct opened_dir *dirs;         /* opened.h: those that are open */
     struct lookers *lookers;         /* look.c; made with the first close of a writer */
     struct workers *workers;         /* work.c; made with the first long read */
     struct lock_table *locks;        /* flock.c; made with the first lock */

@@ -38,6 +38,7 @@
 #include "fs/mount/host/features.h"
 #include "fs/mount/host/helper.h"
 #include "fs/mount/host/kernel.h"
+#include "fs/mount/host/opened.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/inotify/replayer.h"
 #include "fs/mount/linger/linger.h"
@@ -392,6 +393,7 @@ static const struct part {
     {session_open, session_close},    /* requests that end are answered through it */
     {drops_open, drops_close},        /* its threads use the session */
     {NULL, handles_close},
+    {NULL, opened_dirs_close},
     {NULL, flock_close},              /* locks point to open files */
     {queue_open, pending_close},      /* the member's threads leave word there */
     {NULL, feed_free},                /* the store's thread tells it of changes */

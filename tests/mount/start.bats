@@ -149,13 +149,16 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     daemon_stop
 }
 
-@test "SIGTERM and Ctrl-C end it with status 0, also with open files" {
+@test "SIGTERM and Ctrl-C end it with status 0, also with open files and directories" {
     local signal
     for signal in TERM INT; do
         daemon_start
         echo $signal >"$MNT/f"
         actor_start A
         A open 3 "$MNT/f" r
+        A open 4 "$MNT" r
+        A open 5 "$MNT/.quorum/members" r
+        A open 6 "$MNT/.quorum/local" r
         kill -$signal "$(daemon_pid)"
         daemon_gone 0
         ! mounted || fail "still mounted after SIG$signal"

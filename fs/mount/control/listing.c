@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 
 #include "fs/mount/control/tree.h"
-#include "fs/mount/host/opened.h"
 
 struct listing_name {
     fuse_ino_t node;
@@ -45,6 +44,11 @@ void listing_free(struct listing *l)
     free(l);
 }
 
+static void free_opened(void *object)
+{
+    listing_free(object);
+}
+
 void listing_reply_open(fuse_req_t req, struct fuse_file_info *fi, struct listing *l, bool keep)
 {
     size_t bytes = l->names.cap + l->list.cap;
@@ -60,8 +64,9 @@ void listing_reply_open(fuse_req_t req, struct fuse_file_info *fi, struct listin
     l->counted = bytes;
     fi->fh = (uintptr_t)l;
     fi->cache_readdir = fi->keep_cache = keep;
+    opened_dir_add(l->fs, &l->opened, free_opened);
     if (!opened_reply_control(req, fi)) /* the caller was killed: no RELEASEDIR will come */
-        listing_free(l);
+        opened_dir_end(l->fs, &l->opened);
 }
 
 void listing_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -120,7 +125,7 @@ void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, st
 void listing_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     (void)node;
-    listing_free((struct listing *)(uintptr_t)fi->fh);
+    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
     fuse_reply_err(req, 0);
 }
 

@@ -9,9 +9,11 @@
 #ifndef QFS_FS_CONTROL_LISTING_H
 #define QFS_FS_CONTROL_LISTING_H
 
+#include "fs/mount/host/opened.h"
 #include "fs/mount/wait/work.h"
 
 struct listing {
+    struct opened_dir opened;
     struct buf names; /* NUL-terminated, one after the other */
     struct buf list;  /* of struct listing_name */
     /* Once the directory is open: */

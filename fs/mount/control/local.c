@@ -108,6 +108,7 @@ static void local_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
 /* An open directory. Its names are in byte order and read in pages, all as of one revision. Of the
  * offsets of readdir, 0 is ".", 1 is "..", and n + 2 is name n. */
 struct local_dir {
+    struct opened_dir opened;
     int64_t rev;
     uint64_t ino;
     /* The present page: */
@@ -122,6 +123,14 @@ struct local_dir {
     struct buf text; /* the names themselves */
     bool failed;     /* out of memory while a page was read */
 };
+
+static void local_dir_free(void *object)
+{
+    struct local_dir *d = object;
+
+    buf_fini(&d->text);
+    free(d);
+}
 
 static void local_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
@@ -143,8 +152,9 @@ static void local_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     }
     d->ino = fs_number_of(node);
     fi->fh = (uintptr_t)d;
+    opened_dir_add(fs, &d->opened, local_dir_free);
     if (!opened_reply_control(req, fi)) /* the caller was killed: no RELEASEDIR will come */
-        free(d);
+        opened_dir_end(fs, &d->opened);
 }
 
 static bool page_add(void *data, const void *name, size_t len, uint64_t ino)
@@ -236,11 +246,8 @@ static void local_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t of
 
 static void local_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    struct local_dir *d = (struct local_dir *)(uintptr_t)fi->fh;
-
     (void)node;
-    buf_fini(&d->text);
-    free(d);
+    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
     fuse_reply_err(req, 0);
 }
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <linux/fuse.h>
+#include <utlist.h>
 
 #include "store/base/clock.h"
 
@@ -69,4 +70,22 @@ bool opened_reply_control(fuse_req_t req, const struct fuse_file_info *fi)
 bool opened_reply_stream(fuse_req_t req, const struct fuse_file_info *fi)
 {
     return reply(req, NULL, fi, NULL, send_stream);
+}
+
+void opened_dir_add(struct fs *fs, struct opened_dir *d, void (*free_object)(void *object))
+{
+    d->free = free_object;
+    DL_PREPEND(fs->dirs, d);
+}
+
+void opened_dir_end(struct fs *fs, struct opened_dir *d)
+{
+    DL_DELETE(fs->dirs, d);
+    d->free(d);
+}
+
+void opened_dirs_close(struct fs *fs)
+{
+    while (fs->dirs)
+        opened_dir_end(fs, fs->dirs);
 }

@@ -18,4 +18,15 @@ bool opened_reply_control(fuse_req_t req, const struct fuse_file_info *fi);
 /* A control file that has no position, like a pipe: its readers do not wait for each other. */
 bool opened_reply_stream(fuse_req_t req, const struct fuse_file_info *fi);
 
+/* The first member of what stands behind an open directory. The kernel sends no RELEASEDIR to a
+ * daemon that ends, so the daemon keeps a list of these. */
+struct opened_dir {
+    struct opened_dir *prev, *next;
+    void (*free)(void *object);
+};
+
+void opened_dir_add(struct fs *fs, struct opened_dir *d, void (*free_object)(void *object));
+void opened_dir_end(struct fs *fs, struct opened_dir *d); /* frees the object */
+void opened_dirs_close(struct fs *fs);
+
 #endif

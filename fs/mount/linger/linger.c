@@ -22,7 +22,6 @@
 #include "fs/mount/linger/keeper.h"
 #include "fs/mount/linger/remains.h"
 #include "fs/mount/linger/revive.h"
-#include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/look.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -414,10 +413,6 @@ void linger_freeze(struct fs *fs)
     if (fs->linger->moves)
         remains_save(fs, fs->linger->notebook);
     notebook_freeze(fs->notebook, fs->linger->notebook);
-    for (const struct note *n = fs->notebook->notes;
-         n < fs->notebook->notes + fs->notebook->n_notes; n++)
-        if (n->kind == NOTE_DIRECTORY)
-            dir_abandon(n);
     fs->mounted = fs->mounted && !fs->keeper;
 }
 

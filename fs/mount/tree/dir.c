@@ -17,6 +17,7 @@ struct dir_name {
 };
 
 struct dir {
+    struct opened_dir opened;
     struct fs *fs;
     uid_t uid;
     uint64_t node, parent;
@@ -89,8 +90,10 @@ static int dir_list(struct fs *fs, struct dir *d, pid_t tid)
     return err;
 }
 
-static void dir_free(struct dir *d)
+static void dir_free(void *object)
 {
+    struct dir *d = object;
+
     buf_fini(&d->names);
     buf_fini(&d->list);
     content_count(d->fs, 0, &d->counted);
@@ -128,6 +131,7 @@ int dir_revive(struct fs *fs, struct note *n)
     if (!d)
         return QE_NOMEM;
     *d = (struct dir){.fs = fs, .uid = n->dir.uid, .node = n->node, .note = n, .is_revived = true};
+    opened_dir_add(fs, &d->opened, dir_free);
     n->object = (uintptr_t)d;
     n->bits |= NOTE_SERVED;
     return 0;
@@ -166,8 +170,9 @@ void dir_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         return;
     }
     fi->fh = (uint64_t)(uintptr_t)d;
+    opened_dir_add(fs, &d->opened, dir_free);
     if (!opened_reply(req, NULL, fi, dir_note))
-        dir_free(d);
+        opened_dir_end(fs, &d->opened);
 }
 
 bool dir_is_fresh(const struct fuse_file_info *fi)
@@ -254,14 +259,9 @@ void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fu
     free(out);
 }
 
-void dir_abandon(const struct note *n)
-{
-    dir_free((struct dir *)(uintptr_t)n->object);
-}
-
 void dir_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     (void)node;
-    dir_free((struct dir *)(uintptr_t)fi->fh);
+    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
     fuse_reply_err(req, 0);
 }

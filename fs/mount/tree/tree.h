@@ -83,7 +83,6 @@ void dir_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 bool dir_is_fresh(const struct fuse_file_info *fi); /* nothing of the listing was read yet */
 int dir_revive(struct fs *fs, struct note *n);      /* after a restart. 0 or QE_NOMEM */
 int dir_entries(const struct note *n, struct buf *out); /* all, as READDIR gives them. QE_STALE: an earlier daemon had them */
-void dir_abandon(const struct note *n);             /* frees it, since the next daemon gets its RELEASEDIR */
 
 /* ---- attr.c: attributes ---- */
 
