@@ -127,7 +127,11 @@ restart_with() { # restart_with FAILPOINTS
     echo 2 >"$Q/leases/l/keys/$t/put"
     in_txn 'setfattr -n user.quorum.lease -v l staged'
     restart_with fs.keep.long=error,replayer.call=stall:300
-    for name in set put staged; do wait_until 5 is_kept $name; done
+    if [[ ${QFS_TEST_FAILPOINTS-} == *fs.call.forbidden* ]]; then # as under Yama
+        ! is_kept set || fail "the kernel keeps a name, although the daemon needs each lookup"
+    else
+        for name in set put staged; do wait_until 5 is_kept $name; done
+    fi
     rmdir "$Q/leases/l"
     for name in set put staged; do absent $name; done
     restart_with ''
