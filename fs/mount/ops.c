@@ -14,6 +14,7 @@
 #include "fs/mount/fresh/gate.h"
 #include "fs/mount/fresh/walk.h"
 #include "fs/mount/host/features.h"
+#include "fs/mount/host/opened.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/tree/link.h"
 #include "fs/mount/tree/tree.h"
@@ -308,7 +309,7 @@ static void op_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     if (fs_is_control(node))
         control_releasedir(req, node, fi);
     else
-        dir_release(req, node, fi);
+        opened_dir_release(req, node, fi);
 }
 
 static void op_statfs(fuse_req_t req, fuse_ino_t node)

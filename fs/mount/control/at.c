@@ -365,7 +365,7 @@ const struct control_view control__at_view = {
     .open = at_open,
     .opendir = at_opendir,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
     .getxattr = at_getxattr,
     .listxattr = at_listxattr,
 };

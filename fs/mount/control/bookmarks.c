@@ -284,7 +284,7 @@ const struct control_view control__bookmarks_view = {
     .write = bookmarks_write,
     .opendir = bookmarks_opendir,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
     .mkdir = bookmarks_mkdir,
     .rmdir = bookmarks_rmdir,
 };

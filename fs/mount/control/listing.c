@@ -122,13 +122,6 @@ void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, st
     free(page);
 }
 
-void listing_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
-{
-    (void)node;
-    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
-    fuse_reply_err(req, 0);
-}
-
 void listing_open_empty(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     struct listing *l = listing_new(node, node);

@@ -21,6 +21,7 @@ struct listing {
     struct fs *fs;
     uid_t uid;        /* of the process that opened the directory */
 };
+_Static_assert(offsetof(struct listing, opened) == 0, "fi->fh points to both");
 
 /* Adds a name. 0 or QE_NOMEM. */
 int listing_add(struct listing *l, const void *name, size_t len, fuse_ino_t node, mode_t type);
@@ -47,7 +48,6 @@ void listing_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_
 
 /* For struct control_view. */
 void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus);
-void listing_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 /* Also for struct control_view: OPENDIR of a directory that is listed as empty. */
 void listing_open_empty(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 

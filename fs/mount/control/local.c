@@ -123,6 +123,7 @@ struct local_dir {
     struct buf text; /* the names themselves */
     bool failed;     /* out of memory while a page was read */
 };
+_Static_assert(offsetof(struct local_dir, opened) == 0, "fi->fh points to both");
 
 static void local_dir_free(void *object)
 {
@@ -244,13 +245,6 @@ static void local_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t of
     free(page);
 }
 
-static void local_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
-{
-    (void)node;
-    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
-    fuse_reply_err(req, 0);
-}
-
 /* ---- Extended attributes: those of the file ---- */
 
 static void local_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
@@ -271,7 +265,7 @@ const struct control_view control__local_view = {
     .open = local_open,
     .opendir = local_opendir,
     .readdir = local_readdir,
-    .releasedir = local_releasedir,
+    .releasedir = opened_dir_release,
     .getxattr = local_getxattr,
     .listxattr = local_listxattr,
 };

@@ -357,7 +357,7 @@ const struct control_view control__members_view = {
     .write = members_write,
     .opendir = members_opendir,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
     .rmdir = members_rmdir,
     .unlink = members_unlink,
 };

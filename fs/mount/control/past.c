@@ -526,7 +526,7 @@ const struct control_view control__history_view = {
     .open = past_open,
     .opendir = past_opendir,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
     .getxattr = past_getxattr,
     .listxattr = past_listxattr,
 };

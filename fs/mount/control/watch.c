@@ -681,7 +681,7 @@ const struct control_view control__log_view = {
     .release = log_view_release,
     .opendir = listing_open_empty,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
 };
 
 /* ---- The end ---- */
@@ -723,5 +723,5 @@ const struct control_view control__watch_view = {
     .poll = watch_poll,
     .opendir = listing_open_empty,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
 };

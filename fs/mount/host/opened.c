@@ -84,6 +84,13 @@ void opened_dir_end(struct fs *fs, struct opened_dir *d)
     d->free(d);
 }
 
+void opened_dir_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    (void)node;
+    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
+    fuse_reply_err(req, 0);
+}
+
 void opened_dirs_close(struct fs *fs)
 {
     while (fs->dirs)

@@ -27,6 +27,7 @@ struct opened_dir {
 
 void opened_dir_add(struct fs *fs, struct opened_dir *d, void (*free_object)(void *object));
 void opened_dir_end(struct fs *fs, struct opened_dir *d); /* frees the object */
+void opened_dir_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void opened_dirs_close(struct fs *fs);
 
 #endif

@@ -30,6 +30,7 @@ struct dir {
     struct note *note; /* or NULL */
     bool is_revived;   /* an earlier daemon has listed it, and only the note tells of that */
 };
+_Static_assert(offsetof(struct dir, opened) == 0, "fi->fh points to both");
 
 static bool dir_add(void *data, const void *name, size_t len, uint64_t ino)
 {
@@ -257,11 +258,4 @@ void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fu
     }
     fuse_reply_buf(req, out, used);
     free(out);
-}
-
-void dir_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
-{
-    (void)node;
-    opened_dir_end(fs_of(req), (struct opened_dir *)(uintptr_t)fi->fh);
-    fuse_reply_err(req, 0);
 }

@@ -393,5 +393,5 @@ const struct control_view control__tar_view = {
     .release = copy_release,
     .opendir = tar_opendir,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
 };

@@ -783,7 +783,7 @@ const struct control_view control__txn_view = {
     .release = txn_view_release,
     .opendir = txn_view_opendir,
     .readdir = listing_readdir,
-    .releasedir = listing_releasedir,
+    .releasedir = opened_dir_release,
     .mkdir = txn_view_mkdir,
     .rmdir = txn_view_rmdir,
 };
