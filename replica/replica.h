@@ -246,12 +246,15 @@ struct replica_request { /* caller-allocated; at a fixed address until its callb
 void replica_submit(struct replica *r, struct replica_request *req, const struct store_command *cmd);
 
 /* The same without a deadline: it is kept and sent again until its result is known. QE_TIMEDOUT
- * only when the member stops. */
+ * still means that it may take effect: the member stops, or has sent the command before and now
+ * leads with a full disk, or the store has forgotten the result. */
 void replica_submit_patiently(struct replica *r, struct replica_request *req, const struct store_command *cmd);
 
 /* 0, or why a write is known to fail now: QE_TIMEDOUT no leader heard of, QE_DISKFULL,
  * QE_SHUTDOWN, QE_IO, QE_ROFS a reader that may only read, QE_STALE one whose directory was cloned. Any thread, cheap. */
 int replica_writable(struct replica *r);
+/* The same for one operation: a nearly full disk takes what gives something up. */
+int replica_accepts(struct replica *r, const struct store_op *op);
 
 /* How much more the disk of DIR takes: INT64_MAX when that is not known. Any thread, cheap. */
 int64_t replica_room(struct replica *r);

@@ -122,7 +122,6 @@ enum store_op_kind {
 enum { /* what is true of an operation because of its kind: store_op_traits */
     STORE_OP_ALONE = 1,    /* it is the only operation of its command, which has no conditions */
     STORE_OP_NAMES = 2,    /* it may give a new inode a name */
-    STORE_OP_FREES = 4,    /* it makes room: allowed while the disk is nearly full */
 };
 unsigned store_op_traits(enum store_op_kind kind); /* any thread */
 
@@ -291,6 +290,12 @@ struct store_command {
     size_t n_conditions;
 };
 
+/* Why a command is answered with STALE, although its session lives. Such a result is not kept. */
+enum store_late {
+    STORE_LEFT_OUT = 1, /* a later command has run before it, so it never runs */
+    STORE_FORGOTTEN,    /* its result is not kept any more, so nobody knows whether it has run */
+};
+
 struct store_result {
     uint64_t session, seq;
     int err;      /* a user's code (err.h) or 0 */
@@ -298,7 +303,16 @@ struct store_result {
     uint64_t ino; /* of what was created or committed to; session id; first number of a reserved block; see above for failures */
     bool kept;    /* this was answered from the kept results, or from the sessions: a repetition */
     uint32_t member; /* who sent the command */
+    enum store_late late; /* or 0 */
 };
+
+/* The result that a repetition of command `seq` would get. False: it would run. The thread that
+ * applies. */
+bool store_recall(struct store *s, uint64_t session, uint64_t seq, struct store_result *out);
+
+/* Whether the operation only gives something up: a name, history, a lock, a lease, a session, or
+ * the right to join. Such a command passes while the disk is nearly full. Any thread. */
+bool store_op_gives_up(const struct store_op *op);
 
 /* Appends the encoded command to `out`. 0 or QE_NOMEM. Any thread. */
 int store_command_encode(const struct store_command *cmd, struct buf *out);
@@ -307,6 +321,7 @@ struct store_command_head { /* what can be known of an encoded command at a glan
     uint64_t session, seq;
     uint32_t member;
     enum store_op_kind kind; /* of its first operation */
+    bool gives_up;           /* store_op_gives_up of that */
 };
 /* Whether these bytes are a command that every member will understand. 0, QE_FORMAT or QE_NOMEM.
  * Any thread. */
@@ -697,17 +712,24 @@ struct store_lock { /* one that is held or waited for */
     uint32_t member, uid;    /* who */
     int32_t pid;
     char comm[16];
+    int64_t id;              /* rows are numbered in order of arrival */
 };
 bool store_lock_name_ok(const char *name, size_t len); /* 1..200 bytes, no '/', not beginning with a dot; any thread */
+void store_lock_name(const struct store_lock *l, char out[STORE_LOCK_NAME_MAX + 1]); /* as a string; any thread */
 /* The first holder of a named lock: its value is appended; how many wait. NOENT: nobody holds it
  * (n_waiting is told all the same). */
 int store_lock(struct store_reader *r, const char *name, struct store_lock *out, struct buf *value, int64_t *n_waiting);
 /* Names of locks that are held or waited for, in byte order, those after `after` (""). */
 typedef bool (*store_lock_name_cb)(void *data, const char *name, size_t len);
 int store_lock_names(struct store_reader *r, const char *after, store_lock_name_cb cb, void *data);
-/* All of one session; or of all (0). */
+/* All whose id is above `after`, by id. */
 typedef bool (*store_lock_cb)(void *data, const struct store_lock *l);
-int store_locks(struct store_reader *r, uint64_t session, store_lock_cb cb, void *data);
+int store_locks(struct store_reader *r, int64_t after, store_lock_cb cb, void *data);
+/* Those of one session, by owner and id. They begin behind the owner and id of `after`, which may
+ * be NULL. */
+int store_locks_of(struct store_reader *r, uint64_t session, const struct store_lock *after, store_lock_cb cb, void *data);
+/* What is left of one request, the newest row first. A range may have been cut into several. */
+int store_locks_of_request(struct store_reader *r, uint64_t session, uint64_t owner, uint64_t request, store_lock_cb cb, void *data);
 /* A lock held by somebody else that excludes what is described by class, exclusive, ino,
  * session, owner, first, last. NOENT: none. */
 int store_lock_conflict(struct store_reader *r, const struct store_lock *want, struct store_lock *out);

@@ -16,8 +16,8 @@
  *
  * The log itself goes by markers (fsm.c), which come more often on a low disk. libraft begins
  * one when an entry is applied; while writes are refused none is, so the leader then appends one
- * of its own (quorum/room.c). And deletions are let through like the member's own commands, or a full disk would
- * stay full.
+ * of its own (quorum/room.c). And what gives something up (store_op_gives_up) is let through like the member's
+ * own commands. Else a full disk would stay full, and a lock would stay held.
  *
  * A follower cannot refuse what the leader has accepted. When its next segments do not fit it takes
  * no more entries, and falls behind until there is room. That is later than a leader with the same

@@ -86,18 +86,28 @@ struct frame_in_making {
     size_t n;
     struct buf payload;
     struct request_list taken;
+    const struct replica_request *oldest; /* with which the window begins; NULL: none */
 };
+
+/* A refused command may stay for as long as the leader's disk is full. It must not shut the window
+ * for the deletions and unlocks behind it. */
+static const struct replica_request *first_not_refused(const struct replica_request *req)
+{
+    while (req && req->priv.command.flags & SUBMIT_REFUSED)
+        req = req->priv.next;
+    return req;
+}
 
 static bool window_has_room(const struct submit *s, const struct frame_in_making *f, const struct replica_request *req)
 {
-    const struct replica_request *oldest = s->proposed.head ? s->proposed.head : f->taken.head;
+    const struct replica_request *oldest = f->oldest;
     size_t sent = s->proposed_bytes + f->payload.len;
 
     if (req->priv.command.flags & SUBMIT_EARLY)
         return false;
     if (!oldest)
         return true;
-    return sent + req->priv.command.bytes.len <= SUBMIT_WINDOW_BYTES && req->priv.command.seq - oldest->priv.command.seq < SUBMIT_WINDOW_COMMANDS;
+    return sent + req->priv.command.bytes.len <= SUBMIT_WINDOW_BYTES && req->priv.command.seq < oldest->priv.command.seq + SUBMIT_WINDOW_COMMANDS;
 }
 
 /* Takes what waits into one frame, at most as much as one entry holds. */
@@ -106,6 +116,7 @@ static int take_frame(struct submit *s, struct frame_in_making *f)
     struct replica_request *req;
     int err = 0;
 
+    f->oldest = first_not_refused(s->proposed.head);
     while (!err && (req = s->waiting.head) != NULL && f->n < MEMBER_BATCH_COMMANDS) {
         size_t len = req->priv.command.bytes.len;
 
@@ -121,6 +132,7 @@ static int take_frame(struct submit *s, struct frame_in_making *f)
         submit_take(s);
         request_push(&f->taken, req);
         f->len[f->n++] = (uint32_t)len;
+        f->oldest = f->oldest ? f->oldest : first_not_refused(req);
     }
     submit_note_proposed(s, &f->taken);
     return err;
@@ -179,9 +191,9 @@ static void on_refused(struct replica *r, const Qfs__ForwardRefused *f)
     pthread_mutex_lock(&s->lock);
     for (req = s->proposed.head; req && req->priv.command.seq != f->seq; req = req->priv.next)
         ;
-    if (req && req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) && req->priv.command.flags & SUBMIT_SENT)
-        req = NULL; /* the silence will have it sent again */
-    if (req) {
+    if (req && req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) && req->priv.command.flags & SUBMIT_SENT) {
+        req->priv.command.flags |= SUBMIT_REFUSED; /* the silence will have it sent again */
+    } else if (req) {
         submit_drop(s, &s->proposed, req);
         request_push(&refused, req);
     }

@@ -132,8 +132,8 @@ static void submit_flags(struct replica *r, struct replica_request *req, const s
     int err;
 
     request_begin(req, flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) ? 0 : r->opt.timeout_ms);
-    if (cmd->n_ops == 1 && store_op_traits(cmd->ops[0].kind) & STORE_OP_FREES)
-        flags |= SUBMIT_FREES;
+    if (cmd->n_ops == 1 && store_op_gives_up(&cmd->ops[0]))
+        flags |= SUBMIT_GIVES_UP;
     req->priv.command.flags = flags;
     pthread_mutex_lock(&s->lock);
     err = enqueue(r, req, cmd);
@@ -184,6 +184,13 @@ int replica_writable(struct replica *r)
     if ((leads && atomic_load(&r->disk_full)) || atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
         return QE_DISKFULL;
     return atomic_load(&r->submit.leaderless) || (!r->id.is_reader && !submit_in_session(r)) ? QE_TIMEDOUT : 0;
+}
+
+int replica_accepts(struct replica *r, const struct store_op *op)
+{
+    const int err = replica_writable(r);
+
+    return err == QE_DISKFULL && store_op_gives_up(op) ? 0 : err;
 }
 
 /* The new nonce is for the next command that makes a session. Streams and questions, which began
@@ -300,17 +307,20 @@ static void take_session(struct submit *s, uint64_t session)
     }
 }
 
-/* Results come in the order of the log. Those of other members, and of earlier runs of this one,
- * are among them. */
-void submit_result(struct replica *r, const struct store_result *result)
+static int error_of(const struct store_result *result)
+{
+    if (FAILPOINT("replica.submit.overtaken_is_stale"))
+        return result->err;
+    return result->late == STORE_LEFT_OUT ? QE_DISKFULL : result->late == STORE_FORGOTTEN ? QE_TIMEDOUT : result->err;
+}
+
+static void take_result(struct replica *r, const struct store_result *result)
 {
     struct submit *s = &r->submit;
     struct request_list *where;
     struct replica_request *req;
     bool wake = false;
 
-    if (result->member != r->id.member_id)
-        return; /* two machines may have the same nonce */
     pthread_mutex_lock(&s->lock);
     req = find(s, result, &where);
     if (req) {
@@ -323,9 +333,38 @@ void submit_result(struct replica *r, const struct store_result *result)
     }
     pthread_mutex_unlock(&s->lock);
     if (req)
-        answer(r, req, result->err, result->rev, result->ino);
+        answer(r, req, error_of(result), result->rev, result->ino);
     if (wake)
         loop_wake(r);
+}
+
+/* The number of the oldest unanswered command, if it comes before that of the result; else 0. */
+static uint64_t passed_by(struct submit *s, const struct store_result *result)
+{
+    const struct replica_request *oldest;
+    uint64_t seq = 0;
+
+    pthread_mutex_lock(&s->lock);
+    oldest = s->proposed.head ? s->proposed.head : s->waiting.head;
+    if (oldest && result->session && result->session == s->session && !(oldest->priv.command.flags & SUBMIT_SESSION))
+        seq = oldest->priv.command.seq;
+    pthread_mutex_unlock(&s->lock);
+    return seq < result->seq ? seq : 0;
+}
+
+/* Results come in the order of the log. Those of other members, and of earlier runs of this one,
+ * are among them. An earlier command that has no answer yet was overtaken, or a copy of the
+ * database has hidden its result. The store knows which. */
+void submit_result(struct replica *r, const struct store_result *result)
+{
+    struct store_result earlier;
+    uint64_t seq;
+
+    if (result->member != r->id.member_id)
+        return; /* two machines may have the same nonce */
+    while ((seq = passed_by(&r->submit, result)) && store_recall(r->store, result->session, seq, &earlier))
+        take_result(r, &earlier);
+    take_result(r, result);
 }
 
 void submit_expire(struct replica *r, int64_t now_ns, bool all)

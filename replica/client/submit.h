@@ -12,7 +12,10 @@
  * A request leaves a list exactly once, under the lock; who unlinks it answers it. Timeouts (submit_expire), a leader's refusal, a
  * stop and a failure unlink as well. One rule of retry: when there is another leader, another term, or a new connection to the leader,
  * everything that is proposed goes back in front of what waits and is sent again, in order and before anything new; the store's
- * session answers a repetition from its kept results. What was answered with a timeout is never proposed or sent again. */
+ * session answers a repetition from its kept results. What was answered with a timeout is never proposed or sent again.
+ *
+ * A leader whose disk is nearly full refuses some commands of a stream and takes others. So a later command can overtake an earlier
+ * one, which then never runs. The result of the later one answers both: the earlier one gets QE_DISKFULL, as after a refusal. */
 #ifndef QFS_REPLICA_SUBMIT_H
 #define QFS_REPLICA_SUBMIT_H
 
@@ -37,8 +40,9 @@ enum { /* bits of priv.command.flags */
     SUBMIT_FINAL = 4,    /* ends the session: passes while the member stops */
     SUBMIT_SENT = 8,     /* it was proposed or sent once, so it may take effect whatever comes */
     SUBMIT_PATIENT = 16, /* no timeout */
-    SUBMIT_FREES = 32,   /* a deletion: passes while the disk is nearly full */
+    SUBMIT_GIVES_UP = 32, /* store_op_gives_up: passes while the disk is nearly full */
     SUBMIT_EARLY = 64,   /* a reader's, from before it had a session: it is not sent until that is in its bytes */
+    SUBMIT_REFUSED = 128, /* the leader has refused it, but an earlier try may be in a log: it is sent again */
 };
 
 struct submit {

@@ -146,8 +146,7 @@ static struct inbox_command *command_new(uint32_t from, const uint8_t *bytes, si
     if (!c)
         return NULL;
     *c = (struct inbox_command){.member = from, .seq = head.seq, .len = len, .alone = head.kind == STORE_OP_SESSION};
-    c->internal = c->alone || head.kind == STORE_OP_COMPACT || head.kind == STORE_OP_RESERVE || head.kind == STORE_OP_LAPSE;
-    c->internal = c->internal || (store_op_traits(head.kind) & STORE_OP_FREES && len <= DELETION_BYTES);
+    c->internal = c->alone || head.kind == STORE_OP_RESERVE || (head.gives_up && len <= DELETION_BYTES);
     memcpy(c->bytes, bytes, len);
     return c;
 }

@@ -33,7 +33,7 @@ struct inbox_command {
     struct inbox_command *next;
     uint32_t member;     /* whose */
     uint64_t seq;        /* its number in its session; of a SESSION its nonce */
-    bool internal;       /* the member's own need, or a deletion: passes while the disk is nearly full */
+    bool internal;       /* the member's own need, or it gives something up: passes while the disk is nearly full */
     bool alone;          /* must have an entry of its own */
     size_t len;
     uint8_t bytes[];

@@ -45,7 +45,7 @@ static bool take_own(struct replica *r, struct batch *b)
         return false;
     }
     submit_take(s);
-    if (!room_admits(r, flags & SUBMIT_FREES || (flags & SUBMIT_INTERNAL && !(flags & SUBMIT_FINAL)))) { /* no ballast for the end of a session */
+    if (!room_admits(r, flags & (SUBMIT_GIVES_UP | SUBMIT_INTERNAL))) {
         submit_leave(s);
         request_push(&b->refused, req);
         return true;

@@ -197,8 +197,11 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_LOCK_TOKEN] = {"SELECT 1 FROM lock WHERE class = 1 AND ino = 0 AND name = ?1 AND token = ?2", WRITE},
     [STMT_LOCK_HOLDS] = {"SELECT 1 FROM lock WHERE class = ?1 AND ino = ?2 AND name = x'' AND session = ?3 AND owner = ?4 AND token <> 0 LIMIT 1", WRITE},
     [STMT_LOCK_NAMES] = {"SELECT DISTINCT name FROM lock WHERE class = 1 AND ino = 0 AND name > ?1 ORDER BY name", READ},
-    [STMT_LOCK_OF] = {"SELECT " LOCK_COLUMNS ", class, ino, name FROM lock WHERE session = ?1 ORDER BY id", READ},
+    [STMT_LOCK_OF] = {"SELECT " LOCK_COLUMNS ", class, ino, name FROM lock WHERE session = ?1 AND owner > ?2 ORDER BY owner, id", READ},
+    [STMT_LOCK_OF_OWNER] = {"SELECT " LOCK_COLUMNS ", class, ino, name FROM lock WHERE session = ?1 AND owner = ?2 AND id > ?3 ORDER BY id", READ},
+    [STMT_LOCK_OF_REQUEST] = {"SELECT " LOCK_COLUMNS ", class, ino, name FROM lock WHERE session = ?1 AND owner = ?2 AND request = ?3 ORDER BY id DESC", READ},
     [STMT_LOCK_ALL] = {"SELECT " LOCK_COLUMNS ", class, ino, name FROM lock ORDER BY id", READ},
+    [STMT_LOCK_AFTER] = {"SELECT " LOCK_COLUMNS ", class, ino, name FROM lock WHERE id > ?1 ORDER BY id", READ},
 
     /* The leader's clock may stand still: then the newest revision counts. */
     [STMT_TIME_SET] = {"INSERT INTO time(t, rev) VALUES(?1, ?2) ON CONFLICT(t) DO UPDATE SET rev = ?2", WRITE},

@@ -7,6 +7,15 @@
 
 /* ---- Named locks --------------------------------------------------------------------------------------------------------- */
 
+void store_lock_name(const struct store_lock *l, char out[STORE_LOCK_NAME_MAX + 1])
+{
+    const size_t len = l->name.len < STORE_LOCK_NAME_MAX ? l->name.len : STORE_LOCK_NAME_MAX;
+
+    if (len)
+        memcpy(out, l->name.data, len);
+    out[len] = 0;
+}
+
 static int holder(struct conn *c, struct store_bytes name, struct store_lock *out, struct buf *value)
 {
     sqlite3_stmt *q = conn_stmt(c, STMT_LOCK_HOLDER);
@@ -84,15 +93,13 @@ int store_lock_names(struct store_reader *r, const char *after, store_lock_name_
 
 /* ---- All ----------------------------------------------------------------------------------------------------------------- */
 
-static int locks_each(struct conn *c, uint64_t session, store_lock_cb cb, void *data)
+/* Runs a statement that is bound. *more becomes false when `cb` wants no more. */
+static int locks_each(struct conn *c, sqlite3_stmt *q, store_lock_cb cb, void *data, bool *more)
 {
-    sqlite3_stmt *q = conn_stmt(c, session ? STMT_LOCK_OF : STMT_LOCK_ALL);
-    bool found, more = true;
+    bool found;
     int err = 0;
 
-    if (session)
-        bind_u(q, 1, session);
-    while (more && !(err = conn_row(c, q, &found)) && found) {
+    while (*more && !(err = conn_row(c, q, &found)) && found) {
         const struct lock_thing th = {.class = (enum store_lock_class)col_i(q, 13), .ino = col_u(q, 14), .name = col_b(q, 15)};
         struct store_lock l;
         struct lock_row r;
@@ -101,19 +108,63 @@ static int locks_each(struct conn *c, uint64_t session, store_lock_cb cb, void *
         if (err)
             break;
         lock_describe(&th, &r, &l);
-        more = cb(data, &l);
+        *more = cb(data, &l);
     }
     conn_reset(q);
     return err;
 }
 
-int store_locks(struct store_reader *r, uint64_t session, store_lock_cb cb, void *data)
+int store_locks(struct store_reader *r, int64_t after, store_lock_cb cb, void *data)
 {
+    sqlite3_stmt *q;
     int err = reader_open(r);
 
     if (err)
         return err;
-    err = locks_each(&r->conn, session, cb, data);
+    q = conn_stmt(&r->conn, STMT_LOCK_AFTER);
+    bind_i(q, 1, after);
+    err = locks_each(&r->conn, q, cb, data, &(bool){true});
+    reader_close_at(r);
+    return err;
+}
+
+/* Owners are compared as the table has them, with a sign. */
+int store_locks_of(struct store_reader *r, uint64_t session, const struct store_lock *after, store_lock_cb cb, void *data)
+{
+    const int64_t owner = after ? (int64_t)after->owner : INT64_MIN;
+    sqlite3_stmt *q;
+    bool more = true;
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    q = conn_stmt(&r->conn, STMT_LOCK_OF_OWNER);
+    bind_u(q, 1, session);
+    bind_i(q, 2, owner);
+    bind_i(q, 3, after ? after->id : 0);
+    err = locks_each(&r->conn, q, cb, data, &more);
+    if (!err) {
+        q = conn_stmt(&r->conn, STMT_LOCK_OF);
+        bind_u(q, 1, session);
+        bind_i(q, 2, owner);
+        err = locks_each(&r->conn, q, cb, data, &more);
+    }
+    reader_close_at(r);
+    return err;
+}
+
+int store_locks_of_request(struct store_reader *r, uint64_t session, uint64_t owner, uint64_t request, store_lock_cb cb, void *data)
+{
+    sqlite3_stmt *q;
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    q = conn_stmt(&r->conn, STMT_LOCK_OF_REQUEST);
+    bind_u(q, 1, session);
+    bind_u(q, 2, owner);
+    bind_u(q, 3, request);
+    err = locks_each(&r->conn, q, cb, data, &(bool){true});
     reader_close_at(r);
     return err;
 }

@@ -26,8 +26,8 @@ static const struct op_def ops[] = {
     [STORE_OP_CREATE] = {op_create, STORE_OP_NAMES},
     [STORE_OP_MKDIR] = {op_create, STORE_OP_NAMES},
     [STORE_OP_SYMLINK] = {op_create, STORE_OP_NAMES},
-    [STORE_OP_UNLINK] = {op_remove, STORE_OP_FREES},
-    [STORE_OP_RMDIR] = {op_remove, STORE_OP_FREES},
+    [STORE_OP_UNLINK] = {op_remove, 0},
+    [STORE_OP_RMDIR] = {op_remove, 0},
     [STORE_OP_RENAME] = {op_rename, 0},
     [STORE_OP_SETATTR] = {op_setattr, 0},
     [STORE_OP_SETXATTR] = {op_setxattr, 0},
@@ -50,7 +50,7 @@ static const struct op_def ops[] = {
     [STORE_OP_INVITE] = {op_invite, STORE_OP_ALONE},
     [STORE_OP_KEYS] = {op_keys, STORE_OP_ALONE},
     [STORE_OP_KV] = {op_kv, STORE_OP_ALONE},
-    [STORE_OP_KV_DELETE] = {op_kv, STORE_OP_ALONE | STORE_OP_FREES},
+    [STORE_OP_KV_DELETE] = {op_kv, STORE_OP_ALONE},
     [STORE_OP_FLEET] = {op_fleet, STORE_OP_ALONE},
 };
 _Static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation has a row");
@@ -58,6 +58,31 @@ _Static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation h
 unsigned store_op_traits(enum store_op_kind kind)
 {
     return ops[kind].traits;
+}
+
+bool store_op_gives_up(const struct store_op *op)
+{
+    switch (op->kind) {
+    case STORE_OP_UNLINK:
+    case STORE_OP_RMDIR:
+    case STORE_OP_KV_DELETE:
+    case STORE_OP_COMPACT:
+    case STORE_OP_LAPSE:
+    case STORE_OP_SESSION_END:
+        return true;
+    case STORE_OP_UNLOCK:
+        return !FAILPOINT("store.unlock_needs_room");
+    case STORE_OP_LEASE:
+        return op->flags == STORE_LEASE_REVOKE || op->flags == STORE_LEASE_EXPIRE;
+    case STORE_OP_BOOKMARK:
+        return op->flags == STORE_BOOKMARK_REMOVE;
+    case STORE_OP_INVITE:
+        return op->mode == 0;
+    case STORE_OP_FLEET:
+        return op->flags == STORE_FLEET_REMOVE;
+    default:
+        return false;
+    }
 }
 
 /* ---- What the batch tells its caller ------------------------------------------------------------------------------------- */

@@ -238,7 +238,8 @@ int store_command_look(const void *data, size_t len, struct store_command_head *
     if (!err && cmd.n_ops == 0 && cmd.n_conditions == 0)
         err = QE_FORMAT;
     if (!err)
-        *out = (struct store_command_head){cmd.session, cmd.seq, cmd.member, cmd.n_ops ? cmd.ops[0].kind : 0};
+        *out = (struct store_command_head){cmd.session, cmd.seq, cmd.member, cmd.n_ops ? cmd.ops[0].kind : 0,
+                                           cmd.n_ops && store_op_gives_up(&cmd.ops[0])};
     arena_free(a);
     return err;
 }

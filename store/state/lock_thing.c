@@ -442,6 +442,6 @@ void lock_describe(const struct lock_thing *th, const struct lock_row *r, struct
 {
     *out = (struct store_lock){.class = th->class, .exclusive = r->exclusive, .ino = th->ino, .name = th->name, .session = r->session, .owner = r->owner,
                                .request = r->request, .first = r->first, .last = r->last, .token = r->token, .member = r->member, .uid = r->uid,
-                               .pid = r->pid};
+                               .pid = r->pid, .id = r->id};
     memcpy(out->comm, r->comm, sizeof out->comm);
 }

@@ -218,7 +218,20 @@ bool session_answers(struct store *s, const struct store_command *cmd, struct st
         r->rev = ss->results[lo].rev;
         r->ino = ss->results[lo].ino;
         r->kept = true;
+    } else if (cmd->seq <= ss->acked || (lo == 0 && ss->n_results == STORE_RESULTS_MAX)) {
+        r->late = STORE_FORGOTTEN;
+    } else {
+        r->late = STORE_LEFT_OUT;
     }
+    return true;
+}
+
+bool store_recall(struct store *s, uint64_t session, uint64_t seq, struct store_result *out)
+{
+    if (!session_answers(s, &(struct store_command){.session = session, .seq = seq}, out))
+        return false;
+    if (!out->kept && !out->late) /* the session has ended, and its results have gone with it */
+        out->late = STORE_FORGOTTEN;
     return true;
 }
 

@@ -138,7 +138,7 @@ static bool has_locks(const struct machine *m)
 {
     bool any = false;
 
-    if (m->session && store_locks(p.a.r, m->session, note_lock, &any))
+    if (m->session && store_locks_of(p.a.r, m->session, NULL, note_lock, &any))
         PAIR_FAIL(&p, "the locks of session %" PRIu64 " cannot be read", m->session);
     return any;
 }

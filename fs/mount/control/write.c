@@ -94,7 +94,7 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     if (!err && taken.is_report)
         err = replica_report(fs->replica, fuse_req_ctx(req)->uid, buf_cstr(&taken.hold));
     if (!err && taken.op.kind)
-        err = replica_writable(fs->replica);
+        err = replica_accepts(fs->replica, &taken.op);
     if (!err && (taken.change || taken.op.kind) && !(call.data = written_new(req, to->file, data, size)))
         err = QE_NOMEM;
     if (err) {

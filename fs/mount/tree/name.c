@@ -221,19 +221,6 @@ static void drop_pending(struct fs *fs, struct creation *c)
     creation_end(fs, c->in, 0);
 }
 
-/* Submits a deletion, also if the disk is full: it makes room. */
-static void name_remove(fuse_req_t req, const struct store_op *op)
-{
-    struct fs *fs = fs_of(req);
-    struct store_command cmd = {.ops = op, .n_ops = 1};
-    int err = replica_writable(fs->replica);
-
-    if (err && err != QE_DISKFULL)
-        fuse_reply_err(req, fs_errno(err));
-    else
-        pending_submit(fs, &cmd, &(struct pending_call){.req = req, .done = pending_done_err});
-}
-
 void name_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct fs *fs = fs_of(req);
@@ -245,7 +232,7 @@ void name_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
         fuse_reply_err(req, 0);
         return;
     }
-    name_remove(req, &op);
+    pending_submit_op(req, &op);
 }
 
 /* Whether anybody on this member is making a file in this directory, which makes it not empty. */
@@ -266,7 +253,7 @@ void name_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (name_holds_pending(req, op.parent, name))
         fuse_reply_err(req, ENOTEMPTY);
     else
-        name_remove(req, &op);
+        pending_submit_op(req, &op);
 }
 
 /* A rename has replaced a file that the session is making: that has no name any more. */

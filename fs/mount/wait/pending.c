@@ -524,7 +524,7 @@ void pending_submit_op(fuse_req_t req, const struct store_op *op)
 {
     struct store_command cmd = {.ops = op, .n_ops = 1};
     struct pending_call call = {.req = req, .done = pending_done_err};
-    int err = replica_writable(fs_of(req)->replica);
+    int err = replica_accepts(fs_of(req)->replica, op);
 
     if (err)
         fuse_reply_err(req, fs_errno(err));

@@ -63,7 +63,7 @@ struct pending_call {
  * Copies all that cmd points to. FUSE loop. */
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call);
 /* The same for a command without a deadline, for which no request waits: settle gets its result,
- * however long that takes. QE_TIMEDOUT only when the member stops. */
+ * however long that takes. replica_submit_patiently says when it is QE_TIMEDOUT all the same. */
 void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data);
 /* One operation, whose reply is its error alone. Refused at once when the member cannot write. */
 void pending_submit_op(fuse_req_t req, const struct store_op *op);

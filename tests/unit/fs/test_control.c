@@ -33,7 +33,7 @@ int __wrap_fuse_reply_err(fuse_req_t req, int err);
 void *__wrap_fuse_req_userdata(fuse_req_t req);
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req);
 int __wrap_fuse_reply_write(fuse_req_t req, size_t count);
-int __wrap_replica_writable(struct replica *r);
+int __wrap_replica_accepts(struct replica *r, const struct store_op *op);
 bool __wrap_replica_is_reader(struct replica *r);
 void __wrap_replica_glance(struct replica *r, struct store_glance *out);
 void __wrap_pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call);
@@ -72,9 +72,9 @@ const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req)
     return &ctx;
 }
 
-int __wrap_replica_writable(struct replica *r)
+int __wrap_replica_accepts(struct replica *r, const struct store_op *op)
 {
-    (void)r;
+    (void)r, (void)op;
     return writable;
 }
 

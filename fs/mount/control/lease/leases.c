@@ -356,7 +356,7 @@ static void leases_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (!err && !leases__is_owner(req, &l))
         err = QE_PERM;
     if (!err)
-        err = replica_writable(fs->replica);
+        err = replica_accepts(fs->replica, &(struct store_op){.kind = STORE_OP_LEASE, .flags = STORE_LEASE_REVOKE});
     if (!err && !(v = malloc(sizeof *v)))
         err = QE_NOMEM;
     if (err) {
