@@ -211,7 +211,7 @@ static int check_term(struct guard *g)
 {
     uint64_t last = raft_last_index(g->raft), used = last ? guard_term_of(g, last) : 0;
 
-    if (g->store.term > used)
+    if (g->store.term > used && g->store.applied <= last) /* else it is a copy, perhaps of a term that we have not heard of */
         used = g->store.term;
     if (g->raft->current_term >= used && g->raft->current_term < TERM_MAX)
         return 0;
