@@ -12,6 +12,7 @@ add_library(qfs_fs STATIC
     cmd/client/diff.c
     cmd/client/events.c
     cmd/client/follow.c
+    cmd/client/holders.c
     cmd/client/hook.c
     cmd/client/invite.c
     cmd/client/lock.c
@@ -78,12 +79,15 @@ add_library(qfs_fs STATIC
     mount/commit/close.c
     mount/commit/commit.c
     mount/commit/flock.c
+    mount/commit/flock_ask.c
     mount/commit/flock_held.c
     mount/commit/granted.c
     mount/commit/late.c
     mount/commit/locked.c
     mount/commit/locks.c
+    mount/commit/locks_compare.c
     mount/commit/locks_hooks.c
+    mount/commit/locks_record.c
     mount/commit/order.c
     mount/control/at.c
     mount/control/at_name.c
@@ -95,6 +99,7 @@ add_library(qfs_fs STATIC
     mount/control/copy.c
     mount/control/etcd_keys.c
     mount/control/followers.c
+    mount/control/holders.c
     mount/control/invitations.c
     mount/control/lease/leases.c
     mount/control/lease/leases_alive.c

@@ -38,7 +38,7 @@ spec:
       tolerations: [{operator: Exists}]
       containers:
         - name: member
-          image: registry.example/quorumfs:0.4.1
+          image: registry.example/quorumfs:0.5.0
           securityContext: {privileged: true} # mounts for others are allowed to privileged containers only
           env:
             - {name: MEMBERS, value: "node1 node2 node3"}

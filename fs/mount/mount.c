@@ -323,6 +323,7 @@ static int member_open(struct fs *fs)
 /* Replica answers what is on its way. Afterwards no other thread uses the session. */
 static void member_close(struct fs *fs)
 {
+    assert(linger_is_as_frozen(fs));
     fs->stage = FS_STOPPED;
     fuse_session_exit(fs->se); /* else libfuse logs each change that the kernel takes no more */
     if (fs->reader)
@@ -410,10 +411,10 @@ static const struct part {
     {NULL, work_close},               /* workers have readers */
     {NULL, claim_close},              /* gives locks back while the cluster can be told */
     {NULL, watch_close},              /* the feed's thread has a reader */
-    {NULL, look_close},               /* a close that was looked at may begin a commit */
     {etcd_start, etcd_stop},          /* its threads have readers */
     {device_open, device_unmount},    /* from here on the kernel has requests */
-    {linger_hold, linger_freeze},
+    {linger_hold, linger_freeze},     /* the parts above settle nothing until the member has stopped */
+    {NULL, look_close},               /* a close that was looked at may begin a commit */
     {features_try, NULL},
     {replay_open, NULL},              /* needs the number that the kernel gave the mount */
 };
@@ -475,6 +476,7 @@ static void mount_begin_stop(struct mount *m)
     m->stop_reads_ns = fs->has_left ? 0 : clock_boottime_ns() + STOP_READS_NS;
     watch_stop(fs);
     claim_stop(fs);
+    flock_stop(fs);
 }
 
 /* Besides, the mount disappears from the tree now. */
@@ -581,7 +583,7 @@ static bool mount_serve_burst(struct mount *m)
 /* What time brings; how long the loop may wait. */
 static int mount_tick(struct fs *fs)
 {
-    const int ticks[] = {flock_tick(fs), locks_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs), grant_tick(fs), fence_tick(fs),
+    const int ticks[] = {flock_tick(fs), txn_tick(fs), moves_tick(fs), look_tick(fs), grant_tick(fs), fence_tick(fs),
                          linger_tick(fs), fs->stage == FS_STOPPING ? STOP_LOOK_MS : -1};
     int wait_ms = -1;
 

@@ -53,6 +53,7 @@ followers 622 file
 hash 444 file
 health 444 file
 history 555 directory
+holders 444 file
 invitations 600 file
 leader 644 file
 leases 1777 directory

@@ -2,11 +2,11 @@ add_subdirectory(fleet)
 
 # Members of a cluster in virtual time: each test is a range of seeds.
 add_library(qfs_sim_raft OBJECT check.c disk.c fsm.c member.c world.c)
-add_library(qfs_sim_members OBJECT commands.c lives.c net.c reads.c wishes.c)
-add_executable(sim chaos.c main.c operator.c)
+add_library(qfs_sim_members OBJECT commands.c lives.c net.c readers.c reads.c wishes.c)
+add_executable(sim chaos.c main.c operator.c locks/daemon.c locks/judge.c locks/kernel.c locks/programs.c locks/trouble.c)
 add_executable(sim_rules rules.c)
 add_executable(sim_scenes scenes.c scenes_change.c scenes_wishes.c scenes_writes.c play.c)
-target_link_libraries(sim PRIVATE qfs_sim_raft qfs_sim_members)
+target_link_libraries(sim PRIVATE qfs_sim_raft qfs_sim_members qfs_fs)
 target_link_libraries(sim_rules PRIVATE qfs_sim_raft)
 target_link_libraries(sim_scenes PRIVATE qfs_sim_raft qfs_sim_members)
 foreach(target qfs_sim_raft qfs_sim_members sim sim_rules sim_scenes)
@@ -56,11 +56,21 @@ qfs_sim_range(one_grows 30001 20 1500 -m 1)
 qfs_sim_range(store 40001 2 60 -f)
 qfs_sim_range(lives 60001 2 40 -l -t 12000)
 qfs_sim_range(reads 70001 2 40 -l -d -t 12000)
+qfs_sim_range(locks 90001 6 400 -k)
 qfs_sim_test(lost_frames -l -s 60004 -n 1 -t 4000)
 qfs_sim_test(slewed -l -D -s 60079 -n 1 -t 12000)
 # Standbys are far behind a lone voter that proposes several entries in a row.
 qfs_sim_test(lease_given_back -l -d -s 80287 -n 1 -t 12000)
 qfs_sim_test(catch_up -m 1 -s 998825783 -n 1)
+
+# What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
+if(QFS_FAILPOINTS)
+    foreach(point fs.locks.believe fs.locks.no_rounds store.unlock_needs_room fs.locks.unlock_once
+            replica.submit.overtaken_is_stale fs.locks.no_stop)
+        qfs_sim_test(without/${point} -x -k -s 90001 -n 300)
+        set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)
+    endforeach()
+endif()
 
 # What each rule of the guard is for: without it (-g, enum guard_rule) something is found, at the first seed given here as long as
 # nothing has changed that draws a random number. Memory that libraft damages shows differently under a sanitizer.

@@ -461,8 +461,10 @@ void chaos_heal(void)
     world_log(NULL, "HEALED");
     world.healed = true;
     net_heal();
-    for (unsigned i = 0; i < MEMBERS_MAX; i++)
+    for (unsigned i = 0; i < MEMBERS_MAX; i++) {
         members[i].disk.slow = members[i].disk.fail_append = members[i].disk.fail_meta = false;
+        members[i].room = ROOM_FOR_ALL;
+    }
 }
 
 void chaos_acked(uint64_t index)

@@ -36,7 +36,7 @@ static void check_leader(struct member *m)
         world_fail(m, "two leaders in term %" PRIu64 ": m%" PRIu64 " and this", term, leaders[term]);
     leaders[term] = m->id;
     for (unsigned i = 0; i < MEMBERS_MAX; i++)
-        if (&members[i] != m && members[i].alive && guard_term(members[i].guard) < term && lives_counts_on_promises(&members[i]))
+        if (&members[i] != m && members[i].alive && !members[i].is_reader && guard_term(members[i].guard) < term && lives_counts_on_promises(&members[i]))
             world_fail(m, "elected in term %" PRIu64 ", while m%" PRIu64 " counts on the promises of a majority", term, members[i].id);
     /* A vote that was long on its way may elect a leader whose term is over; it cannot commit anything any more. */
     if (entries[max_commit].term <= term && max_commit > guard_snapshot_index(m->guard) && guard_term_of(m->guard, max_commit) != entries[max_commit].term)
@@ -69,6 +69,8 @@ static void check_committed(struct member *m)
 
 void check_member(struct member *m)
 {
+    if (m->is_reader)
+        return;
     if (m->dying) {
         m->dying = false;
         member_crash(m, "stopped by its guard");

@@ -2,7 +2,8 @@
  * propose are the real ones, behind a member's own table of the seam. Only sending is replaced.
  *
  * The commands of a session must take effect one after the other: none overtakes another, and none
- * takes effect twice. None is left out, unless its member has given it up. */
+ * takes effect twice. None is left out, unless its member has given it up. With -k
+ * leaders refuse commands, so any may be left out. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,12 +76,13 @@ static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m
 
 void commands_open(struct member *m)
 {
-    static struct upstream upstream;
+    static struct upstream upstreams[2];
+    struct upstream *up = &upstreams[m->is_reader];
     struct replica *r = lives_replica(m);
 
-    upstream = quorum_upstream;
-    upstream.send = send_letter;
-    r->up = &upstream;
+    *up = m->is_reader ? readers_upstream : quorum_upstream;
+    up->send = send_letter;
+    r->up = up;
     memcpy(r->id.cluster_id, sim_cluster_id, sizeof r->id.cluster_id);
     submit_init(r);
     submit_number(r, m->life, m->id << 1);
@@ -129,7 +131,7 @@ static void check_order(struct member *m, const struct store_result *result)
     world.count.commands++;
     if (result->seq <= s->seq && (result->kept || result->err == QE_STALE))
         return; /* a repetition, which the store has recognized */
-    while (s->seq + 1 < result->seq && is_given_up(s->id, s->seq + 1))
+    while (s->seq + 1 < result->seq && (world.tenant || is_given_up(s->id, s->seq + 1)))
         s->seq++;
     if (result->seq != s->seq + 1)
         world_fail(m, "command %" PRIu64 " of session %" PRIu64 " takes effect after %" PRIu64,
@@ -147,6 +149,8 @@ void commands_result(struct member *m, const struct store_result *result)
         check_order(m, result);
     if (world.healed && result->session && result->session == replica_session(r))
         chaos_acked(index);
+    if (world.tenant)
+        world.tenant->result(m);
     submit_result(r, result);
 }
 
@@ -154,8 +158,11 @@ void commands_result(struct member *m, const struct store_result *result)
 
 bool room_admits(struct replica *r, bool internal)
 {
-    (void)r, (void)internal;
-    return true;
+    const enum room_left left = members[r->id.member_id - 1].room;
+    const bool admits = left == ROOM_FOR_ALL || (left == ROOM_TO_GIVE_UP && internal);
+
+    world.count.unadmitted += !admits;
+    return admits;
 }
 
 bool applier_full(struct replica *r)

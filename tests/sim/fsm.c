@@ -109,14 +109,34 @@ static void copy_dir(struct member *to, const struct member *from)
         world_fail(to, "simulator: cannot copy a database");
 }
 
+void fsm_replace(struct member *m, const struct member *from)
+{
+    store_end(m);
+    copy_dir(m, from);
+    fsm_open(m);
+    look_at_hash(m, m->fsm.applied);
+}
+
+void fsm_take(struct member *m, const struct store_entry *entry)
+{
+    const struct store_sink sink = {.data = m, .result = result_cb, .lives = m->lives ? lives_told : NULL, .locks = m->lives ? lives_locks : NULL,
+                                    .members = m->lives ? lives_members : NULL};
+
+    if (m->fsm.store) {
+        store_do(m, store_apply(m->fsm.store, entry, 1, &sink), "store_apply");
+        look_at_hash(m, entry->index);
+    }
+    m->fsm.applied = entry->index;
+    if (m->lives)
+        lives_applied(m, entry->index);
+}
+
 /* ---- Callbacks of libraft ------------------------------------------------------------------------------------------------ */
 
 static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 {
     struct member *m = fsm->data;
     uint64_t index = raft_last_applied(m->raft) + 1, term = guard_term_of(m->guard, index);
-    const struct store_sink sink = {.data = m, .result = result_cb, .lives = m->lives ? lives_told : NULL, .locks = m->lives ? lives_locks : NULL,
-                                    .members = m->lives ? lives_members : NULL};
     uint32_t crc = 0;
     bool news = index > m->fsm.applied;
 
@@ -124,15 +144,10 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     if (store_entry_check(buf->base, buf->len, sim_cluster_id, &crc))
         world_fail(m, "entry %" PRIu64 " is damaged", index);
     check_applied(m, index, term, crc, news);
-    if (news) {
-        if (m->fsm.store) {
-            store_do(m, store_apply(m->fsm.store, &(struct store_entry){index, term, {buf->base, buf->len}}, 1, &sink), "store_apply");
-            look_at_hash(m, index);
-        }
-        m->fsm.applied = index;
-        if (m->lives)
-            lives_applied(m, index);
-    }
+    if (world.tenant)
+        world.tenant->committed(index, term, buf->base, buf->len);
+    if (news)
+        fsm_take(m, &(struct store_entry){index, term, {buf->base, buf->len}});
     guard_marker_consider(m->guard);
     return 0;
 }
@@ -298,11 +313,8 @@ static void stream_switch(struct member *m, void *arg)
     if (s->applied > f->applied) {
         world_log(m, "install: CURRENT names a database at %" PRIu64 ", marker %" PRIu64, s->applied, s->marker);
         if (f->store) {
-            store_end(m);
-            copy_dir(m, &members[s->from]);
-            fsm_open(m);
+            fsm_replace(m, &members[s->from]);
             s->applied = f->applied;
-            look_at_hash(m, f->applied);
         }
         f->applied = f->synced = f->installed_at = s->applied;
         f->hash = hash_at(s->applied);

@@ -131,15 +131,6 @@ void lives_step(struct member *m)
     step(m->lives);
 }
 
-static void *fresh(size_t n)
-{
-    void *p = calloc(1, n);
-
-    if (!p)
-        abort();
-    return p;
-}
-
 /* ---- The session --------------------------------------------------------------------------------------------------------- */
 
 static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
@@ -156,7 +147,7 @@ static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint6
 static void reserve(struct lives *l)
 {
     const struct store_op op = {.kind = STORE_OP_RESERVE};
-    struct replica_request *req = fresh(sizeof *req);
+    struct replica_request *req = world_alloc(sizeof *req);
 
     *req = (struct replica_request){.data = l, .cb = reserved_cb};
     submit_internal(&l->r, req, &(struct store_command){.ops = &op, .n_ops = 1});
@@ -181,7 +172,7 @@ static void ask_for_session(struct member *m, void *arg)
 {
     struct lives *l = arg;
     struct store_op op = {.kind = STORE_OP_SESSION};
-    struct replica_request *req = fresh(sizeof *req);
+    struct replica_request *req = world_alloc(sizeof *req);
 
     (void)m;
     *req = (struct replica_request){.data = l, .cb = session_cb};
@@ -240,7 +231,7 @@ static void any_cb(struct replica_request *req, int err, int64_t rev, uint64_t i
 
 static struct wish *wish_new(struct lives *l, replica_cb cb, uint64_t id)
 {
-    struct wish *w = fresh(sizeof *w);
+    struct wish *w = world_alloc(sizeof *w);
 
     *w = (struct wish){.req = {.data = w, .cb = cb}, .l = l, .id = id, .asked_ns = NOW_NS};
     return w;
@@ -421,6 +412,8 @@ static void lapsed(void *data)
     struct lives *l = data;
 
     world.count.lapses++;
+    if (world.tenant)
+        world.tenant->lapsed(l->m);
     for (unsigned k = 0; k < LOCKS; k++) {
         l->holds[k].token = 0;
         l->holds[k].old = l->holds[k].asked && !l->holds[k].answered;
@@ -497,6 +490,10 @@ void lives_locks(void *data, const struct store_lock_event *e, size_t n)
     struct lives *l = m->lives;
     bool news = raft_last_applied(m->raft) + 1 > news_index;
 
+    if (world.tenant) {
+        world.tenant->locks(m, e, n);
+        return;
+    }
     for (size_t i = 0; i < n; i++) {
         unsigned k = e[i].name.len == 1 && e[i].name.data && *(const char *)e[i].name.data == 'b';
 
@@ -515,7 +512,9 @@ void lives_locks(void *data, const struct store_lock_event *e, size_t n)
 
 void lives_applied(struct member *m, uint64_t index)
 {
-    reads_applied(m, index, m->lives->session == 0);
+    reads_applied(m, index, m->is_reader || !submit_in_session(&m->lives->r));
+    if (index > news_index && world.tenant)
+        world.tenant->news(m);
     if (index > news_index)
         news_index = index;
     loop_wake(&m->lives->r);
@@ -532,7 +531,7 @@ void lives_members(void *data)
     struct member *m = data;
 
     load_members(m);
-    if (raft_last_applied(m->raft) + 1 > news_index)
+    if (raft_last_applied(m->raft) + 1 > news_index && !world.tenant)
         wishes_table_changed(m);
 }
 
@@ -568,6 +567,8 @@ void lives_installed(struct member *m)
     load_members(m);
     life_news_feed_anew(&m->lives->r, m->fsm.reader);
     lives_applied(m, m->fsm.applied);
+    if (world.tenant)
+        world.tenant->installed(m);
     forward_again(&m->lives->r); /* results may have been in what it did not see */
 }
 
@@ -583,6 +584,10 @@ static void step(struct lives *l)
 {
     int64_t now = clock_boottime_ns();
 
+    if (l->m->is_reader) {
+        readers_step(l->m);
+        return;
+    }
     look_at_leader(l);
     atomic_store(&l->r.raft_applied, raft_last_applied(l->m->raft));
     if (l->r.loop.changes.head)
@@ -604,6 +609,8 @@ void lives_tick(struct member *m)
     reads_look(m);
     look_at_leader(m->lives);
     submit_expire(&m->lives->r, clock_boottime_ns(), atomic_load(&m->lives->r.submit.leaderless));
+    if (world.tenant)
+        serve_tick(&m->lives->r, clock_boottime_ns());
     forward_tick(&m->lives->r, clock_boottime_ns());
     fresh_tick(&m->lives->r);
     rounds_tick(&m->lives->r);
@@ -624,7 +631,7 @@ static void beat(struct member *m, void *arg)
 
 void lives_open(struct member *m)
 {
-    struct lives *l = fresh(sizeof *l);
+    struct lives *l = world_alloc(sizeof *l);
 
     log_set_level(world.opt.verbose ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR);
     m->lives = l;
@@ -632,6 +639,7 @@ void lives_open(struct member *m)
     m->guard = &l->r.guard;
     l->m = m;
     l->r.id.member_id = (uint32_t)m->id;
+    l->r.id.is_reader = m->is_reader;
     l->r.rounds.eager = true; /* users renew too seldom */
     l->r.store = m->fsm.store;
     l->r.opt.timeout_ms = 1500;
@@ -656,6 +664,10 @@ void lives_open(struct member *m)
 void lives_start(struct member *m)
 {
     world_after(world_between(1, BEAT_MS * MS), m, beat, m->lives);
+    if (world.tenant) {
+        world.tenant->start(m);
+        return;
+    }
     world_after(0, m, ask_for_session, m->lives);
     world_after(world_between(1, 100 * MS), m, users_turn, m->lives);
     reads_start(m);

@@ -1,4 +1,4 @@
-/* sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-t MS] [-f] [-l] [-v] [-x]: see README.md. */
+/* sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-t MS] [-f] [-l] [-k] [-v] [-x]: see README.md. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,14 +7,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "locks/locks.h"
 #include "sim.h"
 #include "tests/lib/tier.h"
 #include "wishes.h"
 
-enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, STEPS_MAX = 6000000, SECONDS_MAX = 120 };
+enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, SECONDS_MAX = 120 };
 
 static const char usage[] =
-    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-d] [-D] [-v] [-x]\n"
+    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-k] [-d] [-D] [-v] [-x]\n"
     "  -s  the first seed (QFS_SEED, 1)  -n  how many (1)\n"
     "  -m  members at the beginning (0: the seed decides between 3, 5 and 7)\n"
     "  -g  rules of the guard that are switched off (enum guard_rule; -1: all)\n"
@@ -22,6 +23,7 @@ static const char usage[] =
     "  -t  milliseconds of trouble, in virtual time\n"
     "  -f  the real store as state machine, in the current directory\n"
     "  -l  likewise, with leases, sessions, locks and reads\n"
+    "  -k  likewise, with the mount's side of locks on members and readers\n"
     "  -d  clocks differ in rate         -D  each by a twelfth\n"
     "  -v  print a trace                 -x  end at the first seed that fails; succeed if there is one\n";
 
@@ -52,22 +54,21 @@ static void draw_knobs(void)
     k->message_entries = world.opt.seed % 4 == 3 ? 1 + (unsigned)(world.opt.seed / 4 % 5) : GUARD_MESSAGE_ENTRIES;
     if (world.opt.store)
         k->inflight = 1;
+    if (world.opt.members == 0 && world.opt.locks)
+        world.opt.members = world_chance(800) ? 3 : 5;
     if (world.opt.members == 0)
         world.opt.members = 3 + 2 * (unsigned)world_random(3);
     if (world.opt.members == 1)
         k->membership = true;
     if (world.opt.lives) {
-        k->membership = world.opt.drift && world_chance(500);
+        k->membership = world.opt.drift && !world.opt.locks && world_chance(500);
         k->inflight = 8;
         k->trouble = world_between(200 * MS, 1500 * MS); /* sessions need some time to begin, and to end */
     }
-}
-
-static void run_until(uint64_t us)
-{
-    while (world.now < us && world_step())
-        if (world.steps > STEPS_MAX)
-            world_fail(NULL, "more than %d steps", STEPS_MAX);
+    if (world.opt.locks && world_chance(700)) { /* most machines that were away need a copy */
+        k->marker_bytes = world_between(500, 3000);
+        k->trailing_max = (unsigned)world_between(1, 5);
+    }
 }
 
 /* Everybody whom the leader replicates to has applied a command that was submitted after all trouble. */
@@ -95,7 +96,7 @@ static bool all_followed(char *who, size_t size)
 static void leases_go(void)
 {
     while (!lives_over() && world.now < (world.led_at > healed_at ? world.led_at : healed_at) + lives_patience())
-        run_until(world.now + 20 * MS);
+        world_run(20 * MS);
     if (lives_over())
         return;
     lives_describe();
@@ -108,18 +109,23 @@ static void history(void)
     char who[128];
 
     draw_knobs();
+    world.tenant = world.opt.locks ? &daemon_tenant : NULL;
     member_found(world.opt.members);
     chaos_start();
-    run_until(trouble);
+    if (world.tenant)
+        world.tenant->begin();
+    world_run(trouble - world.now);
     chaos_heal();
     healed_at = world.now;
     for (until = world.now + PROGRESS_MS * (uint64_t)MS; !all_followed(who, sizeof who) && world.now < until;)
-        run_until(world.now + 20 * MS);
+        world_run(20 * MS);
     for (unsigned i = 0; i < MEMBERS_MAX && !all_followed(who, sizeof who); i++)
         member_describe(&members[i]);
     if (!all_followed(who, sizeof who))
         world_fail(NULL, "no progress in %d s after all trouble was over: %s", PROGRESS_MS / 1000, who);
-    if (world.opt.lives)
+    if (world.tenant)
+        world.tenant->end();
+    else if (world.opt.lives)
         leases_go();
     for (unsigned i = 0; i < MEMBERS_MAX; i++)
         if (members[i].alive)
@@ -189,6 +195,9 @@ static void add_counts(struct world *total, const struct world *w)
     total->count.wishes += w->count.wishes;
     total->count.fulfilled += w->count.fulfilled;
     total->count.refused += w->count.refused;
+    total->count.restarts += w->count.restarts;
+    total->count.repairs += w->count.repairs;
+    total->count.unadmitted += w->count.unadmitted;
 }
 
 static void report(const struct world *t, uint64_t n, uint64_t failed)
@@ -202,6 +211,9 @@ static void report(const struct world *t, uint64_t n, uint64_t failed)
         printf("%" PRIu64 " renewals, %" PRIu64 " files attached, %" PRIu64 " leases ended, %" PRIu64 " locks handed over, %" PRIu64
                " sessions lapsed; %" PRIu64 " reads, %" PRIu64 " of them asked\n", t->count.renewals, t->count.attached, t->count.ends, t->count.grants, t->count.lapses,
                t->count.reads, t->count.asked);
+    if (t->count.restarts)
+        printf("%" PRIu64 " locks granted, %" PRIu64 " sessions lapsed, %" PRIu64 " restarts, %" PRIu64 " commands refused by a full disk, %" PRIu64
+               " repairs\n", t->count.grants, t->count.lapses, t->count.restarts, t->count.unadmitted, t->count.repairs);
     if (t->count.wishes)
         printf("%" PRIu64 " wishes of the operator, %" PRIu64 " fulfilled, %" PRIu64 " refused\n", t->count.wishes, t->count.fulfilled, t->count.refused);
 }
@@ -214,7 +226,7 @@ int main(int argc, char **argv)
     bool expect = false;
     int c;
 
-    while ((c = getopt(argc, argv, "s:n:m:g:w:t:fldDvx")) != -1) {
+    while ((c = getopt(argc, argv, "s:n:m:g:w:t:flkdDvx")) != -1) {
         switch (c) {
         case 's': opt.seed = strtoull(optarg, NULL, 0); break;
         case 'n': n = strtoull(optarg, NULL, 0); break;
@@ -226,6 +238,7 @@ int main(int argc, char **argv)
         case 't': opt.ms = (unsigned)strtoul(optarg, NULL, 0); break;
         case 'f': opt.store = true; break;
         case 'l': opt.lives = opt.store = true; break;
+        case 'k': opt.locks = opt.lives = opt.store = true; break;
         case 'v': opt.verbose = true; break;
         case 'x': expect = true; break;
         default: fputs(usage, stderr); return 2;

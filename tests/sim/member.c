@@ -173,15 +173,6 @@ static bool hook_full(void *data)
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
-static void *fresh(size_t size)
-{
-    void *p = calloc(1, size);
-
-    if (!p)
-        abort();
-    return p;
-}
-
 static void build(struct member *m)
 {
     struct guard_hooks hooks = {m, hook_fail, hook_tick, hook_written, hook_install, hook_full, NULL};
@@ -192,11 +183,11 @@ static void build(struct member *m)
         lives_open(m);
         reads_hook(&hooks);
     } else {
-        m->raft = fresh(sizeof *m->raft);
-        m->guard = fresh(sizeof *m->guard);
+        m->raft = world_alloc(sizeof *m->raft);
+        m->guard = world_alloc(sizeof *m->guard);
     }
-    m->io = fresh(sizeof *m->io);
-    m->fsm_calls = fresh(sizeof *m->fsm_calls);
+    m->io = world_alloc(sizeof *m->io);
+    m->fsm_calls = world_alloc(sizeof *m->fsm_calls);
     *m->io = (struct raft_io){.version = 2, .impl = m, .init = io_init, .close = io_close, .load = io_load, .start = io_start,
                               .set_term = io_set_term, .set_vote = io_set_vote, .send = io_send, .append = io_append,
                               .truncate = io_truncate, .snapshot_put = io_snapshot_put, .snapshot_get = io_snapshot_get,
@@ -272,8 +263,11 @@ void member_crash(struct member *m, const char *why)
     world_log(m, "CRASH: %s", why);
     world.count.crashes++;
     m->alive = false;
-    disk_crash(m);
+    if (!m->is_reader)
+        disk_crash(m);
     fsm_crash(m);
+    if (world.tenant)
+        world.tenant->crashed(m);
     for (unsigned i = 0; i < MEMBERS_MAX; i++) {
         net_break(m->i, i);
         net_break(i, m->i);

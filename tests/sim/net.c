@@ -209,7 +209,7 @@ void net_break(unsigned from, unsigned to)
 {
     struct link *l = &links[from][to];
 
-    if (world.opt.seed % 4 == 3 && members[from].alive)
+    if (world.opt.seed % 4 == 3 && members[from].alive && !members[from].is_reader)
         world_after(25 * MS, &members[from], gone, (void *)(uintptr_t)to);
     l->epoch++;
     l->up_at = world.now + world_between(1 * MS, 60 * MS);

@@ -23,6 +23,7 @@ struct options {
     unsigned off;      /* enum guard_rule that are switched off */
     bool store;        /* the real store as state machine */
     bool lives;        /* leases, sessions and locks on it: lives.c */
+    bool locks;        /* the mount's side of locks, on members and readers: locks/ */
     bool drift;        /* clocks differ in rate */
     bool slewed;       /* by as much as chrony can make them */
     unsigned fresh_off; /* enum fresh_rule that are switched off */
@@ -43,14 +44,31 @@ struct knobs { /* what the seed makes of this history; times in us */
     bool membership, transfers, failures, reckless;
 };
 
+/* What runs on the machines in place of the users of lives.c: locks/daemon.c. */
+struct member;
+struct tenant {
+    void (*begin)(void);                 /* of the history */
+    void (*start)(struct member *m);
+    void (*locks)(struct member *m, const struct store_lock_event *e, size_t n);
+    void (*result)(struct member *m);    /* its store is about to report one */
+    void (*lapsed)(struct member *m);
+    void (*installed)(struct member *m);
+    void (*committed)(uint64_t index, uint64_t term, const void *data, size_t len); /* an entry */
+    void (*news)(struct member *m);      /* it has applied an entry that nobody had applied */
+    void (*event)(struct member *m);     /* after each event; NULL: of no machine */
+    void (*crashed)(struct member *m);
+    void (*end)(void);                   /* the trouble is over, and all members follow */
+};
+
 struct world {
     struct options opt;
+    const struct tenant *tenant; /* or NULL */
     struct knobs knobs;
     uint64_t now;            /* us */
     uint64_t steps;          /* events run */
     bool healed;             /* the time of trouble is over */
     uint64_t led_at;         /* when the newest leader was elected */
-    struct { uint64_t commands, acked, elections, crashes, markers, installs, changes, transfers, lost, stops, renewals, attached, ends, lapses, grants, reads, asked, wishes, fulfilled, refused; } count;
+    struct { uint64_t commands, acked, elections, crashes, markers, installs, changes, transfers, lost, stops, renewals, attached, ends, lapses, grants, reads, asked, wishes, fulfilled, refused, restarts, repairs, unadmitted; } count;
 };
 extern struct world world;
 
@@ -59,10 +77,12 @@ uint64_t world_between(uint64_t min, uint64_t max);
 bool world_chance(unsigned permille);
 uint64_t world_exp(uint64_t mean); /* random, exponentially distributed */
 /* Runs fn(arg) after that time, unless the member has crashed by then; member NULL: in any case. */
-struct member;
 void world_after(uint64_t us, struct member *m, void (*fn)(struct member *m, void *arg), void *arg);
 void world_set_clock(void);         /* from here on clock.h tells virtual time, */
 void world_read_clock_of(const struct member *m); /* as this member's clock has it; NULL: without error */
+struct member *world_member(void); /* whose clock is read */
+void *world_alloc(size_t size);    /* zeroed */
+void world_run(uint64_t us);       /* the events of that much time */
 bool world_step(void);             /* runs one event; false: there is none */
 void world_log(const struct member *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Something that must never be: prints it with the seed and ends the process. */
@@ -135,9 +155,13 @@ void fsm_crash(struct member *m);
 struct store_position fsm_position(struct member *m);
 void fsm_install(struct member *m, uint64_t leader, const struct raft_install_snapshot *args);
 void fsm_tick(struct member *m);
+void fsm_take(struct member *m, const struct store_entry *entry); /* applies one that it lacks */
+void fsm_replace(struct member *m, const struct member *from);    /* its store by a copy */
 extern const uint8_t sim_cluster_id[STORE_CLUSTER_ID_SIZE];
 
 /* ---- Members: member.c --------------------------------------------------------------------------------------------------- */
+
+enum room_left { ROOM_FOR_ALL, ROOM_TO_GIVE_UP, ROOM_FOR_NOTHING };
 
 struct member {
     unsigned i;              /* place in members[]; the id is i + 1 */
@@ -147,6 +171,8 @@ struct member {
     bool alive;              /* runs */
     bool retired;            /* was removed; never comes back */
     bool fresh;              /* joins with an empty log */
+    bool is_reader;          /* readers.c: it has no raft, and does not count as `exists` */
+    enum room_left room;     /* what it admits as a leader */
     bool dying;              /* the guard stopped it in this event */
     unsigned life;           /* number of starts */
     uint64_t paused_until;
@@ -195,6 +221,7 @@ void client_applied(uint64_t session, uint64_t ino); /* a result of the store, f
 
 struct replica;
 struct replica_request;
+struct upstream;
 void reads_start(struct member *m);
 void reads_look(struct member *m);       /* writes do not wait for readers for long */
 void reads_hook(struct guard_hooks *h);  /* what read leases want to know of the guard */
@@ -219,6 +246,12 @@ void lives_members(void *m);            /* of a struct store_sink */
 void lives_stop(struct member *m);      /* it hands its leadership over, as a member that is stopped does */
 uint64_t lives_newest(void);            /* index of the newest command that any member has applied */
 void lives_describe(void);              /* on standard output: those that have not */
+
+/* readers.c */
+extern const struct upstream readers_upstream; /* but for `send` */
+void readers_start(unsigned n);                /* they follow the voters in members[], and come back after a crash */
+void readers_note(uint64_t index, uint64_t term, const void *data, size_t len); /* a committed entry */
+void readers_step(struct member *m);
 
 /* commands.c: the commands and messages of these members. */
 void commands_open(struct member *m);

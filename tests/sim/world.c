@@ -8,6 +8,8 @@
 #include "sim.h"
 #include "store/base/clock.h"
 
+enum { STEPS_MAX = 6000000 };
+
 struct event {
     uint64_t at, seq; /* seq: events of one moment run in the order in which they were made */
     struct member *m;
@@ -111,6 +113,11 @@ void world_read_clock_of(const struct member *m)
     clock_of = m;
 }
 
+struct member *world_member(void)
+{
+    return (struct member *)clock_of;
+}
+
 /* With -d the clocks of members differ in rate, by up to 9 % of each other. With -D each is a twelfth slow or fast. */
 static int64_t world_clock(void *data)
 {
@@ -150,8 +157,26 @@ bool world_step(void)
     e.fn(e.m, e.arg);
     if (e.m && e.m->alive && e.m->life == e.life)
         check_member(e.m);
+    if (world.tenant)
+        world.tenant->event(e.m);
     world_read_clock_of(NULL);
     return true;
+}
+
+void world_run(uint64_t us)
+{
+    for (const uint64_t until = world.now + us; world.now < until && world_step();)
+        if (world.steps > STEPS_MAX)
+            world_fail(NULL, "more than %d steps", STEPS_MAX);
+}
+
+void *world_alloc(size_t size)
+{
+    void *p = calloc(1, size);
+
+    if (!p)
+        abort();
+    return p;
 }
 
 /* ---- Words --------------------------------------------------------------------------------------------------------------- */

@@ -21,6 +21,7 @@ enum client_option {
     CLIENT_TTL,
     CLIENT_WAIT,
     CLIENT_TIMEOUT,
+    CLIENT_LOCKS,
     CLIENT_READERS,
     CLIENT_READER,
     CLIENT_AWAY_FOR,

@@ -14,7 +14,7 @@
 enum { REV, TIME, WHAT, PATH, OLD_PATH, MEMBER, UID, PID, COMMAND, CAUSE, COLUMNS };
 
 /* Undoes the escapes of a column, in place. */
-static char *unescape(char *text)
+char *events_unescape(char *text)
 {
     char *to = text;
 
@@ -42,16 +42,16 @@ static bool parse(const char *line, struct event *e)
     e->time_ns = strtoll(column[TIME], &fraction, 10) * 1000000000;
     e->time_ns += *fraction ? strtoll(fraction + 1, NULL, 10) : 0;
     e->what = column[WHAT];
-    e->path = strcmp(column[PATH], ".") ? unescape(column[PATH]) : "";
-    e->old_path = *column[OLD_PATH] ? unescape(column[OLD_PATH]) : NULL;
+    e->path = strcmp(column[PATH], ".") ? events_unescape(column[PATH]) : "";
+    e->old_path = *column[OLD_PATH] ? events_unescape(column[OLD_PATH]) : NULL;
     e->has_writer = *column[MEMBER];
     e->member = strtoll(column[MEMBER], NULL, 10);
     e->uid = strtoll(column[UID], NULL, 10);
     e->pid = strtoll(column[PID], NULL, 10);
-    e->command = unescape(column[COMMAND]);
+    e->command = events_unescape(column[COMMAND]);
     e->cause = column[CAUSE];
     for (int i = 0; i < STORE_AUTHOR_NAMES; i++)
-        e->author.name[i] = rest ? unescape(strsep(&rest, "\t")) : "";
+        e->author.name[i] = rest ? events_unescape(strsep(&rest, "\t")) : "";
     return true;
 }
 

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/holders.h"
 #include "fs/cmd/client/members.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
@@ -33,6 +34,8 @@ struct report {
     bool on_terminal; /* a person reads the text, and not a script */
     bool called;      /* there was a roll call */
     struct listed_readers readers;
+    bool lists_locks;
+    struct listed_holders holders;
 };
 
 static int64_t number_of(const struct report *r, const char *field)
@@ -223,6 +226,8 @@ static void print_text(struct client *c, const struct report *r)
         readers_print(&r->readers);
     else if (r->called)
         printf("  there are no readers\n");
+    if (r->lists_locks)
+        holders_print(c, &r->holders);
 }
 
 static struct json_object *member_json(const struct report *r, const struct listed_member *m)
@@ -259,6 +264,8 @@ static void print_json(struct client *c, const struct report *r)
     show_json_set(all, "members", members);
     if (r->called)
         show_json_set(all, "readers", readers_json(&r->readers));
+    if (r->lists_locks)
+        show_json_set(all, "holders", holders_json(&r->holders));
     show_json(all);
 }
 
@@ -294,6 +301,14 @@ static const char *call_readers(struct client *c, struct report *r)
     return word && !r->readers.n ? "no reader has that name or id: --readers lists them" : NULL;
 }
 
+static const char *list_locks(struct client *c, struct report *r)
+{
+    const char *failure = c->option[CLIENT_LOCKS] ? holders_list(c, &r->holders) : NULL;
+
+    r->lists_locks = c->option[CLIENT_LOCKS];
+    return failure ? client_format(c, "cannot list the locks: %s", failure) : NULL;
+}
+
 /* True: the cluster is healthy, and so is each reader that --reader names. */
 static bool print_report(struct client *c, bool on_terminal)
 {
@@ -310,6 +325,7 @@ static bool print_report(struct client *c, bool on_terminal)
     }
     count_members(&r);
     failure = call_readers(c, &r);
+    failure = failure ? failure : list_locks(c, &r);
     if (failure) {
         print_failure(c, failure);
         json_object_put(r.status);

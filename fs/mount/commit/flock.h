@@ -40,11 +40,12 @@ void flock_drop_ranges(struct handle *h, uint64_t owner, locks_settle_cb settle,
 /* RELEASE: gives back all locks that are left of the open file. */
 void flock_drop_file(struct handle *h);
 
-void flock_look(struct fs *fs);    /* after each request: ends the wait of callers that got a signal */
+void flock_look(struct fs *fs);    /* after each request: ends the waits that a signal or a loss has ended, and begins those whose turn it is */
 /* Commits what was written to locked files and rested for a second, since pid files are never
- * closed. Looks again at callers that got a signal. Returns in how many ms it wants to be called
+ * closed. Looks again at callers that got a signal, and calls locks_tick. Returns in how many ms it wants to be called
  * again, or -1. */
 int flock_tick(struct fs *fs);
+void flock_stop(struct fs *fs);    /* the stage has become FS_STOPPING: as locks_stop, also for calls that wait for their turn */
 void flock_close(struct fs *fs);   /* frees what is left; who waits is told that the member stops */
 
 #endif

@@ -67,6 +67,7 @@ void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, st
     for (; l; l = next) {
         next = flock__next_range(l->next, owner, start, end);
         if (start <= l->start && end >= l->end) {
+            locks_forget(l->lock);
             flock__unhold(l);
         } else if (start > l->start && end < l->end) {
             struct file_lock *rest = *spare;
@@ -75,6 +76,7 @@ void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, st
             *rest = *l;
             rest->start = end + 1;
             l->end = start - 1;
+            locks_share(l->lock);
             flock__hold(rest, in);
             return;
         } else if (start <= l->start) {
@@ -89,6 +91,22 @@ void flock__unheld(struct fs *fs, struct inode *in)
 {
     if (!in->locks)
         inode_unused(fs, in);
+}
+
+void flock__drop_all(struct handle *h)
+{
+    struct inode *in = h->n_locks ? flock__inode(h) : NULL;
+
+    if (!in)
+        return;
+    for (struct file_lock *l = in->locks, *next; l; l = next) {
+        next = l->next;
+        if (l->h != h)
+            continue;
+        locks_drop(h->fs, l->lock, NULL, NULL);
+        flock__unhold(l);
+    }
+    flock__unheld(h->fs, in);
 }
 
 void flock__move_handles(const struct file_lock *l)
@@ -107,6 +125,7 @@ void flock__lose(struct handle *h)
     if (h->lock_lost)
         return;
     h->lock_lost = true;
+    h->fs->locks->look = true;
     noted_file(h);
     if (store_path(h->fs->reader, h->in->ino, &path))
         buf_printf(&path, "(inode %llu)", (unsigned long long)h->in->ino);
@@ -162,7 +181,7 @@ void flock_poll(fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
 void flock__lapsed(struct fs *fs)
 {
     struct inode *in, *tmp;
-    struct file_lock *l, *next;
+    struct file_lock *l;
 
     HASH_ITER(hh, fs->inodes->by_node, in, tmp) {
         if (!in->locks)
@@ -170,26 +189,10 @@ void flock__lapsed(struct fs *fs)
         while (in->locks) {
             l = in->locks;
             flock__lose(l->h);
-            if (l->lock)
-                locks_drop(fs, l->lock, NULL, NULL);
+            locks_drop(fs, l->lock, NULL, NULL);
             flock__unhold(l);
         }
         flock__unheld(fs, in);
     }
-    for (l = fs->locks->asking; l; l = next) {
-        next = l->next;
-        if (l->h->lock_lost)
-            flock__asking_end(l, ESTALE);
-    }
-}
-
-void flock__whole_lost(struct fs *fs, void *data)
-{
-    struct file_lock *l = data;
-    struct inode *in = l->in;
-
-    flock__lose(l->h);
-    locks_drop(fs, l->lock, NULL, NULL);
-    flock__unhold(l);
-    flock__unheld(fs, in);
+    flock_look(fs);
 }

@@ -1,13 +1,15 @@
-/* What flock.c and flock_held.c share. FUSE loop only. */
+/* What the files flock*.c share. FUSE loop only. */
 #ifndef QFS_FS_FLOCK_PARTS_H
 #define QFS_FS_FLOCK_PARTS_H
 
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/file/holder.h"
 
+enum { FLOCK_SIGNAL_MS = 100 }; /* so long the answer to a request may take after a signal */
+
 struct lock_table {
     struct file_lock *asking;  /* of all files */
-    bool look;                 /* one of them got a signal: flock_look has something to do */
+    bool look;                 /* one of them got a signal, its turn or a loss: flock_look has something to do */
     size_t n_signals;          /* how many got a signal and have not been answered */
     size_t n_held;             /* on all inodes */
     uint64_t last_owner;       /* the newest handle.lock_owner */
@@ -23,7 +25,7 @@ struct lock_table {
  * is the inode which has the store's number as its node id. */
 struct inode *flock__inode(const struct handle *h);
 void flock__hold(struct file_lock *l, struct inode *in); /* puts it on the inode's list */
-void flock__unhold(struct file_lock *l);                 /* takes it off, and frees it */
+void flock__unhold(struct file_lock *l);                 /* takes it off, and frees it; the caller sees to its `lock` */
 void flock__unheld(struct fs *fs, struct inode *in);     /* after flock__unhold: frees the inode if only its locks had kept it */
 struct file_lock *flock__whole(const struct handle *h);  /* the flock that the open file holds, or NULL */
 /* The first fcntl lock of an owner that overlaps start..end, or NULL; and the next one, beginning
@@ -35,11 +37,12 @@ struct file_lock *flock__next_range(struct file_lock *l, uint64_t owner, int64_t
 void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, struct file_lock **spare);
 void flock__move_handles(const struct file_lock *l); /* the owner's open files without edits go on with the newest content */
 void flock__lose(struct handle *h);                  /* the open file has lost a lock: it is ESTALE from here on */
+void flock__drop_all(struct handle *h);              /* gives back all locks that are held through it */
 void flock__lapsed(struct fs *fs);                   /* the session has lapsed: all that is held is lost */
-void flock__whole_lost(struct fs *fs, void *data);   /* `lost` of locks.h for a flock; data: the file_lock */
 
-/* ---- flock.c ---- */
+/* ---- flock_ask.c ---- */
 
-void flock__asking_end(struct file_lock *l, int error); /* replies to a request that is not decided yet, and ends it */
+void flock__ask(fuse_req_t req, struct file_lock *l, bool wait); /* takes `l` over, and replies */
+void flock__asking_close(struct fs *fs);                /* frees the requests that are left when the mount ends */
 
 #endif

@@ -58,7 +58,7 @@ int granted_answer(fuse_req_t req, struct handle *h)
     struct waiting *w;
 
     if (!needs_size(h))
-        return fuse_reply_err(req, 0);
+        return fuse_reply_err(req, h->lock_lost ? ESTALE : 0);
     w = malloc(sizeof *w);
     if (!w)
         return answer(req, h, ENOMEM);

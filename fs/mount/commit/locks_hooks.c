@@ -1,9 +1,9 @@
-/* What becomes of locks without a command of this mount: grants to those who wait, and a session
- * that lapses.
+/* What becomes of locks without a command of this mount: grants to requests that wait, and a
+ * session that lapses.
  *
  * Replica calls hooks on its own threads. They leave notes, and locks_look follows these on the
- * FUSE loop. If notes were missed (out of memory, or another database was installed), it compares
- * all locks with the store. */
+ * FUSE loop. If notes were missed (out of memory, or another database was installed), it begins a
+ * comparison with the store. */
 #include "fs/mount/commit/locks_parts.h"
 
 #include <stdlib.h>
@@ -13,7 +13,8 @@
 
 /* ---- Hooks ---- */
 
-static bool wants_event(const struct lock_client *c, const struct store_lock_event *e, uint64_t session)
+static bool wants_event(const struct lock_client *c, const struct store_lock_event *e,
+                        uint64_t session)
 {
     if (e->kind == STORE_LOCK_CHANGED)
         return atomic_load(&c->watched);
@@ -28,7 +29,7 @@ static int note_add(struct lock_client *c, const struct store_lock_event *e)
     if (ARRAY_RESERVE(c->notes, c->cap_notes, c->n_notes + 1))
         return QE_NOMEM;
     n = &c->notes[c->n_notes];
-    *n = (struct lock_note){.kind = e->kind, .request = e->request, .token = e->token};
+    *n = (struct lock_note){.kind = e->kind, .request = e->request};
     if (e->kind == STORE_LOCK_CHANGED) {
         n->name = strndup(e->name.data, e->name.len);
         if (!n->name)
@@ -38,7 +39,8 @@ static int note_add(struct lock_client *c, const struct store_lock_event *e)
     return 0;
 }
 
-static void locks_posted(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+static void locks_posted(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                         void *data)
 {
     (void)req, (void)err, (void)rev, (void)ino, (void)data;
     locks_look(fs);
@@ -89,36 +91,28 @@ void locks_installed(struct fs *fs)
     hook_end(fs);
 }
 
+void locks_set_watch(struct fs *fs, locks_watch_cb changed)
+{
+    fs->lock_client->watch = changed;
+    atomic_store(&fs->lock_client->watched, changed != NULL);
+}
+
+void locks_set_lapse(struct fs *fs, locks_lapse_cb lapsed)
+{
+    fs->lock_client->lapse = lapsed;
+}
+
 /* ---- Looking ---- */
-
-static void lock_lose(struct lock *l)
-{
-    if (l->state == LOCK_HELD)
-        lock__become(l, LOCK_LOST);
-}
-
-/* The session has lapsed: all that is HELD by now is lost. The events LOST, which follow, tell what
- * waits. */
-static void lapse(struct fs *fs)
-{
-    struct lock_client *c = fs->lock_client;
-    struct lock *l, *tmp;
-
-    HASH_ITER(hh, c->by_request, l, tmp)
-        lock_lose(l);
-    if (c->lapse)
-        c->lapse(fs);
-}
 
 /* The store does not have the request any more. If it waited, it is asked for anew. */
 static void lock_taken(struct lock *l)
 {
-    if (l->state == LOCK_ASKED || l->state == LOCK_QUEUED || l->state == LOCK_GRANTED)
+    if (l->state == LOCK_ASKED || l->state == LOCK_QUEUED || l->state == LOCK_GRANTED) {
         lock__ask(l);
-    else if (l->state == LOCK_LEAVING)
+    } else if (l->state == LOCK_LEAVING) {
+        lock__number(l, 0);
         lock__fail(l, QE_INTR); /* which is what its owner wants */
-    else
-        lock_lose(l);
+    }
 }
 
 static void note_follow(struct fs *fs, const struct lock_note *n)
@@ -129,79 +123,9 @@ static void note_follow(struct fs *fs, const struct lock_note *n)
     if (n->kind == STORE_LOCK_CHANGED && c->watch)
         c->watch(fs, n->name);
     else if (n->kind == STORE_LOCK_GRANTED && l)
-        lock__grant(l, n->token);
+        lock__grant(l);
     else if (n->kind == STORE_LOCK_LOST && l)
         lock_taken(l);
-}
-
-/* A request that the store has. */
-struct seen {
-    uint64_t request; /* key */
-    int64_t token;    /* 0: it waits */
-    UT_hash_handle hh;
-};
-
-struct seen_all {
-    struct seen *by_request;
-    bool failed;
-};
-
-static bool see(void *data, const struct store_lock *l)
-{
-    struct seen_all *all = data;
-    struct seen *s;
-
-    HASH_FIND(hh, all->by_request, &l->request, sizeof l->request, s);
-    if (s)
-        return true;
-    s = calloc(1, sizeof *s);
-    if (!s) {
-        all->failed = true;
-        return false;
-    }
-    s->request = l->request;
-    s->token = l->token;
-    HASH_ADD(hh, all->by_request, request, sizeof s->request, s);
-    if (!s->hh.tbl) {
-        free(s);
-        all->failed = true;
-    }
-    return !all->failed;
-}
-
-static void compare_one(struct lock *l, const struct seen *s)
-{
-    if (s && s->token)
-        lock__grant(l, s->token);
-    else if (!s && (l->state == LOCK_QUEUED || l->state == LOCK_GRANTED || l->state == LOCK_HELD))
-        lock_taken(l); /* of others the answer will come */
-}
-
-/* Compares all locks with the store. 0 or QE_*. */
-static int compare(struct fs *fs)
-{
-    struct lock_client *c = fs->lock_client;
-    const uint64_t newest = c->last_request, session = replica_session(fs->replica);
-    struct seen_all all = {0};
-    struct seen *s, *next;
-    struct lock *l, *tmp;
-    int err = session ? store_locks(fs->reader, session, see, &all) : 0;
-
-    if (!err && all.failed)
-        err = QE_NOMEM;
-    HASH_ITER(hh, c->by_request, l, tmp) {
-        if (err || l->request > newest) /* by compare_one, just now */
-            continue;
-        HASH_FIND(hh, all.by_request, &l->request, sizeof l->request, s);
-        compare_one(l, s);
-    }
-    HASH_ITER(hh, all.by_request, s, next) {
-        HASH_DEL(all.by_request, s);
-        free(s);
-    }
-    if (!err && c->watch)
-        c->watch(fs, NULL);
-    return err;
 }
 
 static void look_at(struct fs *fs, struct lock_note *notes, size_t n, bool lapsed, bool missed)
@@ -209,13 +133,15 @@ static void look_at(struct fs *fs, struct lock_note *notes, size_t n, bool lapse
     for (size_t i = 0; i < n; i++)
         lapsed = lapsed || notes[i].kind == STORE_LOCK_LOST;
     if (lapsed)
-        lapse(fs);
+        lock__lapse(fs);
     for (size_t i = 0; i < n; i++) {
         note_follow(fs, &notes[i]);
         free(notes[i].name);
     }
-    if (missed && compare(fs))
-        locks_installed(fs); /* failed: once more, soon */
+    if (missed)
+        lock__compare_now(fs);
+    if (missed && fs->lock_client->watch)
+        fs->lock_client->watch(fs, NULL);
 }
 
 void locks_look(struct fs *fs)

@@ -197,11 +197,11 @@ static void grant(struct claim *c)
     c->n_files--;
 }
 
-static void on_done(struct fs *fs, void *data, int err, int64_t token)
+static void on_done(struct fs *fs, void *data, int err, const struct lock_grant *what)
 {
     struct claim *c = data;
 
-    (void)fs, (void)token;
+    (void)fs, (void)what;
     if (!err) {
         grant(c);
     } else {

@@ -27,6 +27,7 @@ static void metrics_mount(struct fs *fs, const struct control_facts *f, struct b
         (int64_t)fs->control->txns.n_conflicts);
     series_gauge(out, "quorumfs_leases_kept", "Open files of this mount that keep a lease alive.", (int64_t)leases_kept(fs));
     series_gauge(out, "quorumfs_locks_waiting", "Calls of this mount that wait for a lock of locks/.", (int64_t)claim_waiting(fs));
+    series_counter(out, "quorumfs_lock_repairs_total", "Locks that this mount and the cluster have disagreed about.", (int64_t)f->lock_repairs);
     series_gauge(out, "quorumfs_dirty_files", "Open files with something to commit.", (int64_t)atomic_load(&fs->n_dirty));
     series_gauge(out, "quorumfs_dirty_bytes", "Bytes written and not committed.", atomic_load(&fs->dirty_bytes));
     /* This common name gets a label, since other programs export it, too. */

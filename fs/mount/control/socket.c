@@ -133,7 +133,7 @@ static int await_newest(struct replica *replica)
 static int carry_out(struct replica *replica, const struct control_command *taken)
 {
     const struct store_command cmd = {.comm = "quorumfs", .ops = &taken->op, .n_ops = 1};
-    const int err = taken->op.kind ? replica_writable(replica) : 0;
+    const int err = taken->op.kind ? replica_accepts(replica, &taken->op) : 0;
     struct replica_request request;
     struct answer answer;
 
@@ -220,6 +220,8 @@ static int read_file(struct request *r)
         return err;
     if (ref.row->open == control__open_readers)
         return call_readers(r);
+    if (ref.row->open == control__open_holders)
+        return control__read_all_holders(&r->fs, &r->content);
     if (S_ISDIR(ref.mode))
         return list_children(ref.row, &r->content);
     return ref.row->read(&r->fs, ref.child, &r->content);

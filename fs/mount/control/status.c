@@ -9,6 +9,7 @@
 
 #include "fs/common/mounts.h"
 #include "fs/mount/commit/close.h"
+#include "fs/mount/commit/locks.h"
 #include "fs/mount/control/control.h"
 #include "fs/mount/control/tree.h"
 #include "fs/common/report/health.h"
@@ -51,6 +52,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->dropped_writes = atomic_load(&fs->dropped_writes);
+    out->lock_repairs = locks_repairs(fs);
     out->history_since_s = history_since_s(fs, out->glance.compacted);
     out->keeper = fs->keeper;
     out->may_fail = health_may_fail(fs->replica);
@@ -108,6 +110,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"dropped_writes", NULL, (int64_t)f->dropped_writes},
         {"history_since", NULL, f->history_since_s},
         {"keeper", NULL, f->keeper},
+        {"lock_repairs", NULL, (int64_t)f->lock_repairs},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

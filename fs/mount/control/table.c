@@ -15,6 +15,7 @@ static const struct control_row rows[] = {
     {.name = "hash", .mode = S_IFREG | 0444, .read = control__read_hash, .without_mount = true},
     {.name = "health", .mode = S_IFREG | 0444, .read = control__read_health, .without_mount = true},
     {.name = "history", .mode = S_IFDIR | 0555, .view = FS_VIEW_HISTORY},
+    {.name = "holders", .mode = S_IFREG | 0444, .open = control__open_holders, .without_mount = true},
     {.name = "invitations", .mode = S_IFREG | 0600, .read = control__read_invitations, .command = control__command_invitations, .members_only = true, .without_mount = true},
     {.name = "leader", .mode = S_IFREG | 0644, .read = control__read_leader, .command = control__command_leader, .members_only = true, .without_mount = true},
     {.name = "leases", .mode = S_IFDIR | S_ISVTX | 0777, .view = FS_VIEW_LEASES},

@@ -77,7 +77,7 @@ struct control_facts { /* what `status` and `metrics` tell of this member */
     int64_t uptime_s;
     int64_t history_since_s; /* Unix time of the oldest change that is kept; 0: there is none */
     pid_t keeper;
-    uint64_t failed_commits, dropped_writes;
+    uint64_t failed_commits, dropped_writes, lock_repairs;
     int next_level; /* to which the cluster could be raised now; 0: none */
     int may_fail;   /* how many more voters; -1: there is no majority, or this is a reader */
     const char *reads; /* how they are answered now */
@@ -121,6 +121,11 @@ int control__command_readers(struct fs *fs, const char *child, const char *line,
 int control__print_roll(struct replica_roll *roll, struct buf *out); /* appends the content of that file */
 /* 0 on a member. On a reader QE_PERM, with a sentence. */
 int control__members_only(struct fs *fs, struct buf *why);
+
+/* ---- holders.c ---- */
+
+void control__open_holders(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+int control__read_all_holders(struct fs *fs, struct buf *out); /* as root sees the file; for socket.c */
 
 /* ---- followers.c ---- */
 

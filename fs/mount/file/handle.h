@@ -95,6 +95,7 @@ struct handle {
 
     /* Locks: flock.c. */
     uint64_t lock_owner; /* its number as owner of a flock; 0: it has never asked for one */
+    struct file_lock *flocks; /* the calls of flock(2) that are not decided; they take turns */
     size_t n_locks;      /* held through it, by flock(2) and fcntl(2) */
     bool lock_lost;      /* one of them was lost: each use is ESTALE */
     struct fuse_pollhandle *poll; /* owned; somebody polls for that; or NULL */

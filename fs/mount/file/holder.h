@@ -22,16 +22,19 @@ struct file_lock {
     int64_t start, end; /* first and last byte */
     pid_t pid;          /* shown to others */
     int64_t granted_ns; /* by clock_boottime_ns */
-    struct lock *lock;  /* commit/locks.h; NULL: not asked for yet, or a range that is held */
+    struct lock *lock;  /* commit/locks.h; NULL: not asked for yet. The parts of a range share it */
 
     /* While it is asked for. */
     bool asking;
-    bool wait;      /* as by LOCK_EX without LOCK_NB, or F_SETLKW */
-    fuse_req_t req; /* NULL: was answered */
-    uid_t uid;      /* of the caller */
+    bool waits_for_turn; /* behind another call of flock(2) on its open file */
+    bool covers;         /* it has taken bytes from a range that another thread was granted */
+    bool wait;           /* as by LOCK_EX without LOCK_NB, or F_SETLKW */
+    fuse_req_t req;      /* NULL: was answered */
+    uid_t uid;           /* of the caller */
     gid_t gid;
     int64_t signal_ns;       /* when a signal came; 0: none */
     struct file_lock *spare; /* owned; a new range may cut one of the same owner in two */
+    struct file_lock *prev_turn, *next_turn; /* in handle.flocks; NULL: it is in no such list */
 };
 
 /* The locks that processes of this member hold on the file, or NULL. */

@@ -71,6 +71,17 @@ void notebook_freeze(struct notebook *book, int fd)
     }
 }
 
+bool notebook_is_as_frozen(const struct notebook *book, int fd)
+{
+    struct notebook *frozen = notebook_map(fd);
+    const bool is_same = !frozen || (frozen->n_notes == book->n_notes &&
+                                     !memcmp((const void *)frozen->notes, (const void *)book->notes,
+                                             book->n_notes * sizeof *book->notes));
+
+    notebook_unmap(frozen);
+    return is_same;
+}
+
 struct note *note_new(struct notebook *book)
 {
     struct note *n;

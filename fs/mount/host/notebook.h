@@ -116,6 +116,8 @@ struct notebook *notebook_map(int fd);
 void notebook_unmap(struct notebook *book); /* NULL is fine */
 /* From now on this process changes only a private copy. */
 void notebook_freeze(struct notebook *book, int fd);
+/* For assertions: whether no note of that copy has changed. */
+bool notebook_is_as_frozen(const struct notebook *book, int fd);
 
 /* A zeroed note that counts as free until note_publish. NULL: there is no room. */
 struct note *note_new(struct notebook *book);

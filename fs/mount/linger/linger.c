@@ -403,6 +403,20 @@ bool linger_lets_go(struct fs *fs)
     return true;
 }
 
+/* An answer that the notebook does not know of would mislead its caller. So the kernel gets none
+ * any more, and the keeper fails the requests that are left, as after a crash. */
+static void stop_answering(struct fs *fs)
+{
+    const int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
+
+    if (nowhere < 0 || dup3(nowhere, fuse_session_fd(fs->se), O_CLOEXEC) < 0) {
+        log_error("linger", "cannot let go of /dev/fuse, so the member ends at once: %s",
+                  strerror(errno));
+        _exit(EXIT_FAILURE);
+    }
+    close(nowhere);
+}
+
 void linger_freeze(struct fs *fs)
 {
     if (!fs->has_left)
@@ -412,8 +426,15 @@ void linger_freeze(struct fs *fs)
             noted_settle(h);
     if (fs->linger->moves)
         remains_save(fs, fs->linger->notebook);
+    stop_answering(fs);
     notebook_freeze(fs->notebook, fs->linger->notebook);
+    (void)FAILPOINT("fs.notebook.frozen");
     fs->mounted = fs->mounted && !fs->keeper;
+}
+
+bool linger_is_as_frozen(const struct fs *fs)
+{
+    return !fs->has_left || notebook_is_as_frozen(fs->notebook, fs->linger->notebook);
 }
 
 void linger_close(struct fs *fs)

@@ -27,7 +27,9 @@ bool linger_move(struct fs *fs); /* the same, if the next daemon has another clu
 /* True, once, when the time has come. The loop must read no more requests then. */
 bool linger_lets_go(struct fs *fs);
 void linger_dismiss(struct fs *fs); /* the mount ends, and so does the keeper */
-void linger_freeze(struct fs *fs);  /* the loop has ended, and the notes must stay */
+/* The loop has ended, and the notes must stay. The kernel gets no more answers. */
+void linger_freeze(struct fs *fs);
+bool linger_is_as_frozen(const struct fs *fs); /* for assertions: no note has changed since */
 void linger_close(struct fs *fs);
 
 #endif

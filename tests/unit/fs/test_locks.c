@@ -5,12 +5,12 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "fs/mount/commit/locks.h"
 #include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
 
@@ -25,8 +25,8 @@ static size_t n_commands;
 static int writable;     /* what replica says */
 static bool holds;
 static bool refuse;      /* pending_submit_patiently fails at once */
-static struct store_lock listed[4]; /* what the store has */
-static size_t n_listed;
+static struct store_lock listed[COMMANDS_MAX]; /* what the store has, by request; 0: nothing */
+static int64_t now_ns;
 static struct fs fs;
 static struct fs_options opt;
 static int replica, reader; /* only their addresses count */
@@ -36,7 +36,9 @@ int __wrap_pending_post(struct fs *f, pending_settle_cb settle, void *data);
 int __wrap_replica_writable(struct replica *r);
 uint64_t __wrap_replica_session(struct replica *r);
 bool __wrap_replica_session_holds(struct replica *r);
-int __wrap_store_locks(struct store_reader *r, uint64_t session, store_lock_cb cb, void *data);
+int __wrap_replica_accepts(struct replica *r, const struct store_op *op);
+int __wrap_store_locks_of(struct store_reader *r, uint64_t session, const struct store_lock *after, store_lock_cb cb, void *data);
+int __wrap_store_locks_of_request(struct store_reader *r, uint64_t session, uint64_t owner, uint64_t request, store_lock_cb cb, void *data);
 
 void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data)
 {
@@ -73,13 +75,35 @@ bool __wrap_replica_session_holds(struct replica *r)
     return holds;
 }
 
-int __wrap_store_locks(struct store_reader *r, uint64_t session, store_lock_cb cb, void *data)
+int __wrap_replica_accepts(struct replica *r, const struct store_op *op)
+{
+    (void)r, (void)op;
+    return writable == QE_DISKFULL ? 0 : writable;
+}
+
+int __wrap_store_locks_of(struct store_reader *r, uint64_t session, const struct store_lock *after, store_lock_cb cb, void *data)
 {
     (void)r;
     assert_int_equal(session, OWN);
-    for (size_t i = 0; i < n_listed; i++)
-        cb(data, &listed[i]);
+    assert_null(after);
+    for (size_t i = 0; i < COMMANDS_MAX; i++)
+        if (listed[i].request)
+            cb(data, &listed[i]);
     return 0;
+}
+
+int __wrap_store_locks_of_request(struct store_reader *r, uint64_t session, uint64_t owner, uint64_t request, store_lock_cb cb, void *data)
+{
+    (void)r, (void)session, (void)owner;
+    if (listed[request].request)
+        cb(data, &listed[request]);
+    return 0;
+}
+
+static int64_t read_clock(void *data)
+{
+    (void)data;
+    return now_ns;
 }
 
 static struct told { /* to whom asked */
@@ -88,12 +112,12 @@ static struct told { /* to whom asked */
 } told;
 static char watched[64];
 
-static void on_done(struct fs *f, void *data, int err, int64_t token)
+static void on_done(struct fs *f, void *data, int err, const struct lock_grant *grant)
 {
     (void)f, (void)data;
     told.n_done++;
     told.err = err;
-    told.token = token;
+    told.token = grant ? grant->token : 0;
 }
 
 static void on_lost(struct fs *f, void *data)
@@ -117,8 +141,13 @@ static void on_watch(struct fs *f, const char *name)
 
 static int setup(void **state)
 {
+    static const struct clock_source clock = {read_clock, read_clock, NULL};
+
     (void)state;
-    n_commands = n_listed = 0;
+    clock_set(&clock);
+    now_ns = 1;
+    n_commands = 0;
+    memset(listed, 0, sizeof listed);
     writable = 0;
     holds = true;
     refuse = false;
@@ -152,15 +181,38 @@ static struct lock *ask(enum store_lock_class class, bool wait)
     return l;
 }
 
-static void answer(size_t i, int err, int64_t rev)
+static void store_has(uint64_t request, int64_t token)
+{
+    listed[request] = (struct store_lock){.class = STORE_LOCK_WHOLE, .ino = 42, .owner = 3, .request = request, .token = token, .last = 9};
+}
+
+/* A result that was kept: the store may be anywhere by now. */
+static void answer_late(size_t i, int err, int64_t rev)
 {
     commands[i].settle(&fs, NULL, err, rev, 0, commands[i].data);
+}
+
+static void answer(size_t i, int err, int64_t rev)
+{
+    const struct store_op *op = &commands[i].op;
+
+    if (op->kind == STORE_OP_LOCK && (!err || (err == QE_QUEUED && !listed[op->request].request)))
+        store_has(op->request, rev);
+    else if (op->kind == STORE_OP_UNLOCK && err == QE_BUSY && !listed[op->request].token)
+        store_has(op->request, 1);
+    else if (op->kind == STORE_OP_UNLOCK && !err)
+        listed[op->request].request = 0;
+    answer_late(i, err, rev);
 }
 
 static void event(enum store_lock_event_kind kind, uint64_t session, uint64_t request, int64_t token)
 {
     const struct store_lock_event e = {.kind = kind, .class = STORE_LOCK_WHOLE, .name = {"db", 2}, .session = session, .request = request, .token = token};
 
+    if (session == OWN)
+        store_has(request, token);
+    if (kind == STORE_LOCK_LOST)
+        listed[request].request = 0;
     locks_changed(&fs, &e, 1, OWN);
     locks_look(&fs);
 }
@@ -184,10 +236,21 @@ static void expect_unlock(size_t i, uint64_t request, uint32_t flags)
     assert_int_equal(commands[i].op.flags, STORE_LOCK_RANGE | flags);
 }
 
+static void pass(int ms)
+{
+    now_ns += ms * INT64_C(1000000);
+    locks_tick(&fs);
+}
+
 static void run_out_of_time(void)
 {
-    usleep(3000);
-    locks_tick(&fs);
+    pass(3);
+}
+
+static void install(void)
+{
+    locks_installed(&fs);
+    locks_look(&fs);
 }
 
 /* ---- Success ------------------------------------------------------------------------------------------------------------------- */
@@ -309,9 +372,8 @@ static void test_install_is_compared(void **state)
     told.n_done = 0;
     for (size_t i = 1; i < 4; i++)
         answer(i, QE_QUEUED, 0);
-    listed[n_listed++] = (struct store_lock){.request = 1, .token = 100};
-    listed[n_listed++] = (struct store_lock){.request = 2, .token = 120}; /* granted meanwhile */
-    listed[n_listed++] = (struct store_lock){.request = 3};
+    store_has(2, 120); /* granted meanwhile */
+    listed[4].request = 0;
     locks_set_watch(&fs, on_watch);
     locks_installed(&fs);
     locks_look(&fs);
@@ -422,6 +484,7 @@ static void test_install_while_leaving(void **state)
     (void)state;
     answer(0, QE_QUEUED, 0);
     locks_leave(l);
+    listed[1].request = 0;
     locks_installed(&fs); /* not in the queue any more, for whatever reason: the answer will come */
     locks_look(&fs);
     assert_int_equal(told.n_done, 0);
@@ -503,10 +566,10 @@ static void test_range_that_was_given_up(void **state)
     expect_unlock(1, 1, STORE_LOCK_WAITING);
     event(STORE_LOCK_GRANTED, OWN, 1, 100); /* just before that was known */
     answer(1, QE_BUSY, 0);
-    assert_int_equal(told.n_settled, 0);
+    assert_int_equal(told.settle_err, QE_STALE); /* before anybody else can have the bytes */
     expect_unlock(2, 1, 0);
     answer(2, 0, 0);
-    assert_int_equal(told.settle_err, QE_STALE);
+    assert_int_equal(told.n_settled, 1);
     assert_int_equal(told.n_done, 0);
 }
 
@@ -537,6 +600,7 @@ static void test_leaving_without_a_quorum(void **state)
     assert_int_equal(told.n_done, 1);
     assert_int_equal(told.err, QE_TIMEDOUT);
     locks_drop(&fs, l, on_settled, NULL);
+    pass(100000); /* the loss is reported, however late it is known */
     answer(1, QE_BUSY, 0); /* its caller was told already */
     assert_int_equal(told.n_done, 1);
     answer(2, QE_BUSY, 0);
@@ -616,7 +680,7 @@ static void test_conversion_takes_the_place(void **state)
     assert_non_null(locks_ask(&fs, &want, &calls, NULL));
     answer(1, QE_QUEUED, 0);
     locks_installed(&fs); /* the store does not know the old one any more: nobody has lost anything */
-    listed[n_listed++] = (struct store_lock){.request = 2};
+    listed[1].request = 0;
     locks_look(&fs);
     event(STORE_LOCK_GRANTED, OWN, 2, 120);
     assert_int_equal(told.n_done, 2);
@@ -632,6 +696,108 @@ static void test_no_memory_for_the_command(void **state)
     assert_int_equal(told.n_done, 0);
     locks_tick(&fs);
     assert_int_equal(told.err, QE_NOMEM);
+}
+
+/* ---- The store decides --------------------------------------------------------------------------------------------------------- */
+
+static void test_a_kept_result_is_not_believed(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2; i++) { /* a copy has hidden the lapse that followed */
+        told.n_done = 0;
+        ask(STORE_LOCK_WHOLE, true);
+        install();
+        answer_late(2 * i, i ? QE_QUEUED : 0, 100);
+        pass(5000);
+        assert_int_equal(told.n_done, 0);
+        expect_command(2 * i + 1, STORE_OP_LOCK, 2 * i + 2);
+        answer(2 * i + 1, 0, 200);
+        assert_int_equal(told.token, 200);
+    }
+}
+
+static void test_a_lock_that_the_store_lacks_is_lost(void **state)
+{
+    struct lock *l = ask(STORE_LOCK_WHOLE, true);
+
+    (void)state;
+    answer(0, 0, 100);
+    pass(5000);
+    assert_int_equal(locks_repairs(&fs), 0);
+    listed[1].request = 0;
+    pass(5000);
+    assert_int_equal(told.n_lost, 1);
+    assert_false(locks_is_held(l));
+    assert_int_equal(locks_repairs(&fs), 1);
+}
+
+static void test_a_lock_of_nobody_is_given_back(void **state)
+{
+    (void)state;
+    ask(STORE_LOCK_WHOLE, false);
+    answer(0, QE_WOULDBLOCK, 0);
+    store_has(20, 100);
+    pass(5000);
+    expect_command(1, STORE_OP_UNLOCK, 20);
+    pass(5000); /* once */
+    answer(1, 0, 0);
+    assert_int_equal(n_commands, 2);
+    assert_int_equal(locks_repairs(&fs), 1);
+    pass(5000);
+    assert_int_equal(locks_tick(&fs), -1); /* an idle mount sleeps */
+}
+
+static void test_an_unlock_is_repeated_until_it_has_run(void **state)
+{
+    static const int errors[] = {QE_DISKFULL, QE_TIMEDOUT, QE_NOMEM, QE_IO};
+    struct lock *l = ask(STORE_LOCK_WHOLE, true);
+
+    (void)state;
+    answer(0, 0, 100);
+    writable = QE_DISKFULL;
+    locks_drop(&fs, l, on_settled, NULL);
+    for (size_t i = 0; i < 4; i++) {
+        answer(1 + i, errors[i], 0);
+        pass(0);
+        assert_int_equal(n_commands, 2 + i); /* not in a tight loop */
+        pass(50);
+        expect_command(2 + i, STORE_OP_UNLOCK, 1);
+    }
+    assert_int_equal(told.n_settled, 0);
+    answer(5, 0, 0);
+    assert_int_equal(told.n_settled, 1);
+    assert_int_equal(told.settle_err, 0);
+}
+
+static void test_a_lock_waits_for_its_owners_unlock(void **state)
+{
+    (void)state;
+    assert_int_equal(locks_unrange(&fs, 42, 3, 0, 9, NULL, NULL), 0);
+    ask(STORE_LOCK_RANGE, true);
+    answer(0, QE_DISKFULL, 0);
+    pass(50);
+    assert_int_equal(n_commands, 2);
+    expect_command(1, STORE_OP_UNLOCK, 0);
+    answer(1, 0, 0);
+    expect_command(2, STORE_OP_LOCK, 1);
+}
+
+static void test_a_stop_ends_all_waits(void **state)
+{
+    (void)state;
+    ask(STORE_LOCK_WHOLE, true);
+    ask(STORE_LOCK_WHOLE, true);
+    answer(0, QE_QUEUED, 0);
+    fs.stage = FS_STOPPING;
+    locks_stop(&fs);
+    assert_int_equal(told.n_done, 2);
+    event(STORE_LOCK_GRANTED, OWN, 1, 100);
+    answer(1, 0, 110);
+    assert_int_equal(told.n_done, 2);
+    ask_again(STORE_LOCK_WHOLE);
+    pass(0);
+    assert_int_equal(told.err, QE_SHUTDOWN);
+    assert_int_equal(n_commands, 2);
 }
 
 int main(void)
@@ -664,6 +830,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_conversion_that_fails_leaves_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_conversion_takes_the_place, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_memory_for_the_command, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_kept_result_is_not_believed, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lock_that_the_store_lacks_is_lost, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lock_of_nobody_is_given_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_unlock_is_repeated_until_it_has_run, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lock_waits_for_its_owners_unlock, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_stop_ends_all_waits, setup, teardown),
     };
 
     return cmocka_run_group_tests_name("locks", tests, NULL, NULL);
