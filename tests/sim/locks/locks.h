@@ -67,7 +67,8 @@ struct program {
 };
 extern struct program programs[MEMBERS_MAX][PROGRAMS];
 /* clang-format off */
-#define EACH_PROGRAM(p) for (struct program *p = *programs; p < programs[MEMBERS_MAX - 1] + PROGRAMS; p++)
+#define EACH_PROGRAM(p) \
+    for (struct program *(p) = *programs; (p) < programs[MEMBERS_MAX - 1] + PROGRAMS; (p)++)
 /* clang-format on */
 
 /* Programs make no new calls when the trouble is over. With this they close their files. */
