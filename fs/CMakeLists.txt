@@ -89,6 +89,7 @@ add_library(qfs_fs STATIC
     mount/commit/locks_hooks.c
     mount/commit/locks_record.c
     mount/commit/order.c
+    mount/commit/reread.c
     mount/control/at.c
     mount/control/at_name.c
     mount/control/at_rev.c
@@ -155,10 +156,12 @@ add_library(qfs_fs STATIC
     mount/file/holder.c
     mount/file/inode.c
     mount/file/kept.c
+    mount/file/loss.c
     mount/file/mirror.c
     mount/file/noted.c
     mount/file/pages.c
     mount/file/program.c
+    mount/file/rights.c
     mount/file/sharing.c
     mount/file/size.c
     mount/fresh/fence.c
@@ -216,6 +219,7 @@ add_library(qfs_fs STATIC
     mount/stream/feed_block.c
     mount/stream/feed_limit.c
     mount/stream/feed_read.c
+    mount/supervisor.c
     mount/tree/attach.c
     mount/tree/attr.c
     mount/tree/dir.c

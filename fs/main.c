@@ -7,6 +7,7 @@
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/cmdline.h"
+#include "fs/mount/supervisor.h"
 
 static int run(struct client *c, const struct command *command)
 {
@@ -24,8 +25,10 @@ int main(int argc, char *argv[])
     struct buf why = {0};
     struct client c = {.why = &why};
     const struct command *command;
-    int status = cmdline_parse(&c, argc, argv, &command);
+    int status;
 
+    supervisor_run_if_spawned(argc, argv);
+    status = cmdline_parse(&c, argc, argv, &command);
     signal(SIGCHLD, SIG_DFL); /* if it is ignored, the exit status of a child is lost */
     if (!status)
         status = run(&c, command);

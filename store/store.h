@@ -618,7 +618,7 @@ int store_path(struct store_reader *r, uint64_t ino, struct buf *out);
 /* The directory and the name that an inode is bound to; `name` is appended to. NOENT: a deleted
  * one, or the root. */
 int store_name(struct store_reader *r, uint64_t ino, uint64_t *parent, struct buf *name);
-uint64_t store_name_hash(uint64_t parent, const void *name, size_t len); /* for tables in memory; it is never stored */
+uint64_t store_name_hash(uint64_t parent, const void *name, size_t len); /* for tables in memory; it is never on a disk */
 
 int store_writer(struct store_reader *r, int64_t at, uint64_t ino, struct store_writer *out);
 

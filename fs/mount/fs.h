@@ -38,7 +38,7 @@ enum fs_stage {
 struct control;
 struct inode_table;
 struct pending_queue;
-struct commit_failure;
+struct loss;
 struct lock_table;
 struct lock_client;
 struct feed;
@@ -88,7 +88,7 @@ struct fs {
     struct control *control;         /* control/state.h */
     struct inode_table *inodes;      /* inode.h */
     struct pending_queue *pending;
-    struct commit_failure *failures; /* commits that failed at close and were not told by fsync yet */
+    struct loss *losses;             /* file/loss.h */
     struct late *late;
     struct opened_dir *dirs;         /* opened.h: those that are open */
     struct lookers *lookers;         /* look.c; made with the first close of a writer */
@@ -115,6 +115,7 @@ struct fs {
     /* Any thread: for metrics. */
     _Atomic uint64_t failed_commits; /* commits whose failure close could not tell, or told */
     _Atomic uint64_t dropped_writes; /* open files whose edits were never sent: file/dropped.h */
+    _Atomic uint64_t old_reads;      /* open files that have missed the writes of their own script: commit/reread.h */
     _Atomic uint64_t n_requests, n_commits, n_barriers, n_fresh, n_open, n_dirty;
     _Atomic int64_t dirty_bytes;     /* edits kept in memory */
 };

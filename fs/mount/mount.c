@@ -22,10 +22,10 @@
 #include "fs/mount/commit/late.h"
 #include "fs/mount/commit/locks.h"
 #include "fs/mount/control/control.h"
-#include "fs/mount/control/tar/unpack.h"
 #include "fs/mount/file/heir.h"
 #include "fs/etcd/door.h"
 #include "fs/mount/file/kept.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
 #include "fs/mount/file/sharing.h"
@@ -40,11 +40,12 @@
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/opened.h"
 #include "fs/mount/inotify/replay.h"
-#include "fs/mount/inotify/replayer.h"
 #include "fs/mount/linger/linger.h"
+#include "fs/mount/linger/raw.h"
 #include "fs/mount/linger/revive.h"
 #include "fs/common/member.h"
 #include "fs/mount/ops.h"
+#include "fs/mount/supervisor.h"
 #include "fs/common/settings/reach.h"
 #include "fs/mount/stream/feed.h"
 #include "fs/mount/wait/look.h"
@@ -238,24 +239,8 @@ static void signals_close(struct fs *fs)
 
 static int helpers_open(struct fs *fs)
 {
-    struct replayer_place place;
-    const struct helper_kind kinds[HELPER_N] = {
-        [HELPER_REPLAYER] = {.name = "qfs-replayer", .main = replayer_main, .data = &place},
-        [HELPER_UNPACKER] = {.name = "qfs-unpacker", .main = unpack_main, .harmless = true},
-    };
-    int err;
-
     fs->helpers = &mount_of(fs)->helpers;
-    if (fs->opt->read_only)
-        return 0;
-    err = replayer_find(fs->opt->mountpoint, &place);
-    if (err) {
-        buf_printf(mount_of(fs)->why, "cannot open the directory that has the mount point \"%s\": %s", fs->opt->mountpoint, strerror(errno));
-        return err;
-    }
-    err = helpers_fork(fs->helpers, kinds, place.parent, mount_of(fs)->why);
-    close(place.parent);
-    return err;
+    return fs->opt->read_only ? 0 : supervisor_start(fs->helpers, fs->opt->mountpoint, mount_of(fs)->why);
 }
 
 static void helpers_end(struct fs *fs)
@@ -387,7 +372,7 @@ static const struct part {
     {NULL, walk_close},
     {late_open, late_close},
     {inode_open_table, inode_close_table},
-    {NULL, commit_close},
+    {NULL, loss_close},
     {helpers_open, helpers_end},      /* forked before there are threads; ended when /dev/fuse is
                                        * closed, since a replayer may wait for an answer */
     {replay_begin, replay_close},
@@ -499,6 +484,18 @@ static bool mount_may_end(struct mount *m)
 
 enum served { SERVED_ONE, SERVED_NONE, SERVED_GONE /* the connection has ended */ };
 
+/* A newer libfuse gives newer requests to our handlers, but linger/edge.c and commit/late.c would not understand them. After
+ * ENOSYS the kernel uses an older request instead. False: the request has been answered. */
+static bool is_known(struct fs *fs, const struct fuse_buf *request)
+{
+    const struct fuse_in_header *header = request->mem;
+
+    if (header->opcode <= FUSE_COPY_FILE_RANGE)
+        return true;
+    raw_fail(fuse_session_fd(fs->se), header->unique, ENOSYS);
+    return false;
+}
+
 /* One request, if there is one. */
 static enum served mount_serve(struct mount *m)
 {
@@ -516,7 +513,7 @@ static enum served mount_serve(struct mount *m)
     replay_drain(fs);
     sharing_follow(fs);
     atomic_fetch_add(&fs->n_requests, 1);
-    if (linger_pass(fs, request) && !late_keep(fs, request))
+    if (is_known(fs, request) && linger_pass(fs, request) && !late_keep(fs, request))
         noted_serve(fs, request);
     pending_drain(fs);
     late_serve(fs);

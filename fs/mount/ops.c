@@ -48,13 +48,10 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 
     fs->initialized = true;
     features_hello(fs, conn->proto_minor);
-    /* Wanted: O_TRUNC as part of open. The suid and sgid bits, which fall with the commit. Locks,
-     * which move open files to the newest content. Not wanted: splice, since contents are small and
-     * in memory; readdirplus, which would count lookups that nobody asked for. */
-    conn->want |= conn->capable & (FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_PARALLEL_DIROPS |
-                                    FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_LOCKS);
-    conn->want &= ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE | FUSE_CAP_READDIRPLUS |
-                              FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_WRITEBACK_CACHE | FUSE_CAP_ASYNC_DIO | FUSE_CAP_IOCTL_DIR);
+    /* We want O_TRUNC as part of open, suid and sgid bits that fall with the commit, and locks. All else that libfuse
+     * turns on by itself is off. With io_uring, for one, requests would reach the handlers past the loop. */
+    conn->want = conn->capable & (FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_PARALLEL_DIROPS |
+                                  FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_LOCKS);
 #ifdef FUSE_CAP_DIRECT_IO_ALLOW_MMAP /* else device.c asks for it */
     conn->want |= conn->capable & FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
 #endif

@@ -10,6 +10,7 @@
  *   list FD                                    reads a directory to its end, a few entries a call: how many there were
  *   ino FD | stat PATH                         the inode number; the size and the inode number
  *   get PATH | truncate PATH SIZE | unlink PATH | rename OLD NEW | symlink TARGET PATH   (get: open, read, close)
+ *   chmod PATH MODE | chown PATH UID GID | fchown FD UID GID | copy FROMFD TOFD COUNT   (copy_file_range) | setfl FD FLAGS
  *   lock FD r|w|u [START LEN] | flock FD s|x|u (both without waiting); lockw, flockw: with
  *   getlk FD r|w [START LEN]                   `u`, or what is in the way: r|w START LEN PID
  *   poll FD                                    `err` or `ready`
@@ -383,6 +384,11 @@ static int execute(const struct words *w)
     if (!strcmp(c, "symlink")) return symlink(w->w[1], w->w[2]);
     if (!strcmp(c, "repeat") || !strcmp(c, "while")) return do_again(w);
     if (!strcmp(c, "fchmod")) return fchmod(fd, (mode_t)strtoul(w->w[2], NULL, 8));
+    if (!strcmp(c, "chmod")) return chmod(w->w[1], (mode_t)strtoul(w->w[2], NULL, 8));
+    if (!strcmp(c, "chown")) return chown(w->w[1], (uid_t)atoi(w->w[2]), (gid_t)atoi(w->w[3]));
+    if (!strcmp(c, "fchown")) return fchown(fd, (uid_t)atoi(w->w[2]), (gid_t)atoi(w->w[3]));
+    if (!strcmp(c, "copy")) return copy_file_range(fd, NULL, atoi(w->w[2]), NULL, strtoul(w->w[3], NULL, 10), 0) < 0 ? -1 : 0;
+    if (!strcmp(c, "setfl")) return fcntl(fd, F_SETFL, flags_of(w->w[2]));
     if (!strcmp(c, "futimens")) return do_times(w);
     if (!strcmp(c, "lock") || !strcmp(c, "lockw") || !strcmp(c, "getlk")) return do_lock(w);
     if (!strcmp(c, "flock") || !strcmp(c, "flockw")) return do_flock(w);

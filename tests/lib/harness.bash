@@ -344,7 +344,7 @@ root_file() {
     mkdir "$QFS_ROOT/bin"
     cp "$QFS_TESTBIN"/* "$QFS_ROOT/bin/" # where any user may run them
     DIR=$QFS_ROOT/data MNT=$QFS_ROOT/mnt PATH=$QFS_ROOT/bin:$PATH
-    echo '^$' >"$QFS_ROOT/allowed"
+    printf '%s\n' '^$' 'reads the old content of' >"$QFS_ROOT/allowed" # the second one is about a test's script, not the daemon
     allow_log 'commit: writes to .* are dropped' # tests kill writers, and check the errors of calls
     # A sanitizer's report is a file, so that it is found whoever made it.
     ASAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:exitcode=99:${ASAN_OPTIONS:-}"

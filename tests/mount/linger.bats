@@ -195,7 +195,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     daemon_stop && daemon_start
 }
 
-@test "the keeper ends with the mount, or after linger; health tells of a killed one" {
+@test "the keeper ends with the mount, or after linger; health tells of one that SIGTERM has ended" {
     local pid
     pid=$(keeper)
     away KILL
@@ -205,7 +205,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     away HUP
     wait_until 10 fails_with "not connected" stat "$T/f"
     back
-    kill -9 "$(keeper)"
+    kill -TERM "$(keeper)"
     expect_log 'next restart ends this mount'
     grep -q qfs-linger "$Q/health"
     fails_with "needs a member that was started with the setting linger" "$QUORUMFS" stop --keep-mount "$MNT"

@@ -10,6 +10,8 @@ The manual makes these exceptions:
 - A program that is killed leaves a content that its file had at some moment, but no part of a new
   content.
 - That need not hold of writes to a mapping. So such a program only reads its mappings.
+- In a process with threads, open files that each have their own O_TRUNC do not mix. puts.py has
+  those, so here a program has either threads or several such files.
 - A watcher's stat can change the end that lseek finds. So a program that is watched does not seek.
 """
 
@@ -62,6 +64,7 @@ class Program:
         self.log: list[str] = []
         self.watched = self.chance.random() < 0.5  # else the watchers wake when it has ended
         self.killed = self.chance.random() < 0.25  # it ends with open files
+        self.has_threads = self.chance.random() < 0.5
 
     def add_file(self, name: str) -> File:
         file = File(os.open(f"{self.trial.reference}/{name}", os.O_RDONLY))
@@ -76,7 +79,8 @@ class Program:
 
     def call(self, *words: object, by_any: bool = True, watched: bool = True) -> None:
         """`by_any`: another thread or a child may make the call. `watched`: watchers may follow."""
-        words = (*self.chance.choice([(), (), (), ("thread",), ("child",)]) * by_any, *words)
+        callers = [(), (), (), ("child",)] + [("thread",)] * 2 * self.has_threads
+        words = (*self.chance.choice(callers) * by_any, *words)
         wanted, seen = self.reference.call(*words), self.tree.call(*words)
         self.log.append(" ".join(map(str, words)))
         if self.watched and watched:
@@ -142,6 +146,9 @@ class Program:
     def open(self, fd: int) -> None:
         name = self.chance.choice(FILES[:1] * 3 + FILES)
         flags = self.chance.choice(["+", "+", "+", "w", "wa", "+a", "wt", "+t", "ws"])
+        others = [opened for opened in self.fds.values() if opened.file is self.names.get(name)]
+        if self.has_threads and any("t" in opened.flags for opened in others):
+            flags = flags.replace("t", "")
         was_empty = name in self.names and not self.names[name].content()
         self.call("open", fd, name, flags + "c", by_any=False)
         file = self.names[name] = self.names.get(name) or self.add_file(name)

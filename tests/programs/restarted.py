@@ -8,38 +8,15 @@ must leave what a killed one may leave.
 """
 
 import contextlib
-import os
 import signal
-import subprocess
 import sys
-from pathlib import Path
 
 from descriptors import CALLS, FILES, File, Program
+from members import Member
 from trees import Trial
 from world import Difference
 
 WRITES = {"write", "pwrite", "append", "ftruncate"}
-
-
-class Member:
-    def __init__(self, directory: str) -> None:
-        self.data, self.tree = Path(directory, "data"), f"{directory}/tree"
-        self.restarts = 0
-
-    def command(self, *words: str) -> None:
-        subprocess.run([os.environ["QUORUMFS"], *words], check=True, stdout=subprocess.DEVNULL)
-
-    def start(self) -> None:
-        self.command("mount", str(self.data), self.tree, "--linger", "1m")
-
-    def restart(self, how: signal.Signals) -> None:
-        if how == signal.SIGHUP:
-            self.command("stop", "--keep-mount", self.tree)
-        else:  # the next start does not wait until the daemon is gone
-            os.statvfs(self.tree)  # a commit is noted after its answer, but before the next request
-            os.kill(int((self.data / "lock").read_text()), how)
-        self.start()
-        self.restarts += 1
 
 
 class Lost(Exception):

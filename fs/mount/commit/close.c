@@ -26,6 +26,7 @@
 #include "fs/mount/commit/late.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/file/dropped.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/wait/look.h"
@@ -50,6 +51,9 @@ static bool is_last_close(const struct handle *h, pid_t tid, enum proc_table tab
 
     if (table != PROC_WRITER)
         return table != PROC_UNKNOWN;
+    for (const struct handle *o = h->apart ? h->in->handles : NULL; o; o = o->next)
+        if (!o->released && order_is_apart(o, h, tid))
+            return h->wrote;
     for (const struct handle *o = whole ? h->next : h->in->handles; o; o = o->next) /* the newest come first */
         if (o != h && o->writable && !o->released && (!whole || order_is_of_script(o, h, tid)))
             return h->wrote;
@@ -180,6 +184,7 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && killed) {
         dropped_note(h, "a signal has ended it");
+        loss_note(h, (struct loss_of){QE_IO, .is_new_content = handle_has_new_content(h)});
         commit_abandon(h);
         due = false;
     }

@@ -29,6 +29,7 @@
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/file/dropped.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
 #include "fs/mount/host/proc.h"
@@ -61,6 +62,7 @@ struct commit {
     bool whole;              /* they are a whole new content */
     int64_t bare;            /* as in struct handle: they are an O_TRUNC alone, which a later content makes void */
     bool kills_priv;         /* suid and sgid fall with it */
+    struct rights rights;
     int64_t mtime_ns, ctime_ns;
     uint64_t taken_by;       /* makes: somebody else's inode that has the name; 0: none is known */
     int tries;               /* makes: how often the name was found taken, or free again */
@@ -68,67 +70,7 @@ struct commit {
 enum { TRIES_MAX = 100 }; /* then somebody makes and removes that name all the time */
 #define STAMP_NS INT64_C(2000000000) /* commit_stamp */
 
-/* A failed commit that nobody was told of. The next fsync of that file by that user tells, once. */
-struct commit_failure {
-    struct commit_failure *next;
-    uint64_t ino;
-    uid_t uid;
-    int err;
-};
-enum { FAILURES_MAX = 1000 }; /* older ones are forgotten: they were logged */
-
 /* ---- Failures ---- */
-
-static void failure_add(struct fs *fs, uint64_t ino, uid_t uid, int err)
-{
-    struct commit_failure *f, **p = &fs->failures;
-    int n = 0;
-
-    for (f = fs->failures; f; f = f->next) {
-        if (f->ino == ino && f->uid == uid) {
-            f->err = err;
-            return;
-        }
-    }
-    f = calloc(1, sizeof *f);
-    if (!f)
-        return;
-    *f = (struct commit_failure){.next = fs->failures, .ino = ino, .uid = uid, .err = err};
-    fs->failures = f;
-    while (*p && n < FAILURES_MAX) {
-        p = &(*p)->next;
-        n++;
-    }
-    if (*p) {
-        free(*p);
-        *p = NULL;
-    }
-}
-
-static int failure_take(struct fs *fs, uint64_t ino, uid_t uid)
-{
-    for (struct commit_failure **p = &fs->failures; *p; p = &(*p)->next) {
-        struct commit_failure *f = *p;
-        int err = f->err;
-
-        if (f->ino != ino || f->uid != uid)
-            continue;
-        *p = f->next;
-        free(f);
-        return err;
-    }
-    return 0;
-}
-
-void commit_close(struct fs *fs)
-{
-    while (fs->failures) {
-        struct commit_failure *f = fs->failures;
-
-        fs->failures = f->next;
-        free(f);
-    }
-}
 
 /* The file in the making that it commits, until it is settled; or NULL. */
 static struct creation *commit_creation(const struct commit *k)
@@ -145,8 +87,7 @@ static void commit_failed(struct fs *fs, const struct commit *k, const struct in
     log_warn("commit", "commit of \"%s\" by uid %u pid %d (%s) failed: %s", buf_cstr(&path), k->uid, (int)k->pid, k->comm,
              qfs_strerror(err));
     buf_fini(&path);
-    if (k->call.kind != COMMIT_FSYNC && k->call.kind != COMMIT_WRITE)
-        failure_add(fs, in->ino, k->uid, err);
+    loss_note(k->h, (struct loss_of){err, .is_new_content = k->whole, .fsync_knows = k->call.kind == COMMIT_FSYNC || k->call.kind == COMMIT_WRITE});
 }
 
 /* ---- Commits on their way ---- */
@@ -306,7 +247,7 @@ static int commit_name_taken(struct fs *fs, struct commit *k)
         return S_ISDIR(attr.mode) ? QE_ISDIR : QE_LOOP;
     if (!err && !commit_may_open(k, &attr))
         return QE_ACCES;
-    if (!err && (err = commit_may_attach(fs, k, &attr)))
+    if (!err && ((err = commit_may_attach(fs, k, &attr)) || (err = rights_of_maker(c, &attr, &k->rights))))
         return err;
     k->taken_by = err ? 0 : attr.ino;
     commit_send(k);
@@ -366,6 +307,8 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     atomic_fetch_add(&fs->n_commits, 1);
     if (err)
         commit_failed(fs, k, in, err);
+    else
+        loss_committed(h, k->makes ? ino : in->ino, k->whole);
     if (k->makes)
         commit_settle_creation(fs, in, err, ino);
     if (err)
@@ -374,6 +317,9 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
     handle_settled(h, &k->sent);
     h->unasked -= holds_up_next(k);
+    h->whole_in_flight -= k->whole;
+    if (!err && k->whole)
+        order_committed(h);
     waiters_note(in, h, err);
     if (!err && k->whole && !h->dirty)
         order_end(h);
@@ -395,6 +341,7 @@ static void commit_op(const struct commit *k, struct store_op *op)
     const struct inode *in = k->h->in;
     const struct creation *c = commit_creation(k);
     const struct edits *edits = c ? &c->edits : &k->sent.edits;
+    struct store_attr now;
 
     edits_export(edits, k->list);
     *op = (struct store_op){.kind = STORE_OP_COMMIT, .ino = c ? k->taken_by : in->ino, .edits = k->list, .n_edits = edits->n};
@@ -410,6 +357,8 @@ static void commit_op(const struct commit *k, struct store_op *op)
     }
     if (!c)
         flock_fence(k->h, op);
+    if (k->rights.valid && op->ino && k->h->fs->stage != FS_STOPPED && !store_getattr(k->h->fs->reader, STORE_HEAD, op->ino, &now))
+        rights_commit(&k->rights, &now, op);
     if (!c || k->taken_by)
         return;
     op->parent = c->parent;
@@ -472,11 +421,24 @@ static bool commit_bare(const struct commit *k, struct store_op *op, struct stor
         return false;
     if (k->makes || order_is_overtaken(k->bare, &a)) {
         op->n_edits = 0;
-        op->valid &= STORE_ATTR_LEASE;
+        op->valid &= STORE_ATTR_LEASE | (k->rights.valid ? RIGHTS_VALID : 0);
         return false;
     }
     *unchanged = (struct store_condition){.kind = STORE_IF_UNCHANGED, .ino = op->ino, .number = a.mod_rev};
     return true;
+}
+
+/* The operations of a commit that goes to somebody else's file: `op`, and one for each extended attribute of the new file.
+ * NULL: out of memory. */
+static struct store_op *commit_with_xattrs(const struct creation *c, const struct store_op *op)
+{
+    struct store_op *ops = calloc(c->n_xattrs + 1, sizeof *ops);
+
+    if (ops)
+        ops[0] = *op;
+    for (size_t i = 0; ops && i < c->n_xattrs; i++)
+        ops[i + 1] = (struct store_op){.kind = STORE_OP_SETXATTR, .ino = op->ino, .name = c->xattrs[i].name, .bytes = c->xattrs[i].value};
+    return ops;
 }
 
 /* `k` may be settled, and freed, when this returns. */
@@ -490,6 +452,7 @@ static void commit_send(struct commit *k)
     struct store_condition condition;
     struct edits edits = {0};
     struct store_edit *list = NULL;
+    struct store_op *ops = NULL;
 
     commit_op(k, &op);
     commit_kernel(k, &call);
@@ -510,12 +473,17 @@ static void commit_send(struct commit *k)
         k->sent.edits = (struct edits){0};
         k->list = NULL;
     }
-    if (FAILPOINT("fs.commit.fail"))
-        pending_refuse(fs, &call, QE_TIMEDOUT);
+    if (k->taken_by) {
+        cmd.ops = ops = commit_with_xattrs(commit_creation(k), &op);
+        cmd.n_ops += commit_creation(k)->n_xattrs;
+    }
+    if (!cmd.ops || FAILPOINT("fs.commit.fail"))
+        pending_refuse(fs, &call, cmd.ops ? QE_TIMEDOUT : QE_NOMEM);
     else
         pending_submit(fs, &cmd, &call);
     edits_fini(&edits);
     free(list);
+    free(ops);
 }
 
 /* The times of the new version are those that fstat(2) has told its writer since the last write:
@@ -554,6 +522,7 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     k->makes = c;
     k->whole = edits_are_whole(&h->edits);
     k->kills_priv = h->kills_priv;
+    k->rights = h->rights;
     k->bare = holder_lock_of(h) || h->in->lease ? 0 : h->bare;
     commit_stamp(k);
     edits = c ? &c->edits : &k->sent.edits;
@@ -582,6 +551,8 @@ void commit_start(struct handle *h, const struct commit_call *call)
         commit_answer(h, call, QE_STALE);
         return;
     }
+    if (h->replaced && !h->rights.valid && (call->kind == COMMIT_CLOSE || h->released)) /* on a disk the other thread's O_TRUNC has removed its writes */
+        handle_void_edits(h);
     if (creation_is_gone(in) || !h->dirty) {
         commit_answer(h, call, h->failed ? h->failed : in->gone_err);
         return;
@@ -595,6 +566,8 @@ void commit_start(struct handle *h, const struct commit_call *call)
     handle_ref(h);
     h->in_flight++;
     h->unasked += holds_up_next(k);
+    h->whole_in_flight += k->whole;
+    noted_file(h);
     if (k->makes)
         creation_send(in);
     commit_send(k);
@@ -651,7 +624,7 @@ static void commit_group(struct handle *h, bool process, pid_t tid, commit_then_
     }
     *g = (struct commit_group){.left = 1, .then = then, .data = data};
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
-        const bool own = tid ? proc_is_in(tid, o->tgid) : process && (o == h || (h->tgid && o->tgid == h->tgid));
+        const bool own = tid ? proc_is_in(tid, o->tgid) && !order_is_apart(o, h, tid) : process && (o == h || (h->tgid && o->tgid == h->tgid));
 
         if ((o->dirty || o->in_flight) && (own || holder_lock_of(o) || (tid && (o == h || o->has_pages || order_is_of_script(o, h, tid))))) {
             g->left++;
@@ -696,7 +669,9 @@ void commit_fsync(fuse_req_t req, struct handle *h)
     } else if (h->dirty || h->in_flight) {
         commit_start(h, &call);
     } else {
-        fuse_reply_err(req, fs_errno(h->failed ? h->failed : failure_take(h->fs, h->in->ino, fuse_req_ctx(req)->uid)));
+        const int lost = loss_take(h->fs, h->in->ino, LOSS_FSYNC, fuse_req_ctx(req));
+
+        fuse_reply_err(req, h->failed ? fs_errno(h->failed) : lost);
         if (h->failed)
             h->broken = h->failed; /* told, but not mended */
         h->failed = 0;

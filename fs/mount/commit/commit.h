@@ -43,6 +43,5 @@ void commit_create(struct handle *h, commit_then_cb then, void *data);
 void commit_idle(struct handle *h); /* nobody waits; after a failure the next call of the writer fails */
 /* Logs what is lost because the member stops. */
 void commit_log_lost(struct fs *fs);
-void commit_close(struct fs *fs); /* frees the records of failures */
 
 #endif

@@ -299,7 +299,7 @@ static void commit_rested(struct fs *fs, int64_t now)
 
     HASH_ITER(hh, fs->inodes->by_node, in, tmp)
         for (struct handle *h = in->locks ? handle_first(in) : NULL; h; h = handle_next(h))
-            if (h->dirty && !h->released && now - h->written_ns >= IDLE_COMMIT_MS * INT64_C(1000000))
+            if (h->dirty && !h->released && now - h->written_ns >= IDLE_COMMIT_MS * INT64_C(1000000) && holder_lock_of(h))
                 commit_idle(h);
 }
 

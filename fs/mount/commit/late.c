@@ -76,12 +76,12 @@ static bool is_late(struct fs *fs, uint64_t node)
 
 /* What a request does to a file of the live tree, as far as it is needed here. */
 struct use {
-    enum { USE_OTHER, USE_CONTENT, USE_SIZE, USE_CUT, USE_OPEN, USE_CREATE } kind;
+    enum { USE_OTHER, USE_CONTENT, USE_SIZE, USE_CUT, USE_OPEN, USE_CREATE, USE_RIGHTS, USE_RENAME } kind;
     pid_t tid;
     struct handle *h;      /* the open file that it uses; NULL: it uses a name */
     struct handle *source; /* of copy_file_range(2), or NULL */
     int flags;             /* OPEN, CREATE: those of open(2) */
-    const char *name;      /* CREATE; borrowed from the request */
+    const char *name;      /* CREATE, RENAME; borrowed from the request */
 };
 
 static struct handle *handle_of(uint64_t fh)
@@ -123,6 +123,11 @@ static struct use use_of(const struct fuse_in_header *header)
     } else if (header->opcode == FUSE_SETATTR && (a->setattr.valid & FATTR_SIZE)) {
         u.kind = USE_CUT;
         u.h = a->setattr.valid & FATTR_FH ? handle_of(a->setattr.fh) : NULL;
+    } else if (header->opcode == FUSE_SETATTR && (a->setattr.valid & (FATTR_MODE | FATTR_UID | FATTR_GID))) {
+        u.kind = USE_RIGHTS;
+    } else if (header->opcode == FUSE_RENAME || header->opcode == FUSE_RENAME2) {
+        u.kind = USE_RENAME;
+        u.name = (const char *)a + (header->opcode == FUSE_RENAME ? sizeof(struct fuse_rename_in) : sizeof(struct fuse_rename2_in));
     } else if (header->opcode == FUSE_OPEN) {
         u.kind = USE_OPEN;
         u.flags = (int)a->open.flags;
@@ -176,6 +181,14 @@ static bool waits_for_maker(struct fs *fs, uint64_t node, const struct inode *in
     return c && order_before_sharing(c->in, u->tid, u->flags);
 }
 
+static bool waits_for_source(struct fs *fs, uint64_t dir, const struct use *u)
+{
+    struct store_attr attr;
+    const struct inode *in = store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, dir), u->name, strlen(u->name), &attr) ? NULL : inode_find(fs, attr.ino);
+
+    return in && order_before_rename(in, u->tid);
+}
+
 static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
 {
     const struct fuse_in_header *header = request->mem;
@@ -190,6 +203,10 @@ static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
     if (u.kind == USE_OTHER)
         return false;
     in = fs_is_control(header->nodeid) ? NULL : inode_find(fs, header->nodeid);
+    if (u.kind == USE_RIGHTS)
+        return in && order_before_rights(in, u.tid);
+    if (u.kind == USE_RENAME)
+        return fs->late->n && waits_for_source(fs, header->nodeid, &u);
     return (flock_any(fs) && waits_under_lock(in, &u)) || waits_for_script(in, &u) || waits_for_maker(fs, header->nodeid, in, &u);
 }
 

@@ -20,9 +20,18 @@ static bool descends_from(pid_t tid, const struct handle *h)
     return false;
 }
 
+bool order_is_apart(const struct handle *other, const struct handle *h, pid_t tid)
+{
+    if (other == h || !other->apart)
+        return false;
+    if (h && h->apart)
+        return h->tgid == other->tgid;
+    return tid != other->tid && proc_is_in(tid, other->tgid);
+}
+
 bool order_is_of_script(const struct handle *other, const struct handle *h, pid_t tid)
 {
-    if (other == h || other->released)
+    if (other == h || other->released || order_is_apart(other, h, tid))
         return false;
     return (h && h->line && h->line == other->line) || proc_is_in(tid, other->tgid) ||
            descends_from(tid, other);
@@ -184,8 +193,94 @@ void order_outdate(const struct inode *in, const struct handle *h, pid_t tid)
             o->follows = true;
 }
 
+static void set_apart(struct handle *h, pid_t tid)
+{
+    for (struct handle *o = h->own_trunc ? handle_first(h->in) : NULL; o; o = handle_next(o)) {
+        if (o == h || !o->own_trunc || o->released || h->tgid <= 0 || o->tgid != h->tgid)
+            continue;
+        if (!h->apart && tid == h->tgid && !proc_has_threads(tid))
+            return;
+        h->apart = o->apart = true;
+    }
+}
+
+void order_committed(const struct handle *h)
+{
+    for (struct handle *o = h->apart ? handle_first(h->in) : NULL; o; o = handle_next(o))
+        if (order_is_apart(o, h, h->tid) && edits_are_whole(&o->edits) &&
+            o->written_ns < h->opened_ns)
+            o->replaced = true;
+}
+
+/* Whether a chmod or a chown of the thread concerns the edits of `o`. */
+static bool is_for_rights(const struct handle *o, pid_t tid)
+{
+    return order_is_of_script(o, NULL, tid) || (!o->released && order_is_apart(o, NULL, tid));
+}
+
+bool order_before_rights(const struct inode *in, pid_t tid)
+{
+    for (const struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (o->in_flight && is_for_rights(o, tid))
+            return true;
+    return false;
+}
+
+static bool replaces_bytes(const struct handle *h)
+{
+    return edits_are_whole(&h->edits) || (h->edits.n && h->store_size && !only_appends(&h->edits));
+}
+
+bool order_set_rights(const struct inode *in, pid_t tid, const struct store_op *set,
+                      const struct store_attr *now)
+{
+    bool any = false;
+
+    for (struct handle *o = now->size ? handle_first(in) : NULL; o; o = handle_next(o)) {
+        if (!(replaces_bytes(o) || o->rights.valid) || !is_for_rights(o, tid))
+            continue;
+        rights_add(&o->rights, set, now);
+        any = true;
+    }
+    return any;
+}
+
+void order_show_rights(const struct inode *in, pid_t tid, struct store_attr *attr)
+{
+    for (const struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (o->rights.valid && is_for_rights(o, tid)) {
+            rights_show(&o->rights, attr);
+            return;
+        }
+}
+
+bool order_has_rights(const struct inode *in)
+{
+    for (const struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (o->rights.valid)
+            return true;
+    return false;
+}
+
+bool order_before_rename(const struct inode *in, pid_t tid)
+{
+    for (const struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (o->in_flight && o->released && o->session == proc_session(tid))
+            return true;
+    return false;
+}
+
+/* The edits of `from` are void. Its rights go with those of `to`. */
+static void void_for(struct handle *from, struct handle *to)
+{
+    if (from->rights.valid)
+        to->rights = from->rights;
+    handle_void_edits(from);
+}
+
 void order_opened(struct handle *h, pid_t tid)
 {
+    set_apart(h, tid);
     h->follows = h->readable && h->writable && order_has_written(h->in, h, tid);
 }
 
@@ -201,7 +296,8 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid)
     if (owner == user)
         return 0;
     if (is_overtaken(owner)) {
-        handle_void_edits(owner);
+        if (user || !owner->rights.valid) /* else its commit sets only the rights */
+            void_for(owner, user);
         return 0;
     }
     if (user)
@@ -212,7 +308,7 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid)
     }
     err = handle_truncate(user, 0);
     if (!err)
-        handle_void_edits(owner);
+        void_for(owner, user);
     return err;
 }
 
@@ -225,7 +321,7 @@ bool order_empty(struct handle *h, pid_t tid)
         if (!o->edits.n || !is_in_order(o, h, tid))
             continue;
         join_lines(o, h);
-        handle_void_edits(o);
+        void_for(o, h);
         any = true;
     }
     return any;

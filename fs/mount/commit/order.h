@@ -49,6 +49,15 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid);
 /* The thread opens `h` with O_TRUNC. False: the script had no edits that this makes void. */
 bool order_empty(struct handle *h, pid_t tid);
 
+bool order_is_apart(const struct handle *other, const struct handle *h, pid_t tid);
+void order_committed(const struct handle *h);
+bool order_before_rights(const struct inode *in, pid_t tid);
+bool order_before_rename(const struct inode *in, pid_t tid);
+bool order_set_rights(const struct inode *in, pid_t tid, const struct store_op *set,
+                      const struct store_attr *now);
+void order_show_rights(const struct inode *in, pid_t tid, struct store_attr *attr);
+bool order_has_rights(const struct inode *in);
+
 /* Whether the file has got a content since an O_TRUNC. `bare` is that of struct handle. */
 bool order_is_overtaken(int64_t bare, const struct store_attr *now);
 void order_break(const struct handle *h, int err); /* the content of `h` is lost */

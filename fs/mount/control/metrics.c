@@ -19,6 +19,7 @@ static void metrics_mount(struct fs *fs, const struct control_facts *f, struct b
     series_counter(out, "quorumfs_fresh_total", "Requests of reads that this member answered at once, by its read lease or within reads-behind.", (int64_t)atomic_load(&fs->n_fresh));
     series_counter(out, "quorumfs_failed_commits_total", "Commits that failed.", (int64_t)f->failed_commits);
     series_counter(out, "quorumfs_dropped_writes_total", "Open files whose writes were dropped, as when the writer was killed.", (int64_t)f->dropped_writes);
+    series_counter(out, "quorumfs_old_reads_total", "Open files that read the old content of a file that their script was writing.", (int64_t)f->old_reads);
     series_gauge(out, "quorumfs_open_files", "Open files.", (int64_t)atomic_load(&fs->n_open));
     series_gauge(out, "quorumfs_open_streams", "Open streams of events.", (int64_t)feed_count(fs));
     series_gauge(out, "quorumfs_open_transactions", "Transactions that are not finished.", (int64_t)txn_count(fs));

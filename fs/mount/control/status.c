@@ -51,6 +51,7 @@ void control__facts(struct fs *fs, struct control_facts *out)
     hex_put(out->status.cluster_id, STORE_CLUSTER_ID_SIZE, out->cluster);
     out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
     out->failed_commits = atomic_load(&fs->failed_commits);
+    out->old_reads = atomic_load(&fs->old_reads);
     out->dropped_writes = atomic_load(&fs->dropped_writes);
     out->lock_repairs = locks_repairs(fs);
     out->history_since_s = history_since_s(fs, out->glance.compacted);
@@ -111,6 +112,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"history_since", NULL, f->history_since_s},
         {"keeper", NULL, f->keeper},
         {"lock_repairs", NULL, (int64_t)f->lock_repairs},
+        {"old_reads", NULL, (int64_t)f->old_reads},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

@@ -77,7 +77,7 @@ struct control_facts { /* what `status` and `metrics` tell of this member */
     int64_t uptime_s;
     int64_t history_since_s; /* Unix time of the oldest change that is kept; 0: there is none */
     pid_t keeper;
-    uint64_t failed_commits, dropped_writes, lock_repairs;
+    uint64_t failed_commits, dropped_writes, lock_repairs, old_reads;
     int next_level; /* to which the cluster could be raised now; 0: none */
     int may_fail;   /* how many more voters; -1: there is no majority, or this is a reader */
     const char *reads; /* how they are answered now */

@@ -43,6 +43,7 @@ struct creation *creation_new(struct fs *fs, struct inode *in, uint64_t parent, 
     c->parent = parent;
     c->name_len = strlen(name);
     memcpy(c->name, name, c->name_len + 1);
+    c->name_hash = store_name_hash(parent, name, c->name_len);
     c->made_ns = c->mtime_ns = c->ctime_ns = clock_realtime_ns();
     DL_PREPEND(fs->inodes->creations, c);
     in->creation = c;

@@ -34,8 +34,10 @@ struct creation { /* of an inode that is LOCAL or SENT */
     uint64_t parent;
     char name[STORE_NAME_MAX + 1];
     size_t name_len;
+    uint64_t name_hash;  /* store_name_hash of the two */
     pid_t session;       /* whose processes find the name */
     uint32_t mode, uid, gid;
+    uint32_t was_set;    /* STORE_ATTR_*: which of them a chmod or a chown has set */
     int64_t mtime_ns;    /* of the last write; or what utimens has set since */
     int64_t ctime_ns;    /* of the last change */
     int64_t made_ns;     /* when open(2) was called */

@@ -10,6 +10,7 @@
 #include "fs/mount/file/dirty.h"
 #include "fs/mount/file/dropped.h"
 #include "fs/mount/file/holder.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
 #include "fs/mount/file/size.h"
@@ -31,6 +32,7 @@ struct handle *handle_new(struct fs *fs, struct inode *in, int flags, const stru
     h->writable = (flags & O_ACCMODE) != O_RDONLY;
     h->append = flags & O_APPEND;
     h->sync = flags & O_DSYNC; /* a bit of O_SYNC */
+    h->own_trunc = flags & O_TRUNC;
     h->uid = ctx->uid;
     h->opened_ns = clock_boottime_ns();
     h->tid = ctx->pid;
@@ -116,6 +118,8 @@ void handle_unref(struct handle *h)
         return;
     assert(!h->in_flight); /* a commit has a reference */
     handle_drop_edits(h);
+    if (h->note && (h->note->bits & NOTE_RELEASED))
+        noted_release(h);
     content_unref(h->base);
     content_unref(h->offer);
     content_unref(h->paged);
@@ -133,7 +137,7 @@ void handle_give_edits(struct handle *h, struct edits *out)
     assert(!out->n);
     *out = h->edits;
     h->edits = (struct edits){0};
-    h->dirty = h->wrote = h->lent = h->kills_priv = false;
+    h->dirty = h->wrote = h->lent = h->kills_priv = h->replaced = false;
     h->bare = 0;
     dirty_note(h);
 }
@@ -143,6 +147,7 @@ void handle_drop_edits(struct handle *h)
     struct edits edits = {0};
 
     handle_give_edits(h, &edits);
+    h->rights = (struct rights){0};
     edits_fini(&edits);
 }
 
@@ -153,10 +158,17 @@ void handle_void_edits(struct handle *h)
     h->base_old = true;
 }
 
+bool handle_has_new_content(const struct handle *h)
+{
+    return h->truncates || h->whole_in_flight || edits_are_whole(&h->edits);
+}
+
 void handle_lose_edits(struct handle *h, int err)
 {
     if (h->dirty)
         dropped_note(h, qfs_strerror(err));
+    if (h->dirty || (!h->failed && !h->broken))
+        loss_note(h, (struct loss_of){err, .is_new_content = handle_has_new_content(h)});
     holder_pages_lost(h, err);
     handle_drop_edits(h);
     h->has_view = false;
@@ -167,7 +179,7 @@ void handle_fail(struct handle *h, int err)
 {
     bool from_nothing = h->makes && h->store_size == 0 && !h->in_flight; /* made by O_EXCL, as cp does, and still empty */
 
-    if (creation_is_local(h->in) || edits_are_whole(&h->edits) || from_nothing)
+    if (creation_is_local(h->in) || edits_are_whole(&h->edits) || h->truncates || from_nothing)
         handle_lose_edits(h, err); /* else an old content remains, and is changed as far as the edits came */
 }
 
@@ -338,6 +350,7 @@ void handle_settled(struct handle *h, struct sent_edits *sent)
     if (h->sent)
         LL_DELETE(h->sent, sent);
     h->in_flight--;
+    h->rights = (struct rights){0}; /* none are set while a commit is on its way */
     h->cuts = h->cuts && (h->in_flight || h->dirty);
     h->base_old = true;
     renew_offers(h->in);
@@ -513,6 +526,7 @@ int handle_write(struct handle *h, const void *data, size_t size, off_t off, boo
         handle_touched(h);
     h->has_pages = paged || (h->has_pages && (h->dirty || h->in_flight));
     h->dirty = h->wrote = true;
+    h->replaced = false;
     h->bare = 0;
     dirty_note(h);
     return 0;
@@ -544,7 +558,7 @@ int handle_truncate(struct handle *h, int64_t size)
     size_changed(h->fs, h->in);
     h->size = size;
     h->dirty = h->cuts = true;
-    h->truncates = false;
+    h->truncates = h->replaced = false;
     h->bare = 0;
     h->kills_priv = h->uid != 0;
     h->size_crossed = false;

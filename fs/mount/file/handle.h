@@ -18,6 +18,7 @@
 #include "fs/mount/file/content.h"
 #include "fs/mount/file/edits.h"
 #include "fs/mount/file/inode.h"
+#include "fs/mount/file/rights.h"
 
 /* The edits of a commit under a lock or with pages, while it is on its way. Pages of mappings cannot wait for it,
  * and have to show these edits on top of the newest version, which may have them already. */
@@ -39,6 +40,8 @@ struct handle {
     /* The open call. */
     bool readable, writable, append;
     bool truncates; /* O_TRUNC of an empty file: no reason for a commit, but the first one begins with it */
+    bool own_trunc; /* it was opened with O_TRUNC */
+    bool apart;     /* so was another open file of its process, which has several threads: order.h */
     bool sync;      /* O_SYNC or O_DSYNC: each write commits */
     pid_t tid, tgid; /* the opener: thread and process; 0: of another pid namespace */
     pid_t session;   /* of the opener */
@@ -57,6 +60,7 @@ struct handle {
     bool began;            /* the begin of this version was read; who reads it again gets the newest one */
     bool in_middle;        /* the last read ended before the end of the file */
     bool was_read;         /* at all, in whichever version */
+    bool was_counted;      /* by reread.c */
     bool rereads;          /* it was read from the begin more than once */
     int64_t chosen_ns;     /* when a stat has chosen the version of the next read; 0: none has */
     bool at_end;           /* the last read found nothing */
@@ -91,6 +95,9 @@ struct handle {
     int64_t written_ns; /* last write, by clock_boottime_ns */
     int64_t mtime_ns;   /* last write, by the wall clock; or what utimens has set since */
     int64_t ctime_ns;   /* last change, by the wall clock */
+    struct rights rights; /* they take effect with its next commit */
+    size_t whole_in_flight; /* commits of a new content on their way */
+    bool replaced;      /* since its last write another thread has begun and committed a new content */
     bool kills_priv;    /* suid and sgid fall with the commit: somebody other than root has written since the last chmod */
 
     /* Locks: flock.c. */
@@ -162,6 +169,8 @@ void handle_take_offer(struct handle *h, pid_t tid, size_t size);               
 /* Whether it is clean and shows an older content than that of `attr`. */
 bool handle_is_behind(const struct handle *h, const struct store_attr *attr);
 void handle_attr(const struct handle *h, struct store_attr *attr); /* puts its size and times into `attr` */
+/* Whether what it has not committed yet begins with a truncation to 0. */
+bool handle_has_new_content(const struct handle *h);
 /* A write has failed. A new content that is not complete is dropped, and writes fail until the file
  * is closed or emptied. Appends and changes within an old content stay. */
 void handle_fail(struct handle *h, int err);

@@ -94,10 +94,13 @@ struct found {
     uint64_t node; /* 0: none */
 };
 enum { FOUND_MAX = 1024 };
+enum { REREAD_PATHS_MAX = 1024 };
 
 struct inode_table {
     struct found found[FOUND_MAX];             /* by thread id */
     struct sent_back sent_back[SENT_BACK_MAX]; /* by thread id */
+    uint64_t reread_paths[REREAD_PATHS_MAX];   /* a ring of hashes: commit/reread.c has logged these */
+    size_t n_reread_paths;
     struct inode *by_node;
     struct creation *creations;    /* all files in the making */
     struct dirty_count *dirty;     /* by uid */

@@ -66,19 +66,33 @@ void noted_file(const struct handle *h)
 {
     const struct content *shown = h->in->runs ? h->in->program : h->base_old ? NULL : h->base;
     /* After the daemon has left, an unlock cannot fetch the changed pages of a mapping. */
-    const uint32_t stay =
-        NOTE_SERVED | NOTE_WROTE | bit(h->fs->has_left && h->in->mapped, NOTE_LOCKED);
+    const uint32_t stay = NOTE_SERVED | NOTE_WROTE | NOTE_RELEASED |
+                          bit(h->fs->has_left && h->in->mapped, NOTE_LOCKED);
     struct note *n = h->note;
 
     if (!n)
         return;
     n->file.rev = shown ? shown->rev : 0;
     n->file.content = shown ? shown->id : 0;
+    n->file.name = h->in->creation ? h->in->creation->name_hash : 0;
+    n->file.chosen_ns = h->chosen_ns;
     n->bits = (n->bits & stay) | bit(noted_has_writes(h) || h->failed || h->broken, NOTE_WROTE) |
               bit(h->n_locks || h->lock_lost, NOTE_LOCKED) | bit(h->in->mapped, NOTE_MAPPED) |
               bit(h->in->runs, NOTE_RUNS) | bit(h->began, NOTE_BEGAN) |
               bit(h->in_middle, NOTE_IN_MIDDLE) | bit(h->at_end, NOTE_AT_END) |
-              bit(h->was_read, NOTE_WAS_READ) | bit(h->follows, NOTE_FOLLOWS);
+              bit(h->was_read, NOTE_WAS_READ) | bit(h->follows, NOTE_FOLLOWS) |
+              bit(!handle_has_new_content(h), NOTE_IN_PLACE) |
+              bit((h->failed || h->broken) && !h->dirty && !h->in_flight, NOTE_MARKED);
+}
+
+void noted_release(struct handle *h)
+{
+    if (h->note && (h->dirty || h->in_flight)) {
+        h->note->bits |= NOTE_RELEASED;
+    } else if (h->note) {
+        note_free(h->fs->notebook, h->note);
+        h->note = NULL;
+    }
 }
 
 void noted_files(struct fs *fs, uint64_t node)

@@ -11,6 +11,9 @@ void noted_node(const struct inode *in); /* after each change of what its note h
 
 enum note_kind noted_file_begin(void *handle, struct note *n); /* an opened_note_cb */
 void noted_file(const struct handle *h);                       /* as noted_node */
+/* The kernel has released it. Its note ends, unless a crash could still lose a commit. Then this
+ * has to be called again. */
+void noted_release(struct handle *h);
 /* All open files of a node. A request or a commit for one of them can change what the others show.
  */
 void noted_files(struct fs *fs, uint64_t node);

@@ -5,6 +5,7 @@
 #include <grp.h>
 #include <linux/capability.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,10 +17,13 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 #include "store/base/fds.h"
+#include "store/base/log.h"
 
+enum { RESPAWN_MS = 100 }; /* a supervisor that fails at once is not started more often */
 enum { NO_SOCKET = -2, CLOSE_WAIT_MS = 2000, CLOSE_LOOK_MS = 5, NOBODY = 65534, HARMLESS_BYTES = 128 << 20, HARMLESS_CPU_S = 20 };
 
 /* ---- A helper ---- */
@@ -114,12 +118,12 @@ static int receive_socket(int control, uint8_t *kind)
 /* Signals that may be sent to a whole group or unit: the daemon decides when to end. */
 static const int not_ours[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
 
-static _Noreturn void supervisor_main(const struct helper_kind *kinds, int control, int kept)
+void helpers_supervise(const struct helper_kind kinds[HELPER_N], int control, int kept)
 {
     uint8_t kind = 0;
     int sock;
 
-    prctl(PR_SET_NAME, "qfs-helpers");
+    prctl(PR_SET_NAME, HELPERS_NAME);
     setsid(); /* the daemon may still be in the process group of its caller */
     helper_keep_only(control, kept);
     if (chdir("/"))
@@ -147,13 +151,56 @@ static _Noreturn void supervisor_main(const struct helper_kind *kinds, int contr
     _exit(0);
 }
 
+/* ---- Starting a process again ---- */
+
+enum { SPAWN_WORDS = 4 }; /* the name, two descriptors, and a word */
+
+/* /proc/self/exe is the program that runs, also after an upgrade has replaced its file. */
+pid_t helper_spawn(const char *name, int type, int kept, const char *word, int *sock)
+{
+    char numbers[2][16];
+    char *const argv[SPAWN_WORDS + 1] = {(char *)name, numbers[0], numbers[1], (char *)word, NULL};
+    posix_spawn_file_actions_t actions;
+    int ends[2], error;
+    pid_t pid = -1;
+
+    if (socketpair(AF_UNIX, type | SOCK_CLOEXEC, 0, ends))
+        return -1;
+    kept = kept < 0 ? ends[1] : kept;
+    snprintf(numbers[0], sizeof numbers[0], "%d", ends[1]);
+    snprintf(numbers[1], sizeof numbers[1], "%d", kept);
+    error = posix_spawn_file_actions_init(&actions);
+    if (!error) {
+        error = posix_spawn_file_actions_adddup2(&actions, ends[1], ends[1]); /* this clears FD_CLOEXEC */
+        error = error ? error : posix_spawn_file_actions_adddup2(&actions, kept, kept);
+        error = error ? error : posix_spawn(&pid, "/proc/self/exe", &actions, NULL, argv, environ);
+        posix_spawn_file_actions_destroy(&actions);
+    }
+    close(ends[1]);
+    if (error)
+        close(ends[0]);
+    else
+        *sock = ends[0];
+    errno = error;
+    return error ? -1 : pid;
+}
+
+bool helper_is_spawned(const char *name, int argc, char *argv[], struct helper_spawned *out)
+{
+    if (argc != SPAWN_WORDS || strcmp(argv[0], name))
+        return false;
+    *out = (struct helper_spawned){.sock = atoi(argv[1]), .kept = atoi(argv[2]), .word = argv[3]};
+    return true;
+}
+
 /* ---- The daemon ---- */
 
-int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], int keep, struct buf *why)
+int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], int keep, const char *word, struct buf *why)
 {
     int ends[2] = {-1, -1};
     pid_t me = getpid();
 
+    *h = (struct helpers){.mutex = PTHREAD_MUTEX_INITIALIZER, .kept = keep, .word = word};
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends)) {
         buf_printf(why, "cannot prepare the process that starts helpers: %s", strerror(errno));
         return QE_IO;
@@ -162,11 +209,12 @@ int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], in
     h->supervisor = fork();
     if (h->supervisor == 0) {
         die_with(me);
-        supervisor_main(kinds, ends[1], keep);
+        helpers_supervise(kinds, ends[1], keep);
     }
     close(ends[1]);
     if (h->supervisor > 0) {
         h->control = ends[0];
+        h->are_wanted = true;
         return 0;
     }
     buf_printf(why, "cannot start the process that starts helpers: %s", strerror(errno));
@@ -174,7 +222,8 @@ int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], in
     return QE_IO;
 }
 
-int helpers_hire(struct helpers *h, enum helper kind, int *out)
+/* As helpers_hire, but QE_IO says that the supervisor is gone. */
+static int ask_supervisor(const struct helpers *h, enum helper kind, int *out)
 {
     int ends[2], err;
     uint8_t byte = (uint8_t)kind;
@@ -200,6 +249,41 @@ int helpers_hire(struct helpers *h, enum helper kind, int *out)
     return err;
 }
 
+/* The helpers of the dead supervisor have died with it. The new one ends when `control` does. */
+static bool replace_supervisor(struct helpers *h)
+{
+    const int64_t now = clock_boottime_ns();
+    int status = 0;
+
+    if (h->supervisor > 0) {
+        log_warn("helper", "the process %s has died: it is started again pid=%d", HELPERS_NAME, (int)h->supervisor);
+        close(h->control);
+        kill(h->supervisor, SIGKILL);
+        waitpid(h->supervisor, &status, 0);
+        h->supervisor = 0;
+    }
+    if (!(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) && h->spawned_ns && now - h->spawned_ns < RESPAWN_MS * INT64_C(1000000))
+        return false;
+    h->spawned_ns = now;
+    h->supervisor = helper_spawn(HELPERS_NAME, SOCK_SEQPACKET, h->kept, h->word, &h->control);
+    return h->supervisor > 0;
+}
+
+int helpers_hire(struct helpers *h, enum helper kind, int *out)
+{
+    int err = QE_IO;
+
+    if (!h->word) /* none was ever forked */
+        return err;
+    pthread_mutex_lock(&h->mutex);
+    if (h->are_wanted && h->supervisor > 0)
+        err = ask_supervisor(h, kind, out);
+    if (h->are_wanted && err == QE_IO)
+        err = replace_supervisor(h) && !ask_supervisor(h, kind, out) ? 0 : QE_AGAIN;
+    pthread_mutex_unlock(&h->mutex);
+    return err;
+}
+
 int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *sock)
 {
     const struct timeval wait = {.tv_sec = (time_t)(wait_ms / 1000), .tv_usec = (suseconds_t)(wait_ms % 1000 * 1000)};
@@ -216,14 +300,21 @@ int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *
 
 void helpers_stop(struct helpers *h)
 {
+    if (!h->word)
+        return;
+    pthread_mutex_lock(&h->mutex);
+    h->are_wanted = false;
     if (h->supervisor > 0)
-        shutdown(h->control, SHUT_RDWR); /* others may still ask: it is closed when there are none */
+        shutdown(h->control, SHUT_RDWR);
+    pthread_mutex_unlock(&h->mutex);
 }
 
 void helpers_close(struct helpers *h)
 {
     const struct timespec pause = {.tv_nsec = CLOSE_LOOK_MS * 1000000L};
 
+    if (h->word)
+        close(h->kept);
     if (h->supervisor <= 0)
         return;
     close(h->control);

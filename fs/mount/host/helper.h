@@ -3,13 +3,15 @@
  *
  * A supervisor is forked before the daemon has a thread or /dev/fuse open, and forks the helpers.
  * So the daemon can have one at any time without forking itself. All end with the daemon
- * (PDEATHSIG, and the end of their sockets).
+ * (PDEATHSIG, and the end of their sockets). If the supervisor dies, the daemon executes its own
+ * program for a new one.
  *
  *     daemon ── control ──> supervisor: forks a helper for each socket that arrives on `control`
  *        └───── socket ───> helper */
 #ifndef QFS_FS_HELPER_H
 #define QFS_FS_HELPER_H
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
@@ -24,16 +26,24 @@ struct helper_kind {
 };
 enum helper { HELPER_REPLAYER, HELPER_UNPACKER, HELPER_N }; /* which of the kinds */
 
+#define HELPERS_NAME "qfs-helpers"
+
 struct helpers {
-    int control;      /* to the supervisor */
-    pid_t supervisor; /* 0: there is none */
+    pthread_mutex_t mutex; /* for all below, once there are threads */
+    int control;           /* to the supervisor */
+    pid_t supervisor;      /* 0: it has died, or none is wanted */
+    bool are_wanted;
+    int kept;              /* these two are for the next supervisor */
+    const char *word;
+    int64_t spawned_ns;    /* when one was last started again */
 };
 
-/* Forks the supervisor, which keeps the descriptor `keep` for its helpers. There must be no other
- * thread yet. 0, or QE_IO with a sentence. */
-int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], int keep, struct buf *why);
-/* Asks for a helper. `sock` gets our end of a SOCK_SEQPACKET. QE_AGAIN: there is no descriptor or
- * memory now; QE_IO: the supervisor is gone. Any thread. */
+/* Forks the supervisor, which keeps the descriptor `keep` for its helpers. `keep` belongs to `h` from now on, and `word` is
+ * borrowed. There must be no other thread yet. 0, or QE_IO with a sentence. */
+int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], int keep, const char *word, struct buf *why);
+_Noreturn void helpers_supervise(const struct helper_kind kinds[HELPER_N], int control, int kept); /* the life of a supervisor */
+/* Asks for a helper. `sock` gets our end of a SOCK_SEQPACKET. QE_AGAIN: there is no descriptor, memory or supervisor
+ * now; QE_IO: no more helpers are wanted. Any thread. */
 int helpers_hire(struct helpers *h, enum helper kind, int *sock);
 /* The same for a thread that waits for the helper: each send and receive fails after `wait_ms`. */
 int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *sock);
@@ -41,6 +51,16 @@ int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *
 void helpers_stop(struct helpers *h);
 /* The same, and waits until the supervisor has ended. There must be no other thread. */
 void helpers_close(struct helpers *h);
+
+/* What a process gets that is started by execution of this program. */
+struct helper_spawned {
+    int sock, kept; /* `kept` may be `sock` */
+    const char *word;
+};
+/* Starts a process of that name, which a daemon with threads cannot do by fork alone. The process and `*sock` get the two
+ * ends of a socket of that `type`. Returns its pid, or -1 with errno. `kept` may be -1. */
+pid_t helper_spawn(const char *name, int type, int kept, const char *word, int *sock);
+bool helper_is_spawned(const char *name, int argc, char *argv[], struct helper_spawned *out);
 
 /* In a forked process: closes all that the daemon had open, but for two descriptors. */
 void helper_keep_only(int a, int b);

@@ -112,7 +112,9 @@ void note_free(struct notebook *book, struct note *n)
 
 struct note *note_of(struct notebook *book, uint64_t fh)
 {
-    return fh < book->n_notes && book->notes[fh].kind >= NOTE_FILE ? &book->notes[fh] : NULL;
+    struct note *n = fh < book->n_notes ? &book->notes[fh] : NULL;
+
+    return n && n->kind >= NOTE_FILE && n->kind <= NOTE_CONTROL ? n : NULL;
 }
 
 void notebook_set_worker(struct notebook *book, pid_t old, pid_t pid)

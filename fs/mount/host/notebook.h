@@ -23,8 +23,15 @@ enum {
     NOTEBOOK_VIEWS = 1 << 16,
 };
 
-/* The kinds from NOTE_FILE on are open files. */
-enum note_kind { NOTE_FREE, NOTE_NODE, NOTE_TRANSACTION, NOTE_FILE, NOTE_DIRECTORY, NOTE_CONTROL };
+enum note_kind {
+    NOTE_FREE,
+    NOTE_NODE,
+    NOTE_TRANSACTION,
+    NOTE_FILE, /* this one and the next two are open files */
+    NOTE_DIRECTORY,
+    NOTE_CONTROL,
+    NOTE_LOSS,
+};
 enum note_bit {
     NOTE_ASKED = 1 << 0, /* these two are as in struct inode */
     NOTE_STANDS_IN = 1 << 1,
@@ -37,11 +44,25 @@ enum note_bit {
     NOTE_AT_END = 1 << 8,
     NOTE_WAS_READ = 1 << 9,
     NOTE_FOLLOWS = 1 << 10,
-    NOTE_SERVED = 1 << 11, /* the present daemon has `object` */
-    NOTE_LOST = 1 << 12,   /* no daemon can go on with the open file */
+    NOTE_SERVED = 1 << 11,   /* the present daemon has `object` */
+    NOTE_LOST = 1 << 12,     /* no daemon can go on with the open file */
+    NOTE_IN_PLACE = 1 << 13, /* its writes are no new content */
+    NOTE_MARKED = 1 << 14,   /* their loss has its mark already */
+    NOTE_RELEASED = 1 << 15, /* no process has it open, but its commit is on its way */
 };
 
-/* A node of the live tree, a transaction, or an open file or directory. */
+/* The mark of lost writes: file/loss.h. */
+struct loss_facts {
+    uint64_t ino;
+    uint64_t name;        /* store_name_hash, if the file was in the making; else 0 */
+    int64_t version, rev; /* of the content that has stayed; 0: unknown */
+    uint32_t uid;
+    int32_t session;
+    uint32_t calls; /* enum loss_call: those that have not failed yet */
+    int32_t error;  /* the errno for fsync */
+};
+
+/* A node of the live tree, a transaction, an open file or directory, or a mark. */
 struct note {
     uint32_t kind, bits;
     uint64_t node;
@@ -57,7 +78,10 @@ struct note {
             uint64_t number;
             int32_t flags, tid, tgid, session;
             uint32_t uid;
+            uint64_t name;     /* as in struct loss_facts */
+            int64_t chosen_ns; /* as in struct handle */
         } file;
+        struct loss_facts loss;
         struct {
             uint64_t n, hash; /* of the names that are being listed */
             uint32_t uid;

@@ -66,6 +66,14 @@ pid_t proc_parent(pid_t tid)
     return proc_read_text(tid, "status", text, sizeof text) > 0 && proc_find_field(text, "\nPPid:", 10, &parent) ? (pid_t)parent : 0;
 }
 
+bool proc_has_threads(pid_t tid)
+{
+    char text[PROC_STATUS_MAX];
+    uint64_t n;
+
+    return proc_read_text(tid, "status", text, sizeof text) > 0 && proc_find_field(text, "\nThreads:", 10, &n) && n > 1;
+}
+
 /* When the thread began, in ticks since boot: field 22 of /proc/TID/stat. 0: not known. */
 static uint64_t start_of(pid_t tid)
 {

@@ -26,6 +26,8 @@ pid_t proc_tgid(pid_t tid);
 pid_t proc_parent(pid_t tid);
 /* Whether the thread belongs to the process `tgid`. */
 bool proc_is_in(pid_t tid, pid_t tgid);
+/* Whether the process of a thread has other threads. */
+bool proc_has_threads(pid_t tid);
 /* Whether there is a process of that number. */
 bool proc_exists(pid_t tgid);
 /* Whether it is process 1, or one for which systemd waits, such as a generator. These share its cgroup. */

@@ -75,8 +75,7 @@ static void hire(struct replay *r)
         c->refused = true;
         return;
     }
-    if (err) {
-        log_error("replay", "cannot have a worker: changes of other members are not told to watchers until this is mounted again");
+    if (err) { /* the daemon stops */
         c->gone = true;
         return;
     }

@@ -153,7 +153,7 @@ void keeper_main(int daemon)
     struct keeper k = {.daemon = daemon, .caller = -1};
     sigset_t term;
 
-    prctl(PR_SET_NAME, "qfs-linger");
+    prctl(PR_SET_NAME, KEEPER_NAME);
     setsid();
     helper_keep_only(daemon, daemon);
     sigemptyset(&term);

@@ -12,7 +12,9 @@ enum keeper_fd {
 };
 /* Later it may send one byte, which says that it reads no more requests. */
 
-/* The life of a forked keeper. `daemon` is a stream socket that ends with the daemon. */
+#define KEEPER_NAME "qfs-linger"
+
+/* The life of a keeper. `daemon` is a stream socket that ends with the daemon. */
 _Noreturn void keeper_main(int daemon);
 
 #endif

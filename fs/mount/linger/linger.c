@@ -13,6 +13,7 @@
 #include "fs/mount/host/handover.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/host/device.h"
+#include "fs/mount/host/helper.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/features.h"
 #include "fs/mount/host/proc.h"
@@ -213,6 +214,8 @@ static bool give_to_keeper(struct fs *fs)
     return is_given;
 }
 
+static void do_without_keeper(struct fs *fs);
+
 /* A member serves also if it cannot have a keeper, as on a full disk. */
 int linger_hold(struct fs *fs)
 {
@@ -234,7 +237,7 @@ int linger_hold(struct fs *fs)
         fs->notebook->mount = describe_mount(fs);
     if (!fs->notebook || !give_to_keeper(fs)) {
         log_warn("linger", "cannot give the mount to a keeper: %s", strerror(errno));
-        linger_lost(fs);
+        do_without_keeper(fs);
     }
     return 0;
 }
@@ -323,18 +326,21 @@ static void send_back_held(struct fs *fs)
     l->leave_ns = 0;
 }
 
-static void end_keeper(struct fs *fs)
+/* Returns the keeper's status, as waitpid(2) gives it. */
+static int end_keeper(struct fs *fs)
 {
     struct lingering *l = fs->linger;
+    int status = 0;
 
     if (fs->keeper) {
         kill(fs->keeper, SIGKILL);
-        waitpid(fs->keeper, NULL, 0);
+        waitpid(fs->keeper, &status, 0);
     }
     if (l->listens)
         handover_unlink(fs->opt->dir);
     fs->keeper = 0;
     l->listens = false;
+    return status;
 }
 
 void linger_dismiss(struct fs *fs)
@@ -343,10 +349,34 @@ void linger_dismiss(struct fs *fs)
     send_back_held(fs);
 }
 
-void linger_lost(struct fs *fs)
+static bool replace_keeper(struct fs *fs)
+{
+    struct lingering *l = fs->linger;
+    pid_t pid;
+
+    log_warn("linger", "the process %s was killed: it is started again", KEEPER_NAME);
+    close(l->to_keeper);
+    l->to_keeper = -1;
+    pid = helper_spawn(KEEPER_NAME, SOCK_STREAM, -1, "", &l->to_keeper);
+    fs->keeper = pid < 0 ? 0 : pid;
+    return fs->keeper && give_to_keeper(fs);
+}
+
+static void do_without_keeper(struct fs *fs)
 {
     end_keeper(fs);
     features_lack(fs, LACKS_KEEPER);
+}
+
+/* SIGTERM comes when a whole unit is to end. A keeper that has failed by itself would fail again.
+ */
+void linger_lost(struct fs *fs)
+{
+    const int status = end_keeper(fs);
+    const bool was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
+
+    if (!was_killed || fs->stage != FS_SERVING || fs->has_left || !replace_keeper(fs))
+        do_without_keeper(fs);
 }
 
 bool linger_leave(struct fs *fs)

@@ -6,6 +6,7 @@
 
 #include "fs/mount/control/control.h"
 #include "fs/mount/file/dropped.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
 #include "fs/mount/file/program.h"
@@ -120,6 +121,7 @@ static int revive_file(struct fs *fs, struct note *n)
     h->at_end = n->bits & NOTE_AT_END;
     h->was_read = n->bits & NOTE_WAS_READ;
     h->follows = n->bits & NOTE_FOLLOWS;
+    h->chosen_ns = n->file.chosen_ns;
     if (!h->failed && h->base && (n->bits & NOTE_RUNS))
         program_runs(h);
     if ((n->bits & NOTE_MAPPED) && !in->mapped)
@@ -140,6 +142,10 @@ static int spread_loss(struct fs *fs, struct note *n)
     if (!h || !h->writable || !(n->bits & NOTE_WROTE))
         return 0;
     dropped_note(h, "the member has restarted, and only what was committed stays");
+    if (!(n->bits & NOTE_MARKED))
+        loss_note(h, (struct loss_of){QE_STALE, .is_new_content = !(n->bits & NOTE_IN_PLACE)});
+    if (n->bits & NOTE_RELEASED)
+        return 0;
     h->lock_lost = true;
     for (struct handle *other = handle_first(h->in); other; other = handle_next(other))
         if (other->writable && other->session == h->session)
@@ -152,11 +158,15 @@ static int spread_loss(struct fs *fs, struct note *n)
 static int drop_lost(struct fs *fs, struct note *n)
 {
     struct handle *h = handle_of(n);
+    const bool is_released = n->bits & NOTE_RELEASED;
 
-    (void)fs;
-    if (!h || !h->failed || h->lock_lost)
+    if (!is_released && (!h || !h->failed || h->lock_lost))
         return 0;
     n->bits = (n->bits | NOTE_LOST) & ~(uint32_t)NOTE_SERVED;
+    if (is_released)
+        note_free(fs->notebook, n);
+    if (!h)
+        return 0;
     h->note = NULL;
     h->released = true;
     handle_unref(h);
@@ -168,10 +178,10 @@ int revive_all(struct fs *fs, struct notebook *book)
     static const struct {
         enum note_kind kind;
         revive_cb revive;
-    } passes[] = {{NOTE_NODE, revive_alias},     {NOTE_FILE, revive_file},
-                  {NOTE_FILE, spread_loss},      {NOTE_FILE, drop_lost},
-                  {NOTE_NODE, sift_node},        {NOTE_DIRECTORY, dir_revive},
-                  {NOTE_TRANSACTION, txn_revive}};
+    } passes[] = {{NOTE_NODE, revive_alias},    {NOTE_LOSS, loss_revive},
+                  {NOTE_FILE, revive_file},     {NOTE_FILE, spread_loss},
+                  {NOTE_FILE, drop_lost},       {NOTE_NODE, sift_node},
+                  {NOTE_DIRECTORY, dir_revive}, {NOTE_TRANSACTION, txn_revive}};
     int err;
 
     book->generation++;

@@ -8,6 +8,7 @@
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/size.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
@@ -99,6 +100,7 @@ static int attr_told_by(struct fs *fs, fuse_ino_t node, pid_t tid, int fd, const
     }
     if (asked)
         handle_attr(asked, out);
+    order_show_rights(in, tid, out);
     out->size = size_to_tell(in, out->size, SIZE_FOR_PROGRAM);
     return 0;
 }
@@ -301,7 +303,58 @@ static void attr_set_creation(struct creation *c, const struct store_op *op)
         c->gid = op->gid;
     if (op->valid & STORE_ATTR_MTIME)
         c->mtime_ns = op->mtime_ns;
+    c->was_set |= op->valid & (STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID);
     c->ctime_ns = clock_realtime_ns();
+}
+
+/* Another process has taken the name of a file that the caller's session is making. Both are one file to the caller. */
+static void attr_set_namesake(struct fs *fs, pid_t tid, const struct store_op *op)
+{
+    struct store_attr attr;
+
+    for (struct creation *c = fs->inodes->creations; c; c = c->next)
+        if (creation_is_local(c->in) && c->session == proc_session(tid) &&
+            !store_lookup(fs->reader, STORE_HEAD, c->parent, c->name, c->name_len, &attr) && attr.ino == op->ino)
+            attr_set_creation(c, op);
+}
+
+int attr_check_committed(fuse_req_t req, const struct inode *in, unsigned want)
+{
+    const uid_t uid = fuse_req_ctx(req)->uid;
+    struct store_attr a;
+    struct perm who;
+    int err;
+
+    if (uid == 0 || !order_has_rights(in) || store_getattr(fs_of(req)->reader, STORE_HEAD, in->ino, &a) || uid == a.uid)
+        return 0;
+    if (!want)
+        return QE_PERM;
+    err = perm_of(req, &who);
+    if (err)
+        return err;
+    err = perm_allows(&who, a.mode, a.uid, a.gid, want) ? 0 : QE_ACCES;
+    perm_fini(&who);
+    return err;
+}
+
+/* A chmod or a chown of a file that the store has. If the caller's script has replaced its content, they go with that commit,
+ * and `op` loses them. So does a time that is set by the same call. 0 or QE_*. */
+static int attr_set_rights(fuse_req_t req, const struct inode *in, struct store_op *op)
+{
+    struct fs *fs = fs_of(req);
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    struct store_attr now;
+
+    if (store_getattr(fs->reader, STORE_HEAD, op->ino, &now) || !S_ISREG(now.mode))
+        return 0;
+    if (in && order_set_rights(in, ctx->pid, op, &now)) {
+        op->valid = 0;
+        return 0;
+    }
+    if (loss_take(fs, op->ino, LOSS_RIGHTS, ctx))
+        return QE_IO;
+    attr_set_namesake(fs, ctx->pid, op);
+    return in ? attr_check_committed(req, in, 0) : 0;
 }
 
 /* Of a file that is deleted and still open: only those who have it open see them. */
@@ -389,11 +442,13 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         h->mtime_ns = op.mtime_ns;
         h->ctime_ns = clock_realtime_ns();
     }
+    if (!err && (op.valid & RIGHTS_VALID) && !creation_is_private(fs, in))
+        err = attr_set_rights(req, in, &op);
     if (err) {
         fuse_reply_err(req, fs_errno(err));
         return;
     }
-    for (struct handle *o = in && (op.valid & STORE_ATTR_MODE) ? in->handles : NULL; o; o = o->next)
+    for (struct handle *o = in && (valid & FUSE_SET_ATTR_MODE) ? in->handles : NULL; o; o = o->next)
         o->kills_priv = false; /* what was written before this chmod does not undo it */
     if (creation_is_local(in)) {
         attr_set_creation(in->creation, &op);

@@ -15,8 +15,10 @@
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
+#include "fs/mount/commit/reread.h"
 #include "fs/mount/file/dirty.h"
 #include "fs/mount/file/kept.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/mirror.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
@@ -88,6 +90,8 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
             order_break(h, err);
     } else if (!err) {
         h->truncates = (flags & O_TRUNC) && !holder_lock_of(h);
+        if (flags & O_TRUNC)
+            loss_emptied(h);
     }
     if (!err && !h->writable)
         err = handle_peek(h, ctx->pid);
@@ -148,6 +152,8 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 
     if (!err && !again && seems_empty(in, fi->flags) && file_send_back(fs, tid))
         err = QE_STALE;
+    if (!err && (fi->flags & O_ACCMODE) != O_WRONLY)
+        err = attr_check_committed(req, in, PERM_READ);
     if (!err)
         err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
     if (err) {
@@ -443,6 +449,7 @@ static int file_read_page(struct handle *mapper, size_t size, off_t off, const v
     struct handle *h = file_pager(mapper, false);
     int err = file_may_read(h);
 
+    reread_note(h, mapper->tgid);
     if (!err)
         err = program_read_page(h, size, off, data, len);
     if (!err && *len < size)
@@ -460,6 +467,7 @@ static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t of
         kept_take_attributes(used->fs, used->in->node);
     }
     handle_take_offer(h, tid, size);
+    reread_note(h, tid);
     return err ? err : handle_read(h, size, off, data, len);
 }
 
@@ -485,6 +493,16 @@ static int file_may_write(struct handle *h, pid_t tid)
     return err ? err : replica_writable(h->fs->replica);
 }
 
+/* The content that it was to continue is lost. The rest of what it writes must not follow either. */
+static int file_refuse_append(struct handle *h)
+{
+    if (creation_is_local(h->in) && !h->edits.n)
+        commit_abandon(h); /* its open(2) has made the file */
+    if (!h->dirty)
+        h->broken = QE_IO;
+    return QE_IO;
+}
+
 /* Writes, and replies. `sync`: when it is committed. */
 static void file_put(fuse_req_t req, struct handle *used, const void *data, size_t size, off_t off, bool sync)
 {
@@ -494,6 +512,8 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
     if (!err)
         err = order_edit(used->in, &h, fuse_req_ctx(req)->pid);
     h->append = used->append; /* each WRITE says anew whether it appends */
+    if (!err && h->append && !handle_has_new_content(h) && loss_take(h->fs, h->in->ino, LOSS_APPEND, fuse_req_ctx(req)))
+        err = file_refuse_append(h);
     if (!err)
         err = handle_write(h, data, size, off, false);
     if (err) {
@@ -573,6 +593,8 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     size_t len = 0;
     int err = file_may_read(h);
 
+    reread_note(h, fuse_req_ctx(req)->pid);
+    file_handle(to)->append = false; /* the kernel refuses a copy to a file with O_APPEND, so fcntl(2) has cleared it */
     if (!err)
         err = handle_read(h, SIZE_MAX, from_off, &data, &len);
     if (!err && size < len)

@@ -9,6 +9,7 @@
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/file/asker.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/file/program.h"
 #include "fs/mount/file/size.h"
 #include "fs/mount/host/proc.h"
@@ -288,6 +289,16 @@ struct renaming {
     uint64_t replaced; /* node of a file in the making that has the new name; 0: none */
 };
 
+/* Whether the caller's script has lost what it wrote to the file of that name. */
+static bool name_has_lost(fuse_req_t req, uint64_t parent, struct store_bytes name)
+{
+    struct fs *fs = fs_of(req);
+    struct store_attr attr;
+
+    return fs->losses && !store_lookup(fs->reader, STORE_HEAD, parent, name.data, name.len, &attr) &&
+           loss_take(fs, attr.ino, LOSS_RENAME, fuse_req_ctx(req));
+}
+
 static void name_submit_rename(struct fs *fs, void *data, int err)
 {
     struct renaming *r = data;
@@ -297,6 +308,9 @@ static void name_submit_rename(struct fs *fs, void *data, int err)
 
     if (!err)
         err = replaced ? replica_writable(fs->replica) : QE_NOMEM;
+    if (!err && (name_has_lost(r->req, r->op.parent, r->op.name) ||
+                 ((r->op.flags & STORE_RENAME_EXCHANGE) && name_has_lost(r->req, r->op.parent2, r->op.name2))))
+        err = QE_IO;
     if (err) {
         fuse_reply_err(r->req, fs_errno(err));
         free(replaced);

@@ -90,6 +90,9 @@ void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s);
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi); /* through an open file, as by lseek to the end */
 void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi);
 void attr_statfs(fuse_req_t req);
+/* The kernel may have checked a call against rights that a script has set and not committed. Checks it against the committed ones.
+ * `want` is of PERM_*, or 0 for what only the owner may do. 0 or QE_*. */
+int attr_check_committed(fuse_req_t req, const struct inode *in, unsigned want);
 
 /* The attributes as the thread's session sees them. 0 or QE_*. */
 int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out);

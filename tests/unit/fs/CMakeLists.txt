@@ -34,7 +34,7 @@ endforeach()
 qfs_fs_unit(commit)
 target_link_libraries(unit_fs_commit PRIVATE store_kit)
 foreach(function pending_submit pending_awaited fuse_reply_err fuse_reply_write fuse_req_ctx fuse_req_userdata fuse_req_getgroups replica_writable
-        replica_glance replay_closed proc_session proc_tgid proc_is_in)
+        replica_glance replay_closed proc_session proc_tgid proc_is_in proc_has_threads)
     target_link_options(unit_fs_commit PRIVATE LINKER:--wrap=${function})
 endforeach()
 qfs_fs_unit(pending)

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "fs/mount/commit/commit.h"
+#include "fs/mount/file/loss.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/tree/tree.h"
@@ -49,6 +50,7 @@ void __wrap_replay_closed(struct fs *f, uint64_t fh, uint64_t ino, int64_t rev);
 pid_t __wrap_proc_session(pid_t tid);
 pid_t __wrap_proc_tgid(pid_t tid);
 bool __wrap_proc_is_in(pid_t tid, pid_t tgid);
+bool __wrap_proc_has_threads(pid_t tid);
 
 void __wrap_pending_submit(struct fs *f, struct store_command *cmd, const struct pending_call *call)
 {
@@ -134,6 +136,11 @@ bool __wrap_proc_is_in(pid_t tid, pid_t tgid)
     return __wrap_proc_tgid(tid) == tgid;
 }
 
+bool __wrap_proc_has_threads(pid_t tid)
+{
+    return tid % 10;
+}
+
 static int setup(void **state)
 {
     void *made = NULL;
@@ -156,7 +163,7 @@ static int teardown(void **state)
     for (size_t i = 0; i < n_sent; i++)
         buf_fini(&sent[i].bytes);
     memset(sent, 0, sizeof sent);
-    commit_close(&fs);
+    loss_close(&fs);
     assert_int_equal(atomic_load(&fs.n_open), 0);
     assert_int_equal(atomic_load(&fs.n_dirty), 0);
     assert_int_equal(atomic_load(&fs.dirty_bytes), 0);
