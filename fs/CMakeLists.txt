@@ -90,6 +90,7 @@ add_library(qfs_fs STATIC
     mount/commit/locks_record.c
     mount/commit/order.c
     mount/commit/reread.c
+    mount/commit/rules.c
     mount/control/at.c
     mount/control/at_name.c
     mount/control/at_rev.c
@@ -148,7 +149,9 @@ add_library(qfs_fs STATIC
     mount/file/asker.c
     mount/file/content.c
     mount/file/creation.c
+    mount/file/cursor.c
     mount/file/dirty.c
+    mount/file/draft.c
     mount/file/dropped.c
     mount/file/edits.c
     mount/file/handle.c
@@ -161,6 +164,7 @@ add_library(qfs_fs STATIC
     mount/file/noted.c
     mount/file/pages.c
     mount/file/program.c
+    mount/file/relation.c
     mount/file/rights.c
     mount/file/sharing.c
     mount/file/size.c

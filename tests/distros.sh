@@ -7,7 +7,7 @@
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=${BUILD_DIR:-$root/build}/distros
-tests=${TESTS:-^(mount/(start|tree|commit|exec|version|rename|lock|inotify|stream)|cluster/(three|members))$}
+tests=${TESTS:-^(mount/(start|tree|commit|exec|version|rename|lock|inotify|stream|linger|losses|locked)|cluster/(three|members))$}
 [ $# -gt 0 ] || { echo "usage: $0 SUITE..." >&2; exit 2; }
 command -v debootstrap >/dev/null || { echo "distros.sh needs debootstrap: apt-get install debootstrap" >&2; exit 1; }
 
@@ -30,9 +30,12 @@ quietly apt-get -q install -y --no-install-recommends dpkg-dev file
 quietly cmake --build /build/release --target package
 quietly apt-get -q install -y --allow-downgrades --no-install-recommends /build/release/quorumfs_*.deb
 mkdir -p /mnt/q
-quorumfs mount /var/lib/quorumfs/q /mnt/q
+quorumfs mount --linger 30s /var/lib/quorumfs/q /mnt/q
 echo hello >/mnt/q/greeting
-[ "$(cat /mnt/q/greeting)" = hello ]
+cp /mnt/q/greeting /mnt/q/copy # a newer libfuse knows a newer request for this
+[ "$(cat /mnt/q/copy)" = hello ]
+(exec 9<>/mnt/q/copy && flock 9 && echo HELLO >&9 && cp /mnt/q/copy /mnt/q/greeting)
+[ "$(cat /mnt/q/greeting)" = HELLO ]
 umount /mnt/q
 quorumfs check /var/lib/quorumfs/q >/dev/null
 rm -r /var/lib/quorumfs/q

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A script that has ignored a loss hears of it by its next call that counts on the writes.
+# shellcheck disable=SC2016
 load ../lib/harness
 load ../lib/linger
 setup_file() {

@@ -69,7 +69,8 @@ def free_addresses(count: int) -> list[str]:
     host = f"127.{1 + os.getpid() // 65536}.{os.getpid() // 256 % 256}.{os.getpid() % 256}"
     with contextlib.ExitStack() as stack:
         listeners = [stack.enter_context(socket.create_server((host, 0))) for _ in range(count)]
-        return [f"{host}:{listener.getsockname()[1]}" for listener in listeners]
+        ports = [listener.getsockname()[1] for listener in listeners]
+    return [f"{host}:{port}" for port in ports]
 
 
 def start_pair(directory: str, *options: str) -> list[Member]:

@@ -24,9 +24,10 @@
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/late.h"
-#include "fs/mount/commit/order.h"
+#include "fs/mount/commit/locked.h"
 #include "fs/mount/file/dropped.h"
 #include "fs/mount/file/loss.h"
+#include "fs/mount/file/relation.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/wait/look.h"
@@ -47,17 +48,24 @@ struct close_call {
  * has that descriptor too. RELEASE commits it then. */
 static bool is_last_close(const struct handle *h, pid_t tid, enum proc_table table)
 {
-    const bool whole = edits_are_whole(&h->edits);
+    const struct call c = call_by(h, tid);
+    const bool whole = draft_is_whole(&h->draft);
 
     if (table != PROC_WRITER)
         return table != PROC_UNKNOWN;
     for (const struct handle *o = h->apart ? h->in->handles : NULL; o; o = o->next)
-        if (!o->released && order_is_apart(o, h, tid))
-            return h->wrote;
+        if (relation_is_thread(&c, o))
+            return h->draft.wrote;
     for (const struct handle *o = whole ? h->next : h->in->handles; o; o = o->next) /* the newest come first */
-        if (o != h && o->writable && !o->released && (!whole || order_is_of_script(o, h, tid)))
-            return h->wrote;
+        if (o != h && o->writable && !o->released && (!whole || relation_is_script(&c, o)))
+            return h->draft.wrote;
     return false;
+}
+
+/* The same for another process than the opener: neither it nor a near relative has the file open. */
+static bool is_last_of_others(struct look seen)
+{
+    return seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed);
 }
 
 /* ---- Closes that end fcntl locks ---- */
@@ -76,7 +84,7 @@ static void unlocked(struct fs *fs, void *data, int err)
     struct close_unlock *u = data;
 
     (void)fs, (void)err;
-    fuse_reply_err(u->req, fs_errno(u->err ? u->err : u->h->failed));
+    fuse_reply_err(u->req, fs_errno(u->err ? u->err : draft_untold(&u->h->draft)));
     handle_unref(u->h);
     free(u);
 }
@@ -106,7 +114,7 @@ static void close_locked(fuse_req_t req, struct handle *h, uint64_t owner, bool 
     if (killed)
         unlock(h->fs, u, 0);
     else
-        commit_process(h, unlock, u);
+        locked_commit_edits(h, unlock, u);
 }
 
 /* ---- FLUSH ---- */
@@ -125,7 +133,7 @@ static void tell_unseen(struct fs *fs, enum close_unseen why)
  * the result. */
 static bool is_awaited(const struct handle *h, pid_t tid)
 {
-    return !h->dirty && h->in_flight && !proc_is_exiting(tid);
+    return !draft_is_dirty(&h->draft) && h->draft.in_flight && !proc_is_exiting(tid);
 }
 
 static void close_decided(fuse_req_t req, struct handle *h, uint64_t owner, bool due, bool killed)
@@ -135,17 +143,17 @@ static void close_decided(fuse_req_t req, struct handle *h, uint64_t owner, bool
     if (flock_has_ranges(h, owner)) {
         close_locked(req, h, owner, killed);
     } else if (due || is_awaited(h, fuse_req_ctx(req)->pid)) {
-        h->wrote = false;
+        h->draft.wrote = false;
         commit_start(h, &call);
     } else {
-        fuse_reply_err(req, fs_errno(h->failed));
+        fuse_reply_err(req, fs_errno(draft_untold(&h->draft)));
     }
 }
 
 /* Nothing is committed by this close. If it was the last one, RELEASE follows at once, and commits. */
 static void leave_to_release(struct handle *h)
 {
-    if (!h->dirty)
+    if (!draft_is_dirty(&h->draft))
         return;
     h->left = true;
     h->fs->left_ns = clock_boottime_ns();
@@ -156,7 +164,7 @@ static void leave_to_release(struct handle *h)
 static void close_undecided(fuse_req_t req, struct handle *h, uint64_t owner)
 {
     leave_to_release(h);
-    if (h->dirty && !flock_has_ranges(h, owner))
+    if (draft_is_dirty(&h->draft) && !flock_has_ranges(h, owner))
         fuse_reply_err(req, fs_errno(QE_TIMEDOUT));
     else
         close_decided(req, h, owner, false, false);
@@ -175,7 +183,7 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
     struct handle *h = c->h;
-    bool due = h->dirty && (c->by_opener ? is_last_close(h, fuse_req_ctx(c->req)->pid, seen.table) : seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed));
+    bool due = draft_is_dirty(&h->draft) && (c->by_opener ? is_last_close(h, fuse_req_ctx(c->req)->pid, seen.table) : is_last_of_others(seen));
     const bool killed = seen.killed && c->by_opener; /* the edits of another process that is killed are left to the opener, or to RELEASE */
 
     if (seen.table == PROC_UNKNOWN || !c->by_opener || (!due && has_other_writer(h)))
@@ -184,12 +192,12 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && killed) {
         dropped_note(h, "a signal has ended it");
-        loss_note(h, (struct loss_of){QE_IO, .is_new_content = handle_has_new_content(h)});
+        loss_note(h, (struct loss_of){QE_IO, .is_new_content = draft_is_new_content(&h->draft)});
         commit_abandon(h);
         due = false;
     }
-    if (seen.err == QE_SHUTDOWN && h->dirty && !h->failed)
-        h->failed = QE_SHUTDOWN; /* nothing can be committed any more */
+    if (seen.err == QE_SHUTDOWN && draft_is_dirty(&h->draft) && !draft_untold(&h->draft))
+        draft_refuse(h, QE_SHUTDOWN, false); /* nothing can be committed any more */
     if (seen.err == QE_TIMEDOUT)
         close_undecided(c->req, h, c->owner);
     else
@@ -205,7 +213,7 @@ static struct look_for what_to_look_for(const struct handle *h, pid_t tid, bool 
 
     /* Python's Popen(..., stdout=open(f, "w")) closes the file that it has emptied while its child
      * is about to write. So as long as nothing was written, descriptors of children count, too. */
-    what.children = !by_opener || !h->edits.bytes;
+    what.children = !by_opener || !h->draft.edits.bytes;
     what.opener = by_opener ? 0 : h->tgid;
     for (const struct handle *o = by_opener ? h->in->handles : NULL; o; o = o->next)
         what.others += o != h && o->writable && !o->released && o->tgid == h->tgid;
@@ -215,15 +223,15 @@ static struct look_for what_to_look_for(const struct handle *h, pid_t tid, bool 
 void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 {
     const pid_t tid = fuse_req_ctx(req)->pid;
-    const bool matters = h->dirty || flock_has_ranges(h, owner);
+    const bool matters = draft_is_dirty(&h->draft) || flock_has_ranges(h, owner);
     const bool by_opener = matters && proc_is_in(tid, h->tgid);
     struct look_for what;
     struct close_call *c;
 
     h->flushed = true;
-    if (tid <= 0 && h->dirty)
+    if (tid <= 0 && draft_is_dirty(&h->draft))
         tell_unseen(h->fs, CLOSE_FOREIGN);
-    if (!by_opener && !(h->lent && tid > 0 && !proc_is_in_exec(tid))) {
+    if (!by_opener && !(h->draft.lent && tid > 0 && !proc_is_in_exec(tid))) {
         leave_to_release(h);
         close_decided(req, h, owner, false, false);
         return;
@@ -262,7 +270,7 @@ static void release_locks(struct fs *fs, void *data, int err)
     if (h->late)
         late_end(fs, h->in);
     if (h->n_locks && fs->stage != FS_STOPPED)
-        commit_locked(h, released, h);
+        locked_commit_unasked(h->in, released, h);
     else
         released(fs, h, err);
 }
@@ -272,10 +280,10 @@ void close_release(struct handle *h)
     const struct commit_call call = {.kind = COMMIT_UNASKED, .then = release_locks, .data = h};
 
     h->released = true;
-    if (!h->flushed && !h->wrote)
+    if (!h->flushed && !h->draft.wrote)
         commit_abandon(h); /* no process ever had it: open(2) failed, or was killed, after this request */
     replay_released(h->fs, (uint64_t)(uintptr_t)h);
-    h->late = h->dirty;
+    h->late = draft_is_dirty(&h->draft);
     if (h->late)
         late_begin(h->fs, h->in);
     commit_start(h, &call);
@@ -286,7 +294,7 @@ static struct handle *find_left(const struct fs *fs)
 {
     for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
         for (struct handle *h = in->handles; h; h = h->next)
-            if (h->left && h->dirty && !h->released)
+            if (h->left && draft_is_dirty(&h->draft) && !h->released)
                 return h;
     return NULL;
 }

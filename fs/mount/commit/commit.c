@@ -26,9 +26,10 @@
 #include <utlist.h>
 
 #include "fs/mount/commit/flock.h"
-#include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
+#include "fs/mount/commit/rules.h"
 #include "fs/mount/file/dropped.h"
+#include "fs/mount/file/holder.h"
 #include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
@@ -57,10 +58,10 @@ struct commit {
     pid_t pid;
     char comm[16];
 
-    struct sent_edits sent;  /* owned; without a lock only until it is submitted; those of a new file are in its creation */
+    struct draft_commit draft; /* it owns the edits; without a lock only until it is submitted; those of a new file are in its creation */
     struct store_edit *list; /* owned; the edits as the store wants them */
-    bool whole;              /* they are a whole new content */
-    int64_t bare;            /* as in struct handle: they are an O_TRUNC alone, which a later content makes void */
+    bool bare;               /* they are an O_TRUNC alone, which a later content makes void */
+    int64_t found_version;   /* what that found */
     bool kills_priv;         /* suid and sgid fall with it */
     struct rights rights;
     int64_t mtime_ns, ctime_ns;
@@ -87,7 +88,7 @@ static void commit_failed(struct fs *fs, const struct commit *k, const struct in
     log_warn("commit", "commit of \"%s\" by uid %u pid %d (%s) failed: %s", buf_cstr(&path), k->uid, (int)k->pid, k->comm,
              qfs_strerror(err));
     buf_fini(&path);
-    loss_note(k->h, (struct loss_of){err, .is_new_content = k->whole, .fsync_knows = k->call.kind == COMMIT_FSYNC || k->call.kind == COMMIT_WRITE});
+    loss_note(k->h, (struct loss_of){err, .is_new_content = k->draft.is_whole, .fsync_knows = k->call.kind == COMMIT_FSYNC || k->call.kind == COMMIT_WRITE});
 }
 
 /* ---- Commits on their way ---- */
@@ -118,7 +119,7 @@ static void waiter_add(struct inode *in, struct handle *h, const struct commit_c
         commit_answer(h, call, QE_NOMEM);
         return;
     }
-    *w = (struct commit_waiter){.h = h, .call = *call, .has_nothing = !h->dirty && h->in_flight, .n_others = h->dirty ? 0 : h->in_flight};
+    *w = (struct commit_waiter){.h = h, .call = *call, .has_nothing = !draft_is_dirty(&h->draft) && h->draft.in_flight, .n_others = draft_is_dirty(&h->draft) ? 0 : h->draft.in_flight};
     handle_ref(h);
     if (w->has_nothing)
         pending_awaited(h->fs, 1);
@@ -170,11 +171,12 @@ static void commit_settle_creation(struct fs *fs, struct inode *in, int err, uin
         if (in->mapped)
             pages_mapped(fs, in);
         for (struct handle *h = in->handles; h; h = h->next) /* readers that have not begun will read what is there now */
-            h->base_old = h->base_old || (!h->dirty && !h->base && !h->has_view);
+            if (!draft_is_dirty(&h->draft) && !h->cursor.base && !h->cursor.has_view)
+                cursor_outdate(h);
         return;
     }
     for (struct handle *h = in->handles; h; h = h->next)
-        handle_drop_edits(h);
+        draft_drop(h);
     creation_end(fs, in, err);
 }
 
@@ -192,7 +194,7 @@ static void commit_keep(struct fs *fs, const struct commit *k)
 
 static void commit_free(struct commit *k)
 {
-    edits_fini(&k->sent.edits);
+    edits_fini(&k->draft.sent.edits);
     free(k->list);
     free(k);
 }
@@ -270,23 +272,17 @@ static void commit_broken(const struct commit *k, int err)
 {
     struct handle *h = k->h;
 
-    h->has_view = false;
+    cursor_drop_edits(h);
     holder_pages_lost(h, err);
-    if (edits_are_whole(&h->edits))
+    if (draft_is_whole(&h->draft))
         return;
-    if (k->call.kind == COMMIT_UNASKED || (k->whole && h->dirty))
-        handle_lose_edits(h, err);
-    if (k->whole) {
-        h->broken = err;
+    if (k->call.kind == COMMIT_UNASKED || (k->draft.is_whole && draft_is_dirty(&h->draft)))
+        draft_lose(h, err);
+    if (k->draft.is_whole) {
+        if (!draft_untold(&h->draft))
+            draft_refuse(h, err, true);
         order_break(h, err);
     }
-}
-
-/* The next commit of the open file has to wait if its writer would not hear of a failure of this one,
- * or if this one may have to be sent again. */
-static bool holds_up_next(const struct commit *k)
-{
-    return k->call.kind == COMMIT_UNASKED || k->bare;
 }
 
 static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -295,7 +291,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     struct handle *h = k->h;
     struct inode *in = h->in;
 
-    assert(h->in_flight && k->makes == creation_is_sent(in));
+    assert(h->draft.in_flight && k->makes == creation_is_sent(in));
     if (err == QE_CANCELED && (k->makes || k->bare)) {
         k->call.req = req; /* NULL: the caller was killed */
         err = k->makes ? commit_name_taken(fs, k) : commit_once_more(k);
@@ -308,21 +304,15 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     if (err)
         commit_failed(fs, k, in, err);
     else
-        loss_committed(h, k->makes ? ino : in->ino, k->whole);
+        loss_committed(h, k->makes ? ino : in->ino, k->draft.is_whole);
     if (k->makes)
         commit_settle_creation(fs, in, err, ino);
     if (err)
         commit_broken(k, err);
-    for (struct handle *o = handle_first(in); o; o = handle_next(o)) /* a thread that reads again finds what it has committed */
-        o->began = o->began || (h->tid > 0 && o->tid == h->tid && o->was_read && !o->peeks);
-    handle_settled(h, &k->sent);
-    h->unasked -= holds_up_next(k);
-    h->whole_in_flight -= k->whole;
-    if (!err && k->whole)
-        order_committed(h);
+    draft_settled(h, &k->draft);
     waiters_note(in, h, err);
-    if (!err && k->whole && !h->dirty)
-        order_end(h);
+    if (!err && k->draft.is_whole)
+        order_committed(h);
     if (!err)
         commit_keep(fs, k);
     if (!err && k->call.kind == COMMIT_CLOSE && !h->released && !in->lease)
@@ -331,6 +321,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         waiters_run(in);
     noted_files(fs, in->node);
     noted_settle(h);
+    handle_check(fs, in->node);
     commit_go_on(fs, &k->call, err);
     handle_unref(h);
     commit_free(k);
@@ -340,7 +331,7 @@ static void commit_op(const struct commit *k, struct store_op *op)
 {
     const struct inode *in = k->h->in;
     const struct creation *c = commit_creation(k);
-    const struct edits *edits = c ? &c->edits : &k->sent.edits;
+    const struct edits *edits = c ? &c->edits : &k->draft.sent.edits;
     struct store_attr now;
 
     edits_export(edits, k->list);
@@ -419,7 +410,7 @@ static bool commit_bare(const struct commit *k, struct store_op *op, struct stor
 
     if (!k->bare || !op->ino || fs->stage == FS_STOPPED || store_getattr(fs->reader, STORE_HEAD, op->ino, &a))
         return false;
-    if (k->makes || order_is_overtaken(k->bare, &a)) {
+    if (k->makes || a.version != k->found_version) {
         op->n_edits = 0;
         op->valid &= STORE_ATTR_LEASE | (k->rights.valid ? RIGHTS_VALID : 0);
         return false;
@@ -465,12 +456,12 @@ static void commit_send(struct commit *k)
     if (cmd.n_conditions) {
         cmd.conditions = &condition;
         call.undecided = QE_CANCELED;
-    } else if (!k->makes && (holder_lock_of(k->h) || k->h->has_pages)) {
-        handle_sent(k->h, &k->sent);
+    } else if (!k->makes && (holder_lock_of(k->h) || k->h->draft.has_pages)) {
+        draft_keep_sent(k->h, &k->draft);
     } else if (!k->makes) { /* not needed any more when it is submitted */
-        edits = k->sent.edits;
+        edits = k->draft.sent.edits;
         list = k->list;
-        k->sent.edits = (struct edits){0};
+        k->draft.sent.edits = (struct edits){0};
         k->list = NULL;
     }
     if (k->taken_by) {
@@ -496,8 +487,8 @@ static void commit_stamp(struct commit *k)
     const struct creation *c = commit_creation(k);
     int64_t now = clock_realtime_ns();
 
-    k->mtime_ns = c ? c->mtime_ns : h->mtime_ns;
-    k->ctime_ns = c ? c->ctime_ns : h->ctime_ns;
+    k->mtime_ns = c ? c->mtime_ns : h->draft.mtime_ns;
+    k->ctime_ns = c ? c->ctime_ns : h->draft.ctime_ns;
     if (now - k->ctime_ns <= STAMP_NS && now >= k->ctime_ns)
         return;
     k->mtime_ns = k->mtime_ns == k->ctime_ns ? now : k->mtime_ns; /* else utimens has set it */
@@ -513,21 +504,25 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     struct edits *edits;
 
     if (k)
-        k->list = calloc(h->edits.n + 1, sizeof *k->list);
+        k->list = calloc(h->draft.edits.n + 1, sizeof *k->list);
     if (!k || !k->list) {
         free(k);
         return NULL;
     }
     k->h = h;
     k->makes = c;
-    k->whole = edits_are_whole(&h->edits);
-    k->kills_priv = h->kills_priv;
-    k->rights = h->rights;
-    k->bare = holder_lock_of(h) || h->in->lease ? 0 : h->bare;
+    k->draft.is_whole = draft_is_whole(&h->draft);
+    k->kills_priv = h->draft.kills_priv;
+    k->rights = h->draft.rights;
+    k->bare = h->draft.state == DRAFT_TRUNCATED && !holder_lock_of(h) && !h->in->lease;
+    k->found_version = h->draft.found_version;
+    /* The next commit has to wait if its writer would not hear of a failure of this one, or if this one may be sent again. */
+    k->draft.is_unasked = call->kind == COMMIT_UNASKED || k->bare;
     commit_stamp(k);
-    edits = c ? &c->edits : &k->sent.edits;
-    handle_give_edits(h, edits);
-    if (k->whole && edits->bytes > STORE_MAX_VALUE_CAP)
+    edits = c ? &c->edits : &k->draft.sent.edits;
+    handle_ref(h);
+    draft_send(h, &k->draft, edits);
+    if (k->draft.is_whole && edits->bytes > STORE_MAX_VALUE_CAP)
         (void)edits_fold(edits); /* or the edits may not fit into one command */
     k->call = *call;
     k->uid = ctx ? ctx->uid : h->uid;
@@ -542,32 +537,27 @@ void commit_start(struct handle *h, const struct commit_call *call)
     struct commit *k;
 
     assert(h->refs);
-    if (creation_is_sent(in) || (!h->dirty && h->in_flight) || h->unasked) {
+    if (creation_is_sent(in) || (!draft_is_dirty(&h->draft) && h->draft.in_flight) || h->draft.unasked) {
         waiter_add(in, h, call);
         return;
     }
-    if (h->dirty && flock_refuses(h)) { /* others may have the lock under which this was written */
-        handle_lose_edits(h, QE_STALE);
+    if (draft_is_dirty(&h->draft) && flock_refuses(h)) { /* others may have the lock under which this was written */
+        draft_lose(h, QE_STALE);
         commit_answer(h, call, QE_STALE);
         return;
     }
-    if (h->replaced && !h->rights.valid && (call->kind == COMMIT_CLOSE || h->released)) /* on a disk the other thread's O_TRUNC has removed its writes */
-        handle_void_edits(h);
-    if (creation_is_gone(in) || !h->dirty) {
-        commit_answer(h, call, h->failed ? h->failed : in->gone_err);
+    if (h->draft.replaced && !h->draft.rights.valid && (call->kind == COMMIT_CLOSE || h->released)) /* on a disk the other thread's O_TRUNC has removed its writes */
+        draft_void(h);
+    if (creation_is_gone(in) || !draft_is_dirty(&h->draft)) {
+        commit_answer(h, call, draft_untold(&h->draft) ? draft_untold(&h->draft) : in->gone_err);
         return;
     }
     k = commit_new(h, call);
     if (!k) {
-        handle_lose_edits(h, QE_NOMEM);
+        draft_lose(h, QE_NOMEM);
         commit_answer(h, call, QE_NOMEM);
         return;
     }
-    handle_ref(h);
-    h->in_flight++;
-    h->unasked += holds_up_next(k);
-    h->whole_in_flight += k->whole;
-    noted_file(h);
     if (k->makes)
         creation_send(in);
     commit_send(k);
@@ -577,76 +567,19 @@ void commit_abandon(struct handle *h)
 {
     struct inode *in = h->in;
 
-    if (h->dirty && !creation_is_gone(in)) {
+    if (draft_is_dirty(&h->draft) && !creation_is_gone(in)) {
         holder_pages_lost(h, QE_IO);
         order_break(h, QE_IO);
-        h->failed = QE_IO; /* the rest of its writes, put into the old content, would be a mixture */
+        draft_refuse(h, QE_IO, false); /* the rest of its writes, put into the old content, would be a mixture */
     }
-    handle_drop_edits(h);
-    h->has_view = false;
+    draft_drop(h);
+    cursor_drop_edits(h);
     if (!creation_is_local(in))
         return;
     for (const struct handle *o = in->handles; o; o = o->next)
-        if (o->dirty)
+        if (draft_is_dirty(&o->draft))
             return;
     creation_end(h->fs, in, QE_STALE); /* others that have it open cannot publish what they will write */
-}
-
-/* Commits of several open files, of which somebody waits for the last. */
-struct commit_group {
-    size_t left;
-    int err; /* the first one */
-    commit_then_cb then;
-    void *data;
-};
-
-static void commit_group_settled(struct fs *fs, void *data, int err)
-{
-    struct commit_group *g = data;
-
-    if (!g->err)
-        g->err = err;
-    if (--g->left)
-        return;
-    g->then(fs, g->data, g->err);
-    free(g);
-}
-
-/* Commits the open files that take part in a lock. With `process` also those of the opener of `h`,
- * which is told the result. With a thread `tid` those of its script instead, and the pages of mappings. */
-static void commit_group(struct handle *h, bool process, pid_t tid, commit_then_cb then, void *data)
-{
-    struct commit_group *g = malloc(sizeof *g);
-
-    if (!g) {
-        then(h->fs, data, QE_NOMEM);
-        return;
-    }
-    *g = (struct commit_group){.left = 1, .then = then, .data = data};
-    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
-        const bool own = tid ? proc_is_in(tid, o->tgid) && !order_is_apart(o, h, tid) : process && (o == h || (h->tgid && o->tgid == h->tgid));
-
-        if ((o->dirty || o->in_flight) && (own || holder_lock_of(o) || (tid && (o == h || o->has_pages || order_is_of_script(o, h, tid))))) {
-            g->left++;
-            commit_start(o, &(struct commit_call){.kind = own ? COMMIT_FSYNC : COMMIT_UNASKED, .then = commit_group_settled, .data = g});
-        }
-    }
-    commit_group_settled(h->fs, g, 0);
-}
-
-void commit_process(struct handle *h, commit_then_cb then, void *data)
-{
-    commit_group(h, true, 0, then, data);
-}
-
-void commit_script(struct handle *h, pid_t tid, commit_then_cb then, void *data)
-{
-    commit_group(h, true, tid, then, data);
-}
-
-void commit_locked(struct handle *h, commit_then_cb then, void *data)
-{
-    commit_group(h, false, 0, then, data);
 }
 
 static void reply_synced(struct fs *fs, void *req, int err)
@@ -657,24 +590,21 @@ static void reply_synced(struct fs *fs, void *req, int err)
 
 void commit_fsync(fuse_req_t req, struct handle *h)
 {
-    const struct commit_call call = {.req = req, .kind = COMMIT_FSYNC};
-    const struct handle *writer = holder_writer(h->in);
+    const struct call c = call_by(h, fuse_req_ctx(req)->pid);
+    const int untold = draft_untold(&h->draft);
 
     if (flock_refuses(h)) {
         fuse_reply_err(req, ESTALE);
-    } else if (writer && writer != h && !h->failed && (holder_lock_of(h) || writer->has_pages)) { /* as on a disk, it is for the whole file */
-        commit_process(h, reply_synced, req);
-    } else if (!h->failed && (order_has_written(h->in, h, fuse_req_ctx(req)->pid) || handle_has_other_pages(h))) {
-        commit_script(h, fuse_req_ctx(req)->pid, reply_synced, req);
-    } else if (h->dirty || h->in_flight) {
-        commit_start(h, &call);
+    } else if (!untold && rules_commit_others(OP_FSYNC, &c)) {
+        rules_commit(OP_FSYNC, &c, c.tid, reply_synced, req);
+    } else if (draft_is_pending(&h->draft)) {
+        commit_start(h, &(struct commit_call){.req = req, .kind = COMMIT_FSYNC});
     } else {
         const int lost = loss_take(h->fs, h->in->ino, LOSS_FSYNC, fuse_req_ctx(req));
 
-        fuse_reply_err(req, h->failed ? fs_errno(h->failed) : lost);
-        if (h->failed)
-            h->broken = h->failed; /* told, but not mended */
-        h->failed = 0;
+        if (untold)
+            draft_refuse(h, untold, true);
+        fuse_reply_err(req, untold ? fs_errno(untold) : lost);
     }
 }
 
@@ -690,7 +620,7 @@ void commit_create(struct handle *h, commit_then_cb then, void *data)
     const struct commit_call call = {.kind = COMMIT_FSYNC, .then = then, .data = data};
     struct handle *maker = h->in->handles;
 
-    while (maker && !maker->dirty)
+    while (maker && !draft_is_dirty(&maker->draft))
         maker = maker->next;
     commit_start(maker ? maker : h, &call);
 }
@@ -710,7 +640,7 @@ void commit_log_lost(struct fs *fs)
         for (struct handle *h = in->handles; h; h = h->next) {
             struct buf path = {0};
 
-            if (!h->dirty)
+            if (!draft_is_dirty(&h->draft))
                 continue;
             dropped_path(fs, in, &path);
             log_warn("commit", "uncommitted changes to \"%s\" by uid %u pid %d are lost: the member stops", buf_cstr(&path), h->uid,

@@ -31,13 +31,6 @@ void commit_start(struct handle *h, const struct commit_call *call);
 void commit_abandon(struct handle *h);
 void commit_fsync(fuse_req_t req, struct handle *h);  /* FSYNC; replies */
 void commit_write(fuse_req_t req, struct handle *h, size_t size); /* after a write of `size` bytes under O_SYNC; replies */
-/* Commits all that the opener's process has written to the file, also through its other open files:
- * its fcntl locks stand for all of them. So do other open files that take part in a lock. */
-void commit_process(struct handle *h, commit_then_cb then, void *data);
-/* The same, and all that the script of the thread has written to the file: order.h. */
-void commit_script(struct handle *h, pid_t tid, commit_then_cb then, void *data);
-/* Commits all that was written to the file under a lock. The writers do not wait for the result. */
-void commit_locked(struct handle *h, commit_then_cb then, void *data);
 /* Commits a new file, by whichever of its open files has edits. */
 void commit_create(struct handle *h, commit_then_cb then, void *data);
 void commit_idle(struct handle *h); /* nobody waits; after a failure the next call of the writer fails */

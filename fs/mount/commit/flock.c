@@ -81,7 +81,7 @@ static void release_now(struct fs *fs, void *data, int err)
     struct inode *in = flock__inode(r->h);
     struct file_lock *l = r->whole ? flock__whole(r->h) : flock__range(r->h, r->owner, r->start, r->end);
 
-    r->err = err ? err : r->h->failed;
+    r->err = err ? err : draft_untold(&r->h->draft);
     if (!l) { /* another thread has released it meanwhile */
         released(fs, r, 0);
         return;
@@ -299,7 +299,7 @@ static void commit_rested(struct fs *fs, int64_t now)
 
     HASH_ITER(hh, fs->inodes->by_node, in, tmp)
         for (struct handle *h = in->locks ? handle_first(in) : NULL; h; h = handle_next(h))
-            if (h->dirty && !h->released && now - h->written_ns >= IDLE_COMMIT_MS * INT64_C(1000000) && holder_lock_of(h))
+            if (draft_is_dirty(&h->draft) && !h->released && now - h->draft.written_ns >= IDLE_COMMIT_MS * INT64_C(1000000) && holder_lock_of(h))
                 commit_idle(h);
 }
 

@@ -112,8 +112,8 @@ void flock__drop_all(struct handle *h)
 void flock__move_handles(const struct file_lock *l)
 {
     for (struct handle *h = handle_first(l->in); h; h = handle_next(h))
-        if (!h->dirty && (h == l->h || h->tgid == l->h->tgid))
-            h->base_old = true;
+        if (!draft_is_dirty(&h->draft) && (h == l->h || h->tgid == l->h->tgid))
+            cursor_outdate(h);
 }
 
 /* ---- What is lost ---- */
@@ -130,12 +130,12 @@ void flock__lose(struct handle *h)
     if (store_path(h->fs->reader, h->in->ino, &path))
         buf_printf(&path, "(inode %llu)", (unsigned long long)h->in->ino);
     log_warn("lock", "a lock on \"%s\" of uid %u pid %d is lost: its descriptor is ESTALE from here on%s", buf_cstr(&path), h->uid, (int)h->tid,
-             h->dirty ? ", and what was written under it is dropped" : "");
+             draft_is_dirty(&h->draft) ? ", and what was written under it is dropped" : "");
     buf_fini(&path);
     for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
-        if (o->dirty && (o == h || (!o->n_locks && holder_lock_of(o)))) {
+        if (draft_is_dirty(&o->draft) && (o == h || (!o->n_locks && holder_lock_of(o)))) {
             atomic_fetch_add(&h->fs->failed_commits, 1);
-            handle_lose_edits(o, QE_STALE);
+            draft_lose(o, QE_STALE);
         }
     }
     if (h->poll)

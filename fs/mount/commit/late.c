@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
+#include "fs/mount/commit/rules.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/proc.h"
@@ -139,34 +139,29 @@ static struct use use_of(const struct fuse_in_header *header)
     return u;
 }
 
-/* Begins the commits that a request has to wait for under a lock.
- *
- * A truncation only has to come behind the edits of the others. So it waits until they are sent,
- * not until they are committed: the kernel writes no pages back until it is answered. */
-static bool waits_under_lock(struct inode *in, const struct use *u)
+/* Only locks make a descriptor wait that cannot write, so others need no look at their callers. */
+static bool waits_to_use(const struct handle *h, bool writes, pid_t tid)
 {
-    switch (u->kind) {
-    case USE_CONTENT:
-        return (u->source && locked_before_use(u->source)) || (u->h && locked_before_use(u->h));
-    case USE_SIZE:
-        return in && locked_before_size(in, u->tid, u->h);
-    case USE_CUT:
-        return in && (u->h ? locked_before_use(u->h) : locked_before_cut(in, u->tid)) && locked_has_unsent(in, u->h);
-    case USE_OPEN:
-        return in && (u->flags & O_TRUNC) && locked_before_cut(in, u->tid);
-    default:
-        return false;
-    }
+    const struct call c = call_by(h, tid);
+
+    return writes ? rules_before(OP_USE, &c) : holder_locks(h->in) && rules_before(OP_READ, &c);
 }
 
-/* Begins the commits of what the caller's script has written before, by other open files. */
-static bool waits_for_script(const struct inode *in, const struct use *u)
+static bool waits_for_size(struct inode *in, const struct use *u)
 {
-    if (u->h && u->h->writable)
-        return u->kind == USE_SIZE ? order_before_seek(u->h, u->tid) : order_before_use(u->h->in, u->h, u->tid);
-    if (in && u->kind == USE_CUT)
-        return order_before_use(in, NULL, u->tid);
-    return in && u->kind == USE_OPEN && (u->flags & O_ACCMODE) != O_WRONLY && order_before_open(in, u->tid, u->flags);
+    const struct call c = {.in = u->h ? u->h->in : in, .h = u->h, .tid = u->tid};
+
+    return (in && locked_before_size(in, u->tid, u->h)) || (u->h && u->h->writable && rules_before(OP_SEEK, &c));
+}
+
+/* The readers of a file in the making are shown its edits, and need no commit. */
+static bool waits_to_open(const struct inode *in, const struct use *u)
+{
+    const struct call c = call_by_name(in, u->tid);
+
+    if ((u->flags & O_TRUNC) && holder_locks(in) && rules_before(OP_OPEN_TRUNC, &c))
+        return true;
+    return (u->flags & O_ACCMODE) != O_WRONLY && !in->creation && rules_before(order_shares(u->flags) ? OP_OPEN_SHARED : OP_OPEN_READ, &c);
 }
 
 /* Begins the first commit of a new file that a second process is about to share. `in` is the file of
@@ -181,18 +176,46 @@ static bool waits_for_maker(struct fs *fs, uint64_t node, const struct inode *in
     return c && order_before_sharing(c->in, u->tid, u->flags);
 }
 
-static bool waits_for_source(struct fs *fs, uint64_t dir, const struct use *u)
+static bool waits_to_rename(struct fs *fs, uint64_t dir, const struct use *u)
 {
     struct store_attr attr;
-    const struct inode *in = store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, dir), u->name, strlen(u->name), &attr) ? NULL : inode_find(fs, attr.ino);
+    struct call c = {.tid = u->tid};
 
-    return in && order_before_rename(in, u->tid);
+    if (fs->late->n && !store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, dir), u->name, strlen(u->name), &attr))
+        c.in = inode_find(fs, attr.ino);
+    return c.in && rules_before(OP_RENAME, &c);
+}
+
+/* Begins the commits that rules.h puts before the request. */
+static bool waits_by_rules(struct fs *fs, uint64_t node, const struct use *u)
+{
+    struct inode *in = fs_is_control(node) ? NULL : inode_find(fs, node);
+    const struct call c = {.in = u->h ? u->h->in : in, .h = u->h, .tid = u->tid};
+
+    switch (u->kind) {
+    case USE_OTHER:
+        break;
+    case USE_CONTENT:
+        return (u->source && waits_to_use(u->source, false, u->tid)) || (u->h && waits_to_use(u->h, u->h->writable, u->tid));
+    case USE_SIZE:
+        return waits_for_size(in, u);
+    case USE_CUT:
+        return c.in && rules_before(OP_CUT, &c);
+    case USE_OPEN:
+        return in && (waits_to_open(in, u) || waits_for_maker(fs, node, in, u));
+    case USE_CREATE:
+        return waits_for_maker(fs, node, in, u);
+    case USE_RIGHTS:
+        return in && rules_before(OP_RIGHTS, &c);
+    case USE_RENAME:
+        return waits_to_rename(fs, node, u);
+    }
+    return false;
 }
 
 static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
 {
     const struct fuse_in_header *header = request->mem;
-    struct inode *in;
     struct use u;
 
     if (!atomic_load(&fs->n_open) || request->size < sizeof *header || replay_is_worker_thread(fs, (pid_t)header->pid))
@@ -200,14 +223,7 @@ static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
     if (fs->late->n && is_about_files(header->opcode) && is_late(fs, header->nodeid))
         return true;
     u = use_of(header);
-    if (u.kind == USE_OTHER)
-        return false;
-    in = fs_is_control(header->nodeid) ? NULL : inode_find(fs, header->nodeid);
-    if (u.kind == USE_RIGHTS)
-        return in && order_before_rights(in, u.tid);
-    if (u.kind == USE_RENAME)
-        return fs->late->n && waits_for_source(fs, header->nodeid, &u);
-    return (flock_any(fs) && waits_under_lock(in, &u)) || waits_for_script(in, &u) || waits_for_maker(fs, header->nodeid, in, &u);
+    return u.kind != USE_OTHER && waits_by_rules(fs, header->nodeid, &u);
 }
 
 /* Notes a request that is kept, if it is a truncation or an lseek. */

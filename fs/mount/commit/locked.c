@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "fs/mount/commit/rules.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/wait/work.h"
@@ -27,7 +28,7 @@ struct handle *locked_pager(struct handle *h, bool writes)
 
     if (!writer || !writer->readable || writer->released)
         return h;
-    return writes || writer->has_pages || holder_lock_of(h) ? writer : h;
+    return writes || writer->draft.has_pages || holder_lock_of(h) ? writer : h;
 }
 
 int locked_truncate(struct handle *h, int64_t size)
@@ -37,10 +38,10 @@ int locked_truncate(struct handle *h, int64_t size)
     int err;
 
     if (pager == h)
-        return handle_truncate(h, size);
-    err = handle_catch_up(pager);
-    pager->has_pages = true; /* it has another holder's edit from now on */
-    return err ? err : handle_truncate(pager, size);
+        return draft_truncate(h, size);
+    err = cursor_catch_up(pager);
+    pager->draft.has_pages = true; /* it has another holder's edit from now on */
+    return err ? err : draft_truncate(pager, size);
 }
 
 bool locked_asks_as(const struct handle *writer, struct asker who)
@@ -56,44 +57,13 @@ bool locked_asks_as(const struct handle *writer, struct asker who)
 
 int locked_catch_up(struct handle *h)
 {
-    return holder_may_be(h) || ((h->dirty || h->sent) && !edits_are_whole(&h->edits))
-               ? handle_catch_up(h)
+    return holder_may_be(h) ||
+                   ((draft_is_dirty(&h->draft) || h->draft.sent) && !draft_is_whole(&h->draft))
+               ? cursor_catch_up(h)
                : 0;
 }
 
 /* ---- What comes before a request ---- */
-
-/* Commits what was written under the lock, but not through `but`. True: commits are on their way.
- */
-static bool commit_others(const struct inode *in, const struct handle *but)
-{
-    bool waits = false;
-
-    for (struct handle *h = handle_first(in); h; h = handle_next(h)) {
-        if (h != but && h->dirty && !h->released && holder_lock_of(h))
-            commit_idle(h);
-        waits = waits || (h->in_flight && holder_lock_of(h));
-    }
-    return waits;
-}
-
-bool locked_has_unsent(const struct inode *in, const struct handle *but)
-{
-    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
-        if (h != but && h->dirty && holder_lock_of(h))
-            return true;
-    return false;
-}
-
-bool locked_before_use(struct handle *h)
-{
-    return holder_lock_of(h) && commit_others(h->in, h);
-}
-
-bool locked_before_cut(struct inode *in, pid_t tid)
-{
-    return holder_writer(in) && holder_is_thread(in, tid, true) && commit_others(in, NULL);
-}
 
 /* Whether a holder can seek on the node although the kernel has not seen the edits there. */
 static bool seeks_past_writer(const struct inode *in, const struct handle *writer)
@@ -110,29 +80,42 @@ static bool seeks_past_writer(const struct inode *in, const struct handle *write
 static bool stays_private(const struct inode *in, struct handle *writer, pid_t tid,
                           const struct handle *asked)
 {
-    if (writer->in_flight)
+    if (writer->draft.in_flight)
         return false;
-    return handle_catch_up(writer) || writer->size == writer->store_size ||
-           (edits_are_whole(&writer->edits) && !writer->size_crossed &&
+    return cursor_catch_up(writer) || writer->size == writer->cursor.size ||
+           (draft_is_whole(&writer->draft) && !writer->draft.size_crossed &&
             !seeks_past_writer(in, writer)) ||
            (asked && holder_lock_of(asked)) || proc_is_in(tid, writer->tgid);
 }
 
 bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
 {
+    const struct call holders = {.in = in, .is_for_locks = true};
     struct handle *writer = NULL;
 
     for (struct handle *h = holder_locks(in) ? handle_first(in) : NULL; h; h = handle_next(h)) {
         if (!holder_has_written(h))
             continue;
         if (writer)
-            return commit_others(in, NULL);
+            return rules_before(OP_SIZE, &holders);
         writer = h;
     }
-    return writer && !stays_private(in, writer, tid, asked) && commit_others(in, NULL);
+    return writer && !stays_private(in, writer, tid, asked) && rules_before(OP_SIZE, &holders);
 }
 
 /* ---- The end of a lock ---- */
+
+void locked_commit_edits(struct handle *h, commit_then_cb then, void *data)
+{
+    const struct call c = {.in = h->in, .h = h, .is_for_locks = true};
+
+    rules_commit(OP_UNLOCK, &c, h->tgid, then, data);
+}
+
+void locked_commit_unasked(const struct inode *in, commit_then_cb then, void *data)
+{
+    rules_commit(OP_UNLOCK, &(struct call){.in = in, .is_for_locks = true}, 0, then, data);
+}
 
 struct flushing {
     struct handle *h; /* the caller has a reference */
@@ -158,7 +141,7 @@ static void flushed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_
     if (err || fs->stage == FS_STOPPED)
         f->then(fs, f->data, err ? err : QE_SHUTDOWN);
     else
-        commit_process(f->h, f->then, f->data);
+        locked_commit_edits(f->h, f->then, f->data);
     free(f);
 }
 
@@ -167,7 +150,7 @@ void locked_commit(struct handle *h, commit_then_cb then, void *data)
     struct flushing *f;
 
     if (!h->in->mapped) {
-        commit_process(h, then, data);
+        locked_commit_edits(h, then, data);
         return;
     }
     f = malloc(sizeof *f);

@@ -25,19 +25,18 @@ struct handle *locked_pager(struct handle *h, bool writes);
 int locked_truncate(struct handle *h, int64_t size);
 /* Commits all that the owner has written, also to the pages of mappings: its lock is to end. */
 void locked_commit(struct handle *h, commit_then_cb then, void *data);
+/* The same without the pages that the kernel still has. */
+void locked_commit_edits(struct handle *h, commit_then_cb then, void *data);
+/* Commits all that was written under a lock on the file. No writer waits for the result. */
+void locked_commit_unasked(const struct inode *in, commit_then_cb then, void *data);
 /* Whether a thread that asks for attributes is to be told what `writer` has written. */
 bool locked_asks_as(const struct handle *writer, struct asker who);
 /* Moves an open file that takes part in a lock, or that edits an old content, to the newest
  * version. 0 or QE_*. */
 int locked_catch_up(struct handle *h);
 
-/* These begin the commits that have to come before a request. True: they are on their way. */
-bool locked_before_use(struct handle *h);            /* it reads or writes through `h` */
-bool locked_before_cut(struct inode *in, pid_t tid); /* it truncates the file by name */
-bool locked_before_size(struct inode *in, pid_t tid,
-                        const struct handle *asked); /* it asks for the size */
-/* Whether an open file other than `but` has edits under the lock that are not sent yet. After the
- * calls above that is so if they wait for an earlier commit of the same open file. */
-bool locked_has_unsent(const struct inode *in, const struct handle *but);
+/* Begins the commits that have to come before a thread gets the size. `asked` is the open file by
+ * which it asks, or NULL. True: they are on their way. */
+bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked);
 
 #endif

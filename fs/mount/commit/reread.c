@@ -1,13 +1,15 @@
 #include "fs/mount/commit/reread.h"
 
-#include "fs/mount/commit/order.h"
 #include "fs/mount/file/dropped.h"
+#include "fs/mount/file/relation.h"
 #include "fs/mount/host/proc.h"
 
 static bool misses_edits(const struct handle *h, pid_t tid)
 {
+    const struct call c = call_by(h, tid);
+
     for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
-        if (o->edits.n && (o->size || o->store_size) && order_is_of_script(o, h, tid))
+        if (o->draft.edits.n && (o->size || o->cursor.size) && relation_is_script(&c, o))
             return true;
     return false;
 }
@@ -29,10 +31,10 @@ void reread_note(struct handle *h, pid_t tid)
     struct buf path = {0};
     char comm[16];
 
-    if (!atomic_load(&h->fs->n_dirty) || h->peeks || h->was_counted || edits_are_whole(&h->edits) ||
-        !misses_edits(h, tid))
+    if (!atomic_load(&h->fs->n_dirty) || h->cursor.peeks || h->cursor.in_middle ||
+        h->missed_edits || draft_is_whole(&h->draft) || !misses_edits(h, tid))
         return;
-    h->was_counted = true;
+    h->missed_edits = true;
     atomic_fetch_add(&h->fs->old_reads, 1);
     dropped_path(h->fs, h->in, &path);
     if (is_first_time(h->fs->inodes, &path)) {

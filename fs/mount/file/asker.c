@@ -22,7 +22,7 @@ void asker_forget(struct fs *fs, pid_t tid)
 
 static bool has_written(const struct handle *h)
 {
-    return (h->dirty || h->in_flight) && !h->released;
+    return draft_is_pending(&h->draft) && !h->released;
 }
 
 /* All callers of other pid namespaces have the number 0, and count as one process. */
@@ -88,8 +88,8 @@ static bool offer_edits(struct inode *in, pid_t tid, const struct opened *o,
     for (struct handle *h = in->handles; h; h = h->next) {
         const bool meant = o->thread_reads ? h->tid == tid : is_of_process(h, tid);
 
-        if (meant && handle_is_clean_reader(h) && !h->in_middle &&
-            (writer->in_flight || handle_offer_edits(h, tid, writer)))
+        if (meant && handle_is_clean_reader(h) && !h->cursor.in_middle &&
+            (writer->draft.in_flight || cursor_offer_edits(h, tid, writer)))
             return false;
     }
     return true;
@@ -140,13 +140,13 @@ void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
     if (!own && who.fd == PROC_BY_PATH)
         return;
     for (struct handle *h = in->handles; h; h = h->next) {
-        if (!handle_is_clean_reader(h) || h->in_middle)
+        if (!handle_is_clean_reader(h) || h->cursor.in_middle)
             continue;
         if (own ? h->tid != who.tid : !proc_is_in(who.tid, h->tgid))
             continue;
         if (!attr->nlink)
-            (void)handle_show_last(h); /* or it goes on with what it has */
-        else if (own || !who.may_walk ? handle_choose(h, attr) : handle_offer(h, who.tid, attr))
+            (void)cursor_show_last(h); /* or it goes on with what it has */
+        else if (own || !who.may_walk ? cursor_choose(h, attr) : cursor_offer(h, who.tid, attr))
             return; /* they go on with what they have */
     }
 }

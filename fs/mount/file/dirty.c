@@ -1,6 +1,5 @@
 #include "fs/mount/file/dirty.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "fs/mount/file/noted.h"
@@ -56,17 +55,17 @@ static void dirty_change(struct inode_table *t, uid_t uid, int files, int64_t by
 
 void dirty_note(struct handle *h)
 {
-    int64_t bytes = (int64_t)edits_cost(&h->edits) - (int64_t)h->edits_counted;
-    int files = h->dirty - h->dirty_counted;
+    struct draft *d = &h->draft;
+    const int files = draft_is_dirty(d) - (d->counted > 0);
+    const size_t counted = draft_is_dirty(d) ? edits_cost(&d->edits) + 1 : 0;
+    const int64_t bytes = (int64_t)counted - (int64_t)d->counted - files;
 
-    assert(h->dirty || !h->edits.n);
     if (files > 0)
-        h->dirty_ns = clock_boottime_ns();
+        d->dirty_ns = clock_boottime_ns();
     atomic_fetch_add(&h->fs->dirty_bytes, bytes);
     atomic_fetch_add(&h->fs->n_dirty, (uint64_t)files);
     if (files || bytes)
         dirty_change(h->fs->inodes, h->uid, files, bytes);
-    h->edits_counted = edits_cost(&h->edits);
-    h->dirty_counted = h->dirty;
+    d->counted = counted;
     noted_file(h);
 }

@@ -19,7 +19,7 @@ static bool covers(const struct file_lock *l, pid_t tgid, pid_t session, bool wr
 /* What a process of the session has begun to write before the lock was taken stays its own. */
 static bool takes_part(const struct handle *h, const struct file_lock *l)
 {
-    const bool earlier = h->dirty && h->dirty_ns < l->granted_ns;
+    const bool earlier = draft_is_dirty(&h->draft) && h->draft.dirty_ns < l->granted_ns;
 
     return h->n_locks ? l->h == h : covers(l, h->tgid, h->session, h->writable && !earlier);
 }
@@ -30,7 +30,7 @@ const struct file_lock *holder_lock_of(const struct handle *h)
 
     while (l && !takes_part(h, l))
         l = l->next;
-    if (!l && handle_has_pages(h)) /* the pages may be any holder's */
+    if (!l && draft_has_pages(&h->draft)) /* the pages may be any holder's */
         return holder_locks(h->in);
     return l;
 }
@@ -55,7 +55,7 @@ bool holder_is_thread(const struct inode *in, pid_t tid, bool writes)
 
 bool holder_has_written(const struct handle *h)
 {
-    return (h->dirty || h->in_flight) && holder_lock_of(h);
+    return draft_is_pending(&h->draft) && holder_lock_of(h);
 }
 
 struct handle *holder_writer(const struct inode *in)
@@ -63,7 +63,7 @@ struct handle *holder_writer(const struct inode *in)
     struct handle *writer = NULL;
 
     for (struct handle *h = holder_locks(in) ? handle_first(in) : NULL; h; h = handle_next(h))
-        if (holder_has_written(h) && (!writer || handle_wrote_later(h, writer)))
+        if (holder_has_written(h) && (!writer || draft_is_later(&h->draft, &writer->draft)))
             writer = h;
     return writer;
 }
@@ -78,11 +78,12 @@ bool holder_excludes(const struct inode *in, off_t off, size_t size)
 
 void holder_pages_lost(const struct handle *h, int err)
 {
-    for (const struct file_lock *l = h->has_pages ? holder_locks(h->in) : NULL; l; l = l->next)
-        if (l->exclusive && l->h != h && !l->h->failed)
-            l->h->failed = err;
-    for (struct handle *o = h->has_pages && !holder_locks(h->in) ? h->in->handles : NULL; o;
+    for (const struct file_lock *l = h->draft.has_pages ? holder_locks(h->in) : NULL; l;
+         l = l->next)
+        if (l->exclusive && l->h != h && !draft_untold(&l->h->draft))
+            draft_refuse(l->h, err, false);
+    for (struct handle *o = h->draft.has_pages && !holder_locks(h->in) ? h->in->handles : NULL; o;
          o = o->next)
-        if (o != h && o->readable && o->writable && !o->failed)
-            o->failed = err;
+        if (o != h && o->readable && o->writable && !draft_untold(&o->draft))
+            draft_refuse(o, err, false);
 }

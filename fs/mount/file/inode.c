@@ -171,7 +171,7 @@ bool inode_is_plain(const struct inode *in)
     if (in->making != CREATION_NONE || inode_has_alias(in) || in->next_alias || in->runs || in->locks)
         return false;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if ((h->writable && !h->released) || h->dirty || h->in_flight || h->number != in->node)
+        if ((h->writable && !h->released) || draft_is_pending(&h->draft) || h->number != in->node)
             return false;
     return true;
 }
@@ -181,7 +181,7 @@ bool inode_has_old_reader(const struct inode *in, const struct store_attr *attr)
     const int64_t now = clock_boottime_ns();
 
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (handle_is_behind(h, attr) || h->rereads || (h->was_read && now - h->opened_ns > KEPT_LATE_NS))
+        if (cursor_is_behind(h, attr) || h->cursor.rereads || (h->cursor.was_read && now - h->opened_ns > KEPT_LATE_NS))
             return true;
     return false;
 }

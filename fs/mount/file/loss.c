@@ -180,8 +180,8 @@ void loss_note(const struct handle *h, struct loss_of what)
         bind_to(l, &attr);
     else if (h->in->creation)
         l->facts.name = h->in->creation->name_hash;
-    else if (h->note && h->note->file.name)
-        l->facts.name = h->note->file.name; /* it was in the making under the last daemon */
+    else if (what.name)
+        l->facts.name = what.name;
     save(l);
 }
 

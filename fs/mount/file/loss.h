@@ -24,6 +24,7 @@ struct loss_of {
     int err;
     bool is_new_content; /* the writes began with a truncation to 0 */
     bool fsync_knows;    /* an fsync, or a write with O_SYNC, has returned the error */
+    uint64_t name; /* of a file that was in the making under the last daemon: name_hash; or 0 */
 };
 
 /* What was written through `h` is lost. */

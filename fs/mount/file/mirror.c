@@ -49,7 +49,7 @@ static int copy_shown(struct handle *h, off_t off, size_t size, struct buf *out)
 {
     const void *shown = NULL;
     size_t len = 0;
-    int err = handle_read_page(h, size, off, &shown, &len);
+    int err = cursor_read_page(h, size, off, &shown, &len);
 
     if (!err)
         err = buf_append(out, shown, len);
@@ -69,13 +69,13 @@ int mirror_write_changes(const struct inode *in, struct handle *h, off_t off, co
             continue;
         merged.data[i] = bytes[i];
         if (begin == end || !may_rewrite(h, off + (off_t)end, i - end)) {
-            err = handle_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
+            err = draft_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
             begin = i;
         }
         end = i + 1;
     }
     if (!err && begin < end)
-        err = handle_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
+        err = draft_write(h, merged.data + begin, end - begin, off + (off_t)begin, true);
     buf_fini(&merged);
     return err;
 }

@@ -40,7 +40,8 @@ void noted_node(const struct inode *in)
 
 bool noted_has_writes(const struct handle *h)
 {
-    return h->dirty || h->in_flight || h->truncates || h->peeks || h->in->making != CREATION_NONE;
+    return draft_is_pending(&h->draft) || h->draft.state == DRAFT_PRIMED || h->cursor.peeks ||
+           h->in->making != CREATION_NONE;
 }
 
 enum note_kind noted_file_begin(void *handle, struct note *n)
@@ -64,7 +65,9 @@ enum note_kind noted_file_begin(void *handle, struct note *n)
 
 void noted_file(const struct handle *h)
 {
-    const struct content *shown = h->in->runs ? h->in->program : h->base_old ? NULL : h->base;
+    const struct content *shown = h->in->runs          ? h->in->program
+                                  : h->cursor.base_old ? NULL
+                                                       : h->cursor.base;
     /* After the daemon has left, an unlock cannot fetch the changed pages of a mapping. */
     const uint32_t stay = NOTE_SERVED | NOTE_WROTE | NOTE_RELEASED |
                           bit(h->fs->has_left && h->in->mapped, NOTE_LOCKED);
@@ -75,19 +78,19 @@ void noted_file(const struct handle *h)
     n->file.rev = shown ? shown->rev : 0;
     n->file.content = shown ? shown->id : 0;
     n->file.name = h->in->creation ? h->in->creation->name_hash : 0;
-    n->file.chosen_ns = h->chosen_ns;
-    n->bits = (n->bits & stay) | bit(noted_has_writes(h) || h->failed || h->broken, NOTE_WROTE) |
+    n->file.chosen_ns = h->cursor.chosen_ns;
+    n->bits = (n->bits & stay) | bit(noted_has_writes(h) || h->draft.error, NOTE_WROTE) |
               bit(h->n_locks || h->lock_lost, NOTE_LOCKED) | bit(h->in->mapped, NOTE_MAPPED) |
-              bit(h->in->runs, NOTE_RUNS) | bit(h->began, NOTE_BEGAN) |
-              bit(h->in_middle, NOTE_IN_MIDDLE) | bit(h->at_end, NOTE_AT_END) |
-              bit(h->was_read, NOTE_WAS_READ) | bit(h->follows, NOTE_FOLLOWS) |
-              bit(!handle_has_new_content(h), NOTE_IN_PLACE) |
-              bit((h->failed || h->broken) && !h->dirty && !h->in_flight, NOTE_MARKED);
+              bit(h->in->runs, NOTE_RUNS) | bit(h->cursor.began, NOTE_BEGAN) |
+              bit(h->cursor.in_middle, NOTE_IN_MIDDLE) | bit(h->cursor.at_end, NOTE_AT_END) |
+              bit(h->cursor.was_read, NOTE_WAS_READ) | bit(h->cursor.follows, NOTE_FOLLOWS) |
+              bit(!draft_is_new_content(&h->draft), NOTE_IN_PLACE) |
+              bit(h->draft.error && !draft_is_pending(&h->draft), NOTE_MARKED);
 }
 
 void noted_release(struct handle *h)
 {
-    if (h->note && (h->dirty || h->in_flight)) {
+    if (h->note && draft_is_pending(&h->draft)) {
         h->note->bits |= NOTE_RELEASED;
     } else if (h->note) {
         note_free(h->fs->notebook, h->note);
@@ -109,6 +112,7 @@ void noted_serve(struct fs *fs, const struct fuse_buf *request)
 
     fuse_session_process_buf(fs->se, request);
     noted_files(fs, node);
+    handle_check(fs, node);
 }
 
 /* A write may have gone to another open file of its script (commit/order.h). */
@@ -121,7 +125,7 @@ void noted_settle(const struct handle *h)
         if (noted_has_writes(o))
             return;
     for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
-        if (o->note && !o->failed && !o->broken)
+        if (o->note && !o->draft.error)
             o->note->bits &= ~(uint32_t)NOTE_WROTE;
 }
 

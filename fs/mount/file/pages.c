@@ -114,7 +114,7 @@ struct handle *pages_writer(const struct inode *in)
 {
     struct handle *h = in->handles;
 
-    while (h && (h->released || !handle_has_pages(h)))
+    while (h && (h->released || !draft_has_pages(&h->draft)))
         h = h->next;
     return h;
 }
@@ -124,7 +124,7 @@ const struct handle *pages_next_writer(const struct handle *h, const struct hand
     const struct handle *next = NULL;
 
     for (const struct handle *o = h->in->handles; o; o = o->next)
-        if (o != h && handle_has_pages(o) && (!last || handle_wrote_later(o, last)) && (!next || handle_wrote_later(next, o)))
+        if (o != h && draft_has_pages(&o->draft) && (!last || draft_is_later(&o->draft, &last->draft)) && (!next || draft_is_later(&next->draft, &o->draft)))
             next = o;
     return next;
 }

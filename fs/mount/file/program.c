@@ -69,8 +69,9 @@ bool program_admits(struct handle *h, int flags)
     /* A writer of this member may map the file, and has to see what it writes. */
     if (h->writable || !in->runs)
         program_unpin(in);
-    if (!in->program && h->base && program_is_elf(&h->base->bytes) && !has_writer(in)) {
-        in->program = h->base;
+    if (!in->program && h->cursor.base && program_is_elf(&h->cursor.base->bytes) &&
+        !has_writer(in)) {
+        in->program = h->cursor.base;
         in->program->refs++;
     }
     in->runs = in->runs || (in->program && flags & OPEN_FOR_EXEC);
@@ -80,7 +81,7 @@ bool program_admits(struct handle *h, int flags)
 void program_runs(struct handle *h)
 {
     if (!h->in->program) {
-        h->in->program = h->base;
+        h->in->program = h->cursor.base;
         h->in->program->refs++;
     }
     h->in->runs = true;
@@ -92,7 +93,7 @@ int program_read_page(struct handle *h, size_t size, off_t off, const void **dat
     size_t have;
 
     if (!bytes)
-        return handle_read_page(h, size, off, data, len);
+        return cursor_read_page(h, size, off, data, len);
     h->in->runs = true;
     have = (uint64_t)off < bytes->len ? bytes->len - (size_t)off : 0;
     *len = have < size ? have : size;

@@ -23,7 +23,7 @@ struct inode *program_node(struct fs *fs, struct inode *in);
 /* To be called for a new open file, with the flags of its OPEN. False: the open has to fail. */
 bool program_admits(struct handle *h, int flags);
 void program_runs(struct handle *h); /* its content has run since before a restart */
-/* As handle_read_page, but of a pinned content if there is one. */
+/* As cursor_read_page, but of a pinned content if there is one. */
 int program_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
 /* The size that the kernel is told. Behind it the kernel drops pages, so it is at least that of the
  * program that runs. */

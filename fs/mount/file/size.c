@@ -6,7 +6,7 @@
 
 static bool has_written(const struct handle *h)
 {
-    return h->dirty || h->in_flight;
+    return draft_is_pending(&h->draft);
 }
 
 static const struct handle *last_writer(const struct inode *in)
@@ -14,7 +14,8 @@ static const struct handle *last_writer(const struct inode *in)
     const struct handle *writer = NULL;
 
     for (const struct handle *h = handle_first(in); h; h = handle_next(h))
-        if (has_written(h) && !h->released && (!writer || handle_wrote_later(h, writer)))
+        if (has_written(h) && !h->released &&
+            (!writer || draft_is_later(&h->draft, &writer->draft)))
             writer = h;
     return writer;
 }
@@ -22,9 +23,10 @@ static const struct handle *last_writer(const struct inode *in)
 /* Under a lock a truncation does not wait for the commits that come before it. */
 static bool is_cut_off(const struct handle *h)
 {
-    const struct handle *last = !h->dirty && holder_lock_of(h) ? holder_writer(h->in) : NULL;
+    const struct handle *last =
+        !draft_is_dirty(&h->draft) && holder_lock_of(h) ? holder_writer(h->in) : NULL;
 
-    return last && last != h && last->cuts;
+    return last && last != h && last->draft.cuts;
 }
 
 int64_t size_of_pages(const struct inode *in, int64_t size)
@@ -58,11 +60,12 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
     const struct handle *writer;
 
     if (whom != SIZE_FOR_PROGRAM && (writer = holder_writer(in)))
-        size = handle_newest_size(writer);
+        size = cursor_newest_size(writer);
     else if (whom == SIZE_FOR_REPLAYER && !holder_locks(in) && (writer = last_writer(in)))
-        size = handle_newest_size(writer);
+        size = cursor_newest_size(writer);
     for (struct handle *h = whom == SIZE_FOR_PROGRAM ? NULL : in->handles; h; h = h->next)
-        h->size_crossed = h->size_crossed || (h->dirty && h->size != size);
+        h->draft.size_crossed =
+            h->draft.size_crossed || (draft_is_dirty(&h->draft) && h->size != size);
     if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
         in->size_told = true;
     size = size_of_pages(in, size);
@@ -73,7 +76,7 @@ bool size_is_taken(struct inode *in, int64_t committed)
 {
     const struct handle *writer = holder_writer(in);
 
-    note_told(in, size_of_pages(in, writer ? handle_newest_size(writer) : committed));
+    note_told(in, size_of_pages(in, writer ? cursor_newest_size(writer) : committed));
     return in->kernel_size.is_taken;
 }
 

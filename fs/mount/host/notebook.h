@@ -37,7 +37,7 @@ enum note_bit {
     NOTE_STANDS_IN = 1 << 1,
     NOTE_WROTE = 1 << 2,  /* the open file may have writes that are not committed */
     NOTE_LOCKED = 1 << 3, /* it holds a lock, or has lost one */
-    NOTE_MAPPED = 1 << 4, /* the others are as in struct inode and struct handle */
+    NOTE_MAPPED = 1 << 4, /* the others are as in struct inode and struct cursor */
     NOTE_RUNS = 1 << 5,
     NOTE_BEGAN = 1 << 6,
     NOTE_IN_MIDDLE = 1 << 7,
@@ -79,7 +79,7 @@ struct note {
             int32_t flags, tid, tgid, session;
             uint32_t uid;
             uint64_t name;     /* as in struct loss_facts */
-            int64_t chosen_ns; /* as in struct handle */
+            int64_t chosen_ns; /* as in struct cursor */
         } file;
         struct loss_facts loss;
         struct {

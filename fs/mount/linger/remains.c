@@ -78,7 +78,7 @@ static int save_files(struct saving *s, const struct inode *in)
     int err = 0;
 
     for (const struct handle *h = in->handles; h && !err; h = h->next) {
-        const struct content *shown = in->runs ? in->program : h->base;
+        const struct content *shown = in->runs ? in->program : h->cursor.base;
 
         if (!h->note || !shown || (h->note->bits & (NOTE_WROTE | NOTE_LOCKED)))
             continue;

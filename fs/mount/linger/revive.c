@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "fs/mount/control/control.h"
 #include "fs/mount/file/dropped.h"
@@ -63,43 +62,7 @@ static struct handle *handle_of(const struct note *n)
     return n->bits & NOTE_SERVED ? (struct handle *)(uintptr_t)n->object : NULL;
 }
 
-/* Gives a reader its version from history. QE_STALE: that was compacted. */
-static int go_back(struct handle *h, const struct note *n)
-{
-    struct store_glance g;
-    struct store_attr attr;
-    struct content *c = NULL;
-
-    replica_glance(h->fs->replica, &g);
-    if (content_load_at(h->fs, h->in, MAX(n->file.rev, g.compacted), h->uid, &c, &attr) ||
-        c->id != n->file.content) {
-        content_unref(c);
-        return QE_STALE;
-    }
-    content_unref(h->base);
-    h->base = c;
-    h->size = h->store_size = attr.size;
-    return 0;
-}
-
-/* What was written to a deleted file was only in the memory of the last daemon. A file that has not
- * been read yet can do without its version. */
-static int load_version(struct handle *h, const struct note *n)
-{
-    struct store_attr attr;
-    int err = h->writable && h->readable
-                  ? store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr)
-                  : 0;
-
-    if (!err)
-        err = handle_load(h);
-    if (err || !h->base || !n->file.rev || h->base->id == n->file.content)
-        return err;
-    err = go_back(h, n);
-    return n->bits & (NOTE_WAS_READ | NOTE_RUNS) ? err : 0;
-}
-
-/* A file that cannot go on gets `failed`. One that was lost before has NOTE_LOST. */
+/* A file that cannot go on is LOST. One that was lost before has NOTE_LOST. */
 static int revive_file(struct fs *fs, struct note *n)
 {
     struct inode *in = n->bits & NOTE_LOST ? NULL : inode_find(fs, n->node);
@@ -115,18 +78,12 @@ static int revive_file(struct fs *fs, struct note *n)
     h->flushed = true;
     h->moved = true; /* it may have been, and then the kernel reports its close by an old name */
     h->lock_lost = n->bits & NOTE_LOCKED;
-    h->failed = load_version(h, n) || (n->bits & NOTE_WROTE) ? QE_STALE : 0;
-    h->began = n->bits & NOTE_BEGAN;
-    h->in_middle = n->bits & NOTE_IN_MIDDLE;
-    h->at_end = n->bits & NOTE_AT_END;
-    h->was_read = n->bits & NOTE_WAS_READ;
-    h->follows = n->bits & NOTE_FOLLOWS;
-    h->chosen_ns = n->file.chosen_ns;
-    if (!h->failed && h->base && (n->bits & NOTE_RUNS))
+    if (cursor_revive(h, n) || (n->bits & NOTE_WROTE))
+        draft_refuse(h, QE_STALE, false);
+    else if (h->cursor.base && (n->bits & NOTE_RUNS))
         program_runs(h);
     if ((n->bits & NOTE_MAPPED) && !in->mapped)
         pages_mapped(fs, in);
-    h->note = n;
     n->object = (uintptr_t)h;
     n->bits |= NOTE_SERVED;
     return 0;
@@ -143,13 +100,14 @@ static int spread_loss(struct fs *fs, struct note *n)
         return 0;
     dropped_note(h, "the member has restarted, and only what was committed stays");
     if (!(n->bits & NOTE_MARKED))
-        loss_note(h, (struct loss_of){QE_STALE, .is_new_content = !(n->bits & NOTE_IN_PLACE)});
+        loss_note(h, (struct loss_of){QE_STALE, .is_new_content = !(n->bits & NOTE_IN_PLACE),
+                                      .name = n->file.name});
     if (n->bits & NOTE_RELEASED)
         return 0;
     h->lock_lost = true;
     for (struct handle *other = handle_first(h->in); other; other = handle_next(other))
         if (other->writable && other->session == h->session)
-            other->failed = QE_STALE;
+            draft_refuse(other, QE_STALE, false);
     return 0;
 }
 
@@ -160,14 +118,16 @@ static int drop_lost(struct fs *fs, struct note *n)
     struct handle *h = handle_of(n);
     const bool is_released = n->bits & NOTE_RELEASED;
 
-    if (!is_released && (!h || !h->failed || h->lock_lost))
+    if (!is_released && (!h || !h->draft.error || h->lock_lost)) {
+        if (h)
+            h->note = n; /* until now the note has been as the last daemon left it */
         return 0;
+    }
     n->bits = (n->bits | NOTE_LOST) & ~(uint32_t)NOTE_SERVED;
     if (is_released)
         note_free(fs->notebook, n);
     if (!h)
         return 0;
-    h->note = NULL;
     h->released = true;
     handle_unref(h);
     return 0;

@@ -35,10 +35,10 @@ static int attr_of_deleted(const struct inode *in, struct store_attr *out)
     *out = *in->kept;
     out->nlink = 0;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->has_last) /* it knows better than `kept` */
+        if (h->cursor.has_last) /* it knows better than `kept` */
             out->size = 0;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->size > out->size || h->dirty)
+        if (h->size > out->size || draft_is_dirty(&h->draft))
             out->size = h->size;
     return 0;
 }
@@ -74,7 +74,7 @@ static const struct handle *attr_writer(struct inode *in, struct asker who, cons
 {
     const struct handle *writer = holder_writer(in);
 
-    if (asked && (asked->dirty || asked->in_flight))
+    if (asked && draft_is_pending(&asked->draft))
         return asked;
     if (writer && locked_asks_as(writer, who))
         return writer;
@@ -99,8 +99,8 @@ static int attr_told_by(struct fs *fs, fuse_ino_t node, pid_t tid, int fd, const
         asked = handle_made(in, tid);
     }
     if (asked)
-        handle_attr(asked, out);
-    order_show_rights(in, tid, out);
+        draft_attr(asked, out);
+    order_show_rights(&(struct call){.in = in, .tid = tid}, out);
     out->size = size_to_tell(in, out->size, SIZE_FOR_PROGRAM);
     return 0;
 }
@@ -208,7 +208,7 @@ void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
         return;
     }
     *l = (struct attr_later){req, node};
-    commit_locked(handle_first(in), attr_get_later, l);
+    locked_commit_unasked(in, attr_get_later, l);
 }
 
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)
@@ -347,7 +347,7 @@ static int attr_set_rights(fuse_req_t req, const struct inode *in, struct store_
 
     if (store_getattr(fs->reader, STORE_HEAD, op->ino, &now) || !S_ISREG(now.mode))
         return 0;
-    if (in && order_set_rights(in, ctx->pid, op, &now)) {
+    if (in && order_set_rights(&(struct call){.in = in, .tid = ctx->pid}, op, &now)) {
         op->valid = 0;
         return 0;
     }
@@ -438,9 +438,9 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         truncate_to = attr->st_size;
     if (!h && in && in->handles)
         h = handle_dirty_of(in, fuse_req_ctx(req)->pid);
-    if (!err && h && h->dirty && (op.valid & STORE_ATTR_MTIME)) { /* or the coming commit would set the time of the last write */
-        h->mtime_ns = op.mtime_ns;
-        h->ctime_ns = clock_realtime_ns();
+    if (!err && h && draft_is_dirty(&h->draft) && (op.valid & STORE_ATTR_MTIME)) { /* or the coming commit would set the time of the last write */
+        h->draft.mtime_ns = op.mtime_ns;
+        h->draft.ctime_ns = clock_realtime_ns();
     }
     if (!err && (op.valid & RIGHTS_VALID) && !creation_is_private(fs, in))
         err = attr_set_rights(req, in, &op);
@@ -449,7 +449,7 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         return;
     }
     for (struct handle *o = in && (valid & FUSE_SET_ATTR_MODE) ? in->handles : NULL; o; o = o->next)
-        o->kills_priv = false; /* what was written before this chmod does not undo it */
+        o->draft.kills_priv = false; /* what was written before this chmod does not undo it */
     if (creation_is_local(in)) {
         attr_set_creation(in->creation, &op);
         op.valid = 0;

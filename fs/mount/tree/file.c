@@ -1,4 +1,4 @@
-/* Opening, creating, reading and writing files. handle.h explains open files, commit.c how their
+/* Opening, creating, reading and writing files. file/handle.h explains open files, commit.c how their
  * edits are committed.
  *
  * open(2) with O_CREAT of a name that is free has two ways. Without O_EXCL the file is in the
@@ -50,9 +50,9 @@ void file_info(struct handle *h, struct fuse_file_info *fi)
 
 void file_drop(struct handle *h)
 {
-    if (h->dirty)
+    if (draft_is_dirty(&h->draft))
         order_break(h, QE_IO);
-    handle_drop_edits(h);
+    draft_drop(h);
     close_release(h);
 }
 
@@ -79,22 +79,20 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
     if (!err && !made && writes)
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
     if (!err && !creation_is_hidden(fs, in))
-        err = handle_load(h);
+        err = cursor_load(h);
     if (!err)
         order_opened(h, ctx->pid);
     if (!err && (flags & O_TRUNC) && (order_empty(h, ctx->pid) || h->size > 0)) {
         file_make_writer(h, ctx); /* O_RDONLY | O_TRUNC truncates too */
-        err = handle_truncate(h, 0);
-        h->bare = err ? 0 : in->kept ? in->kept->version + 1 : 1;
+        err = draft_open_trunc(h, in->kept ? in->kept->version : 0);
         if (err)
             order_break(h, err);
-    } else if (!err) {
-        h->truncates = (flags & O_TRUNC) && !holder_lock_of(h);
-        if (flags & O_TRUNC)
-            loss_emptied(h);
+    } else if (!err && (flags & O_TRUNC)) {
+        draft_prime(h, !holder_lock_of(h));
+        loss_emptied(h);
     }
     if (!err && !h->writable)
-        err = handle_peek(h, ctx->pid);
+        err = cursor_peek(h, ctx->pid);
     if (err && h) {
         h->released = true;
         handle_unref(h);
@@ -136,7 +134,7 @@ static bool seems_empty(const struct inode *in, int flags)
     if (!in->emptied || (flags & O_TRUNC) || (flags & O_ACCMODE) == O_WRONLY)
         return false;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->dirty || h->in_flight)
+        if (draft_is_pending(&h->draft))
             return true;
     return false;
 }
@@ -168,7 +166,7 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         return;
     }
     file_info(h, fi);
-    if (h->dirty && in->name_kept)
+    if (draft_is_dirty(&h->draft) && in->name_kept)
         in->emptied = true;
     (void)FAILPOINT("fs.open");
     if (!opened_reply(req, NULL, fi, noted_file_begin))
@@ -279,19 +277,16 @@ int file_create_pending(fuse_req_t req, struct inode *in, const struct store_op 
         inode_unused(fs, in);
         return QE_NOMEM;
     }
-    if ((flags & O_TRUNC) && edits_truncate(&h->edits, 0)) { /* it counts if somebody else's file takes the name first */
+    file_make_writer(h, fuse_req_ctx(req)); /* O_RDONLY | O_CREAT creates too */
+    if (draft_make_file(h, flags & O_TRUNC)) {
         handle_unref(h);
         return QE_NOMEM;
     }
     c->mode = op->mode;
     c->uid = op->uid;
     c->gid = op->gid;
-    file_make_writer(h, fuse_req_ctx(req)); /* O_RDONLY | O_CREAT creates too */
     c->session = h->session;
-    h->makes = h->dirty = true;
-    h->cuts = flags & O_TRUNC;
-    h->bare = h->cuts;
-    dirty_note(h);
+    h->makes = true;
     *out = h;
     return 0;
 }
@@ -407,9 +402,9 @@ int file_may_change(struct handle *h, pid_t tid, bool empties)
 {
     if (flock_refuses(h))
         return QE_STALE;
-    if (!empties && (h->failed || h->broken))
-        return h->failed ? h->failed : h->broken;
-    h->lent = h->lent || (tid > 0 && tid != h->tid && !proc_is_in(tid, h->tgid));
+    if (!empties && h->draft.error)
+        return h->draft.error;
+    h->draft.lent = h->draft.lent || (tid > 0 && tid != h->tid && !proc_is_in(tid, h->tgid));
     return locked_catch_up(h);
 }
 
@@ -417,18 +412,18 @@ bool file_shows_newest(const struct fuse_file_info *fi)
 {
     const struct handle *h = file_handle(fi);
 
-    return !edits_are_whole(&h->edits) && !h->lock_lost && !holder_lock_of(h);
+    return !draft_is_whole(&h->draft) && !h->lock_lost && !holder_lock_of(h);
 }
 
 void file_read_begins(const struct fuse_file_info *fi, size_t size)
 {
     if (!kernel_reads_page(fi))
-        handle_end_choice(file_handle(fi), size);
+        cursor_end_choice(file_handle(fi), size);
 }
 
 bool file_reads_anew(const struct fuse_file_info *fi, off_t off)
 {
-    return !kernel_reads_page(fi) && handle_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
+    return !kernel_reads_page(fi) && cursor_reads_anew(file_handle(fi), off) && file_shows_newest(fi);
 }
 
 /* The open file that serves a page which the kernel reads or writes through `mapper`. */
@@ -462,13 +457,11 @@ static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t of
     struct handle *h = order_content(used->in, used, tid);
     int err = file_may_read(h);
 
-    if (off == 0 && used->was_read && !used->rereads) {
-        used->rereads = true;
+    if (cursor_begins_again(used, off))
         kept_take_attributes(used->fs, used->in->node);
-    }
-    handle_take_offer(h, tid, size);
+    cursor_take_offer(h, tid, size);
     reread_note(h, tid);
-    return err ? err : handle_read(h, size, off, data, len);
+    return err ? err : cursor_read(h, size, off, data, len);
 }
 
 void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
@@ -496,10 +489,10 @@ static int file_may_write(struct handle *h, pid_t tid)
 /* The content that it was to continue is lost. The rest of what it writes must not follow either. */
 static int file_refuse_append(struct handle *h)
 {
-    if (creation_is_local(h->in) && !h->edits.n)
+    if (creation_is_local(h->in) && !h->draft.edits.n)
         commit_abandon(h); /* its open(2) has made the file */
-    if (!h->dirty)
-        h->broken = QE_IO;
+    if (!draft_is_dirty(&h->draft))
+        draft_refuse(h, QE_IO, !draft_untold(&h->draft));
     return QE_IO;
 }
 
@@ -512,13 +505,13 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
     if (!err)
         err = order_edit(used->in, &h, fuse_req_ctx(req)->pid);
     h->append = used->append; /* each WRITE says anew whether it appends */
-    if (!err && h->append && !handle_has_new_content(h) && loss_take(h->fs, h->in->ino, LOSS_APPEND, fuse_req_ctx(req)))
+    if (!err && h->append && !draft_is_new_content(&h->draft) && loss_take(h->fs, h->in->ino, LOSS_APPEND, fuse_req_ctx(req)))
         err = file_refuse_append(h);
     if (!err)
-        err = handle_write(h, data, size, off, false);
+        err = draft_write(h, data, size, off, false);
     if (err) {
-        handle_fail(h, err);
-        if (h->failed)
+        draft_write_failed(h, err);
+        if (draft_untold(&h->draft))
             order_break(h, err);
         fuse_reply_err(req, fs_errno(err));
     } else if (sync) {
@@ -532,7 +525,7 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
  * told, which may be that of another version. A mapping never makes a file longer. */
 static size_t file_part_of(const struct handle *h, size_t size, off_t off)
 {
-    const int64_t left = size_of_pages(h->in, handle_newest_size(h)) - off;
+    const int64_t left = size_of_pages(h->in, cursor_newest_size(h)) - off;
 
     return left <= 0 ? 0 : (uint64_t)left < size ? (size_t)left : size;
 }
@@ -545,15 +538,15 @@ static void file_put_page(fuse_req_t req, struct handle *mapper, const void *dat
     int err = file_may_write(h, fuse_req_ctx(req)->pid);
 
     if (!err && locked)
-        err = handle_catch_up(h); /* it takes part from now on */
-    order_outdate(h->in, h, h->tgid);
+        err = cursor_catch_up(h); /* it takes part from now on */
+    order_outdate(&(struct call){.in = h->in, .h = h, .tid = h->tgid});
     if (!err)
-        err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : handle_write(h, data, file_part_of(h, size, off), off, true);
+        err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : draft_write(h, data, file_part_of(h, size, off), off, true);
     if (!err)
         err = mirror_note(mapper, off, size, data, size);
     if (err) {
-        h->has_pages = true;
-        handle_lose_edits(h, err); /* no call of the program is told of a page */
+        h->draft.has_pages = true;
+        draft_lose(h, err); /* no call of the program is told of a page */
         fuse_reply_err(req, fs_errno(err));
     } else {
         fuse_reply_write(req, size);
@@ -596,9 +589,9 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     reread_note(h, fuse_req_ctx(req)->pid);
     file_handle(to)->append = false; /* the kernel refuses a copy to a file with O_APPEND, so fcntl(2) has cleared it */
     if (!err)
-        err = handle_read(h, SIZE_MAX, from_off, &data, &len);
+        err = cursor_read(h, SIZE_MAX, from_off, &data, &len);
     if (!err && size < len)
-        h->in_middle = true;
+        cursor_stop_early(h);
     noted_file(h);
     if (!err && size < len && file_is_cut(h, from_off + (int64_t)size))
         err = QE_INVAL;

@@ -20,7 +20,7 @@ struct copying {
 static bool is_being_written(const struct inode *in)
 {
     for (const struct handle *h = in ? in->handles : NULL; h; h = h->next)
-        if ((h->writable && !h->released) || h->dirty || h->in_flight)
+        if ((h->writable && !h->released) || draft_is_pending(&h->draft))
             return true;
     return false;
 }

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/mount/commit/commit.h"
-#include "fs/mount/commit/order.h"
+#include "fs/mount/commit/rules.h"
 #include "fs/mount/file/asker.h"
 #include "fs/mount/file/loss.h"
 #include "fs/mount/file/program.h"
@@ -330,19 +330,14 @@ static void name_create_first(struct fs *fs, struct creation *c, struct renaming
         name_submit_rename(fs, r, 0);
 }
 
-/* An open file through which the caller's script has written to the file that it renames. These
- * edits are committed first. Else a program that renames its temporary file before it closes it
- * would replace the old file by an empty one. */
-static struct handle *name_edited(fuse_req_t req, uint64_t parent, const char *name)
+/* The file of that name, if any open file may have edits of it; else NULL. */
+static const struct inode *name_edited(struct fs *fs, uint64_t parent, const char *name)
 {
-    struct fs *fs = fs_of(req);
     struct store_attr attr;
-    struct inode *in;
 
-    if (!atomic_load(&fs->n_dirty) || store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr))
+    if (!atomic_load(&fs->n_open) || store_lookup(fs->reader, STORE_HEAD, parent, name, strlen(name), &attr))
         return NULL;
-    in = inode_find(fs, attr.ino);
-    return in ? order_has_written(in, NULL, fuse_req_ctx(req)->pid) : NULL;
+    return inode_find(fs, attr.ino);
 }
 
 /* The edits are committed. After ESTALE the kernel would try the rename again, without them. */
@@ -380,7 +375,7 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
     struct creation *c = name_pending(req, parent, name), *target = name_pending(req, parent2, name2);
     int err = strlen(name) > STORE_NAME_MAX ? QE_NAMETOOLONG : name_rename_refused(req, parent2, name2, flags, target);
     struct renaming *r = err ? NULL : calloc(1, sizeof *r);
-    struct handle *edited;
+    struct call edited = {.tid = fuse_req_ctx(req)->pid};
 
     if (!r) {
         fuse_reply_err(req, fs_errno(err ? err : QE_NOMEM));
@@ -397,9 +392,9 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
     else if (target)
         r->replaced = target->in->node;
     name_moves(req, parent, name);
-    edited = c ? NULL : name_edited(req, r->op.parent, name);
-    if (edited)
-        commit_script(edited, fuse_req_ctx(req)->pid, name_committed, r);
+    edited.in = c ? NULL : name_edited(fs, r->op.parent, name);
+    if (edited.in && rules_commit_others(OP_RENAME, &edited))
+        rules_commit(OP_RENAME, &edited, edited.tid, name_committed, r);
     else
         name_create_first(fs, c, r);
 }

@@ -181,6 +181,11 @@ void inode_unused(struct fs *fs, struct inode *in)
     (void)fs, (void)in;
 }
 
+void cursor_outdate(struct handle *h)
+{
+    (void)h;
+}
+
 void kept_take_attributes(struct fs *fs, uint64_t node)
 {
     (void)fs, (void)node;
@@ -199,7 +204,7 @@ void kernel_drop_attributes(struct fs *fs, fuse_ino_t node)
 void commit_create(struct handle *h, commit_then_cb then, void *data) NEVER
 void commit_idle(struct handle *h) NEVER
 void drops_file(struct fs *fs, fuse_ino_t node) NEVER
-void handle_lose_edits(struct handle *h, int err) NEVER
+void draft_lose(struct handle *h, int err) NEVER
 const struct file_lock *holder_lock_of(const struct handle *h) NEVER
 struct inode *inode_find(struct fs *fs, uint64_t node) NEVER
 bool locked_has_lost(const struct inode *in, pid_t session) NEVER

@@ -25,7 +25,6 @@
 #include "fs/mount/control/lease/leases.h"
 #include "fs/mount/control/listing.h"
 #include "fs/mount/control/state.h"
-#include "fs/mount/file/dirty.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/fresh/gate.h"
 #include "fs/mount/host/opened.h"
@@ -288,8 +287,7 @@ static void create_existing(fuse_req_t req, uint64_t lease, const struct store_a
 
     if (!err && attr->lease != lease) {
         file_make_writer(h, fuse_req_ctx(req));
-        h->dirty = true;
-        dirty_note(h);
+        draft_make_due(h);
     }
     if (err)
         fuse_reply_err(req, fs_errno(mine ? QE_TIMEDOUT : err));
@@ -456,7 +454,7 @@ static void keys_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t
 
     assert(h->in->lease);
     if (err) {
-        handle_fail(h, err);
+        draft_write_failed(h, err);
         fuse_reply_err(req, fs_errno(err));
     } else {
         file_write(req, node, data, size, off, fi);

@@ -1,0 +1,149 @@
+#include "fs/mount/commit/rules.h"
+
+#include <stdlib.h>
+
+#include "fs/mount/host/proc.h"
+
+/* A cell that is not named has nothing before it, and passes. */
+static const struct rule table[OP_N][REL_N] = {
+    [OP_READ] = {[REL_HOLDER] = {FIRST_COMMIT}},
+    [OP_USE] = {[REL_HOLDER] = {FIRST_COMMIT},
+                [REL_OWN] = {FIRST_UNASKED},
+                [REL_SCRIPT] = {FIRST_OLD, THEN_JOIN}},
+    [OP_SEEK] = {[REL_OWN] = {FIRST_UNASKED}, [REL_SCRIPT] = {FIRST_UNASKED, THEN_SHOW}},
+    /* The kernel writes no pages back until a truncation is answered, and the commit of a holder
+     * may wait for pages. */
+    [OP_CUT] = {[REL_HOLDER] = {FIRST_SEND},
+                [REL_OWN] = {FIRST_UNASKED},
+                [REL_SCRIPT] = {FIRST_OLD, THEN_JOIN}},
+    [OP_SIZE] = {[REL_HOLDER] = {FIRST_COMMIT}},
+    /* A script finds the lines of its own log, and `sed -i` or `gzip` do not lose them. */
+    [OP_OPEN_READ] = {[REL_SCRIPT] = {FIRST_APPENDS}},
+    [OP_OPEN_SHARED] = {[REL_SCRIPT] = {FIRST_OLD}},
+    [OP_OPEN_TRUNC] = {[REL_HOLDER] = {FIRST_COMMIT}, [REL_SCRIPT] = {FIRST_NOTHING, THEN_VOID}},
+    [OP_RIGHTS] = {[REL_HOLDER] = {FIRST_WAIT, THEN_JOIN},
+                   [REL_THREAD] = {FIRST_WAIT, THEN_JOIN},
+                   [REL_SCRIPT] = {FIRST_WAIT, THEN_JOIN},
+                   [REL_UNLOCKED] = {FIRST_WAIT, THEN_JOIN}},
+    [OP_FSYNC] = {[REL_HOLDER] = {.then = THEN_REPORT},
+                  [REL_OWN] = {.then = THEN_REPORT},
+                  [REL_SCRIPT] = {.then = THEN_REPORT},
+                  [REL_UNLOCKED] = {.then = THEN_REPORT}},
+    /* A program may rename its temporary file before it closes it. The result of a commit on its
+     * way decides whether the rename fails: file/loss.h. */
+    [OP_RENAME] = {[REL_HOLDER] = {.then = THEN_REPORT},
+                   [REL_SCRIPT] = {.then = THEN_REPORT},
+                   [REL_UNLOCKED] = {.then = THEN_REPORT},
+                   [REL_SESSION] = {FIRST_UNASKED}},
+    [OP_UNLOCK] = {[REL_HOLDER] = {.then = THEN_REPORT}, [REL_OWN] = {.then = THEN_REPORT}},
+};
+
+struct rule rules_for(enum operation op, const struct call *c, const struct handle *other)
+{
+    return table[op][relation_of(c, other)];
+}
+
+/* ---- What comes first ---- */
+
+/* Edits wait for the open file's earlier commit, which its writer may be waiting for. */
+static bool commit_if(struct handle *o, bool is_due)
+{
+    if (is_due && !o->draft.in_flight)
+        commit_idle(o);
+    return is_due ? o->draft.in_flight : o->draft.unasked;
+}
+
+static bool comes_first(enum rule_first first, const struct call *c, struct handle *o)
+{
+    const struct draft *d = &o->draft;
+
+    switch (first) {
+    case FIRST_NOTHING:
+        break;
+    case FIRST_UNASKED:
+        return d->unasked;
+    case FIRST_WAIT:
+        return d->in_flight;
+    case FIRST_APPENDS:
+        return commit_if(o, draft_only_appends(d));
+    case FIRST_OLD:
+        return commit_if(o, d->state == DRAFT_EDITS);
+    case FIRST_COMMIT:
+    case FIRST_SEND:
+        if (o != c->h && draft_is_dirty(d) && !o->released)
+            commit_idle(o);
+        return d->in_flight && (first == FIRST_COMMIT || (o != c->h && draft_is_dirty(d)));
+    }
+    return false;
+}
+
+bool rules_before(enum operation op, const struct call *c)
+{
+    bool waits = false;
+
+    for (struct handle *o = handle_first(c->in); o; o = handle_next(o))
+        if (draft_is_pending(&o->draft) && comes_first(rules_for(op, c, o).first, c, o))
+            waits = true;
+    return waits;
+}
+
+/* ---- Commits whose result the operation returns ---- */
+
+struct group {
+    size_t left;
+    int err; /* the first one */
+    commit_then_cb then;
+    void *data;
+};
+
+static void group_settled(struct fs *fs, void *data, int err)
+{
+    struct group *g = data;
+
+    if (!g->err)
+        g->err = err;
+    if (--g->left)
+        return;
+    g->then(fs, g->data, g->err);
+    free(g);
+}
+
+/* All mappings of a file share its pages, so an fsync is for those of any open file. */
+static bool is_reported(enum operation op, const struct call *c, const struct handle *o)
+{
+    if (!draft_is_pending(&o->draft))
+        return false;
+    return (op == OP_FSYNC && o->draft.has_pages) || rules_for(op, c, o).then == THEN_REPORT;
+}
+
+bool rules_commit_others(enum operation op, const struct call *c)
+{
+    for (const struct handle *o = handle_first(c->in); o; o = handle_next(o))
+        if (o != c->h && is_reported(op, c, o))
+            return true;
+    return false;
+}
+
+void rules_commit(enum operation op, const struct call *c, pid_t told, commit_then_cb then,
+                  void *data)
+{
+    struct fs *fs = handle_first(c->in)->fs;
+    struct group *g = malloc(sizeof *g);
+
+    if (!g) {
+        then(fs, data, QE_NOMEM);
+        return;
+    }
+    *g = (struct group){.left = 1, .then = then, .data = data};
+    for (struct handle *o = handle_first(c->in); o; o = handle_next(o)) {
+        struct commit_call call = {.kind = COMMIT_UNASKED, .then = group_settled, .data = g};
+
+        if (!is_reported(op, c, o))
+            continue;
+        if (proc_is_in(told, o->tgid) || (o == c->h && told == o->tgid))
+            call.kind = COMMIT_FSYNC;
+        g->left++;
+        commit_start(o, &call);
+    }
+    group_settled(fs, g, 0);
+}

@@ -1,0 +1,587 @@
+#include "fs/mount/file/cursor.h"
+
+#include <assert.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "fs/mount/file/noted.h"
+#include "fs/mount/file/pages.h"
+#include "fs/mount/host/proc.h"
+#include "store/base/clock.h"
+
+enum { CHOICE_MS = 100 }; /* cursor_end_choice */
+
+/* ---- The view ---- */
+
+/* Has to be called after each change of `view`. */
+static void count_view(struct handle *h)
+{
+    content_count(h->fs, h->cursor.view.cap, &h->cursor.view_counted);
+}
+
+static void drop_view(struct handle *h)
+{
+    buf_fini(&h->cursor.view);
+    h->cursor.has_view = false;
+    count_view(h);
+}
+
+/* Whether the view may grow to `size` bytes. 0 or QE_NOMEM. */
+static int view_admit(const struct handle *h, size_t size)
+{
+    return size > h->cursor.view_counted
+               ? content_admit(h->fs, size - h->cursor.view_counted, h->uid)
+               : 0;
+}
+
+/* Makes `view` from base and edits. */
+static int make_view(struct handle *h)
+{
+    int err;
+
+    if (h->cursor.has_view)
+        return 0;
+    buf_clear(&h->cursor.view);
+    err = h->cursor.base ? view_admit(h, h->cursor.base->bytes.len) : 0;
+    if (!err && h->cursor.base)
+        err = buf_append(&h->cursor.view, h->cursor.base->bytes.data, h->cursor.base->bytes.len);
+    for (const struct sent_edits *s = h->draft.sent; s && !err; s = s->next)
+        err = edits_apply(&s->edits, &h->cursor.view);
+    if (!err)
+        err = edits_apply(&h->draft.edits, &h->cursor.view);
+    h->cursor.has_view = !err;
+    count_view(h);
+    return err;
+}
+
+/* The bytes that it shows. */
+static const struct buf *shown(const struct handle *h)
+{
+    return h->cursor.has_view || !h->cursor.base ? &h->cursor.view : &h->cursor.base->bytes;
+}
+
+int cursor_make_room(struct handle *h, int64_t size)
+{
+    const int err = h->readable ? view_admit(h, (size_t)size) : 0;
+
+    return !err && h->readable ? make_view(h) : err; /* from here on each edit changes it, too */
+}
+
+/* Without memory for the edit, the view is made again when it is needed. */
+void cursor_write(struct handle *h, const void *data, size_t size, off_t off, bool appends)
+{
+    struct cursor *c = &h->cursor;
+
+    if (c->has_view)
+        c->has_view = !buf_write_at(&c->view, appends ? c->view.len : (size_t)off, data, size);
+    count_view(h);
+}
+
+void cursor_truncate(struct handle *h, int64_t size)
+{
+    struct cursor *c = &h->cursor;
+
+    if (size == 0) { /* this view needs no base */
+        buf_clear(&c->view);
+        c->has_view = h->readable;
+    } else if (c->has_view) {
+        c->has_view = !buf_resize(&c->view, (size_t)size);
+    }
+    count_view(h);
+}
+
+void cursor_drop_edits(struct handle *h)
+{
+    h->cursor.has_view = false;
+}
+
+/* ---- Versions ---- */
+
+int cursor_load(struct handle *h)
+{
+    struct store_attr attr;
+    int err;
+
+    if (h->readable)
+        err = content_load(h->fs, h->in, h->uid, &h->cursor.base, &attr);
+    else
+        err = store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+    if (err == QE_NOENT && h->readable) /* deleted after the kernel had found its name: it can be
+                                           opened, as on any disk */
+        err = content_load_deleted(h->fs, h->in, h->uid, &h->cursor.base, &attr);
+    else if (err == QE_NOENT)
+        err = content_deleted_at(h->fs, h->in->ino, &attr) ? 0 : QE_NOENT;
+    if (err)
+        return err;
+    h->size = h->cursor.size = attr.size;
+    inode_keep(h->in, &attr);
+    return 0;
+}
+
+/* Gives a reader its version from history. QE_STALE: that was compacted. */
+static int go_back(struct handle *h, const struct note *n)
+{
+    struct store_glance g;
+    struct store_attr attr;
+    struct content *c = NULL;
+
+    replica_glance(h->fs->replica, &g);
+    if (content_load_at(h->fs, h->in, MAX(n->file.rev, g.compacted), h->uid, &c, &attr) ||
+        c->id != n->file.content) {
+        content_unref(c);
+        return QE_STALE;
+    }
+    content_unref(h->cursor.base);
+    h->cursor.base = c;
+    h->size = h->cursor.size = attr.size;
+    return 0;
+}
+
+/* What was written to a deleted file was only in the memory of the last daemon. A file that has not
+ * been read yet can do without its version. */
+int cursor_revive(struct handle *h, const struct note *n)
+{
+    struct store_attr attr;
+    int err = h->writable && h->readable
+                  ? store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr)
+                  : 0;
+
+    h->cursor.began = n->bits & NOTE_BEGAN;
+    h->cursor.in_middle = n->bits & NOTE_IN_MIDDLE;
+    h->cursor.at_end = n->bits & NOTE_AT_END;
+    h->cursor.was_read = n->bits & NOTE_WAS_READ;
+    h->cursor.follows = n->bits & NOTE_FOLLOWS;
+    h->cursor.chosen_ns = n->file.chosen_ns;
+    if (!err)
+        err = cursor_load(h);
+    if (err || !h->cursor.base || !n->file.rev || h->cursor.base->id == n->file.content)
+        return err;
+    err = go_back(h, n);
+    return n->bits & (NOTE_WAS_READ | NOTE_RUNS) ? err : 0;
+}
+
+void cursor_fini(struct handle *h)
+{
+    content_unref(h->cursor.base);
+    content_unref(h->cursor.offer);
+    content_unref(h->cursor.paged);
+    drop_view(h);
+}
+
+/* The size of a content of `size` bytes after all edits of the open file. */
+static int64_t size_with_edits(const struct handle *h, int64_t size)
+{
+    for (const struct sent_edits *s = h->draft.sent; s; s = s->next)
+        size = edits_size(&s->edits, size);
+    return edits_size(&h->draft.edits, size);
+}
+
+/* Moves an open file to the version `attr`, with its content `c`: takes the reference. */
+static void show(struct handle *h, struct content *c, const struct store_attr *attr)
+{
+    content_unref(h->cursor.base);
+    content_unref(h->cursor.offer);
+    h->cursor.base = c;
+    h->cursor.offer = NULL;
+    h->cursor.base_old = h->cursor.began = h->cursor.in_middle = false;
+    drop_view(h);
+    h->cursor.size = attr->size;
+    h->size = size_with_edits(h, attr->size);
+    noted_file(h);
+}
+
+/* Loads the version that a deleted file had last. QE_NOENT: the open file has nothing to get from
+ * it. */
+static int load_last(struct handle *h, struct content **c, struct store_attr *attr)
+{
+    int64_t at;
+
+    if (h->cursor.has_last || h->draft.in_flight || h->cursor.peeks ||
+        creation_is_private(h->fs, h->in) || h->fs->stage == FS_STOPPED)
+        return QE_NOENT;
+    at = content_deleted_at(h->fs, h->in->ino, attr);
+    if (!at)
+        return QE_NOENT;
+    *c = NULL;
+    if (h->cursor.base && h->cursor.base->id == attr->content) {
+        *c = h->cursor.base;
+        h->cursor.base->refs++;
+    }
+    return *c || !h->readable ? 0 : content_load_at(h->fs, h->in, at, h->uid, c, attr);
+}
+
+int cursor_show_last(struct handle *h)
+{
+    struct content *c;
+    struct store_attr attr;
+    const int err = load_last(h, &c, &attr);
+
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    show(h, c, &attr);
+    h->cursor.has_last = true;
+    return 0;
+}
+
+/* Moves an open file to the newest version. */
+static int advance(struct handle *h)
+{
+    struct content *c;
+    struct store_attr attr;
+    int err;
+
+    if (creation_is_private(h->fs, h->in))
+        return 0;
+    c = NULL;
+    err = h->readable ? content_load(h->fs, h->in, h->uid, &c, &attr)
+                      : store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+    if (err == QE_NOENT) {
+        h->cursor.base_old = false;
+        return cursor_show_last(h);
+    }
+    if (err)
+        return err;
+    show(h, c, &attr);
+    return 0;
+}
+
+static int stored_attr(const struct handle *h, struct store_attr *attr)
+{
+    if (creation_is_private(h->fs, h->in) || h->fs->stage == FS_STOPPED)
+        return QE_NOENT;
+    return store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, attr);
+}
+
+/* The attributes of the version to which the open file can move. QE_NOENT: the store does not have
+ * the file, or a commit is on its way whose edits were not kept. */
+static int newest_attr(const struct handle *h, struct store_attr *attr)
+{
+    size_t n_sent = 0;
+
+    for (const struct sent_edits *s = h->draft.sent; s; s = s->next)
+        n_sent++;
+    return n_sent == h->draft.in_flight ? stored_attr(h, attr) : QE_NOENT;
+}
+
+int cursor_catch_up(struct handle *h)
+{
+    struct store_attr attr;
+    int err = newest_attr(h, &attr);
+
+    if (err)
+        return err == QE_NOENT ? cursor_show_last(h) : err;
+    if (h->cursor.base_old || (h->readable ? !h->cursor.base || h->cursor.base->id != attr.content
+                                           : h->cursor.size != attr.size))
+        err = advance(h);
+    return !err && (draft_is_dirty(&h->draft) || h->draft.sent) && h->readable
+               ? make_view(h)
+               : err; /* it is shown while the edits are on their way */
+}
+
+int64_t cursor_newest_size(const struct handle *h)
+{
+    struct store_attr attr;
+
+    if (!newest_attr(h, &attr))
+        return size_with_edits(h, attr.size);
+    /* The edits on their way are not known any more. Without a truncation they shorten nothing. */
+    return !h->draft.cuts && !stored_attr(h, &attr) && attr.size > h->size ? attr.size : h->size;
+}
+
+int64_t cursor_edited_size(const struct handle *h)
+{
+    struct store_attr attr;
+
+    return size_with_edits(h, newest_attr(h, &attr) ? h->cursor.size : attr.size);
+}
+
+void cursor_outdate(struct handle *h)
+{
+    h->cursor.base_old = true;
+}
+
+void cursor_follow(struct handle *h)
+{
+    h->cursor.follows = true;
+}
+
+bool cursor_is_behind(const struct handle *h, const struct store_attr *attr)
+{
+    return h->cursor.base && handle_is_clean_reader(h) && h->cursor.base->id != attr->content;
+}
+
+/* ---- A stat chooses the version of the next read ---- */
+
+int cursor_choose(struct handle *h, struct store_attr *attr)
+{
+    struct content *c;
+    int err = 0;
+
+    assert(handle_is_clean_reader(h));
+    content_unref(h->cursor.offer);
+    h->cursor.offer = NULL;
+    if (!h->cursor.base || h->cursor.base->id != attr->content) {
+        err = content_load(h->fs, h->in, h->uid, &c, attr);
+        if (!err)
+            show(h, c, attr);
+    }
+    if (err)
+        return err;
+    h->cursor.began = false;
+    h->cursor.chosen_ns = clock_boottime_ns();
+    return 0;
+}
+
+void cursor_end_choice(struct handle *h, size_t size)
+{
+    const int64_t behind_ms = h->fs->opt->behind_ms;
+    const int64_t moment_ms =
+        replica_is_reader(h->fs->replica) && behind_ms < CHOICE_MS ? behind_ms : CHOICE_MS;
+
+    if (h->cursor.chosen_ns && h->cursor.was_read && (int64_t)size != h->size &&
+        clock_boottime_ns() - h->cursor.chosen_ns >= moment_ms * 1000000)
+        h->cursor.began = true;
+    h->cursor.chosen_ns = 0;
+}
+
+int cursor_offer(struct handle *h, pid_t tid, struct store_attr *attr)
+{
+    content_unref(h->cursor.offer);
+    h->cursor.offer = NULL;
+    h->cursor.offered_to = tid;
+    return content_load(h->fs, h->in, h->uid, &h->cursor.offer, attr);
+}
+
+void cursor_take_offer(struct handle *h, pid_t tid, size_t size)
+{
+    struct content *c = h->cursor.offer;
+
+    h->cursor.offer = NULL;
+    if (c && handle_is_clean_reader(h) && !h->cursor.in_middle && (int64_t)size != h->size &&
+        (tid == h->cursor.offered_to || size == c->bytes.len))
+        show(h, c, &(struct store_attr){.size = (int64_t)c->bytes.len});
+    else
+        content_unref(c);
+}
+
+/* Replaces `*c` by a content that has these edits too. After an error it is NULL. */
+static int put_edits_on(struct content **c, const struct edits *e, uid_t uid)
+{
+    struct content *before = *c;
+    int err;
+
+    *c = NULL;
+    err = content_edited(before, e, uid, c);
+    content_unref(before);
+    return err;
+}
+
+int cursor_offer_edits(struct handle *h, pid_t tid, const struct handle *writer)
+{
+    struct store_attr attr;
+    int err = cursor_offer(h, tid, &attr);
+
+    return err ? err : put_edits_on(&h->cursor.offer, &writer->draft.edits, h->uid);
+}
+
+/* A thread that reads again finds what it has committed. Readers that were offered edits are
+ * offered the newest version instead, since the writer may have gone on before it committed. */
+void cursor_settled(struct handle *h)
+{
+    struct store_attr attr;
+
+    h->cursor.has_last =
+        stored_attr(h, &attr) == QE_NOENT; /* then only its view may have the edits */
+    h->cursor.base_old = true;
+    for (struct handle *o = handle_first(h->in); o; o = handle_next(o)) {
+        o->cursor.began = o->cursor.began || (h->tid > 0 && o->tid == h->tid &&
+                                              o->cursor.was_read && !o->cursor.peeks);
+        if (o->in == h->in && o->cursor.offer && o->cursor.offer->id == CONTENT_EDITED &&
+            o->fs->stage != FS_STOPPED)
+            (void)cursor_offer(o, o->cursor.offered_to, &attr); /* or it goes on with what it has */
+    }
+}
+
+/* ---- Readers that are shown edits: a program reads its temporary file again by name, or hands the
+ * name to another one ---- */
+
+static bool begins_with(const struct buf *b, const struct buf *begin)
+{
+    return b->len >= begin->len && (begin->len == 0 || !memcmp(b->data, begin->data, begin->len));
+}
+
+/* The open file `m` has made the file. Shows the reader `h` what was written through `m`, if that
+ * begins with `begin`, which it has been shown before, and has more. Else `h` goes on with what it
+ * has. `m` has its edits since the last commit. What comes before them is the base of `h`, or the
+ * first commit if that is on its way. */
+static int show_made(struct handle *h, const struct buf *begin)
+{
+    pid_t session = h->session;
+    const struct handle *m = handle_maker(h->in, 0, &session);
+    const struct edits *coming =
+        !h->cursor.base && creation_is_sent(h->in) ? &h->in->creation->edits : NULL;
+    struct buf now = {0};
+    int err;
+
+    if (!m || (!m->draft.edits.n && !coming) || m->size <= (int64_t)begin->len)
+        return 0;
+    err = view_admit(h, (size_t)m->size);
+    if (!err && h->cursor.base)
+        err = buf_append(&now, h->cursor.base->bytes.data, h->cursor.base->bytes.len);
+    if (!err && coming)
+        err = edits_apply(coming, &now);
+    if (!err)
+        err = edits_apply(&m->draft.edits, &now);
+    h->cursor.peeks = err || begins_with(&now, begin);
+    if (!err && h->cursor.peeks) {
+        buf_move(&h->cursor.view, &now);
+        h->cursor.has_view = true;
+        count_view(h);
+    }
+    buf_fini(&now);
+    return err;
+}
+
+int cursor_peek(struct handle *h, pid_t tid)
+{
+    pid_t session = PROC_ANY_SESSION;
+
+    if (!handle_maker(h->in, tid, &session))
+        return 0;
+    h->cursor.peeks = true;
+    h->session = session;
+    return show_made(h, &(struct buf){0});
+}
+
+/* ---- Reading ---- */
+
+/* A read at the end of the file. If the newer content begins with the one that is shown, the reader
+ * goes on with that: so `tail -f` sees what is appended. */
+static int read_on(struct handle *h)
+{
+    struct content *c;
+    struct store_attr attr;
+    int err;
+
+    if (draft_is_dirty(&h->draft) || h->cursor.base_old || !h->readable)
+        return 0;
+    if (creation_is_hidden(h->fs, h->in))
+        return h->cursor.peeks ? show_made(h, shown(h)) : 0;
+    err = content_load(h->fs, h->in, h->uid, &c, &attr);
+    if (err == QE_NOENT)
+        err = load_last(h, &c, &attr);
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    if (c != h->cursor.base && begins_with(&c->bytes, shown(h))) {
+        c->refs++;
+        show(h, c, &attr);
+    }
+    err = h->cursor.peeks && h->cursor.base == h->in->content ? show_made(h, shown(h)) : 0;
+    content_unref(c);
+    return err;
+}
+
+static void slice(const struct buf *b, size_t size, off_t off, const void **data, size_t *len)
+{
+    size_t have = (uint64_t)off < b->len ? b->len - (size_t)off : 0;
+
+    *len = have < size ? have : size;
+    *data = *len ? b->data + off : NULL;
+}
+
+static int put_writes_on(struct content **c, const struct handle *writer, uid_t uid)
+{
+    int err = 0;
+
+    for (const struct sent_edits *s = writer->draft.sent; s && !err; s = s->next)
+        err = put_edits_on(c, &s->edits, uid);
+    return err ? err : put_edits_on(c, &writer->draft.edits, uid);
+}
+
+/* The newest version with the pages that other open files hold, and then the edits of `h`. */
+static int load_paged(const struct handle *h, struct content **out)
+{
+    struct store_attr attr;
+    int err = content_load(h->fs, h->in, h->uid, out, &attr);
+
+    for (const struct handle *o = pages_next_writer(h, NULL); o && !err;
+         o = pages_next_writer(h, o))
+        err = put_writes_on(out, o, h->uid);
+    return err ? err : put_writes_on(out, h, h->uid);
+}
+
+int cursor_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
+{
+    /* An open file that cannot read keeps no content of its own. */
+    const bool lacks_view = (!h->readable && (draft_is_dirty(&h->draft) || h->draft.sent)) ||
+                            pages_next_writer(h, NULL);
+    struct content *c = NULL;
+    struct store_attr attr;
+    int err = QE_NOENT;
+
+    if (!lacks_view && !draft_is_dirty(&h->draft) && h->draft.in_flight && h->cursor.has_view) {
+        slice(&h->cursor.view, size, off, data, len);
+        return 0;
+    }
+    if (lacks_view && !creation_is_hidden(h->fs, h->in))
+        err = load_paged(h, &c);
+    else if (!draft_is_dirty(&h->draft) && !(h->cursor.peeks && h->cursor.has_view) &&
+             !creation_is_hidden(h->fs, h->in))
+        err = content_load(h->fs, h->in, h->uid, &c, &attr);
+    if (err) /* it is shown edits, or the file was deleted: as read(2) */
+        return err == QE_NOENT ? cursor_read(h, size, off, data, len) : err;
+    content_unref(h->cursor.paged);
+    h->cursor.paged = c;
+    slice(&c->bytes, size, off, data, len);
+    return 0;
+}
+
+int cursor_read(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
+{
+    const struct buf *b;
+    int err = 0;
+
+    /* It was to move; or the file was new when it was opened, and has a version by now; or it is
+     * read from the start again. */
+    if (!draft_is_dirty(&h->draft) &&
+        (h->cursor.base_old || (!h->cursor.base && h->readable && !h->cursor.has_view) ||
+         (off == 0 && h->cursor.began && !h->draft.in_flight)))
+        err = advance(h);
+    else if (h->cursor.follows)
+        err = cursor_catch_up(h);
+    if (!err && (h->draft.edits.n || h->draft.sent || !h->cursor.base))
+        err = make_view(h);
+    if (err)
+        return err;
+    b = shown(h);
+    if ((uint64_t)off >= b->len) {
+        err = read_on(h);
+        if (err)
+            return err;
+        b = shown(h);
+    }
+    slice(b, size, off, data, len);
+    h->cursor.began = h->cursor.began || off == 0;
+    h->cursor.in_middle = *len > 0 && (uint64_t)off + *len < b->len;
+    h->cursor.at_end = *len == 0;
+    h->cursor.was_read = true;
+    return 0;
+}
+
+void cursor_stop_early(struct handle *h)
+{
+    h->cursor.in_middle = true;
+}
+
+bool cursor_reads_anew(const struct handle *h, off_t off)
+{
+    return (off == 0 && h->cursor.began) || (h->cursor.at_end && (uint64_t)off >= shown(h)->len);
+}
+
+bool cursor_begins_again(struct handle *h, off_t off)
+{
+    const bool is_first = off == 0 && h->cursor.was_read && !h->cursor.rereads;
+
+    h->cursor.rereads = h->cursor.rereads || is_first;
+    return is_first;
+}

@@ -1,0 +1,69 @@
+#include "fs/mount/file/relation.h"
+
+#include "fs/mount/file/holder.h"
+#include "fs/mount/host/proc.h"
+
+enum { ANCESTORS_MAX = 32 }; /* a process that is further below the opener is not of its script */
+
+static bool descends_from(pid_t tid, const struct handle *h)
+{
+    for (int i = 0; i < ANCESTORS_MAX && tid > 0 && proc_session(tid) == h->session; i++) {
+        if (proc_is_in(tid, h->tgid))
+            return true;
+        tid = proc_parent(tid);
+    }
+    return false;
+}
+
+bool relation_is_thread(const struct call *c, const struct handle *other)
+{
+    if (other == c->h || other->released || !other->apart)
+        return false;
+    if (c->h && c->h->apart)
+        return c->h->tgid == other->tgid;
+    return c->tid != other->tid && proc_is_in(c->tid, other->tgid);
+}
+
+bool relation_is_script(const struct call *c, const struct handle *other)
+{
+    if (other == c->h || other->released || relation_is_thread(c, other))
+        return false;
+    if (c->h && c->h->draft.line && c->h->draft.line == other->draft.line)
+        return true;
+    return proc_is_in(c->tid, other->tgid) || descends_from(c->tid, other);
+}
+
+static bool takes_part(const struct call *c)
+{
+    if (c->is_for_locks)
+        return true;
+    return c->h ? holder_lock_of(c->h) != NULL : holder_is_thread(c->in, c->tid, true);
+}
+
+enum relation relation_of(const struct call *c, const struct handle *other)
+{
+    const bool is_locked = holder_lock_of(other);
+
+    if (is_locked && takes_part(c))
+        return REL_HOLDER;
+    if (other == c->h)
+        return REL_OWN;
+    if (c->is_for_locks)
+        return REL_STRANGER;
+    if (relation_is_thread(c, other))
+        return REL_THREAD;
+    if (relation_is_script(c, other))
+        return is_locked || (c->h && holder_lock_of(c->h)) ? REL_UNLOCKED : REL_SCRIPT;
+    return other->session == proc_session(c->tid) ? REL_SESSION : REL_STRANGER;
+}
+
+void relation_opened(struct handle *h, pid_t tid)
+{
+    for (struct handle *o = h->own_trunc ? handle_first(h->in) : NULL; o; o = handle_next(o)) {
+        if (o == h || !o->own_trunc || o->released || h->tgid <= 0 || o->tgid != h->tgid)
+            continue;
+        if (!h->apart && tid == h->tgid && !proc_has_threads(tid))
+            return;
+        h->apart = o->apart = true;
+    }
+}
