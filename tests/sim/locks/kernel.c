@@ -205,6 +205,7 @@ void commit_create(struct handle *h, commit_then_cb then, void *data) NEVER
 void commit_idle(struct handle *h) NEVER
 void drops_file(struct fs *fs, fuse_ino_t node) NEVER
 void draft_lose(struct handle *h, int err) NEVER
+void handle_check(struct fs *fs, uint64_t node) NEVER
 const struct file_lock *holder_lock_of(const struct handle *h) NEVER
 struct inode *inode_find(struct fs *fs, uint64_t node) NEVER
 bool locked_has_lost(const struct inode *in, pid_t session) NEVER
