@@ -226,6 +226,7 @@ add_library(qfs_fs STATIC
     mount/supervisor.c
     mount/tree/attach.c
     mount/tree/attr.c
+    mount/tree/chmod.c
     mount/tree/dir.c
     mount/tree/file.c
     mount/tree/link.c

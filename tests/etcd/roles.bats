@@ -186,6 +186,15 @@ attach() {
     same "a login with the old password" "$(token_of ann pw)" ""
 }
 
+@test "an empty new password locks the account until it gets another one" {
+    enable 'read /app'
+    by_root auth/user/changepw '"name":"ann"'
+    same "a login without a password" "$(token_of ann '')" ""
+    same "a login with the old password" "$(token_of ann pw)" ""
+    by_root auth/user/changepw '"name":"ann","password":"next"'
+    [ -n "$(token_of ann next)" ]
+}
+
 @test "enabling authentication ends the streams of clients without a name" {
     local watcher
     post watch "{\"create_request\":{$(key /app)}}" -N >"$S/said" &

@@ -21,8 +21,7 @@ secret() { (umask 077 && echo SECRET >"$1"); }
     rights conf '644 1234:50'
     same time "$(stat -c %Y conf)" 1000000000
     same history "$(as 1234 sh -c 'cat "$0"/* 2>/dev/null' "$MNT/.quorum/history/${T##*/}/conf")" template
-    expect_revisions 1 'exec 3>conf; echo new >&3; chmod 640 conf; chown 7:8 conf'
-    rights conf '640 7:8'
+    expect_revisions 1 "cp -p '$S/template' conf"
 }
 
 @test "until the commit the script is told the new rights, and others go by the old ones" {
@@ -38,6 +37,93 @@ secret() { (umask 077 && echo SECRET >"$1"); }
     fails_with "not permitted" as 1234 chmod 666 f
     exec 4>&-
     same content "$(as 1234 cat f)" new
+}
+
+@test "what a change takes away is gone at once, also if the commit never comes" {
+    put f old
+    chown 1234:50 f
+    chmod 664 f
+    actor_start A
+    A open 3 f wt
+    A fchown 3 7 8
+    rights f '644 0:50'
+    fails_with "not permitted" as 1234 chmod 4755 f
+    A close 3
+    rights f '664 7:8'
+    put f old
+    A open 3 f wt
+    A fchmod 3 700
+    setsid -w sh -c 'echo SECRET >f'
+    rights f '600 7:8'
+    actor_signal A KILL
+    expect_log 'writes to .* are dropped'
+    rights f '600 7:8'
+}
+
+@test "of two writers that overlap, each content gets its own rights" {
+    secret f
+    actor_start A
+    actor_start B setsid
+    A open 3 f wt
+    A write 3 public
+    A fchown 3 1000 1000
+    A fchmod 3 644
+    B open 3 f wt
+    B write 3 SECRET
+    B fchown 3 2000 2000
+    B fchmod 3 600
+    A close 3
+    rights f '644 1000:1000'
+    B close 3
+    rights f '600 2000:2000'
+}
+
+@test "a new mode does not show what a mapping has overwritten" {
+    needs_shared_mappings
+    secret f
+    actor_start A
+    A open 3 f +
+    A mmap 3 0 s 6
+    A mwrite 0 0 public
+    A fchmod 3 644
+    rights f '600 0:0'
+    A msync 0
+    same content "$(as 1234 cat f)" public
+}
+
+@test "a copy that is killed leaves the old content its time" {
+    put f old
+    touch -d @1000 f
+    actor_start A
+    A open 3 f wt
+    A write 3 new
+    A futimens 3 2000
+    actor_signal A KILL
+    expect_log 'writes to .* are dropped'
+    same time "$(stat -c %Y f)" 1000
+}
+
+@test "an exchange commits what the script has written to either file" {
+    put f old
+    within 60 python3 -c '
+import ctypes, subprocess
+with open("t", "xb", buffering=0) as t:
+    t.write(b"new")
+    assert ctypes.CDLL(None).renameat2(-100, b"f", -100, b"t", 2) == 0
+    assert subprocess.check_output(["cat", "f"], start_new_session=True) == b"new"'
+}
+
+@test "a writer stays under a range that its holder locks again" {
+    put f old
+    actor_start A
+    actor_start B
+    A open 3 f +
+    A lock 3 w
+    B open 3 f wa
+    B write 3 +new
+    A lock 3 w
+    A lock 3 u
+    others_see f old+new
 }
 
 @test "rights go with writes in place too, but not with appends" {
@@ -72,7 +158,7 @@ secret() { (umask 077 && echo SECRET >"$1"); }
 }
 
 @test "a later chmod or chown by somebody else stays, and takes suid away" {
-    put f old
+    secret f
     actor_start A
     A open 3 f wt
     A write 3 new

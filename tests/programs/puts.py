@@ -6,6 +6,8 @@ new content. It stops after any other call that fails. A stranger uses the name 
 
 from __future__ import annotations
 
+import functools
+import operator
 import stat
 from collections import Counter
 from pathlib import Path
@@ -310,6 +312,19 @@ class Put:
 
     # ---- The verdict ----
 
+    def is_narrowed(self, state: State) -> bool:
+        """The old content loses at once what the new rights take away, and gains nothing."""
+        if not self.before or state.content != self.before.content:
+            return False
+        states = {self.before, *self.states}
+        kept = functools.reduce(operator.and_, [meant.mode for meant in states], 0o707)
+        owners = {0} if len({meant.uid for meant in states}) > 1 else set()
+        return state.mode & kept == kept and any(
+            not state.mode & ~old.mode and state.uid in {old.uid, *owners} and state.gid == old.gid
+            for old in states
+            if old.content == state.content
+        )
+
     def has_meant(self, state: State | None) -> bool:
         """A mode and an owner that the reference had with a longer content count, too. They show
         no more than the writer has shown."""
@@ -317,6 +332,8 @@ class Put:
             return False
         if not state.content:
             return self.is_taken or b"" in self.finished
+        if self.is_narrowed(state):
+            return True
         same = [meant for meant in self.states if meant[1:] == state[1:]]
         if state.content in self.rivals:
             return bool(same)

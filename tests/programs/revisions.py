@@ -5,7 +5,7 @@
 It mounts a member of $QUORUMFS in DIRECTORY, which is on a local file system. puts.py has the
 scripts. Each makes its calls in the tree and in a reference directory. At each revision of the
 tree, the content is one that a writer has finished. The mode and the owner are ones that the
-reference had together with that content.
+reference had together with that content. The old content may also have less than it had.
 
 The faults are `kill` of the writer, `restart` of the member, `lock` by a stranger who stays for
 the time of an idle commit, and `outage`, which takes the majority away. --all goes on after a

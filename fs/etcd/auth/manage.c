@@ -199,17 +199,22 @@ static void queue(struct auth_change *c)
 
 /* ---- Passwords ---- */
 
+static const char unknowable[] = "?"; /* its address stands for a random password */
+
 static void hash_password(struct door_job *job, struct store_reader *reader)
 {
     struct auth_change *c = DOOR_OWNER(job, struct auth_change, job);
-    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
+    char salt[CRYPT_GENSALT_OUTPUT_SIZE], random[CRYPT_GENSALT_OUTPUT_SIZE];
+    const char *password = c->password;
     struct crypt_data memory = {0};
     const char *hash = NULL;
 
     (void)reader;
-    if (!rpc_is_canceled(c->call) &&
+    if (password == unknowable) /* a salt has 128 random bits */
+        password = crypt_gensalt_rn("$2b$", BCRYPT_COST, NULL, 0, random, sizeof random);
+    if (password && !rpc_is_canceled(c->call) &&
         crypt_gensalt_rn("$2b$", BCRYPT_COST, NULL, 0, salt, sizeof salt))
-        hash = crypt_rn(c->password, salt, &memory, sizeof memory);
+        hash = crypt_rn(password, salt, &memory, sizeof memory);
     if (hash && users_is_hash(hash))
         strcpy(c->hash, hash);
 }
@@ -275,12 +280,14 @@ static void user_add(struct rpc_call *call, const ProtobufCMessage *request)
           r->hashedpassword);
 }
 
+/* As in etcd, an empty new password locks the account until it gets another one. */
 static void change_password(struct rpc_call *call, const ProtobufCMessage *request)
 {
     const Etcdserverpb__AuthUserChangePasswordRequest *r =
         (const Etcdserverpb__AuthUserChangePasswordRequest *)request;
 
-    begin(call, request, r->password, r->hashedpassword);
+    begin(call, request, *r->password || *r->hashedpassword ? r->password : unknowable,
+          r->hashedpassword);
 }
 
 const struct rpc_method manage_methods[] = {

@@ -228,13 +228,16 @@ static void granted(struct file_lock *l, const struct lock_grant *grant)
     struct inode *in = flock__inode(h);
     fuse_req_t req = take_request(l);
 
+    l->granted_ns = clock_boottime_ns();
+    for (const struct file_lock *held = in->locks; held; held = held->next) /* those who take part in that one stay */
+        if (held->owner == l->owner && held->whole == l->whole && held->exclusive && held->granted_ns < l->granted_ns)
+            l->granted_ns = held->granted_ns;
     void_old_sizes(l->fs, in);
     if (!l->whole) {
         narrow(l, &grant->parts[0]);
         flock__cut(in, l->owner, l->start, l->end, &l->spare);
     }
     unlist(l);
-    l->granted_ns = clock_boottime_ns();
     flock__hold(l, in);
     flock__move_handles(l);
     for (size_t i = 1; i < grant->n_parts; i++)

@@ -195,25 +195,30 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid)
 
 /* ---- Rights ---- */
 
-static bool replaces_bytes(const struct handle *h)
+static bool takes_rights(const struct call *c, const struct handle *h)
 {
     const struct draft *d = &h->draft;
+    const bool overwrites = d->edits.n && h->cursor.size && !draft_only_appends(d);
+    const bool has_rights = d->rights.valid && !d->rights.are_sent;
 
-    return draft_is_whole(d) || (d->edits.n && h->cursor.size && !draft_only_appends(d));
+    return (draft_is_whole(d) || overwrites || has_rights) && does(OP_RIGHTS, THEN_JOIN, c, h);
 }
 
-bool order_set_rights(const struct call *c, const struct store_op *set,
+bool order_is_replacing(const struct call *c)
+{
+    const struct handle *o = handle_first(c->in);
+
+    while (o && !takes_rights(c, o))
+        o = handle_next(o);
+    return o;
+}
+
+void order_set_rights(const struct call *c, const struct store_op *set,
                       const struct store_attr *now)
 {
-    bool any = false;
-
-    for (struct handle *o = now->size ? handle_first(c->in) : NULL; o; o = handle_next(o)) {
-        if (!(replaces_bytes(o) || o->draft.rights.valid) || !does(OP_RIGHTS, THEN_JOIN, c, o))
-            continue;
-        rights_add(&o->draft.rights, set, now);
-        any = true;
-    }
-    return any;
+    for (struct handle *o = handle_first(c->in); o; o = handle_next(o))
+        if (takes_rights(c, o))
+            rights_add(&o->draft.rights, set, now);
 }
 
 void order_show_rights(const struct call *c, struct store_attr *attr)

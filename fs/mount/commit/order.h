@@ -36,8 +36,10 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid);
 
 /* ---- Rights: file/rights.h ---- */
 
-/* A chmod or a chown. `now` is the committed file. True: it goes with a coming commit. */
-bool order_set_rights(const struct call *c, const struct store_op *set,
+/* Whether the caller's script has a draft that replaces committed bytes. */
+bool order_is_replacing(const struct call *c);
+/* A chmod or a chown goes with the commits of those drafts. `now` is the committed file. */
+void order_set_rights(const struct call *c, const struct store_op *set,
                       const struct store_attr *now);
 void order_show_rights(const struct call *c, struct store_attr *attr); /* those that it has set */
 bool order_has_rights(const struct inode *in); /* anybody has set some that are not committed */

@@ -22,7 +22,6 @@ static const struct rule table[OP_N][REL_N] = {
     [OP_OPEN_SHARED] = {[REL_SCRIPT] = {FIRST_OLD}},
     [OP_OPEN_TRUNC] = {[REL_HOLDER] = {FIRST_COMMIT}, [REL_SCRIPT] = {FIRST_NOTHING, THEN_VOID}},
     [OP_RIGHTS] = {[REL_HOLDER] = {FIRST_WAIT, THEN_JOIN},
-                   [REL_THREAD] = {FIRST_WAIT, THEN_JOIN},
                    [REL_SCRIPT] = {FIRST_WAIT, THEN_JOIN},
                    [REL_UNLOCKED] = {FIRST_WAIT, THEN_JOIN}},
     [OP_FSYNC] = {[REL_HOLDER] = {.then = THEN_REPORT},

@@ -267,6 +267,7 @@ void draft_send(struct handle *h, const struct draft_commit *k, struct edits *ou
     h->draft.in_flight++;
     h->draft.unasked += k->is_unasked;
     h->draft.whole_in_flight += k->is_whole;
+    h->draft.rights.are_sent = true;
     take_edits(h, out);
 }
 
@@ -291,7 +292,8 @@ void draft_settled(struct handle *h, struct draft_commit *k)
     d->in_flight--;
     d->unasked -= k->is_unasked;
     d->whole_in_flight -= k->is_whole;
-    d->rights = (struct rights){0}; /* none are set while a commit is on its way */
+    if (d->rights.are_sent)
+        d->rights = (struct rights){0};
     d->cuts = d->cuts && draft_is_pending(d);
     cursor_settled(h);
 }

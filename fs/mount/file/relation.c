@@ -17,11 +17,8 @@ static bool descends_from(pid_t tid, const struct handle *h)
 
 bool relation_is_thread(const struct call *c, const struct handle *other)
 {
-    if (other == c->h || other->released || !other->apart)
-        return false;
-    if (c->h && c->h->apart)
-        return c->h->tgid == other->tgid;
-    return c->tid != other->tid && proc_is_in(c->tid, other->tgid);
+    return c->h && c->h->apart && other != c->h && !other->released && other->apart &&
+           other->tgid == c->h->tgid;
 }
 
 bool relation_is_script(const struct call *c, const struct handle *other)

@@ -16,8 +16,7 @@ struct call {
 enum relation {
     REL_HOLDER, /* both take part in a lock (holder.h); it may be the call's own open file */
     REL_OWN,    /* the call uses that open file */
-    /* The process has threads. It has opened that file with O_TRUNC, and another one so, too. The
-     * call uses the other one, or comes from another thread than the opener. */
+    /* A process with threads has opened both that file and the call's, each with O_TRUNC. */
     REL_THREAD,
     /* The caller's process has opened it, or an ancestor in the same session. Or the call uses an
      * open file of the same line (commit/order.h). Neither takes part in a lock. */

@@ -9,38 +9,78 @@ static uint32_t without_privileges(uint32_t mode)
     return mode & ~(uint32_t)(S_ISUID | (mode & S_IXGRP ? S_ISGID : 0));
 }
 
-void rights_add(struct rights *r, const struct store_op *set, const struct store_attr *now)
+static void apply(uint32_t valid, struct rights_values set, struct store_attr *attr)
 {
-    if (set->valid & STORE_ATTR_MODE) {
-        r->set.mode = set->mode;
-        r->found.mode = now->mode & MODE_BITS;
-        r->valid &= ~(uint32_t)STORE_ATTR_KILLPRIV;
-    }
-    if (set->valid & STORE_ATTR_UID)
-        r->set.uid = set->uid;
-    if (set->valid & (STORE_ATTR_UID | STORE_ATTR_MODE))
-        r->found.uid = r->valid & STORE_ATTR_UID ? r->found.uid : now->uid;
-    if (set->valid & STORE_ATTR_GID)
-        r->set.gid = set->gid;
-    if (set->valid & (STORE_ATTR_GID | STORE_ATTR_MODE))
-        r->found.gid = r->valid & STORE_ATTR_GID ? r->found.gid : now->gid;
-    r->valid |= set->valid & RIGHTS_VALID;
+    if (valid & STORE_ATTR_MODE)
+        attr->mode = (attr->mode & S_IFMT) | set.mode;
+    if (valid & STORE_ATTR_UID)
+        attr->uid = set.uid;
+    if (valid & STORE_ATTR_GID)
+        attr->gid = set.gid;
+    if (valid & STORE_ATTR_KILLPRIV)
+        attr->mode = without_privileges(attr->mode);
 }
 
-/* Which of them still count. A later chown takes suid and sgid away, as it does on a disk. */
+bool rights_narrow(const struct store_attr *now, const struct store_attr *shown,
+                   struct store_op *set, struct store_op *out)
+{
+    struct store_attr want = *shown;
+    uint32_t mode;
+
+    apply(set->valid, (struct rights_values){set->mode, set->uid, set->gid}, &want);
+    mode = now->mode & want.mode & MODE_BITS;
+    if (want.gid != now->gid) /* the old group becomes a part of the others */
+        mode &= ~(uint32_t)S_IRWXG | (want.mode & S_IRWXO) << 3;
+    if (want.gid != now->gid || want.uid != now->uid)
+        mode = without_privileges(mode);
+    *out = (struct store_op){.kind = STORE_OP_SETATTR, .ino = set->ino, .mode = mode};
+    if (mode != (now->mode & MODE_BITS)) {
+        out->valid = STORE_ATTR_MODE;
+        set->valid = (set->valid | STORE_ATTR_MODE) & ~(uint32_t)STORE_ATTR_KILLPRIV;
+        set->mode = want.mode & MODE_BITS;
+    }
+    if (want.uid != now->uid && now->uid != 0)
+        out->valid |= STORE_ATTR_UID;
+    return out->valid;
+}
+
+/* Which of them still count. The rights of a content that came since are that content's own. A
+ * later chown takes suid and sgid away, as it does on a disk. */
 static uint32_t still_valid(const struct rights *r, const struct store_attr *now)
 {
+    const bool has_other_owner = now->uid != r->found.uid || now->gid != r->found.gid;
     uint32_t valid = r->valid;
 
-    if (now->uid != r->found.uid)
-        valid &= ~(uint32_t)STORE_ATTR_UID;
-    if (now->gid != r->found.gid)
-        valid &= ~(uint32_t)STORE_ATTR_GID;
-    if ((now->mode & MODE_BITS) != r->found.mode)
-        valid &= ~(uint32_t)STORE_ATTR_MODE;
-    if ((valid & STORE_ATTR_MODE) && (now->uid != r->found.uid || now->gid != r->found.gid))
+    if (now->version == r->found_version) {
+        valid &= now->uid == r->found.uid ? ~0U : ~(uint32_t)STORE_ATTR_UID;
+        valid &= now->gid == r->found.gid ? ~0U : ~(uint32_t)STORE_ATTR_GID;
+        valid &= (now->mode & MODE_BITS) == r->found.mode ? ~0U : ~(uint32_t)STORE_ATTR_MODE;
+    }
+    if (valid && (has_other_owner || !(valid & STORE_ATTR_MODE)))
         valid |= STORE_ATTR_KILLPRIV;
     return valid;
+}
+
+/* The caller's own narrowing has changed only what `set` names. */
+void rights_add(struct rights *r, const struct store_op *set, const struct store_attr *now)
+{
+    r->valid = still_valid(r, now) | (set->valid & RIGHTS_VALID);
+    if (set->valid & STORE_ATTR_UID)
+        r->set.uid = set->uid;
+    if (set->valid & STORE_ATTR_GID)
+        r->set.gid = set->gid;
+    if (set->valid & STORE_ATTR_MODE) {
+        r->set.mode = set->mode;
+        r->valid &= ~(uint32_t)STORE_ATTR_KILLPRIV;
+    }
+    r->found = (struct rights_values){now->mode & MODE_BITS, now->uid, now->gid};
+    r->found_version = now->version;
+    r->are_sent = false;
+}
+
+void rights_overrule(struct rights *r, const struct store_op *later)
+{
+    r->valid &= ~(later->valid & (STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID));
 }
 
 void rights_commit(const struct rights *r, const struct store_attr *now, struct store_op *op)
@@ -53,16 +93,7 @@ void rights_commit(const struct rights *r, const struct store_attr *now, struct 
 
 void rights_show(const struct rights *r, struct store_attr *attr)
 {
-    const uint32_t valid = still_valid(r, attr);
-
-    if (valid & STORE_ATTR_MODE)
-        attr->mode = (attr->mode & S_IFMT) | r->set.mode;
-    if (valid & STORE_ATTR_UID)
-        attr->uid = r->set.uid;
-    if (valid & STORE_ATTR_GID)
-        attr->gid = r->set.gid;
-    if (valid & STORE_ATTR_KILLPRIV)
-        attr->mode = without_privileges(attr->mode);
+    apply(still_valid(r, attr), r->set, attr);
 }
 
 /* ---- A new file whose name was taken ---- */
@@ -116,7 +147,7 @@ int rights_of_maker(const struct creation *c, const struct store_attr *other, st
     const struct rights_values found = {other->mode & MODE_BITS, other->uid, other->gid};
     const struct rights_values v = wanted_of(c, other);
 
-    *out = (struct rights){.set = v, .found = found};
+    *out = (struct rights){.set = v, .found = found, .found_version = other->version};
     out->valid = (v.mode != found.mode ? STORE_ATTR_MODE : 0) |
                  (v.uid != found.uid ? STORE_ATTR_UID : 0) |
                  (v.gid != found.gid ? STORE_ATTR_GID : 0);

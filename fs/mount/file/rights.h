@@ -1,7 +1,9 @@
 /* A mode and an owner that take effect together with a content.
  *
  * `cp -p` truncates a file, writes, sets the mode, and closes. If the mode were committed at once,
- * it would apply to the old content, which may be a secret. FUSE loop only. */
+ * it would show the old content, which may be a secret. So what a change gives waits for the commit.
+ * What it takes away cannot wait: that commit may never come, and another one may come first.
+ * FUSE loop only. */
 #ifndef QFS_FS_RIGHTS_H
 #define QFS_FS_RIGHTS_H
 
@@ -13,12 +15,21 @@ struct rights {     /* {0}: none are to come */
     uint32_t valid; /* of RIGHTS_VALID */
     struct rights_values {
         uint32_t mode, uid, gid;
-    } set, found; /* `found` is what the store had when each was set */
+    } set, found;          /* `found` is what the store had at the last change */
+    int64_t found_version; /* with this content */
+    bool are_sent;         /* a commit on its way has them all */
 };
 
+/* A caller that is shown the rights `shown` makes the change `set`. Gives the operation that takes
+ * from the committed file `now` all that the result does not give. Meanwhile a file that changes
+ * its owner is root's. `set` becomes the change that follows that operation. False: it needs none. */
+bool rights_narrow(const struct store_attr *now, const struct store_attr *shown,
+                   struct store_op *set, struct store_op *out);
 /* Adds what a chmod or a chown sets. `now` is the committed file. */
 void rights_add(struct rights *r, const struct store_op *set, const struct store_attr *now);
-/* Adds them to a commit. What somebody else has changed since was changed later, and stays. */
+/* Somebody else makes a later change, which stays. */
+void rights_overrule(struct rights *r, const struct store_op *later);
+/* Adds them to a commit. A later chmod or chown on another machine stays, too. */
 void rights_commit(const struct rights *r, const struct store_attr *now, struct store_op *op);
 /* Makes `attr` what that commit would make it. */
 void rights_show(const struct rights *r, struct store_attr *attr);

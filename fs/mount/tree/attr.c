@@ -8,7 +8,6 @@
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
-#include "fs/mount/file/loss.h"
 #include "fs/mount/file/size.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
@@ -155,8 +154,7 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct han
     fuse_reply_attr(req, &st, keep_s);
 }
 
-/* Replies to a SETATTR, or to the GETATTR of an lseek. */
-static void attr_reply_kernel(fuse_req_t req, fuse_ino_t node, const struct handle *asked)
+void attr_reply_kernel(fuse_req_t req, fuse_ino_t node, const struct handle *asked)
 {
     attr_reply(req, node, descriptor_now(fs_of(req), node, fuse_req_ctx(req)->pid), asked, false, 0);
 }
@@ -290,8 +288,7 @@ void attr_op(uint64_t ino, const struct stat *attr, int valid, struct store_op *
         op->valid |= STORE_ATTR_KILLPRIV; /* chown takes suid and sgid away */
 }
 
-/* Of a file in the making: the first commit will have the attributes. */
-static void attr_set_creation(struct creation *c, const struct store_op *op)
+void attr_set_creation(struct creation *c, const struct store_op *op)
 {
     if (op->valid & STORE_ATTR_MODE)
         c->mode = op->mode;
@@ -305,56 +302,6 @@ static void attr_set_creation(struct creation *c, const struct store_op *op)
         c->mtime_ns = op->mtime_ns;
     c->was_set |= op->valid & (STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID);
     c->ctime_ns = clock_realtime_ns();
-}
-
-/* Another process has taken the name of a file that the caller's session is making. Both are one file to the caller. */
-static void attr_set_namesake(struct fs *fs, pid_t tid, const struct store_op *op)
-{
-    struct store_attr attr;
-
-    for (struct creation *c = fs->inodes->creations; c; c = c->next)
-        if (creation_is_local(c->in) && c->session == proc_session(tid) &&
-            !store_lookup(fs->reader, STORE_HEAD, c->parent, c->name, c->name_len, &attr) && attr.ino == op->ino)
-            attr_set_creation(c, op);
-}
-
-int attr_check_committed(fuse_req_t req, const struct inode *in, unsigned want)
-{
-    const uid_t uid = fuse_req_ctx(req)->uid;
-    struct store_attr a;
-    struct perm who;
-    int err;
-
-    if (uid == 0 || !order_has_rights(in) || store_getattr(fs_of(req)->reader, STORE_HEAD, in->ino, &a) || uid == a.uid)
-        return 0;
-    if (!want)
-        return QE_PERM;
-    err = perm_of(req, &who);
-    if (err)
-        return err;
-    err = perm_allows(&who, a.mode, a.uid, a.gid, want) ? 0 : QE_ACCES;
-    perm_fini(&who);
-    return err;
-}
-
-/* A chmod or a chown of a file that the store has. If the caller's script has replaced its content, they go with that commit,
- * and `op` loses them. So does a time that is set by the same call. 0 or QE_*. */
-static int attr_set_rights(fuse_req_t req, const struct inode *in, struct store_op *op)
-{
-    struct fs *fs = fs_of(req);
-    const struct fuse_ctx *ctx = fuse_req_ctx(req);
-    struct store_attr now;
-
-    if (store_getattr(fs->reader, STORE_HEAD, op->ino, &now) || !S_ISREG(now.mode))
-        return 0;
-    if (in && order_set_rights(&(struct call){.in = in, .tid = ctx->pid}, op, &now)) {
-        op->valid = 0;
-        return 0;
-    }
-    if (loss_take(fs, op->ino, LOSS_RIGHTS, ctx))
-        return QE_IO;
-    attr_set_namesake(fs, ctx->pid, op);
-    return in ? attr_check_committed(req, in, 0) : 0;
 }
 
 /* Of a file that is deleted and still open: only those who have it open see them. */
@@ -377,16 +324,26 @@ static bool attr_is_deleted(struct fs *fs, const struct inode *in)
     return in && in->kept && (creation_is_gone(in) || (in->handles && store_getattr(fs->reader, STORE_HEAD, in->ino, &attr) == QE_NOENT));
 }
 
-/* Of a file that the store has: one command. truncate_to: the size that truncate(2) by path wants;
- * -1: none. `cuts`: the request sets the size, by a path or by a descriptor. */
-static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op *set, int64_t truncate_to, bool cuts)
+struct pending_call attr_call(fuse_req_t req, fuse_ino_t node, pending_settle_cb settle, void *data)
+{
+    struct fs *fs = fs_of(req);
+    struct pending_call call = {.req = req, .settle = settle, .data = data, .news = inode_news(inode_find(fs, node))};
+
+    if (inode_ino(fs, node) != node) { /* an alias: the kernel may know the file by both numbers */
+        call.changed[0] = node;
+        call.changed[1] = inode_ino(fs, node);
+    }
+    return call;
+}
+
+void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op *set, int64_t truncate_to, bool cuts)
 {
     struct fs *fs = fs_of(req);
     struct store_edit edit = {.kind = STORE_EDIT_TRUNCATE, .off = (uint64_t)truncate_to};
     struct store_op ops[2];
     struct store_command cmd = {.ops = ops};
     struct attr_sent *data = calloc(1, sizeof *data);
-    struct pending_call call = {.req = req, .settle = attr_settle, .data = data, .news = inode_news(inode_find(fs, node))};
+    const struct pending_call call = attr_call(req, node, attr_settle, data);
     int err = data ? replica_writable(fs->replica) : QE_NOMEM;
 
     if (err) {
@@ -397,10 +354,6 @@ static void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op
     data->node = node;
     if (cuts)
         drops_wait_begin(fs, &data->cut, node, DROPS_CUT);
-    if (set->ino != node) { /* an alias: the kernel may know the file by both numbers */
-        call.changed[0] = node;
-        call.changed[1] = set->ino;
-    }
     if (truncate_to >= 0)
         ops[cmd.n_ops++] = (struct store_op){.kind = STORE_OP_COMMIT, .ino = set->ino, .edits = &edit, .n_edits = 1,
                                              .valid = fuse_req_ctx(req)->uid ? STORE_ATTR_KILLPRIV : 0};
@@ -423,6 +376,18 @@ static int attr_truncate(struct fs *fs, struct inode *in, struct handle **h, pid
     return err || !*h ? err : locked_truncate(*h, size);
 }
 
+/* The coming commit of `h` gets the time, or it would set that of the last write. A content that the caller's script has
+ * replaced keeps its own, and `op` loses it: a copy that stops halfway must not look finished. */
+static void attr_set_time(struct handle *h, pid_t tid, struct store_op *op)
+{
+    const struct call by = call_by_name(h->in, tid);
+
+    h->draft.mtime_ns = op->mtime_ns;
+    h->draft.ctime_ns = clock_realtime_ns();
+    if (h->draft.state == DRAFT_WHOLE && h->cursor.size && relation_is_script(&by, h))
+        op->valid &= ~(uint32_t)STORE_ATTR_MTIME;
+}
+
 void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi)
 {
     struct fs *fs = fs_of(req);
@@ -438,12 +403,8 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         truncate_to = attr->st_size;
     if (!h && in && in->handles)
         h = handle_dirty_of(in, fuse_req_ctx(req)->pid);
-    if (!err && h && draft_is_dirty(&h->draft) && (op.valid & STORE_ATTR_MTIME)) { /* or the coming commit would set the time of the last write */
-        h->draft.mtime_ns = op.mtime_ns;
-        h->draft.ctime_ns = clock_realtime_ns();
-    }
-    if (!err && (op.valid & RIGHTS_VALID) && !creation_is_private(fs, in))
-        err = attr_set_rights(req, in, &op);
+    if (!err && h && draft_is_dirty(&h->draft) && (op.valid & STORE_ATTR_MTIME))
+        attr_set_time(h, fuse_req_ctx(req)->pid, &op);
     if (err) {
         fuse_reply_err(req, fs_errno(err));
         return;
@@ -460,6 +421,8 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     }
     if (creation_is_gone(in) || (op.valid == 0 && truncate_to < 0))
         attr_reply_kernel(req, node, h);
+    else if ((op.valid & RIGHTS_VALID) && !(valid & FUSE_SET_ATTR_SIZE) && store_ino_kind(op.ino) == STORE_FILE)
+        chmod_file(req, node, &op);
     else
         attr_set_live(req, node, &op, truncate_to, valid & FUSE_SET_ATTR_SIZE);
 }

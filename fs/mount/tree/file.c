@@ -151,7 +151,7 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     if (!err && !again && seems_empty(in, fi->flags) && file_send_back(fs, tid))
         err = QE_STALE;
     if (!err && (fi->flags & O_ACCMODE) != O_WRONLY)
-        err = attr_check_committed(req, in, PERM_READ);
+        err = chmod_check_committed(req, in, PERM_READ);
     if (!err)
         err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
     if (err) {

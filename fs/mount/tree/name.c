@@ -321,15 +321,6 @@ static void name_submit_rename(struct fs *fs, void *data, int err)
     free(r);
 }
 
-/* The file that is renamed may be in the making. It is committed first, with what it holds now. */
-static void name_create_first(struct fs *fs, struct creation *c, struct renaming *r)
-{
-    if (c && c->in->handles)
-        commit_create(c->in->handles, name_submit_rename, r);
-    else
-        name_submit_rename(fs, r, 0);
-}
-
 /* The file of that name, if any open file may have edits of it; else NULL. */
 static const struct inode *name_edited(struct fs *fs, uint64_t parent, const char *name)
 {
@@ -340,10 +331,30 @@ static const struct inode *name_edited(struct fs *fs, uint64_t parent, const cha
     return inode_find(fs, attr.ino);
 }
 
-/* The edits are committed. After ESTALE the kernel would try the rename again, without them. */
+/* Commits what the caller's script has written to the file of that name. False: there is nothing, and `then` is not called. */
+static bool name_commit_edits(struct renaming *r, uint64_t parent, const char *name, commit_then_cb then)
+{
+    const struct call c = call_by_name(name_edited(fs_of(r->req), parent, name), fuse_req_ctx(r->req)->pid);
+
+    if (!c.in || !rules_commit_others(OP_RENAME, &c))
+        return false;
+    rules_commit(OP_RENAME, &c, c.tid, then, r);
+    return true;
+}
+
+/* After ESTALE the kernel would try the rename again, without the edits. */
 static void name_committed(struct fs *fs, void *data, int err)
 {
     name_submit_rename(fs, data, err == QE_STALE ? QE_IO : err);
+}
+
+/* An exchange renames its target, too. */
+static void name_source_committed(struct fs *fs, void *data, int err)
+{
+    struct renaming *r = data;
+
+    if (err || !(r->op.flags & STORE_RENAME_EXCHANGE) || !name_commit_edits(r, r->op.parent2, r->name2, name_committed))
+        name_committed(fs, r, err);
 }
 
 /* This kernel knows of the new name that the file gets: finding it there is no surprise (fresh/lookup.c). */
@@ -375,7 +386,6 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
     struct creation *c = name_pending(req, parent, name), *target = name_pending(req, parent2, name2);
     int err = strlen(name) > STORE_NAME_MAX ? QE_NAMETOOLONG : name_rename_refused(req, parent2, name2, flags, target);
     struct renaming *r = err ? NULL : calloc(1, sizeof *r);
-    struct call edited = {.tid = fuse_req_ctx(req)->pid};
 
     if (!r) {
         fuse_reply_err(req, fs_errno(err ? err : QE_NOMEM));
@@ -392,11 +402,10 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
     else if (target)
         r->replaced = target->in->node;
     name_moves(req, parent, name);
-    edited.in = c ? NULL : name_edited(fs, r->op.parent, name);
-    if (edited.in && rules_commit_others(OP_RENAME, &edited))
-        rules_commit(OP_RENAME, &edited, edited.tid, name_committed, r);
-    else
-        name_create_first(fs, c, r);
+    if (c && c->in->handles) /* a file in the making is committed first, with what it holds now */
+        commit_create(c->in->handles, name_source_committed, r);
+    else if (c || !name_commit_edits(r, r->op.parent, name, name_source_committed))
+        name_source_committed(fs, r, 0);
 }
 
 void name_readlink(fuse_req_t req, fuse_ino_t node)

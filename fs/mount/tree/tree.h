@@ -90,9 +90,20 @@ void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s);
 void attr_get_open(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi); /* through an open file, as by lseek to the end */
 void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, struct fuse_file_info *fi);
 void attr_statfs(fuse_req_t req);
+/* Replies to a SETATTR, or to the GETATTR of an lseek. */
+void attr_reply_kernel(fuse_req_t req, fuse_ino_t node, const struct handle *asked);
+/* Of a file in the making: the first commit will have the attributes. */
+void attr_set_creation(struct creation *c, const struct store_op *op);
+/* Of a file that the store has: one command, and the reply. truncate_to: the size that truncate(2) by path wants;
+ * -1: none. `cuts`: the request sets the size, by a path or by a descriptor. */
+void attr_set_live(fuse_req_t req, fuse_ino_t node, const struct store_op *set, int64_t truncate_to, bool cuts);
+struct pending_call attr_call(fuse_req_t req, fuse_ino_t node, pending_settle_cb settle, void *data); /* for such a command */
+
+/* chmod.c: a chmod or a chown of a regular file that the store has. Replies. */
+void chmod_file(fuse_req_t req, fuse_ino_t node, const struct store_op *set);
 /* The kernel may have checked a call against rights that a script has set and not committed. Checks it against the committed ones.
  * `want` is of PERM_*, or 0 for what only the owner may do. 0 or QE_*. */
-int attr_check_committed(fuse_req_t req, const struct inode *in, unsigned want);
+int chmod_check_committed(fuse_req_t req, const struct inode *in, unsigned want);
 
 /* The attributes as the thread's session sees them. 0 or QE_*. */
 int attr_of(struct fs *fs, fuse_ino_t node, pid_t tid, struct store_attr *out);

@@ -11,7 +11,7 @@
 #include "tests/unit/fs/files.h"
 
 /* The columns are HOLDER, OWN, THREAD, SCRIPT, UNLOCKED, SESSION and STRANGER. An operation that
- * goes by the name has no own open file. */
+ * goes by the name has no open file, so the second and the third do not apply. */
 static const struct {
     const char *name;
     bool by_name;
@@ -21,15 +21,15 @@ static const struct {
     [OP_USE] = {"use", false, {"commit", "unasked", "", "old join", "", "", ""}},
     [OP_SEEK] = {"seek", false, {"", "unasked", "", "unasked show", "", "", ""}},
     [OP_CUT] = {"cut", false, {"send", "unasked", "", "old join", "", "", ""}},
-    [OP_SIZE] = {"size", true, {"commit", NULL, "", "", "", "", ""}},
-    [OP_OPEN_READ] = {"open to read", true, {"", NULL, "", "appends", "", "", ""}},
-    [OP_OPEN_SHARED] = {"open to share", true, {"", NULL, "", "old", "", "", ""}},
+    [OP_SIZE] = {"size", true, {"commit", NULL, NULL, "", "", "", ""}},
+    [OP_OPEN_READ] = {"open to read", true, {"", NULL, NULL, "appends", "", "", ""}},
+    [OP_OPEN_SHARED] = {"open to share", true, {"", NULL, NULL, "old", "", "", ""}},
     [OP_OPEN_TRUNC] = {"O_TRUNC", false, {"commit", NULL, "", "void", "", "", ""}},
     [OP_RIGHTS] = {"chmod",
                    true,
-                   {"wait join", NULL, "wait join", "wait join", "wait join", "", ""}},
+                   {"wait join", NULL, NULL, "wait join", "wait join", "", ""}},
     [OP_FSYNC] = {"fsync", false, {"report", "report", "", "report", "report", "", ""}},
-    [OP_RENAME] = {"rename", true, {"report", NULL, "", "report", "report", "unasked", ""}},
+    [OP_RENAME] = {"rename", true, {"report", NULL, NULL, "report", "report", "unasked", ""}},
     [OP_UNLOCK] = {"unlock", false, {"report", "report", "", "", "", "", ""}},
 };
 
@@ -73,7 +73,8 @@ static void begin(struct scene *s, enum operation op, enum relation relation, en
     *s = (struct scene){.writer = open_name("f", MAKER, O_WRONLY)};
     if (!rows[op].by_name)
         s->used = relation == REL_OWN ? s->writer : open_name("f", tid, O_WRONLY);
-    s->writer->apart = relation == REL_THREAD;
+    if (relation == REL_THREAD)
+        s->writer->apart = s->used->apart = true;
     s->lock = (struct file_lock){.h = s->writer};
     if (relation == REL_HOLDER || relation == REL_UNLOCKED)
         s->writer->in->locks = &s->lock;
