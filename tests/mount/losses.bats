@@ -47,6 +47,7 @@ each_call_fails_once() { # HOW ERROR
 
     lose "$1" "$T/f" wt
     fails_with "$EIO" append "$T/f" footer
+    chmod 640 "$T/f"
     fails_with "$EIO" chmod 666 "$T/f"
     holds "$T/f" old
     append "$T/f" +
@@ -132,6 +133,22 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     "$QUORUMFS" publish "$S/tree" "$T" >/dev/null
     append "$T/f" +
     holds "$T/f" published+
+}
+
+@test "a content that is written in place ends it too" {
+    echo -n SECRET >"$S/source"
+    chmod 750 "$S/source"
+    lose kill "$T/f" wt
+    rsync -a --inplace "$S/source" "$T/f"
+    same mode "$(stat -c %a "$T/f")" 750
+}
+
+@test "SQLite recovers from its crash at the first try" {
+    sqlite3 "$T/db" 'create table a(b)'
+    sqlite3 "$T/db" 'pragma cache_size=1' begin 'insert into a values(randomblob(200000))' \
+        '.shell kill -9 $PPID' || true
+    [ -s "$T/db-journal" ]
+    same rows "$(sqlite3 -cmd '.timeout 20000' "$T/db" 'select count(*) from a')" 0
 }
 
 @test "lost appends fail only the next sync" {

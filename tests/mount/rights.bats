@@ -243,8 +243,12 @@ threads = [threading.Thread(target=put, args=(x,)) for x in (b"a", b"b")]
     A fsync 4
     others_see f second
     A close 4
+    A open 4 f wa
+    A write 4 +more
+    A fsync 4
+    A close 4
     A close 3
-    others_see f second
+    others_see f second+more
 }
 
 @test "copy_file_range goes to its offset once O_APPEND is cleared" {

@@ -272,7 +272,7 @@ class Put:
     def overwrite(self) -> None:
         """It writes in place."""
         if self.before and self.before.content:
-            self.fill("+")
+            self.fill("w")
 
     def threads(self) -> None:
         """Two threads of a server each put a value."""
@@ -320,7 +320,9 @@ class Put:
         kept = functools.reduce(operator.and_, [meant.mode for meant in states], 0o707)
         owners = {0} if len({meant.uid for meant in states}) > 1 else set()
         return state.mode & kept == kept and any(
-            not state.mode & ~old.mode and state.uid in {old.uid, *owners} and state.gid == old.gid
+            not state.mode & ~old.mode
+            and state.uid in {old.uid, *owners}
+            and (state.gid == old.gid or not state.mode & 0o070)
             for old in states
             if old.content == state.content
         )

@@ -60,6 +60,7 @@ struct commit {
 
     struct draft_commit draft; /* it owns the edits; without a lock only until it is submitted; those of a new file are in its creation */
     struct store_edit *list; /* owned; the edits as the store wants them */
+    bool overwrites;         /* they do more than to append */
     bool bare;               /* they are an O_TRUNC alone, which a later content makes void */
     int64_t found_version;   /* what that found */
     bool kills_priv;         /* suid and sgid fall with it */
@@ -88,7 +89,8 @@ static void commit_failed(struct fs *fs, const struct commit *k, const struct in
     log_warn("commit", "commit of \"%s\" by uid %u pid %d (%s) failed: %s", buf_cstr(&path), k->uid, (int)k->pid, k->comm,
              qfs_strerror(err));
     buf_fini(&path);
-    loss_note(k->h, (struct loss_of){err, .is_new_content = k->draft.is_whole, .fsync_knows = k->call.kind == COMMIT_FSYNC || k->call.kind == COMMIT_WRITE});
+    loss_note(k->h, (struct loss_of){err, .is_new_content = k->draft.is_whole, .was_sent = true,
+                                      .fsync_knows = k->call.kind == COMMIT_FSYNC || k->call.kind == COMMIT_WRITE});
 }
 
 /* ---- Commits on their way ---- */
@@ -304,7 +306,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     if (err)
         commit_failed(fs, k, in, err);
     else
-        loss_committed(h, k->makes ? ino : in->ino, k->draft.is_whole);
+        loss_committed(h, k->makes ? ino : in->ino, k->overwrites);
     if (k->makes)
         commit_settle_creation(fs, in, err, ino);
     if (err)
@@ -515,6 +517,7 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     k->kills_priv = h->draft.kills_priv;
     k->rights = h->draft.rights;
     k->bare = h->draft.state == DRAFT_TRUNCATED && !holder_lock_of(h) && !h->in->lease;
+    k->overwrites = h->draft.edits.n && !draft_only_appends(&h->draft);
     k->found_version = h->draft.found_version;
     /* The next commit has to wait if its writer would not hear of a failure of this one, or if this one may be sent again. */
     k->draft.is_unasked = call->kind == COMMIT_UNASKED || k->bare;
@@ -546,8 +549,8 @@ void commit_start(struct handle *h, const struct commit_call *call)
         commit_answer(h, call, QE_STALE);
         return;
     }
-    if (h->draft.replaced && !h->draft.rights.valid && (call->kind == COMMIT_CLOSE || h->released)) /* on a disk the other thread's O_TRUNC has removed its writes */
-        draft_void(h);
+    if (h->draft.replaced && (call->kind == COMMIT_CLOSE || h->released))
+        order_give_way(h);
     if (creation_is_gone(in) || !draft_is_dirty(&h->draft)) {
         commit_answer(h, call, draft_untold(&h->draft) ? draft_untold(&h->draft) : in->gone_err);
         return;

@@ -229,8 +229,10 @@ static void granted(struct file_lock *l, const struct lock_grant *grant)
     fuse_req_t req = take_request(l);
 
     l->granted_ns = clock_boottime_ns();
-    for (const struct file_lock *held = in->locks; held; held = held->next) /* those who take part in that one stay */
-        if (held->owner == l->owner && held->whole == l->whole && held->exclusive && held->granted_ns < l->granted_ns)
+    for (const struct file_lock *held = in->locks; held;
+         held = held->next) /* those who take part in that one stay */
+        if (held->owner == l->owner && held->whole == l->whole && held->exclusive &&
+            held->granted_ns < l->granted_ns)
             l->granted_ns = held->granted_ns;
     void_old_sizes(l->fs, in);
     if (!l->whole) {
@@ -429,8 +431,9 @@ void flock_look(struct fs *fs)
 
 void flock__asking_close(struct fs *fs)
 {
-    while (fs->locks->asking) {
-        answer(fs->locks->asking, ESHUTDOWN);
-        discard(fs->locks->asking);
+    for (struct file_lock *l = fs->locks->asking, *next; l; l = next) {
+        next = l->next;
+        answer(l, ESHUTDOWN);
+        discard(l);
     }
 }

@@ -57,8 +57,10 @@ void locks_changed(struct fs *fs, const struct store_lock_event *events, size_t 
     struct lock_client *c = fs->lock_client;
     bool any = false;
 
-    if (!events)
-        locks_installed(fs); /* another database has taken the place of ours */
+    if (!events) { /* another database has taken the place of ours */
+        locks_installed(fs);
+        return;
+    }
     for (size_t i = 0; i < n; i++) {
         if (!wants_event(c, &events[i], session))
             continue;

@@ -56,6 +56,16 @@ void order_committed(struct handle *h)
         end_line(h);
 }
 
+void order_give_way(struct handle *h)
+{
+    const struct rights rights = h->draft.rights;
+
+    draft_void(h);
+    h->draft.rights = rights;
+    if (rights.valid)
+        draft_make_due(h);
+}
+
 /* The edits of `from` are void. Its rights go with those of `to`. */
 static void void_for(struct handle *from, struct handle *to)
 {

@@ -150,7 +150,9 @@ static uint64_t name_of(struct fs *fs, uint64_t ino)
  * reason to refuse the next line. New rights would show the bytes that were to be replaced. */
 static uint32_t calls_that_fail(const struct handle *h, struct loss_of what, bool is_empty)
 {
-    uint32_t calls = what.fsync_knows ? 0 : LOSS_FSYNC;
+    /* A database that recovers from its crash reads what has stayed, and syncs that first. */
+    const bool is_database = h->readable && !what.was_sent && !what.is_new_content && !is_empty;
+    uint32_t calls = what.fsync_knows || is_database ? 0 : LOSS_FSYNC;
 
     if (what.is_new_content || is_empty)
         calls |= LOSS_RENAME;

@@ -15,7 +15,7 @@ enum loss_call {
     LOSS_FSYNC = 1 << 0,  /* of the writer's user, with nothing to commit */
     LOSS_RENAME = 1 << 1, /* this one and the next two: of the writer's process session */
     LOSS_APPEND = 1 << 2,
-    LOSS_RIGHTS = 1 << 3, /* chmod and chown */
+    LOSS_RIGHTS = 1 << 3, /* a chmod or a chown that gives access */
 };
 
 enum { LOSSES_MAX = 1000 }; /* then old marks end; the log has them */
@@ -23,13 +23,15 @@ enum { LOSSES_MAX = 1000 }; /* then old marks end; the log has them */
 struct loss_of {
     int err;
     bool is_new_content; /* the writes began with a truncation to 0 */
+    bool was_sent;       /* in a commit that has failed; else they were dropped */
     bool fsync_knows;    /* an fsync, or a write with O_SYNC, has returned the error */
     uint64_t name; /* of a file that was in the making under the last daemon: name_hash; or 0 */
 };
 
 /* What was written through `h` is lost. */
 void loss_note(const struct handle *h, struct loss_of what);
-/* A commit through `h` has taken effect in the file `ino` of the store. */
+/* A commit through `h` has taken effect in the file `ino` of the store. It counts as a new content
+ * unless it only appends. */
 void loss_committed(const struct handle *h, uint64_t ino, bool is_new_content);
 /* The open(2) of `h` has found the file empty, and has O_TRUNC. For its own script that is a new
  * content, although no commit follows. */

@@ -17,8 +17,10 @@ static bool descends_from(pid_t tid, const struct handle *h)
 
 bool relation_is_thread(const struct call *c, const struct handle *other)
 {
-    return c->h && c->h->apart && other != c->h && !other->released && other->apart &&
-           other->tgid == c->h->tgid;
+    if (other == c->h || other->released)
+        return false;
+    return other->draft.replaced ||
+           (c->h && c->h->apart && other->apart && other->tgid == c->h->tgid);
 }
 
 bool relation_is_script(const struct call *c, const struct handle *other)

@@ -16,7 +16,8 @@ struct call {
 enum relation {
     REL_HOLDER, /* both take part in a lock (holder.h); it may be the call's own open file */
     REL_OWN,    /* the call uses that open file */
-    /* A process with threads has opened both that file and the call's, each with O_TRUNC. */
+    /* A process with threads has opened both that file and the call's, each with O_TRUNC. Or
+     * such a file has replaced its content, which is nobody's business from then on. */
     REL_THREAD,
     /* The caller's process has opened it, or an ancestor in the same session. Or the call uses an
      * open file of the same line (commit/order.h). Neither takes part in a lock. */

@@ -44,6 +44,15 @@ bool rights_narrow(const struct store_attr *now, const struct store_attr *shown,
     return out->valid;
 }
 
+bool rights_widen(const struct store_attr *now, const struct store_op *set)
+{
+    struct store_attr want = *now;
+
+    apply(set->valid, (struct rights_values){set->mode, set->uid, set->gid}, &want);
+    return (want.mode & ~now->mode) || (want.uid != now->uid && want.uid != 0) ||
+           (want.gid != now->gid && (want.mode & S_IRWXG));
+}
+
 /* Which of them still count. The rights of a content that came since are that content's own. A
  * later chown takes suid and sgid away, as it does on a disk. */
 static uint32_t still_valid(const struct rights *r, const struct store_attr *now)

@@ -1,9 +1,9 @@
 /* A mode and an owner that take effect together with a content.
  *
  * `cp -p` truncates a file, writes, sets the mode, and closes. If the mode were committed at once,
- * it would show the old content, which may be a secret. So what a change gives waits for the commit.
- * What it takes away cannot wait: that commit may never come, and another one may come first.
- * FUSE loop only. */
+ * it would show the old content, which may be a secret. So what a change gives waits for the
+ * commit. What it takes away cannot wait: that commit may never come, and another one may come
+ * first. FUSE loop only. */
 #ifndef QFS_FS_RIGHTS_H
 #define QFS_FS_RIGHTS_H
 
@@ -22,9 +22,12 @@ struct rights {     /* {0}: none are to come */
 
 /* A caller that is shown the rights `shown` makes the change `set`. Gives the operation that takes
  * from the committed file `now` all that the result does not give. Meanwhile a file that changes
- * its owner is root's. `set` becomes the change that follows that operation. False: it needs none. */
+ * its owner is root's. `set` becomes the change that follows that operation. False: it needs none.
+ */
 bool rights_narrow(const struct store_attr *now, const struct store_attr *shown,
                    struct store_op *set, struct store_op *out);
+/* Whether the change may give somebody access who has none now. */
+bool rights_widen(const struct store_attr *now, const struct store_op *set);
 /* Adds what a chmod or a chown sets. `now` is the committed file. */
 void rights_add(struct rights *r, const struct store_op *set, const struct store_attr *now);
 /* Somebody else makes a later change, which stays. */

@@ -56,9 +56,11 @@ static void set_namesake(struct fs *fs, pid_t tid, const struct store_op *set)
 static void set_at_once(fuse_req_t req, const struct inode *in, const struct change *c)
 {
     struct fs *fs = fs_of(req);
+    struct store_attr now;
     int err = in ? chmod_check_committed(req, in, 0) : 0;
 
-    if (!err && loss_take(fs, c->set.ino, LOSS_RIGHTS, fuse_req_ctx(req)))
+    if (!err && fs->losses && !store_getattr(fs->reader, STORE_HEAD, c->set.ino, &now) &&
+        rights_widen(&now, &c->set) && loss_take(fs, c->set.ino, LOSS_RIGHTS, fuse_req_ctx(req)))
         err = QE_IO;
     if (err) {
         fuse_reply_err(req, fs_errno(err));
