@@ -176,6 +176,7 @@ struct replica {
     _Atomic int64_t passing_bytes; /* of files there that come and go: replica_passing, */
     _Atomic int64_t passed_bytes;  /* and of those that went since free_bytes was looked at */
     _Atomic int64_t reusable_bytes; /* of the database file: known while the disk is short; set by the store thread */
+    _Atomic bool copy_lacks_room; /* a copy for another machine did not fit, and history is in its way */
     _Atomic bool disk_full;       /* writes are refused until there is room */
     _Atomic bool disk_paused;     /* entries of the leader are not taken until there is room */
     _Atomic bool dir_removed;     /* the log is in no directory any more: writes are refused for good */
@@ -236,6 +237,7 @@ bool disk_lets_start(struct replica *r);                /* the loop's: is there 
 bool disk_follows(struct replica *r, size_t unwritten); /* the loop's: is there room for more entries, beside so many bytes that were taken? */
 void disk_measure(struct replica *r, int64_t now_ns);   /* a reader's loop: only looks how much is free */
 void disk_look(struct replica *r);                      /* the loop's: notices room that came back */
+bool disk_has_room(struct replica *r);                  /* any thread: would it take writes, as a follower and as the leader? */
 bool disk_low(struct replica *r);                       /* any thread: the log has to be short */
 bool disk_takes_marker(struct replica *r);              /* any thread: is there room to write a marker? */
 int disk_suffices(const char *dir, struct buf *why);    /* for a new member: 0, or QE_DISKFULL with a sentence */

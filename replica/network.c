@@ -171,12 +171,50 @@ static void hook_gone(void *data, uint32_t id)
     guard_member_gone(&r->guard, id);
 }
 
+/* A member of a list begins with one entry, which names the members. */
+static bool is_empty(struct replica *r)
+{
+    return !r->id.is_reader && !r->guard.may_be_empty && raft_last_index(&r->raft) <= 1;
+}
+
+bool network_abstains(void *replica)
+{
+    struct replica *r = replica;
+    uint32_t ids[GUARD_MEMBERS_MAX];
+    struct peer_state p;
+
+    if (!r->network.peers || !is_empty(r))
+        return false;
+    for (size_t n = hook_members(r, ids, GUARD_MEMBERS_MAX); n--;) {
+        peer_state(r->network.peers, ids[n], &p);
+        if (!p.up && !*p.said)
+            return true;
+    }
+    return false;
+}
+
+/* Empty members would elect a leader among themselves, and serve an empty tree under the same id. */
+static void fail_as_lost(struct replica *r, uint32_t by)
+{
+    char text[STARTS_UNFIT_SIZE];
+
+    snprintf(text, sizeof text, "member %" PRIu32 " knows an earlier member %" PRIu32 ", so this empty one must not take its place (see \"Replace a member\" in quorumfs(7))",
+             by, r->id.member_id);
+    if (starts_unfit(&r->starts, &r->dir, text))
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
+    member_fail_removed(r, 0, text);
+}
+
 /* The others do not listen to such a member any more, and are right: it could only do harm.
  * Started often enough an old copy would have the highest number of all starts. */
 static void hook_refused(void *data, uint32_t id, enum peer_refusal why, const char *text)
 {
     struct replica *r = data;
 
+    if (is_empty(r) && (why == PEER_REFUSED_INCARNATION || (why == PEER_REFUSED_KEY && !strncmp(text, TRUST_OTHER_KEY, strlen(TRUST_OTHER_KEY))))) {
+        fail_as_lost(r, id);
+        return;
+    }
     if (why == PEER_REFUSED_INCARNATION && starts_unfit(&r->starts, &r->dir, text))
         log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
     if (why == PEER_REFUSED_REMOVED)

@@ -26,6 +26,9 @@ int network_open(struct replica *r, struct buf *why);    /* after raft_start, be
 void network_members_changed(struct replica *r);         /* raft loop: the table of members changed */
 void network_abandon(struct replica *r);                 /* raft loop, fail-stop or the end of a reader: closes the sockets */
 
+/* A guard hook: a member with an empty log has not yet tried all the others. One of them may know
+ * that its id has had a data directory before. */
+bool network_abstains(void *replica);
 void network_tick(struct replica *r);    /* once the cluster is closed, what is in the clear ends */
 
 #endif

@@ -396,6 +396,7 @@ struct replica_member {
     bool has_key;       /* not before it has told it, at level 2 of the store */
     int can;            /* the highest level of the store that its release knows; 0: it has not said */
     struct replica_about about;
+    bool carries;       /* it could be a part of a majority now: it is reached, is sound, has room, and needs no copy of the database */
     bool refused;       /* it answers, and one of the two does not want the other; `why` says why */
     char why[256];      /* why it is unreachable; "" */
     char urls[REPLICA_URLS_SIZE]; /* as it last told them with replica_tell_urls; "" */

@@ -291,7 +291,7 @@ static int raft_error(struct replica *r, int rv, struct buf *why)
 static int start_raft(struct replica *r, struct buf *why)
 {
     const struct guard_hooks hooks = {r, hook_fail, hook_tick, hook_written, hook_install, hook_full, hook_truncated, hook_step,
-                                      hook_heard, hook_appended, hook_committed, hook_counts};
+                                      hook_heard, hook_appended, hook_committed, hook_counts, network_abstains};
     unsigned election_ms, heartbeat_ms;
     char address[16], wider[32]; /* "[::]:PORT" */
     int err = read_settings(r, &election_ms, &heartbeat_ms, why), rv;

@@ -56,6 +56,16 @@ static int put_line(struct buf *out, const char *sentence)
     return sentence && *sentence ? buf_printf(out, "%s\n", sentence) : 0;
 }
 
+static int put_install_failure(struct replica *r, struct buf *out)
+{
+    const int failure = r->id.is_reader ? 0 : atomic_load(&r->install.failure);
+
+    if (!failure)
+        return 0;
+    return buf_printf(out, "it cannot catch up, since a copy of the database has failed: %s%s\n", qfs_strerror(failure),
+                      failure == QE_DISKFULL ? "; make room on its disk and the leader's, or write a revision to .quorum/compact" : "");
+}
+
 int replica_warnings(struct replica *r, struct buf *out)
 {
     const int64_t free_bytes = atomic_load(&r->free_bytes);
@@ -77,6 +87,8 @@ int replica_warnings(struct replica *r, struct buf *out)
     pthread_mutex_unlock(&r->fleet.lock);
     if (!err)
         err = put_line(out, wipe_warning(r));
+    if (!err)
+        err = put_install_failure(r, out);
     for (unsigned i = 0; !err && i < REPLICA_OWNER_WARNINGS; i++)
         err = put_line(out, atomic_load(&r->owner_warnings[i]));
     if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)
@@ -237,6 +249,7 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;
         say_why(&m, all[i].why, sizeof all[i].why);
         all[i].state = state_of(r, &rows[i], &m);
+        all[i].carries = is_connected(r, rows[i].id) && !m.installing && !m.unable;
         if (is_connected(r, rows[i].id))
             say_warnings(r, &m, all[i].warnings, sizeof all[i].warnings);
     }

@@ -65,6 +65,24 @@ static int check_directory(const char *dir, struct buf *why)
     return OPTS_EXIT_FAILED;
 }
 
+/* It reads them as a start does, but takes no lock and opens no socket. */
+static int check_settings(const char *dir, struct buf *why)
+{
+    struct fs_options o = {.dir = client_memory(strdup(dir))};
+    struct stat st;
+    int status = OPTS_EXIT_FAILED;
+
+    errno = ENOTDIR;
+    if (stat(dir, &st) || !S_ISDIR(st.st_mode))
+        buf_printf(why, "cannot check the settings in \"%s\": %s", dir, strerror(errno));
+    else if (!opts_load(&o, why))
+        status = 0;
+    if (!status)
+        printf("the settings of \"%s\" are valid\n", dir);
+    opts_free(&o);
+    return status;
+}
+
 int check_run(struct client *c)
 {
     struct stat st;
@@ -73,6 +91,8 @@ int check_run(struct client *c)
 
     if (!*c->words[0])
         return client_missing(c, "DIR or FILE");
+    if (c->option[CLIENT_SETTINGS])
+        return check_settings(c->words[0], c->why);
     if (stat(c->words[0], &st) == 0 && S_ISREG(st.st_mode))
         return verify_run(c, c->words[0]);
     dir = client_memory(strdup(c->words[0]));

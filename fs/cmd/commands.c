@@ -139,10 +139,12 @@ static const struct command commands[] = {
      .flags = COMMAND_HELP_FIRST,
      .max_words = 1,
      .needed = {"DIR or FILE"},
-     .usage = "DIR|FILE",
+     .usage = "DIR|FILE | --settings DIR",
      .summary = "Names all damage in the data directory DIR, or verifies the backup FILE.",
      .text = "Nobody may be using DIR. A backup is copied to TMPDIR or /var/tmp; its revision and "
-             "date are shown.\n"},
+             "date are shown.\n",
+     .options = {{CLIENT_SETTINGS, 0, "settings", NULL,
+                  "checks only DIR/quorumfs.conf, also while the member runs"}}},
 
     {.name = "status",
      .run = client_status,
@@ -150,7 +152,7 @@ static const struct command commands[] = {
      .max_words = 1,
      .completes = "MOUNTPOINT",
      .usage = "[MOUNTPOINT] [--locks] [--readers | --reader READER] [--json] "
-              "[--wait [--timeout TIME]]",
+              "[--majority] [--wait [--timeout TIME]]",
      .summary = "Shows the members of the cluster, who leads, who lags, and what is wrong.",
      .text = "Without MOUNTPOINT: of each mount of this machine.\n"
              "Exit status 1 if something is wrong.\n",
@@ -161,6 +163,8 @@ static const struct command commands[] = {
                  {CLIENT_READER, 0, "reader", "READER",
                   "the same for one, by name or id; exit status 1 unless it is ok"},
                  {CLIENT_JSON, 0, "json", NULL, "prints a line of JSON for each mount"},
+                 {CLIENT_MAJORITY, 0, "majority", NULL,
+                  "is content with a tree that can be used, although it is not healthy"},
                  {CLIENT_WAIT, 0, "wait", NULL,
                   "waits until the tree is mounted and the cluster is healthy"},
                  {CLIENT_TIMEOUT, 0, "timeout",

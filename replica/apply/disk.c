@@ -157,6 +157,11 @@ bool disk_short(struct replica *r, int64_t reusable)
     return free_bytes >= 0 && free_bytes + atomic_load(&r->passing_bytes) + reusable < SHORT_BYTES + margin;
 }
 
+bool disk_has_room(struct replica *r)
+{
+    return atomic_load(&r->free_bytes) < 0 || (room(r) >= 0 && !atomic_load(&r->disk_paused) && !atomic_load(&r->disk_full));
+}
+
 bool disk_low(struct replica *r)
 {
     int64_t free_bytes = atomic_load(&r->free_bytes);

@@ -23,6 +23,8 @@ static void give_up(struct replica *r, const char *what, int err)
     log_warn("replica", "fetching the database from member %" PRIu32 " failed: %s: %s", in->from, what, qfs_strerror(err));
     in->wants_bytes = err == QE_DISKFULL ? (int64_t)in->fetch.bytes : 0;
     in->failures += err != QE_BUSY;
+    if (err != QE_BUSY)
+        atomic_store(&in->failure, err);
     fetch_fini(&in->fetch, false);
     in->at = INSTALL_IDLE; /* the next tick begins anew, after a while */
     in->asked_ns = clock_boottime_ns();
@@ -377,6 +379,9 @@ void install_tick(struct replica *r, int64_t now_ns)
         if (FAILPOINT("replica.install.released"))
             member_fail(r, "failpoint after an install");
     }
+    atomic_store(&in->is_needed, in->at != INSTALL_IDLE || r->up->needs_copy(r));
+    if (!atomic_load(&in->is_needed))
+        atomic_store(&in->failure, 0);
 }
 
 void install_fini(struct replica *r)

@@ -38,6 +38,8 @@ struct install {
     int64_t asked_ns;       /* when we last asked for something */
     unsigned tries;         /* since something came */
     unsigned failures;      /* of fetches, since the start; a busy member is none */
+    _Atomic bool is_needed; /* the log alone cannot bring this member up, also between two tries */
+    _Atomic int failure;    /* why the last try has failed, while is_needed; or 0 */
     int64_t wants_bytes;    /* of the last copy, if that did not fit on our disk; else 0 */
     uv_work_t work;         /* VERIFYING */
     int err;                /* of verifying */

@@ -75,6 +75,7 @@ struct guard_hooks { /* how the guard speaks to the member */
     void (*appended)(void *data, uint64_t first, const struct raft_entry *entries, unsigned n); /* to our own log */
     void (*committed)(void *data, uint64_t index);     /* leader: what is committed, before anybody is told */
     uint64_t (*counts)(void *data, raft_id member, uint64_t index); /* leader: that one has stored all up to `index`: how much of it counts */
+    bool (*abstains)(void *data);                      /* no vote and no candidacy for now. May be NULL */
 };
 
 struct guard_write;

@@ -91,6 +91,11 @@ static bool has_promised(const struct guard *g)
     return rule(g, GUARD_PROMISE) && clock_boottime_ns() < g->promised_ns;
 }
 
+static bool abstains(const struct guard *g)
+{
+    return has_promised(g) || (g->hooks.abstains && g->hooks.abstains(g->hooks.data));
+}
+
 bool guard_promise(struct guard *g, raft_id leader, unsigned ms)
 {
     const struct raft *r = g->raft;
@@ -133,7 +138,7 @@ bool guard_elect_vote(struct guard *g, struct raft_message *m)
     struct raft_configuration own = r->configuration;
     struct raft_server self = {.id = r->id, .address = r->address, .role = RAFT_VOTER};
 
-    if (votes_twice(g, &m->request_vote) || has_promised(g))
+    if (votes_twice(g, &m->request_vote) || abstains(g))
         return false;
     forget_silent_leader(g);
     if (!rule(g, GUARD_VOTER) || guard_votes(g))
@@ -172,6 +177,6 @@ void guard_elect_tick(struct guard *g)
 {
     if (g->raft->state == RAFT_FOLLOWER && must_wait(g))
         g->raft->election_timer_start = g->raft->io->time(g->raft->io);
-    else if (g->raft->state == RAFT_FOLLOWER && has_promised(g))
+    else if (g->raft->state == RAFT_FOLLOWER && abstains(g))
         hold_candidacy(g);
 }

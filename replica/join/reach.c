@@ -15,6 +15,8 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
+enum { NETWORK_WAIT_S = 60 };
+
 static socklen_t size_of(const struct sockaddr_storage *sa)
 {
     return sa->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
@@ -64,23 +66,39 @@ static void set_port(struct sockaddr_storage *sa, const char *port)
         ((struct sockaddr_in *)sa)->sin_port = number;
 }
 
+/* 0, or an errno; or -1 if `*rv` has the resolver's error. */
+static int route_to(const struct address *to, const struct addrinfo *hints, struct sockaddr_storage *own, int *rv)
+{
+    struct addrinfo *list = NULL;
+    int err = ENOENT;
+
+    *rv = getaddrinfo(to->host, to->port, hints, &list);
+    if (*rv)
+        return -1;
+    for (struct addrinfo *a = list; err && a; a = a->ai_next)
+        err = own_end(a->ai_addr, a->ai_addrlen, own);
+    freeaddrinfo(list);
+    return err;
+}
+
+/* At boot the address of this machine may come some seconds after the join has begun. */
 int replica_own_address(const char *other, const char *listen, char *out, size_t size, struct buf *why)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICSERV}, *list = NULL;
+    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICSERV};
     struct sockaddr_storage own;
     struct address to, at;
-    int rv, err = ENOENT;
+    int rv, err;
 
     if (address_parse(other, &to) || address_parse(listen, &at)) {
         buf_printf(why, "\"%s\" is not HOST:PORT", address_parse(other, &to) ? other : listen);
         return QE_INVAL;
     }
     hints.ai_family = strcmp(at.host, "0.0.0.0") ? AF_UNSPEC : AF_INET; /* nobody gets to it by IPv6 */
-    rv = getaddrinfo(to.host, to.port, &hints, &list);
-    for (struct addrinfo *a = list; !rv && err && a; a = a->ai_next)
-        err = own_end(a->ai_addr, a->ai_addrlen, &own);
-    if (list)
-        freeaddrinfo(list);
+    for (int s = 0; (err = route_to(&to, &hints, &own, &rv)) == ENETUNREACH && s < NETWORK_WAIT_S; s++) {
+        if (s == 0)
+            log_warn("join", "this machine has no route to \"%s\": it waits %d s for one", other, NETWORK_WAIT_S);
+        sleep(1);
+    }
     if (rv || err) {
         buf_printf(why, "cannot find out from which address this machine reaches \"%s\": %s", other, rv ? gai_strerror(rv) : strerror(err));
         return QE_INVAL;

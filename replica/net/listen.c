@@ -217,7 +217,7 @@ int replica_may_listen(const char *address, bool insecure, struct buf *why)
         ((struct sockaddr_in *)&sa)->sin_port = 0;
     fd = socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || bind(fd, (struct sockaddr *)&sa, sizeof sa)) {
-        buf_printf(why, "cannot listen on \"%s\": %s", address, errno == EADDRNOTAVAIL ? "it is not an address of this machine" : strerror(errno));
+        buf_printf(why, "cannot listen on \"%s\": %s", address, errno == EADDRNOTAVAIL ? "it is not an address of this machine; if that has changed, see \"Move a member\" in quorumfs(7)" : strerror(errno));
         err = QE_INVAL;
     }
     if (fd >= 0)

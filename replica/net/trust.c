@@ -64,7 +64,7 @@ static enum trust judge_member(const struct trust_table *t, const struct trust_c
     if (row && n > 1 && c->by_next && c[1].name.member == c->name.member && judge_member(t, c + 1, n - 1, text, size) == TRUST_MEMBER)
         return TRUST_MEMBER;
     if (row || c->name.member < t->next) {
-        snprintf(text, size, row ? "its key is not that of member %" PRIu32 : "member %" PRIu32 " was removed from the cluster", c->name.member);
+        snprintf(text, size, row ? TRUST_OTHER_KEY "%" PRIu32 : "member %" PRIu32 " was removed from the cluster", c->name.member);
         return row ? TRUST_NONE : TRUST_REMOVED;
     }
     if (n > 1 && c->by_next && c[1].name.member && judge_member(t, c + 1, n - 1, text, size) == TRUST_MEMBER)

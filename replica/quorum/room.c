@@ -21,13 +21,14 @@ static void compacted_cb(struct replica_request *req, int err, int64_t rev, uint
     atomic_store(&r->room.compacting, false);
 }
 
-/* History that goes because the leader's disk fills up; 0: none. */
+/* History that goes because the leader's disk fills up, or has no room for a copy that another
+ * machine needs; 0: none. That machine asks again, so each failure costs one half. */
 static int64_t make_room(struct replica *r)
 {
     struct room *room = &r->room;
-    int64_t passed = 0, rev = disk_short(r, atomic_load(&r->reusable_bytes))
-                                  ? store_compact_half(r->store, &passed)
-                                  : 0;
+    const bool is_short = atomic_exchange(&r->copy_lacks_room, false) ||
+                          disk_short(r, atomic_load(&r->reusable_bytes));
+    int64_t passed = 0, rev = is_short ? store_compact_half(r->store, &passed) : 0;
 
     if (rev && r->applier.compact_asked_ns - room->short_logged_ns > SHORT_LOG_NS) {
         room->short_logged_ns = r->applier.compact_asked_ns;

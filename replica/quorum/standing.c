@@ -200,6 +200,11 @@ static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
     m->heard_ns = clock_boottime_ns();
 }
 
+static bool is_unable(struct replica *r)
+{
+    return store_damage(r->store) != STORE_SOUND || !disk_has_room(r);
+}
+
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
 {
     struct standing_member *m;
@@ -212,6 +217,8 @@ bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
     if (m && id == r->id.member_id) {
         hear(r, out, replica_reached(r));
         own_about(&out->about);
+        out->installing = atomic_load(&r->install.is_needed);
+        out->unable = is_unable(r);
     }
     return m != NULL;
 }
@@ -332,6 +339,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     if (member) {
         hear(r, member, m->applied);
         member->installing = m->installing;
+        member->unable = m->unable;
         take_warnings(member, m);
         has_new_urls = take_urls(member, m);
         has_new_host = take_about(&member->about, m->host, m->release);
@@ -371,7 +379,8 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     standing.warnings = (ProtobufCBinaryData){warnings.len, warnings.data};
     standing.unreached = unreached;
     standing.applied = replica_reached(r);
-    standing.installing = r->install.at != INSTALL_IDLE;
+    standing.installing = atomic_load(&r->install.is_needed);
+    standing.unable = is_unable(r);
     standing.points = list;
     pthread_mutex_lock(&s->lock);
     for (unsigned i = 0; i < s->own.n; i++) {

@@ -45,7 +45,8 @@ struct standing_member {
     int role;                /* RAFT_*, -1: not in the configuration */
     uint64_t applied;        /* index up to which its store is, as it said; of ourselves as it is */
     uint64_t lacked;         /* committed entries above `applied` when that was heard */
-    bool installing;         /* it is fetching the database */
+    bool installing;         /* it needs a copy of the database, or is fetching one */
+    bool unable;             /* its database is damaged, or its disk has no room for writes */
     int64_t heard_ns;        /* when it said so; 0: never */
     uint64_t match;          /* leader: its log is known to be ours up to here */
     uint32_t can;            /* the highest level that its release knows; 0: it has not said */

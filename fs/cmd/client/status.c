@@ -60,7 +60,8 @@ static const char *or_else(const char *text, const char *otherwise)
     return *text ? text : otherwise;
 }
 
-/* The members may have changed since status.json was read. So the report counts those it lists. */
+/* The members may have changed since status.json was read. So the report counts those it lists.
+ * Only the mount knows which of them could carry the cluster. */
 static void count_members(struct report *r)
 {
     size_t voters = 0, there = 0;
@@ -71,7 +72,8 @@ static void count_members(struct report *r)
     }
     show_json_number(r->status, "members", (int64_t)r->members.n);
     show_json_number(r->status, "voters", (int64_t)voters);
-    if (!is_of_reader(r) && json_object_object_get(r->status, "may_fail"))
+    if (!is_of_reader(r) && json_object_object_get(r->status, "may_fail") &&
+        majority_spare_of(voters, there) < number_of(r, "may_fail"))
         show_json_number(r->status, "may_fail", majority_spare_of(voters, there));
 }
 
@@ -177,7 +179,10 @@ static void print_notes(struct client *c, const struct report *r)
 {
     const int64_t voters = number_of(r, "voters"), level = number_of(r, "next_level");
 
-    if (strstr(r->problems, "waits for a majority"))
+    if (strstr(r->problems, "waits for a majority") && number_of(r, "applied") <= 1)
+        printf("  note: this member is empty; start the others, or if it has lost its data, see "
+               "\"Replace a member\" in quorumfs(7)\n");
+    else if (strstr(r->problems, "waits for a majority"))
         printf("  note: start the missing members; if they are gone for good, see "
                "\"Recover from a lost majority\" in quorumfs(7)\n");
     if (voters && voters % 2 == 0) /* a note only: it is so while a member is being replaced */
@@ -309,12 +314,20 @@ static const char *list_locks(struct client *c, struct report *r)
     return failure ? client_format(c, "cannot list the locks: %s", failure) : NULL;
 }
 
-/* True: the cluster is healthy, and so is each reader that --reader names. */
+/* A read of the revision needs a majority. Without a leader it would only wait. */
+static bool has_majority(struct client *c, const struct report *r)
+{
+    return number_of(r, "leader") && place_read(c, c->control, "revision");
+}
+
+/* True: the cluster is healthy, or has a majority if --majority asks for no more. So is each reader
+ * that --reader names. */
 static bool print_report(struct client *c, bool on_terminal)
 {
     const char *failure;
     const char *status = place_read(c, c->control, "status.json");
     struct report r = {.problems = status ? place_read(c, c->control, "health") : NULL};
+    bool is_well;
     int error = r.problems ? members_list(c, &r.members) : errno;
 
     r.on_terminal = on_terminal;
@@ -341,11 +354,12 @@ static bool print_report(struct client *c, bool on_terminal)
         print_json(c, &r);
     else
         print_text(c, &r);
+    is_well = c->option[CLIENT_MAJORITY] ? has_majority(c, &r) : !*r.problems;
     json_object_put(r.status);
     for (size_t i = 0; c->option[CLIENT_READER] && i < r.readers.n; i++)
         if (strcmp(r.readers.list[i].state, "ok") != 0)
             return false;
-    return !*r.problems;
+    return is_well;
 }
 
 /* ---- In the parent ---- */
@@ -467,9 +481,9 @@ static bool look_at_all(struct client *c, struct buf *out)
     if (mounts_each(note_mount, &f))
         client_explain(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
     else if (f.n == 0)
-        client_explain(
-            c,
-            "no quorumfs is mounted on this machine; for quorumfs serve, name its data directory");
+        client_explain(c,
+                       "no quorumfs is mounted on this machine; for quorumfs serve, name its data "
+                       "directory; if a unit fails, journalctl -u quorumfs@NAME says why");
     for (size_t i = 0; i < f.n; i++) {
         if (i > 0 && !c->option[CLIENT_JSON])
             buf_printf(out, "\n");

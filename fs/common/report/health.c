@@ -53,6 +53,8 @@ static int members_health(const struct facts *f, struct buf *out)
         else if (!strcmp(all[i].state, "unreachable"))
             buf_printf(out, "member %" PRIu32 " is unreachable at \"%s\"%s%s\n", all[i].id,
                        all[i].address, *all[i].why ? ": " : "", all[i].why);
+        else if (!strcmp(all[i].state, "installing"))
+            buf_printf(out, "member %" PRIu32 " needs a copy of the database\n", all[i].id);
         for (const char *line = all[i].warnings, *end; (end = strchr(line, '\n')); line = end + 1)
             buf_printf(out, "member %" PRIu32 ": %.*s\n", all[i].id, (int)(end - line), line);
     }

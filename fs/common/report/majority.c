@@ -27,9 +27,11 @@ int majority_spare_of(size_t voters, size_t there)
 
 int majority_spare(const struct replica_member *all, size_t n, uint32_t self)
 {
-    size_t voters, there = count_voters(all, n, self, &voters);
+    size_t voters, there = count_voters(all, n, self, &voters), able = 0;
 
-    return majority_spare_of(voters, there);
+    for (size_t i = 0; i < n; i++)
+        able += !strcmp(all[i].role, "voter") && all[i].carries;
+    return able > voters / 2 ? majority_spare_of(voters, able) : there > voters / 2 ? 0 : -1;
 }
 
 bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out)

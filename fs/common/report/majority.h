@@ -9,7 +9,8 @@
 /* Whether too few voters answer. If so, appends a sentence that names the others. `self`: the id of
  * this member. */
 bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out);
-/* How many more voters may fail before there is no majority; -1: there is none. */
+/* How many more voters may fail before too few are left that can carry the cluster. -1: no majority
+ * answers. */
 int majority_spare(const struct replica_member *all, size_t n, uint32_t self);
 int majority_spare_of(size_t voters, size_t there); /* the same, if `there` of them answer */
 
