@@ -122,6 +122,8 @@ void fsm_take(struct member *m, const struct store_entry *entry)
     const struct store_sink sink = {.data = m, .result = result_cb, .lives = m->lives ? lives_told : NULL, .locks = m->lives ? lives_locks : NULL,
                                     .members = m->lives ? lives_members : NULL};
 
+    if (m->lives)
+        lives_applying(m, entry->index);
     if (m->fsm.store) {
         store_do(m, store_apply(m->fsm.store, entry, 1, &sink), "store_apply");
         look_at_hash(m, entry->index);

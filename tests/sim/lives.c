@@ -510,6 +510,12 @@ void lives_locks(void *data, const struct store_lock_event *e, size_t n)
 
 /* ---- A member's part ----------------------------------------------------------------------------------------------------- */
 
+/* As in applier.c, this is known before any result of the entry is. */
+void lives_applying(struct member *m, uint64_t index)
+{
+    atomic_store(&m->lives->r.applier.applying, index);
+}
+
 void lives_applied(struct member *m, uint64_t index)
 {
     reads_applied(m, index, m->is_reader || !submit_in_session(&m->lives->r));

@@ -173,7 +173,8 @@ static void show(struct member *m, void *arg)
 
     if (index <= atomic_load(&a->applied))
         return;
-    atomic_store(&a->applying, index);
+    if (index > atomic_load(&a->applying)) /* it has installed a database */
+        atomic_store(&a->applying, index);
     atomic_store(&a->applied, index);
     loop_wake(lives_replica(m));
 }

@@ -235,6 +235,7 @@ void lives_tick(struct member *m);
 void lives_told(void *m, const struct store_life_event *e, size_t n);  /* of a struct store_sink */
 void lives_locks(void *m, const struct store_lock_event *e, size_t n); /* likewise */
 void lives_step(struct member *m);      /* one turn of its loop */
+void lives_applying(struct member *m, uint64_t index);
 void lives_applied(struct member *m, uint64_t index);
 void lives_installed(struct member *m); /* another database is in its place */
 bool lives_counts_on_promises(struct member *m); /* of a majority of the voters, at this moment */
