@@ -34,7 +34,7 @@ quorumfs mount --linger 30s /var/lib/quorumfs/q /mnt/q
 echo hello >/mnt/q/greeting
 cp /mnt/q/greeting /mnt/q/copy # a newer libfuse knows a newer request for this
 [ "$(cat /mnt/q/copy)" = hello ]
-(exec 9<>/mnt/q/copy && flock 9 && echo HELLO >&9 && cp /mnt/q/copy /mnt/q/greeting)
+(exec 9<>/mnt/q/copy && flock 9 && echo HELLO >&9 && exec cp /mnt/q/copy /mnt/q/greeting)
 [ "$(cat /mnt/q/greeting)" = HELLO ]
 umount /mnt/q
 quorumfs check /var/lib/quorumfs/q >/dev/null
