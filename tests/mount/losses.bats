@@ -151,6 +151,14 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     same rows "$(sqlite3 -cmd '.timeout 20000' "$T/db" 'select count(*) from a')" 0
 }
 
+@test "an append to a lost new file fails also if somebody takes the name meanwhile" {
+    lose kill "$T/new" wct
+    A open 3 "$T/new" wca
+    setsid -w touch "$T/new"
+    A fails EIO write 3 footer
+    holds "$T/new" ''
+}
+
 @test "lost appends fail only the next sync" {
     lose kill "$T/f" wa
     append "$T/f" +

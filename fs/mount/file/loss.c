@@ -249,12 +249,25 @@ static void log_refusal(struct fs *fs, uint64_t ino, enum loss_call call, pid_t 
     buf_fini(&path);
 }
 
+/* The writes to a file in the making go to the file that has taken its name, if one has. */
+static uint64_t target_of(struct fs *fs, uint64_t ino)
+{
+    const struct inode *in = fs->losses && fs->stage != FS_STOPPED ? inode_find(fs, ino) : NULL;
+    const struct creation *c = in ? in->creation : NULL;
+    struct store_attr attr;
+
+    if (!c || store_lookup(fs->reader, STORE_HEAD, c->parent, c->name, c->name_len, &attr))
+        return ino;
+    return attr.ino;
+}
+
 int loss_take(struct fs *fs, uint64_t ino, enum loss_call call, const struct fuse_ctx *caller)
 {
     const pid_t session = fs->losses ? proc_session(caller->pid) : PROC_NO_SESSION;
     uint64_t name = 0;
     int error = 0;
 
+    ino = target_of(fs, ino);
     for (struct loss *l = fs->losses, *next; l; l = next) {
         struct loss_facts *facts = &l->facts;
         const bool is_meant =
