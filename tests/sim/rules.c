@@ -62,6 +62,7 @@ void lives_locks(void *member, const struct store_lock_event *e, size_t n) { (vo
 void commands_result(struct member *member, const struct store_result *r) { (void)member; (void)r; }
 void lives_members(void *member) { (void)member; }
 void wishes_look(struct member *member) { (void)member; }
+void lives_applying(struct member *member, uint64_t index) { (void)member; (void)index; }
 void lives_applied(struct member *member, uint64_t index) { (void)member; (void)index; }
 void lives_installed(struct member *member) { (void)member; }
 bool lives_counts_on_promises(struct member *member) { (void)member; return false; }
