@@ -105,12 +105,13 @@ static void ignore(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
 /* A lock that the mount has no record of, as a fault of its own would leave. */
 static void plant_lock(struct fs *fs, void *arg)
 {
-    static uint64_t request = UINT64_C(1) << 40;
+    static uint64_t last_request = UINT64_C(1) << 40;
+    const uint64_t request = ++last_request;
     const struct store_op op = {.kind = STORE_OP_LOCK,
                                 .ino = daemon_on(arg)->files[world_random(FILES)]->ino,
                                 .flags =
                                     (uint32_t)world_between(STORE_LOCK_WHOLE, STORE_LOCK_RANGE),
-                                .owner = ++request,
+                                .owner = request,
                                 .request = request};
 
     pending_submit_patiently(fs, &(struct store_command){.comm = "", .ops = &op, .n_ops = 1},
