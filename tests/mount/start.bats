@@ -343,7 +343,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     same version "$(quorumfs version)" "$(quorumfs --version)"
     same help "$(quorumfs help)" "$(quorumfs --help)"
     same "help of check" "$(quorumfs help check)" "$(quorumfs check --help)"
-    same "first line" "$(quorumfs check --help | head -1)" 'usage: quorumfs check DIR|FILE'
+    same "first line" "$(quorumfs check --help | head -1)" 'usage: quorumfs check DIR|FILE | --settings DIR'
     (($(quorumfs check --help | wc -l) < 5 && $(quorumfs help | wc -L) <= 120))
     quorumfs help init | grep -q -- --cluster
 }
