@@ -35,6 +35,7 @@ foreach(program test_copy test_turns) # each stands in for the rest of a member
     target_link_libraries(${program} PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
 endforeach()
 target_link_options(test_copy PRIVATE LINKER:--wrap=replica_export,--wrap=replica_passing_file,--wrap=peer_guest_send)
+target_link_options(test_copy PRIVATE LINKER:--wrap=store_glance,--wrap=replica_may_take)
 target_link_options(test_turns PRIVATE LINKER:--wrap=raft_apply,--wrap=raft_state,--wrap=room_admits,--wrap=applier_full,--wrap=forward_aim)
 qfs_member_test(test_segment)
 qfs_member_test(test_lessor)
