@@ -142,20 +142,19 @@ END
     sees $'f CREATE\nf MODIFY\nf CLOSE_WRITE'
 }
 
-@test "without its process watchers are told no more, and all else goes on" {
+@test "its process is started again after a kill, and watchers miss nothing" {
+    usual_daemon
+    record "$S/events" "$T"
     local supervisor=$(pgrep -P "$(daemon_pid)" -f "mount $DIR" | head -1)
     local workers=$(pgrep -P "$supervisor") pid
     kill -9 "$supervisor"
     for pid in $supervisor $workers; do wait_until 5 eval '! process_runs $pid'; done # a worker that is still there would tell
     remote 'put f v'
-    expect_log 'cannot have a worker'
-    holds f v
-    wait_until 5 bash -c "[ \$(sed -n 's/^quorumfs_replay_failed_total //p' $MNT/.quorum/metrics) -gt 0 ]"
-    echo local >g
+    told
+    sees $'f CREATE\nf MODIFY\nf CLOSE_WRITE'
+    expect_log 'qfs-helpers has died: it is started again'
+    same failures "$(sed -n 's/^quorumfs_replay_failed_total //p' "$MNT/.quorum/metrics")" 0
     usual_daemon
-    record "$S/events" "$T"
-    remote 'put f w'; told
-    sees $'f MODIFY\nf CLOSE_WRITE'
 }
 
 @test "a read-only mount has no such process, and serves" {
