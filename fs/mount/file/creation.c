@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "fs/mount/file/inode.h"
+#include "fs/mount/file/noted.h"
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
 
@@ -69,6 +70,7 @@ void creation_end(struct fs *fs, struct inode *in, int err)
     creation_free(fs, in->creation);
     creation_become(in, CREATION_GONE);
     in->gone_err = err;
+    noted_files(fs, in->node); /* their notes have its name */
 }
 
 void creation_found(struct inode *in)

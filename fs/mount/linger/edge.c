@@ -51,8 +51,6 @@ static bool translate(struct fs *fs, struct fuse_in_header *h, uint64_t *fh, boo
         noted_settle(file);
     if (n && writes)
         n->bits |= NOTE_WROTE;
-    if (n && h->opcode == FUSE_SETATTR) /* it may begin a new content */
-        n->bits &= ~(uint32_t)NOTE_IN_PLACE;
     if (is_served && h->opcode == FUSE_POLL)
         n->poll = arguments_of(h)->poll.kh;
     if (is_served)
