@@ -140,9 +140,8 @@ static const struct command commands[] = {
      .max_words = 1,
      .needed = {"DIR or FILE"},
      .usage = "DIR|FILE | --settings DIR",
-     .summary = "Names all damage in the data directory DIR, or verifies the backup FILE.",
-     .text = "Nobody may be using DIR. A backup is copied to TMPDIR or /var/tmp; its revision and "
-             "date are shown.\n",
+     .summary = "Names all damage in the unused data directory DIR, or verifies the backup FILE "
+                "by a copy in TMPDIR.",
      .options = {{CLIENT_SETTINGS, 0, "settings", NULL,
                   "checks only DIR/quorumfs.conf, also while the member runs"}}},
 
@@ -151,7 +150,7 @@ static const struct command commands[] = {
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 1,
      .completes = "MOUNTPOINT",
-     .usage = "[MOUNTPOINT] [--locks] [--readers | --reader READER] [--json] "
+     .usage = "[MOUNTPOINT] [--locks] [--readers|--reader NAME] [--json] "
               "[--majority] [--wait [--timeout TIME]]",
      .summary = "Shows the members of the cluster, who leads, who lags, and what is wrong.",
      .text = "Without MOUNTPOINT: of each mount of this machine.\n"
