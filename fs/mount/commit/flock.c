@@ -132,11 +132,6 @@ bool flock_wants_flush(const struct fs *fs)
     return fs->locks && fs->locks->ranges_used;
 }
 
-bool flock_any(const struct fs *fs)
-{
-    return fs->locks && fs->locks->n_held;
-}
-
 bool flock_has_ranges(const struct handle *h, uint64_t owner)
 {
     return flock__range(h, owner, 0, INT64_MAX) != NULL;
@@ -163,7 +158,7 @@ void flock_drop_file(struct handle *h)
     if (h->poll)
         fuse_pollhandle_destroy(h->poll);
     h->poll = NULL;
-    flock__drop_all(h);
+    flock__drop(h, NULL);
 }
 
 /* ---- Requests ---- */

@@ -28,7 +28,6 @@ void flock_fence(const struct handle *h, struct store_op *op);
 /* POLL; replies: ready, and POLLERR if a lock was lost. Takes `ph`, which may be NULL. */
 void flock_poll(fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph);
 
-bool flock_any(const struct fs *fs); /* whether any lock on a file is held on this member */
 /* Whether `owner` (a process) holds fcntl locks on the file, which end with its close. */
 bool flock_has_ranges(const struct handle *h, uint64_t owner);
 /* Whether the kernel has to tell also of closes by readers: they end fcntl locks, if there have

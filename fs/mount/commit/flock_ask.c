@@ -88,7 +88,7 @@ static bool overlaps(const struct file_lock *a, const struct file_lock *b)
 static void lose_for_good(struct handle *h)
 {
     flock__lose(h);
-    flock__drop_all(h);
+    flock__drop(h, NULL);
 }
 
 /* The first range of the owner that the request overlaps. NULL: there is none. */
@@ -206,21 +206,6 @@ static void narrow(struct file_lock *l, const struct lock_part *part)
     l->end = part->last;
 }
 
-/* The kernel has no caller for the answer, so nobody knows of the lock. */
-static void take_back(struct handle *h, const struct lock *lock)
-{
-    struct inode *in = flock__inode(h);
-
-    for (struct file_lock *l = in->locks, *next; l; l = next) {
-        next = l->next;
-        if (l->lock != lock)
-            continue;
-        locks_drop(h->fs, l->lock, NULL, NULL);
-        flock__unhold(l);
-    }
-    flock__unheld(h->fs, in);
-}
-
 /* The lock is held from here on. */
 static void granted(struct file_lock *l, const struct lock_grant *grant)
 {
@@ -246,8 +231,9 @@ static void granted(struct file_lock *l, const struct lock_grant *grant)
         if (!hold_part(l, &grant->parts[i]))
             flock__lose(h);
     if (req && granted_answer(req, h) == -ENOENT)
-        take_back(h, l->lock);
-    handle_unref(h); /* RELEASE ends the lock before the open file is freed */
+        flock__drop(
+            h, l->lock); /* the kernel has no caller for the answer, so nobody knows of the lock */
+    handle_unref(h);     /* RELEASE ends the lock before the open file is freed */
 }
 
 /* SQLite only says "disk I/O error", so the log says once what to do. */

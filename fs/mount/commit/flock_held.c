@@ -93,15 +93,15 @@ void flock__unheld(struct fs *fs, struct inode *in)
         inode_unused(fs, in);
 }
 
-void flock__drop_all(struct handle *h)
+void flock__drop(struct handle *h, const struct lock *only)
 {
-    struct inode *in = h->n_locks ? flock__inode(h) : NULL;
+    struct inode *in = h->n_locks || only ? flock__inode(h) : NULL;
 
     if (!in)
         return;
     for (struct file_lock *l = in->locks, *next; l; l = next) {
         next = l->next;
-        if (l->h != h)
+        if (only ? l->lock != only : l->h != h)
             continue;
         locks_drop(h->fs, l->lock, NULL, NULL);
         flock__unhold(l);

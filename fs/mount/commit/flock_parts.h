@@ -37,7 +37,8 @@ struct file_lock *flock__next_range(struct file_lock *l, uint64_t owner, int64_t
 void flock__cut(struct inode *in, uint64_t owner, int64_t start, int64_t end, struct file_lock **spare);
 void flock__move_handles(const struct file_lock *l); /* the owner's open files without edits go on with the newest content */
 void flock__lose(struct handle *h);                  /* the open file has lost a lock: it is ESTALE from here on */
-void flock__drop_all(struct handle *h);              /* gives back all locks that are held through it */
+/* Gives back all locks that are held through the open file, or all parts of the lock `only`. */
+void flock__drop(struct handle *h, const struct lock *only);
 void flock__lapsed(struct fs *fs);                   /* the session has lapsed: all that is held is lost */
 
 /* ---- flock_ask.c ---- */

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -82,6 +83,7 @@ struct use {
     struct handle *source; /* of copy_file_range(2), or NULL */
     int flags;             /* OPEN, CREATE: those of open(2) */
     const char *name;      /* CREATE, RENAME; borrowed from the request */
+    uint64_t other_dir;    /* RENAME_EXCHANGE: of the second name, which follows `name`; else 0 */
 };
 
 static struct handle *handle_of(uint64_t fh)
@@ -101,6 +103,7 @@ static struct use use_of(const struct fuse_in_header *header)
         struct fuse_open_in open;
         struct fuse_create_in create;
         struct fuse_copy_file_range_in copy;
+        struct fuse_rename2_in rename;
     } *a = (const void *)(header + 1);
     struct use u = {.tid = (pid_t)header->pid};
     const bool is_live = !fs_is_control(header->nodeid);
@@ -128,6 +131,7 @@ static struct use use_of(const struct fuse_in_header *header)
     } else if (header->opcode == FUSE_RENAME || header->opcode == FUSE_RENAME2) {
         u.kind = USE_RENAME;
         u.name = (const char *)a + (header->opcode == FUSE_RENAME ? sizeof(struct fuse_rename_in) : sizeof(struct fuse_rename2_in));
+        u.other_dir = header->opcode == FUSE_RENAME2 && a->rename.flags & RENAME_EXCHANGE ? a->rename.newdir : 0;
     } else if (header->opcode == FUSE_OPEN) {
         u.kind = USE_OPEN;
         u.flags = (int)a->open.flags;
@@ -176,12 +180,12 @@ static bool waits_for_maker(struct fs *fs, uint64_t node, const struct inode *in
     return c && order_before_sharing(c->in, u->tid, u->flags);
 }
 
-static bool waits_to_rename(struct fs *fs, uint64_t dir, const struct use *u)
+static bool waits_to_rename(struct fs *fs, uint64_t dir, const char *name, pid_t tid)
 {
     struct store_attr attr;
-    struct call c = {.tid = u->tid};
+    struct call c = {.tid = tid};
 
-    if (fs->late->n && !store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, dir), u->name, strlen(u->name), &attr))
+    if (fs->late->n && !fs_is_control(dir) && !store_lookup(fs->reader, STORE_HEAD, inode_ino(fs, dir), name, strlen(name), &attr))
         c.in = inode_find(fs, attr.ino);
     return c.in && rules_before(OP_RENAME, &c);
 }
@@ -208,7 +212,8 @@ static bool waits_by_rules(struct fs *fs, uint64_t node, const struct use *u)
     case USE_RIGHTS:
         return in && rules_before(OP_RIGHTS, &c);
     case USE_RENAME:
-        return waits_to_rename(fs, node, u);
+        return waits_to_rename(fs, node, u->name, u->tid) ||
+               (u->other_dir && waits_to_rename(fs, u->other_dir, strchr(u->name, 0) + 1, u->tid));
     }
     return false;
 }

@@ -21,6 +21,11 @@ static void apply(uint32_t valid, struct rights_values set, struct store_attr *a
         attr->mode = without_privileges(attr->mode);
 }
 
+void rights_set(const struct store_op *set, struct store_attr *attr)
+{
+    apply(set->valid, (struct rights_values){set->mode, set->uid, set->gid}, attr);
+}
+
 bool rights_narrow(const struct store_attr *now, const struct store_attr *shown,
                    struct store_op *set, struct store_op *out)
 {

@@ -20,6 +20,8 @@ struct rights {     /* {0}: none are to come */
     bool are_sent;         /* a commit on its way has them all */
 };
 
+/* Makes `attr` what a chmod or a chown makes it. */
+void rights_set(const struct store_op *set, struct store_attr *attr);
 /* A caller that is shown the rights `shown` makes the change `set`. Gives the operation that takes
  * from the committed file `now` all that the result does not give. Meanwhile a file that changes
  * its owner is root's. `set` becomes the change that follows that operation. False: it needs none.

@@ -290,14 +290,12 @@ void attr_op(uint64_t ino, const struct stat *attr, int valid, struct store_op *
 
 void attr_set_creation(struct creation *c, const struct store_op *op)
 {
-    if (op->valid & STORE_ATTR_MODE)
-        c->mode = op->mode;
-    if (op->valid & STORE_ATTR_KILLPRIV)
-        c->mode &= ~(uint32_t)(S_ISUID | (c->mode & S_IXGRP ? S_ISGID : 0));
-    if (op->valid & STORE_ATTR_UID)
-        c->uid = op->uid;
-    if (op->valid & STORE_ATTR_GID)
-        c->gid = op->gid;
+    struct store_attr attr = {.mode = c->mode, .uid = c->uid, .gid = c->gid};
+
+    rights_set(op, &attr);
+    c->mode = attr.mode;
+    c->uid = attr.uid;
+    c->gid = attr.gid;
     if (op->valid & STORE_ATTR_MTIME)
         c->mtime_ns = op->mtime_ns;
     c->was_set |= op->valid & (STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID);
@@ -307,12 +305,7 @@ void attr_set_creation(struct creation *c, const struct store_op *op)
 /* Of a file that is deleted and still open: only those who have it open see them. */
 static void attr_set_deleted(struct store_attr *kept, const struct store_op *op)
 {
-    if (op->valid & STORE_ATTR_MODE)
-        kept->mode = (kept->mode & S_IFMT) | op->mode;
-    if (op->valid & STORE_ATTR_UID)
-        kept->uid = op->uid;
-    if (op->valid & STORE_ATTR_GID)
-        kept->gid = op->gid;
+    rights_set(op, kept);
     if (op->valid & STORE_ATTR_MTIME)
         kept->mtime_ns = op->mtime_ns;
 }
