@@ -10,15 +10,17 @@ add_library(qfs_replica STATIC
     loop.c
     message.c
     network.c
+    rewrite.c
     start.c
     status.c
-    wipe.c
     apply/applier.c
     apply/copy.c
     apply/disk.c
     apply/export.c
     apply/fetch.c
     apply/install.c
+    apply/pause.c
+    apply/scrub.c
     client/barrier.c
     client/bound.c
     client/forward.c
@@ -26,6 +28,7 @@ add_library(qfs_replica STATIC
     client/keepalive.c
     client/life_news.c
     client/serve.c
+    client/share.c
     client/submit.c
     common/fail.c
     common/fleet_table.c
@@ -96,6 +99,7 @@ add_library(qfs_replica STATIC
     quorum/inbox.c
     quorum/intake.c
     quorum/known.c
+    quorum/mend.c
     quorum/propose.c
     quorum/publish.c
     quorum/raise.c

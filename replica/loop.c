@@ -89,6 +89,8 @@ static void members_changed(struct replica *r)
 
     if (r->id.is_reader)
         fleet_reader_members_changed(r);
+    else
+        blank_note(r);
     network_members_changed(r);
     if (has_readers != r->loop.had_readers && r->opt.membership)
         r->opt.membership(r->opt.data);
@@ -197,18 +199,6 @@ static void loop_beat(struct replica *r)
     top_beat(r, now);
 }
 
-/* What can be read of a damaged database goes on being served; without its root nothing can. */
-static void damage_look(struct replica *r)
-{
-    enum store_damage damage = store_damage(r->store);
-
-    if (damage == STORE_UNREADABLE)
-        member_fail(r, "the database in \"%s\" is damaged, and cannot be read", r->dir.pin.name);
-    else if (damage == STORE_DAMAGED && !r->damaged)
-        log_error("replica", "the database in \"%s\" is damaged: what that concerns cannot be read; quorumfs check says what", r->dir.pin.name);
-    r->damaged = damage != STORE_SOUND;
-}
-
 /* What a member without a log acknowledges is lost when it ends. One of several stops. One that is
  * alone has the only copy of the tree: it serves reads, so that the files can be saved. */
 static void dir_look(struct replica *r)
@@ -246,10 +236,11 @@ void loop_tick(struct replica *r)
     dir_look(r);
     if (!atomic_load(&r->dir_removed))
         room_tick(r);
-    damage_look(r);
+    mend_tick(r, now);
+    blank_tick(r, now);
     steady_look(&r->steady);
     r->guard.hurry = disk_low(r);
-    r->guard.keep_bytes = disk_short(r, 0) ? 0 : MEMBER_KEEP_MARKERS * r->guard.marker_bytes;
+    r->guard.keep_bytes = disk_short(r) ? 0 : MEMBER_KEEP_MARKERS * r->guard.marker_bytes;
     r->guard.away_bytes = r->guard.hurry || r->guard.keep_bytes < MEMBER_AWAY_BYTES ? 0 : MEMBER_AWAY_BYTES; /* who answers comes first */
     serve_tick(r, now);
     forward_tick(r, now);
@@ -262,7 +253,7 @@ void loop_tick(struct replica *r)
     network_tick(r);
     install_tick(r, now);
     copy_tick(r, now);
-    wipe_tick(r, now);
+    rewrite_tick(r, now);
     loop_step(r);
 }
 
@@ -284,7 +275,7 @@ static void reader_tick(struct replica *r)
     keepalive_beat(r, now);
     barrier_tick(r, now);
     install_tick(r, now);
-    wipe_tick(r, now);
+    rewrite_tick(r, now);
     if (++r->loop.beats % (1000 / BEAT_MS))
         return;
     dir_look(r);
@@ -388,5 +379,6 @@ void loop_fini(struct replica *r)
  * itself as well, but one of those may have answered what our own store has not applied yet. */
 bool replica_barrier_needed(struct replica *r)
 {
-    return atomic_load(&r->role) != RAFT_LEADER || atomic_load(&r->n_voters) != 1 || !replica_alone(r);
+    return atomic_load(&r->role) != RAFT_LEADER || atomic_load(&r->n_voters) != 1 || !replica_alone(r) ||
+           (atomic_load(&r->applier.needs_room) && !serve_is_ready(r)); /* its store may lack what it has acknowledged before */
 }

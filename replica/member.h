@@ -15,7 +15,9 @@
 
 #include "replica/apply/applier.h"
 #include "replica/apply/copy.h"
+#include "replica/apply/disk.h"
 #include "replica/apply/install.h"
+#include "replica/apply/scrub.h"
 #include "replica/client/barrier.h"
 #include "replica/client/bound.h"
 #include "replica/client/ino.h"
@@ -41,6 +43,7 @@
 #include "replica/quorum/change.h"
 #include "replica/quorum/fresh.h"
 #include "replica/quorum/intake.h"
+#include "replica/quorum/mend.h"
 #include "replica/quorum/read_index.h"
 #include "replica/quorum/room.h"
 #include "replica/quorum/rounds.h"
@@ -48,7 +51,7 @@
 #include "replica/quorum/tenure.h"
 #include "replica/quorum/transfer.h"
 #include "replica/replica.h"
-#include "replica/wipe.h"
+#include "replica/rewrite.h"
 
 enum {
     MEMBER_SEGMENT_BYTES = 8 << 20,   /* of one raft log segment: small by default */
@@ -124,7 +127,6 @@ struct replica {
     struct replica *kept_before;  /* of members that could not be freed: a checker of leaks finds them by this list */
     bool raft_inited;             /* raft_init succeeded: raft_close is due */
     struct raft_apply apply;      /* the one entry in flight */
-    int64_t disk_checked_ns;      /* when free space was last looked at */
     int64_t election_ns, heartbeat_ns; /* the cluster settings, as of the start */
 
     /* Each has its own rules. */
@@ -153,7 +155,10 @@ struct replica {
     struct admit admit;           /* guests that become members */
     struct copies copies;         /* of our database, for others */
     struct install install;       /* of another's database, in place of ours */
-    struct wipe wipe;             /* of what history has forgotten */
+    struct mend mend;             /* when a member needs that although its log is whole */
+    struct scrub scrub;           /* looks for damage */
+    struct rewrite rewrite;       /* of our database */
+    struct disk_use disk;         /* what it has room for */
     struct replica_request end;   /* the end of our session, proposed by replica_stop */
 
     /* Under `lock`. */
@@ -170,18 +175,11 @@ struct replica {
     _Atomic uint64_t raft_applied; /* index of the last entry of any type that libraft has handed on */
     _Atomic unsigned n_members, n_voters; /* of the configuration */
     _Atomic bool votes;           /* this member is one of the voters */
-    _Atomic int64_t free_bytes;   /* on the disk of DIR */
-    _Atomic int64_t own_bytes;    /* on the disk of DIR: the log, SQLite's WAL and the ballast; 0 while much is free */
-    _Atomic int64_t disk_bytes;   /* its size */
-    _Atomic int64_t passing_bytes; /* of files there that come and go: replica_passing, */
-    _Atomic int64_t passed_bytes;  /* and of those that went since free_bytes was looked at */
-    _Atomic int64_t reusable_bytes; /* of the database file: known while the disk is short; set by the store thread */
-    _Atomic bool copy_lacks_room; /* a copy for another machine did not fit, and history is in its way */
     _Atomic bool disk_full;       /* writes are refused until there is room */
     _Atomic bool disk_paused;     /* entries of the leader are not taken until there is room */
     _Atomic bool dir_removed;     /* the log is in no directory any more: writes are refused for good */
     _Atomic bool diverged;        /* the states of the members differ, and none has a majority: writes are refused */
-    bool damaged;                 /* the raft loop's: it was logged that readers have met damage */
+    bool damaged;                 /* the loop's, of a reader: the log has told of damage */
     _Atomic bool members_changed; /* the table of members is another one than the connections know */
     const char *_Atomic owner_warnings[REPLICA_OWNER_WARNINGS]; /* replica_warn; NULL: none */
     struct replica_certificate owner_certificate; /* replica_tell_certificate; under `lock` */
@@ -229,18 +227,5 @@ void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
 void member_fail(struct replica *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void member_fail_removed(struct replica *r, uint32_t by, const char *said); /* member `by` (0: our store) says that the cluster has removed us */
 bool member_failed(struct replica *r);
-
-/* apply/disk.c: free space and the ballast. */
-void disk_prepare(struct replica *r);                   /* at start, before anything is written */
-bool disk_admits(struct replica *r, bool internal);     /* the loop's: is there room to propose another entry? */
-bool disk_lets_start(struct replica *r);                /* the loop's: is there room for a session and the first inode numbers? */
-bool disk_follows(struct replica *r, size_t unwritten); /* the loop's: is there room for more entries, beside so many bytes that were taken? */
-void disk_measure(struct replica *r, int64_t now_ns);   /* a reader's loop: only looks how much is free */
-void disk_look(struct replica *r);                      /* the loop's: notices room that came back */
-bool disk_has_room(struct replica *r);                  /* any thread: would it take writes, as a follower and as the leader? */
-bool disk_low(struct replica *r);                       /* any thread: the log has to be short */
-bool disk_takes_marker(struct replica *r);              /* any thread: is there room to write a marker? */
-int disk_suffices(const char *dir, struct buf *why);    /* for a new member: 0, or QE_DISKFULL with a sentence */
-bool disk_short(struct replica *r, int64_t reusable);   /* any thread: is there little more than what writes need, `reusable` counted? */
 
 #endif

@@ -225,6 +225,19 @@ struct replica_request;
  * replica_submit when refused at once). rev and ino are as in store_result. After it the request
  * belongs to the caller again. No lock of replica is held. */
 typedef void (*replica_cb)(struct replica_request *req, int err, int64_t rev, uint64_t ino);
+/* What a command costs the store thread, in bytes that it writes or the like. Lighter ones than the first
+ * never wait for their turn. Together those of a machine that are under way have at most the second. */
+enum { REPLICA_WEIGHT_LIGHT = 128 << 10, REPLICA_WEIGHT_AT_ONCE = 4 << 20, REPLICA_WEIGHT_OF_ROW = 2048 };
+struct replica_share {
+    size_t weight;
+    /* It has no deadline, and is sent again until its result is known. QE_TIMEDOUT still means that
+     * it may take effect: the member stops, or has sent the command before and now leads with a full
+     * disk, or the store has forgotten the result. */
+    bool is_patient;
+    bool is_unordered; /* any later command may pass it */
+    /* Whether its caller has gone. Called on any thread, under a lock. May be NULL. */
+    bool (*is_abandoned)(const struct replica_request *req);
+};
 struct replica_request { /* caller-allocated; at a fixed address until its callback */
     void *data;   /* the caller's */
     replica_cb cb; /* the caller's */
@@ -232,7 +245,8 @@ struct replica_request { /* caller-allocated; at a fixed address until its callb
         struct replica_request *next, *prev; /* in the list where it waits: request.h */
         int64_t submitted_ns, deadline_ns;   /* clock_boottime_ns; deadline 0: none */
         union { /* by what is asked for */
-            struct { uint64_t seq; struct buf bytes; unsigned flags; } command;          /* submit.h */
+            struct { uint64_t seq; struct buf bytes; unsigned flags;                     /* submit.h */
+                     struct replica_share share; uint64_t user, file; int64_t began_ns; } command; /* share.h */
             struct { uint64_t question, index; } read;                                   /* barrier.h */
             struct { uint64_t question; int err; int64_t left_ns; } lease;               /* keepalive.h */
             struct { uint64_t ticket; uint32_t id; int kind, role; } change;             /* change.h */
@@ -245,10 +259,9 @@ struct replica_request { /* caller-allocated; at a fixed address until its callb
  * QE_NOMEM, QE_FBIG for more than 17 MiB (did not and will not). Any thread. */
 void replica_submit(struct replica *r, struct replica_request *req, const struct store_command *cmd);
 
-/* The same without a deadline: it is kept and sent again until its result is known. QE_TIMEDOUT
- * still means that it may take effect: the member stops, or has sent the command before and now
- * leads with a full disk, or the store has forgotten the result. */
-void replica_submit_patiently(struct replica *r, struct replica_request *req, const struct store_command *cmd);
+/* The same for a command that may be heavy. It waits for its user's turn, and the commands
+ * of others may pass it meanwhile: client/share.h has the rules. */
+void replica_submit_shared(struct replica *r, struct replica_request *req, const struct store_command *cmd, const struct replica_share *share);
 
 /* 0, or why a write is known to fail now: QE_TIMEDOUT no leader heard of, QE_DISKFULL,
  * QE_SHUTDOWN, QE_IO, QE_ROFS a reader that may only read, QE_STALE one whose directory was cloned. Any thread, cheap. */
@@ -256,7 +269,7 @@ int replica_writable(struct replica *r);
 /* The same for one operation: a nearly full disk takes what gives something up. */
 int replica_accepts(struct replica *r, const struct store_op *op);
 
-/* How much more the disk of DIR takes: INT64_MAX when that is not known. Any thread, cheap. */
+/* So many bytes fit on the disks of the cluster, also in large transactions. Any thread, cheap. */
 int64_t replica_room(struct replica *r);
 
 /* Whether a file in DIR that somebody reads for a while may take so much more: 0, or QE_DISKFULL: it would take what writes need. Any thread. */
@@ -339,6 +352,7 @@ struct replica_hist { /* bucket i counts durations < 2^i * 10 us; the last one t
 };
 void replica_hist_add(struct replica_hist *h, int64_t ns); /* for who counts on one thread */
 
+enum { REPLICA_ALARM_SIZE = 256 };
 struct replica_status {
     uint32_t member, leader; /* leader 0: none known */
     const char *role;        /* "leader" "follower" "candidate" "standby" "reader" "stopped" */
@@ -353,7 +367,8 @@ struct replica_status {
     uint32_t read_leases;    /* how many others do, while it leads */
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
     bool damaged;            /* the database is damaged, or the members' states differ: `alarm` says which */
-    char alarm[160];         /* "" or one sentence: what is wrong */
+    uint64_t scrubs;         /* how often the whole database was read and found sound, since the start */
+    char alarm[REPLICA_ALARM_SIZE];       /* "" or one sentence: what is wrong */
     int64_t certificate_end_s; /* the first end in the chains of tls-cert and of the owner's certificate, in seconds since 1970; 0: there is none */
     struct replica_hist commit_time, apply_time, fsync_time, checkpoint_time, barrier_time, noted_time; /* submit..answer, entry..applied, log
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */

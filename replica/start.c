@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/dir/marker.h"
 #include "replica/dir/segment.h"
 #include "replica/dir/transport.h"
 #include "replica/dir/successor.h"
@@ -41,7 +42,7 @@ static const struct member_hooks member_hooks = {
     .lives_anew = life_news_feed_anew,
     .state = standing_point,
     .compact = room_compact,
-    .wipe = wipe_database,
+    .rewrite = rewrite_database,
     .send = post_send,
     .seen = seen_note,
     .session = replica_session,
@@ -60,7 +61,7 @@ static const struct member_hooks reader_hooks = {
     .lives_anew = life_news_feed_anew,
     .state = fleet_reader_point,
     .compact = leave_history,
-    .wipe = wipe_database,
+    .rewrite = rewrite_database,
     .session = replica_session,
     .warnings = replica_warnings,
     .failed = answer_all,
@@ -169,15 +170,17 @@ static int open_dir(struct replica *r, int lock_wait_ms, struct buf *why)
 }
 
 /* A reader can do without noting its start. The next one then has the same number, as that of a copy
- * of its directory has, and the leader tells it higher numbers for its session and its commands. */
+ * of its directory has, and the leader tells it higher numbers for its session and its commands.
+ * A member tries again when its store and its log have given back what they do not need. */
 static int number_start(struct replica *r, struct buf *why)
 {
     const int err = starts_begin(&r->starts, &r->dir, why);
 
-    if (err != QE_DISKFULL || !r->id.is_reader)
+    if (err != QE_DISKFULL)
         return err;
     buf_clear(why);
-    log_warn("replica", "the disk of \"%s\" is full: this reader starts with what it has", r->dir.pin.name);
+    if (r->id.is_reader)
+        log_warn("replica", "the disk of \"%s\" is full: this reader starts with what it has", r->dir.pin.name);
     return 0;
 }
 
@@ -193,18 +196,29 @@ static size_t cache_bytes(const struct replica *r)
     return r->id.is_reader ? READER_CACHE_BYTES : 0;
 }
 
-static int open_store(struct replica *r, struct buf *why)
+static struct store_options options_of(const struct replica *r)
 {
-    struct store_options options = {.dir = r->dir.path, .cache_bytes = cache_bytes(r), .reader_cache_bytes = cache_bytes(r) / 4};
+    return (struct store_options){.dir = r->dir.path, .cache_bytes = cache_bytes(r), .reader_cache_bytes = cache_bytes(r) / 4};
+}
+
+static bool is_own_store(const struct replica *r)
+{
+    struct store_position pos;
+
+    store_position(r->store, &pos);
+    return !memcmp(pos.cluster_id, r->id.cluster_id, sizeof pos.cluster_id) && pos.epoch == r->id.epoch;
+}
+
+/* Takes from the open store what the other parts need. */
+static int use_store(struct replica *r, struct buf *why)
+{
     struct store_position *pos = &r->guard.store;
     struct store_glance g;
-    int err = store_open(&options, &r->store, why);
+    int err;
 
-    if (err)
-        return err;
     store_position(r->store, pos);
     memcpy(r->guard.cluster_id, r->id.cluster_id, sizeof r->guard.cluster_id);
-    if (memcmp(pos->cluster_id, r->id.cluster_id, sizeof pos->cluster_id) != 0 || pos->epoch != r->id.epoch) {
+    if (!is_own_store(r)) {
         buf_printf(why, "the database in \"%s\" and its \"raft\" directory do not belong together: " DIR_REMEDY, r->dir.path);
         return QE_CORRUPT;
     }
@@ -257,6 +271,8 @@ static int read_settings(struct replica *r, unsigned *election_ms, unsigned *hea
     err = read_duration(reader, "election-timeout", election_ms, why);
     if (!err)
         err = read_duration(reader, "heartbeat", heartbeat_ms, why);
+    if (!err && store_is_blank(r->store))
+        blank_times(r, election_ms, heartbeat_ms);
     if (!err && *heartbeat_ms >= *election_ms) {
         log_warn("replica", "the cluster setting heartbeat (%u ms) is not below election-timeout (%u ms): a tenth of that is used until it is changed",
                  *heartbeat_ms, *election_ms);
@@ -264,7 +280,8 @@ static int read_settings(struct replica *r, unsigned *election_ms, unsigned *hea
     }
     if (!err && (err = member_table_load(&r->members, reader)) != 0)
         buf_printf(why, "the table of members cannot be read: %s", qfs_strerror(err));
-    if (!err && (err = fleet_table_load(&r->readers, reader)) != 0)
+    if (!err && (r->id.is_reader || !store_is_blank(r->store)) && /* or it would take all readers for removed */
+        (err = fleet_table_load(&r->readers, reader)) != 0)
         buf_printf(why, "the table of readers cannot be read: %s", qfs_strerror(err));
     r->loop.had_readers = atomic_load(&r->readers.count) > 0;
     r->election_ns = err ? 0 : (int64_t)*election_ms * 1000000;
@@ -292,12 +309,9 @@ static int start_raft(struct replica *r, struct buf *why)
 {
     const struct guard_hooks hooks = {r, hook_fail, hook_tick, hook_written, hook_install, hook_full, hook_truncated, hook_step,
                                       hook_heard, hook_appended, hook_committed, hook_counts, network_abstains};
-    unsigned election_ms, heartbeat_ms;
     char address[16], wider[32]; /* "[::]:PORT" */
-    int err = read_settings(r, &election_ms, &heartbeat_ms, why), rv;
+    int err, rv;
 
-    if (err)
-        return err;
     transport_init_alone(&r->transport);
     rv = raft_uv_init(&r->io, &r->loop.uv, r->dir.raft, &r->transport);
     if (rv)
@@ -315,7 +329,7 @@ static int start_raft(struct replica *r, struct buf *why)
     if (rv)
         return raft_error(r, rv, why);
     r->raft_inited = true;
-    guard_configure(&r->guard, election_ms, heartbeat_ms);
+    guard_configure(&r->guard, (unsigned)(r->election_ns / 1000000), (unsigned)(r->heartbeat_ns / 1000000));
     r->guard.heard_ns = clock_boottime_ns(); /* a leader has an election timeout to show itself */
     rv = raft_start(&r->raft);
     if (rv)
@@ -326,7 +340,11 @@ static int start_raft(struct replica *r, struct buf *why)
     snprintf(r->change.address, sizeof r->change.address, "%s", member_address(r->opt.listen, r->opt.advertise));
     if (!*r->change.address)
         reach_find(r, r->change.address, sizeof r->change.address);
-    err = closing_decide(r, why);
+    room_open(r);
+    blank_note(r);
+    err = starts_finish(&r->starts, &r->dir, why);
+    if (!err)
+        err = closing_decide(r, why);
     if (!err)
         err = authority_open(r, why);
     if (!err)
@@ -339,25 +357,83 @@ static int start_raft(struct replica *r, struct buf *why)
     return err;
 }
 
-static int load_reader(struct replica *r, struct buf *why)
+static int load_store(struct replica *r, struct buf *why)
 {
     unsigned election_ms, heartbeat_ms;
-    const int err = open_store(r, why);
+    const int err = use_store(r, why);
 
     return err ? err : read_settings(r, &election_ms, &heartbeat_ms, why);
+}
+
+static int open_store(struct replica *r, struct buf *why)
+{
+    const struct store_options options = options_of(r);
+    const int err = store_open(&options, &r->store, why);
+
+    return err ? err : load_store(r, why);
+}
+
+static uint64_t newest_marker(struct replica *r)
+{
+    struct segment_file *files = NULL;
+    struct buf why = {0};
+    struct marker marker;
+    uint64_t index = 0;
+    size_t n = 0;
+
+    if (segment_list(r->dir.raft, &files, &n, &why) == 0)
+        for (size_t i = 0; i < n; i++)
+            if (files[i].kind == SEGMENT_SNAPSHOT_META && files[i].first > index && !segment_snapshot(r->dir.raft, &files[i], &marker, &why))
+                index = files[i].first;
+    free(files);
+    buf_fini(&why);
+    return index;
+}
+
+/* Its log vouches for more than its store has. So the store must not seem to have reached the log. */
+static void await_copy(struct replica *r, uint64_t marker)
+{
+    r->guard.awaits_store = true;
+    atomic_store(&r->applier.broken, true);
+    atomic_store(&r->applier.pushed, marker ? marker : 1);
+}
+
+/* A member whose database is damaged starts all the same if others can give it one (quorum/mend.h).
+ * SQLite drops a damaged WAL without a word, which leaves a database that is older than the log. */
+static int open_member_store(struct replica *r, struct buf *why)
+{
+    const struct store_options options = options_of(r);
+    const uint64_t marker = newest_marker(r);
+    int err = open_store(r, why);
+
+    if ((err == QE_CORRUPT || err == QE_NOCLUSTER) && (!r->store || is_own_store(r))) {
+        store_close(r->store);
+        r->store = NULL;
+        err = blank_open(r, &options, err, why);
+        if (!err)
+            err = load_store(r, why);
+        if (!err)
+            await_copy(r, marker);
+    } else if (!err && r->guard.store.applied < marker && member_table_count(&r->members) > 1) {
+        store_note_damage(r->store, STORE_DAMAGED, "it is older than the log");
+        await_copy(r, marker);
+    }
+    if (!err && r->starts.is_unsaved)
+        store_shrink_wal(r->store);
+    return err;
 }
 
 /* A reader's database is only a copy. */
 static int open_reader_store(struct replica *r, struct buf *why)
 {
-    int err = load_reader(r, why);
+    int err = open_store(r, why);
 
     if (err != QE_CORRUPT && err != QE_NOCLUSTER)
         return err;
     store_close(r->store);
     r->store = NULL;
     err = blank_make(r, why);
-    return err ? err : load_reader(r, why);
+    return err ? err : open_store(r, why);
 }
 
 static int start_reader(struct replica *r, struct buf *why)
@@ -455,6 +531,7 @@ static void member_close(struct replica *r, bool loop_made)
 {
     bool keep = false;
 
+    scrub_stop(r);
     if (loop_made) {
         loop_stop(r);
         keep = r->loop.abandoned;
@@ -526,12 +603,12 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
     if (!err && !r->id.is_reader)
         err = segment_examine(r->dir.raft, r->id.cluster_id, why);
     if (!err)
-        err = r->id.is_reader ? open_reader_store(r, why) : open_store(r, why);
+        err = r->id.is_reader ? open_reader_store(r, why) : open_member_store(r, why);
     if (!err) {
         err = loop_init(r, why);
         loop_made = err == 0;
     }
-    if (!err && (err = applier_start(r)) != 0)
+    if (!err && ((err = applier_start(r)) != 0 || (err = scrub_start(r)) != 0))
         buf_printf(why, "cannot start a thread");
     if (!err)
         err = r->id.is_reader ? start_reader(r, why) : start_raft(r, why);
@@ -580,9 +657,9 @@ void replica_stop(struct replica *r)
     submit_refuse(r, QE_SHUTDOWN, false);
     if (atomic_load(&r->role) == RAFT_LEADER && atomic_load(&r->n_voters) > 1)
         transfer_wait(r, 0, clock_boottime_ns() + HANDOVER_ELECTIONS * r->election_ns);
-    if (!member_failed(r) && submit_in_session(r) && !atomic_load(&r->submit.displaced))
+    if (!member_failed(r) && submit_in_session(r) && !atomic_load(&r->submit.displaced) && !atomic_load(&r->applier.broken))
         submit_internal(r, &r->end, &end_session);
-    if (!submit_drain(r, clock_boottime_ns() + (int64_t)patience_ms * 1000000))
+    if (!atomic_load(&r->applier.broken) && !submit_drain(r, clock_boottime_ns() + (int64_t)patience_ms * 1000000))
         log_warn("replica", "stopping with requests that were not answered in time");
     submit_refuse(r, QE_SHUTDOWN, true);
     member_close(r, true);

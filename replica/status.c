@@ -21,6 +21,15 @@ static const char *role_name(const struct replica *r)
     }
 }
 
+static void tell_damage(struct replica *r, char *out, size_t size)
+{
+    char what[STORE_DAMAGE_SIZE];
+
+    store_damage_text(r->store, what);
+    snprintf(out, size, "the database is damaged (%s): reads may fail with EIO here; %s", what,
+             member_table_count(&r->members) < 2 ? DIR_REMEDY_BACKUP : "this member fetches another one when a sound member is up");
+}
+
 /* The worst that is wrong with this member, or "". */
 static void find_alarm(struct replica *r, char *out, size_t size)
 {
@@ -39,14 +48,16 @@ static void find_alarm(struct replica *r, char *out, size_t size)
         snprintf(out, size, "the data directory is deleted: writes are refused; copy the files out of the mount now");
     else if (atomic_load(&r->submit.displaced))
         snprintf(out, size, "another machine runs with a copy of this reader's directory: writes fail here; let each machine join by itself");
+    else if (!r->id.is_reader && store_damage(r->store) != STORE_SOUND)
+        tell_damage(r, out, size);
     else if (atomic_load(&r->disk_paused))
         snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is room");
     else if (atomic_load(&r->disk_full))
         snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
     else if (r->id.is_reader && store_damage(r->store) != STORE_SOUND)
         snprintf(out, size, "the database is damaged: what that concerns fails with EIO here, until this reader has fetched another one");
-    else if (store_damage(r->store) != STORE_SOUND)
-        snprintf(out, size, "the database is damaged: what that concerns fails with EIO here; quorumfs check says what");
+    else if (atomic_load(&r->disk.majority_is_full))
+        snprintf(out, size, "the disks of too many voters are nearly full: writes are refused");
     else if (pin_is_moved(&r->dir))
         snprintf(out, size, "the data directory was moved: this member still writes to it, but the next mount will not find it");
 }
@@ -68,16 +79,15 @@ static int put_install_failure(struct replica *r, struct buf *out)
 
 int replica_warnings(struct replica *r, struct buf *out)
 {
-    const int64_t free_bytes = atomic_load(&r->free_bytes);
-    char text[sizeof r->authority.said];
+    const int64_t free_bytes = atomic_load(&r->disk.free);
+    char text[REPLICA_ALARM_SIZE];
     int err;
 
     find_alarm(r, text, sizeof text);
     err = put_line(out, text);
     pthread_mutex_lock(&r->lock);
-    memcpy(text, r->authority.said, sizeof text);
     if (!err)
-        err = put_line(out, text);
+        err = put_line(out, r->authority.said);
     if (!err)
         err = put_line(out, r->owner_certificate.warning);
     pthread_mutex_unlock(&r->lock);
@@ -86,7 +96,7 @@ int replica_warnings(struct replica *r, struct buf *out)
         err = put_line(out, r->fleet.warning);
     pthread_mutex_unlock(&r->fleet.lock);
     if (!err)
-        err = put_line(out, wipe_warning(r));
+        err = put_line(out, rewrite_warning(r));
     if (!err)
         err = put_install_failure(r, out);
     for (unsigned i = 0; !err && i < REPLICA_OWNER_WARNINGS; i++)
@@ -94,6 +104,9 @@ int replica_warnings(struct replica *r, struct buf *out)
     if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)
         err = buf_printf(out, "the disk of the data directory is low: %" PRId64 "%c are free\n", free_bytes >> (free_bytes < 1 << 20 ? 10 : 20),
                          free_bytes < 1 << 20 ? 'K' : 'M');
+    if (!err && !r->id.is_reader && disk_lacks_copy(r) && disk_has_room(r))
+        err = buf_printf(out, "the disk of the data directory has no room for a copy of the tree: backups fail here; free %" PRId64 "M there\n",
+                         ((disk_tree_bytes(r) + COPY_SPARE_BYTES - free_bytes) >> 20) + 1);
     return err;
 }
 
@@ -144,7 +157,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->n_voters = atomic_load(&r->n_voters);
     out->log_bytes = atomic_load(&r->log_bytes);
     out->n_waiting = submit_count(r);
-    out->free_bytes = atomic_load(&r->free_bytes);
+    out->free_bytes = atomic_load(&r->disk.free);
     out->read_lease = clock_boottime_ns() < atomic_load(&r->fresh.until_ns);
     out->read_leases = out->leader == out->member ? atomic_load(&r->fresh.n_out) : 0;
     out->leases_renewed = atomic_load(&r->tenure.n_renewed);
@@ -152,6 +165,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
     out->damaged = store_damage(r->store) != STORE_SOUND || atomic_load(&r->diverged);
     find_alarm(r, out->alarm, sizeof out->alarm);
+    out->scrubs = atomic_load(&r->scrub.passes);
     out->certificate_end_s = first_certificate_end(r);
     hist_copy(&r->commit_time, &out->commit_time);
     hist_copy(&r->apply_time, &out->apply_time);

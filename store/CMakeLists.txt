@@ -25,9 +25,11 @@ set_source_files_properties(${STORE_GEN}/command.pb-c.c PROPERTIES COMPILE_OPTIO
 add_library(qfs_store STATIC
     db/convert.c
     db/db.c
+    db/page_sum.c
     db/reader.c
     db/recent.c
     db/stmt.c
+    db/vfs.c
     disk/check.c
     disk/check_keys.c
     disk/check_lives.c
@@ -42,14 +44,16 @@ add_library(qfs_store STATIC
     disk/maintain.c
     disk/open.c
     disk/restore.c
+    disk/rewrite.c
+    disk/scrub.c
     disk/verify.c
-    disk/wipe.c
     read/kv_read.c
     read/kv_regrant.c
     read/lock_read.c
     read/past.c
     read/read.c
     read/whole.c
+    state/allowance.c
     state/apply.c
     state/attr.c
     state/author.c

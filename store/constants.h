@@ -4,7 +4,9 @@
 
 enum {
     /* the highest that this release knows: level.h */
-    STORE_LEVEL = 6,
+    STORE_LEVEL = 7,
+    /* from this level on, the pages of a database get checksums */
+    STORE_SUMS_LEVEL = 7,
     /* bytes of a name */
     STORE_NAME_MAX = 255,
     /* bytes of a symbolic link's target */

@@ -50,7 +50,12 @@ int store_export_pad(struct store_export *x, int fd);
 /* Due after each begin that succeeded, before store_close. Any thread. */
 void store_export_end(struct store *s, const struct store_export *x);
 
-/* ---- Wiping (wipe.c) ---- */
+/* ---- Writing the database anew (rewrite.c) ---- */
+
+/* The store thread: goes on with a copy of the database. That may take `room_bytes` on the disk.
+ * No other copy may be on its way into DIR. Nothing has changed after QE_AGAIN (not at this
+ * moment), QE_DISKFULL and QE_CORRUPT. After another error the store is of no use any more. */
+int store_rewrite(struct store *s, int64_t room_bytes);
 
 /* STORE_OP_COMPACT with this flag forgets all history, takes a revision, and asks each machine for
  * a wipe. `rev` does not count. */
@@ -58,9 +63,7 @@ enum { STORE_COMPACT_WIPE = 2, STORE_WIPE_LEVEL = 6 };
 /* The index of the newest entry that has asked for a wipe, or a later one. 0: none is to be done.
  * Any thread, cheap. */
 uint64_t store_wipe_wanted(const struct store *s);
-/* The store thread: writes the database anew, and ends the wipe that was `wanted`. It may take
- * `room_bytes` on the disk meanwhile. QE_AGAIN: not at this moment, or a newer one is wanted;
- * QE_DISKFULL. */
+/* As store_rewrite, and ends the wipe that was `wanted`. QE_AGAIN also if a newer one is. */
 int store_wipe(struct store *s, uint64_t wanted, int64_t room_bytes);
 
 /* ---- Installing a copy from another member (install.c) ---- */
@@ -92,6 +95,9 @@ void store_stage_drop(const char *dir,
 /* The store thread: goes on with the database that CURRENT names now; readers follow at their
  * next transaction, and the old one goes. On an error the store is of no use any more. */
 int store_switch(struct store *s, struct buf *why);
+/* The store thread: removes the database, to make room for a copy. Nothing can be read or applied
+ * until store_switch. */
+void store_discard(struct store *s);
 /* The store thread: raft has come to installed_at, which is erased from CURRENT. */
 int store_installed(struct store *s);
 

@@ -67,9 +67,9 @@ int store_fleet_get(struct store_reader *r, uint32_t id, struct store_fleet_row 
 /* Whether an entry of the log may remove a reader. True also if it cannot be read. Any thread. */
 bool store_entry_removes_reader(const void *data, size_t len);
 
-/* Gives a session to a command that was encoded without one. It appends at most so many bytes. 0
- * or QE_NOMEM. Any thread. */
-enum { STORE_SESSION_BYTES = 11 };
-int store_command_set_session(struct buf *encoded, uint64_t session);
+/* Gives an encoded command those of the three numbers that are not 0. It appends at most so many
+ * bytes. 0 or QE_NOMEM. Any thread. */
+enum { STORE_NUMBERS_BYTES = 33 };
+int store_command_number(struct buf *encoded, uint64_t session, uint64_t seq, uint64_t acked);
 
 #endif

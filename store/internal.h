@@ -22,7 +22,6 @@ enum {
     ACTOR_NUMBERS = 12, ACTOR_MAX = ACTOR_NUMBERS + SIGNATURE_MAX, /* bytes of the column ver.actor */
     STORE_CHECKPOINT_FRAMES = 1000, /* WAL frames at which a checkpoint pays; writers wait for it */
     STORE_WRITE_OUT_FRAMES = 128,   /* so many new ones are sent on their way to the disk */
-    STORE_PAGE_SIZE = 4096,
     WAL_FRAME_SIZE = STORE_PAGE_SIZE + 24,
     STORE_EXPORT_WAL_FACTOR = 8,    /* how much longer than its limit the WAL may become while a copy is made */
     STORE_BUSY_MS = 20,             /* how long a checkpoint waits for readers of old frames */
@@ -49,6 +48,7 @@ struct state {
     int64_t kv_from;                     /* from level 4 on: keys are on since this revision; 0: off */
     int64_t kv_floor;                    /* from level 6 on: etcd's clients have compacted what is before this revision */
     int64_t next_lease;                  /* from level 4 on: leases that were granted without a revision */
+    int64_t written;                     /* from level 7 on: allowance.c */
     int64_t compact_from, compact_to, compact_pos; /* physical deletion */
     int64_t last_time, last_time_rev;    /* newest row of table time */
     int64_t quota, max_value;            /* settings that decide results */
@@ -121,9 +121,9 @@ struct events { /* of locks, leases, sessions and readers */
 
 struct store_glance_atomics {
     _Atomic int64_t rev, compacted, live_bytes, quota, max_value, session_ttl_ns, hist_bytes, n_files, n_dirs, n_symlinks, n_leases, n_locks, level, closed, keys;
-    _Atomic int64_t n_readers;
+    _Atomic int64_t n_readers, written;
     _Atomic uint64_t wipe;
-    _Atomic bool blank;
+    _Atomic bool blank, has_sums;
 };
 
 struct store {
@@ -160,12 +160,20 @@ struct store {
     uint64_t export_applied;     /* position of the file while a copy is made */
     int64_t export_rev;
     bool export_compacts;        /* the file has rows that are compacted */
-    uint64_t rewritten_for;      /* the wipe that only lacks its checkpoint; 0: none */
+    bool wal_is_bloated;         /* by a large command that was undone */
+    bool compaction_is_stuck;    /* it has met damage */
+    struct store_allowance allowance; /* of the entry under way */
+    int64_t written_before_entry;
 
     /* Any thread. */
     struct store_glance_atomics glance;
     struct recent_stamps stamps;
-    pthread_mutex_t where;       /* over `path`, which changes when a copy is installed */
+    pthread_mutex_t where;       /* over `path`, which changes when a copy is installed, and the next two */
+    struct store_reader *readers;
+    char damage_text[STORE_DAMAGE_SIZE];
+    pthread_mutex_t checkpointing; /* held while the database file is written, and over the next one */
+    bool file_is_whole;          /* the last checkpoint has come to its end */
+    _Atomic bool wal_is_full;    /* writers wait for readers */
     _Atomic uint64_t generation; /* raised then: readers open the new one */
     _Atomic int damage;          /* enum store_damage: what readers have met */
     _Atomic int64_t keep;        /* store_keep */
@@ -212,6 +220,7 @@ struct txn {
     bool fenced;       /* it commits under a lock */
     uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */
     int64_t key_events, key_bytes; /* rows of kv_log in its revision; the bytes of their keys */
+    int64_t written_before; /* st.written */
     bool has_savepoint;
 };
 
@@ -406,7 +415,13 @@ bool fleet_allows(const struct store_command *cmd, const struct store_op *op); /
 /* ---- State, changes, meta (apply.c, meta.c) --------------------------------------------------------------------------------- */
 
 int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint64_t *epoch, int64_t *format);
-int store_verify(struct store *s); /* verify.c: QE_CORRUPT when a small database is damaged */
+int store_verify(struct store *s); /* verify.c: QE_CORRUPT if a quick look finds damage */
+int verify_state(struct store *s); /* the present state; it has been loaded in the same transaction */
+/* reader.c; any thread. */
+char *store_path_now(struct store *s, uint64_t *generation); /* the caller frees it; NULL: no memory */
+void damage_note(struct store *s, uint64_t generation, enum store_damage damage, const char *what); /* unless that database has gone */
+void readers_leave_old_database(struct store *s);
+int wal_checkpoint(struct store *s, int mode); /* maintain.c: SQLITE_CHECKPOINT_*. QE_AGAIN: a reader is on old frames */
 /* sums.c: the sums of the hashes of all rows; the sessions are loaded. */
 int verify_sum_tree(struct store *s, uint64_t *out);   /* of table node */
 int verify_sum_others(struct store *s, uint64_t *out); /* of all other tables */
@@ -486,6 +501,10 @@ int current_read(const char *dir, struct current *out, struct buf *why);
 int store_open_database(struct store *s, const struct current *cur, struct buf *why); /* open.c: s->path, which CURRENT names */
 int store_open_as(const struct store_options *options, const struct current *cur, struct store **out, struct buf *why); /* open.c: as if CURRENT were `cur` */
 void remove_database(const char *path); /* create.c: the file and what SQLite keeps beside it */
+/* install.c */
+void remove_other_databases(const char *dir, const char *name);
+/* Makes a copy in DIR durable, and ready to be opened. With `checks` it is verified first: `why` gets the first damage. */
+int stage_settle(const char *dir, const char *name, bool checks, struct buf *why);
 int current_write(const char *dir, const struct current *cur, struct buf *why);
 
 char *path_join(const char *dir, const char *name); /* malloc'ed; NULL: out of memory */

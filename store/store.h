@@ -98,6 +98,7 @@ enum store_op_kind {
     STORE_OP_KV,           /* a transaction on keys */
     STORE_OP_KV_DELETE,
     STORE_OP_FLEET,        /* a reader comes or goes: fleet.h */
+    STORE_OP_ALLOWANCE,    /* no machine submits it: store_allowance_encode */
     STORE_OP_N,            /* not a kind: one above the last */
 };
 /* SESSION makes a session for the command's member and ends its older one. The id is the index
@@ -110,6 +111,7 @@ enum store_op_kind {
  *   session.
  * STAGED has the effect of one command with all conditions and operations of the `rev` parts of
  *   transaction `ino`. The parts are forgotten, whatever the result. STALE: they are not there.
+ *   So with `rev` 0 it only forgets them.
  * LEVEL: the leader's. `bytes` are the ids of all members, ascending, little-endian numbers of
  *   32 bits: those that have said that they know the level. BUSY: the table of members has
  *   others. STALE: the cluster is at that level already. result.ino is the level.
@@ -317,6 +319,15 @@ bool store_op_gives_up(const struct store_op *op);
 /* Appends the encoded command to `out`. 0 or QE_NOMEM. Any thread. */
 int store_command_encode(const struct store_command *cmd, struct buf *out);
 
+/* What the commands of one entry may write, in the unit of store_glance.written: about a byte. */
+enum { STORE_ALLOWANCE_LEVEL = 7 };
+struct store_allowance {
+    int64_t ceiling; /* for `written` after the entry, with what the entry writes counted twice */
+    int64_t most;    /* for the entry */
+};
+/* Appends the command with which the leader begins an entry. 0 or QE_NOMEM. Any thread. */
+int store_allowance_encode(const struct store_allowance *allowance, struct buf *out);
+
 struct store_command_head { /* what can be known of an encoded command at a glance */
     uint64_t session, seq;
     uint32_t member;
@@ -420,6 +431,9 @@ struct store_options {
 /* Opens what CURRENT names. QE_NOCLUSTER: no CURRENT; QE_FORMAT: newer or foreign; QE_CORRUPT;
  * QE_IO; QE_DISKFULL; QE_NOMEM; with a sentence in `why` that names the file. */
 int store_open(const struct store_options *options, struct store **out, struct buf *why);
+/* Makes a blank database (store_is_blank) and opens it, in place of one that cannot be opened. CURRENT and the damaged files stay until a copy
+ * is installed. */
+int store_open_blank(const struct store_options *options, const struct store_initial *initial, struct store **out, struct buf *why);
 void store_close(struct store *s);                 /* after all its readers are closed; NULL is fine */
 const char *store_errmsg(const struct store *s);   /* detail of the last failure of this store; borrowed until the next call */
 
@@ -495,6 +509,7 @@ struct store_sink {
     void (*locks)(void *data, const struct store_lock_event *e, size_t n); /* after COMMIT, before the results; may be NULL */
     void (*lives)(void *data, const struct store_life_event *e, size_t n); /* likewise */
     void (*fleet)(void *data, uint32_t id); /* after `members`, before the results: once for each reader whose row came or went; may be NULL */
+    bool may_stop; /* store_apply may leave the last entries out when it has written much, so that a checkpoint can come */
 };
 
 /* Applies entries, oldest first, in one SQLite transaction, together with the position. Entries
@@ -518,6 +533,9 @@ int store_maintain(struct store *s, int budget_ms, bool idle, bool *more);
 /* True when the WAL is above its hard limit: apply no more until store_maintain has brought it down. */
 bool store_wal_full(const struct store *s);
 
+/* Gives the room back that the WAL takes on the disk, if it can. */
+void store_shrink_wal(struct store *s);
+
 /* From now on this member keeps the rows of revision `rev`, if it still has them, also when the
  * cluster compacts: for readers of keys (keys.h). INT64_MAX: nothing is kept. Any thread. */
 void store_keep(struct store *s, int64_t rev);
@@ -533,6 +551,8 @@ int64_t store_compact_half(struct store *s, int64_t *passed);
 /* Room in the database file that what comes next is written to, before the file grows:
  * compaction does not make it smaller. */
 int64_t store_reusable_bytes(struct store *s);
+int64_t store_used_bytes(struct store *s);  /* the rest of the database, with what is still in the WAL */
+int64_t store_file_bytes(const struct store *s); /* the size of the file; any thread */
 
 /* ---- Glances (any thread, no lock, no SQL) ------------------------------------------------------------------------------- */
 
@@ -546,11 +566,22 @@ struct store_glance {
     int64_t closed;                      /* 1: members speak TLS, and come by invitation */
     int64_t keys;                        /* 1: etcd's keys are on */
     int64_t n_readers;                   /* rows of the fleet */
+    int64_t written;                     /* from level 7 on: store_allowance */
+    int64_t has_sums;                    /* 1: the pages of the database have checksums */
 };
 void store_glance(const struct store *s, struct store_glance *out);
-/* What readers have met since the store was opened. Any thread. */
+/* What has been found in the database that is open now. Any thread. */
 enum store_damage { STORE_SOUND, STORE_DAMAGED /* something is not what was written: reading that is CORRUPT */, STORE_UNREADABLE /* all is */ };
 enum store_damage store_damage(const struct store *s);
+enum { STORE_DAMAGE_SIZE = 120 };
+void store_damage_text(struct store *s, char out[STORE_DAMAGE_SIZE]); /* the first finding */
+void store_note_damage(struct store *s, enum store_damage damage, const char *what);
+
+/* Reads the whole database once, on any thread. `go_on` is asked often. With `may_pause` about STORE_SCRUB_STEP_BYTES were read since the last
+ * such call, and it may take its time. QE_CORRUPT: store_damage tells. QE_AGAIN: another database has taken the place. QE_SHUTDOWN. */
+enum { STORE_SCRUB_STEP_BYTES = 256 << 10 };
+typedef bool (*store_scrub_cb)(void *data, bool may_pause);
+int store_scrub(struct store *s, store_scrub_cb go_on, void *data);
 
 /* ---- Reading (a reader's thread) ----------------------------------------------------------------------------------------- */
 

@@ -90,15 +90,24 @@ void task_await_newest(struct task *task, task_cb then)
 
 /* ---- Commands ---- */
 
+static bool is_abandoned(const struct replica_request *request)
+{
+    const struct task *task = request->data;
+
+    return task->call && rpc_is_canceled(task->call);
+}
+
 void task_submit_command(struct task *task, const struct store_command *cmd, task_cb then)
 {
+    const struct replica_share share = {
+        .weight = task->weight, .is_unordered = true, .is_abandoned = is_abandoned};
     const int err = door_may_write(task->door);
 
     task->writes = task->call != NULL;
     if (err)
         task_resume(task, err, then);
     else
-        replica_submit(task->door->replica, task_request(task, then), cmd);
+        replica_submit_shared(task->door->replica, task_request(task, then), cmd, &share);
 }
 
 struct store_command door_command(const struct rpc_call *call)

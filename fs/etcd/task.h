@@ -17,6 +17,7 @@ struct task {
     uint64_t ino;
     task_cb then;
     bool writes;   /* it waits for a command of its client */
+    size_t weight; /* of that command: struct replica_share */
     int64_t keeps; /* a revision; 0: none */
     struct task *prev, *next;
     struct replica_request request;

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "replica/apply/pause.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -31,7 +32,8 @@ static const int64_t IDLE_NS = 300 * MS;              /* without work: time for 
 static const int64_t COMPACT_BUSY_NS = 1000 * MS;     /* how often compaction is looked at under load */
 static const int64_t COMPACT_SHORT_NS = 50 * MS;      /* while the disk fills up */
 static const int64_t COMPACT_IDLE_NS = 60 * 1000 * MS; /* and when only time passes */
-static const int64_t NO_ROOM_NS = 200 * MS;           /* between two tries to write to a full disk */
+static const int64_t MEASURE_NS = 100 * MS;           /* how old the knowledge of the size of the database may be, */
+static const int64_t MEASURE_BYTES = 4 << 20;         /* and how much may have been written since */
 static const int64_t CHECKPOINT_NS = 1 * MS;          /* upkeep that takes longer than this has written the database */
 
 /* ---- The queue ----------------------------------------------------------------------------------------------------------- */
@@ -94,6 +96,8 @@ int applier_push(struct replica *r, const struct applier_item *item)
             a->bytes += item->data.len;
             atomic_store(&a->pushed, item->index);
         }
+        if (item->kind == APPLIER_SYNC)
+            a->last_sync = item->index;
     }
     pthread_mutex_unlock(&a->lock);
     if (!err)
@@ -213,14 +217,10 @@ static void discard(struct replica *r)
 
 /* ---- Applying (store thread) --------------------------------------------------------------------------------------------- */
 
-/* Whether to go on after this error. A reader can, with another database. */
+/* Whether to go on after this error, with another database. */
 static bool awaits_copy(struct replica *r, int err)
 {
-    if (err != QE_CORRUPT || !r->id.is_reader)
-        return false;
-    if (!atomic_exchange(&r->applier.broken, true))
-        log_error("replica", "the database in \"%s\" is damaged: this reader fetches another one", r->dir.pin.name);
-    return true;
+    return atomic_load(&r->applier.broken) || (err == QE_CORRUPT && pause_for_damage(r, store_errmsg(r->store)));
 }
 
 static void result_cb(void *data, const struct store_result *result)
@@ -320,52 +320,8 @@ static void fail(struct replica *r, const char *doing, int err)
 
     if (awaits_copy(r, err))
         return;
-    member_fail(r, "cannot %s: %s%s%s%s", doing, qfs_strerror(err), err == QE_DISKFULL ? "; " DIR_REMEDY_ROOM : "", *detail ? ": " : "", detail);
-}
-
-static bool is_dead(struct applier *a)
-{
-    bool dead;
-
-    pthread_mutex_lock(&a->lock);
-    dead = a->dead;
-    pthread_mutex_unlock(&a->lock);
-    return dead;
-}
-
-/* Reads in the queue have no timeout, so they are refused while the queue stands still. */
-static void refuse_reads_and_pause(struct applier *a)
-{
-    const int64_t until = clock_boottime_ns() + NO_ROOM_NS;
-    struct request_list reads = {0};
-
-    pthread_mutex_lock(&a->lock);
-    while (!a->dead && cond_wait_until(&a->more, &a->lock, until))
-        ;
-    for (size_t i = 0; i < a->n; i++)
-        request_join(&reads, &a->items[(a->head + i) % a->cap].barriers);
-    pthread_mutex_unlock(&a->lock);
-    request_answer_all(&reads, QE_DISKFULL);
-}
-
-/* Whether to repeat a write to the database that ended with `err`. A failed write has changed nothing.
- * On a full disk the ballast goes first. After that a follower waits for room, and takes no entries
- * meanwhile. A leader does not wait, because the whole cluster would wait with it. */
-static bool try_again(struct replica *r, int err)
-{
-    bool waits;
-
-    if (err == QE_DISKFULL && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "gave up the ballast of \"%s\" for the database", r->dir.pin.name);
-        atomic_store(&r->disk_full, true);
-        return true;
-    }
-    waits = err == QE_DISKFULL && atomic_load(&r->role) != RAFT_LEADER && !atomic_load(&r->stopping) && !member_failed(r) &&
-            !is_dead(&r->applier);
-    atomic_store(&r->applier.needs_room, waits);
-    if (waits)
-        refuse_reads_and_pause(&r->applier);
-    return waits;
+    member_fail(r, "cannot %s: %s%s%s%s%s", doing, qfs_strerror(err), err == QE_DISKFULL ? "; " DIR_REMEDY_ROOM : "", *detail ? ": " : "", detail,
+                err == QE_CORRUPT ? "; " DIR_REMEDY_BACKUP : "");
 }
 
 /* True: there is more to do. */
@@ -380,7 +336,7 @@ static bool maintain(struct replica *r, int slice_ms, bool idle)
     do {
         start = clock_boottime_ns();
         err = store_maintain(r->store, slice_ms, idle, &more);
-    } while (try_again(r, err));
+    } while (pause_after(r, err));
     took = clock_boottime_ns() - start;
     if (took >= CHECKPOINT_NS)
         hist_add(&r->checkpoint_time, took);
@@ -403,14 +359,16 @@ static void shorten_wal(struct replica *r)
 static int apply_entries(struct replica *r, const struct store_entry *entries, size_t n)
 {
     struct store_sink sink = {.data = r, .result = result_cb, .changed = changed_cb, .members = members_cb,
-                              .locks = locks_cb, .lives = lives_cb, .fleet = fleet_cb};
+                              .locks = locks_cb, .lives = lives_cb, .fleet = fleet_cb, .may_stop = true};
     char doing[48];
     int err;
 
     shorten_wal(r);
+    if (atomic_load(&r->applier.broken))
+        return QE_CORRUPT;
     do
         err = FAILPOINT("replica.store") ? QE_IO : store_apply(r->store, entries, n, &sink);
-    while (try_again(r, err));
+    while (pause_after(r, err));
     if (err) {
         snprintf(doing, sizeof doing, "apply entry %" PRIu64, entries[0].index);
         fail(r, doing, err);
@@ -443,28 +401,42 @@ static void pass_over_applied(struct replica *r, const struct applier_item **ite
     }
 }
 
-static void apply_batch(struct replica *r, const struct applier_item *items, size_t n)
+/* Applies the first of the entries, and as many more as the store likes. */
+static int apply_some(struct replica *r, const struct applier_item *items, size_t n)
 {
     struct store_entry entries[BATCH_ENTRIES];
+    struct store_position pos;
     int64_t now;
+    int err;
 
-    pass_over_applied(r, &items, &n);
-    if (n == 0 || atomic_load(&r->applier.broken))
-        return;
     for (size_t i = 0; i < n; i++)
         entries[i] = (struct store_entry){items[i].index, items[i].term, items[i].data};
     atomic_store(&r->applier.applying, items[n - 1].index);
-    if (apply_entries(r, entries, n))
-        return;
-    atomic_store(&r->applier.applied, items[n - 1].index);
-    r->applier.last_entry = items[n - 1].index;
-    if (items[n - 1].index % APPLIER_STRIDE == 0)
+    err = apply_entries(r, entries, n);
+    if (err)
+        return err;
+    store_position(r->store, &pos);
+    atomic_store(&r->applier.applied, pos.applied);
+    r->applier.last_entry = pos.applied;
+    if (pos.applied % APPLIER_STRIDE == 0)
         note_state(r);
     if (FAILPOINT("replica.applied"))
-        member_fail(r, "failpoint after applying entry %" PRIu64, items[n - 1].index);
+        member_fail(r, "failpoint after applying entry %" PRIu64, pos.applied);
     now = clock_boottime_ns();
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n && items[i].index <= pos.applied; i++)
         hist_add(&r->apply_time, now - items[i].queued_ns);
+    return 0;
+}
+
+static void apply_batch(struct replica *r, const struct applier_item *items, size_t n)
+{
+    pause_if_asked(r);
+    pass_over_applied(r, &items, &n);
+    while (n > 0 && !apply_some(r, items, n)) {
+        pass_over_applied(r, &items, &n);
+        if (n > 0)
+            maintain(r, NO_SLICE, false);
+    }
 }
 
 void applier_installed(struct replica *r, uint64_t index)
@@ -473,6 +445,7 @@ void applier_installed(struct replica *r, uint64_t index)
 
     atomic_store(&r->applier.broken, false);
     r->applier.last_entry = index;
+    disk_note_database(r);
     while (index > pushed && !atomic_compare_exchange_weak(&r->applier.pushed, &pushed, index))
         ;
     fleet_cb(r, 0); /* first: the relay takes the table of readers for as new as `applied` */
@@ -505,14 +478,18 @@ static int make_durable(struct replica *r, struct applier_sync *s)
     uint64_t index;
     int err;
 
+    pause_if_asked(r);
+    if (atomic_load(&a->broken))
+        return QE_CORRUPT;
     store_position(r->store, &pos);
     if (pos.applied < s->index) {
         do
             err = store_lift(r->store, s->index, s->term);
-        while (try_again(r, err));
+        while (pause_after(r, err));
         if (err)
             return err;
-        atomic_store(&a->applied, s->index);
+        store_position(r->store, &pos);
+        atomic_store(&a->applied, pos.applied);
     }
     if (FAILPOINT("replica.marker"))
         return QE_IO;
@@ -542,20 +519,23 @@ static void work(struct replica *r, struct applier_item *items, size_t n)
             fail(r, "make the database durable", err);
         break;
     case APPLIER_EXPORT:
-        err = store_export_begin(r->store, items[0].sync->export);
+        err = atomic_load(&r->applier.broken) ? QE_BUSY : store_export_begin(r->store, items[0].sync->export);
         sync_done(&r->applier, items[0].sync, err);
         if (err == QE_IO || err == QE_CORRUPT)
             fail(r, "begin a copy of the database", err);
         break;
-    case APPLIER_EXPORT_END: /* upkeep follows */
+    case APPLIER_UPKEEP: /* upkeep follows */
+        if (atomic_load(&r->applier.discards))
+            pause_if_asked(r);
         break;
     case APPLIER_SWITCH:
         install_switch(r);
         break;
-    case APPLIER_WIPE:
-        err = r->hooks->wipe(r, items[0].index);
+    case APPLIER_REWRITE:
+        err = atomic_load(&r->applier.broken) ? 0 : r->hooks->rewrite(r, items[0].index);
+        atomic_store(&r->applier.rewrites, false);
         if (err)
-            fail(r, "wipe the database", err);
+            member_fail(r, "cannot write the database anew: %s: %s", qfs_strerror(err), store_errmsg(r->store));
         break;
     }
 }
@@ -565,8 +545,21 @@ static void work(struct replica *r, struct applier_item *items, size_t n)
 static void look_at_history(struct replica *r)
 {
     r->applier.compact_asked_ns = clock_boottime_ns();
-    atomic_store(&r->reusable_bytes, disk_short(r, 0) ? store_reusable_bytes(r->store) : 0);
-    r->hooks->compact(r);
+    if (!atomic_load(&r->applier.broken))
+        r->hooks->compact(r);
+}
+
+static void measure(struct replica *r, int64_t now, bool at_once)
+{
+    struct applier *a = &r->applier;
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    if (atomic_load(&a->broken) || (!at_once && now - a->measured_ns < MEASURE_NS && g.written - a->measured_written < MEASURE_BYTES))
+        return;
+    a->measured_ns = now;
+    a->measured_written = g.written;
+    disk_note_database(r);
 }
 
 /* Waits until there is work, or until `until_ns`. Takes items for one call of work(); 0: it was
@@ -620,6 +613,12 @@ static void finish(struct replica *r, const struct applier_item *items, size_t n
         loop_wake(r);
 }
 
+/* History has to make room, on this disk or on that of another voter. */
+static bool is_urgent(struct replica *r)
+{
+    return disk_short(r) || atomic_load(&r->disk.history_must_go);
+}
+
 /* Who writes has most of the time, unless the disk fills up meanwhile. `rested`: until when
  * there was rest, `start`: when upkeep began. */
 static int64_t rest_until(struct replica *r, int64_t rested, int64_t start, bool idle)
@@ -628,7 +627,7 @@ static int64_t rest_until(struct replica *r, int64_t rested, int64_t start, bool
 
     if (start < rested)
         return rested;
-    return idle || disk_short(r, 0) ? now : now + REST * (now - start);
+    return idle || is_urgent(r) ? now : now + REST * (now - start);
 }
 
 static void *applier_main(void *arg)
@@ -652,19 +651,22 @@ static void *applier_main(void *arg)
         }
         now = clock_boottime_ns();
         if (n > 0) {
-            worked = now;
-            dirty = dirty || items[0].kind == APPLIER_ENTRY || items[0].kind == APPLIER_EXPORT_END; /* checkpoints waited for it */
+            worked = items[0].kind == APPLIER_UPKEEP ? worked : now;
+            dirty = dirty || items[0].kind == APPLIER_ENTRY || items[0].kind == APPLIER_UPKEEP; /* checkpoints waited for it */
         }
         idle = n == 0 && (now - worked >= IDLE_NS);
         if (idle && dirty)
             note_state(r);
         end_install(r);
         if (dirty || more || idle) { /* replica_keep may have let go of old revisions */
+            const bool had_more = more;
+
             more = maintain(r, idle ? SLICE_MS : now < rested ? NO_SLICE : SLICE_BUSY_MS, idle);
             dirty = !idle || more;
             rested = rest_until(r, rested, now, idle);
+            measure(r, now, had_more != more || (idle && !more));
         }
-        if (now - a->compact_asked_ns >= (n == 0 ? COMPACT_IDLE_NS : disk_short(r, 0) ? COMPACT_SHORT_NS : COMPACT_BUSY_NS) ||
+        if (now - a->compact_asked_ns >= (n == 0 ? COMPACT_IDLE_NS : is_urgent(r) ? COMPACT_SHORT_NS : COMPACT_BUSY_NS) ||
             (idle && a->compact_asked_ns < worked))
             look_at_history(r);
     }
@@ -682,6 +684,7 @@ static void *applier_main(void *arg)
 
 int applier_start(struct replica *r)
 {
+    disk_note_database(r);
     if (pthread_create(&r->applier.thread, NULL, applier_main, r))
         return QE_NOMEM;
     r->applier.started = true;

@@ -16,8 +16,8 @@
 
 enum { APPLIER_STRIDE = 1024 }; /* the state is told at each multiple of so many entries */
 
-enum applier_kind { APPLIER_ENTRY, APPLIER_BARRIER, APPLIER_SYNC, APPLIER_EXPORT, APPLIER_EXPORT_END,
-                    APPLIER_SWITCH /* to the database that was fetched */, APPLIER_WIPE };
+enum applier_kind { APPLIER_ENTRY, APPLIER_BARRIER, APPLIER_SYNC, APPLIER_EXPORT, APPLIER_UPKEEP /* it is time for that */,
+                    APPLIER_SWITCH /* to the database that was fetched */, APPLIER_REWRITE };
 
 struct applier_sync { /* made durable up to here; lives on the waiter's side */
     uint64_t index, term;  /* asked for */
@@ -30,7 +30,7 @@ struct applier_sync { /* made durable up to here; lives on the waiter's side */
 
 struct applier_item {
     enum applier_kind kind;
-    uint64_t index, term;            /* ENTRY, SYNC, WIPE */
+    uint64_t index, term;            /* ENTRY, SYNC; REWRITE: of a wipe */
     struct store_bytes data;         /* ENTRY: libraft's memory, which lives until a marker above it is durable */
     void *owned;                     /* ENTRY: a reader has `data` here, which the store thread frees; else NULL */
     int64_t queued_ns;               /* ENTRY: when it was committed */
@@ -45,7 +45,12 @@ struct applier {
     uint64_t last_entry;             /* store thread only: index of the newest entry that it applied in this run */
     struct store_reader *reader;     /* store thread only: for the hash of a marker */
     int64_t compact_asked_ns;        /* store thread only: when compaction was last looked at */
-    _Atomic bool broken;             /* a reader's database is damaged: nothing is written until another one is installed */
+    int64_t measured_ns, measured_written; /* store thread only: of the last disk_note_database */
+    uint64_t last_sync;              /* raft loop only: index of the last SYNC that was pushed */
+    _Atomic bool broken;             /* the database is damaged: nothing is written until another one is installed */
+    _Atomic bool held;               /* nothing is written while a member fetches another one: quorum/mend.h */
+    _Atomic bool discards;           /* the thread is to remove the database, to make room for another one */
+    _Atomic bool rewrites;           /* a REWRITE is in the queue, or under way */
     _Atomic bool needs_room;         /* the thread waits for room on the disk */
 
     /* Under `lock`. */

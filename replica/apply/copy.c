@@ -249,15 +249,6 @@ static void make(uv_work_t *work)
         c->err = replica_export(c->r, c->fd, go_on, c, &c->x);
 }
 
-/* Else history would go in vain. Rows and indexes take up to twice the bytes of small files. */
-static bool fits_without_history(struct replica *r)
-{
-    struct store_glance g;
-
-    store_glance(r->store, &g);
-    return !replica_may_take(r, 2 * g.live_bytes) && !atomic_load(&r->passing_bytes);
-}
-
 static void made(uv_work_t *work, int status)
 {
     struct copy *c = work->data;
@@ -268,8 +259,6 @@ static void made(uv_work_t *work, int status)
     c->at = COPY_READY;
     if (c->err)
         log_warn("replica", "a copy of the database could not be made: %s", qfs_strerror(c->err));
-    if (c->err == QE_DISKFULL && !c->x.compacts && fits_without_history(r))
-        atomic_store(&r->copy_lacks_room, true);
     for (int i = 0; c->err == QE_DISKFULL && i < COPIES_MAX; i++)
         r->copies.list[i].kept_until_ns = 0;
     c->users++; /* it stays until all have heard */

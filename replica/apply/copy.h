@@ -28,6 +28,7 @@ enum {
     COPIES_OF_READERS_MAX = COPIES_MAX - 1,
     COPY_READERS_MAX = 256,      /* that fetch at once; the next hears QE_BUSY */
     COPY_ORDERS_MAX = COPY_READERS_MAX + STORE_MEMBERS_MAX + PEER_GUESTS_MAX,
+    COPY_SPARE_BYTES = 64 << 20, /* stay free beside a copy: the log and the WAL grow meanwhile */
     COPY_PIECE_BYTES = 256 << 10,
     COPY_SILENT_MS = 30000,      /* an asker that reads nothing for so long has gone */
     COPY_IDLE_MS = 300000,

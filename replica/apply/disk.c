@@ -8,21 +8,15 @@
  * The ballast is given up when the next segments do not fit, for whatever reason, and made
  * again when there is room.
  *
- * Before it comes to that, history makes room: while little is free the leader proposes
- * compactions beyond what `retain` asks for. The database file does not become shorter by that,
- * nor by deleting, but what comes next is written where old versions were. So the less is asked
- * for on the disk, the more of the database file can be used again: a disk that was filled with
- * files takes new ones when they are deleted.
+ * The database file does not become shorter by deleting, but what comes next is written where old
+ * versions were. So the less is asked for on the disk, the more of the file can be used again.
  *
- * The log itself goes by markers (fsm.c), which come more often on a low disk. libraft begins
- * one when an entry is applied; while writes are refused none is, so the leader then appends one
- * of its own (quorum/room.c). And what gives something up (store_op_gives_up) is let through like the member's
- * own commands. Else a full disk would stay full, and a lock would stay held.
- *
- * A follower cannot refuse what the leader has accepted. When its next segments do not fit it takes
- * no more entries, and falls behind until there is room. That is later than a leader with the same
- * disk refuses writes, so deletions still find a majority. If the entries that it has taken do not fit
- * into the database, the store thread waits for room (try_again in applier.c). */
+ * A follower cannot refuse what the leader has accepted. So it tells the leader its room
+ * (quorum/room.c). When its next segments do not fit it takes no more entries, and falls behind until
+ * there is room. That is later than a leader with the same disk refuses writes, so deletions still find
+ * a majority. If the entries that it has taken do not fit into the database, the store thread waits (pause.h). */
+#include "replica/apply/disk.h"
+
 #include <inttypes.h>
 
 #include "replica/member.h"
@@ -33,6 +27,7 @@
 #define SEGMENT ((int64_t)MEMBER_SEGMENT_BYTES)
 
 static const int64_t OWN_BYTES = 13 * SEGMENT;      /* the log and the WAL at their longest (60 MB), the ballast, and what the database may grow by unseen */
+static const int64_t OWN_COUNTS_MAX = 11 * SEGMENT; /* of what those take now. A longer log or WAL does not go soon enough */
 static const int64_t REUSABLE_MAX = 4 * SEGMENT;    /* of the database file's free pages that count, by half */
 static const int64_t NEXT_BYTES = 2 * SEGMENT;      /* free at any moment, or the ballast goes: libraft allocates two segments ahead */
 static const int64_t START_BYTES = 1 << 20;         /* free for a session and the first inode numbers, for which the segments that a start has made have room */
@@ -43,42 +38,55 @@ static const int64_t LOW_BYTES = SHORT_BYTES + 8 * SEGMENT; /* free, or the log 
 static const int64_t NEW_BYTES = 14 * SEGMENT;      /* free for a new member: one segment for what it will hold */
 static const size_t UNWRITTEN_MAX = 2 << 20;        /* of entries that a follower with a low disk has taken: free space does not show them yet */
 static const int64_t MARKER_BYTES = 256 << 10;      /* free for the files of a marker */
+static const int64_t SMALL_WRITES_BYTES = 1 << 20;  /* a disk that has any room takes so much more */
+static const int64_t TRANSACTION_BYTES = 64 << 20;  /* what a user can send in one */
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
 
-/* For what users write; negative: not even for what the member itself needs. */
+static int64_t lesser(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* What is free beyond what the member itself needs. */
+static int64_t spare(struct replica *r)
+{
+    return atomic_load(&r->disk.free) + lesser(atomic_load(&r->disk.own), OWN_COUNTS_MAX) - OWN_BYTES;
+}
+
+/* For small writes; negative: there is none. */
 static int64_t room(struct replica *r)
 {
-    int64_t reusable = atomic_load(&r->reusable_bytes);
-
-    return atomic_load(&r->free_bytes) + atomic_load(&r->own_bytes) + (reusable < REUSABLE_MAX ? reusable : REUSABLE_MAX) / 2 - OWN_BYTES;
+    return spare(r) + lesser(atomic_load(&r->disk.reusable), REUSABLE_MAX) / 2;
 }
 
 static void look(struct replica *r, int64_t now)
 {
-    int64_t size = 0, passed = atomic_exchange(&r->passed_bytes, 0), free_bytes = dir_free_bytes(r->dir.path, &size);
+    int64_t size = 0, passed = atomic_exchange(&r->disk.passed, 0), file = r->store ? store_file_bytes(r->store) : 0;
+    const int64_t free_bytes = dir_free_bytes(r->dir.path, &size); /* after the file, so that its growth never counts as room */
 
-    r->disk_checked_ns = now;
-    atomic_store(&r->disk_bytes, size);
-    atomic_store(&r->own_bytes, free_bytes < LOOK_CLOSELY_BYTES ? dir_passing_bytes(r->dir.path) : 0);
-    atomic_store(&r->free_bytes, free_bytes);
-    atomic_fetch_sub(&r->passing_bytes, passed); /* in this order: what went is never missing from both */
+    r->disk.looked_ns = now;
+    atomic_store(&r->disk.size, size);
+    atomic_store(&r->disk.file, file);
+    atomic_store(&r->disk.own, free_bytes < LOOK_CLOSELY_BYTES ? dir_passing_bytes(r->dir.path) : 0);
+    atomic_store(&r->disk.free, free_bytes);
+    atomic_fetch_sub(&r->disk.passing, passed); /* in this order: what went is never missing from both */
 }
 
 /* Whether the next segments fit, if need be in place of the ballast. */
 static bool next_fits(struct replica *r)
 {
-    if (atomic_load(&r->free_bytes) < NEXT_BYTES && dir_ballast_release(&r->dir)) {
+    if (atomic_load(&r->disk.free) < NEXT_BYTES && dir_ballast_release(&r->dir)) {
         log_warn("replica", "gave up the ballast of \"%s\"", r->dir.pin.name);
         look(r, clock_boottime_ns());
     }
-    return atomic_load(&r->free_bytes) >= NEXT_BYTES;
+    return atomic_load(&r->disk.free) >= NEXT_BYTES;
 }
 
 /* A start needs room for its segments and for what the database has to catch up with. */
 void disk_prepare(struct replica *r)
 {
     look(r, clock_boottime_ns());
-    if (atomic_load(&r->free_bytes) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
+    if (atomic_load(&r->disk.free) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
         log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.pin.name);
         look(r, clock_boottime_ns());
     } else if (dir_ballast_make(&r->dir)) {
@@ -91,9 +99,9 @@ bool disk_admits(struct replica *r, bool internal)
     int64_t now = clock_boottime_ns(), free_bytes;
     bool fits;
 
-    if (now - r->disk_checked_ns > LOOK_EVERY_NS)
+    if (now - r->disk.looked_ns > LOOK_EVERY_NS)
         look(r, now);
-    free_bytes = atomic_load(&r->free_bytes);
+    free_bytes = atomic_load(&r->disk.free);
     if (free_bytes < 0)
         return true; /* unknown: the write itself will tell */
     if (!internal && atomic_load(&r->disk_full))
@@ -106,7 +114,7 @@ bool disk_admits(struct replica *r, bool internal)
 
 bool disk_lets_start(struct replica *r)
 {
-    return atomic_load(&r->free_bytes) >= START_BYTES;
+    return atomic_load(&r->disk.free) >= START_BYTES;
 }
 
 bool disk_follows(struct replica *r, size_t unwritten)
@@ -114,9 +122,9 @@ bool disk_follows(struct replica *r, size_t unwritten)
     int64_t now = clock_boottime_ns();
     bool fits;
 
-    if (now - r->disk_checked_ns > (disk_low(r) ? LOOK_EVERY_NS / 100 : LOOK_EVERY_NS))
+    if (now - r->disk.looked_ns > (disk_low(r) ? LOOK_EVERY_NS / 100 : LOOK_EVERY_NS))
         look(r, now);
-    fits = !atomic_load(&r->applier.needs_room) && (atomic_load(&r->free_bytes) < 0 || next_fits(r));
+    fits = !atomic_load(&r->applier.needs_room) && (atomic_load(&r->disk.free) < 0 || next_fits(r));
     if (atomic_exchange(&r->disk_paused, !fits) == !fits)
         return fits && !(disk_low(r) && unwritten > UNWRITTEN_MAX);
     if (fits)
@@ -128,7 +136,7 @@ bool disk_follows(struct replica *r, size_t unwritten)
 
 void disk_measure(struct replica *r, int64_t now_ns)
 {
-    if (now_ns - r->disk_checked_ns >= LOOK_EVERY_NS * 50 || r->disk_checked_ns == 0)
+    if (now_ns - r->disk.looked_ns >= LOOK_EVERY_NS * 50 || r->disk.looked_ns == 0)
         look(r, now_ns);
 }
 
@@ -136,9 +144,9 @@ void disk_look(struct replica *r)
 {
     int64_t now = clock_boottime_ns();
 
-    if (now - r->disk_checked_ns >= LOOK_EVERY_NS * 10) {
+    if (now - r->disk.looked_ns >= LOOK_EVERY_NS * 10 || !atomic_load(&r->disk.file)) {
         look(r, now);
-        if (atomic_load(&r->free_bytes) >= 0 && next_fits(r))
+        if (atomic_load(&r->disk.free) >= 0 && next_fits(r))
             dir_ballast_make(&r->dir);
     }
     if (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room))
@@ -149,22 +157,101 @@ void disk_look(struct replica *r)
     log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
 }
 
-bool disk_short(struct replica *r, int64_t reusable)
+void disk_note_database(struct replica *r)
 {
-    int64_t free_bytes = atomic_load(&r->free_bytes), margin = atomic_load(&r->disk_bytes) / 4;
+    const int64_t used = store_used_bytes(r->store);
+    struct store_glance g;
 
-    margin = margin < SHORT_MARGIN_MAX ? margin : SHORT_MARGIN_MAX;
-    return free_bytes >= 0 && free_bytes + atomic_load(&r->passing_bytes) + reusable < SHORT_BYTES + margin;
+    store_glance(r->store, &g);
+    atomic_store(&r->disk.reusable, store_reusable_bytes(r->store));
+    atomic_store(&r->disk.used, used);
+    atomic_store(&r->disk.offset, g.written - used);
+}
+
+/* What is free before history has to go. */
+static int64_t above_short(struct replica *r)
+{
+    return atomic_load(&r->disk.free) + atomic_load(&r->disk.passing) - SHORT_BYTES - lesser(atomic_load(&r->disk.size) / 4, SHORT_MARGIN_MAX);
+}
+
+bool disk_short(struct replica *r)
+{
+    return atomic_load(&r->disk.free) >= 0 && above_short(r) < 0;
+}
+
+struct disk_room disk_room(struct replica *r)
+{
+    const int64_t file = atomic_load(&r->disk.file), used = atomic_load(&r->disk.used), left = spare(r);
+    struct disk_room out = {DISK_PLENTY, DISK_PLENTY, DISK_PLENTY, DISK_PLENTY, used, false};
+
+    out.copy_waits = atomic_load(&r->disk.copies_waiting) > 0 || atomic_load(&r->disk.rewrite_waits);
+    if (atomic_load(&r->disk.free) < 0)
+        return out;
+    out.capacity = left + file;
+    out.comfort = above_short(r) + file;
+    out.ceiling = atomic_load(&r->disk.offset) + out.capacity + SMALL_WRITES_BYTES;
+    out.most = !disk_has_room(r) ? 0 : (left > 0 ? left : 0) + SEGMENT;
+    return out;
+}
+
+/* A transaction is on the disk three times: in its stage, in the WAL and in the database. */
+int64_t disk_writable(const struct disk_room *room, int64_t written)
+{
+    const int64_t left = room->ceiling - written - 2 * SMALL_WRITES_BYTES;
+    int64_t writable = left - 2 * lesser(left / 3, TRANSACTION_BYTES + TRANSACTION_BYTES / 16);
+
+    if (room->most < TRANSACTION_BYTES + TRANSACTION_BYTES / 16)
+        writable = lesser(writable, room->most);
+    writable -= writable / 16; /* for the rows */
+    return writable > 0 ? writable : 0;
+}
+
+/* Small files leave a part of each page unused. */
+int64_t disk_tree_bytes(struct replica *r)
+{
+    enum { ROW_BYTES = 256, UNUSED_BYTES = 2048 };
+    struct store_glance g;
+    int64_t n;
+
+    store_glance(r->store, &g);
+    n = g.n_files + g.n_dirs + g.n_symlinks;
+    return lesser(g.live_bytes + n * ROW_BYTES + lesser(g.live_bytes, n * UNUSED_BYTES), atomic_load(&r->disk.used));
+}
+
+bool disk_could_hold(struct replica *r, int64_t bytes)
+{
+    return bytes + NEXT_BYTES <= disk_room(r).capacity;
+}
+
+bool disk_lacks_copy(struct replica *r)
+{
+    const int64_t free_bytes = atomic_load(&r->disk.free);
+
+    return free_bytes >= 0 && free_bytes + atomic_load(&r->disk.passing) < disk_tree_bytes(r) + COPY_SPARE_BYTES;
+}
+
+bool disk_is_wasted(struct replica *r)
+{
+    const int64_t reusable = atomic_load(&r->disk.reusable), used = atomic_load(&r->disk.used), free_bytes = atomic_load(&r->disk.free);
+
+    if (free_bytes < used + NEXT_BYTES || atomic_load(&r->disk.passing))
+        return false;
+    return room(r) < 0 ? reusable > REUSABLE_MAX : spare(r) < TRANSACTION_BYTES && reusable > TRANSACTION_BYTES + used;
+}
+
+bool disk_has_long_log(struct replica *r)
+{
+    return atomic_load(&r->disk.own) > OWN_COUNTS_MAX + 2 * SEGMENT;
 }
 
 bool disk_has_room(struct replica *r)
 {
-    return atomic_load(&r->free_bytes) < 0 || (room(r) >= 0 && !atomic_load(&r->disk_paused) && !atomic_load(&r->disk_full));
+    return atomic_load(&r->disk.free) < 0 || (room(r) >= 0 && !atomic_load(&r->disk_paused) && !atomic_load(&r->disk_full));
 }
 
 bool disk_low(struct replica *r)
 {
-    int64_t free_bytes = atomic_load(&r->free_bytes);
+    int64_t free_bytes = atomic_load(&r->disk.free);
 
     return free_bytes >= 0 && free_bytes < LOW_BYTES;
 }
@@ -178,9 +265,7 @@ bool disk_takes_marker(struct replica *r)
 
 int64_t replica_room(struct replica *r)
 {
-    int64_t free_bytes = atomic_load(&r->free_bytes), left = free_bytes + atomic_load(&r->own_bytes) + atomic_load(&r->reusable_bytes) - OWN_BYTES;
-
-    return free_bytes < 0 ? INT64_MAX : left > 0 ? left : 0;
+    return atomic_load(&r->disk.writable);
 }
 
 int replica_may_take(struct replica *r, int64_t bytes)
@@ -193,9 +278,9 @@ int replica_may_take(struct replica *r, int64_t bytes)
 void replica_passing(struct replica *r, int64_t bytes)
 {
     if (bytes > 0)
-        atomic_fetch_add(&r->passing_bytes, bytes);
+        atomic_fetch_add(&r->disk.passing, bytes);
     else
-        atomic_fetch_sub(&r->passed_bytes, bytes);
+        atomic_fetch_sub(&r->disk.passed, bytes);
 }
 
 int replica_passing_file(struct replica *r, int *fd)

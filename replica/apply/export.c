@@ -9,8 +9,9 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 
-enum { PAUSE_MS = 10, TRIES = 3, EXPORT_SPARE_BYTES = 64 << 20 };
+enum { PAUSE_MS = 10, TRIES = 3 };
 static const int64_t BEGIN_NS = INT64_C(10) * 1000000000; /* a reader or an older copy is waited for */
+static const int64_t HISTORY_NS = INT64_C(10) * 1000000000; /* for the database to become smaller */
 
 static void pause_a_moment(void)
 {
@@ -44,7 +45,7 @@ static int make_room(int fd, const struct store_export *x)
 
     if (fstatvfs(fd, &fs) || fs.f_blocks == 0)
         return 0; /* the write itself will tell */
-    if ((int64_t)(fs.f_bavail * fs.f_frsize) < x->bytes * (x->compacts ? 2 : 1) + EXPORT_SPARE_BYTES)
+    if ((int64_t)(fs.f_bavail * fs.f_frsize) < x->bytes * (x->compacts ? 2 : 1) + COPY_SPARE_BYTES)
         return QE_DISKFULL;
     if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, x->bytes) && errno == ENOSPC)
         return QE_DISKFULL;
@@ -53,10 +54,53 @@ static int make_room(int fd, const struct store_export *x)
 
 static void end(struct replica *r, const struct store_export *x)
 {
-    struct applier_item item = {.kind = APPLIER_EXPORT_END};
+    struct applier_item item = {.kind = APPLIER_UPKEEP};
 
     store_export_end(r->store, x);
     (void)applier_push(r, &item); /* a checkpoint may be due; without this it comes with the next write */
+}
+
+/* Whether a copy of this size fits, and leaves the room that writes need. */
+static bool fits_well(struct replica *r, const struct store_export *x)
+{
+    return !replica_may_take(r, x->bytes * (x->compacts ? 2 : 1));
+}
+
+/* History must not go in vain, nor for the sake of other copies, which end by themselves. */
+static bool can_history_help(struct replica *r, const struct store_export *x)
+{
+    const int64_t tree = disk_tree_bytes(r);
+
+    return !r->id.is_reader && !atomic_load(&r->disk.passing) && !disk_lacks_copy(r) &&
+           (x->compacts || x->bytes > tree + COPY_SPARE_BYTES / 4);
+}
+
+/* The leader forgets half of the history at a time, for as long as a copy waits (quorum/room.c). False: the database
+ * becomes no smaller. */
+static bool await_smaller(struct replica *r, const struct store_export *x, bool (*go_on)(void *), void *data)
+{
+    const int64_t until = clock_boottime_ns() + HISTORY_NS, was = atomic_load(&r->disk.used);
+    bool is_smaller = false;
+
+    atomic_fetch_add(&r->disk.copies_waiting, !x->compacts);
+    while (!is_smaller && clock_boottime_ns() < until && (!go_on || go_on(data))) {
+        pause_a_moment();
+        is_smaller = atomic_load(&r->disk.used) < was - STORE_COMPACT_HALF_MIN / 4;
+    }
+    atomic_fetch_sub(&r->disk.copies_waiting, !x->compacts);
+    return is_smaller;
+}
+
+static int begin_with_room(struct replica *r, struct store_export *x, bool (*go_on)(void *), void *data)
+{
+    int err = begin(r, x, go_on, data);
+
+    for (bool helps = true; !err && helps && !fits_well(r, x) && can_history_help(r, x);) {
+        end(r, x);
+        helps = await_smaller(r, x, go_on, data);
+        err = begin(r, x, go_on, data);
+    }
+    return err;
 }
 
 int replica_export(struct replica *r, int fd, bool (*go_on)(void *data), void *data, struct store_export *out)
@@ -64,7 +108,7 @@ int replica_export(struct replica *r, int fd, bool (*go_on)(void *data), void *d
     int err;
 
     for (int i = 0; i < TRIES; i++) {
-        err = begin(r, out, go_on, data);
+        err = begin_with_room(r, out, go_on, data);
         if (err)
             break;
         err = make_room(fd, out);

@@ -75,7 +75,7 @@ static void begin(struct replica *r, uint32_t from)
         return;
     }
     log_info("replica", "%s: fetching the database of member %" PRIu32 " needed=%" PRIu64,
-             in->replaces ? "this database has to be replaced" : "too far behind for the log", from, in->needed);
+             in->replaces || in->mends ? "this database has to be replaced" : "too far behind for the log", from, in->needed);
     in->at = INSTALL_ASKING;
     ask_for_copy(r);
 }
@@ -85,13 +85,32 @@ void install_wanted(struct replica *r, uint32_t leader, uint64_t index)
 {
     struct install *in = &r->install;
 
-    in->needed = index;
-    if (in->at == INSTALL_IDLE && atomic_load(&r->applier.applied) >= index && !in->replaces) {
+    in->needed = in->mends && in->needed > index ? in->needed : index;
+    if (in->at == INSTALL_IDLE && atomic_load(&r->applier.applied) >= index && !in->replaces && !in->mends) {
         in->at = INSTALL_RELEASING;
         loop_wake(r); /* libraft cannot be called from within the guard's hook */
-    } else if (in->at == INSTALL_IDLE) {
-        begin(r, leader);
+    } else if (in->at == INSTALL_IDLE && !atomic_load(&r->applier.rewrites) && !atomic_load(&r->applier.discards)) {
+        begin(r, leader); /* else a later tick does: a rewrite uses the same file */
     }
+}
+
+static void end_mending(struct replica *r)
+{
+    if (r->id.is_reader)
+        return;
+    r->install.mends = r->install.replaces = false;
+    atomic_store(&r->applier.held, false);
+}
+
+void install_abandon(struct replica *r)
+{
+    struct install *in = &r->install;
+
+    assert(in->at <= INSTALL_FETCHING);
+    if (in->at != INSTALL_IDLE)
+        fetch_fini(&in->fetch, false);
+    in->at = INSTALL_IDLE;
+    end_mending(r);
 }
 
 /* ---- Verifying ----------------------------------------------------------------------------------------------------------- */
@@ -117,6 +136,8 @@ static void verified(uv_work_t *work, int status)
         err = QE_STALE; /* a newer message came meanwhile */
     if (!err) {
         atomic_store(&in->switched, false);
+        in->is_forced = in->replaces || in->mends || atomic_load(&r->applier.broken);
+        in->hides_changes = in->replaces || store_damage(r->store) == STORE_UNREADABLE;
         in->at = INSTALL_SWITCHING;
         err = applier_push(r, &(struct applier_item){.kind = APPLIER_SWITCH});
     }
@@ -187,7 +208,7 @@ static int switch_store(struct replica *r, struct buf *why)
     int err;
 
     store_position(r->store, &pos);
-    if (pos.applied >= in->fetch.what.applied && !in->replaces) {
+    if (in->is_forced ? !r->id.is_reader && pos.applied > in->fetch.what.applied : pos.applied >= in->fetch.what.applied) {
         store_stage_drop(r->dir.path, in->fetch.name);
         return 0; /* the log brought us farther meanwhile */
     }
@@ -209,7 +230,7 @@ static int switch_store(struct replica *r, struct buf *why)
         r->opt.locks(r->opt.data, NULL, 0, r->hooks->session(r));
     if (r->opt.leases_gone)
         r->opt.leases_gone(r->opt.data, NULL, 0);
-    err = in->replaces ? QE_STALE : tell_difference(r, before.rev);
+    err = in->hides_changes ? QE_STALE : tell_difference(r, before.rev);
     if (err == QE_STALE && r->opt.installed)
         r->opt.installed(r->opt.data, in->fetch.what.rev);
     else if (err && err != QE_STALE)
@@ -238,6 +259,26 @@ void install_switch(struct replica *r)
 
 /* ---- Answers and time ---------------------------------------------------------------------------------------------------- */
 
+/* A member cannot serve without the copy, so its own database makes room if that helps. */
+static void make_room(struct replica *r, int64_t bytes)
+{
+    const int64_t own = dir_database_bytes(r->dir.path);
+
+    if (r->id.is_reader || own == 0 || dir_free_bytes(r->dir.path, NULL) + own < bytes + INSTALL_SPARE_BYTES)
+        return;
+    log_warn("replica", "the copy does not fit beside the database in \"%s\": that one is removed first", r->dir.pin.name);
+    atomic_store(&r->applier.discards, true);
+    (void)applier_push(r, &(struct applier_item){.kind = APPLIER_UPKEEP});
+}
+
+/* The log of a member must not run out of room. */
+static bool leaves_room(struct replica *r)
+{
+    const int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+
+    return r->id.is_reader || free_bytes < 0 || free_bytes >= INSTALL_SPARE_BYTES;
+}
+
 static void take_info(struct replica *r, const Qfs__CopyInfo *m)
 {
     struct install *in = &r->install;
@@ -247,8 +288,16 @@ static void take_info(struct replica *r, const Qfs__CopyInfo *m)
         in->tries = 0; /* it is being made */
     if (err == QE_AGAIN)
         return;
+    if (!err && !r->id.is_reader && m->applied < in->needed)
+        err = QE_STALE;
+    if (!err && !leaves_room(r))
+        err = QE_DISKFULL;
+    if (err && in->fetch.copy)
+        thank(r);
     if (err) {
         give_up(r, "its copy", err);
+        if (err == QE_DISKFULL && !m->err)
+            make_room(r, (int64_t)m->bytes);
         return;
     }
     in->at = INSTALL_FETCHING;
@@ -351,7 +400,7 @@ static void ask_again(struct replica *r, uint32_t donor)
 /* A copy costs the member that makes it much, and there may be many readers with a full disk. */
 static bool may_fit(struct replica *r)
 {
-    const int64_t free_bytes = atomic_load(&r->free_bytes);
+    const int64_t free_bytes = atomic_load(&r->disk.free);
 
     return !r->id.is_reader || free_bytes < 0 || free_bytes >= r->install.wants_bytes;
 }
@@ -368,6 +417,7 @@ void install_tick(struct replica *r, int64_t now_ns)
         ask_again(r, donor);
     if (in->at == INSTALL_SWITCHING && atomic_load(&in->switched) && !member_failed(r)) {
         r->up->has_copy(r, in->fetch.what.applied);
+        end_mending(r);
         fetch_fini(&in->fetch, true);
         in->at = INSTALL_RELEASING;
     }

@@ -25,13 +25,15 @@ struct replica;
 
 enum {
     INSTALL_AGAIN_MS = 3000, /* nothing came for so long: ask again */
+    INSTALL_SPARE_BYTES = 16 << 20, /* stay free beside the copy */
     INSTALL_TRIES = 10       /* then from the beginning. Those without a way to any donor do not count */
 };
 
 struct install {
     enum install_at { INSTALL_IDLE, INSTALL_ASKING, INSTALL_FETCHING, INSTALL_VERIFYING, INSTALL_SWITCHING, INSTALL_RELEASING } at;
     uint64_t needed;        /* the index that the held message stands for */
-    bool replaces;          /* a reader's database is wrong: the copy takes its place, however far both are */
+    bool replaces;          /* the database may have shown wrong things: the copy takes its place, however far both are */
+    bool mends;             /* a member wants the copy although its log is whole: quorum/mend.h */
     uint32_t from;          /* whose database */
     struct fetch fetch;     /* from ASKING to SWITCHING */
     uint64_t tickets;       /* given out */
@@ -41,6 +43,7 @@ struct install {
     _Atomic bool is_needed; /* the log alone cannot bring this member up, also between two tries */
     _Atomic int failure;    /* why the last try has failed, while is_needed; or 0 */
     int64_t wants_bytes;    /* of the last copy, if that did not fit on our disk; else 0 */
+    bool is_forced, hides_changes; /* SWITCHING: also if ours is as far; what has changed is not known */
     uv_work_t work;         /* VERIFYING */
     int err;                /* of verifying */
     struct buf why;         /* of verifying */
@@ -51,6 +54,7 @@ void install_wanted(struct replica *r, uint32_t leader, uint64_t index); /* the 
 bool install_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len); /* false: not ours */
 void install_arriving(struct replica *r, uint32_t from); /* more of an unfinished message has come from that member */
 void install_moved(struct replica *r); /* the way to the donor is another one: what was under way is lost */
+void install_abandon(struct replica *r); /* ends a try of `mends`, before all pieces have come */
 void install_tick(struct replica *r, int64_t now_ns);
 void install_switch(struct replica *r); /* the store thread, in the order of its queue */
 void install_fini(struct replica *r);

@@ -82,7 +82,7 @@ void forward_tick(struct replica *r, int64_t now_ns)
 /* ---- Sending ------------------------------------------------------------------------------------------------------------- */
 
 struct frame_in_making {
-    uint32_t len[MEMBER_BATCH_COMMANDS];
+    uint32_t len[MEMBER_BATCH_COMMANDS], left_ms[MEMBER_BATCH_COMMANDS];
     size_t n;
     struct buf payload;
     struct request_list taken;
@@ -110,6 +110,13 @@ static bool window_has_room(const struct submit *s, const struct frame_in_making
     return sent + req->priv.command.bytes.len <= SUBMIT_WINDOW_BYTES && req->priv.command.seq < oldest->priv.command.seq + SUBMIT_WINDOW_COMMANDS;
 }
 
+static uint32_t left_ms(const struct replica_request *req)
+{
+    const int64_t left = req->priv.deadline_ns ? (req->priv.deadline_ns - clock_boottime_ns()) / 1000000 + 1 : INT64_MAX;
+
+    return left > UINT32_MAX ? 0 : left < 1 ? 1 : (uint32_t)left;
+}
+
 /* Takes what waits into one frame, at most as much as one entry holds. */
 static int take_frame(struct submit *s, struct frame_in_making *f)
 {
@@ -131,6 +138,7 @@ static int take_frame(struct submit *s, struct frame_in_making *f)
             break;
         submit_take(s);
         request_push(&f->taken, req);
+        f->left_ms[f->n] = left_ms(req);
         f->len[f->n++] = (uint32_t)len;
         f->oldest = f->oldest ? f->oldest : first_not_refused(req);
     }
@@ -147,7 +155,8 @@ static bool send_frame(struct replica *r, struct frame_in_making *f)
     forward.term = s->term;
     forward.stream = s->stream;
     forward.first = s->position;
-    forward.n_len = f->n;
+    forward.n_len = forward.n_left_ms = f->n;
+    forward.left_ms = f->left_ms;
     forward.len = f->len;
     m.kind_case = QFS__PEER_MESSAGE__KIND_FORWARD;
     m.forward = &forward;

@@ -118,6 +118,24 @@ void serve_on_demand(struct replica *r, bool locks)
         serve_begin(r);
 }
 
+/* Any thread. */
+static void nudged_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    (void)err, (void)rev, (void)ino; /* the caller asks again while it needs one */
+    atomic_store(&((struct replica *)req->data)->serve.nudging, false);
+}
+
+void serve_nudge(struct replica *r)
+{
+    const struct store_op op = {.kind = STORE_OP_RESERVE};
+    const struct store_command cmd = {.comm = "quorumfs", .ops = &op, .n_ops = 1};
+
+    if (!submit_in_session(r) || atomic_load(&r->stopping) || atomic_exchange(&r->serve.nudging, true))
+        return;
+    r->serve.nudge = (struct replica_request){.data = r, .cb = nudged_cb};
+    submit_internal(r, &r->serve.nudge, &cmd);
+}
+
 void serve_introduced(struct replica *r)
 {
     pthread_mutex_lock(&r->serve.lock);

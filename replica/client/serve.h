@@ -29,6 +29,8 @@ struct serve {
     _Atomic unsigned taken;         /* so often its older session had locks */
     _Atomic bool refused;           /* the leader has no room for it just now: it is asked again after a while */
     _Atomic bool no_room;           /* that was the last answer; set under `lock` */
+    struct replica_request nudge;   /* under way while `nudging` */
+    _Atomic bool nudging;
     int64_t asked_ns;               /* raft loop: when it last was */
 };
 
@@ -36,6 +38,7 @@ void serve_init(struct replica *r);
 void serve_fini(struct replica *r);
 void serve_begin(struct replica *r);             /* asks; any thread */
 void serve_on_demand(struct replica *r, bool locks); /* a reader has queued a command, perhaps for a lock; any thread */
+void serve_nudge(struct replica *r);             /* submits a command that changes next to nothing; the loop */
 void serve_introduced(struct replica *r);        /* the loop: the start need not wait any longer */
 void serve_tick(struct replica *r, int64_t now_ns); /* raft loop: what was refused is asked again */
 void serve_note(struct replica *r, int err);     /* ino.c: numbers have come, or will not */

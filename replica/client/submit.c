@@ -37,11 +37,72 @@ void submit_fini(struct replica *r)
 }
 
 /* Calls back. The caller may reuse or free the request in its callback, so nothing is touched afterwards. */
-static void answer(struct replica *r, struct replica_request *req, int err, int64_t rev, uint64_t ino)
+static void call_back(struct replica *r, struct replica_request *req, int err, int64_t rev, uint64_t ino)
 {
     hist_add(&r->commit_time, clock_boottime_ns() - req->priv.submitted_ns);
     buf_fini(&req->priv.command.bytes);
     req->cb(req, err, rev, ino);
+}
+
+/* Gives a command its numbers, and queues it. Under the lock, so that the queue is in the order of the numbers. */
+static void enqueue(struct submit *s, struct replica_request *req)
+{
+    const struct replica_request *oldest = s->proposed.head ? s->proposed.head : s->waiting.head;
+    struct buf *bytes = &req->priv.command.bytes;
+
+    if (req->priv.command.flags & SUBMIT_SESSION) {
+        req->priv.command.seq = s->nonce;
+        invariant(store_command_number(bytes, 0, s->nonce, 0) == 0);
+        request_push_front(&s->waiting, req);
+    } else {
+        const uint64_t seq = req->priv.command.seq = ++s->next_seq;
+
+        invariant(store_command_number(bytes, s->session, seq, s->session ? (oldest ? oldest->priv.command.seq : seq) - 1 : 0) == 0);
+        req->priv.command.flags |= s->session ? 0 : SUBMIT_EARLY;
+        request_push(&s->waiting, req);
+    }
+    s->waiting_bytes += bytes->len;
+}
+
+/* Queues the held commands that may go now. Under the lock. Returns whether there were any. */
+static bool release(struct submit *s, bool flushes, struct request_list *gone)
+{
+    struct request_list dropped = {0};
+    struct replica_request *req;
+    bool any = false;
+
+    for (; (req = share_next(&s->share, flushes, &dropped)) != NULL; any = true)
+        enqueue(s, req);
+    while ((req = request_pop(&dropped)) != NULL) {
+        submit_leave(s);
+        request_push(gone, req);
+    }
+    return any;
+}
+
+static void end_gone(struct replica *r, struct request_list *gone)
+{
+    for (struct replica_request *req; (req = request_pop(gone)) != NULL;)
+        call_back(r, req, QE_TIMEDOUT, 0, 0);
+}
+
+/* The end of a heavy command lets the next one go. */
+static void answer(struct replica *r, struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    struct submit *s = &r->submit;
+    struct request_list gone = {0};
+    bool wake = false;
+
+    if (req->priv.command.began_ns) {
+        pthread_mutex_lock(&s->lock);
+        share_done(&s->share, req);
+        wake = release(s, false, &gone);
+        pthread_mutex_unlock(&s->lock);
+    }
+    call_back(r, req, err, rev, ino);
+    end_gone(r, &gone);
+    if (wake)
+        loop_wake(r);
 }
 
 /* What was ever sent may be in a log, so "it will not take effect" is no answer to it. */
@@ -73,7 +134,8 @@ static int refusal(struct replica *r, unsigned flags)
         return QE_IO; /* nobody knows whose state is right */
     if (!(flags & SUBMIT_INTERNAL) && atomic_load(&r->dir_removed))
         return QE_IO;
-    if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && (atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room)))
+    if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) &&
+        (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room) || atomic_load(&r->serve.no_room)))
         return QE_DISKFULL;
     if (s->read_only)
         return QE_ROFS;
@@ -84,67 +146,90 @@ static int refusal(struct replica *r, unsigned flags)
     return s->waiting_bytes > MEMBER_WAITING_BYTES ? QE_NOMEM : 0;
 }
 
-/* Stamps, encodes and queues a command. Under the lock, so that the queue is in the order of the numbers. */
-static int enqueue(struct replica *r, struct replica_request *req, const struct store_command *cmd)
+/* Encodes the command without its numbers, and leaves room for them and for a session that comes later. */
+static int encode(struct replica *r, struct replica_request *req, const struct store_command *cmd)
 {
-    struct submit *s = &r->submit;
-    struct store_command c = *cmd;
-    const struct replica_request *oldest = s->proposed.head ? s->proposed.head : s->waiting.head;
-    bool session = req->priv.command.flags & SUBMIT_SESSION;
     struct buf *bytes = &req->priv.command.bytes;
+    struct store_command c = *cmd;
     struct utsname machine;
-    int err = refusal(r, req->priv.command.flags);
+    int err;
 
-    if (err)
-        return err;
-    c.seq = req->priv.command.seq = session ? s->nonce : s->next_seq + 1;
-    c.session = session ? 0 : s->session;
-    c.acked = session || !s->session ? 0 : (oldest ? oldest->priv.command.seq : c.seq) - 1;
+    c.seq = c.session = c.acked = 0;
     c.member = r->id.member_id;
     c.author.name[STORE_AUTHOR_HOST] = uname(&machine) ? NULL : machine.nodename;
     c.author.name[STORE_AUTHOR_ROLE] = r->id.is_reader ? "reader" : "member";
     c.time_ns = cmd->time_ns ? cmd->time_ns : clock_realtime_ns();
     err = store_command_encode(&c, bytes);
-    if (!err && !session && !s->session) {
-        req->priv.command.flags |= SUBMIT_EARLY;
-        err = buf_reserve(bytes, STORE_SESSION_BYTES);
-    }
-    if (!err && bytes->len > SUBMIT_COMMAND_BYTES)
-        err = QE_FBIG; /* it could not be sent, and nothing after it */
-    if (err)
-        return err;
-    if (!session)
-        s->next_seq = c.seq;
-    if (session)
-        request_push_front(&s->waiting, req);
-    else
-        request_push(&s->waiting, req);
-    s->waiting_bytes += bytes->len;
+    if (!err)
+        err = buf_reserve(bytes, STORE_NUMBERS_BYTES);
+    return !err && bytes->len + STORE_NUMBERS_BYTES > SUBMIT_COMMAND_BYTES ? QE_FBIG : err; /* it could not be sent, and nothing after it */
+}
+
+/* Under the lock. */
+static int admit(struct replica *r, struct replica_request *req, const struct store_command *cmd, struct request_list *gone)
+{
+    struct submit *s = &r->submit;
+    const bool is_heavy = req->priv.command.share.weight > 0;
+    const int err = refusal(r, req->priv.command.flags);
+
+    if (err || (is_heavy && s->share.held_bytes > MEMBER_WAITING_BYTES))
+        return err ? err : QE_NOMEM;
     s->n_waiting++;
+    if (share_must_flush(&s->share, req, cmd))
+        (void)release(s, true, gone);
+    if (is_heavy) {
+        share_hold(&s->share, req);
+        (void)release(s, false, gone);
+    } else {
+        enqueue(s, req);
+    }
     return 0;
 }
 
-static void submit_flags(struct replica *r, struct replica_request *req, const struct store_command *cmd, unsigned flags)
+static void submit_as(struct replica *r, struct replica_request *req, const struct store_command *cmd, unsigned flags, const struct replica_share *share)
 {
     struct submit *s = &r->submit;
     const bool locks = cmd->n_ops == 1 && cmd->ops[0].kind == STORE_OP_LOCK;
-    bool wake;
+    struct request_list gone = {0};
+    bool wake = false;
     int err;
 
     request_begin(req, flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) ? 0 : r->opt.timeout_ms);
     if (cmd->n_ops == 1 && store_op_gives_up(&cmd->ops[0]))
         flags |= SUBMIT_GIVES_UP;
     req->priv.command.flags = flags;
-    pthread_mutex_lock(&s->lock);
-    err = enqueue(r, req, cmd);
-    wake = !err && !s->busy;
-    pthread_mutex_unlock(&s->lock);
+    share_describe(req, cmd, share);
+    err = encode(r, req, cmd);
+    if (!err) {
+        pthread_mutex_lock(&s->lock);
+        err = admit(r, req, cmd, &gone);
+        wake = !err && !s->busy;
+        pthread_mutex_unlock(&s->lock);
+    }
     if (err)
-        answer(r, req, err, 0, 0);
+        call_back(r, req, err, 0, 0);
     else if (wake)
         loop_wake(r);
+    end_gone(r, &gone);
     if (!err && r->id.is_reader)
         serve_on_demand(r, locks);
+}
+
+static void submit_flags(struct replica *r, struct replica_request *req, const struct store_command *cmd, unsigned flags)
+{
+    submit_as(r, req, cmd, flags, &(struct replica_share){.weight = 0});
+}
+
+/* The parts of a staged transaction must not pass each other. */
+void replica_submit_shared(struct replica *r, struct replica_request *req, const struct store_command *cmd, const struct replica_share *share)
+{
+    struct replica_share how = *share;
+
+    if (how.weight < REPLICA_WEIGHT_LIGHT)
+        how.weight = cmd->n_ops && cmd->ops[0].kind == STORE_OP_STAGE ? REPLICA_WEIGHT_LIGHT : 0;
+    if (how.weight > REPLICA_WEIGHT_AT_ONCE)
+        how.weight = REPLICA_WEIGHT_AT_ONCE;
+    submit_as(r, req, cmd, how.is_patient ? SUBMIT_PATIENT : 0, &how);
 }
 
 void submit_internal(struct replica *r, struct replica_request *req, const struct store_command *cmd)
@@ -163,12 +248,7 @@ void replica_submit(struct replica *r, struct replica_request *req, const struct
     submit_flags(r, req, cmd, 0);
 }
 
-void replica_submit_patiently(struct replica *r, struct replica_request *req, const struct store_command *cmd)
-{
-    submit_flags(r, req, cmd, SUBMIT_PATIENT);
-}
-
-/* Another leader's disk is not known here: it will say so itself. */
+/* Another leader with a full disk hands over, or says so itself. */
 int replica_writable(struct replica *r)
 {
     bool leads = atomic_load(&r->role) == RAFT_LEADER;
@@ -181,7 +261,8 @@ int replica_writable(struct replica *r)
         return QE_ROFS;
     if (atomic_load(&r->submit.displaced))
         return QE_STALE;
-    if ((leads && atomic_load(&r->disk_full)) || atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
+    if ((leads && (atomic_load(&r->disk_full) || atomic_load(&r->applier.needs_room))) || atomic_load(&r->disk.majority_is_full) ||
+        atomic_load(&r->disk_paused) || atomic_load(&r->serve.no_room))
         return QE_DISKFULL;
     return atomic_load(&r->submit.leaderless) || (!r->id.is_reader && !submit_in_session(r)) ? QE_TIMEDOUT : 0;
 }
@@ -284,11 +365,15 @@ void submit_drop(struct submit *s, struct request_list *list, struct replica_req
 {
     size_t *bytes = list == &s->waiting ? &s->waiting_bytes : &s->proposed_bytes;
 
+    submit_leave(s);
+    if (list == &s->share.held) {
+        share_drop(&s->share, req);
+        return;
+    }
     assert(list == &s->waiting || list == &s->proposed);
     assert(*bytes >= req->priv.command.bytes.len);
     request_unlink(list, req);
     *bytes -= req->priv.command.bytes.len;
-    submit_leave(s);
 }
 
 /* The commands that have waited for the session get it. Each has room for that. */
@@ -302,16 +387,19 @@ static void take_session(struct submit *s, uint64_t session)
             continue;
         req->priv.command.flags &= ~(unsigned)SUBMIT_EARLY;
         s->waiting_bytes -= bytes->len;
-        invariant(store_command_set_session(bytes, session) == 0);
+        invariant(store_command_number(bytes, session, 0, 0) == 0);
         s->waiting_bytes += bytes->len;
     }
 }
 
-static int error_of(const struct store_result *result)
+/* A leader leaves a command out if it has no room, or if the command's time is over. */
+static int error_of(const struct replica_request *req, const struct store_result *result)
 {
     if (FAILPOINT("replica.submit.overtaken_is_stale"))
         return result->err;
-    return result->late == STORE_LEFT_OUT ? QE_DISKFULL : result->late == STORE_FORGOTTEN ? QE_TIMEDOUT : result->err;
+    if (result->late == STORE_FORGOTTEN || (result->late && request_is_late(req, clock_boottime_ns())))
+        return QE_TIMEDOUT;
+    return result->late || result->err == QE_NOROOM ? QE_DISKFULL : result->err;
 }
 
 static void take_result(struct replica *r, const struct store_result *result)
@@ -333,7 +421,7 @@ static void take_result(struct replica *r, const struct store_result *result)
     }
     pthread_mutex_unlock(&s->lock);
     if (req)
-        answer(r, req, error_of(result), result->rev, result->ino);
+        answer(r, req, error_of(req, result), result->rev, result->ino);
     if (wake)
         loop_wake(r);
 }
@@ -370,10 +458,10 @@ void submit_result(struct replica *r, const struct store_result *result)
 void submit_expire(struct replica *r, int64_t now_ns, bool all)
 {
     struct submit *s = &r->submit;
-    struct request_list late = {0}, *lists[] = {&s->proposed, &s->waiting};
+    struct request_list late = {0}, *lists[] = {&s->proposed, &s->waiting, &s->share.held};
 
     pthread_mutex_lock(&s->lock);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) {
         for (struct replica_request *req = lists[i]->head, *next; req; req = next) {
             next = req->priv.next;
             if (!request_is_late(req, now_ns) && (!all || req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)))
@@ -397,6 +485,15 @@ void submit_refuse(struct replica *r, int err, bool all)
         request_join(&waiting, &s->waiting);
         request_join(&proposed, &s->proposed);
         s->waiting_bytes = s->proposed_bytes = 0;
+    }
+    for (struct replica_request *req = s->share.held.head, *next; req; req = next) {
+        next = req->priv.next;
+        if (!all && !req->priv.command.share.is_unordered)
+            continue;
+        submit_drop(s, &s->share.held, req);
+        request_push(&waiting, req);
+    }
+    if (all) {
         s->n_waiting = 0;
         pthread_cond_broadcast(&s->empty);
     }

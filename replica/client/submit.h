@@ -1,5 +1,7 @@
 /* submit: the way of a command from replica_submit to its answer.
  *
+ *   held      only a heavy one, until its turn (share.h); it has no number yet
+ *      v
  *   waiting   stamped, encoded; nobody else knows of it (unless it was sent before: SUBMIT_SENT)
  *      |  on the leader: propose_pump puts what waits into an entry, one entry in flight (propose.c)
  *      |  elsewhere: forward_pump sends it to the leader, in a stream (forward.c)
@@ -24,6 +26,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replica/client/share.h"
 #include "replica/net/peer.pb-c.h"
 #include "replica/replica.h"
 #include "replica/common/request.h"
@@ -51,7 +54,8 @@ struct submit {
     /* Under `lock`. */
     struct request_list waiting;  /* in order of seq */
     struct request_list proposed; /* in order of seq; all before `waiting` */
-    uint64_t n_waiting;          /* in both lists */
+    struct share share;
+    uint64_t n_waiting;          /* in both lists, or held */
     size_t waiting_bytes;        /* of commands in `waiting` */
     size_t proposed_bytes;       /* of commands in `proposed` */
     uint64_t session;            /* ours, 0 before there is one */

@@ -18,7 +18,7 @@ struct member_hooks {
     void (*lives_anew)(struct replica *r, struct store_reader *reader); /* after an install */
     void (*state)(struct replica *r, uint64_t index, int64_t rev, uint64_t hash);
     void (*compact)(struct replica *r); /* it is time to look at how much history there is */
-    int (*wipe)(struct replica *r, uint64_t index); /* as wipe_database */
+    int (*rewrite)(struct replica *r, uint64_t wipe); /* as rewrite_database */
 
     /* On the loop of a member. As peer_send, to a member or to a reader. */
     int (*send)(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,

@@ -112,6 +112,16 @@ int member_table_load(struct member_table *t, struct store_reader *reader)
     return 0;
 }
 
+size_t member_table_count(struct member_table *t)
+{
+    size_t n;
+
+    pthread_mutex_lock(&t->lock);
+    n = t->n;
+    pthread_mutex_unlock(&t->lock);
+    return n;
+}
+
 bool member_table_has_key(struct member_table *t, const uint8_t key[STORE_KEY_SIZE])
 {
     bool found = false;

@@ -46,6 +46,7 @@ int member_table_load(struct member_table *t, struct store_reader *reader);
  * interfaces" is all that it says. */
 const char *member_address(const char *listen, const char *advertise);
 
+size_t member_table_count(struct member_table *t);
 bool member_table_get(struct member_table *t, uint32_t id, struct member_row *out); /* false: unknown or removed */
 /* Where it listens. False: unknown, removed, or without a network. */
 bool member_table_address(struct member_table *t, uint32_t id, char *out, size_t size);

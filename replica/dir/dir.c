@@ -127,6 +127,11 @@ static int64_t taken(const char *path, const char *end)
     return sum;
 }
 
+int64_t dir_database_bytes(const char *path)
+{
+    return taken(path, ".db") + taken(path, "-wal");
+}
+
 int64_t dir_passing_bytes(const char *path)
 {
     char *raft = dir_join(path, "raft");

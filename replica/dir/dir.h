@@ -8,7 +8,7 @@
  *   member.pem      the key of this member, and the certificates of it (keys.h)
  *   recent.0, .1    a reader's newest entries (fleet/recent.h). A reader has no log and no ballast
  *   parent          who has fed a reader last, and whom else it has met (fleet/contacts.h)
- *   members         what a reader knows of them without its database (fleet/blank.c)
+ *   members         what a machine knows of them without its database (fleet/blank.c)
  *   seen            when a member has last heard of each reader (fleet/seen.h)
  *   next/           a reader's directory for another cluster (successor.h)
  *   urls            where clients reach the other members (quorum/known.h)
@@ -36,6 +36,8 @@
 /* A copy that was made while the member wrote has a database that is ahead of its log. */
 #define DIR_REMEDY_COPY "if this is a copy that was made while quorumfs ran, take its \"raft\" directory away and make a new cluster of it with init NEWDIR --from; else " \
     DIR_REMEDY
+/* For the database of a cluster of one. */
+#define DIR_REMEDY_BACKUP "see \"Restore a backup\" in quorumfs(7)"
 /* What to do about a full disk. */
 #define DIR_REMEDY_ROOM "make room there and mount again"
 
@@ -107,6 +109,7 @@ bool dir_ballast_release(const struct dir *d); /* false: there was none */
 
 int64_t dir_free_bytes(const char *path, int64_t *size); /* for an ordinary user; -1 when it cannot be known. `size` (or NULL): of the disk */
 int64_t dir_passing_bytes(const char *path); /* taken by what grows and shrinks by itself: the log, SQLite's WAL, the ballast */
+int64_t dir_database_bytes(const char *path); /* taken by databases and their WALs */
 int dir_sync(const char *path);           /* fsync of a directory: 0, QE_IO */
 int dir_write_file(const char *dir, const char *name, const void *data, size_t len, struct buf *why); /* atomically, durably */
 void dir_remove_file(const char *dir, const char *name); /* if it is there */

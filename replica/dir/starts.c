@@ -93,7 +93,16 @@ int starts_begin(struct starts *s, const struct dir *d, struct buf *why)
     s->incarnation++;
     if (getrandom(&s->run, sizeof s->run, 0) != sizeof s->run || s->run == 0)
         s->run = 1;
-    return save(s, d, why);
+    s->is_unsaved = true;
+    return starts_finish(s, d, why);
+}
+
+int starts_finish(struct starts *s, const struct dir *d, struct buf *why)
+{
+    const int err = s->is_unsaved ? save(s, d, why) : 0;
+
+    s->is_unsaved = err != 0;
+    return err;
 }
 
 int starts_unfit(struct starts *s, const struct dir *d, const char *why)

@@ -24,6 +24,7 @@ struct start_seen {
 
 struct starts {
     uint64_t incarnation, run; /* of this start */
+    bool is_unsaved;           /* the file does not have them yet */
     char unfit[STARTS_UNFIT_SIZE]; /* "": it may be started */
     struct start_seen seen[STARTS_MAX];
     unsigned n_seen;
@@ -32,6 +33,8 @@ struct starts {
 /* Reads the file, raises our own number, writes it. A missing file begins at 1. QE_STALE unfit,
  * QE_CORRUPT, QE_DISKFULL, QE_IO with a sentence. */
 int starts_begin(struct starts *s, const struct dir *d, struct buf *why);
+/* Writes the file if starts_begin could not. Until then nobody may hear of this start. */
+int starts_finish(struct starts *s, const struct dir *d, struct buf *why);
 /* No start from now on: `why` is told each time. Blocks for the time of a write. */
 int starts_unfit(struct starts *s, const struct dir *d, const char *why);
 /* Both are 0 for a member that was never seen. */

@@ -11,7 +11,7 @@
  *   recent.c       a reader: the newest entries, for its children
  *   contacts.c     a reader: whom it calls after a start
  *   port.c         a reader: listens for children
- *   blank.c        a reader: starts although its database is damaged
+ *   blank.c        a machine starts although its database is damaged
  *
  * All belongs to the loop, unless a field says otherwise. */
 #ifndef QFS_REPLICA_FLEET_H
@@ -97,7 +97,6 @@ struct fleet_reader {
     unsigned failures;            /* of install.c, at the last look */
     struct contacts contacts;
     char seeds[REPLICA_SEEDS_SIZE];
-    int64_t prepare_ns;   /* when to call blank_prepare again; 0: it has worked */
     int64_t successor_ns; /* when it last looked for one */
     struct fleet_port port;
     struct relay_point points[FLEET_POINTS]; /* under fleet.lock: its own, as a ring */
@@ -105,6 +104,8 @@ struct fleet_reader {
 };
 
 struct fleet {
+    bool told_foreign; /* the log has said that a member belongs to another cluster */
+    int64_t note_ns;   /* when to call blank_note again; 0: it has worked */
     bool open;
     struct relay relay;
     struct relay_link *links; /* owned */
@@ -186,9 +187,14 @@ void reports_fini(struct replica *r);
 void port_open(struct replica *r, unsigned places);
 void port_beat(struct replica *r, int64_t now_ns);
 
-bool blank_prepare(struct replica *r); /* notes what blank_make needs. False: it cannot now */
-/* Replaces the database, which is not open. `why` says what is wrong with it, and gets a sentence.
- */
+void blank_note(struct replica *r); /* writes down what a blank database needs */
+void blank_tick(struct replica *r, int64_t now_ns);
+/* A member opens a blank database beside its own, which has failed with `cause` and `why`. Returns
+ * `cause` if it knows no other member. */
+int blank_open(struct replica *r, const struct store_options *options, int cause, struct buf *why);
+void blank_times(struct replica *r, unsigned *election_ms, unsigned *heartbeat_ms); /* if known */
+/* A reader replaces its database, which is not open. `why` says what is wrong with it, and gets a
+ * sentence. */
 int blank_make(struct replica *r, struct buf *why);
 unsigned blank_kind(struct replica *r); /* enum store_invite_kind of a reader that is blank */
 

@@ -11,7 +11,6 @@
 #include "store/base/log.h"
 
 enum { PLACES = 16 };
-static const int64_t PREPARE_AGAIN_NS = 10000000000;
 static const int64_t SUCCESSOR_NS = 1000000000;
 static const int64_t WAYLESS_NS = 3000000000; /* at least; then requests fail at once */
 
@@ -139,6 +138,19 @@ static void note_way(struct replica *r, int64_t now_ns)
     serve_introduced(r);
 }
 
+/* A write has to fit on this reader, too. */
+static void note_room(struct replica *r)
+{
+    const uint64_t of_members = r->fleet.relay.news.writable - 1;
+    const int64_t free_bytes = atomic_load(&r->disk.free);
+    const struct disk_room own = {
+        .ceiling = free_bytes < 0 ? DISK_PLENTY : free_bytes + atomic_load(&r->disk.reusable),
+        .most = free_bytes < 0 ? DISK_PLENTY : free_bytes};
+    const int64_t here = disk_writable(&own, 0);
+
+    atomic_store(&r->disk.writable, of_members < (uint64_t)here ? (int64_t)of_members : here);
+}
+
 static void publish(struct replica *r)
 {
     const struct relay *n = &r->fleet.relay;
@@ -211,6 +223,7 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
         log_error("relay", "the disk of \"%s\" is full: no changes are taken until there is room",
                   r->dir.pin.name);
     sockets_tick(r, now_ns);
+    note_room(r);
     compare_state(r);
     mend(r);
     if (f->reader.failures != r->install.failures && !r->install.wants_bytes)
@@ -222,8 +235,7 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
     note_contacts(r);
     port_beat(r, now_ns);
     look_for_successor(r, now_ns);
-    if (f->reader.prepare_ns && now_ns >= f->reader.prepare_ns) /* the disk was full */
-        f->reader.prepare_ns = blank_prepare(r) ? 0 : now_ns + PREPARE_AGAIN_NS;
+    blank_tick(r, now_ns);
 }
 
 void fleet_reader_members_changed(struct replica *r)
@@ -233,7 +245,7 @@ void fleet_reader_members_changed(struct replica *r)
     int64_t next_id;
     size_t n;
 
-    r->fleet.reader.prepare_ns = blank_prepare(r) ? 0 : clock_boottime_ns() + PREPARE_AGAIN_NS;
+    blank_note(r);
     if (!store_is_blank(r->store) && fleet_table_removed(&r->readers, r->id.member_id))
         member_fail_removed(r, 0, "this reader was removed from the cluster");
     if (member_table_copy(&r->members, &rows, &n, &next_id))
@@ -276,6 +288,7 @@ int fleet_reader_open(struct replica *r, const struct store_position *at, struct
     if (places > 0)
         port_open(r, places);
     mend(r);
+    note_room(r);
     publish(r);
     show(r, f->reader.way_ns);
     return 0;

@@ -122,6 +122,7 @@ void sockets_close(void *data, struct relay_link *l)
 static void note_failure(const struct relay_link *l, const char *why)
 {
     struct fleet *f = &l->r->fleet;
+    const bool is_foreign = strstr(why, "another cluster") != NULL;
     char who[24] = "a member";
 
     if (!l->is_member && l != f->relay.parent.link && *f->said)
@@ -134,6 +135,9 @@ static void note_failure(const struct relay_link *l, const char *why)
             *c = '?';
     if (l == f->relay.parent.link)
         log_warn("relay", "the parent is lost: %s", f->said);
+    else if (is_foreign && !f->told_foreign)
+        log_warn("relay", "%s", f->said);
+    f->told_foreign = f->told_foreign || is_foreign;
 }
 
 static void end(struct relay_link *l, const char *why)

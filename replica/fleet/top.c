@@ -171,7 +171,8 @@ void top_step(struct replica *r)
                                         atomic_load(&r->submit.leaderless) ? 0 : r->submit.leader,
                                     .term = guard_term(&r->guard),
                                     .upto = raft_last_applied(&r->raft),
-                                    .point = f->top.agreed};
+                                    .point = f->top.agreed,
+                                    .writable = (uint64_t)replica_room(r) + 1};
     const bool has_more = news.upto > f->relay.upto;
 
     if (!f->open)

@@ -119,7 +119,7 @@ static int check_snapshot(struct guard *g, const struct raft_snapshot *s)
         buf_printf(&g->why, "the snapshot at index %llu in \"raft\" is damaged; " DIR_REMEDY, s->index);
         return RAFT_CORRUPT;
     }
-    if (g->store.applied >= s->index)
+    if (g->store.applied >= s->index || g->awaits_store)
         return 0;
     buf_printf(&g->why,
                "the database is at log index %" PRIu64 ", but the log in \"raft\" was cut at %llu: the database is older than the "

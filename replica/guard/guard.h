@@ -88,6 +88,7 @@ struct guard {
     struct store_position store;       /* where the database is, for the comparison at start */
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE]; /* whose entries the log may hold */
     bool may_be_empty;                 /* this member is new to its cluster: its log comes from others */
+    bool awaits_store;                 /* nothing is applied until another database has come, so this one may be older than the log */
     unsigned off;                      /* tests only: enum guard_rule that are switched off */
     unsigned message_entries;          /* GUARD_MESSAGE_ENTRIES, or a test's */
     struct raft_io saved;              /* raft_uv's own functions */

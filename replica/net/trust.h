@@ -46,7 +46,7 @@ struct trust_table { /* borrowed */
 };
 
 #define TRUST_OTHER_CLUSTER \
-    "it belongs to another cluster: the list of --cluster, the token and the settings must be alike on all members, as must the key file and the user"
+    "it belongs to another cluster: after a restore, join anew; with --cluster, the list, token, settings, key file and user must be alike on all members"
 
 enum trust { TRUST_NONE, TRUST_REMOVED /* it was a member once */, TRUST_GUEST, TRUST_MEMBER };
 /* `text` gets a sentence about the other side for those that are not let in. */

@@ -187,6 +187,8 @@ static enum inbox_verdict append(struct inboxes *in, struct inbox *box, const Qf
             inbox_lose(in, box);
             return INBOX_MALFORMED;
         }
+        if (f->n_left_ms == f->n_len && f->left_ms[i])
+            c->deadline_ns = in->now_ns + f->left_ms[i] * INT64_C(1000000);
         push(in, box, c);
         box->next++;
     }

@@ -34,6 +34,7 @@ struct inbox_command {
     uint32_t member;     /* whose */
     uint64_t seq;        /* its number in its session; of a SESSION its nonce */
     bool internal;       /* the member's own need, or it gives something up: passes while the disk is nearly full */
+    int64_t deadline_ns; /* then its caller stops waiting; 0: never */
     bool alone;          /* must have an entry of its own */
     size_t len;
     uint8_t bytes[];
@@ -58,6 +59,7 @@ struct inbox_ring { /* inboxes that have commands */
 
 struct inboxes {
     uint64_t term;       /* of our leadership; 0: we do not lead */
+    int64_t now_ns;      /* the caller of inbox_take sets it */
     struct inbox *all;   /* owned; a hash by sender */
     struct inbox_ring members, readers;
     struct inbox *empty; /* the one that has been idle for longest comes first */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "replica/member.h"
+#include "store/base/clock.h"
 #include "store/base/log.h"
 
 static void say_restart(struct replica *r, uint32_t to, uint64_t term, uint64_t stream)
@@ -43,6 +44,7 @@ static void tell_newest(struct replica *r, uint32_t to, const Qfs__Forward *f)
 static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
                        const uint8_t *payload, size_t len)
 {
+    r->inboxes.now_ns = clock_boottime_ns();
     switch (inbox_take(&r->inboxes, from, !is_member(r, from), f, payload, len)) {
     case INBOX_TAKEN:
         propose_pump(r);

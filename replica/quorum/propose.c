@@ -7,8 +7,10 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
+enum { LATE_TICKS = 2 }; /* so long after its deadline a member has answered its caller */
+
 struct batch { /* an entry in the making */
-    struct store_bytes cmds[MEMBER_BATCH_COMMANDS];
+    struct store_bytes cmds[1 + MEMBER_BATCH_COMMANDS]; /* the first is for what the disks allow */
     size_t n, bytes;
     struct request_list own;           /* taken from `waiting` */
     struct request_list refused;       /* taken, and not to be proposed */
@@ -24,7 +26,7 @@ static bool fits(const struct batch *b, size_t len, bool alone)
 
 static void add(struct batch *b, const void *data, size_t len, bool alone)
 {
-    b->cmds[b->n++] = (struct store_bytes){data, len};
+    b->cmds[++b->n] = (struct store_bytes){data, len};
     b->bytes += len;
     b->closed = b->closed || alone;
 }
@@ -45,7 +47,7 @@ static bool take_own(struct replica *r, struct batch *b)
         return false;
     }
     submit_take(s);
-    if (!room_admits(r, flags & (SUBMIT_GIVES_UP | SUBMIT_INTERNAL))) {
+    if (!room_admits(r, flags & (SUBMIT_GIVES_UP | SUBMIT_INTERNAL), req->priv.command.bytes.len)) {
         submit_leave(s);
         request_push(&b->refused, req);
         return true;
@@ -63,7 +65,11 @@ static bool take_of(struct replica *r, struct batch *b, struct inbox_ring *ring)
     if (!fits(b, c->len, c->alone))
         return false;
     inbox_pop(&r->inboxes, ring->first);
-    if (!room_admits(r, c->internal)) {
+    if (c->deadline_ns && c->deadline_ns + LATE_TICKS * r->heartbeat_ns < clock_boottime_ns()) {
+        free(c);
+        return true;
+    }
+    if (!room_admits(r, c->internal, c->len)) {
         c->next = b->refused_of;
         b->refused_of = c;
         return true;
@@ -131,12 +137,19 @@ static int build(struct replica *r, struct batch *b, struct buf *entry)
 {
     struct submit *s = &r->submit;
     struct replica_request *req;
+    struct buf allowance = {0};
+    size_t first;
     int err;
 
     if (b->n == 0)
         return QE_AGAIN;
     steady_look(&r->steady);
-    err = store_entry_build(r->id.cluster_id, guard_term(&r->guard), steady_time_ns(&r->steady), b->cmds, b->n, entry);
+    err = room_allow(r, &allowance);
+    b->cmds[0] = (struct store_bytes){allowance.data, allowance.len};
+    first = allowance.len ? 0 : 1;
+    if (!err)
+        err = store_entry_build(r->id.cluster_id, guard_term(&r->guard), steady_time_ns(&r->steady), b->cmds + first, 1 + b->n - first, entry);
+    buf_fini(&allowance);
     if (!err) {
         submit_note_proposed(s, &b->own);
         return 0;

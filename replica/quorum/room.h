@@ -1,5 +1,7 @@
-/* room: what a leader proposes to keep the disks from filling up. apply/disk.c tells the whole
- * story. */
+/* room: the one budget for the disks of the members. doc/disk.md tells the whole story.
+ *
+ * Each member tells the others its room. A command has to fit on the leader, and on the fullest
+ * voter that the majority needs. History gives way for any voter that it can keep going. */
 #ifndef QFS_REPLICA_ROOM_H
 #define QFS_REPLICA_ROOM_H
 
@@ -7,19 +9,26 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replica/apply/disk.h"
 #include "replica/replica.h"
 
 struct room {
     struct replica_request compact; /* under way while `compacting` */
     _Atomic bool compacting;
-    int64_t short_logged_ns;        /* store thread: when the log last said that the disk fills */
-    struct replica_request shorten; /* under way while `shortening` */
-    _Atomic bool shortening;
-    int64_t shortened_ns; /* raft loop: when `shorten` was last submitted */
+    int64_t short_logged_ns; /* store thread: when the log last said that a disk fills */
+
+    /* The raft loop sets these. */
+    struct disk_room majority; /* `ceiling` and `most` of the voters */
+    int64_t shortened_ns;      /* when the log was last made shorter */
 };
 
-void room_compact(struct replica *r);               /* store thread */
-void room_tick(struct replica *r);                  /* raft loop */
-bool room_admits(struct replica *r, bool internal); /* raft loop: may this be proposed? */
+void room_compact(struct replica *r); /* store thread */
+
+/* Raft loop. */
+void room_open(struct replica *r); /* before the first write */
+void room_tick(struct replica *r);
+bool room_admits(struct replica *r, bool internal, size_t len); /* may that be proposed? */
+/* Encodes the command that the next entry begins with, if the level has one. 0 or QE_NOMEM. */
+int room_allow(struct replica *r, struct buf *out);
 
 #endif

@@ -51,7 +51,8 @@ void standing_point(struct replica *r, uint64_t index, int64_t rev, uint64_t has
     struct standing_point point = {index, rev, hash};
 
     pthread_mutex_lock(&r->standing.lock);
-    add_point(&r->standing.own, &point);
+    if (!atomic_load(&r->applier.broken))
+        add_point(&r->standing.own, &point);
     pthread_mutex_unlock(&r->standing.lock);
 }
 
@@ -202,7 +203,41 @@ static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
 
 static bool is_unable(struct replica *r)
 {
-    return store_damage(r->store) != STORE_SOUND || !disk_has_room(r);
+    return store_damage(r->store) != STORE_SOUND || atomic_load(&r->applier.broken) || atomic_load(&r->applier.needs_room) || !disk_has_room(r);
+}
+
+static int64_t within_reason(int64_t bytes)
+{
+    return bytes > DISK_PLENTY ? DISK_PLENTY : bytes < -DISK_PLENTY ? -DISK_PLENTY : bytes;
+}
+
+static struct disk_room room_of(const Qfs__Room *said)
+{
+    if (!said)
+        return (struct disk_room){DISK_PLENTY, DISK_PLENTY, DISK_PLENTY, DISK_PLENTY, 0, false};
+    return (struct disk_room){within_reason(said->ceiling), within_reason(said->most), within_reason(said->capacity), within_reason(said->comfort),
+                              within_reason(said->used), said->copy_waits};
+}
+
+unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBERS_MAX])
+{
+    const int64_t now_ns = clock_boottime_ns();
+    struct standing *s = &r->standing;
+    unsigned n = 0;
+
+    pthread_mutex_lock(&s->lock);
+    for (const struct standing_member *m = s->members; m < s->members + s->n; m++)
+        if (m->id != r->id.member_id && m->reached && m->heard_ns && now_ns - m->heard_ns <= STANDING_SILENT_MS * MS)
+            out[n++] = (struct standing_peer){m->id, m->role == RAFT_VOTER, m->installing, m->unable, m->rewrite, m->room};
+    pthread_mutex_unlock(&s->lock);
+    return n;
+}
+
+void standing_tell_rewrite(struct replica *r, enum standing_rewrite rewrite)
+{
+    if (rewrite != r->standing.rewrite)
+        atomic_store(&r->standing.news, true);
+    r->standing.rewrite = rewrite;
 }
 
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
@@ -318,10 +353,24 @@ static uint64_t compare(struct replica *r)
     return 0;
 }
 
-static void stop_as_odd(struct replica *r, uint64_t index)
+/* Without checksums this is how a flipped bit shows when its row is written. Until the copy is here
+ * the store thread notes no more points. */
+static void give_up_as_odd(struct replica *r, uint64_t index)
 {
-    member_fail(r, "the state of this member differs from that of the majority at log index %" PRIu64 ": it must not serve; remove this member "
-                "and join it anew", index);
+    char what[STORE_DAMAGE_SIZE];
+
+    if (r->standing.was_odd) {
+        member_fail(r, "the state of this member differs from that of the majority at log index %" PRIu64 ": it must not serve; remove this member "
+                    "and join it anew", index);
+        return;
+    }
+    r->standing.was_odd = true;
+    snprintf(what, sizeof what, "its state differs from that of the majority at log index %" PRIu64, index);
+    store_note_damage(r->store, STORE_UNREADABLE, what);
+    atomic_store(&r->applier.broken, true);
+    pthread_mutex_lock(&r->standing.lock);
+    r->standing.own = (struct standing_points){.n = 0};
+    pthread_mutex_unlock(&r->standing.lock);
 }
 
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *message)
@@ -340,10 +389,14 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         hear(r, member, m->applied);
         member->installing = m->installing;
         member->unable = m->unable;
+        member->room = room_of(m->room);
+        member->rewrite = m->rewrite <= STANDING_REWRITES ? (enum standing_rewrite)m->rewrite : STANDING_NO_REWRITE;
         take_warnings(member, m);
         has_new_urls = take_urls(member, m);
         has_new_host = take_about(&member->about, m->host, m->release);
         take_connections(r);
+        if (m->unable) /* it may have given up a wrong state */
+            member->points = (struct standing_points){.n = 0};
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
         odd = compare(r);
@@ -354,11 +407,35 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     if (has_new_host)
         known_write(s, KNOWN_HOSTS, r->dir.path);
     if (odd)
-        stop_as_odd(r, odd);
+        give_up_as_odd(r, odd);
     return true;
 }
 
 /* ---- Telling ------------------------------------------------------------------------------------------------------------- */
+
+static Qfs__Room room_to_tell(struct replica *r)
+{
+    const struct disk_room own = r->standing.room = disk_room(r);
+    Qfs__Room room = QFS__ROOM__INIT;
+
+    room.ceiling = own.ceiling;
+    room.most = own.most;
+    room.capacity = own.capacity;
+    room.comfort = own.comfort;
+    room.used = own.used;
+    room.copy_waits = own.copy_waits;
+    return room;
+}
+
+/* The leader decides by what was told, so a great change cannot wait for the next period. */
+static bool has_other_room(struct replica *r)
+{
+    const struct disk_room is = disk_room(r), *was = &r->standing.room;
+    const int64_t change = is.ceiling > was->ceiling ? is.ceiling - was->ceiling : was->ceiling - is.ceiling;
+
+    return is.copy_waits != was->copy_waits || (is.most == 0) != (was->most == 0) ||
+           (change > MEMBER_SEGMENT_BYTES && change > (is.capacity - is.used) / 8);
+}
 
 static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
 {
@@ -369,7 +446,10 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     char urls[REPLICA_URLS_SIZE];
     struct buf warnings = {0};
     struct replica_about about;
+    Qfs__Room room = room_to_tell(r);
 
+    standing.room = &room;
+    standing.rewrite = s->rewrite;
     standing_own_urls(r, urls);
     standing.urls = (ProtobufCBinaryData){strlen(urls), (uint8_t *)urls};
     own_about(&about);
@@ -446,7 +526,7 @@ void standing_tick(struct replica *r, int64_t now_ns)
     struct standing *s = &r->standing;
     uint64_t odd;
 
-    if (!atomic_exchange(&s->news, false) && now_ns - s->told_ns < STANDING_PERIOD_MS * MS)
+    if (!atomic_exchange(&s->news, false) && now_ns - s->told_ns < STANDING_PERIOD_MS * MS && !has_other_room(r))
         return;
     s->told_ns = now_ns;
     pthread_mutex_lock(&s->lock);
@@ -455,7 +535,7 @@ void standing_tick(struct replica *r, int64_t now_ns)
     odd = compare(r); /* who counts may have changed */
     pthread_mutex_unlock(&s->lock);
     if (odd)
-        stop_as_odd(r, odd);
+        give_up_as_odd(r, odd);
     else if (!FAILPOINT("replica.standing.period"))
         tell_all(r, 0);
 }

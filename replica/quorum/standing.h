@@ -6,8 +6,8 @@
  * anywhere. And they add the
  * state hash at some indexes of the log: every APPLIER_STRIDE entries, and where they became
  * idle. Who finds that a majority of the voters has another hash than its own at the same index
- * stops: its state is wrong, whatever made it so. Where no hash has a majority, nobody knows whose
- * is right, and all refuse to write. */
+ * has a wrong state, whatever made it so. It fetches another database, and stops if that happens
+ * again. Where no hash has a majority, nobody knows whose is right, and all refuse to write. */
 #ifndef QFS_REPLICA_STANDING_H
 #define QFS_REPLICA_STANDING_H
 
@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replica/apply/disk.h"
 #include "replica/guard/guard.h"
 #include "replica/net/peer.pb-c.h"
 #include "replica/replica.h"
@@ -40,6 +41,15 @@ struct standing_points {
     unsigned next, n;
 };
 
+enum standing_rewrite { STANDING_NO_REWRITE, STANDING_WAITS /* for its turn */, STANDING_REWRITES }; /* rewrite.h */
+
+struct standing_peer { /* another member that is heard, as it said */
+    uint32_t id;
+    bool votes, installing, unable;
+    enum standing_rewrite rewrite;
+    struct disk_room room;
+};
+
 struct standing_member {
     uint32_t id;
     int role;                /* RAFT_*, -1: not in the configuration */
@@ -47,6 +57,8 @@ struct standing_member {
     uint64_t lacked;         /* committed entries above `applied` when that was heard */
     bool installing;         /* it needs a copy of the database, or is fetching one */
     bool unable;             /* its database is damaged, or its disk has no room for writes */
+    enum standing_rewrite rewrite;
+    struct disk_room room;   /* DISK_PLENTY if its release does not say */
     int64_t heard_ns;        /* when it said so; 0: never */
     uint64_t match;          /* leader: its log is known to be ours up to here */
     uint32_t can;            /* the highest level that its release knows; 0: it has not said */
@@ -73,6 +85,9 @@ struct standing {
 
     /* Raft loop. */
     int64_t told_ns;         /* when we last told the others */
+    enum standing_rewrite rewrite; /* ours */
+    struct disk_room room;   /* ours, as it was told */
+    bool was_odd;            /* our state has differed from that of the majority */
     uint64_t configuration;  /* 1 + index of the configuration that `members` shows */
     _Atomic bool news;       /* the next tick tells the others. Any thread. */
 };
@@ -89,6 +104,8 @@ void standing_down(struct replica *r);                  /* raft loop: a connecti
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* raft loop; false: it is of another kind */
 bool standing_agreed(struct replica *r, struct standing_point *out); /* the newest state that a majority of the voters has too. Any thread */
 void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE]); /* any thread */
+unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBERS_MAX]); /* any thread */
+void standing_tell_rewrite(struct replica *r, enum standing_rewrite rewrite); /* the loop */
 /* A copy of one member's. False: nothing is known of it. Any thread. */
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out);
 

@@ -32,12 +32,14 @@ static uint32_t donor(struct replica *r)
 {
     const uint32_t leader = atomic_load(&r->leader);
 
+    if (r->install.mends)
+        return r->mend.donor;
     return leader == r->id.member_id ? 0 : leader;
 }
 
 static bool needs_copy(struct replica *r)
 {
-    return r->guard.holding;
+    return r->guard.holding || r->install.mends;
 }
 
 static void has_copy(struct replica *r, uint64_t index)

@@ -77,6 +77,7 @@ static void beat(struct relay *n, const struct relay_child *only)
     b.rooted = is_rooted(n);
     b.leader = b.rooted ? n->news.leader : 0;
     b.term = n->news.term;
+    b.writable = n->news.writable;
     b.upto = n->news.upto;
     b.children = n->n_seated;
     b.above = n->parent.peer.address;

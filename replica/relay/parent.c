@@ -72,6 +72,7 @@ static void take_news(struct relay *n, const Qfs__Beat *beat)
     if (!beat->rooted)
         return;
     n->news.term = beat->term;
+    n->news.writable = beat->writable;
     if (beat->point)
         n->news.point =
             (struct relay_point){beat->point->index, beat->point->rev, beat->point->hash};

@@ -52,6 +52,7 @@ struct relay_news {  /* what a top tells all below it */
     uint64_t term;
     uint64_t upto;            /* the top has the log up to here */
     struct relay_point point; /* on which a majority of the voters agrees */
+    uint64_t writable;        /* as in a Beat */
 };
 
 struct relay_sum { /* of some readers */

@@ -35,6 +35,7 @@ enum qfs_err {
     QE_DEADLOCK = -24,    /* who holds the lock waits, directly or not, for what the caller holds */
     QE_NOLOCK = -25,      /* too many locks */
     QE_COMPACTED = -26,   /* the keys of that revision cannot be read any more */
+    QE_NOROOM = -27,      /* the disks of the members have no room for what the command writes */
 
     /* The environment's: this member, this moment. Never part of a kept result. */
     QE_TIMEDOUT = -64,    /* no quorum, or no answer in time: may or may not have taken effect */

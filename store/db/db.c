@@ -1,11 +1,10 @@
 /* A SQLite connection: opened with the pragmas that its kind needs, its statements prepared once,
  * its errors translated. */
-#include "store/base/fds.h"
 #include "store/db/convert.h"
+#include "store/db/vfs.h"
 #include "store/state/level.h"
 
 #include <assert.h>
-#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +30,7 @@ int conn_error(struct conn *c, int rc)
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
         c->damaged = true;
+        (void)vfs_tell_wrong_page(c->db, c->msg, sizeof c->msg);
         return QE_CORRUPT;
     case SQLITE_CONSTRAINT:
     case SQLITE_MISMATCH: return QE_CORRUPT;
@@ -67,7 +67,7 @@ int conn_prepare(struct conn *c, enum conn_kind kind)
 
         if (c->stmts[i] || (kind != CONN_WRITER && stmt_defs[i].traits & STMT_WRITER) || (c->level < 2 && stmt_defs[i].traits & STMT_LEVEL_2) ||
             (c->level < 4 && stmt_defs[i].traits & STMT_LEVEL_4) || (c->level < 5 && stmt_defs[i].traits & STMT_LEVEL_5) ||
-            (c->level < 6 && stmt_defs[i].traits & STMT_LEVEL_6))
+            (c->level < 6 && stmt_defs[i].traits & STMT_LEVEL_6) || (c->level < 7 && stmt_defs[i].traits & STMT_LEVEL_7))
             continue;
         rc = sqlite3_prepare_v3(c->db, stmt_defs[i].sql, -1, SQLITE_PREPARE_PERSISTENT, &c->stmts[i], NULL);
         if (rc)
@@ -150,7 +150,7 @@ static int open_unwritable(struct conn *c, const char *path)
     struct buf uri = {0};
 
     if (wal_bytes(path) != 0) {
-        rc = sqlite3_open_v2(path, &c->db, flags, "unix-none");
+        rc = sqlite3_open_v2(path, &c->db, flags, vfs_unlocked());
         return rc ? rc : sqlite3_exec(c->db, "PRAGMA locking_mode = EXCLUSIVE", NULL, NULL, NULL);
     }
     rc = buf_printf(&uri, "file:") ? SQLITE_NOMEM : SQLITE_OK;
@@ -159,66 +159,38 @@ static int open_unwritable(struct conn *c, const char *path)
     if (!rc)
         rc = buf_printf(&uri, "?immutable=1") ? SQLITE_NOMEM : SQLITE_OK;
     if (!rc)
-        rc = sqlite3_open_v2(buf_cstr(&uri), &c->db, flags | SQLITE_OPEN_URI, "unix-none");
+        rc = sqlite3_open_v2(buf_cstr(&uri), &c->db, flags | SQLITE_OPEN_URI, vfs_unlocked());
     buf_fini(&uri);
     return rc;
 }
 
-/* unix-excl: the file is this process's alone, as the lock of its directory says anyway; a
- * transaction needs no locks on the file, then. SQLite follows the links of a path once, and uses
- * the names that it found from then on. `by_fd` is the same, but leaves FDS_PATH as it is. */
-static const char EXCLUSIVE[] = "unix-excl";
-static sqlite3_vfs by_fd;
-
-static int by_fd_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int *out_flags)
+static int open_writable(struct conn *c, const char *path, int flags)
 {
-    sqlite3_vfs *real = vfs->pAppData;
-
-    return real->xOpen(real, path, file, flags, out_flags);
+    return sqlite3_open_v2(path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | flags, vfs_exclusive(path));
 }
 
-static int by_fd_full_path(sqlite3_vfs *vfs, const char *path, int size, char *out)
+int conn_create(struct conn *c, const char *path, int level)
 {
-    (void)vfs;
-    return snprintf(out, (size_t)size, "%s", path) < size ? SQLITE_OK : SQLITE_CANTOPEN;
+    int reserved = PAGE_SUM_BYTES, rc, err;
+
+    *c = (struct conn){.level = level};
+    rc = open_writable(c, path, SQLITE_OPEN_CREATE);
+    if (!rc && level >= STORE_SUMS_LEVEL)
+        rc = sqlite3_file_control(c->db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+    err = rc ? conn_error(c, rc) : configure(c, CONN_WRITER, 1 << 20);
+    if (err)
+        conn_close(c);
+    return err;
 }
 
-static void set_up_sqlite(void)
+int conn_open(struct conn *c, const char *path, enum conn_kind kind, size_t cache_bytes)
 {
-    sqlite3_vfs *real;
-
-    /* SQLite counts the memory that it takes, under one lock for all threads. Nobody asks for that
-     * count. Where a test has used SQLite before, this is refused, and it goes on counting. */
-    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
-    real = sqlite3_vfs_find(EXCLUSIVE);
-    if (!real)
-        return; /* each open fails, and says so */
-    by_fd = *real;
-    by_fd.zName = "quorumfs-by-fd";
-    by_fd.pAppData = real;
-    by_fd.xOpen = by_fd_open;
-    by_fd.xFullPathname = by_fd_full_path;
-    (void)sqlite3_vfs_register(&by_fd, 0);
-}
-
-static const char *vfs_for(const char *path)
-{
-    return by_fd.zName && !strncmp(path, FDS_PATH, strlen(FDS_PATH)) ? by_fd.zName : EXCLUSIVE;
-}
-
-int conn_open(struct conn *c, const char *path, enum conn_kind kind, bool create, size_t cache_bytes)
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | (create ? SQLITE_OPEN_CREATE : 0);
-    int64_t format = FORMAT_OF_LEVEL_1; /* what schema.sql makes */
+    int64_t format = 0;
     int rc, err;
 
-    pthread_once(&once, set_up_sqlite);
     *c = (struct conn){0};
-    rc = kind == CONN_OFFLINE && access(path, W_OK) ? open_unwritable(c, path) : sqlite3_open_v2(path, &c->db, flags, vfs_for(path));
-    err = rc ? conn_error(c, rc) : 0;
-    if (!err && !create) /* before anything that would write to a stranger's file */
-        err = check_ours(c, &format);
+    rc = kind == CONN_OFFLINE && access(path, W_OK) ? open_unwritable(c, path) : open_writable(c, path, 0);
+    err = rc ? conn_error(c, rc) : check_ours(c, &format); /* before anything that would write to a stranger's file */
     if (!err && format == STORE_FORMAT_FORMER && kind != CONN_WRITER) /* which may not write to temporary tables either, in a moment */
         err = convert_for_reader(c);
     if (!err)

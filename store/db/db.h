@@ -13,10 +13,11 @@
 
 #include "store/base/buf.h"
 #include "store/base/err.h"
+#include "store/db/page_sum.h"
 #include "store/db/stmt.h"
 #include "store/store.h"
 
-enum { STORE_FORMAT = 8 /* of the highest level: level.h */, STORE_APPLICATION_ID = 0x71667331, STORE_SUB_BITS = 20, STORE_INLINE_MAX = 4096 };
+enum { STORE_FORMAT = 9 /* of the highest level: level.h */, STORE_APPLICATION_ID = 0x71667331, STORE_SUB_BITS = 20, STORE_INLINE_MAX = 4096 };
 
 struct conn {
     sqlite3 *db;                  /* owned */
@@ -33,10 +34,11 @@ enum conn_kind {
     CONN_OFFLINE, /* reads what nobody has open, also where nothing can be written */
 };
 
-/* Opens PATH, which must exist and be ours (else QE_FORMAT) unless `create`, and sets the
+/* Opens PATH, which must exist and be ours (else QE_FORMAT), and sets the
  * pragmas of its kind. A database of format 2 is converted by a writer; a reader sees it as if
  * it were. On failure the connection is closed again and `msg` says why. */
-int conn_open(struct conn *c, const char *path, enum conn_kind kind, bool create, size_t cache_bytes);
+int conn_open(struct conn *c, const char *path, enum conn_kind kind, size_t cache_bytes);
+int conn_create(struct conn *c, const char *path, int level); /* a writer of a new, empty database */
 int conn_prepare(struct conn *c, enum conn_kind kind); /* what the level has, but what is prepared already */
 char *wal_path(const char *path);     /* of the database at PATH; the caller frees it; NULL: no memory */
 int64_t wal_bytes(const char *path);  /* 0: there is none; -1: that is not known, for lack of memory */

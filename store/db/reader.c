@@ -1,29 +1,43 @@
 /* Read-only connections. Each has its own thread and its own transactions. */
 #include "store/db/reader.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 enum { REMEMBERED = 256 }; /* inodes, unless a reader asks for more */
 
-/* The database of the store as it is now. Without one `conn` is closed. */
-static int open_database(struct store_reader *r)
+char *store_path_now(struct store *s, uint64_t *generation)
 {
-    struct store *s = r->store;
     char *path;
-    int err;
 
     pthread_mutex_lock(&s->where);
     path = strdup(s->path);
-    r->generation = atomic_load(&s->generation);
+    *generation = atomic_load(&s->generation);
     pthread_mutex_unlock(&s->where);
-    err = path ? conn_open(&r->conn, path, CONN_READER, false, s->reader_cache_bytes) : QE_NOMEM;
-    if (!err)
-        err = conn_prepare(&r->conn, CONN_READER);
+    return path;
+}
+
+/* The database of the store as it is now. It may be replaced, and removed, while it is opened.
+ * Without one `conn` is closed. */
+static int open_database(struct store_reader *r)
+{
+    struct store *s = r->store;
+    int err;
+
+    do {
+        char *path = store_path_now(s, &r->generation);
+
+        conn_close(&r->conn);
+        err = path ? conn_open(&r->conn, path, CONN_READER, s->reader_cache_bytes) : QE_NOMEM;
+        if (!err)
+            err = conn_prepare(&r->conn, CONN_READER);
+        free(path);
+    } while (r->generation != atomic_load(&s->generation));
     if (err)
         conn_close(&r->conn);
     r->conn.idle = true;
-    free(path);
     return err;
 }
 
@@ -38,11 +52,19 @@ int store_reader_open(struct store *s, struct store_reader **out)
     err = recent_resize(&r->recent, REMEMBERED);
     if (!err)
         err = open_database(r);
+    if (err && (err == QE_CORRUPT || store_damage(s) == STORE_UNREADABLE)) {
+        reader_tell_damage(r, STORE_UNREADABLE);
+        err = 0; /* its reads fail until another database is installed */
+    }
     if (err) {
         recent_fini(&r->recent);
         free(r);
         return err;
     }
+    pthread_mutex_init(&r->in_use, NULL);
+    pthread_mutex_lock(&s->where);
+    DL_APPEND(s->readers, r);
+    pthread_mutex_unlock(&s->where);
     *out = r;
     return 0;
 }
@@ -56,6 +78,11 @@ void store_reader_close(struct store_reader *r)
 {
     if (!r)
         return;
+    store_read_end(r);
+    pthread_mutex_lock(&r->store->where);
+    DL_DELETE(r->store->readers, r);
+    pthread_mutex_unlock(&r->store->where);
+    pthread_mutex_destroy(&r->in_use);
     conn_close(&r->conn);
     recent_fini(&r->recent);
     free(r);
@@ -66,8 +93,6 @@ static int follow(struct store_reader *r)
 {
     if (r->conn.db && r->generation == atomic_load(&r->store->generation))
         return 0;
-    if (r->conn.db)
-        conn_close(&r->conn);
     recent_forget(&r->recent);
     return open_database(r);
 }
@@ -77,22 +102,70 @@ enum store_damage store_damage(const struct store *s)
     return (enum store_damage)atomic_load(&s->damage);
 }
 
-void reader_tell_damage(struct store_reader *r, enum store_damage damage)
+void store_damage_text(struct store *s, char out[STORE_DAMAGE_SIZE])
 {
-    if (r->generation == atomic_load(&r->store->generation) &&
-        atomic_load(&r->store->damage) < (int)damage)
-        atomic_store(&r->store->damage, damage);
+    pthread_mutex_lock(&s->where);
+    memcpy(out, s->damage_text, STORE_DAMAGE_SIZE);
+    pthread_mutex_unlock(&s->where);
 }
 
-static int begin(struct store_reader *r)
+void damage_note(struct store *s, uint64_t generation, enum store_damage damage, const char *what)
+{
+    static const char said[] = "it is damaged: ";
+
+    if (!strncmp(what, said, strlen(said)))
+        what += strlen(said);
+    pthread_mutex_lock(&s->where);
+    if (generation == atomic_load(&s->generation) && atomic_load(&s->damage) < (int)damage) {
+        if (!*s->damage_text)
+            snprintf(s->damage_text, sizeof s->damage_text, "%.*s", (int)strcspn(what, "\n"),
+                     *what ? what : "a row is missing");
+        atomic_store(&s->damage, damage);
+    }
+    pthread_mutex_unlock(&s->where);
+}
+
+void store_note_damage(struct store *s, enum store_damage damage, const char *what)
+{
+    damage_note(s, atomic_load(&s->generation), damage, what);
+}
+
+void reader_tell_damage(struct store_reader *r, enum store_damage damage)
+{
+    damage_note(r->store, r->generation, damage, r->conn.msg);
+}
+
+/* An open file keeps its room on the disk, and what it holds. */
+static void leave_old_database(struct store_reader *r)
+{
+    if (pthread_mutex_trylock(&r->in_use))
+        return; /* its transaction ends with this function */
+    if (r->generation != atomic_load(&r->store->generation))
+        conn_close(&r->conn);
+    pthread_mutex_unlock(&r->in_use);
+}
+
+void readers_leave_old_database(struct store *s)
+{
+    pthread_mutex_lock(&s->where);
+    for (struct store_reader *r = s->readers; r; r = r->next)
+        leave_old_database(r);
+    pthread_mutex_unlock(&s->where);
+}
+
+static void release(struct store_reader *r)
+{
+    r->conn.idle = true;
+    pthread_mutex_unlock(&r->in_use);
+    if (r->generation != atomic_load(&r->store->generation))
+        leave_old_database(r);
+}
+
+static int read_span(struct store_reader *r)
 {
     sqlite3_stmt *q;
-    int err = follow(r);
+    int err;
 
-    if (err == QE_CORRUPT)
-        reader_tell_damage(r, STORE_UNREADABLE);
-    if (err)
-        return err;
     r->conn.idle = false;
     r->note = atomic_load(&r->store->stamps.committed);
     q = conn_stmt(&r->conn, STMT_META_SPAN);
@@ -100,16 +173,30 @@ static int begin(struct store_reader *r)
     if (!err)
         err = conn_get(&r->conn, q, QE_CORRUPT); /* the first row read fixes what is seen */
     if (err) {
-        if (err == QE_CORRUPT)
-            reader_tell_damage(r, STORE_UNREADABLE);
         conn_rollback(&r->conn);
-        r->conn.idle = true;
         return err;
     }
     r->rev = col_i(q, 0);
     r->compacted = col_i(q, 1);
     conn_reset(q);
     return 0;
+}
+
+static int begin(struct store_reader *r)
+{
+    int err;
+
+    if (store_damage(r->store) == STORE_UNREADABLE)
+        return QE_CORRUPT;
+    pthread_mutex_lock(&r->in_use);
+    err = follow(r);
+    if (!err)
+        err = read_span(r);
+    if (err == QE_CORRUPT)
+        reader_tell_damage(r, STORE_UNREADABLE);
+    if (err)
+        release(r);
+    return err;
 }
 
 static void end(struct store_reader *r)
@@ -119,7 +206,7 @@ static void end(struct store_reader *r)
     if (r->conn.damaged)
         reader_tell_damage(r, STORE_DAMAGED);
     r->conn.damaged = false;
-    r->conn.idle = true;
+    release(r);
 }
 
 int store_read_begin(struct store_reader *r, int64_t *rev)

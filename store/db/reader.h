@@ -7,12 +7,14 @@
 struct store_reader {
     struct store *store;    /* borrowed */
     uint64_t generation;    /* of the database that `conn` has open */
-    struct conn conn;       /* the reader's thread only */
+    struct conn conn;       /* under `in_use` */
     bool begun;             /* between store_read_begin and store_read_end */
     int depth;              /* functions at work: a callback may read, too */
     int64_t rev, compacted; /* of the transaction begun */
     uint64_t note;          /* likewise: recent.h */
     struct recent recent;
+    pthread_mutex_t in_use; /* held during a transaction. Else the store may close `conn` */
+    struct store_reader *prev, *next; /* of the store, under its `where` */
 };
 
 /* Each public function is reader_open_at ... reader_close_at: within the transaction begun, or

@@ -21,7 +21,8 @@
 #define KV_WITH_VALUES "SELECT key, id, k.seq, k.create_rev, k.version, k.lease, size, chash, value FROM kv k LEFT JOIN ver v ON v.seq = k.seq "
 #define KV_WAS_COLUMNS "was_id, was_seq, was_create, was_version, was_lease"
 
-enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4, LEVEL_5 = STMT_LEVEL_5, LEVEL_6 = STMT_LEVEL_6 };
+enum { READ = 0, WRITE = STMT_WRITER, LEVEL_2 = STMT_LEVEL_2, LEVEL_4 = STMT_LEVEL_4, LEVEL_5 = STMT_LEVEL_5, LEVEL_6 = STMT_LEVEL_6,
+       LEVEL_7 = STMT_LEVEL_7 };
 
 const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_BEGIN_WRITE] = {"BEGIN IMMEDIATE", WRITE},
@@ -38,6 +39,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_META_SET_4] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20, kv_from = ?21, next_lease = ?22 WHERE id = 1", WRITE | LEVEL_4},
     [STMT_META_SET_6] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20, kv_from = ?21, next_lease = ?22, kv_floor = ?23 WHERE id = 1",
                          WRITE | LEVEL_6},
+    [STMT_META_SET_7] = {"UPDATE meta SET " META_VALUES ", tree = ?19, closed = ?20, kv_from = ?21, next_lease = ?22, kv_floor = ?23, written = ?24 "
+                         "WHERE id = 1", WRITE | LEVEL_7},
     [STMT_META_SPAN] = {"SELECT rev, compacted FROM meta WHERE id = 1", READ},
     [STMT_META_TIME] = {"SELECT time FROM meta WHERE id = 1", READ},
 
@@ -92,6 +95,13 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_VER_FIRST_6] = {"SELECT seq, ctime, actor FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ | LEVEL_6},
     [STMT_VER_HIST] = {"SELECT seq, hist FROM ver WHERE seq < ?1 ORDER BY seq DESC LIMIT 1", READ},
     [STMT_VER_NEXT] = {"SELECT seq, cause FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1", READ},
+    [STMT_VER_AHEAD] = {"SELECT seq FROM ver WHERE seq >= ?1 ORDER BY seq LIMIT 1 OFFSET ?2", WRITE},
+    /* Only a transaction has a message. */
+    [STMT_VER_STRIP] = {"UPDATE ver SET old_parent = NULL, old_name = NULL, actor = substr(actor, 1, ?3) WHERE seq >= ?1 AND seq < ?2 "
+                        "AND (old_name IS NOT NULL OR (cause = 'txn' AND length(actor) > ?3))", WRITE | LEVEL_6},
+    /* The last column: the version has written its content, or is the newest. Compaction may have taken the content of others. */
+    [STMT_VER_CONTENTS] = {"SELECT seq, vseq, size, chash, size > 0 AND (vseq = seq OR seq IS (SELECT seq FROM node WHERE ino = v.ino)) "
+                           "FROM ver v WHERE seq > ?1 ORDER BY seq", WRITE},
     [STMT_VER_SCAN] = {"SELECT seq, ino, op, prev, vseq, size, parent, name, old_parent, old_name FROM ver WHERE seq >= ?1 AND seq < ?2 "
                        "ORDER BY seq LIMIT ?3", WRITE},
     [STMT_VER_DELETE] = {"DELETE FROM ver WHERE seq = ?1 RETURNING vseq, size", WRITE},

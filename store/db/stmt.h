@@ -15,6 +15,7 @@ enum stmt {
     STMT_META_SET_2,
     STMT_META_SET_4,
     STMT_META_SET_6,
+    STMT_META_SET_7,
     STMT_META_SPAN,
     STMT_META_TIME,
     STMT_NODE_GET,
@@ -52,6 +53,9 @@ enum stmt {
     STMT_VER_HIST,
     STMT_VER_NEXT,
     STMT_VER_SCAN,
+    STMT_VER_AHEAD,
+    STMT_VER_STRIP,
+    STMT_VER_CONTENTS,
     STMT_VER_DELETE,
     STMT_VER_VSEQ,
     STMT_VER_CONTENT,
@@ -183,6 +187,7 @@ enum stmt_trait {
     STMT_LEVEL_4 = 4,
     STMT_LEVEL_5 = 8,
     STMT_LEVEL_6 = 16,
+    STMT_LEVEL_7 = 32,
 };
 
 struct stmt_def {

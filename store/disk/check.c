@@ -286,7 +286,7 @@ static int check_open(struct check *k, struct buf *why)
 
     if (access(s->path, F_OK))
         return why_set(why, QE_CORRUPT, "\"%s\" is missing, although CURRENT names it", s->path);
-    err = conn_open(&s->conn, s->path, CONN_OFFLINE, false, 64 << 20);
+    err = conn_open(&s->conn, s->path, CONN_OFFLINE, 64 << 20);
     if (!err)
         err = conn_prepare(&s->conn, CONN_WRITER); /* the connection refuses to write; some queries are the writer's */
     if (!err)

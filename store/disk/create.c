@@ -99,7 +99,7 @@ static int build(struct store *s, const char *path, const struct store_initial *
 {
     struct conn *c = &s->conn;
     char id[48];
-    int err = conn_open(c, path, CONN_WRITER, true, 1 << 20);
+    int err = conn_create(c, path, initial->level ? initial->level : STORE_LEVEL);
 
     if (err)
         return err;
@@ -111,7 +111,7 @@ static int build(struct store *s, const char *path, const struct store_initial *
         err = conn_exec(c, id);
     if (!err)
         err = conn_exec(c, store__schema);
-    s->st.level = c->level = initial->level ? initial->level : STORE_LEVEL;
+    s->st.level = c->level;
     if (!err)
         err = level_tables(c->db, c->level) ? conn_error(c, sqlite3_errcode(c->db)) : 0;
     if (!err)
@@ -171,6 +171,25 @@ int store_create(const char *dir, const struct store_initial *initial, struct bu
     return err;
 }
 
+int store_open_blank(const struct store_options *options, const struct store_initial *initial, struct store **out, struct buf *why)
+{
+    const struct current cur = {.name = "state-0.db", .epoch = initial->epoch};
+    char *path = path_join(options->dir, cur.name);
+    struct store *s = store_new();
+    int err = QE_NOMEM;
+
+    if (path && s) {
+        remove_database(path);
+        err = build(s, path, initial);
+    }
+    if (err)
+        why_set(why, err, "cannot make \"%s/%s\": %s", options->dir, cur.name, s && s->conn.msg[0] ? s->conn.msg : qfs_strerror(err));
+    if (s)
+        store_free(s);
+    free(path);
+    return err ? err : store_open_as(options, &cur, out, why);
+}
+
 static int describe_member(const struct store_member *m, struct buf *out)
 {
     char key[HEX_SIZE(STORE_KEY_SIZE)];
@@ -179,11 +198,13 @@ static int describe_member(const struct store_member *m, struct buf *out)
     return buf_printf(out, "member %" PRIu32 " %s %d%s%s\n", m->id, m->address, (int)m->role, *key ? " " : "", key);
 }
 
-/* The text of all that decides the initial state, and of the token, which only tells clusters apart. */
+/* The text of all that decides the initial state, and of the token, which only tells clusters apart.
+ * The level is not part of it, and the 8 stays for good. So a member that lost its data, and is made
+ * anew by a later release, has the old id: the others know it, and it founds no second tree. */
 static int describe(const struct store_initial *initial, const char *token, struct buf *out)
 {
-    int err = buf_printf(out, "quorumfs cluster %d\nroot %" PRIu32 " %" PRIu32 " %" PRId64 "\n", STORE_FORMAT, initial->root_uid,
-                         initial->root_gid, initial->time_ns);
+    int err = buf_printf(out, "quorumfs cluster 8\nroot %" PRIu32 " %" PRIu32 " %" PRId64 "\n", initial->root_uid, initial->root_gid,
+                         initial->time_ns);
 
     for (size_t i = 0; !err && i < initial->n_members; i++)
         err = describe_member(&initial->members[i], out);

@@ -33,24 +33,15 @@ int exports(const struct store *s)
     return count_of(atomic_load(&s->exports));
 }
 
-static int whole_checkpoint(struct store *s)
-{
-    int total = 0, copied = 0, rc = sqlite3_wal_checkpoint_v2(s->conn.db, "main", SQLITE_CHECKPOINT_FULL, &total, &copied);
-
-    if (rc == SQLITE_BUSY || (rc == SQLITE_OK && copied != total))
-        return QE_AGAIN; /* a reader is on old frames */
-    return rc ? conn_error(&s->conn, rc) : 0;
-}
-
 int store_export_begin(struct store *s, struct store_export *out)
 {
     int64_t bytes = 0;
     int err = 0;
 
-    if (s->st.blank)
+    if (s->st.blank || store_damage(s) == STORE_UNREADABLE)
         err = QE_BUSY;
     else if (exports(s) == 0)
-        err = FAILPOINT("store.export") ? QE_IO : whole_checkpoint(s);
+        err = FAILPOINT("store.export") ? QE_IO : wal_checkpoint(s, SQLITE_CHECKPOINT_FULL);
     else if (exports(s) >= STORE_EXPORTS_MAX)
         err = QE_BUSY;
     else if (s->st.applied != s->export_applied || s->st.rev != s->export_rev)
@@ -116,9 +107,13 @@ static int copy_rows(struct copying *c, int fd)
 {
     struct frozen from = {.fd = c->s->copy_fd, .check = check_unchanged, .data = c};
     struct conn conn;
-    const int err = frozen_open(&from, &conn);
+    const uint64_t generation = atomic_load(&c->s->generation);
+    int err = frozen_open(&from, &conn);
 
-    return frozen_close(&from, err ? err : frozen_vacuum_into(&from, fd));
+    err = frozen_close(&from, err ? err : frozen_vacuum_into(&from, fd, c->x->level));
+    if (err == QE_CORRUPT)
+        damage_note(c->s, generation, STORE_DAMAGED, conn.msg);
+    return err;
 }
 
 /* Finishes the compaction in a first copy, and copies what is left. */
@@ -138,7 +133,7 @@ static int copy_compacted(struct copying *c, int first_fd, int fd)
         err = store_reload(t);
     while (!err && compact_pending(t))
         err = compact_slice(t, INT64_MAX);
-    err = frozen_close(&first, err ? err : frozen_vacuum_into(&first, fd));
+    err = frozen_close(&first, err ? err : frozen_vacuum_into(&first, fd, c->x->level));
     store_free(t);
     return err;
 }
@@ -166,7 +161,7 @@ int store_export_copy(struct store *s, struct store_export *x, int fd, bool (*go
 
 /* SQLite's file format: the header has the number of pages, the first trunk of the list of free pages, and their number. A trunk has the
  * next trunk, a count, and so many other free pages. One page of a large file is reserved for locks. All numbers are big-endian. */
-enum { HEADER_PAGES = 28, TRUNK_LEAVES = PAGE / 4 - 8, LOCK_PAGE = (1 << 30) / PAGE + 1 };
+enum { HEADER_PAGES = 28, TRUNK_LEAVES = PAGE / 4 - 8 };
 
 static int write_words(int fd, const uint32_t *words, size_t n, int64_t offset)
 {
@@ -188,10 +183,10 @@ int store_export_pad(struct store_export *x, int fd)
     for (uint32_t page = (uint32_t)(x->bytes / PAGE) + 1; !err && page <= pages; page++) {
         uint32_t words[2 + TRUNK_LEAVES] = {htobe32(trunk)}, n = 0;
 
-        if (page == LOCK_PAGE)
+        if (page == PAGE_OF_LOCKS)
             continue;
         trunk = page;
-        while (n < TRUNK_LEAVES && page < pages && page + 1 != LOCK_PAGE)
+        while (n < TRUNK_LEAVES && page < pages && page + 1 != PAGE_OF_LOCKS)
             words[2 + n++] = htobe32(++page);
         words[1] = htobe32(n);
         n_free += 1 + n;
@@ -199,6 +194,8 @@ int store_export_pad(struct store_export *x, int fd)
     }
     if (!err)
         err = write_words(fd, (uint32_t[]){htobe32(pages), htobe32(trunk), htobe32(n_free)}, 3, HEADER_PAGES);
+    if (!err)
+        err = page_sum_put_all(fd);
     if (!err)
         x->bytes = x->expected_bytes;
     return err;

@@ -3,6 +3,7 @@
 #include "store/disk/frozen.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -40,10 +41,22 @@ static int file_size(sqlite3_file *file, sqlite3_int64 *size)
     return SQLITE_OK;
 }
 
-/* The header is made to say that there is no WAL. */
-static int file_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
+static int check_page(struct frozen *f, uint8_t *page, ssize_t len, int64_t offset)
 {
-    struct file *f = (struct file *)file;
+    if (len != STORE_PAGE_SIZE)
+        return 0;
+    if (offset == 0)
+        f->has_sums = page_sum_is_used(page);
+    if (!f->has_sums || page_sum_take(page, (uint32_t)(offset / STORE_PAGE_SIZE + 1)))
+        return 0;
+    f->wrong_page = offset / STORE_PAGE_SIZE + 1;
+    f->err = QE_CORRUPT;
+    return f->err;
+}
+
+/* The header is made to say that there is no WAL. */
+static int read_bytes(struct file *f, void *to, int len, sqlite3_int64 offset)
+{
     const ssize_t n = f->fd < 0 ? 0 : pread(f->fd, to, (size_t)len, offset);
     uint8_t *bytes = to;
 
@@ -53,16 +66,39 @@ static int file_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset
         f->owner->err = f->owner->check(f->owner->data);
     if (f->owner->err)
         return SQLITE_IOERR;
+    if (f->fd == f->owner->fd && check_page(f->owner, bytes, n, offset))
+        return SQLITE_CORRUPT;
     if (offset == 0 && n > HEADER_READ_VERSION)
         bytes[HEADER_WRITE_VERSION] = bytes[HEADER_READ_VERSION] = ROLLBACK_JOURNAL;
     memset(bytes + n, 0, (size_t)(len - n));
     return n < len ? SQLITE_IOERR_SHORT_READ : SQLITE_OK;
 }
 
+/* Newer versions of SQLite read parts of the pages of a long value. */
+static int file_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
+{
+    struct file *f = (struct file *)file;
+    const int skipped = (int)(offset % STORE_PAGE_SIZE);
+    uint8_t page[STORE_PAGE_SIZE];
+    int rc;
+
+    if (len == STORE_PAGE_SIZE || skipped + len > STORE_PAGE_SIZE)
+        return read_bytes(f, to, len, offset);
+    rc = read_bytes(f, page, sizeof page, offset - skipped);
+    if (rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ)
+        memcpy(to, page + skipped, (size_t)len);
+    return rc;
+}
+
 static int file_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
 {
     struct file *f = (struct file *)file;
+    uint8_t page[STORE_PAGE_SIZE];
 
+    if (f->fd == f->owner->fd && f->owner->has_sums && len == STORE_PAGE_SIZE) {
+        from = memcpy(page, from, sizeof page);
+        page_sum_put(page, (uint32_t)(offset / STORE_PAGE_SIZE + 1));
+    }
     for (ssize_t done = 0; f->fd >= 0 && done < len;) {
         const ssize_t n =
             pwrite(f->fd, (const char *)from + done, (size_t)(len - done), offset + done);
@@ -190,15 +226,23 @@ int frozen_open(struct frozen *f, struct conn *conn)
                                 "PRAGMA journal_mode = OFF; PRAGMA cell_size_check = ON");
 }
 
-int frozen_vacuum_into(struct frozen *f, int fd)
+int frozen_vacuum_into(struct frozen *f, int fd, int level)
 {
+    int reserved = PAGE_SUM_BYTES, err;
+
     f->into_fd = fd;
-    return conn_exec(f->conn, "VACUUM INTO '" TARGET "'");
+    if (level >= STORE_SUMS_LEVEL)
+        (void)sqlite3_file_control(f->conn->db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+    err = conn_exec(f->conn, "VACUUM INTO '" TARGET "'");
+    return err ? err : page_sum_put_all(fd);
 }
 
 int frozen_close(struct frozen *f, int err)
 {
     conn_close(f->conn);
+    if (f->wrong_page)
+        snprintf(f->conn->msg, sizeof f->conn->msg, "page %" PRId64 " is not what was written",
+                 f->wrong_page);
     (void)sqlite3_vfs_unregister(&f->vfs);
     return f->err ? f->err : err;
 }

@@ -16,13 +16,16 @@ struct frozen {
     sqlite3_vfs vfs;
     char vfs_name[40];
     int into_fd;
-    int err; /* what has gone wrong below SQLite */
+    bool has_sums;
+    int64_t wrong_page; /* its number; 0: none */
+    int err;            /* what has gone wrong below SQLite */
 };
 
 /* Opens `conn`, without statements. frozen_close is due also after an error. */
 int frozen_open(struct frozen *f, struct conn *conn);
-/* Writes the rows to an empty file, and nothing else: no free page, and no remains of a row. */
-int frozen_vacuum_into(struct frozen *f, int fd);
+/* Writes the rows to an empty file, and nothing else: no free page, and no remains of a row.
+ * The pages get checksums if the database's level allows that. */
+int frozen_vacuum_into(struct frozen *f, int fd, int level);
 /* Returns `err`, or its cause if that is known better. */
 int frozen_close(struct frozen *f, int err);
 

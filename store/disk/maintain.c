@@ -22,26 +22,64 @@ static bool checkpoint_due(struct store *s, bool idle)
         export_revoke(s);
     if (exports(s))
         return false;
-    if (store_wal_full(s))
+    if (store_wal_full(s) || s->wal_is_bloated)
         return true;
     return s->wal_frames >= s->checkpoint_retry && ((idle && !compact_pending(s)) || s->wal_frames >= STORE_CHECKPOINT_FRAMES);
 }
 
-static int checkpoint(struct store *s)
+int wal_checkpoint(struct store *s, int mode)
 {
     int total = 0, copied = 0, rc;
 
-    if (FAILPOINT("store.checkpoint"))
-        return QE_IO;
-    rc = sqlite3_wal_checkpoint_v2(s->conn.db, "main", SQLITE_CHECKPOINT_RESTART, &total, &copied);
-    if (rc == SQLITE_BUSY) { /* a reader is on old frames: again when there are a good deal more */
-        s->checkpoint_retry = s->wal_frames + STORE_CHECKPOINT_FRAMES / 4;
-        return 0;
-    }
+    pthread_mutex_lock(&s->checkpointing);
+    rc = sqlite3_wal_checkpoint_v2(s->conn.db, "main", mode, &total, &copied);
+    s->file_is_whole = rc == SQLITE_OK && copied == total;
+    pthread_mutex_unlock(&s->checkpointing);
+    if (rc == SQLITE_BUSY || (rc == SQLITE_OK && copied != total))
+        return QE_AGAIN;
     if (rc)
         return conn_error(&s->conn, rc);
-    s->wal_frames = s->written_out = 0;
-    s->checkpoint_retry = 0;
+    if (mode != SQLITE_CHECKPOINT_FULL)
+        s->wal_frames = s->written_out = s->checkpoint_retry = 0;
+    return 0;
+}
+
+static bool wal_is_oversized(const struct store *s)
+{
+    return wal_bytes(s->path) > (int64_t)s->wal_limit_frames * WAL_FRAME_SIZE;
+}
+
+static int checkpoint(struct store *s)
+{
+    int err = FAILPOINT("store.checkpoint") ? QE_IO : wal_checkpoint(s, s->wal_is_bloated || wal_is_oversized(s) ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART);
+
+    s->wal_is_bloated = false;
+    if (err != QE_AGAIN)
+        return err;
+    s->checkpoint_retry = s->wal_frames + STORE_CHECKPOINT_FRAMES / 4; /* again when there are a good deal more */
+    return 0;
+}
+
+void store_shrink_wal(struct store *s)
+{
+    char keep[sizeof s->conn.msg];
+
+    memcpy(keep, s->conn.msg, sizeof keep);
+    export_revoke(s);
+    if (s->conn.db)
+        (void)wal_checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
+    memcpy(s->conn.msg, keep, sizeof keep);
+}
+
+/* Damage in the history does not have to stop the tree. */
+static int compact(struct store *s, int64_t until_ns)
+{
+    const int err = compact_slice(s, until_ns);
+
+    if (err != QE_CORRUPT || s->broken)
+        return err;
+    s->compaction_is_stuck = true;
+    store_note_damage(s, STORE_DAMAGED, s->conn.msg);
     return 0;
 }
 
@@ -82,9 +120,10 @@ int store_maintain(struct store *s, int budget_ms, bool idle, bool *more)
         write_out(s);
     }
     while (!err && !*more && budget_ms >= 0 && compact_pending(s) && !store_wal_full(s)) {
-        err = compact_slice(s, until);
+        err = compact(s, until);
         *more = !err && compact_pending(s) && clock_boottime_ns() >= until;
     }
+    atomic_store(&s->wal_is_full, store_wal_full(s));
     if (!err && (store_wal_full(s) || (budget_ms < 0 && compact_pending(s))))
         *more = true;
     return err;

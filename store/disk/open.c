@@ -5,8 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "store/db/vfs.h"
+#include "store/state/allowance.h"
 #include "store/state/level.h"
 
 struct store *store_new(void)
@@ -18,6 +21,8 @@ struct store *store_new(void)
     s->copy_fd = -1;
     s->keep = INT64_MAX;
     pthread_mutex_init(&s->where, NULL);
+    pthread_mutex_init(&s->checkpointing, NULL);
+    allowance_begin_entry(s);
     return s;
 }
 
@@ -26,6 +31,7 @@ void store_free(struct store *s)
     if (s->copy_fd >= 0)
         close(s->copy_fd);
     pthread_mutex_destroy(&s->where);
+    pthread_mutex_destroy(&s->checkpointing);
     sessions_fini(&s->sessions);
     owners_fini(&s->owners);
     arena_free(s->arena);
@@ -92,9 +98,13 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
     const bool written = wal_bytes(s->path) > 0;
     int err;
 
-    if (open_for_copies(s)) /* before SQLite has locks that closing a descriptor would drop */
+    pthread_mutex_lock(&s->checkpointing);
+    s->file_is_whole = !written;
+    err = open_for_copies(s); /* before SQLite has locks that closing a descriptor would drop */
+    pthread_mutex_unlock(&s->checkpointing);
+    if (err)
         return why_set(why, QE_IO, "cannot open \"%s\" for copies: %s", s->path, strerror(errno));
-    err = conn_open(&s->conn, s->path, CONN_WRITER, false, s->cache_bytes);
+    err = conn_open(&s->conn, s->path, CONN_WRITER, s->cache_bytes);
     if (!err)
         err = conn_prepare(&s->conn, CONN_WRITER);
     if (!err)
@@ -107,6 +117,7 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
         return why_set(why, QE_CORRUPT, "\"%s\" and \"%s/CURRENT\" do not belong together (epochs %" PRIu64 " and %" PRIu64 ")", s->path, s->dir,
                        s->epoch, cur->epoch);
     s->wal_frames = frames_left_behind(s->path);
+    atomic_store(&s->glance.has_sums, vfs_has_sums(s->conn.db));
     recent_watch(&s->stamps, s->conn.db);
     (void)sqlite3_wal_hook(s->conn.db, on_commit, s);
     (void)sqlite3_busy_timeout(s->conn.db, STORE_BUSY_MS);
@@ -157,7 +168,11 @@ int store_open(const struct store_options *options, struct store **out, struct b
 
     if (err == QE_NOMEM)
         why_set(why, err, "out of memory while \"%s\" was opened", options->dir);
-    return err ? err : store_open_as(options, &cur, out, why);
+    if (!err)
+        err = store_open_as(options, &cur, out, why);
+    if (!err)
+        remove_other_databases(options->dir, cur.name); /* what a crash has left */
+    return err;
 }
 
 void store_close(struct store *s)
@@ -165,9 +180,17 @@ void store_close(struct store *s)
     if (!s)
         return;
     /* What cannot be copied into the database file now is found in the WAL at the next start. */
-    (void)conn_exec(&s->conn, "PRAGMA wal_checkpoint(TRUNCATE)");
+    if (s->conn.db)
+        (void)wal_checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
     conn_close(&s->conn);
     store_free(s);
+}
+
+int64_t store_file_bytes(const struct store *s)
+{
+    struct stat st;
+
+    return fstat(s->copy_fd, &st) ? 0 : (int64_t)st.st_size;
 }
 
 const char *store_errmsg(const struct store *s)

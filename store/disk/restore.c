@@ -80,8 +80,6 @@ static int copy(const char *from, int in, int out, bool single, struct buf *why)
     for (int64_t off = 0; !err && (n = read_full(in, piece, PIECE)) >= 0 && (n > 0 || off == 0); off += n) {
         if (off == 0 && single)
             err = check_header(from, piece, n, st.st_size, why);
-        if (!err && off == 0 && single)
-            piece[18] = piece[19] = 1; /* with a rollback journal: conn_open makes it a WAL database again */
         for (ssize_t done = 0, w; !err && done < n; done += w) {
             w = write(out, piece + done, (size_t)(n - done));
             if (w < 0)
@@ -206,14 +204,14 @@ static int check_copy(const char *from, const char *path, struct buf *why)
 {
     struct buf damage = {0};
     struct conn c;
-    int err = conn_open(&c, path, CONN_WRITER, false, 1 << 20); /* converts it */
+    int err = conn_open(&c, path, CONN_WRITER, 1 << 20); /* converts it */
 
     if (!err) {
         err = check_schema(&c);
         conn_close(&c);
     }
     if (err) {
-        why_set(why, err, "\"%s\" cannot be used: %s", from, c.msg[0] ? c.msg : qfs_strerror(err));
+        why_set(why, err, "\"%s\" %s: %s", from, err == QE_CORRUPT ? "is damaged" : "cannot be used", c.msg[0] ? c.msg : qfs_strerror(err));
         return err;
     }
     err = check_database(path, keep_first, &damage);
@@ -328,7 +326,7 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
 
 static int transform(struct store *s, const char *path, const struct store_initial *initial)
 {
-    int err = conn_open(&s->conn, path, CONN_WRITER, false, 16 << 20);
+    int err = conn_open(&s->conn, path, CONN_WRITER, 16 << 20);
 
     if (!err)
         err = conn_exec(&s->conn, "PRAGMA synchronous = FULL");

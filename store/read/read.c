@@ -10,7 +10,8 @@
 /* Whether what was read lately may answer. Within a transaction all is of that one's revision. */
 static bool may_remember(const struct store_reader *r, int64_t at)
 {
-    return at == STORE_HEAD && !r->begun && !r->depth && r->generation == atomic_load(&r->store->generation);
+    return at == STORE_HEAD && !r->begun && !r->depth && r->generation == atomic_load(&r->store->generation) &&
+           store_damage(r->store) != STORE_UNREADABLE;
 }
 
 /* A directory's times and links go on in its node row without a version: as of a revision it

@@ -12,14 +12,21 @@
 #include <string.h>
 
 #include "store/base/failpoint.h"
+#include "store/state/allowance.h"
 #include "store/state/keys/kv.h"
 
-enum { SCRATCH_KEPT = 256 << 10 };
+enum { SCRATCH_KEPT = 256 << 10, MUCH_BYTES = 4 << 20 /* in one transaction: store_sink.may_stop */ };
 
 struct op_def {
     int (*run)(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino);
     unsigned traits;
 };
+
+static int op_refused(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
+{
+    (void)s, (void)t, (void)op, (void)ino;
+    return QE_INVAL;
+}
 
 static const struct op_def ops[] = {
     [STORE_OP_COMMIT] = {op_commit, STORE_OP_NAMES},
@@ -52,6 +59,7 @@ static const struct op_def ops[] = {
     [STORE_OP_KV] = {op_kv, STORE_OP_ALONE},
     [STORE_OP_KV_DELETE] = {op_kv, STORE_OP_ALONE},
     [STORE_OP_FLEET] = {op_fleet, STORE_OP_ALONE},
+    [STORE_OP_ALLOWANCE] = {op_refused, STORE_OP_ALONE}, /* allowance_take has the leader's */
 };
 _Static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation has a row");
 
@@ -70,6 +78,8 @@ bool store_op_gives_up(const struct store_op *op)
     case STORE_OP_LAPSE:
     case STORE_OP_SESSION_END:
         return true;
+    case STORE_OP_STAGED:
+        return op->rev == 0;
     case STORE_OP_UNLOCK:
         return !FAILPOINT("store.unlock_needs_room");
     case STORE_OP_LEASE:
@@ -148,6 +158,8 @@ int run_ops(struct store *s, struct txn *t, const struct store_op *list, size_t 
     for (size_t i = 0; !err && i < n; i++) {
         ++*at;
         err = t->by_reader && !fleet_allows(t->cmd, &list[i]) ? QE_PERM : ops[list[i].kind].run(s, t, &list[i], ino);
+        if (!err && t->has_savepoint)
+            err = allowance_check(s, t, 0);
     }
     return err;
 }
@@ -210,6 +222,7 @@ static int run_group(struct store *s, struct txn *t, uint64_t *ino, uint64_t *at
     if (answer) {
         invariant(t->has_savepoint || sqlite3_total_changes(s->conn.db) == rows_written);
         err = t->has_savepoint ? conn_do(&s->conn, STMT_ROLLBACK_TO) : 0;
+        s->wal_is_bloated = s->wal_is_bloated || s->st.written - before.written > MUCH_BYTES;
         s->st = before;
         s->changes.n = n_changes;
         s->changes.names.len = names_len;
@@ -260,7 +273,7 @@ static bool well_formed(const struct store_command *cmd)
 
 static int apply_command(struct store *s, uint64_t index, uint64_t term, const struct store_command *cmd)
 {
-    struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term,
+    struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term, .written_before = s->st.written,
                     .unasked = cmd->cause && !strcmp(cmd->cause, STORE_CAUSE_KEY)};
     struct store_result r;
     uint64_t ino = 0;
@@ -351,6 +364,7 @@ static int apply_entry(struct store *s, const struct store_entry *e)
         snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " is damaged, foreign or of a newer format", e->index);
     if (!err)
         err = take_time(s, v.time_ns);
+    allowance_begin_entry(s);
     for (uint32_t i = 0; !err && i < v.count; i++) {
         struct store_command cmd;
         struct store_bytes bytes;
@@ -360,7 +374,7 @@ static int apply_entry(struct store *s, const struct store_entry *e)
             err = command_decode(s->arena, bytes, &cmd);
         if (err)
             snprintf(s->conn.msg, sizeof s->conn.msg, "command %" PRIu32 " of log entry %" PRIu64 " cannot be understood", i, e->index);
-        else
+        else if (!allowance_take(s, &cmd))
             err = apply_command(s, e->index, v.term, &cmd);
     }
     if (!err && v.pos != v.end) {
@@ -434,11 +448,11 @@ void store_abort(struct store *s)
     memcpy(s->conn.msg, keep, sizeof keep);
 }
 
-static int apply_all(struct store *s, const struct store_entry *entries, size_t n)
+static int apply_all(struct store *s, const struct store_entry *entries, size_t n, bool may_stop)
 {
     int err = 0;
 
-    for (size_t i = 0; !err && i < n; i++)
+    for (size_t i = 0; !err && i < n && !(may_stop && s->st.written - s->before.written > MUCH_BYTES); i++)
         if (entries[i].index > s->st.applied)
             err = apply_entry(s, &entries[i]);
     return err;
@@ -480,7 +494,7 @@ int store_apply(struct store *s, const struct store_entry *entries, size_t n, co
     events_clear(&s->events);
     err = store_begin(s);
     if (!err)
-        err = apply_all(s, entries, n);
+        err = apply_all(s, entries, n, sink && sink->may_stop);
     if (!err)
         err = store_commit(s);
     let_go(&s->scratch);

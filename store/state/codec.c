@@ -237,6 +237,8 @@ int store_command_look(const void *data, size_t len, struct store_command_head *
 
     if (!err && cmd.n_ops == 0 && cmd.n_conditions == 0)
         err = QE_FORMAT;
+    for (size_t i = 0; !err && i < cmd.n_ops; i++)
+        err = cmd.ops[i].kind == STORE_OP_ALLOWANCE ? QE_FORMAT : 0;
     if (!err)
         *out = (struct store_command_head){cmd.session, cmd.seq, cmd.member, cmd.n_ops ? cmd.ops[0].kind : 0,
                                            cmd.n_ops && store_op_gives_up(&cmd.ops[0])};
@@ -359,13 +361,18 @@ static int encode_with(struct arena *a, const struct store_command *cmd, struct 
 }
 
 /* Of a field that comes twice, protobuf takes the last. */
-int store_command_set_session(struct buf *encoded, uint64_t session)
+int store_command_number(struct buf *encoded, uint64_t session, uint64_t seq, uint64_t acked)
 {
     Qfs__Command c = QFS__COMMAND__INIT;
-    int err = buf_reserve(encoded, STORE_SESSION_BYTES);
+    size_t size;
+    int err;
 
     c.session = session;
-    invariant(qfs__command__get_packed_size(&c) <= STORE_SESSION_BYTES);
+    c.seq = seq;
+    c.acked = acked;
+    size = qfs__command__get_packed_size(&c);
+    invariant(size <= STORE_NUMBERS_BYTES);
+    err = buf_reserve(encoded, size);
     if (!err)
         encoded->len += qfs__command__pack(&c, encoded->data + encoded->len);
     return err;

@@ -228,6 +228,8 @@ uint64_t hash_state(const struct state *st)
     }
     if (st->level >= STORE_KEYS_2_LEVEL)
         pack_i(&p, st->kv_floor);
+    if (st->level >= STORE_ALLOWANCE_LEVEL)
+        pack_i(&p, st->written);
     return XXH3_64bits(p.bytes, p.len);
 }
 

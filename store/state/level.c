@@ -64,6 +64,7 @@ static const char *const steps[STORE_LEVEL + 1] = {
           "INSERT INTO kv_gone SELECT key, id FROM kv WHERE seq = 0;"
           "DELETE FROM kv WHERE seq = 0;"
           "CREATE INDEX kv_milestone ON kv_log(key, id) WHERE " KV_IS_MILESTONE,
+    [7] = "ALTER TABLE meta ADD COLUMN written INTEGER NOT NULL DEFAULT 0", /* replicated: allowance.c */
 };
 
 int level_tables(sqlite3 *db, int level)

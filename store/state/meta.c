@@ -32,7 +32,8 @@ enum {
     META_CLOSED,
     META_KV_FROM,
     META_NEXT_LEASE,
-    META_KV_FLOOR
+    META_KV_FLOOR,
+    META_WRITTEN
 };
 
 static void state_from_row(sqlite3_stmt *q, struct state *st)
@@ -61,6 +62,7 @@ static void state_from_row(sqlite3_stmt *q, struct state *st)
     st->kv_from = st->level >= STORE_KEYS_LEVEL ? col_i(q, META_KV_FROM) : 0;
     st->next_lease = st->level >= STORE_KEYS_LEVEL ? col_i(q, META_NEXT_LEASE) : 0;
     st->kv_floor = st->level >= STORE_KEYS_2_LEVEL ? col_i(q, META_KV_FLOOR) : 0;
+    st->written = st->level >= STORE_ALLOWANCE_LEVEL ? col_i(q, META_WRITTEN) : 0;
 }
 
 static bool plausible(const struct state *st)
@@ -72,7 +74,7 @@ static bool plausible(const struct state *st)
            st->next_member <= STORE_MEMBER_ID_MAX + INT64_C(1) && st->hist_base >= 0 &&
            st->hist_base <= st->hist_total && st->rev < INT64_MAX >> STORE_SUB_BITS &&
            st->kv_from >= 0 && st->kv_from <= st->rev && st->next_lease >= 0 && st->kv_floor >= 0 &&
-           st->kv_floor <= st->rev;
+           st->kv_floor <= st->rev && st->written >= 0 && st->written < INT64_MAX / 4;
 }
 
 int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER_ID_SIZE],
@@ -102,9 +104,9 @@ int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER
 
 int meta_save(struct store *s)
 {
-    static const enum stmt of_level[STORE_LEVEL + 1] = {[1] = STMT_META_SET, STMT_META_SET_2,
-                                                        STMT_META_SET_2,     STMT_META_SET_4,
-                                                        STMT_META_SET_4,     STMT_META_SET_6};
+    static const enum stmt of_level[STORE_LEVEL + 1] = {
+        [1] = STMT_META_SET, STMT_META_SET_2, STMT_META_SET_2, STMT_META_SET_4,
+        STMT_META_SET_4,     STMT_META_SET_6, STMT_META_SET_7};
     sqlite3_stmt *q = conn_stmt(&s->conn, of_level[s->st.level]);
     const struct state *st = &s->st;
     int err;
@@ -137,6 +139,8 @@ int meta_save(struct store *s)
     }
     if (st->level >= STORE_KEYS_2_LEVEL)
         bind_i(q, 23, st->kv_floor);
+    if (st->level >= STORE_ALLOWANCE_LEVEL)
+        bind_i(q, 24, st->written);
     err = conn_run(&s->conn, q);
     return err || sqlite3_changes(s->conn.db) == 1 ? err : QE_CORRUPT;
 }
@@ -161,6 +165,7 @@ void glance_publish(struct store *s)
     atomic_store_explicit(&g->level, st->level, memory_order_relaxed);
     atomic_store_explicit(&g->closed, st->closed, memory_order_relaxed);
     atomic_store_explicit(&g->keys, st->kv_from != 0, memory_order_relaxed);
+    atomic_store_explicit(&g->written, st->written, memory_order_relaxed);
     atomic_store(&g->wipe, st->wipe);
     atomic_store(&g->blank, st->blank);
     atomic_store_explicit(&g->rev, st->rev, memory_order_release);
@@ -185,6 +190,8 @@ void store_glance(const struct store *s, struct store_glance *out)
     out->n_symlinks = atomic_load_explicit(&g->n_symlinks, memory_order_relaxed);
     out->n_leases = atomic_load_explicit(&g->n_leases, memory_order_relaxed);
     out->n_readers = atomic_load_explicit(&g->n_readers, memory_order_relaxed);
+    out->written = atomic_load_explicit(&g->written, memory_order_relaxed);
+    out->has_sums = atomic_load_explicit(&g->has_sums, memory_order_relaxed);
     out->n_locks = atomic_load_explicit(&g->n_locks, memory_order_relaxed);
 }
 

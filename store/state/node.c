@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "store/base/le.h"
-#include "store/internal.h"
+#include "store/state/allowance.h"
 
 /* ---- Loading ------------------------------------------------------------------------------------------------------------- */
 
@@ -331,6 +331,7 @@ static int put_version(struct store *s, struct txn *t, struct node *n, int64_t p
     uint8_t actor[ACTOR_MAX];
     int err = 0;
 
+    allowance_spend(s, allowance_row(2 * (n->name_len + n->xattr.len), content || n->size <= STORE_INLINE_MAX ? n->size : 0));
     bind_version(s, q, n, prev, op, cmd->cause);
     if (content ? signs : carry == STMT_VER_CARRY_4)
         bind_actor(q, content ? 30 : 25, cmd, signs, actor);

@@ -12,7 +12,7 @@ int64_t prune_target(const struct store *s)
 
 bool compact_pending(const struct store *s)
 {
-    return s->st.compact_from < prune_target(s);
+    return s->st.compact_from < prune_target(s) && !s->compaction_is_stuck;
 }
 
 void prune_read(sqlite3_stmt *q, struct prune_row *r)

@@ -208,6 +208,13 @@ int64_t store_reusable_bytes(struct store *s)
     return conn_pragma(&s->conn, "PRAGMA freelist_count", &pages) ? 0 : pages * 4096;
 }
 
+int64_t store_used_bytes(struct store *s)
+{
+    int64_t pages = 0;
+
+    return conn_pragma(&s->conn, "PRAGMA page_count", &pages) ? 0 : pages * STORE_PAGE_SIZE - store_reusable_bytes(s);
+}
+
 /* Old versions are stored once or not at all, so half of what is counted is about half of the
  * room. The lowest bookmark stops it, unless that is where it begins. */
 int64_t store_compact_half(struct store *s, int64_t *passed)

@@ -8,7 +8,7 @@
  * is that of the operations, and the store thread does nothing else meanwhile. */
 #include <string.h>
 
-#include "store/internal.h"
+#include "store/state/allowance.h"
 
 /* ---- Rows ---------------------------------------------------------------------------------------------------------------- */
 
@@ -65,6 +65,7 @@ static int put_part(struct store *s, struct session *ss, const struct store_op *
     s->st.hash += hash_stage(ss->id, op->ino, op->rev, hash);
     ss->stage_id = op->ino;
     ss->stage_parts++;
+    allowance_spend(s, allowance_row(0, (int64_t)op->bytes.len));
     ss->stage_bytes += (int64_t)op->bytes.len;
     return conn_run(&s->conn, q);
 }
@@ -72,7 +73,7 @@ static int put_part(struct store *s, struct session *ss, const struct store_op *
 int op_stage(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
     struct session *ss = session_find(&s->sessions, t->cmd->session);
-    int err = 0;
+    int err;
 
     (void)ino;
     if (!ss || op->ino == 0 || op->ino > INT64_MAX || op->bytes.len == 0 || op->rev < 0)
@@ -81,7 +82,8 @@ int op_stage(struct store *s, struct txn *t, const struct store_op *op, uint64_t
         return QE_STALE;
     if ((int64_t)op->bytes.len > STORE_STAGE_BYTES_MAX - (op->rev ? ss->stage_bytes : 0))
         return QE_2BIG;
-    if (op->rev == 0)
+    err = allowance_check(s, t, allowance_row(0, (int64_t)op->bytes.len));
+    if (!err && op->rev == 0)
         err = stage_forget(s, ss);
     return err ? err : put_part(s, ss, op);
 }

@@ -1,5 +1,5 @@
 /* Content: a commit applies its edits, in order, to the content of the moment at which it is applied. */
-#include "store/internal.h"
+#include "store/state/allowance.h"
 
 int node_content(struct store *s, const struct node *n, struct buf *out)
 {
@@ -24,6 +24,8 @@ static int save_content(struct store *s, struct txn *t, struct node *n)
     struct store_bytes content = {s->scratch.data, s->scratch.len};
     int err = quota_check(s, node_growth(n) + (int64_t)content.len - n->size);
 
+    if (!err)
+        err = allowance_check(s, t, allowance_row(0, (int64_t)content.len));
     return err ? err : node_save(s, t, n, STORE_EV_PUT, &content);
 }
 

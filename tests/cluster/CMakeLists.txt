@@ -1,7 +1,7 @@
 # Several members on loopback, each with its mount: what users are promised of a cluster.
 set(QFS_CLUSTER_TESTS three reach killed members reads sharing inotify history txn linear serializable delay locks open programs running lockinstall lockstorm leases closed strangers pki upgrade exposure health)
 list(APPEND QFS_CLUSTER_TESTS commands rollout canaries readers fleet fleet_cut fleet_reads fleet_rules removal soak thin uplink wipe mend come_and_go kept warm linger)
-list(APPEND QFS_CLUSTER_TESTS lockfaults lockcopy lockcount carry)
+list(APPEND QFS_CLUSTER_TESTS lockfaults lockcopy lockcount carry budget damage hardship)
 
 if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_CLUSTER_TESTS ITEMS election)
@@ -15,6 +15,6 @@ if(TARGET quorumfs)
     foreach(release ff248f68 f644c60 ff3bf84 0150585 da2453e 92a5e81 d69fadb)
         qfs_bats_test(cluster/upgrade-${release} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade.bats cluster 1200 QFS_RELEASE=${release})
     endforeach()
-    set_tests_properties(cluster/lockcount PROPERTIES TIMEOUT 3600)
+    set_tests_properties(cluster/lockcount cluster/hardship PROPERTIES TIMEOUT 3600)
     qfs_slow_tests(60 cluster/members cluster/three cluster/reads cluster/locks cluster/election)
 endif()

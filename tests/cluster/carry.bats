@@ -6,7 +6,7 @@ load ../lib/disks
 setup_file() {
     export CLUSTER_SIZE=3
     root_file && allow_coming_and_going && allow_full_disks || return
-    allow_log 'copy of the database|fetching the database|is refused|not that of member'
+    allow_log 'copy of the database|copy does not fit|fetching the database|is refused|not that of member'
     small_disk 1 700m && small_disk 2 700m && small_disk 3 700m && cluster_init && members_start &&
         wait_all_serve
 }

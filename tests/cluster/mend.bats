@@ -4,6 +4,7 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
+load ../lib/disks
 
 setup_file() {
     root_file && allow_readers && allow_coming_and_going || return 1
@@ -29,7 +30,6 @@ teardown() {
 
 q() { within 60 "$QUORUMFS" "$@" 3>&-; }
 health_of() { cat "$QFS_ROOT/m$1/.quorum/health"; }
-database_of() { echo "$QFS_ROOT/d$1/$(sed -n 's/^name //p' "$QFS_ROOT/d$1/CURRENT")"; }
 listen_of() { cat "$QFS_ROOT/m$1/.quorum/config/listen"; }
 is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m$INVITER/.quorum/hash")" ]; }
 

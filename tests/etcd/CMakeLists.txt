@@ -9,6 +9,7 @@ set(QFS_ETCD_TESTS
     migrate
     roles
     rude
+    share
     tokens
     users
     serve)

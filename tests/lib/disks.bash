@@ -37,3 +37,15 @@ disks_cluster_end() {
     for disk in "$QFS_ROOT"/disk*; do umount -l "$disk" || return 1; done
     cluster_file_end
 }
+
+database_of() { echo "$QFS_ROOT/d$1/$(sed -n 's/^name //p' "$QFS_ROOT/d$1/CURRENT")"; }
+
+# flip_text N TEXT [NTH]: changes the text in that machine's database, wherever it stands, or there.
+flip_text() {
+    local at places
+    places=$(grep -abo -- "$2" "$(database_of "$1")" | cut -d: -f1 | sed -n "${3:-}p")
+    [ -n "$places" ] || { fail "\"$2\" is not in the database"; return 1; }
+    for at in $places; do
+        printf '#' | dd of="$(database_of "$1")" bs=1 seek="$at" conv=notrunc status=none
+    done
+}

@@ -61,7 +61,7 @@ cluster_of() { # cluster_of FILE [OPTION...]: the id of the cluster that init ma
 @test "of a secret of one's own every byte counts, as in earlier releases, and a mark is named" {
     local id
     echo 'a passphrase with Blanks and Capitals' >"$S/own"
-    # The id also has the settings and the store's format in it. These are those of release 0.3.0.
+    # The id also has the settings in it. These are those of release 0.3.0.
     id=$(cluster_of "$S/own" --retain revisions:100000,bytes:2G)
     same cluster "${id:0:40}" 'cluster 7279ad76956ad88feead63ba91ebe8dd'
     { printf '\357\273\277'; cat "$S/own"; } >"$S/saved"

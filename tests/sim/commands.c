@@ -156,11 +156,18 @@ void commands_result(struct member *m, const struct store_result *result)
 
 /* ---- What propose.c uses of the rest of a member ---- */
 
-bool room_admits(struct replica *r, bool internal)
+int room_allow(struct replica *r, struct buf *out)
+{
+    (void)r, (void)out;
+    return 0;
+}
+
+bool room_admits(struct replica *r, bool internal, size_t len)
 {
     const enum room_left left = members[r->id.member_id - 1].room;
     const bool admits = left == ROOM_FOR_ALL || (left == ROOM_TO_GIVE_UP && internal);
 
+    (void)len;
     world.count.unadmitted += !admits;
     return admits;
 }

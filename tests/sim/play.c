@@ -239,8 +239,8 @@ static void write_line(struct writer *w)
     if (!req || buf_append(&w->text, line, len))
         abort();
     *req = (struct replica_request){.data = w, .cb = line_done};
-    replica_submit_patiently(lives_replica(w->m), req,
-                             &(struct store_command){.ops = &op, .n_ops = 1});
+    replica_submit_shared(lives_replica(w->m), req, &(struct store_command){.ops = &op, .n_ops = 1},
+                          &(struct replica_share){.is_patient = true});
 }
 
 static void writer_turn(struct member *m, void *arg)

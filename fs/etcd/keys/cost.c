@@ -4,6 +4,7 @@ enum {
     /* The store's limit of rows lets a write compare 4G, which holds up others for seconds. */
     COMPARED_BYTES_MAX = 256 << 20,
     DELETED_KEY_BYTES = 64, /* what a deleted key counts in the history at least */
+    LIGHT_ROWS = REPLICA_WEIGHT_LIGHT / BYTES_A_ROW,
 };
 
 struct txn_cost {
@@ -162,6 +163,28 @@ bool cost_may_be_high(const struct task *task, const Etcdserverpb__TxnRequest *t
     err = count(cost, txn, &rows_left);
     keys_spend(door, LOOP_ROWS - rows_left);
     return err != 0;
+}
+
+size_t cost_weight(const struct task *task, const Etcdserverpb__TxnRequest *txn,
+                   const struct txn_plan *plan)
+{
+    struct door *door = task->door;
+    const struct txn_cost cost = {.task = task, .reader = door->reader, .is_exact = true};
+    int64_t rows_left = LIGHT_ROWS;
+    struct store_glance tree;
+    double weight = (double)plan->steps.len + (double)plan->n_steps * REPLICA_WEIGHT_OF_ROW, rows;
+
+    replica_glance(door->replica, &tree);
+    weight += (double)plan->n_kept * (double)tree.max_value;
+    rows = most_rows(task, plan, &tree) - (double)plan->steps.len;
+    if (plan->n_values > 1)
+        rows += (double)plan->n_values * (double)tree.max_value / STORE_KV_ROW_BYTES;
+    if (rows > LIGHT_ROWS && weight < REPLICA_WEIGHT_AT_ONCE) {
+        if (count(cost, txn, &rows_left))
+            weight += rows * BYTES_A_ROW;
+        keys_spend(door, LIGHT_ROWS - rows_left);
+    }
+    return weight < REPLICA_WEIGHT_AT_ONCE ? (size_t)weight : REPLICA_WEIGHT_AT_ONCE;
 }
 
 /* Counting is far quicker than reading, and for root it is all that the store does. */

@@ -11,6 +11,9 @@
 /* Whether it is worth a call of cost_check on a worker. Reads LOOP_ROWS rows at most. */
 bool cost_may_be_high(const struct task *task, const Etcdserverpb__TxnRequest *txn,
                       const struct txn_plan *plan);
+/* What it costs the store's thread: struct replica_share. Reads a few hundred rows at most. */
+size_t cost_weight(const struct task *task, const Etcdserverpb__TxnRequest *txn,
+                   const struct txn_plan *plan);
 /* 0, QE_2BIG, or QE_INTR if the task is abandoned. Any thread. */
 int cost_check(const struct task *task, const Etcdserverpb__TxnRequest *txn,
                struct store_reader *reader);

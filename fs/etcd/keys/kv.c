@@ -169,6 +169,7 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
     } else if (plan.puts || plan.deletes) {
         const bool may_cost = cost_may_be_high(task, txn, &plan);
 
+        task->weight = cost_weight(task, txn, &plan);
         c->kind = plan_frees(&plan, task->door->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV;
         buf_move(&c->steps, &plan.steps);
         if (may_cost && !door_may_write(task->door))

@@ -6,6 +6,7 @@ static int add_step(struct txn_plan *plan, const struct store_step *step)
 {
     if (step->range.key.len == 0)
         return KEYS_NO_KEY;
+    plan->n_kept += (step->flags & STORE_STEP_KEEPS_VALUE) != 0;
     if (step->range.end.len)
         plan->n_ranges += step->flags & STORE_STEP_SHOWS_OLD ? 2 : 1;
     return store_step_encode(step, &plan->steps);

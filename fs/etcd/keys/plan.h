@@ -14,6 +14,7 @@ struct txn_plan {
     size_t n_steps;     /* with the compares */
     size_t n_ranges;    /* steps with an end; a delete that shows its keys counts twice */
     size_t n_values;    /* compares of a value */
+    size_t n_kept;      /* puts that keep the value */
     struct writes writes;
 };
 

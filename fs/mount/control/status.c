@@ -17,7 +17,7 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 
-enum { FIELDS_MAX = 48 };
+enum { FIELDS_MAX = 56 };
 
 struct status_field {
     const char *name;
@@ -113,6 +113,8 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"keeper", NULL, f->keeper},
         {"lock_repairs", NULL, (int64_t)f->lock_repairs},
         {"old_reads", NULL, (int64_t)f->old_reads},
+        {"checksums", g->has_sums ? "yes" : "no", 0},
+        {"scrubs", NULL, (int64_t)s->scrubs},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

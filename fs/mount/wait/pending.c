@@ -431,6 +431,36 @@ static struct store_command with_names(const struct store_command *cmd, struct u
     return named;
 }
 
+/* An edit writes the whole content anew. */
+static uint64_t content_weight(struct fs *fs, const struct store_op *op)
+{
+    struct store_attr attr;
+    uint64_t end = 0;
+
+    if (op->n_edits && store_edits_keep(op->edits, op->n_edits) > 0 && op->ino && !store_getattr(fs->reader, STORE_HEAD, op->ino, &attr))
+        end = (uint64_t)attr.size;
+    for (const struct store_edit *e = op->edits; op->n_edits && e < op->edits + op->n_edits; e++) {
+        const uint64_t reach = (e->kind == STORE_EDIT_APPEND ? end : e->off) + e->bytes.len;
+
+        end = reach > end ? reach : end;
+    }
+    return end < STORE_MAX_VALUE_CAP ? end : STORE_MAX_VALUE_CAP;
+}
+
+static size_t weight_of(struct fs *fs, const struct store_command *cmd)
+{
+    size_t weight = cmd->n_conditions * REPLICA_WEIGHT_OF_ROW;
+
+    for (size_t i = 0; i < cmd->n_ops && weight < REPLICA_WEIGHT_AT_ONCE; i++) {
+        const struct store_op *op = &cmd->ops[i];
+
+        if (op->kind == STORE_OP_STAGED && op->rev)
+            return REPLICA_WEIGHT_AT_ONCE;
+        weight += REPLICA_WEIGHT_OF_ROW + op->bytes.len + (size_t)content_weight(fs, op);
+    }
+    return weight;
+}
+
 void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data)
 {
     struct pending *p = pending_wait_replica(fs, &(struct pending_call){.news = news, .settle = settle, .data = data});
@@ -442,7 +472,7 @@ void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pen
         return;
     p->command = true;
     named = with_names(cmd, &names);
-    replica_submit_patiently(fs->replica, &p->request, &named);
+    replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = weight_of(fs, cmd), .is_patient = true});
 }
 
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call)
@@ -466,7 +496,8 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
     if (call->req)
         fs->pending->hooks->hold(fs, &p->hold, cmd);
     named = with_names(cmd, &names);
-    replica_submit(fs->replica, &p->request, &named);
+    /* What nobody waits for has already happened as its program sees it, so nothing may pass it. */
+    replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = call->req ? weight_of(fs, cmd) : 0});
 }
 
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)

@@ -59,8 +59,8 @@ struct kv_row kv_row_at(sqlite3_stmt *q, int column);
 struct kv_row kv_row_after(const struct kv_row *was, int64_t id, int64_t seq, int64_t lease);
 struct store_kv kv_shown(struct store_bytes key, const struct kv_row *row);
 int kv_get(struct conn *c, struct store_bytes key, struct kv_row *out); /* also of a deleted key */
-/* Counts the next event of the command in the history. QE_2BIG: it is beyond the limits; it is
- * counted all the same. */
+/* Counts the next event of the command in the history. QE_2BIG: it is beyond the limits.
+ * QE_NOROOM. It is counted all the same. */
 int kv_count_event(struct store *s, struct txn *t, struct store_bytes key);
 /* Writes that event. `was` is the key's row; `seq` 0 deletes the key. */
 int kv_note(struct store *s, struct txn *t, struct store_bytes key, const struct kv_row *was,

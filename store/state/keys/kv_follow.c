@@ -252,8 +252,9 @@ static int follow_key(struct follow *f, struct store_bytes key, uint64_t had, ui
         if (err || !has_event)
             return err ? err : kv_refresh(f->s, key, &was, where.seq);
     }
-    if (kv_count_event(f->s, f->t, key) && f->may_refuse)
-        return QE_XDEV;
+    err = kv_count_event(f->s, f->t, key);
+    if (err && f->may_refuse)
+        return err == QE_2BIG ? QE_XDEV : err;
     return kv_note(f->s, f->t, key, &was, where.seq, lease);
 }
 

@@ -2,6 +2,7 @@
  * Also the operation that fills or empties them. */
 #include <assert.h>
 
+#include "store/state/allowance.h"
 #include "store/state/keys/kv.h"
 
 enum { PRUNE_ROWS = 256 };
@@ -116,7 +117,10 @@ int kv_count_event(struct store *s, struct txn *t, struct store_bytes key)
 {
     s->st.hist_total += KV_ROW_COST + (int64_t)key.len;
     t->key_bytes += (int64_t)key.len;
-    return t->key_events >= STORE_KV_ROWS_MAX || t->key_bytes > STORE_KV_BYTES_MAX ? QE_2BIG : 0;
+    allowance_spend(s, KV_ROW_COST + 2 * (int64_t)key.len);
+    if (t->key_events >= STORE_KV_ROWS_MAX || t->key_bytes > STORE_KV_BYTES_MAX)
+        return QE_2BIG;
+    return allowance_check(s, t, 0);
 }
 
 static int write_event(struct store *s, struct txn *t, struct store_bytes key,

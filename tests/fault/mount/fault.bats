@@ -274,6 +274,10 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_start
     echo v >"$MNT/f"
     daemon_stop
+    { # sqlite3 does not keep checksums up, so it gets a database without any
+        sqlite3 "$DIR/state-1.db" .dump "SELECT 'PRAGMA application_id = ' || application_id || ';' FROM pragma_application_id"
+    } | sqlite3 plain.db
+    rm "$DIR"/state-1.db* && mv plain.db "$DIR/state-1.db"
     own=$(sqlite3 "$DIR/state-1.db" 'SELECT format FROM meta')
     for format in "$((own + 1)) newer" '1 older'; do
         sqlite3 "$DIR/state-1.db" "UPDATE meta SET format = ${format% *}"

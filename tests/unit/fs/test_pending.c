@@ -42,7 +42,7 @@ static struct {
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req);
 int __wrap_fuse_reply_err(fuse_req_t req, int err);
 void __wrap_fuse_req_interrupt_func(fuse_req_t req, fuse_interrupt_func_t func, void *data);
-void __wrap_replica_submit(struct replica *r, struct replica_request *req, const struct store_command *cmd);
+void __wrap_replica_submit_shared(struct replica *r, struct replica_request *req, const struct store_command *cmd, const struct replica_share *share);
 void __wrap_replica_barrier(struct replica *r, struct replica_request *req);
 bool __wrap_proc_is_dying(pid_t tid);
 void __wrap_drops_file(struct fs *f, fuse_ino_t node);
@@ -70,9 +70,9 @@ void __wrap_fuse_req_interrupt_func(fuse_req_t req, fuse_interrupt_func_t func, 
     a->data = data;
 }
 
-void __wrap_replica_submit(struct replica *r, struct replica_request *req, const struct store_command *cmd)
+void __wrap_replica_submit_shared(struct replica *r, struct replica_request *req, const struct store_command *cmd, const struct replica_share *share)
 {
-    (void)r;
+    (void)r, (void)share;
     assert_non_null(cmd->comm);
     asked = req;
 }

@@ -54,20 +54,6 @@ int guest_send(struct peer_guest *g, const Qfs__PeerMessage *m, const void *payl
     return note(r, GUEST, m, payload, len);
 }
 
-void glance(struct store *s, struct store_glance *out) __asm__("__wrap_store_glance");
-void glance(struct store *s, struct store_glance *out)
-{
-    (void)s;
-    *out = (struct store_glance){0};
-}
-
-int may_take(struct replica *of, int64_t bytes) __asm__("__wrap_replica_may_take");
-int may_take(struct replica *of, int64_t bytes)
-{
-    (void)of, (void)bytes;
-    return 0;
-}
-
 int passing_file(struct replica *of, int *fd) __asm__("__wrap_replica_passing_file");
 int passing_file(struct replica *of, int *fd)
 {
@@ -105,7 +91,7 @@ static void settle(void)
 
 static int64_t files(void)
 {
-    return (r->passing_bytes - r->passed_bytes) / BYTES;
+    return (r->disk.passing - r->disk.passed) / BYTES;
 }
 
 static int setup(void **state)
@@ -317,7 +303,6 @@ static void all_hear_of_a_failure(void **state)
     ask(READER, 1, true, 0);
     assert_int_equal(get(READER + 1, true, 0), QE_DISKFULL);
     assert_int_equal(heard[READER].info.err, QE_DISKFULL);
-    assert_true(atomic_load(&r->copy_lacks_room)); /* so history gives way */
     export_err = 0;
     assert_int_equal(get(READER, true, 0), 2);
 }

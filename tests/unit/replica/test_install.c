@@ -379,7 +379,25 @@ static void whose_store_stands_still_is_behind(void **state)
 
 /* ---- Failure ------------------------------------------------------------------------------------------------------------- */
 
-static void the_odd_one_out_of_three_stops(void **state)
+static void the_odd_one_out_of_three_fetches_a_database(void **state)
+{
+    int status;
+
+    (void)state;
+    cluster_make(&c, 3);
+    cluster_up(&c);
+    cluster_leader(&c);
+    member_down(&c.m[3]);
+    serve(3, "store.diverge=error@4,replica.install.switched=crash");
+    wait_until((write_some(), waitpid(child, &status, WNOHANG) == child));
+    child = 0;
+    assert_true(WIFSIGNALED(status)); /* at the switch to that database */
+    cluster_up(&c);
+    assert_int_equal(member_put(&c.m[1], "after", "x"), 0);
+    wait_until(has(3, "after", "x"));
+}
+
+static void one_that_is_odd_again_stops(void **state)
 {
     int status = 0;
 
@@ -388,12 +406,8 @@ static void the_odd_one_out_of_three_stops(void **state)
     cluster_up(&c);
     cluster_leader(&c);
     member_down(&c.m[3]);
-    serve(3, "store.diverge=error@4");
-    for (;;) {
-        write_some();
-        if (waitpid(child, &status, WNOHANG) == child)
-            break;
-    }
+    serve(3, "store.diverge=error");
+    wait_until((write_some(), waitpid(child, &status, WNOHANG) == child));
     child = 0;
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == CLUSTER_SERVE_ODD);
     wait_until(replica_writable(c.m[1].r) == 0); /* the others go on */
@@ -434,7 +448,8 @@ int main(int argc, char **argv)
         TEST(who_connects_is_not_taken_for_unreachable),
         TEST(who_keeps_up_is_not_behind_between_two_reports),
         TEST(whose_store_stands_still_is_behind),
-        TEST(the_odd_one_out_of_three_stops),
+        TEST(the_odd_one_out_of_three_fetches_a_database),
+        TEST(one_that_is_odd_again_stops),
         TEST(without_a_majority_all_refuse_to_write),
     };
 

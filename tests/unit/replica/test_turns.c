@@ -43,10 +43,17 @@ int state_of(struct raft *raft)
     return RAFT_LEADER;
 }
 
-bool has_room(struct replica *of, bool internal) __asm__("__wrap_room_admits");
-bool has_room(struct replica *of, bool internal)
+int allow(struct replica *of, struct buf *out) __asm__("__wrap_room_allow");
+int allow(struct replica *of, struct buf *out)
 {
-    (void)of, (void)internal;
+    (void)of, (void)out;
+    return 0;
+}
+
+bool has_room(struct replica *of, bool internal, size_t len) __asm__("__wrap_room_admits");
+bool has_room(struct replica *of, bool internal, size_t len)
+{
+    (void)of, (void)internal, (void)len;
     return true;
 }
 

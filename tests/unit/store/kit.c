@@ -1,5 +1,7 @@
 #include "tests/unit/store/kit.h"
 
+#include "store/db/vfs.h"
+
 #include <dirent.h>
 #include <inttypes.h>
 #include <fcntl.h>
@@ -493,6 +495,11 @@ int kit_setup(void **state)
     return setup(state, 0);
 }
 
+int kit_setup_at_6(void **state)
+{
+    return setup(state, 6);
+}
+
 int kit_setup_at_1(void **state)
 {
     return setup(state, 1);
@@ -503,4 +510,14 @@ int kit_teardown(void **state)
     kit_check(*state);
     kit_fini(*state);
     return 0;
+}
+
+void kit_sql(const char *path, const char *text)
+{
+    sqlite3 *db;
+
+    assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs_exclusive(path)), SQLITE_OK);
+    if (sqlite3_exec(db, text, NULL, NULL, NULL))
+        fail_msg("%s: %s", text, sqlite3_errmsg(db));
+    sqlite3_close(db);
 }

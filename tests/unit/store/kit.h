@@ -77,6 +77,8 @@ int kit_set(struct kit *k, const char *name, const char *value);
 int kit_compact(struct kit *k, int64_t rev);
 void kit_compact_all(struct kit *k); /* store_maintain until there is nothing left to do */
 void kit_copy_out(struct kit *k, char path[80]); /* a copy of the database, in the kit's directory */
+/* Changes a database that is not open, as a mistake of the program would: its pages keep right checksums. */
+void kit_sql(const char *path, const char *text);
 
 /* Reading. */
 uint64_t kit_lookup(struct kit *k, int64_t at, uint64_t parent, const char *name);    /* 0: not there */
@@ -92,6 +94,7 @@ void kit_say(void *data, const char *line); /* prints lines that tell of damage 
 /* A test with a fresh store, which is checked after it: whatever it did, the tables must be sound. */
 int kit_setup(void **state);
 int kit_setup_at_1(void **state);
+int kit_setup_at_6(void **state);
 int kit_teardown(void **state);
 #define KIT_TEST(f) cmocka_unit_test_setup_teardown(f, kit_setup, kit_teardown)
 #define KIT_TEST_AT_1(f) cmocka_unit_test_setup_teardown(f, kit_setup_at_1, kit_teardown) /* at level 1 */

@@ -25,15 +25,6 @@ static const char former[] =
     "first INTEGER NOT NULL, last INTEGER NOT NULL, token INTEGER NOT NULL) STRICT;"
     "UPDATE meta SET format = 2";
 
-static void sql(const char *path, const char *text)
-{
-    sqlite3 *db;
-
-    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(db, text, NULL, NULL, NULL), SQLITE_OK);
-    sqlite3_close(db);
-}
-
 static void database_of(const struct kit *k, char path[100])
 {
     snprintf(path, 100, "%s/state-1.db", k->dir);
@@ -49,7 +40,7 @@ static uint64_t make_former(struct kit *k)
     store_state(k->s, &rev, &hash);
     kit_close(k);
     database_of(k, path);
-    sql(path, former);
+    kit_sql(path, former);
     return hash;
 }
 
@@ -140,9 +131,9 @@ static void it_is_looked_over_as_it_is(void **state)
     assert_int_equal(store_check(k->dir, kit_say, NULL, &sum), 0);
     assert_true(sum.hash == hash && sum.n_files == 1);
     assert_int_equal(number(path, "SELECT format FROM meta"), 2);
-    sql(path, "UPDATE node SET mode = mode + 1 WHERE name = x'66'");
+    kit_sql(path, "UPDATE node SET mode = mode + 1 WHERE name = x'66'");
     assert_int_equal(store_check(k->dir, kit_say, NULL, &sum), QE_CORRUPT);
-    sql(path, "UPDATE node SET mode = mode - 1 WHERE name = x'66'");
+    kit_sql(path, "UPDATE node SET mode = mode - 1 WHERE name = x'66'");
     assert_int_equal(kit_open(k), 0);
 }
 
@@ -223,11 +214,11 @@ static void what_it_never_had_is_refused(void **state)
     make_former(k);
     database_of(k, path);
     for (size_t i = 0; i < sizeof things / sizeof *things; i++) {
-        sql(path, things[i][0]);
+        kit_sql(path, things[i][0]);
         assert_int_equal(kit_open(k), QE_CORRUPT);
         assert_int_equal(number(path, "SELECT format FROM meta"), 2);
         assert_true(number(path, "SELECT count(*) FROM node") > 0);
-        sql(path, things[i][1]);
+        kit_sql(path, things[i][1]);
     }
     assert_int_equal(kit_open(k), 0);
 }

@@ -1,7 +1,6 @@
 /* Readers: how they come and go, and what their commands may do. tests/model/check_fleet.c mixes
  * these rules at random. */
 #include <setjmp.h>
-#include <sqlite3.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -440,8 +439,8 @@ static void a_session_is_added_to_an_encoded_command(void **state)
     (void)state;
     assert_int_equal(store_command_encode(&cmd, &bytes), 0);
     len = bytes.len;
-    assert_int_equal(store_command_set_session(&bytes, UINT64_MAX), 0);
-    assert_int_equal(bytes.len, len + STORE_SESSION_BYTES);
+    assert_int_equal(store_command_number(&bytes, UINT64_MAX, 0, 0), 0);
+    assert_int_equal(bytes.len, len + STORE_NUMBERS_BYTES / 3);
     assert_int_equal(store_command_look(bytes.data, bytes.len, &head), 0);
     assert_true(head.session == UINT64_MAX && head.seq == 9 && head.kind == STORE_OP_RESERVE);
     buf_fini(&bytes);
@@ -452,12 +451,9 @@ static void a_session_is_added_to_an_encoded_command(void **state)
 static void sql(struct kit *k, const char *text)
 {
     char path[100];
-    sqlite3 *db;
 
     snprintf(path, sizeof path, "%s/state-1.db", k->dir);
-    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(db, text, NULL, NULL, NULL), SQLITE_OK);
-    sqlite3_close(db);
+    kit_sql(path, text);
 }
 
 static void note_line(void *data, const char *line)

@@ -146,6 +146,8 @@ static void a_crash_on_the_way_leaves_one_or_the_other(void **state)
     assert_int_equal(store_stage_verify(near->dir, name, &copy, 7, &why), 0);
     kit_reopen(near);
     assert_int_equal(installed_at(near), 0);
+    copy = stage(near, name); /* a start removes what CURRENT does not name */
+    assert_int_equal(store_stage_verify(near->dir, name, &copy, 7, &why), 0);
     assert_int_equal(store_stage_commit(near->dir, name, copy.applied, 7, &why), 0);
     kit_reopen(near);
     assert_int_equal(installed_at(near), copy.applied);

@@ -1,7 +1,6 @@
 /* The tree as etcd's keys: the map, who may do what, the limits, and what keeps old revisions.
  * tests/model/check_keys.c has the rest. */
 #include <setjmp.h>
-#include <sqlite3.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -712,12 +711,8 @@ static void damage_to_the_keys_is_found(void **state)
     assert_int_equal(put(k, "/a") || put(k, "/a") || put(k, "/b"), 0);
     assert_int_equal(on_range(k, STORE_STEP_DELETE, "/b", ""), 0);
     for (size_t i = 0; i < sizeof damages / sizeof *damages; i++) {
-        sqlite3 *db;
-
         kit_copy_out(k, path);
-        assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-        assert_int_equal(sqlite3_exec(db, damages[i], NULL, NULL, NULL), SQLITE_OK);
-        sqlite3_close(db);
+        kit_sql(path, damages[i]);
         if (restore(&n, path) != QE_CORRUPT)
             fail_msg("not found: %s", damages[i]);
         kit_fini(&n);

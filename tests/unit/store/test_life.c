@@ -2,7 +2,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <fcntl.h>
-#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,13 +46,9 @@ static void assert_refused(struct kit *k, int want, const char *text)
 static void sql(struct kit *k, const char *text)
 {
     char path[256];
-    sqlite3 *db;
 
     in_dir(k, "state-1.db", path);
-    assert_int_equal(sqlite3_open(path, &db), 0);
-    if (sqlite3_exec(db, text, NULL, NULL, NULL))
-        fail_msg("%s: %s", text, sqlite3_errmsg(db));
-    sqlite3_close(db);
+    kit_sql(path, text);
 }
 
 struct said {
@@ -176,7 +171,7 @@ static void a_checkpoint_starts_the_wal_over(void **state)
         assert_int_equal(store_maintain(k->s, 5, false, &more), 0);
     }
     assert_int_equal(stat(path, &st), 0);
-    assert_int_equal(st.st_size, size);
+    assert_in_range(st.st_size, size, size + 16 * 4120); /* the last put before a checkpoint may have more pages */
 }
 
 static void a_long_reader_holds_the_wal_back_up_to_its_hard_limit(void **state)

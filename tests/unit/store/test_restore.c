@@ -1,7 +1,6 @@
 /* A new cluster from a copy of an old one's database; and files that are no such copy. */
 #include <fcntl.h>
 #include <setjmp.h>
-#include <sqlite3.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,15 +15,6 @@
 #define ROOT STORE_ROOT_INO
 
 /* ---- Helpers ------------------------------------------------------------------------------------------------------------- */
-
-static void sql(const char *path, const char *text)
-{
-    sqlite3 *db;
-
-    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(db, text, NULL, NULL, NULL), SQLITE_OK);
-    sqlite3_close(db);
-}
 
 /* A store made from the file, in a directory of its own: opened, with a session, if that went well. */
 static int restored(struct kit *n, const char *path, const char *(*settings)[2], size_t n_settings, struct buf *why)
@@ -172,18 +162,18 @@ static void other_files_are_refused(void **state)
     assert_int_equal(truncate(other, 0), 0);
     assert_refused(other, QE_FORMAT, "not a snapshot");
     unlink(other);
-    sql(other, "CREATE TABLE t(x)");
+    kit_sql(other, "CREATE TABLE t(x)");
     assert_refused(other, QE_FORMAT, "not a snapshot");
     assert_int_equal(truncate(path, 20000), 0);
     assert_refused(path, QE_CORRUPT, "truncated");
     kit_copy_out(k, path);
-    sql(path, "CREATE TRIGGER t AFTER INSERT ON session BEGIN SELECT 1; END");
+    kit_sql(path, "CREATE TRIGGER t AFTER INSERT ON session BEGIN SELECT 1; END");
     assert_refused(path, QE_FORMAT, "tables");
     kit_copy_out(k, path);
-    sql(path, "UPDATE meta SET format = 999");
+    kit_sql(path, "UPDATE meta SET format = 999");
     assert_refused(path, QE_FORMAT, "999");
     kit_copy_out(k, path);
-    sql(path, "DROP TABLE bookmark");
+    kit_sql(path, "DROP TABLE bookmark");
     assert_refused(path, QE_FORMAT, "tables");
 }
 
@@ -198,7 +188,7 @@ static void damage_is_found(void **state)
     assert_int_equal(kit_put(k, ROOT, "f", "1"), 0);
     for (size_t i = 0; i < sizeof damages / sizeof *damages; i++) {
         kit_copy_out(k, path);
-        sql(path, damages[i]);
+        kit_sql(path, damages[i]);
         assert_refused(path, QE_CORRUPT, "damaged");
     }
 }

@@ -558,6 +558,15 @@ static void on_staged(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint6
         stage_next(c);
 }
 
+/* The parts that had arrived take no room any more. */
+static void on_unstaged(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct txn_commit *c = data;
+
+    (void)fs, (void)req, (void)err, (void)rev, (void)ino;
+    commit_end(c, c->err, 0, 0);
+}
+
 /* Sends c->part as one command. */
 static void stage_part(struct txn_commit *c)
 {
@@ -597,8 +606,10 @@ static void stage_next(struct txn_commit *c)
     c->sending = false;
     if (c->in_flight)
         return;
-    last.rev = c->parts;
-    if (c->err)
+    last.rev = c->err ? 0 : c->parts;
+    if (c->err == QE_DISKFULL)
+        send(c, &last, 1, NULL, 0, on_unstaged);
+    else if (c->err)
         commit_end(c, c->err, 0, 0);
     else
         ask(c, &last, 1, NULL, 0);

@@ -1,0 +1,89 @@
+#include "replica/apply/scrub.h"
+
+#include <stdlib.h>
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+
+#define MS INT64_C(1000000)
+
+enum { REST_FACTOR = 100 }; /* it rests at least so many times as long as a pass takes */
+static const int64_t FIRST_NS =
+    1000 * MS;                          /* after the start, and after a pass that was cut short */
+static const int64_t STEP_NS = 30 * MS; /* between two steps: 8 MiB a second */
+static const int64_t REST_NS = 600000 * MS; /* between two passes, at least */
+
+static bool rest(struct scrub *s, int64_t ns)
+{
+    const int64_t until = clock_boottime_ns() + ns;
+
+    pthread_mutex_lock(&s->lock);
+    while (!atomic_load(&s->stop) && cond_wait_until(&s->wake, &s->lock, until))
+        ;
+    pthread_mutex_unlock(&s->lock);
+    return !atomic_load(&s->stop);
+}
+
+static bool go_on(void *data, bool may_pause)
+{
+    struct scrub *s = data;
+
+    return may_pause ? rest(s, STEP_NS) : !atomic_load(&s->stop);
+}
+
+static int64_t rest_after(int64_t pass_ns)
+{
+#ifdef QFS_FAILPOINTS
+    const char *env = getenv("QUORUMFS_TEST_SCRUB_MS");
+
+    if (env && strtoll(env, NULL, 10) > 0)
+        return strtoll(env, NULL, 10) * MS;
+#endif
+    return pass_ns > REST_NS / REST_FACTOR ? pass_ns * REST_FACTOR : REST_NS;
+}
+
+static void *scrub_main(void *arg)
+{
+    struct replica *r = arg;
+
+    pthread_setname_np(pthread_self(), "qfs-scrub");
+    for (int64_t rest_ns = FIRST_NS; rest(&r->scrub, rest_ns);) {
+        const int64_t start = clock_boottime_ns();
+        int err;
+
+        rest_ns = FIRST_NS;
+        if (store_damage(r->store) != STORE_SOUND || store_is_blank(r->store))
+            continue;
+        err = store_scrub(r->store, go_on, &r->scrub);
+        atomic_fetch_add(&r->scrub.passes, !err);
+        if (err != QE_AGAIN && err != QE_CORRUPT)
+            rest_ns = rest_after(clock_boottime_ns() - start);
+    }
+    return NULL;
+}
+
+int scrub_start(struct replica *r)
+{
+    struct scrub *s = &r->scrub;
+
+    pthread_mutex_init(&s->lock, NULL);
+    cond_init(&s->wake);
+    s->started = pthread_create(&s->thread, NULL, scrub_main, r) == 0;
+    return s->started ? 0 : QE_NOMEM;
+}
+
+void scrub_stop(struct replica *r)
+{
+    struct scrub *s = &r->scrub;
+
+    if (!s->started)
+        return;
+    pthread_mutex_lock(&s->lock);
+    atomic_store(&s->stop, true);
+    pthread_cond_signal(&s->wake);
+    pthread_mutex_unlock(&s->lock);
+    pthread_join(s->thread, NULL);
+    pthread_cond_destroy(&s->wake);
+    pthread_mutex_destroy(&s->lock);
+    s->started = false;
+}

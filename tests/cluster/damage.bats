@@ -1,0 +1,107 @@
+#!/usr/bin/env bats
+# A member with a damaged database serves nothing wrong, and fetches another one by itself.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/readers
+load ../lib/disks
+
+setup_file() {
+    cluster_file 3 && allow_readers && readers_add r1 || return 1
+    allow_log 'damaged|corrupt|fetching the database|copy of the database|without a quorum'
+}
+teardown_file() { readers_end && cluster_file_end; }
+setup() { enter_cluster_test; }
+teardown() { leave_cluster_test; }
+
+hash_of() { cat "$QFS_ROOT/m$1/.quorum/hash"; }
+is_mended() { [ "$(cat "$QFS_ROOT/m$1/.quorum/health")" = ok ] && [ "$(hash_of "$1")" = "$(hash_of "$2")" ]; }
+installs_of() { grep -c 'is installed' "$QFS_ROOT/m$1.log" || true; }
+has_installed() { (($(installs_of "$1") > 0)); }
+
+@test "a name that the disk has changed is not served, and the scrub has the database replaced" {
+    write_on 1 "$T-private-name" secret
+    file_is 3 "$T-private-name" secret
+    member_stop 3
+    flip_text 3 "$T-private-name"
+    members_start 3
+    wait_until 60 has_installed 3
+    wait_until 60 is_mended 3 1
+    file_is 3 "$T-private-name" secret
+    same "its role" "$(cat "$M1/.quorum/members/3/role")" voter
+    same "its databases" "$(echo "$QFS_ROOT"/d3/state-*.db)" "$(database_of 3)"
+    same "deleted databases" "$(find "/proc/$(on 3 daemon_pid)/fd" -lname '*.db (deleted)')" ''
+}
+
+@test "a member whose database cannot be opened votes, shows no empty tree, and is mended" {
+    write_on 1 "$T" kept
+    hand_over 1
+    member_stop 3
+    head -c 50000 /dev/urandom >"$(database_of 3)"
+    member_pause 1
+    member_pause 2
+    QUORUMFS_TIMEOUT=300ms members_start 3
+    says 3 'the database is damaged'
+    fails_with 'Input/output error' ls "$M3/.quorum/local"
+    member_resume 1
+    member_resume 2
+    wait_until 60 is_mended 3 1
+    wait_until 30 write_on 3 "$T.later" works
+    file_is 3 "$T" kept
+    caught_up r1
+    member_stop 3
+}
+
+# bats test_tags=long
+@test "a leader whose writer meets damage hands over, and loses no write" {
+    local pid
+    allow_log 'commit: commit of'
+    write_on 1 "$T" "$(yes "content-of-$T" | head -1000)"
+    file_is 2 "$T" "$(cat "$M1/$T")"
+    member_stop 2
+    flip_text 2 "content-of-$T" 500
+    members_start 2
+    pid=$(on 2 daemon_pid)
+    hand_over 2 || true # it may have found the damage already
+    echo more >>"$M1/$T"
+    wait_until 60 has_installed 2
+    wait_until 60 is_mended 2 1
+    same "its last line" "$(tail -1 "$M2/$T")" more
+    same "its process" "$(on 2 daemon_pid)" "$pid"
+}
+
+# bats test_tags=long
+@test "two damaged members are mended by the third, whatever has become of their files" {
+    local damage id
+    for damage in 'rm "$0"' 'truncate -s 9000 "$0"' 'echo x >"${0%/*}/CURRENT"' 'rm "${0%/*}/CURRENT"' \
+        'dd if=/dev/zero of="$0" bs=4096 seek=2 count=3 conv=notrunc status=none'; do
+        wait_until 30 write_on 1 "$T" "$damage"
+        member_kill 2
+        member_kill 3
+        for id in 2 3; do
+            rm -f "$(database_of $id)-wal"
+            sh -c "$damage" "$(database_of $id)"
+        done
+        members_start 2 3
+        for id in 2 3; do
+            wait_until 90 has_installed $id
+            wait_until 90 is_mended $id 1
+            file_is $id "$T" "$damage"
+        done
+    done
+}
+
+@test "a cluster of one names the page and the way back, and serves the other files" {
+    within 60 "$QUORUMFS" init "$QFS_ROOT/dalone" 3>&-
+    members_start alone
+    write_on alone lost "$(yes content-of-lost | head -1000)"
+    write_on alone kept "$(yes content-of-kept | head -1000)"
+    member_stop alone
+    flip_text alone content-of-lost 500
+    members_start alone
+    wait_until 30 says alone 'damaged (page [0-9]* is not what was written).*Restore a backup'
+    fails_with 'Input/output error' cat "$QFS_ROOT/malone/lost"
+    same kept "$(sort -u "$QFS_ROOT/malone/kept")" content-of-kept
+    member_stop alone
+    fails_with damage "$QUORUMFS" check "$QFS_ROOT/dalone"
+}
