@@ -235,7 +235,8 @@ struct replica_share {
      * disk, or the store has forgotten the result. */
     bool is_patient;
     bool is_unordered; /* any later command may pass it */
-    /* Whether its caller has gone. Called on any thread, under a lock. May be NULL. */
+    /* Whether its caller has gone. Called on any thread, under a lock. May be NULL. A patient command
+     * that is dropped for this gets QE_AGAIN. */
     bool (*is_abandoned)(const struct replica_request *req);
 };
 struct replica_request { /* caller-allocated; at a fixed address until its callback */

@@ -128,6 +128,8 @@ void rewrite_tick(struct replica *r, int64_t now_ns)
     const bool has_reason = wipe || has_other_reason(r);
     struct rewrite *w = &r->rewrite;
 
+    if (wipe != w->wipe) /* it may have forgotten what was damaged */
+        atomic_store(&w->met_damage, false);
     if (wipe != w->wipe || !has_reason) {
         w->wipe = wipe;
         w->steps = w->waited = 0;
@@ -163,15 +165,17 @@ int rewrite_database(struct replica *r, uint64_t wipe)
     if (!err)
         disk_note_database(r);
     note_room(r, err == QE_DISKFULL);
-    if (err != QE_AGAIN)
+    if (err != QE_AGAIN && err != QE_BUSY)
         atomic_store(&r->rewrite.met_damage, err == QE_CORRUPT);
-    return err == QE_AGAIN || err == QE_DISKFULL || err == QE_CORRUPT ? 0 : err;
+    return err == QE_AGAIN || err == QE_BUSY || err == QE_DISKFULL || err == QE_CORRUPT ? 0 : err;
 }
 
 const char *rewrite_warning(struct replica *r)
 {
     const bool lacks_room = atomic_load(&r->rewrite.lacks_room);
 
+    if (store_wipe_wanted(r->store) && store_damage(r->store) != STORE_SOUND)
+        return "forgotten history may stay in the data directory while the database is damaged";
     if (store_wipe_wanted(r->store))
         return lacks_room ? "forgotten history cannot be wiped: the disk needs room for a copy of "
                             "the database, and 16M"

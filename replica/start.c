@@ -483,6 +483,8 @@ static int begin_serving(struct replica *r, struct buf *why)
         log_warn("replica", "serving \"%s\" for reading: a disk is full, and writes are refused until there is room", r->dir.pin.name);
         return 0;
     }
+    if (err && alone && atomic_load(&r->applier.broken) && !member_failed(r))
+        return 0; /* it serves .quorum/local, and the log has told of the damage */
     if (err && !alone && err != QE_STALE && !member_failed(r)) {
         log_warn("replica", "serving \"%s\" without a quorum: what needs one has to wait", r->dir.pin.name);
         return 0;

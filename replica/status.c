@@ -26,7 +26,8 @@ static void tell_damage(struct replica *r, char *out, size_t size)
     char what[STORE_DAMAGE_SIZE];
 
     store_damage_text(r->store, what);
-    snprintf(out, size, "the database is damaged (%s): reads may fail with EIO here; %s", what,
+    snprintf(out, size, "the database is damaged (%s): %s; %s", what,
+             atomic_load(&r->applier.broken) ? "only .quorum/local is served here" : "reads may fail with EIO here",
              member_table_count(&r->members) < 2 ? DIR_REMEDY_BACKUP : "this member fetches another one when a sound member is up");
 }
 

@@ -63,6 +63,7 @@ enum { STORE_COMPACT_WIPE = 2, STORE_WIPE_LEVEL = 6 };
 /* The index of the newest entry that has asked for a wipe, or a later one. 0: none is to be done.
  * Any thread, cheap. */
 uint64_t store_wipe_wanted(const struct store *s);
+int store_want_wipe(struct store *s); /* on this machine, as if the last entry had asked for one */
 /* As store_rewrite, and ends the wipe that was `wanted`. QE_AGAIN also if a newer one is. */
 int store_wipe(struct store *s, uint64_t wanted, int64_t room_bytes);
 

@@ -334,6 +334,7 @@ struct store_command_head { /* what can be known of an encoded command at a glan
     enum store_op_kind kind; /* of its first operation */
     bool gives_up;           /* store_op_gives_up of that */
 };
+bool store_command_gives_up(const struct store_command *cmd); /* each of its operations does */
 /* Whether these bytes are a command that every member will understand. 0, QE_FORMAT or QE_NOMEM.
  * Any thread. */
 int store_command_look(const void *data, size_t len, struct store_command_head *out);

@@ -200,8 +200,19 @@ static int tell_difference(struct replica *r, int64_t rev_before)
     return err;
 }
 
+/* A member that mends keeps its log, and skips the entries that the copy has. A wipe may have been
+ * among them, which the donor has done already. */
+static int repeat_wipe(struct replica *r, const struct store_glance *before, bool was_wanted)
+{
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    return r->install.mends && (was_wanted || (g.compacted >= before->rev && g.compacted > before->compacted)) ? store_want_wipe(r->store) : 0;
+}
+
 static int switch_store(struct replica *r, struct buf *why)
 {
+    const bool wipes = store_wipe_wanted(r->store) != 0;
     struct install *in = &r->install;
     struct store_glance before;
     struct store_position pos;
@@ -221,6 +232,8 @@ static int switch_store(struct replica *r, struct buf *why)
         err = buf_printf(why, "the cluster is at an earlier revision than this reader was: mount again, and it serves that one") ? QE_NOMEM : QE_STALE;
     if (!err)
         err = store_switch(r->store, why);
+    if (!err)
+        err = repeat_wipe(r, &before, wipes);
     if (!err && FAILPOINT("replica.install.switched"))
         err = QE_IO;
     if (err)

@@ -76,8 +76,6 @@ void pause_if_asked(struct replica *r)
 
 bool pause_for_damage(struct replica *r, const char *what)
 {
-    if (!r->id.is_reader && member_table_count(&r->members) < 2)
-        return false;
     if (!r->id.is_reader)
         store_note_damage(r->store, STORE_DAMAGED, what);
     if (!atomic_exchange(&r->applier.broken, true) && r->id.is_reader)

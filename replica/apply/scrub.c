@@ -52,11 +52,11 @@ static void *scrub_main(void *arg)
         int err;
 
         rest_ns = FIRST_NS;
-        if (store_damage(r->store) != STORE_SOUND || store_is_blank(r->store))
+        if (store_damage(r->store) == STORE_UNREADABLE || store_is_blank(r->store))
             continue;
         err = store_scrub(r->store, go_on, &r->scrub);
         atomic_fetch_add(&r->scrub.passes, !err);
-        if (err != QE_AGAIN && err != QE_CORRUPT)
+        if (err != QE_AGAIN)
             rest_ns = rest_after(clock_boottime_ns() - start);
     }
     return NULL;

@@ -83,7 +83,7 @@ static bool release(struct submit *s, bool flushes, struct request_list *gone)
 static void end_gone(struct replica *r, struct request_list *gone)
 {
     for (struct replica_request *req; (req = request_pop(gone)) != NULL;)
-        call_back(r, req, QE_TIMEDOUT, 0, 0);
+        call_back(r, req, req->priv.command.share.is_patient ? QE_AGAIN : QE_TIMEDOUT, 0, 0);
 }
 
 /* The end of a heavy command lets the next one go. */

@@ -9,7 +9,7 @@ static const int64_t NO_ROOM_NS = 3 * SECOND;  /* a shorter lack of room passes 
 static const int64_t NO_DONOR_NS = 5 * SECOND; /* then a try ends */
 static const int64_t AGAIN_NS = 20 * SECOND;   /* between two tries, while the member can serve */
 
-static bool is_damaged(struct replica *r)
+bool mend_is_damaged(struct replica *r)
 {
     return store_damage(r->store) != STORE_SOUND || atomic_load(&r->applier.broken);
 }
@@ -29,7 +29,7 @@ static void tell_alone(struct replica *r)
     else if (!r->mend.is_told)
         log_error("replica",
                   "the database in \"%s\" is damaged: %s; what that concerns cannot be read; "
-                  "copy out the other files, or " DIR_REMEDY_BACKUP,
+                  "copy the other files out of .quorum/local, or " DIR_REMEDY_BACKUP,
                   r->dir.pin.name, what);
 }
 
@@ -56,7 +56,7 @@ static uint32_t better_leader(struct replica *r, bool needs_majority)
 /* Returns whether a handover is under way. */
 static bool hand_over(struct replica *r, int64_t now_ns)
 {
-    const bool is_stuck = is_damaged(r) || atomic_load(&r->applier.needs_room);
+    const bool is_stuck = mend_is_damaged(r) || atomic_load(&r->applier.needs_room);
     uint32_t to;
 
     if (raft_state(&r->raft) != RAFT_LEADER || (!is_stuck && now_ns - r->mend.room_ns < NO_ROOM_NS))
@@ -64,7 +64,7 @@ static bool hand_over(struct replica *r, int64_t now_ns)
     to = better_leader(r, !is_stuck);
     if (to && !guard_transferring(&r->guard) && guard_settled(&r->guard) && transfer_try(r, to))
         log_info("replica", "hands over to member %u, because %s", to,
-                 is_damaged(r) ? "the database here is damaged" : "the disk here has no room");
+                 mend_is_damaged(r) ? "the database here is damaged" : "the disk here has no room");
     return to != 0;
 }
 
@@ -83,8 +83,8 @@ static uint64_t needed_index(struct replica *r)
 
 static bool is_fit(struct replica *r, const struct standing_peer *p)
 {
-    return !p->unable && !p->installing &&
-           (is_damaged(r) || (p->room.used && disk_could_hold(r, p->room.used)));
+    return !p->damaged && !p->installing &&
+           (mend_is_damaged(r) || (p->room.used && disk_could_hold(r, p->room.used)));
 }
 
 /* The next one after the last donor, so that each gets a try. 0: none is fit. */
@@ -154,7 +154,7 @@ static void note_room(struct replica *r, int64_t now_ns)
 
 void mend_tick(struct replica *r, int64_t now_ns)
 {
-    const bool damaged = is_damaged(r), is_alone = member_table_count(&r->members) < 2;
+    const bool damaged = mend_is_damaged(r), is_alone = member_table_count(&r->members) < 2;
     struct install *in = &r->install;
     struct mend *m = &r->mend;
     uint32_t donor;

@@ -28,6 +28,7 @@ struct mend {
     int64_t applies_ns; /* when it last had room for entries */
 };
 
+bool mend_is_damaged(struct replica *r); /* any thread */
 void mend_tick(struct replica *r, int64_t now_ns);
 
 #endif

@@ -203,7 +203,7 @@ static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
 
 static bool is_unable(struct replica *r)
 {
-    return store_damage(r->store) != STORE_SOUND || atomic_load(&r->applier.broken) || atomic_load(&r->applier.needs_room) || !disk_has_room(r);
+    return mend_is_damaged(r) || atomic_load(&r->applier.needs_room) || !disk_has_room(r);
 }
 
 static int64_t within_reason(int64_t bytes)
@@ -228,7 +228,7 @@ unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBER
     pthread_mutex_lock(&s->lock);
     for (const struct standing_member *m = s->members; m < s->members + s->n; m++)
         if (m->id != r->id.member_id && m->reached && m->heard_ns && now_ns - m->heard_ns <= STANDING_SILENT_MS * MS)
-            out[n++] = (struct standing_peer){m->id, m->role == RAFT_VOTER, m->installing, m->unable, m->rewrite, m->room};
+            out[n++] = (struct standing_peer){m->id, m->role == RAFT_VOTER, m->installing, m->unable, m->damaged, m->rewrite, m->room};
     pthread_mutex_unlock(&s->lock);
     return n;
 }
@@ -389,13 +389,14 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         hear(r, member, m->applied);
         member->installing = m->installing;
         member->unable = m->unable;
+        member->damaged = m->damaged;
         member->room = room_of(m->room);
         member->rewrite = m->rewrite <= STANDING_REWRITES ? (enum standing_rewrite)m->rewrite : STANDING_NO_REWRITE;
         take_warnings(member, m);
         has_new_urls = take_urls(member, m);
         has_new_host = take_about(&member->about, m->host, m->release);
         take_connections(r);
-        if (m->unable) /* it may have given up a wrong state */
+        if (m->damaged) /* it may have given up a wrong state */
             member->points = (struct standing_points){.n = 0};
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
             add_point(&member->points, &(struct standing_point){m->points[i]->index, m->points[i]->rev, m->points[i]->hash});
@@ -461,6 +462,7 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     standing.applied = replica_reached(r);
     standing.installing = atomic_load(&r->install.is_needed);
     standing.unable = is_unable(r);
+    standing.damaged = mend_is_damaged(r);
     standing.points = list;
     pthread_mutex_lock(&s->lock);
     for (unsigned i = 0; i < s->own.n; i++) {

@@ -45,7 +45,7 @@ enum standing_rewrite { STANDING_NO_REWRITE, STANDING_WAITS /* for its turn */, 
 
 struct standing_peer { /* another member that is heard, as it said */
     uint32_t id;
-    bool votes, installing, unable;
+    bool votes, installing, unable, damaged;
     enum standing_rewrite rewrite;
     struct disk_room room;
 };
@@ -57,6 +57,7 @@ struct standing_member {
     uint64_t lacked;         /* committed entries above `applied` when that was heard */
     bool installing;         /* it needs a copy of the database, or is fetching one */
     bool unable;             /* its database is damaged, or its disk has no room for writes */
+    bool damaged;            /* the former */
     enum standing_rewrite rewrite;
     struct disk_room room;   /* DISK_PLENTY if its release does not say */
     int64_t heard_ns;        /* when it said so; 0: never */

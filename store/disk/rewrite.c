@@ -44,6 +44,12 @@ static bool needs_check(struct store *s)
            (s->st.level >= STORE_SUMS_LEVEL && !vfs_has_sums(s->conn.db));
 }
 
+/* Without checksums nothing keeps a wrong row from being read. */
+static bool has_wrong_state(struct store *s)
+{
+    return !vfs_has_sums(s->conn.db) && verify_state(s) == QE_CORRUPT;
+}
+
 static int make_next(struct store *s, const char *name, struct buf *why)
 {
     int err;
@@ -53,7 +59,7 @@ static int make_next(struct store *s, const char *name, struct buf *why)
     if (!err)
         err = stage_settle(s->dir, name, needs_check(s), why);
     if (err == QE_CORRUPT && why->len)
-        store_note_damage(s, STORE_DAMAGED, buf_cstr(why));
+        store_note_damage(s, has_wrong_state(s) ? STORE_UNREADABLE : STORE_DAMAGED, buf_cstr(why));
     if (err)
         store_stage_drop(s->dir, name);
     return err;
@@ -114,6 +120,17 @@ static int strip_versions(struct store *s)
             err = store_maintain(s, -1, false, &more);
     }
     return err;
+}
+
+int store_want_wipe(struct store *s)
+{
+    const int err = notes_write(s, NOTE_WIPE);
+
+    if (err)
+        return err;
+    s->st.wipe = s->st.applied ? s->st.applied : 1;
+    glance_publish(s);
+    return 0;
 }
 
 int store_wipe(struct store *s, uint64_t wanted, int64_t room_bytes)

@@ -67,7 +67,9 @@ static int scrub_state(struct scrub *k)
     if (err == QE_CORRUPT)
         report(k, c->damaged && vfs_has_sums(c->db) ? STORE_DAMAGED : STORE_UNREADABLE, c->msg);
     conn_rollback(c);
-    return err == QE_IO && must_end(k) ? step(k, false) : err;
+    if (err != QE_IO || !must_end(k))
+        return err;
+    return step(k, false) ? step(k, false) : QE_AGAIN;
 }
 
 /* ---- The pages ---- */

@@ -56,7 +56,5 @@ int allowance_check(const struct store *s, const struct txn *t, int64_t more)
     if (written == t->written_before ||
         (by_entry <= s->allowance.most && written + by_entry <= s->allowance.ceiling))
         return 0;
-    return by_entry <= TO_GIVE_UP_MAX && t->cmd->n_ops && store_op_gives_up(&t->cmd->ops[0])
-               ? 0
-               : QE_NOROOM;
+    return by_entry <= TO_GIVE_UP_MAX && store_command_gives_up(t->cmd) ? 0 : QE_NOROOM;
 }

@@ -229,6 +229,14 @@ int command_decode(struct arena *a, struct store_bytes data, struct store_comman
     return 0;
 }
 
+bool store_command_gives_up(const struct store_command *cmd)
+{
+    for (size_t i = 0; i < cmd->n_ops; i++)
+        if (!store_op_gives_up(&cmd->ops[i]))
+            return false;
+    return cmd->n_ops > 0;
+}
+
 int store_command_look(const void *data, size_t len, struct store_command_head *out)
 {
     struct arena *a = arena_new();
@@ -240,8 +248,7 @@ int store_command_look(const void *data, size_t len, struct store_command_head *
     for (size_t i = 0; !err && i < cmd.n_ops; i++)
         err = cmd.ops[i].kind == STORE_OP_ALLOWANCE ? QE_FORMAT : 0;
     if (!err)
-        *out = (struct store_command_head){cmd.session, cmd.seq, cmd.member, cmd.n_ops ? cmd.ops[0].kind : 0,
-                                           cmd.n_ops && store_op_gives_up(&cmd.ops[0])};
+        *out = (struct store_command_head){cmd.session, cmd.seq, cmd.member, cmd.n_ops ? cmd.ops[0].kind : 0, store_command_gives_up(&cmd)};
     arena_free(a);
     return err;
 }

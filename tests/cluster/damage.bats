@@ -91,6 +91,26 @@ has_installed() { (($(installs_of "$1") > 0)); }
     done
 }
 
+# A directory in the place of the next database puts the fetch off.
+# bats test_tags=long
+@test "a member that fetches a database after the others have wiped wipes too" {
+    local next
+    write_on 1 "$T" "$(yes content-of-wiped | head -1000)"
+    write_on 1 "$T-secret" hunter2
+    file_is 3 "$T-secret" hunter2
+    member_stop 3
+    flip_text 3 content-of-wiped 500
+    next=$(database_of 3) && next=${next##*-} && next=$QFS_ROOT/d3/state-$((${next%.db} + 1)).db
+    mkdir "$next"
+    echo more >>"$M1/$T"
+    members_start 3
+    rm "$M1/$T-secret" && echo wipe >"$M1/.quorum/compact"
+    wait_until 60 eval "! grep -rq hunter2 '$QFS_ROOT'/d[12]"
+    rmdir "$next"
+    wait_until 90 is_mended 3 1
+    ! grep -rl hunter2 "$QFS_ROOT/d3" || false
+}
+
 @test "a cluster of one names the page and the way back, and serves the other files" {
     within 60 "$QUORUMFS" init "$QFS_ROOT/dalone" 3>&-
     members_start alone
@@ -102,6 +122,11 @@ has_installed() { (($(installs_of "$1") > 0)); }
     wait_until 30 says alone 'damaged (page [0-9]* is not what was written).*Restore a backup'
     fails_with 'Input/output error' cat "$QFS_ROOT/malone/lost"
     same kept "$(sort -u "$QFS_ROOT/malone/kept")" content-of-kept
+    run within 3 bash -c "echo more >>'$QFS_ROOT/malone/lost'" # this can never be applied
+    wait_until 30 says alone 'only .quorum/local is served'
+    member_kill alone
+    members_start alone
+    same "kept after a start" "$(sort -u "$QFS_ROOT/malone/.quorum/local/kept")" content-of-kept
     member_stop alone
     fails_with damage "$QUORUMFS" check "$QFS_ROOT/dalone"
 }

@@ -58,7 +58,7 @@ def transact(mount: str, rng: random.Random) -> None:
 
 def remove_some(directory: str, rng: random.Random, share: float) -> None:
     for name in os.listdir(directory):
-        if rng.random() < share:
+        if rng.random() < share and name != "always":
             os.unlink(f"{directory}/{name}")
 
 

@@ -200,7 +200,7 @@ static void submit(struct lock *l, enum store_op_kind kind, uint32_t flags, pend
 
     l->again_ns = 0;
     c->submitting = true;
-    pending_submit_patiently(l->fs, &cmd, PENDING_SILENT, cb, data);
+    pending_submit_patiently(l->fs, &cmd, PENDING_SILENT, NULL, cb, data);
     c->submitting = outer;
 }
 

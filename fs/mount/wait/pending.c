@@ -44,6 +44,7 @@ struct pending {
     bool posted;              /* by pending_post: nothing waits, and it is not on `live` */
     int64_t since_ns;         /* of a command or a barrier; else 0 */
     int64_t deadline_ns;      /* of a barrier; 0: none */
+    const atomic_bool *is_given_up; /* of a patient command; or NULL */
     pending_late_cb late; /* may reply at the deadline; or NULL */
 
     atomic_bool claimed; /* somebody answers call.req */
@@ -461,7 +462,14 @@ static size_t weight_of(struct fs *fs, const struct store_command *cmd)
     return weight;
 }
 
-void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data)
+static bool is_given_up(const struct replica_request *req)
+{
+    const struct pending *p = (const struct pending *)req;
+
+    return p->is_given_up && atomic_load(p->is_given_up);
+}
+
+void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, const atomic_bool *given_up, pending_settle_cb settle, void *data)
 {
     struct pending *p = pending_wait_replica(fs, &(struct pending_call){.news = news, .settle = settle, .data = data});
     struct user_names names;
@@ -471,8 +479,10 @@ void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pen
     if (!p)
         return;
     p->command = true;
+    p->is_given_up = given_up;
     named = with_names(cmd, &names);
-    replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = weight_of(fs, cmd), .is_patient = true});
+    replica_submit_shared(fs->replica, &p->request, &named,
+                          &(struct replica_share){.weight = weight_of(fs, cmd), .is_patient = true, .is_abandoned = is_given_up});
 }
 
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call)

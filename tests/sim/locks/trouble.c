@@ -115,7 +115,7 @@ static void plant_lock(struct fs *fs, void *arg)
                                 .request = request};
 
     pending_submit_patiently(fs, &(struct store_command){.comm = "", .ops = &op, .n_ops = 1},
-                             PENDING_SILENT, ignore, NULL);
+                             PENDING_SILENT, NULL, ignore, NULL);
 }
 
 /* Only a mount that uses locks compares them. */

@@ -122,6 +122,8 @@ static void a_staged_part_counts_and_a_deletion_passes(void **state)
     truncations(k, ops);
     assert_int_equal(kit_ops(k, ops, 2), 0);
     assert_int_equal(within(k, 0, 0, &part, 1), QE_NOROOM);
+    ops[0] = deletions[0];
+    assert_int_equal(within(k, -MIB, 0, ops, 3), QE_NOROOM); /* it does not only delete */
     assert_int_equal(within(k, -MIB, 0, deletions, 2), 0);
 }
 

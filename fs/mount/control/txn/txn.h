@@ -119,7 +119,7 @@ struct txn {
     int64_t begun_ns;          /* wall clock */
     int64_t used_ns;           /* the last use, in boot time */
     enum txn_state state;
-    bool overdue;              /* COMMITTING: the result did not come within `timeout` */
+    _Atomic bool overdue;      /* COMMITTING: the result did not come within `timeout` */
     bool doomed;               /* rmdir came while COMMITTING: freed when the result is known */
     int err;                   /* the result: 0 or QE_* */
     int64_t result_rev;        /* COMMITTED: the revision that has the changes */

@@ -444,7 +444,7 @@ static void commit_end(struct txn_commit *c, int err, int64_t rev, uint64_t numb
     else if (number && is_conflict(err))
         tell_op(t, &c->part, number, &t->reason);
     else if (err)
-        buf_printf(&t->reason, "%s", qfs_strerror(err));
+        buf_printf(&t->reason, "%s", err == QE_AGAIN && t->overdue ? "it timed out before its turn came" : qfs_strerror(err));
     commit_free(c);
     if (staged && *staging)
         stage_next(*staging);
@@ -534,7 +534,7 @@ static void send(struct txn_commit *c, const struct store_op *ops, size_t n_ops,
     struct store_command cmd = {.uid = c->uid, .gid = c->gid, .pid = c->pid, .comm = c->comm, .cause = "txn", .ops = ops, .n_ops = n_ops,
                                 .conditions = conditions, .n_conditions = n_conditions, .author.name[STORE_AUTHOR_MESSAGE] = c->t->message};
 
-    pending_submit_patiently(c->t->fs, &cmd, PENDING_INJECTED, settle, c);
+    pending_submit_patiently(c->t->fs, &cmd, PENDING_INJECTED, &c->t->overdue, settle, c);
 }
 
 /* Sends the command that makes the changes: the whole transaction, or the end of a staged one. */
@@ -607,7 +607,7 @@ static void stage_next(struct txn_commit *c)
     if (c->in_flight)
         return;
     last.rev = c->err ? 0 : c->parts;
-    if (c->err == QE_DISKFULL)
+    if (c->err == QE_DISKFULL || c->err == QE_AGAIN)
         send(c, &last, 1, NULL, 0, on_unstaged);
     else if (c->err)
         commit_end(c, c->err, 0, 0);
