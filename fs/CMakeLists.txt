@@ -6,19 +6,26 @@ add_library(qfs_fs STATIC
     cmd/client/child.c
     cmd/client/cleanup.c
     cmd/client/client.c
-    cmd/client/clone.c
     cmd/client/compare.c
     cmd/client/config.c
     cmd/client/diff.c
     cmd/client/events.c
-    cmd/client/follow.c
+    cmd/client/follow/clone.c
+    cmd/client/follow/edits.c
+    cmd/client/follow/follow.c
+    cmd/client/follow/hook.c
+    cmd/client/follow/mirror.c
+    cmd/client/follow/mounted.c
+    cmd/client/follow/shelf.c
+    cmd/client/follow/survey.c
+    cmd/client/follow/top_links.c
+    cmd/client/follow/unit_file.c
+    cmd/client/follow/walk.c
     cmd/client/holders.c
-    cmd/client/hook.c
     cmd/client/invite.c
     cmd/client/lock.c
     cmd/client/log.c
     cmd/client/members.c
-    cmd/client/mirror.c
     cmd/client/patch.c
     cmd/client/patience.c
     cmd/client/place.c

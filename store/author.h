@@ -5,7 +5,9 @@
 #ifndef QFS_STORE_AUTHOR_H
 #define QFS_STORE_AUTHOR_H
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 struct store_reader;
 
@@ -26,6 +28,14 @@ enum {
     STORE_AUTHOR_NAME_MAX = 255, /* bytes; a longer name is cut */
     STORE_AUTHOR_BYTES = STORE_AUTHOR_NAMES * (STORE_AUTHOR_NAME_MAX + 1),
 };
+
+/* A message begins with this if followers are to take the revision without their delay. */
+#define STORE_HURRIED "[--now]"
+
+static inline bool store_is_hurried(const char *message)
+{
+    return message && !strncmp(message, STORE_HURRIED, strlen(STORE_HURRIED));
+}
 
 struct store_author {
     const char *name[STORE_AUTHOR_NAMES]; /* borrowed; NULL or "": not known */

@@ -21,7 +21,8 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
-    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx)
+    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx
+    apache2 bind9 bind9-utils dnsmasq-base haproxy)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
@@ -49,6 +50,9 @@ install_packages() {
     [[ " ${missing[*]} " != *" etcd-server "* ]] || systemctl -q disable --now etcd
     [[ " ${missing[*]} " != *" prometheus "* ]] || systemctl -q disable --now prometheus
     [[ " ${missing[*]} " != *" nginx "* ]] || systemctl -q disable --now nginx
+    [[ " ${missing[*]} " != *" apache2 "* ]] || systemctl -q disable --now apache2
+    [[ " ${missing[*]} " != *" bind9 "* ]] || systemctl -q disable --now named
+    [[ " ${missing[*]} " != *" haproxy "* ]] || systemctl -q disable --now haproxy
 }
 
 has_capability() { (((0x$(awk '/^CapEff:/ { print $2 }' /proc/self/status) >> $1) & 1)); }

@@ -12,6 +12,13 @@
     CLIENT_DRY_RUN, 'n', "dry-run", NULL, "says what would be done, and changes nothing"
 #define MESSAGE_OPTION \
     CLIENT_MESSAGE, 'm', "message", "WHY", "is kept with the revision, and quorumfs log shows it"
+#define NOW_OPTION CLIENT_NOW, 0, "now", NULL, "followers take it without their delay"
+#define WAIT_OPTION \
+    CLIENT_WAIT, 0, "wait", NULL, \
+        "waits until the followers without a delay run it; fails if one refuses, or if nobody " \
+        "runs it"
+#define WAIT_TIMEOUT_OPTION \
+    CLIENT_TIMEOUT, 0, "timeout", "TIME", "how long to wait for them; default 1m"
 #define LEASED_OPTION \
     CLIENT_LEASED, 0, "leased", NULL, \
         "treats files with a lease like all others; default: leaves them"
@@ -175,15 +182,13 @@ static const struct command commands[] = {
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .needed = {"SRC", "DEST"},
-     .usage = "SRC DEST [-m WHY] [--exclude PATTERN]... [--max-delete N] [--wait [--undo]] [-n] "
-              "[--json]",
+     .usage = "SRC DEST [-m WHY] [--exclude PATTERN]... [--now] [--wait [--undo]] [-n] [--json]",
      .summary = "Makes DEST in the tree a copy of the directory or file SRC, in one revision.",
      .text = "What SRC does not have is removed from DEST.\n"
              "A file that is the same is not written.\n",
-     .options = {{CLIENT_WAIT, 0, "wait", NULL,
-                  "waits until the followers without a delay run it; fails if one refuses, or if "
-                  "nobody runs it"},
-                 {CLIENT_TIMEOUT, 0, "timeout", "TIME", "how long to wait for them; default 1m"},
+     .options = {{NOW_OPTION},
+                 {WAIT_OPTION},
+                 {WAIT_TIMEOUT_OPTION},
                  {CLIENT_UNDO, 0, "undo", NULL, "rolls back if the wait fails or is interrupted"},
                  {CLIENT_EXCLUDE, 0, "exclude", "PATTERN",
                   "neither copies nor removes names that match, such as .git or '*~'"},
@@ -199,8 +204,8 @@ static const struct command commands[] = {
      .run = client_follow,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
-     .needed = {"PATH", "DIR"},
-     .usage = "PATH DIR [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]",
+     .usage = "PATH DIR [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]\n"
+              "--file FILE",
      .summary = "Keeps the local directory DIR a copy of PATH, and switches only to what works.",
      .text = "If the check or the reload fails, the last good revision stays or comes back.\n",
      .options = {{CLIENT_CHECK, 0, "check", "COMMAND", "runs in the new copy, before the switch"},
@@ -209,6 +214,7 @@ static const struct command commands[] = {
                   "how long each of them may take; default 30s"},
                  {CLIENT_DELAY, 0, "delay",
                   "TIME", "takes a revision only when it has been the newest for so long"},
+                 {CLIENT_FILE, 0, "file", "FILE", "has FROM, TO, CHECK and so on, as for the unit"},
                  {CLIENT_ONCE, 0, "once", NULL,
                   "ends after one round, with status 1 if it has refused"}},
      .notes = PATH_NOTE},
@@ -255,11 +261,17 @@ static const struct command commands[] = {
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .needed = {"PATH", "REV"},
-     .usage = "PATH REV [-m WHY] [-n] [--json]",
+     .usage = "PATH REV [-m WHY] [--now] [--wait] [-n] [--json]",
      .summary = "Puts a file or directory back as it was at REV, in one revision.",
      .text = "PATH may have been removed since.\n"
              "A rollback is a new revision, so it can be undone.\n",
-     .options = {{LEASED_OPTION}, {MESSAGE_OPTION}, {DRY_RUN_OPTION}, {JSON_OPTION}},
+     .options = {{NOW_OPTION},
+                 {WAIT_OPTION},
+                 {WAIT_TIMEOUT_OPTION},
+                 {LEASED_OPTION},
+                 {MESSAGE_OPTION},
+                 {DRY_RUN_OPTION},
+                 {JSON_OPTION}},
      .notes = REV_NOTE PATH_NOTE},
 
     {.name = "lock",

@@ -7,7 +7,7 @@ setup_file() { mount_file; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test
-    live=$S/etc/live
+    live=$S/etc/live shelf=$S/etc/.live.quorumfs
     jobs=()
     echo 1 >conf
     cd "$S" || return 1
@@ -15,6 +15,7 @@ setup() {
 }
 teardown() {
     [ ${#jobs[@]} = 0 ] || { kill -9 "${jobs[@]}" && wait "${jobs[@]}"; } 2>/dev/null || true
+    ! mounted "$live" || umount -l "$live"
     ! mounted "$S/etc" || umount -l "$S/etc"
     leave_test
 }
@@ -27,7 +28,7 @@ follow() {
 }
 once() { quorumfs follow --once "$T" "$live" "$@"; }
 is_equal() { same differences "$(rsync -acni --no-times --delete "$T/" "$live/..data/")" ''; }
-runs() { wait_until 10 eval "grep -qx '$1' '$live/conf' && [ ! -L '$live/..back' ]"; }
+runs() { wait_until 10 eval "grep -qx '$1' '$live/conf' && [ ! -L '$shelf/..back' ]"; }
 # shellcheck disable=SC2012 # the names are ours
 layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs; }
 
@@ -49,11 +50,90 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     same link "$(readlink "$live/conf")" ..data/conf
     ends_with 1 'another quorumfs follow' once
     sed -i s/2/edited/ "$live/conf" # this puts a file in the place of the link
+    echo edited >"$live/same" && chmod 777 "$live/link/f" && touch "$live/d/more"
     echo 3 >"$T/conf"
-    wait_until 10 grep -q "is refused: \"$live/conf\" was made by somebody else" out
+    runs 3
+    is_equal
+    same link "$(readlink "$live/conf")" ..data/conf
+    touch "$live/mine" "$T/mine"
+    wait_until 10 grep -q "is refused: \"$live/mine\" was made by somebody else" out
 }
 
-draft_is_ready() { [ "$(find "$live"/..0.* -type f 2>/dev/null | wc -l)" = 1001 ]; }
+@test "below DIR there is only the copy in use, unless DIR is a mount point" {
+    local look="grep -Rh . $live | sort -u | xargs >>$S/seen"
+    once
+    echo crash >"$T/conf"
+    ! once --check "$look" --reload "$look; ! grep crash conf" || false
+    same "at the check, the reload and the way back" "$(xargs <seen)" '1 crash 1'
+    same "beside it" "$(ls -A etc)" live
+    mount --bind "$live" "$live"
+    echo 2 >"$T/conf"
+    once --check true 2>&1 | grep 'have to lie inside .* (it is a mount point)'
+    holds "$live/conf" '2\n'
+    same layout "$(layout)" 'COPY ..data conf'
+}
+
+@test "the files that differ get the time of a switch, and of the switch back" {
+    local note="find conf same -follow -newer $S/loaded >>$S/newer; touch $S/loaded"
+    touch "$T/same" && once
+    echo crash >"$T/conf"
+    ! once --check "touch $S/loaded" --reload "$note; ! grep crash conf" || false
+    ends_with 137 '' once --reload "touch $S/loaded; kill -9 \$PPID"
+    ! once --check false --reload "$note" || false
+    same "newer than the last load" "$(xargs <newer)" 'conf conf conf'
+}
+
+@test "a link in PATH is followed anew, and one that leaves PATH draws a warning" {
+    mkdir "$T"/v{1,2} && echo 1 >"$T/v1/conf" && echo 2 >"$T/v2/conf" && ln -s v1 "$T/current"
+    ln -s conf "$T/v2/inside" && ln -s ../conf "$T/v2/outside"
+    T=$T/current follow
+    runs 1
+    rsync -a "$T/" src/ && ln -sfn v2 src/current
+    wait_until 10 eval "quorumfs rollout '$T' | grep '1 runs it'"
+    quorumfs publish src "$T" --wait
+    holds "$live/conf" '2\n'
+    same warnings "$(grep -o '[a-z]*" leads out of the copy' out)" 'outside" leads out of the copy'
+    same "its first words" "$(head -2 out | xargs)" 'quorumfs: there is no check quorumfs: there is no reload'
+}
+
+# bats test_tags=long
+@test "a slow rm -r leaves DIR as it was" {
+    local file
+    mkdir "$T/d" && echo 1 | tee "$T"/d/{conf,{1..12}}
+    T=$T/d follow
+    runs 1
+    for file in "$T"/d/*; do
+        rm "$file"
+        ! timeout 0.2 tail -f /dev/null || false # longer than the pause that ends other bursts
+    done
+    rmdir "$T/d"
+    wait_until 10 grep 'there is no directory' out
+    same files "$(find "$live/..data/" -type f | wc -l)" 13
+}
+
+# bats test_tags=long
+@test "no depth of directories stops a follower" {
+    local deep
+    deep=$(printf 'd/%.0s' {1..600})
+    mkdir -p "$T/$deep" && touch "$T/$deep/f"
+    ulimit -n 64
+    once
+    echo 2 >"$T/conf" && once
+    [ -e "$live/$deep/f" ]
+    rm -r "$T/d" && once
+    same layout "$(layout)" 'COPY ..data conf'
+}
+
+@test "a small change flushes its own files, and not the file system" {
+    once
+    echo 2 >"$T/conf"
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 within 30 strace -y -o calls -e trace=fsync,syncfs \
+        "$QUORUMFS" follow --once "$T" "$live" 3>&-
+    grep '^fsync(.*/conf>)' calls
+    ! grep syncfs calls || false
+}
+
+draft_is_ready() { [ "$(find "$shelf"/..0.* -type f 2>/dev/null | wc -l)" = 1001 ]; }
 
 follow_large_directory() {
     mkdir -p src/d && echo 1 >src/conf && touch src/d/{1..1000}
@@ -67,7 +147,7 @@ follow_large_directory() {
     follow_large_directory
     exec 8<"$live/..data"
     for round in 2 3; do
-        draft=$(stat -c %i "$live"/..0.*)
+        draft=$(stat -c %i "$shelf"/..0.*)
         echo $round >"$T/conf"
         runs $round
         same "the copy in use" "$(stat -Lc %i "$live/..data")" "$draft"
@@ -133,8 +213,8 @@ follow_large_directory() {
 }
 
 @test "a new name has its link before the switch, and the next start removes one that leads nowhere" {
-    killed_at_switch() {
-        within 30 strace -o /dev/null -e 'inject=/^rename:error=EIO:signal=KILL' \
+    killed_at_switch() { # two renames come at the start, and one moves the copy in
+        within 30 strace -o /dev/null -e 'inject=/^rename:error=EIO:signal=KILL:when=4' \
             "$QUORUMFS" follow --once "$T" "$live" 3>&-
     }
     for name in first second; do # the first round fills an empty directory
@@ -185,25 +265,75 @@ follow_large_directory() {
 
 @test "follow waits for its mount, and outlives it" {
     daemon_end
-    follow
+    follow "${hooks[@]}"
     wait_until 10 grep -q 'stays as it is for now' "$S/out"
     daemon_start
     runs 1
+    echo crash >"$T/conf"
+    wait_until 10 grep 'is refused' "$S/out"
     daemon_kill
     daemon_start
+    wait_until 20 eval "quorumfs rollout '$T' | grep '1 refused'"
     echo 2 >"$T/conf"
     runs 2
+    same "reloads, of which the restart brings none" "$(xargs <"$S/loaded")" '1 crash 1 2'
 }
 
-@test "the unit starts follow with the settings of its example" {
-    local unit=$BATS_TEST_DIRNAME/../../examples/systemd/quorumfs-follow@.service
-    (
-        eval "$(sed -n 's/^Environment=//p' "$unit"; sed -n 's/^#     //p' "$unit")"
-        # shellcheck disable=SC2034 # the line of the unit uses them
-        FROM=$T TO=$live CHECK='test -s "$PWD/conf"' RELOAD="touch $S/loaded"
-        eval "quorumfs follow --once $(sed -n 's/^ExecStart=.* follow //p' "$unit" | sed 's/\${[A-Z]*}/"&"/g')"
-    )
-    [ -e loaded ]
+@test "--now passes the delay and not the check, also for a follower that was away" {
+    local good
+    mkdir src && once
+    echo 2 >src/conf && quorumfs publish src "$T" --now -m urgent
+    good=$(rev)
+    echo 3 >"$T/conf"
+    once --delay 1h | grep 'is due'
+    holds "$live/conf" '2\n'
+    follow --delay 1h "${hooks[@]}"
+    wait_until 10 eval "quorumfs rollout '$T' | grep '1 is due'"
+    echo 3 >src/conf && quorumfs publish src "$T" --now --wait | grep 'nothing differs'
+    holds "$live/conf" '3\n'
+    echo typo >src/conf
+    fails_with 'has undone it' quorumfs publish src "$T" --now --wait --undo
+    quorumfs rollback "$T" "$good" --now --wait
+    same reloads "$(xargs <loaded)" '3 2'
+}
+
+@test "only followers of root and of the publisher decide a wait" {
+    report() { setpriv --reuid 1234 sh -c "printf 'n\t$1\t${T#"$MNT/"}\t1\t1\t99999\t0\t0\tno\n' >$MNT/.quorum/followers"; }
+    mkdir src && echo 2 >src/conf
+    report runs
+    fails_with 'no follower of root has answered), and revision' quorumfs publish src "$T" --wait --undo
+    follow "${hooks[@]}"
+    report refused
+    wait_until 10 eval "quorumfs rollout '$T' | grep '1 runs it'"
+    quorumfs publish src "$T" --wait --undo | grep '1 runs it, 1 refused. .* (uid 1234): no'
+    echo typo >src/conf
+    fails_with 'has undone it' quorumfs publish src "$T" --wait --undo
+}
+
+# with_file LINE...: follow with a unit's file that has these lines after FROM and TO.
+with_file() {
+    printf '%s\r\n' $'\xef\xbb\xbf'"FROM = $T" "  export TO=$live   # the copy" "$@" >unit.conf
+    rm -rf etc loaded
+    quorumfs follow --once --file unit.conf
+}
+
+@test "the unit's file works as people write it, and no slip in it turns a guard off" {
+    local unit=$BATS_TEST_DIRNAME/../../examples/systemd/quorumfs-follow@.service slip
+    grep -x 'ExecStart=.* follow --file /etc/quorumfs/follow/%i.conf' "$unit"
+    with_file "; a comment" "OUT=\"$S/loaded\"" "CHECK='test -s \"\$PWD/conf\"' # quoted" \
+        $'RELOAD=echo "a #b" \\' '  "$CHECK_URL" >$OUT # bare' 'CHECK_URL="x\"y"'
+    same reload "$(cat loaded)" 'a #b x"y'
+    holds "$live/conf" '1\n'
+    ends_with 1 'the check failed' with_file 'export CHECK="false"'
+    for slip in Check=true 'CHECK: true' CHEK=true CHECK_CMD=true; do
+        run with_file RELOAD=true "$slip"
+        [[ $status = 2 && $output == *'has no CHECK, and line 4 has no effect'* ]]
+    done
+    fails_with 'RELAOD is not known: write RELOAD' with_file CHECK=true RELAOD=true
+    ends_with 2 'unit.conf:3: a quote is not closed' with_file "CHECK='true"
+    with_file CHECK=true RELOAD=true DEALY=1m 2>said && grep 'unit.conf:5 has no effect' said
+    same "a variable for a script" "$(with_file CHECK=true KUBECONFIG=/x 2>&1 >/dev/null)" ''
+    fails_with 'has no TO' with_file TO=
 }
 
 # bats test_tags=long
@@ -228,11 +358,11 @@ nginx_conf() {
     local reload nginx signal="kill -HUP \$(cat $S/nginx.pid)" check='nginx -e stderr -t -c "$PWD/conf"' status=0
     reload=$(sed -n "s/^RELOAD='\(newest.*\)'$/\1/p" "$BATS_TEST_DIRNAME/../../fs/manual/guide.md")
     reload=${reload/\/run/$S}
-    reload=${reload/systemctl reload nginx/$signal}
+    reload=${reload/systemctl reload-or-restart nginx/$signal}
     python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 18082)); print(flush=True); signal.pause()' >"$S/taken" 3>&- &
     jobs+=("$!")
     nginx_conf 18080
-    once --reload "$reload"
+    once
     nginx -e stderr -c "$live/conf" -g 'daemon off;' 3>&- &
     nginx=$!
     {

@@ -34,6 +34,8 @@ enum client_option {
     CLIENT_CHECK,
     CLIENT_RELOAD,
     CLIENT_DELAY,
+    CLIENT_FILE,
+    CLIENT_NOW,
     CLIENT_UNDO,
     CLIENT_KEEP_MOUNT,
     CLIENT_ONCE,

@@ -98,11 +98,9 @@ void compare_fini(struct comparison *k)
 
 static const char *name_for_message(struct client *c, const struct side *s, const char *path)
 {
-    const char *below = path + strlen(s->top);
-
     if (!s->said)
         return *path ? path : ".";
-    return client_keep(c, place_join(s->said, below + (*below == '/')));
+    return client_keep(c, place_join(s->said, side_below(s, path)));
 }
 
 int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error)
@@ -267,6 +265,14 @@ static int type_of(struct comparison *k, struct side *s, const char *path,
 /* Only a directory of this machine can have other types, and that is a new side. */
 static int check_type(struct comparison *k, const char *path, mode_t type)
 {
+    enum { DEPTH_MAX = 2048 }; /* the comparison recurses, and no path of the kernel is deeper */
+    int depth = 0;
+
+    for (const char *p = path; k->plain && type == S_IFDIR && *p; p++)
+        depth += *p == '/';
+    if (depth >= DEPTH_MAX)
+        return client_fail(k->c, "\"%.100s...\" has more than %d levels of directories", path,
+                           DEPTH_MAX);
     if (!type || type == S_IFREG || type == S_IFDIR || type == S_IFLNK)
         return 0;
     return client_fail(k->c,
@@ -278,10 +284,9 @@ static int check_type(struct comparison *k, const char *path, mode_t type)
  * is one for the name. A slash at the end asks for a directory. */
 static bool is_excluded(const struct comparison *k, const char *path, bool is_dir)
 {
-    const char *below = path + strlen(k->new->top), *slash = strrchr(path, '/');
+    const char *below = side_below(k->new, path), *slash = strrchr(path, '/');
     bool matches = false;
 
-    below += *below == '/';
     for (size_t i = 0; !matches && i < k->c->n_excludes; i++) {
         char *pattern = client_memory(strdup(k->c->excludes[i]));
         const size_t len = strlen(pattern);

@@ -415,6 +415,21 @@ static void report(const struct copy *p)
     printf(" %" PRId64 "\n", p->rev - 1);
 }
 
+/* --now needs a revision to say it in, also if an earlier command has made the change. */
+static int hurry_unchanged(struct copy *p)
+{
+    struct side_entry e;
+    int status = client_txn_begin(p->c, &p->txn);
+    int error = status ? 0 : side_find(&p->txn.tree, p->path, &e);
+
+    if (!status && (error || utimensat(e.dir, e.name, NULL, AT_SYMLINK_NOFOLLOW)))
+        status = client_txn_fail(&p->txn, "touch", p->path, error ? error : errno);
+    if (!status)
+        status = client_txn_commit(&p->txn, &p->rev);
+    client_txn_end(&p->txn);
+    return status;
+}
+
 static int copy(struct copy *p)
 {
     int status;
@@ -427,6 +442,8 @@ static int copy(struct copy *p)
     p->now = (struct side){.root = -1, .top = ""};
     status = transact(p);
     side_close(&p->now);
+    if (!status && p->k.changes.n == 0 && p->c->option[CLIENT_NOW] && !p->c->option[CLIENT_DRY_RUN])
+        status = hurry_unchanged(p);
     return status;
 }
 
@@ -436,7 +453,7 @@ static void copy_fini(struct copy *p)
     side_close(&p->source);
 }
 
-/* ---- publish --wait ---- */
+/* ---- --wait ---- */
 
 static void try_undo(struct copy *p, const char *message)
 {
@@ -477,8 +494,6 @@ static void undo(struct copy *p)
     if (p->k.changes.n == 0)
         client_explain(c, "this command has changed nothing. quorumfs log shows the earlier "
                           "changes, and quorumfs rollback undoes them");
-    else if (!p->rollout->may_undo)
-        client_explain(c, "only followers of other users than root and you have failed");
     else
         undo_patiently(p, failure);
     failure =
@@ -510,7 +525,7 @@ static int await_followers(struct copy *p, struct rollout *rollout, int64_t time
     return status;
 }
 
-static int publish_and_wait(struct copy *p, int64_t timeout_ns)
+static int copy_and_wait(struct copy *p, int64_t timeout_ns)
 {
     struct patience patience = {.c = p->c};
     struct rollout rollout;
@@ -533,10 +548,21 @@ static int publish_and_wait(struct copy *p, int64_t timeout_ns)
     return status;
 }
 
-static int copy_and_report(struct copy *p)
+static int take_timeout(struct client *c, int64_t *timeout_ns)
 {
-    const int status = copy(p);
+    *timeout_ns = INT64_C(60000000000);
+    if (!c->option[CLIENT_WAIT] && (c->option[CLIENT_UNDO] || c->option[CLIENT_TIMEOUT]))
+        return client_usage(c, "%s needs --wait", c->option[CLIENT_UNDO] ? "--undo" : "--timeout");
+    return client_time(c, CLIENT_TIMEOUT, timeout_ns);
+}
 
+static int copy_and_report(struct copy *p, int64_t timeout_ns)
+{
+    int status;
+
+    if (p->c->option[CLIENT_WAIT])
+        return copy_and_wait(p, timeout_ns);
+    status = copy(p);
     if (!status)
         report(p);
     return status;
@@ -546,14 +572,12 @@ int client_publish(struct client *c)
 {
     struct copy p = {.c = c, .max_delete = -1};
     const char *typed = c->words[0];
-    int64_t timeout_ns = INT64_C(60000000000);
+    int64_t timeout_ns = 0;
     char *real, *name;
     int status = client_number(c, CLIENT_MAX_DELETE, INT32_MAX, &p.max_delete);
 
-    if (!c->option[CLIENT_WAIT] && (c->option[CLIENT_UNDO] || c->option[CLIENT_TIMEOUT]))
-        return client_usage(c, "%s needs --wait", c->option[CLIENT_UNDO] ? "--undo" : "--timeout");
     if (!status)
-        status = client_time(c, CLIENT_TIMEOUT, &timeout_ns);
+        status = take_timeout(c, &timeout_ns);
     if (!status)
         status = place_find_path(c, c->words[1], true, &p.path);
     if (status)
@@ -570,7 +594,7 @@ int client_publish(struct client *c)
                              .may_have_acls = true};
     if (p.source.root < 0)
         return client_fail(c, "cannot read \"%s\": %s", typed, client_strerror(errno));
-    status = c->option[CLIENT_WAIT] ? publish_and_wait(&p, timeout_ns) : copy_and_report(&p);
+    status = copy_and_report(&p, timeout_ns);
     copy_fini(&p);
     return status;
 }
@@ -578,14 +602,17 @@ int client_publish(struct client *c)
 int client_rollback(struct client *c)
 {
     struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
-    int status = place_find_path(c, c->words[0], false, &p.path);
+    int64_t timeout_ns;
+    int status = take_timeout(c, &timeout_ns);
 
+    if (!status)
+        status = place_find_path(c, c->words[0], false, &p.path);
     if (!status)
         status = revision_find(c, c->words[1], false, &p.source_rev);
     if (!status)
         status = revision_open(c, p.source_rev, &p.source.root);
     if (!status)
-        status = copy_and_report(&p);
+        status = copy_and_report(&p, timeout_ns);
     copy_fini(&p);
     return status;
 }

@@ -53,22 +53,28 @@ static char *unescape(char *text)
     return text;
 }
 
-int reports_send(struct client *c, const struct follower_report *r)
+const char *reports_line(struct client *c, const struct follower_report *r)
 {
-    const char *name = escape(c, r->name), *line;
+    const char *name = escape(c, r->name), *line, *links;
+    int room;
 
     name += strlen(name) > NAME_BYTES ? strlen(name) - NAME_BYTES : 0;
     if (!r->path)
-        return place_write(c, c->control, "followers", name);
+        return name;
     line = client_format(
         c, "%s\t%s\t%s\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t", name,
         reports_state_name(r->state), escape(c, r->path), r->runs, r->newest, r->seen, r->delay_s,
         r->due_in_s);
-    if (strlen(line) > REPLICA_REPORT_MAX)
-        return ENAMETOOLONG;
-    return place_write(c, c->control, "followers",
-                       client_format(c, "%s%.*s", line, (int)(REPLICA_REPORT_MAX - strlen(line)),
-                                     escape(c, r->why)));
+    links = *r->links ? client_format(c, "\t%s", escape(c, r->links)) : "";
+    room = REPLICA_REPORT_MAX - (int)(strlen(line) + strlen(links));
+    return room < 0 ? NULL : client_format(c, "%s%.*s%s", line, room, escape(c, r->why), links);
+}
+
+int reports_send(struct client *c, const struct follower_report *r)
+{
+    const char *line = reports_line(c, r);
+
+    return line ? place_write(c, c->control, "followers", line) : ENAMETOOLONG;
 }
 
 /* Any user may have written the number, so it is kept in a range in which sums do not overflow. */
@@ -89,6 +95,7 @@ static bool parse(char *line, struct follower_report *r)
             return false;
     *r = (struct follower_report){.name = unescape(field[NAME]),
                                   .path = unescape(field[PATH]),
+                                  .links = line ? unescape(strsep(&line, "\t")) : "",
                                   .runs = number(field[RUNS]),
                                   .newest = number(field[NEWEST]),
                                   .seen = number(field[SEEN]),
@@ -102,6 +109,16 @@ static bool parse(char *line, struct follower_report *r)
     while (r->state < FOLLOWER_SILENT && strcmp(field[STATE], reports_state_name(r->state)) != 0)
         r->state++;
     return r->state < FOLLOWER_SILENT;
+}
+
+static bool concerns(struct client *c, const struct follower_report *r, const char *path)
+{
+    char *rest = client_format(c, "%s", r->links);
+
+    for (const char *link; (link = strsep(&rest, "\n")) && rest;)
+        if (place_is_within(link, path))
+            return true;
+    return place_is_within(r->path, path) || place_is_within(path, r->path);
 }
 
 int reports_collect(struct client *c, const char *path, struct follower_reports *out)
@@ -124,7 +141,7 @@ int reports_collect(struct client *c, const char *path, struct follower_reports 
         if (strchr(line, '\t') == strrchr(line, '\t'))
             out->n_away++;
         else if (parse(line, r))
-            out->n += place_is_within(r->path, path) || place_is_within(path, r->path);
+            out->n += concerns(c, r, path);
     }
     return 0;
 }

@@ -18,9 +18,10 @@ struct follower_report {
     const char *name;          /* HOST:DIR */
     enum follower_state state; /* of `newest` */
     const char *path;
-    int64_t runs;   /* the revision of its good copy; 0: it has none */
-    int64_t newest; /* the last change of the path, or a later revision */
-    int64_t seen;   /* it knows all changes up to here */
+    const char *links; /* the symbolic links of the tree that lead to `path`, each with a newline */
+    int64_t runs;      /* the revision of its good copy; 0: it has none */
+    int64_t newest;    /* the last change of the path, or a later revision */
+    int64_t seen;      /* it knows all changes up to here */
     int64_t delay_s, due_in_s;
     const char *why; /* of a refusal; else "" */
 
@@ -37,10 +38,12 @@ struct follower_reports {
 };
 
 const char *reports_state_name(enum follower_state state);
-/* A report without a path withdraws the one of that name. 0 or an errno. */
+/* A report without a path withdraws the one of that name. NULL: the line would be too long. */
+const char *reports_line(struct client *c, const struct follower_report *r);
+/* 0 or an errno. */
 int reports_send(struct client *c, const struct follower_report *r);
-/* Asks all machines for their followers of `path`, or of a directory above or below it. 0 or an
- * exit status. */
+/* Asks all machines for their followers of `path`, of a directory above or below it, or of a link
+ * below it. 0 or an exit status. */
 int reports_collect(struct client *c, const char *path, struct follower_reports *out);
 
 #endif

@@ -16,27 +16,40 @@
 
 enum { SILENT_AFTER_S = 60, ASK_AGAIN_MS = 200 };
 
-static int by_path_and_follower(const void *a, const void *b)
+static const int64_t RECENT_REVISIONS = 20000;
+
+static int by_follower(const void *a, const void *b)
 {
     const struct follower_report *x = a, *y = b;
-    const int order = strcmp(x->path, y->path);
+    const int order = strcmp(x->name, y->name);
 
-    if (order)
-        return order;
     if (x->machine != y->machine)
         return x->machine < y->machine ? -1 : 1;
-    return x->uid != y->uid ? (x->uid < y->uid ? -1 : 1) : strcmp(x->name, y->name);
+    return x->uid != y->uid ? (x->uid < y->uid ? -1 : 1) : order;
+}
+
+static int by_path(const struct follower_report *x, const struct follower_report *y)
+{
+    const int order = strcmp(x->path, y->path);
+
+    return order ? order : strcmp(x->links, y->links);
+}
+
+static int by_path_and_follower(const void *a, const void *b)
+{
+    return by_path(a, b) ? by_path(a, b) : by_follower(a, b);
+}
+
+/* Any user can report anything, and may be unable to read what the publisher can. */
+static bool decides(const struct follower_report *f)
+{
+    return f->uid == 0 || f->uid == geteuid();
 }
 
 int rollout_begin(struct client *c, const char *path, struct rollout *r)
 {
-    int status;
-
     *r = (struct rollout){.c = c, .path = path};
-    status = reports_collect(c, path, &r->known);
-    if (!status)
-        qsort(r->known.list, r->known.n, sizeof *r->known.list, by_path_and_follower);
-    return status;
+    return reports_collect(c, path, &r->known);
 }
 
 /* The last change of a path behind `after`, up to `last`; 0: there is none. If the log cannot tell,
@@ -59,11 +72,39 @@ static int64_t last_change(struct client *c, const char *path, int64_t after, in
     return rev;
 }
 
+/* The same for a follower's path and the links that lead there. The log is read only from `floor`
+ * on. A follower that is further behind counts as behind a change. */
+static int64_t last_change_for(struct client *c, const struct follower_report *f, int64_t after,
+                               int64_t floor, int64_t last)
+{
+    char *rest = client_format(c, "%s", f->links);
+    int64_t rev = after < floor ? floor : 0;
+
+    for (const char *path = f->path; rest; path = strsep(&rest, "\n")) {
+        const int64_t one = last_change(c, path, after < floor ? floor : after, last);
+
+        rev = one > rev ? one : rev;
+    }
+    return rev;
+}
+
+/* A follower that lives reads the log every few seconds. */
+static int64_t oldest_believed(struct client *c, int64_t head)
+{
+    int64_t rev = head;
+
+    if (head <= RECENT_REVISIONS)
+        return 0;
+    if (revision_find(c, "2m ago", true, &rev))
+        buf_clear(c->why);
+    return rev < head - RECENT_REVISIONS ? rev : head - RECENT_REVISIONS;
+}
+
 /* Makes the state of a report the state of the change `rev`, and counts it. */
 static void judge(struct rollout *r, struct follower_report *f, int64_t rev)
 {
     if (f->seen < rev) {
-        f->state = f->delay_s ? FOLLOWER_DUE : FOLLOWER_BUSY;
+        f->state = f->delay_s && !r->c->option[CLIENT_NOW] ? FOLLOWER_DUE : FOLLOWER_BUSY;
         f->due_in_s = f->delay_s + f->age_s;
         f->why = "";
     }
@@ -79,22 +120,25 @@ static void judge(struct rollout *r, struct follower_report *f, int64_t rev)
 static void judge_all(struct rollout *r, int64_t head, bool only_changed)
 {
     struct follower_report *all = r->known.list;
+    const int64_t floor = only_changed ? 0 : oldest_believed(r->c, head);
     size_t kept = 0;
 
+    if (all)
+        qsort(all, r->known.n, sizeof *all, by_path_and_follower);
     memset(r->n, 0, sizeof r->n);
     r->due_in_s = r->rev = 0;
     for (size_t i = 0, end; i < r->known.n; i = end) {
         int64_t seen = head, newest = head, rev;
 
-        for (end = i; end < r->known.n && !strcmp(all[end].path, all[i].path); end++)
+        for (end = i; end < r->known.n && !by_path(&all[end], &all[i]); end++)
             seen = all[end].seen < seen ? all[end].seen : seen;
-        rev = last_change(r->c, all[i].path, only_changed ? head - 1 : seen, head);
+        rev = last_change_for(r->c, &all[i], only_changed ? head - 1 : seen, floor, head);
         for (size_t j = i; j < end && (rev || !only_changed); j++) {
             newest = all[j].newest < newest ? all[j].newest : newest;
             judge(r, &all[j], rev);
             all[kept++] = all[j];
         }
-        rev = rev ? rev : newest;
+        rev = rev && rev != floor ? rev : newest;
         r->rev = rev > r->rev ? rev : r->rev;
     }
     r->known.n = kept;
@@ -111,12 +155,20 @@ static const char *span(struct client *c, int64_t s)
                     : client_format(c, "%" PRId64 " h", (s + 1800) / 3600);
 }
 
-static const struct follower_report *first_in(const struct rollout *r, enum follower_state state)
+/* NULL: none of the followers that decide is in that state, and with `or_other` no other one. */
+static const struct follower_report *first_in(const struct rollout *r, enum follower_state state,
+                                              bool or_other)
 {
-    for (size_t i = 0; i < r->known.n; i++)
-        if (r->known.list[i].state == state)
-            return &r->known.list[i];
-    return NULL;
+    const struct follower_report *other = NULL;
+
+    for (size_t i = 0; i < r->known.n; i++) {
+        const struct follower_report *f = &r->known.list[i];
+
+        if (f->state == state && decides(f))
+            return f;
+        other = f->state == state && or_other && !other ? f : other;
+    }
+    return other;
 }
 
 static void print_counts(const struct rollout *r)
@@ -143,7 +195,8 @@ static void print_counts(const struct rollout *r)
 
 static void print_failure(struct client *c, const char *before, const struct follower_report *f)
 {
-    char *text = client_format(c, "%s%s: %s", before, f->host,
+    const char *user = decides(f) ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
+    char *text = client_format(c, "%s%s%s: %s", before, f->host, user,
                                f->state == FOLLOWER_SILENT ? "no answer" : f->why);
 
     for (char *p = text; (p = strchr(p, '\n'));)
@@ -153,10 +206,13 @@ static void print_failure(struct client *c, const char *before, const struct fol
 
 void rollout_print(const struct rollout *r)
 {
-    const struct follower_report *failed = first_in(r, FOLLOWER_REFUSED);
+    const struct follower_report *failed = NULL;
 
     print_counts(r);
-    failed = failed ? failed : first_in(r, FOLLOWER_SILENT);
+    for (int or_other = 0; !failed && or_other < 2; or_other++) {
+        failed = first_in(r, FOLLOWER_REFUSED, or_other);
+        failed = failed ? failed : first_in(r, FOLLOWER_SILENT, or_other);
+    }
     if (failed)
         print_failure(r->c, ". ", failed);
     putchar('\n');
@@ -236,10 +292,10 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
     all = client_keep(r->c, calloc(n + before->n + 1, sizeof *all));
     if (n > 0)
         memcpy(all, r->known.list, n * sizeof *all);
+    qsort(all, n, sizeof *all, by_follower);
     for (size_t i = 0; i < before->n; i++) {
         struct follower_report *last = &before->list[i];
-        const struct follower_report *now =
-            bsearch(last, all, n, sizeof *all, by_path_and_follower);
+        const struct follower_report *now = bsearch(last, all, n, sizeof *all, by_follower);
 
         if (!now) {
             all[r->known.n++] = *last;
@@ -252,26 +308,24 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
         }
     }
     r->known.list = all;
-    qsort(all, r->known.n, sizeof *all, by_path_and_follower);
 }
 
-static bool is_awaited(const struct follower_report *f)
+static bool is_awaited(const struct rollout *r, const struct follower_report *f)
 {
-    return f->delay_s == 0 && (f->state == FOLLOWER_BUSY || f->state == FOLLOWER_SILENT);
+    return decides(f) && (f->delay_s == 0 || r->c->option[CLIENT_NOW]) &&
+           (f->state == FOLLOWER_BUSY || f->state == FOLLOWER_SILENT);
 }
 
 static int conclude(struct rollout *r)
 {
-    const bool refused = r->n[FOLLOWER_REFUSED] > 0;
-    size_t late = 0;
+    const bool refused = first_in(r, FOLLOWER_REFUSED, false);
+    size_t late = 0, deciding = 0;
 
     for (size_t i = 0; i < r->known.n; i++) {
         struct follower_report *f = &r->known.list[i];
-        const bool is_late = !refused && is_awaited(f);
 
-        if ((is_late || f->state == FOLLOWER_REFUSED) && (f->uid == 0 || f->uid == geteuid()))
-            r->may_undo = true;
-        if (!is_late)
+        deciding += decides(f);
+        if (refused || !is_awaited(r, f))
             continue;
         late++;
         r->n[f->state]--;
@@ -281,11 +335,13 @@ static int conclude(struct rollout *r)
     if (refused || late)
         return client_fail(r->c, "revision %" PRId64 " %s", r->rev,
                            refused ? "was refused" : "was not taken in time");
-    if (r->n[FOLLOWER_RUNS] > 0)
+    if (first_in(r, FOLLOWER_RUNS, false))
         return 0;
-    r->may_undo = true;
     return client_fail(r->c, "revision %" PRId64 " runs nowhere (no follower %s has answered)",
-                       r->rev, r->known.n ? "without a delay" : "of these files");
+                       r->rev,
+                       deciding     ? "without a delay"
+                       : r->known.n ? "of root"
+                                    : "of these files");
 }
 
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
@@ -305,8 +361,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
         ask_again(r, &before);
         judge_all(r, rev, is_new);
         for (size_t i = 0; i < r->known.n; i++)
-            waits = waits || is_awaited(&r->known.list[i]);
-        is_over = !waits || r->n[FOLLOWER_REFUSED] || clock_boottime_ns() >= until_ns;
+            waits = waits || is_awaited(r, &r->known.list[i]);
+        is_over = !waits || first_in(r, FOLLOWER_REFUSED, false) || clock_boottime_ns() >= until_ns;
         if (shows && !is_over) {
             printf("\r\033[K");
             print_counts(r);
@@ -318,7 +374,6 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
         printf("\r\033[K");
     if (is_over)
         return conclude(r);
-    r->may_undo = true;
     return client_fail(r->c, "revision %" PRId64 " was published before a signal ended the wait",
                        r->rev);
 }

@@ -14,14 +14,14 @@ struct rollout {
     int64_t rev;                   /* that they are to run */
     size_t n[FOLLOWER_STATES];
     int64_t due_in_s; /* of the last one that is due */
-    bool may_undo;    /* the wait has failed, and not only for followers of other users */
 };
 
 /* These return 0 or an exit status. */
 
 /* Asks who follows. Called before a change, it shows who stops answering afterwards. */
 int rollout_begin(struct client *c, const char *path, struct rollout *r);
-/* Waits until all followers without a delay run `rev`. It fails at the first refusal, when the
+/* Waits until all followers of root and of this user run `rev`; without --now only those without a
+ * delay. It fails at the first refusal, when the
  * time is over, if nobody runs `rev` in the end, and at SIGINT, SIGTERM or SIGHUP. `is_new`: `rev`
  * has just changed the path; followers of parts that it has not changed do not count. */
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,

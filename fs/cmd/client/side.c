@@ -81,13 +81,19 @@ static int open_below(const struct side *s, const char *dir)
     return fd;
 }
 
-int side_find(struct side *s, const char *path, struct side_entry *out)
+const char *side_below(const struct side *s, const char *path)
 {
-    const char *below = path + strlen(s->top), *slash;
-    size_t len;
+    const char *below = path + strlen(s->top);
 
     assert(place_is_within(path, s->top));
-    below += *below == '/';
+    return below + (*below == '/');
+}
+
+int side_find(struct side *s, const char *path, struct side_entry *out)
+{
+    const char *below = side_below(s, path), *slash;
+    size_t len;
+
     if (!*below) {
         *out = (struct side_entry){.dir = s->root, .name = s->name ? s->name : "."};
         return 0;

@@ -33,6 +33,9 @@ struct side_entry {
 size_t side_remember(struct side *s, const char *path, const struct stat *st,
                      const struct buf *content);
 
+/* A path of the tree as it is from the top of the side, which is "". */
+const char *side_below(const struct side *s, const char *path);
+
 /* All of these return 0 or an errno. */
 
 /* Opens the directory in which a path of the tree lies. ENOENT: there is none. */

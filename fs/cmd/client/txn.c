@@ -20,17 +20,19 @@
 
 enum { BLOCK_BYTES = 128 << 10 };
 
-static int set_message(struct client_txn *t, const char *message)
+static int set_message(struct client_txn *t)
 {
     struct client *c = t->c;
-    const int error = place_write(c, t->dir, "message", message);
+    const char *message = c->option[CLIENT_MESSAGE] ? c->option[CLIENT_MESSAGE] : "";
+    const char *mark = !c->option[CLIENT_NOW] ? "" : *message ? STORE_HURRIED " " : STORE_HURRIED;
+    const int error = place_write(c, t->dir, "message", client_format(c, "%s%s", mark, message));
 
     if (error == EINVAL)
         return client_usage(c, "the message has %zu bytes: allowed are %d", strlen(message),
-                            STORE_AUTHOR_NAME_MAX);
+                            STORE_AUTHOR_NAME_MAX - (int)strlen(mark));
     if (error == EOPNOTSUPP)
-        return client_fail(c, "a message needs level %d: see Upgrading in quorumfs(8)",
-                           STORE_AUTHOR_LEVEL);
+        return client_fail(c, "%s needs level %d: see Upgrading in quorumfs(8)",
+                           *mark ? "--now" : "a message", STORE_AUTHOR_LEVEL);
     if (error == ENOENT)
         return place_too_old(c);
     return error ? client_txn_fail(t, "write", "message", error) : 0;
@@ -50,7 +52,7 @@ int client_txn_begin(struct client *c, struct client_txn *t)
     t->tree.root = open(client_format(c, "%s/tree", dir), O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (t->tree.root < 0)
         return client_fail(c, "cannot open %s/tree: %s", dir, client_strerror(errno));
-    status = c->option[CLIENT_MESSAGE] ? set_message(t, c->option[CLIENT_MESSAGE]) : 0;
+    status = c->option[CLIENT_MESSAGE] || c->option[CLIENT_NOW] ? set_message(t) : 0;
     return status ? status : place_status(c, "revision", &t->seen);
 }
 

@@ -128,26 +128,36 @@ static int conf_pair(void *data, const char *section, const char *name, const ch
     return 1;
 }
 
-/* Makes a settings file fit for the parser. Takes away a byte order mark, carriage returns, and
- * blanks before a name, with which the parser would continue the value above. A # behind a blank
- * becomes the parser's sign for a comment. */
-static void conf_clean(struct buf *text)
+/* Takes away a byte order mark, and ends each line with a newline alone. */
+static void make_plain(struct buf *text)
 {
     const char *from = buf_cstr(text);
-    char *start = (char *)text->data, *to = start;
+    char *to = (char *)text->data;
 
     if (!strncmp(from, "\xEF\xBB\xBF", 3))
         from += 3;
+    for (; *from; from++)
+        if (*from != '\r' || from[1] != '\n')
+            *to++ = (char)(*from == '\r' ? '\n' : *from);
+    text->len = (size_t)(to - (char *)text->data);
+}
+
+/* Makes a settings file fit for the parser. Takes away blanks before a name, with which the parser
+ * would continue the value above. A # behind a blank becomes the parser's sign for a comment. */
+static void conf_clean(struct buf *text)
+{
+    const char *from;
+    char *start, *to;
+
+    make_plain(text);
+    from = buf_cstr(text);
+    to = start = (char *)text->data;
     for (; *from; from++) {
         bool begins = to == start || to[-1] == '\n';
 
         if (begins && (*from == ' ' || *from == '\t'))
             continue;
-        if (*from == '\r' && from[1] == '\n')
-            continue;
-        if (*from == '\r')
-            *to++ = '\n';
-        else if (*from == '#' && !begins && (to[-1] == ' ' || to[-1] == '\t'))
+        if (*from == '#' && !begins && (to[-1] == ' ' || to[-1] == '\t'))
             *to++ = ';'; /* the parser knows only this one within a line */
         else
             *to++ = *from;
@@ -187,6 +197,17 @@ bad:
     if (f)
         fclose(f);
     return QE_IO;
+}
+
+int opts_read_text(const char *path, struct buf *text, struct buf *why)
+{
+    const int err = opts__conf_read(path, text, why);
+
+    if (err == QE_NOENT)
+        buf_printf(why, "cannot read \"%s\": %s", path, strerror(ENOENT));
+    if (!err)
+        make_plain(text);
+    return err;
 }
 
 struct conf_search {

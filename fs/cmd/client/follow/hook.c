@@ -1,6 +1,6 @@
 /* The output goes to a file in memory. With a pipe, a daemon that the command starts would die of
  * SIGPIPE later. */
-#include "fs/cmd/client/hook.h"
+#include "fs/cmd/client/follow/hook.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -97,4 +97,12 @@ int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t re
         client_explain(c, "the %s %s%s", h->name, failure, buf_cstr(&said));
     buf_fini(&said);
     return failure ? OPTS_EXIT_FAILED : 0;
+}
+
+void hook_introduce(const struct hook *h)
+{
+    if (h->command && *h->command)
+        client_warn("the %s is: %s", h->name, h->command);
+    else
+        client_warn("there is no %s", h->name);
 }

@@ -1,6 +1,6 @@
 /* Runs the commands of --check and --reload. */
-#ifndef QFS_FS_CLIENT_HOOK_H
-#define QFS_FS_CLIENT_HOOK_H
+#ifndef QFS_FS_FOLLOW_HOOK_H
+#define QFS_FS_FOLLOW_HOOK_H
 
 #include "fs/cmd/client/client.h"
 
@@ -14,5 +14,7 @@ struct hook {
  * a signal that has a handler, its process group is killed. 0, or an exit status with a short
  * sentence that quotes the output. */
 int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev);
+/* Logs the command, or that there is none. */
+void hook_introduce(const struct hook *h);
 
 #endif

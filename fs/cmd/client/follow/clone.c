@@ -1,0 +1,240 @@
+#include "fs/cmd/client/follow/clone.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/follow/walk.h"
+
+enum {
+    OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
+    SMALL_CHANGES = 256, /* more are flushed with the whole file system */
+};
+
+/* A directory may be read-only. One of another user may be removable all the same. */
+static int remove_entry(struct walk *w, const char *name, mode_t type)
+{
+    if (!S_ISDIR(type))
+        return unlinkat(w->at.fd, name, 0) && errno != ENOENT ? errno : 0;
+    return geteuid() != 0 && fchmodat(w->at.fd, name, 0700, 0) && errno != EPERM ? errno : 0;
+}
+
+static int remove_directory(struct walk *w, const char *name)
+{
+    return unlinkat(w->at.fd, name, AT_REMOVEDIR) ? errno : 0;
+}
+
+int clone_remove(int dir, const char *name)
+{
+    const int error = unlinkat(dir, name, 0) ? errno : 0;
+
+    if (error != EISDIR)
+        return error == ENOENT ? 0 : error;
+    return walk(&(struct walk){.enter = remove_entry, .leave = remove_directory}, dir, name);
+}
+
+static int flush(int dir, const char *name)
+{
+    const int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    const int error = fd < 0 || fsync(fd) ? errno : 0;
+
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+/* 0 or an errno, like the functions below. */
+static int set_owner_and_mode(int fd, const struct stat *st)
+{
+    if (geteuid() == 0 && fchown(fd, st->st_uid, st->st_gid))
+        return errno;
+    return fchmod(fd, compare_plain_mode(st->st_mode) & 07777) ? errno : 0;
+}
+
+/* ---- The copy before ---- */
+
+static int count_entry(struct walk *w, const char *name, mode_t type)
+{
+    size_t *left = w->data;
+
+    (void)name, (void)type;
+    return (*left)-- == 0 ? ECANCELED : 0;
+}
+
+bool clone_has_names(int dir, const char *name, size_t n)
+{
+    return walk(&(struct walk){.enter = count_entry, .data = &n}, dir, name) == ECANCELED;
+}
+
+struct linking {
+    struct stairs to; /* it keeps step with the walk */
+    const char *top;
+};
+
+static int link_entry(struct walk *w, const char *name, mode_t type)
+{
+    struct linking *l = w->data;
+
+    if (w->path.len == 0)
+        return stairs_down(&l->to, l->top);
+    if (!S_ISDIR(type))
+        return linkat(w->at.fd, name, l->to.fd, name, 0) ? errno : 0;
+    return mkdirat(l->to.fd, name, 0700) ? errno : stairs_down(&l->to, name);
+}
+
+static int end_directory(struct walk *w, const char *name)
+{
+    struct linking *l = w->data;
+    int error = stairs_up(&l->to), fd;
+    struct stat st;
+
+    if (error || fstatat(w->at.fd, name, &st, AT_SYMLINK_NOFOLLOW))
+        return error ? error : errno;
+    fd = openat(l->to.fd, w->path.len ? name : l->top, OPEN_DIRECTORY);
+    if (fd < 0)
+        return errno;
+    error = set_owner_and_mode(fd, &st);
+    close(fd);
+    return error;
+}
+
+static int flush_directory(struct walk *w, const char *name, mode_t type)
+{
+    return S_ISDIR(type) ? flush(w->at.fd, name) : 0;
+}
+
+/* The flushes come last, so that the first one does the work of most. */
+int clone_link(int from, const char *from_name, int to, const char *to_name)
+{
+    struct linking l = {.top = to_name};
+    int error = stairs_begin(&l.to, to);
+
+    if (!error)
+        error = walk(&(struct walk){.enter = link_entry, .leave = end_directory, .data = &l}, from,
+                     from_name);
+    stairs_end(&l.to);
+    return error ? error : walk(&(struct walk){.enter = flush_directory}, to, to_name);
+}
+
+/* ---- Changes ---- */
+
+static int write_all(int fd, const struct buf *content)
+{
+    for (size_t at = 0; at < content->len;) {
+        const ssize_t n = write(fd, content->data + at, content->len - at);
+
+        if (n < 0)
+            return errno;
+        at += (size_t)n;
+    }
+    return 0;
+}
+
+/* A file is never written in place, because the copy before shares it. */
+static int put(const struct side_entry *e, const struct stat *st, struct buf *content)
+{
+    const bool is_dir = S_ISDIR(st->st_mode);
+    int fd, error = is_dir ? 0 : clone_remove(e->dir, e->name);
+
+    if (error)
+        return error;
+    if (S_ISLNK(st->st_mode)) {
+        if (symlinkat(buf_cstr(content), e->dir, e->name))
+            return errno;
+        if (geteuid() == 0 &&
+            fchownat(e->dir, e->name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW))
+            return errno;
+        return 0;
+    }
+    if (is_dir && mkdirat(e->dir, e->name, 0700) && errno != EEXIST)
+        return errno;
+    fd = openat(e->dir, e->name, is_dir ? OPEN_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                0600);
+    if (fd < 0)
+        return errno;
+    error = is_dir ? 0 : write_all(fd, content);
+    if (!error)
+        error = set_owner_and_mode(fd, st);
+    return close(fd) && !error ? errno : error;
+}
+
+/* `st` NULL: removes the name. A read-only directory is made writable meanwhile. */
+static int change(struct side *to, const char *path, const struct stat *st, struct buf *content)
+{
+    struct side_entry e;
+    struct stat above;
+    bool opened;
+    int error = side_find(to, path, &e);
+
+    if (error)
+        return error == ENOENT && !st ? 0 : error; /* it went with its directory */
+    opened = geteuid() != 0 && !fstat(e.dir, &above) && !(above.st_mode & S_IWUSR) &&
+             !fchmodat(e.dir, ".", (above.st_mode & 07777) | S_IWUSR, 0);
+    error = st ? put(&e, st, content) : clone_remove(e.dir, e.name);
+    if (opened && fchmodat(e.dir, ".", above.st_mode & 07777, 0) && !error)
+        error = errno;
+    return error;
+}
+
+int clone_change(struct comparison *k, struct side *to)
+{
+    const char *path = to->top;
+    int error = 0;
+
+    for (size_t i = 0; !error && i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        const bool removes = x->kind == CHANGE_REMOVED;
+        struct side_entry e;
+        struct stat st;
+
+        path = x->path;
+        error = removes ? 0 : side_stat(k->new, path, &e, &st);
+        if (!error && !removes && !S_ISDIR(st.st_mode))
+            error = side_content(&e, st.st_mode, &k->new_bytes);
+        if (error)
+            return compare_unreadable(k, k->new, path, error);
+        error = change(to, path, removes ? NULL : &st, &k->new_bytes);
+    }
+    return error ? client_fail(k->c, "cannot copy \"%s\" to \"%s\": %s", path, to->said,
+                               strerror(error))
+                 : 0;
+}
+
+int clone_flush(const struct changes *changes, struct side *copy)
+{
+    int error = changes->n > SMALL_CHANGES ? E2BIG : 0;
+
+    for (size_t i = 0; !error && i < changes->n; i++) {
+        const struct change *x = &changes->list[i];
+        struct side_entry e;
+
+        if (side_find(copy, x->path, &e))
+            continue; /* it went with its directory */
+        if (x->kind != CHANGE_REMOVED && x->type != S_IFLNK)
+            error = flush(e.dir, e.name);
+        if (!error)
+            error = flush(e.dir, ".");
+    }
+    if (error == E2BIG || error == EACCES) /* a mode may keep even the owner out */
+        return syncfs(copy->root) ? errno : 0;
+    return error;
+}
+
+/* The kernel's own time of a file may be some milliseconds behind the clock that a service reads.
+ */
+void clone_stamp(const struct changes *changes, struct side *copy)
+{
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+
+    clock_gettime(CLOCK_REALTIME, &times[1]);
+    for (size_t i = 0; i < changes->n; i++) {
+        struct side_entry e;
+
+        if (side_find(copy, changes->list[i].path, &e))
+            continue;
+        (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW); /* one of the two may lack it */
+        (void)utimensat(e.dir, ".", times, 0);
+    }
+}

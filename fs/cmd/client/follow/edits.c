@@ -1,0 +1,54 @@
+#include "fs/cmd/client/follow/edits.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "fs/cmd/client/follow/walk.h"
+
+/* The time of the last change of status is of no use, because each new copy links the file. */
+static uint64_t number_of(const char *path, const struct stat *st)
+{
+    const uint64_t facts[] = {st->st_mode,
+                              st->st_uid,
+                              st->st_gid,
+                              st->st_ino,
+                              (uint64_t)st->st_size,
+                              (uint64_t)st->st_mtim.tv_sec,
+                              (uint64_t)st->st_mtim.tv_nsec};
+
+    return XXH3_64bits_withSeed(facts, S_ISDIR(st->st_mode) ? 3 * sizeof *facts : sizeof facts,
+                                XXH3_64bits(path, strlen(path)));
+}
+
+static int add_entry(struct walk *w, const char *name, mode_t type)
+{
+    struct stat st;
+
+    (void)type;
+    if (!fstatat(w->at.fd, name, &st, AT_SYMLINK_NOFOLLOW))
+        *(uint64_t *)w->data += number_of(buf_cstr(&w->path), &st);
+    return 0;
+}
+
+uint64_t edits_sum(int dir, const char *name)
+{
+    uint64_t sum = 0;
+
+    (void)walk(&(struct walk){.enter = add_entry, .data = &sum}, dir, name); /* then it differs */
+    return sum;
+}
+
+uint64_t edits_sum_of(const struct changes *changes, enum change_kind but, struct side *copy)
+{
+    uint64_t sum = 0;
+
+    for (const struct change *x = changes->list; x && x < changes->list + changes->n; x++) {
+        struct side_entry e;
+        struct stat st;
+
+        if (x->kind != but && !side_stat(copy, x->path, &e, &st))
+            sum += number_of(side_below(copy, x->path), &st);
+    }
+    return sum;
+}

@@ -1,0 +1,464 @@
+/* `quorumfs follow`. Each round learns from its source which names of PATH have changed, and
+ * compares them with the local copy. If they differ, it prepares a new copy, checks it, switches
+ * and reloads (mirror.h).
+ *
+ * After a start, a refusal, a local edit or a loss of the source, all of PATH is compared. So
+ * nothing depends on what revision numbers meant before. */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/follow/hook.h"
+#include "fs/cmd/client/follow/mirror.h"
+#include "fs/cmd/client/follow/source.h"
+#include "fs/cmd/client/follow/survey.h"
+#include "fs/cmd/client/follow/unit_file.h"
+#include "store/base/clock.h"
+
+static const int64_t MS = 1000000;
+static const int64_t QUIET_NS = 100 * MS;    /* without a change end a burst */
+static const int64_t REMOVAL_NS = 1000 * MS; /* the same after a removal: it may be `rm -r` */
+static const int64_t BURST_NS = 1000 * MS;   /* the longest that other changes put a switch off */
+static const int64_t ROUND_NS = 10000 * MS;  /* between two rounds while nothing happens */
+static const int64_t RETRY_NS = 30000 * MS;
+static const int64_t NEVER = INT64_MAX;
+
+struct follower {
+    struct client *c;
+    struct source *source;
+    struct mirror mirror;
+    struct hook check, reload;
+    int64_t delay_ns;
+    const char *name; /* in its reports */
+
+    int64_t newest;       /* the last change of the path, or a later revision */
+    int64_t changed_ns;   /* when that was made, by clock_boottime_ns */
+    bool is_removal;      /* as in source_news */
+    int64_t hurried;      /* a revision with --now that is still to be tried; 0: none */
+    int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
+    struct buf refusal;   /* of `newest`; empty: none */
+    uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
+    int64_t reported_ns;
+};
+
+static volatile sig_atomic_t ending; /* the signal that asks for the end */
+
+static void note_signal(int number)
+{
+    ending = number;
+}
+
+static int64_t due_ns(const struct follower *f)
+{
+    return *f->mirror.good && f->hurried < f->newest ? f->changed_ns + f->delay_ns : 0;
+}
+
+/* `withdraws`: this follower is stopped on purpose, so nobody is to wait for it. */
+static void report(struct follower *f, bool withdraws)
+{
+    const int64_t second = 1000 * MS, left_ns = due_ns(f) - clock_boottime_ns();
+    const bool is_due = f->delay_ns && left_ns > 0;
+    const struct follower_report r = {.name = f->name,
+                                      .state = f->refusal.len        ? FOLLOWER_REFUSED
+                                               : f->next_ns == NEVER ? FOLLOWER_RUNS
+                                               : is_due              ? FOLLOWER_DUE
+                                                                     : FOLLOWER_BUSY,
+                                      .path = withdraws ? NULL : f->source->path,
+                                      .links = f->source->links,
+                                      .runs = mirror_revision(&f->mirror),
+                                      .newest = f->newest,
+                                      .seen = f->source->seen,
+                                      .delay_s = (f->delay_ns + second - 1) / second,
+                                      .due_in_s = is_due ? left_ns / second + 1 : 0,
+                                      .why = buf_cstr(&f->refusal)};
+
+    f->source->kind->report(f->source, &r);
+    f->reported_ns = clock_boottime_ns();
+}
+
+/* ---- Learning what has changed ---- */
+
+static void note_news(struct follower *f, const struct source_news *news)
+{
+    f->newest = news->rev;
+    f->next_ns = clock_boottime_ns();
+    f->changed_ns = f->next_ns - news->age_ns;
+    f->is_removal = news->is_removal;
+    if (news->hurried || source_compares_all(f->source)) /* PATH may lead elsewhere by now */
+        f->hurried = news->hurried;
+}
+
+/* A revision whose reload has failed stays refused, if the same files are found again. */
+static int begin(struct follower *f)
+{
+    struct source_news news = {0};
+    const int status = f->source->kind->begin(f->source, mirror_revision(&f->mirror), &news);
+
+    if (status)
+        return status;
+    source_forget_touched(f->source, true);
+    note_news(f, &news);
+    if (!f->refused_sum)
+        buf_clear(&f->refusal);
+    return 0;
+}
+
+static int await(struct follower *f, int64_t until_ns, struct source_news *news)
+{
+    int status;
+
+    *news = (struct source_news){0};
+    status = ending ? 0 : f->source->kind->await(f->source, until_ns, news);
+    if (status || !news->rev)
+        return status;
+    note_news(f, news);
+    buf_clear(&f->refusal);
+    f->refused_sum = 0;
+    return 0;
+}
+
+/* Removals alone come to an end, since the names run out. */
+static int await_quiet(struct follower *f)
+{
+    const int64_t until_ns = clock_boottime_ns() + BURST_NS;
+    const size_t mark = client_mark(f->c);
+    struct source_news news = {0};
+    int status = 0;
+
+    while (!status && !ending) {
+        const int64_t quiet_ns = f->changed_ns + (f->is_removal ? REMOVAL_NS : QUIET_NS);
+        const int64_t now_ns = clock_boottime_ns();
+
+        if (now_ns >= quiet_ns || (now_ns >= until_ns && (!f->is_removal || news.has_others)))
+            break;
+        if (now_ns - f->reported_ns > ROUND_NS)
+            report(f, false);
+        status = await(f, quiet_ns, &news);
+        client_release(f->c, mark);
+    }
+    return status;
+}
+
+/* ---- Taking a revision ---- */
+
+struct attempt {
+    struct side old, new;
+    struct comparison k;
+};
+
+static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct source *s = f->source;
+    struct side_entry e;
+    struct stat st;
+    int status, error;
+
+    if (source_compares_all(s))
+        mirror_begin_anew(&f->mirror);
+    *a = (struct attempt){.old = mirror_side(&f->mirror, s->path), .new = {.root = -1, .top = ""}};
+    a->k = (struct comparison){
+        .c = f->c, .old = &a->old, .new = &a->new, .owners = geteuid() == 0, .plain = true};
+    if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
+        source_forget_touched(s, true);
+        return find_changes(f, rev, a);
+    }
+    status = s->kind->open(s, rev, source_compares_all(s), &a->new);
+    if (status)
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st);
+    if (error == ENOENT || (!error && !S_ISDIR(st.st_mode)))
+        return client_fail(f->c, "there is no directory \"%s\" in the tree", s->path);
+    if (error)
+        return compare_unreadable(&a->k, &a->new, s->path, error);
+    return source_compares_all(s) ? compare(&a->k, s->path, true)
+                                  : patch_compare(&s->touched, &a->k);
+}
+
+static void attempt_fini(struct attempt *a)
+{
+    compare_fini(&a->k);
+    side_forget(&a->old);
+    side_close(&a->new);
+}
+
+/* True: the good copy is in use and reloaded. The first failure stays in c->why. */
+static bool go_back(struct follower *f, const struct comparison *k)
+{
+    struct mirror *m = &f->mirror;
+    bool is_loaded;
+
+    if (!*m->good || mirror_go_back(m, k))
+        return false;
+    is_loaded = !hook_run(f->c, &f->reload, m->dir, mirror_revision(m));
+    if (is_loaded || !ending)
+        mirror_has_gone_back(m);
+    return is_loaded;
+}
+
+/* A failed reload disturbs the service. So it is tried again only if the good copy could not be
+ * reloaded either: then the revision is not to blame. */
+static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
+{
+    struct mirror *m = &f->mirror;
+    int status = mirror_prepare(m, k, rev);
+
+    if (!status) {
+        survey_warn_of_links(k);
+        status =
+            hook_run(f->c, &f->check, client_format(f->c, "%s/%s", m->shelf.path, m->next), rev);
+    }
+    if (status)
+        return status;
+    status = mirror_switch(m, k);
+    if (status) {
+        (void)go_back(f, k);
+        return status;
+    }
+    status = hook_run(f->c, &f->reload, m->dir, rev);
+    if (!status)
+        status = mirror_confirm(m);
+    if (status)
+        *for_good = go_back(f, k);
+    else
+        printf("revision %" PRId64 " is in use\n", rev);
+    return status;
+}
+
+static int fetch(struct follower *f, const struct comparison *k)
+{
+    return f->source->kind->fetch ? f->source->kind->fetch(f->source, &k->changes) : 0;
+}
+
+static void refuse(struct follower *f, bool for_good)
+{
+    if (f->refusal.len == 0 && !f->c->option[CLIENT_ONCE])
+        client_warn("revision %" PRId64 " is refused: %s", f->newest, buf_cstr(f->c->why));
+    buf_fini(&f->refusal);
+    buf_move(&f->refusal, f->c->why);
+    f->next_ns = for_good ? NEVER : clock_boottime_ns() + RETRY_NS;
+}
+
+/* A later change waits for its delay, and must not hold up one that was published with --now. */
+static void try_hurried(struct follower *f)
+{
+    const int64_t rev = f->hurried;
+    struct attempt a;
+    bool for_good;
+
+    f->hurried = 0;
+    source_forget_touched(f->source, true);
+    if (find_changes(f, rev, &a) ||
+        (a.k.changes.n > 0 && (fetch(f, &a.k) || take(f, &a.k, rev, &for_good))))
+        client_warn("revision %" PRId64 " is refused: %s", rev, buf_cstr(f->c->why));
+    buf_clear(f->c->why);
+    attempt_fini(&a);
+    mirror_sweep(&f->mirror);
+}
+
+static void take_or_refuse(struct follower *f, struct comparison *k, int status)
+{
+    bool for_good = false;
+
+    if (!status && k->changes.n > 0)
+        status = fetch(f, k);
+    if (!status && f->refused_sum && f->refused_sum == survey_sum(k)) {
+        f->next_ns = NEVER;
+        return;
+    }
+    if (!status && f->refused_sum)
+        buf_clear(&f->refusal);
+    if (!status && k->changes.n > 0 && clock_boottime_ns() < due_ns(f)) {
+        f->next_ns = due_ns(f);
+        printf("revision %" PRId64 " is due in %" PRId64 " s\n", f->newest,
+               (f->next_ns - clock_boottime_ns()) / (1000 * MS) + 1);
+        buf_clear(&f->refusal);
+        return;
+    }
+    if (!status && k->changes.n > 0)
+        status = take(f, k, f->newest, &for_good);
+    f->next_ns = NEVER;
+    f->refused_sum = for_good ? survey_sum(k) : 0;
+    source_forget_touched(f->source, status != 0);
+    if (status)
+        refuse(f, for_good);
+    else
+        buf_clear(&f->refusal);
+}
+
+/* The path is at `seen` as it was at `newest`, and that revision is not compacted so soon. */
+static void try_newest(struct follower *f)
+{
+    struct attempt a;
+    int status;
+
+    if (f->hurried > mirror_revision(&f->mirror) && clock_boottime_ns() < due_ns(f) &&
+        !f->refused_sum)
+        try_hurried(f);
+    status = find_changes(f, f->source->seen, &a);
+    take_or_refuse(f, &a.k, status);
+    fflush(stdout);
+    attempt_fini(&a);
+}
+
+/* ---- Rounds ---- */
+
+/* The look for local edits takes no time of its own: a burst has to end anyway. */
+static int follow_round(struct follower *f)
+{
+    struct source *s = f->source;
+    struct source_news news;
+    int64_t until_ns;
+    int status;
+
+    if (clock_boottime_ns() >= f->next_ns && !source_compares_all(s) &&
+        mirror_is_edited(&f->mirror))
+        source_forget_touched(s, true);
+    status = await_quiet(f);
+    if (status || ending)
+        return status;
+    if (clock_boottime_ns() >= f->next_ns) {
+        report(f, false);
+        try_newest(f);
+    }
+    if (!ending) /* a check that the signal has ended is no refusal */
+        report(f, false);
+    mirror_sweep(&f->mirror);
+    if (!ending && !source_compares_all(s))
+        mirror_make_draft(&f->mirror);
+    until_ns = clock_boottime_ns() + ROUND_NS;
+    return await(f, f->next_ns < until_ns ? f->next_ns : until_ns, &news);
+}
+
+static int follow_for_ever(struct follower *f)
+{
+    struct client *c = f->c;
+    const size_t before = client_mark(c);
+    bool lost = false;
+
+    while (!ending) {
+        int status = begin(f);
+        const size_t mark = client_mark(c);
+
+        if (status && f->source->is_hopeless)
+            return status;
+        if (!status && lost)
+            client_warn("\"%s\" is followed again", c->words[0]);
+        lost = lost && status;
+        while (!status && !ending) {
+            client_release(c, mark);
+            status = follow_round(f);
+        }
+        if (ending)
+            report(f, true);
+        if (!lost && !ending)
+            client_warn("\"%s\" stays as it is for now: %s", f->mirror.dir, buf_cstr(c->why));
+        lost = true;
+        buf_clear(c->why);
+        client_release(c, before);
+        if (!ending)
+            (void)poll(NULL, 0, (int)(f->source->retry_ns / MS));
+    }
+    mirror_drop_draft(&f->mirror);
+    mirror_sweep(&f->mirror);
+    return 0;
+}
+
+static int follow_once(struct follower *f)
+{
+    const int status = begin(f);
+
+    if (status)
+        return status;
+    try_newest(f);
+    mirror_sweep(&f->mirror);
+    if (f->refusal.len == 0)
+        return 0;
+    return client_fail(f->c, "revision %" PRId64 " is refused: %s", f->newest,
+                       buf_cstr(&f->refusal));
+}
+
+/* ---- The start ---- */
+
+static int take_options(struct follower *f)
+{
+    struct client *c = f->c;
+    int64_t timeout_ns = 30000 * MS;
+    const int status = c->option[CLIENT_FILE] ? unit_file_take(c) : 0;
+
+    if (status)
+        return status;
+    if (!c->words[0] || !c->words[1])
+        return client_missing(c, c->words[0] ? "DIR" : "PATH");
+    if (client_time(c, CLIENT_DELAY, &f->delay_ns) || client_time(c, CLIENT_TIMEOUT, &timeout_ns))
+        return OPTS_EXIT_USAGE;
+    if (timeout_ns == 0)
+        return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",
+                            c->option[CLIENT_TIMEOUT]);
+    f->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
+    f->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};
+    return 0;
+}
+
+/* --once says little, because cron mails each word. */
+static void introduce(struct follower *f)
+{
+    const struct mirror *m = &f->mirror;
+    const bool once = f->c->option[CLIENT_ONCE];
+
+    if (!once) {
+        hook_introduce(&f->check);
+        hook_introduce(&f->reload);
+    }
+    if (m->shelf.trouble && (!once || f->check.command || f->reload.command))
+        client_warn("unchecked and old copies have to lie inside \"%s\" (%s): a service that reads "
+                    "all below it needs the path \"%s/" MIRROR_DATA "/\"",
+                    m->dir, m->shelf.trouble, m->dir);
+}
+
+static int start(struct follower *f)
+{
+    struct client *c = f->c;
+    struct utsname machine;
+    bool interrupted = false;
+    int status = take_options(f);
+
+    if (!status)
+        status = mirror_open(c, c->words[1], &f->mirror, &interrupted);
+    if (status)
+        return status;
+    f->source = source_of_mount(c, f->delay_ns);
+    f->name = uname(&machine) ? "?" : client_format(c, "%s:%s", machine.nodename, f->mirror.dir);
+    signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
+    introduce(f);
+    if (interrupted && !go_back(f, NULL)) {
+        client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
+        buf_clear(c->why);
+    }
+    return 0;
+}
+
+int client_follow(struct client *c)
+{
+    const struct sigaction action = {.sa_handler = note_signal};
+    struct follower f = {.c = c, .mirror = {.fd = -1}};
+    int status = start(&f);
+
+    sigaction(SIGTERM, &action, NULL);
+    sigaction(SIGINT, &action, NULL);
+    if (!status)
+        status = c->option[CLIENT_ONCE] ? follow_once(&f) : follow_for_ever(&f);
+    if (f.source)
+        f.source->kind->close(f.source);
+    buf_fini(&f.refusal);
+    mirror_close(&f.mirror);
+    if (ending) {
+        signal(ending, SIG_DFL);
+        raise(ending);
+    }
+    return status;
+}

@@ -1,0 +1,311 @@
+/* A mount as the source of a follower. It reads the log of the path, and of each symbolic link that
+ * leads there. A stream only says when there is more to read. */
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/follow/source.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/preload.h"
+#include "fs/cmd/client/revision.h"
+#include "store/base/clock.h"
+
+enum { LINKS_MAX = 40 }; /* as the kernel has it */
+
+static const int64_t MS = 1000000;
+
+struct mounted {
+    struct source source;
+    int64_t delay_ns;
+    char *path, *links; /* owned; `source` shows them */
+    int report_error;   /* of the last one */
+};
+
+/* ---- The way to the path ---- */
+
+/* Appends the links of the tree that lie on an absolute path. Returns where the path ends. */
+static const char *note_links(struct client *c, const char *absolute, struct buf *links)
+{
+    char *rest = client_format(c, "%s", absolute), *done = client_format(c, "%s", "");
+    char target[PATH_MAX];
+    int n_links = 0;
+
+    for (const char *name; n_links < LINKS_MAX && (name = strsep(&rest, "/"));) {
+        char *next = client_format(c, "%s/%s", done, name);
+        const ssize_t len = readlink(next, target, sizeof target);
+        const char *in_tree;
+
+        if (!strcmp(name, "..") && *done)
+            *strrchr(done, '/') = 0;
+        else if (len <= 0 && *name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            done = next;
+        if (len <= 0)
+            continue;
+        n_links++;
+        if (place_mount_of(c, next) && !place_find_path(c, next, false, &in_tree))
+            buf_printf(links, "%s\n", in_tree);
+        rest = client_format(c, "%.*s/%s", (int)len, target, rest ? rest : "");
+        if (*target == '/')
+            *done = 0;
+    }
+    return done;
+}
+
+/* PATH is taken from the working directory if that leads into a tree, and else from the mount. */
+static void find_links(struct client *c, struct buf *links)
+{
+    const char *typed = c->words[0];
+    char *cwd = *typed == '/' ? NULL : getcwd(NULL, 0);
+
+    if (cwd)
+        typed = client_format(c, "%s/%s", (char *)client_keep(c, cwd), typed);
+    if (place_mount_of(c, note_links(c, typed, links)))
+        return;
+    buf_clear(links);
+    note_links(c, client_format(c, "%s/%s", c->mount, c->words[0]), links);
+}
+
+/* `has_moved`: PATH leads to another place than before. */
+static int resolve(struct mounted *m, bool *has_moved)
+{
+    struct source *s = &m->source;
+    const char *mount = s->c->mount, *control = s->c->control, *path;
+    struct buf links = {0};
+    const int status = place_find_path(s->c, s->c->words[0], true, &path);
+
+    if (!status)
+        find_links(s->c, &links);
+    if (mount) { /* these strings live until the next `begin` */
+        s->c->mount = mount;
+        s->c->control = control;
+    }
+    if (status)
+        return status;
+    free(m->links);
+    s->links = m->links = client_memory(strdup(buf_cstr(&links)));
+    buf_fini(&links);
+    *has_moved = !m->path || strcmp(m->path, path) != 0;
+    if (*has_moved) {
+        free(m->path);
+        s->path = m->path = client_memory(strdup(path));
+        source_forget_touched(s, true);
+    }
+    return 0;
+}
+
+/* ---- The log ---- */
+
+static bool is_removal(const struct events *events, size_t first, size_t end)
+{
+    const struct event *e = &events->list[first];
+
+    return end == first + 1 && !*e->cause &&
+           (!strcmp(e->what, "delete") || !strcmp(e->what, "rmdir"));
+}
+
+static void note_revision(const struct events *events, size_t first, size_t end,
+                          struct source_news *news)
+{
+    const struct event *e = &events->list[first];
+    const int64_t age_ns = e->time_ns ? clock_realtime_ns() - e->time_ns : 0;
+
+    news->has_others = news->has_others || !is_removal(events, first, end);
+    if (e->rev > news->hurried && store_is_hurried(e->author.name[STORE_AUTHOR_MESSAGE]))
+        news->hurried = e->rev;
+    if (e->rev < news->rev)
+        return;
+    news->rev = e->rev;
+    news->age_ns = age_ns > 0 ? age_ns : 0;
+    news->is_removal = is_removal(events, first, end);
+}
+
+static int read_log(struct source *s, const char *path, int64_t after, int64_t last,
+                    struct source_news *news)
+{
+    int status = 0;
+
+    while (!status && after < last) {
+        struct events events = {0};
+
+        status = events_read_some(s->c, path, &after, last, &events);
+        for (size_t i = 0; i < events.n; i++)
+            source_touch(s, events.list[i].path, events.list[i].old_path);
+        for (size_t i = 0, end; i < events.n; i = end) {
+            end = events_end_of_revision(&events, i);
+            note_revision(&events, i, end, news);
+        }
+        events_free(&events);
+    }
+    return status;
+}
+
+/* Reads up to the newest revision. `last_link` gets the last change of a link, or 0. */
+static int read_logs(struct source *s, struct source_news *news, int64_t *last_link)
+{
+    struct source_news of_links = {0};
+    int64_t head = 0;
+    int status = revision_head(s->c, &head);
+
+    if (!status && head < s->seen)
+        return client_fail(s->c, "the tree has gone back to revision %" PRId64, head);
+    for (const char *p = s->links, *end; !status && (end = strchr(p, '\n')); p = end + 1)
+        status =
+            read_log(s, client_format(s->c, "%.*s", (int)(end - p), p), s->seen, head, &of_links);
+    *last_link = of_links.rev;
+    if (of_links.rev)
+        *news = of_links; /* it counts more than all that was before */
+    if (!status)
+        status = read_log(s, s->path, s->seen, head, news);
+    if (news->hurried < of_links.rev) /* at that revision PATH led to another place */
+        news->hurried = 0;
+    if (!status)
+        s->seen = head;
+    return status;
+}
+
+/* The path is resolved at the newest revision, and the log is read up to a later one. The two fit
+ * together if nothing has changed the way in between. */
+static int catch_up(struct mounted *m, struct source_news *news)
+{
+    struct source *s = &m->source;
+    int status = 0;
+
+    for (int tries = 0; !status && tries < LINKS_MAX; tries++) {
+        int64_t last_link = 0;
+        bool has_moved = false;
+
+        status = read_logs(s, news, &last_link);
+        if (!status)
+            status = resolve(m, &has_moved);
+        if (!status && !has_moved)
+            return 0;
+        if (!last_link)
+            *news = (struct source_news){.rev = s->seen, .has_others = true};
+    }
+    return status ? status : client_fail(s->c, "the links in \"%s\" do not rest", s->c->words[0]);
+}
+
+/* ---- The functions of a source ---- */
+
+/* A change that is not due yet may hide one that was published with --now before. */
+static void find_older_hurry(struct source *s, int64_t after, int64_t last,
+                             struct source_news *news)
+{
+    struct source_news older = {0};
+    int64_t compacted = 0;
+
+    if (*s->links || place_status(s->c, "compacted", &compacted) ||
+        read_log(s, s->path, after > compacted ? after : compacted, last, &older))
+        buf_clear(s->c->why); /* then the delay holds */
+    else
+        news->hurried = older.hurried;
+}
+
+/* The changes were made before this follower looked, so their times in the log count. */
+static int begin(struct source *s, int64_t runs, struct source_news *news)
+{
+    struct mounted *m = (struct mounted *)s;
+    struct client *c = s->c;
+    const char *then = client_format(c, "%" PRId64 "ms ago", m->delay_ns / MS);
+    int64_t first;
+    bool has_moved;
+    int status;
+
+    c->mount = NULL;
+    status = resolve(m, &has_moved);
+    s->is_hopeless = status == OPTS_EXIT_USAGE;
+    *news = (struct source_news){.age_ns = m->delay_ns, .has_others = true};
+    if (!status && (!m->delay_ns || revision_find(c, then, true, &s->seen))) {
+        buf_clear(c->why); /* if the history does not reach so far, the delay begins now */
+        news->age_ns = 0;
+        status = revision_head(c, &s->seen);
+    }
+    if (status)
+        return status;
+    news->rev = first = s->seen;
+    status = catch_up(m, news);
+    if (!status && m->delay_ns && runs && news->age_ns < m->delay_ns && !news->hurried)
+        find_older_hurry(s, runs, first, news);
+    return status;
+}
+
+/* Only this machine's clock counts for a change that it sees coming. */
+static int await(struct source *s, int64_t until_ns, struct source_news *news)
+{
+    struct pollfd streams[1 + LINKS_MAX];
+    const int64_t left_ns = until_ns - clock_boottime_ns();
+    char *rest = client_format(s->c, "%s", s->links);
+    bool has_ended = false;
+    nfds_t n = 0;
+    int status = 0;
+
+    for (const char *path = s->path; !status && rest; path = strsep(&rest, "\n")) {
+        streams[n] = (struct pollfd){.events = POLLIN};
+        status = events_open_stream(s->c, path, s->seen, &streams[n].fd);
+        n += !status;
+        if (n == sizeof streams / sizeof *streams)
+            break;
+    }
+    if (!status && left_ns > 0)
+        (void)poll(streams, n, (int)(left_ns / MS) + 1);
+    while (n-- > 0) {
+        has_ended = has_ended || streams[n].revents & (POLLERR | POLLHUP);
+        close(streams[n].fd);
+    }
+    if (has_ended)
+        return client_fail(s->c, "the member at %s has ended", s->c->mount);
+    if (!status)
+        status = catch_up((struct mounted *)s, news);
+    news->age_ns = 0;
+    return status;
+}
+
+static int open_revision(struct source *s, int64_t rev, bool whole, struct side *out)
+{
+    const int status = revision_open(s->c, rev, &out->root);
+    struct side_entry e;
+    struct stat st;
+
+    if (!status && whole && !side_stat(out, s->path, &e, &st) && S_ISDIR(st.st_mode))
+        preload(s->c, out, rev, s->path);
+    return status;
+}
+
+static void report(struct source *s, const struct follower_report *r)
+{
+    struct mounted *m = (struct mounted *)s;
+    const int error = s->c->mount ? reports_send(s->c, r) : 0;
+
+    if (error && error != m->report_error)
+        client_warn("quorumfs rollout will not know of this follower: %s",
+                    error == ENOSPC   ? "this machine has too many"
+                    : error == ENOENT ? "the mount is gone, or is of an older release"
+                                      : client_strerror(error));
+    m->report_error = error;
+}
+
+static void close_source(struct source *s)
+{
+    struct mounted *m = (struct mounted *)s;
+
+    patch_clear(&s->touched);
+    free(m->path);
+    free(m->links);
+    free(m);
+}
+
+struct source *source_of_mount(struct client *c, int64_t delay_ns)
+{
+    static const struct source_kind kind = {begin, await,  open_revision,
+                                            NULL,  report, close_source};
+    struct mounted *m = client_memory(calloc(1, sizeof *m));
+
+    m->source = (struct source){
+        .kind = &kind, .c = c, .links = "", .touched = {.c = c}, .retry_ns = 500 * MS};
+    m->delay_ns = delay_ns;
+    return &m->source;
+}

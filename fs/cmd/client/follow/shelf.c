@@ -1,0 +1,117 @@
+#include "fs/cmd/client/follow/shelf.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+static const char is_mount_point[] = "it is a mount point";
+
+/* Whatever keeps users out of DIR has to keep them out of the shelf. And a new copy has to inherit
+ * the group, the ACL and the label that it would get in DIR. 0 or an errno. */
+static int make_alike(int shelf, int dir, const struct stat *st)
+{
+    static const char *const names[] = {"system.posix_acl_access", "system.posix_acl_default",
+                                        "security.selinux"};
+    const bool has_group = fchown(shelf, (uid_t)-1, st->st_gid) == 0;
+    const mode_t kept = has_group ? S_ISGID | S_IRGRP | S_IXGRP | S_IROTH | S_IXOTH
+                                  : (st->st_mode & S_IXGRP ? S_IXOTH : 0);
+    char value[XATTR_SIZE_MAX];
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const ssize_t len = fgetxattr(dir, names[i], value, sizeof value);
+
+        if (len < 0)
+            (void)fremovexattr(shelf, names[i]); /* there is mostly none */
+        else if (fsetxattr(shelf, names[i], value, (size_t)len, 0))
+            return errno;
+    }
+    return fchmod(shelf, S_IRWXU | (st->st_mode & kept)) ? errno : 0;
+}
+
+/* A bind mount, a subvolume or a project quota may lie between the two. 0 or an errno. */
+static int try_move(int shelf, int dir, const char *probe)
+{
+    int error = 0;
+
+    (void)unlinkat(dir, probe, 0); /* a switch that failed may have left it */
+    (void)unlinkat(shelf, probe, 0);
+    if (mkdirat(shelf, probe, 0700) && errno != EEXIST)
+        return errno == ENOSPC ? 0 : errno; /* the way back from a switch needs no room */
+    if (renameat(shelf, probe, dir, probe))
+        error = errno;
+    (void)unlinkat(error ? shelf : dir, probe, AT_REMOVEDIR);
+    return error;
+}
+
+/* NULL, or why there is none. */
+static const char *prepare(struct client *c, struct shelf *s, int dir, const char *probe)
+{
+    struct stat st, other;
+    int error;
+
+    if (fstat(dir, &st) || fstatat(dir, "..", &other, 0))
+        return strerror(errno);
+    if (st.st_dev != other.st_dev || st.st_ino == other.st_ino)
+        return is_mount_point;
+    if (mkdir(s->path, 0700) && errno != EEXIST)
+        return client_format(c, "cannot make \"%s\": %s", s->path, strerror(errno));
+    s->fd = open(s->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (s->fd < 0 || fstat(s->fd, &other))
+        return client_format(c, "cannot open \"%s\": %s", s->path, strerror(errno));
+    if (other.st_uid != geteuid())
+        return client_format(c, "\"%s\" belongs to another user", s->path);
+    error = make_alike(s->fd, dir, &st);
+    if (!error)
+        error = try_move(s->fd, dir, probe);
+    if (!error)
+        return NULL;
+    (void)rmdir(s->path);
+    return error == EXDEV ? is_mount_point
+                          : client_format(c, "cannot use \"%s\": %s", s->path, strerror(error));
+}
+
+void shelf_open(struct client *c, const char *dir, int fd, const char *probe, struct shelf *s)
+{
+    const char *name = strrchr(dir, '/') + 1;
+
+    *s = (struct shelf){.path = client_format(c, "%.*s.%s.quorumfs", (int)(name - dir), dir, name),
+                        .fd = -1};
+    s->trouble = prepare(c, s, fd, probe);
+    if (!s->trouble)
+        return;
+    if (s->fd >= 0)
+        close(s->fd);
+    s->path = dir;
+    s->fd = fd;
+}
+
+void shelf_close(struct shelf *s)
+{
+    if (!s->path || s->trouble)
+        return;
+    close(s->fd);
+    (void)rmdir(s->path);
+    s->path = NULL;
+}
+
+/* Only root can move a read-only directory to another parent. */
+int shelf_move(int from, int to, const char *name)
+{
+    struct stat st;
+    int error;
+
+    if (from == to || !renameat(from, name, to, name))
+        return 0;
+    if (errno != EACCES || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) ||
+        fchmodat(from, name, (st.st_mode & 07777) | S_IWUSR, 0))
+        return errno;
+    error = renameat(from, name, to, name) ? errno : 0;
+    if (fchmodat(error ? from : to, name, st.st_mode & 07777, 0) && !error)
+        error = errno;
+    return error;
+}

@@ -1,0 +1,68 @@
+#include "fs/cmd/client/follow/survey.h"
+
+#include <string.h>
+#include <xxhash.h>
+
+/* False: it is removed, or cannot be read. k->new_bytes gets the content. */
+static bool read_new(struct comparison *k, const struct change *x, struct stat *st)
+{
+    struct side_entry e;
+
+    buf_clear(&k->new_bytes);
+    return x->kind != CHANGE_REMOVED && !side_stat(k->new, x->path, &e, st) &&
+           (S_ISDIR(st->st_mode) || !side_content(&e, st->st_mode, &k->new_bytes));
+}
+
+uint64_t survey_sum(struct comparison *k)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        uint64_t seed = XXH3_64bits(x->path, strlen(x->path));
+        struct stat st;
+
+        if (read_new(k, x, &st)) {
+            const uint32_t facts[] = {st.st_mode, st.st_uid, st.st_gid};
+
+            seed = XXH3_64bits_withSeed(facts, sizeof facts, seed);
+        }
+        sum += XXH3_64bits_withSeed(buf_cstr(&k->new_bytes), k->new_bytes.len, seed);
+    }
+    return sum | 1;
+}
+
+/* It goes by the text alone. `below` is the path of the link from the top. */
+static bool leaves(const char *below, const char *target)
+{
+    int depth = 0;
+
+    for (const char *p = below; *p; p++)
+        depth += *p == '/';
+    for (const char *p = target; *target != '/' && *p && depth >= 0; p += strspn(p, "/")) {
+        const size_t len = strcspn(p, "/");
+
+        depth += len == 2 && !strncmp(p, "..", 2) ? -1 : len == 1 && *p == '.' ? 0 : 1;
+        p += len;
+    }
+    return *target == '/' || depth < 0;
+}
+
+void survey_warn_of_links(struct comparison *k)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        struct stat st;
+
+        if (x->type != S_IFLNK || !read_new(k, x, &st) ||
+            !leaves(side_below(k->old, x->path), buf_cstr(&k->new_bytes)))
+            continue;
+        if (n++ == 0)
+            client_warn("the link \"%s\" leads out of the copy, to \"%s\": that is not copied",
+                        x->path, buf_cstr(&k->new_bytes));
+    }
+    if (n > 1)
+        client_warn("so do %zu more links", n - 1);
+}

@@ -1,0 +1,12 @@
+/* What a follower wants to know of the new side of its changes. */
+#ifndef QFS_FS_FOLLOW_SURVEY_H
+#define QFS_FS_FOLLOW_SURVEY_H
+
+#include "fs/cmd/client/compare.h"
+
+/* A number that is the same only for the same changes. It is never 0. */
+uint64_t survey_sum(struct comparison *k);
+/* Warns of new symbolic links that lead out of the copy. */
+void survey_warn_of_links(struct comparison *k);
+
+#endif

@@ -1,0 +1,15 @@
+/* The links at the top of a follower's directory: NAME leads to ..data/NAME. Functions that return
+ * an int return 0 or an errno. */
+#ifndef QFS_FS_FOLLOW_TOP_LINKS_H
+#define QFS_FS_FOLLOW_TOP_LINKS_H
+
+#include "fs/cmd/client/follow/mirror.h"
+
+bool top_links_has(const struct mirror *m, const char *name);
+bool top_links_are_whole(struct mirror *m); /* each name of the copy in use has its link */
+/* A copy gets its links before it comes into use, so that no crash hides one of its names. */
+int top_links_add(struct mirror *m, int dir, const char *copy);
+/* Makes them fit the copy in use, and flushes the directory. */
+int top_links_set(struct mirror *m);
+
+#endif

@@ -1,0 +1,4 @@
+# Real services on the directories of followers.
+if(TARGET quorumfs)
+    qfs_bats_test(services/services ${CMAKE_CURRENT_SOURCE_DIR}/services.bats mount 1200)
+endif()

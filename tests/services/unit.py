@@ -1,0 +1,58 @@
+"""unit.py ROOT SERVICE VERB: what systemctl and a health check would do for a service.
+
+reload-or-restart, restart   as systemctl
+healthy                      waits until the service answers from its directory; fails for a
+                             revision that is marked as unhealthy
+stop                         ends it with all its processes"""
+
+import contextlib
+import os
+import re
+import signal
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import services
+
+
+def becomes(condition: Callable[[], bool], seconds: float) -> bool:
+    end = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > end:
+            return False
+        time.sleep(0.02)
+    return True
+
+
+def stop(service: services.Service) -> None:
+    if pid := service.pid():
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(pid, signal.SIGKILL)
+        becomes(lambda: not service.pid(), 30)
+
+
+def is_healthy(service: services.Service) -> bool:
+    found = re.search(r"revision (\d+) is (\w+)", (service.live / service.file).read_text())
+    assert found
+    number, kind = int(found[1]), found[2]
+    return becomes(lambda: service.answer() == number, 20) and kind != "unhealthy"
+
+
+def main() -> None:
+    service, verb = services.make(Path(sys.argv[1]), sys.argv[2]), sys.argv[3]
+    pid = service.pid()
+    if verb == "healthy":
+        sys.exit(0 if is_healthy(service) else 1)
+    if verb == "reload-or-restart" and pid:
+        assert service.reload_signal, "a reload would not make it read its configuration"
+        os.kill(pid, service.reload_signal)
+        return
+    stop(service)
+    if verb != "stop":
+        service.start()
+
+
+if __name__ == "__main__":
+    main()
