@@ -26,6 +26,7 @@ add_library(qfs_store STATIC
     db/convert.c
     db/db.c
     db/page_sum.c
+    db/path.c
     db/reader.c
     db/recent.c
     db/stmt.c
@@ -63,6 +64,7 @@ add_library(qfs_store STATIC
     state/edits.c
     state/entry.c
     state/events.c
+    state/confine.c
     state/fleet.c
     state/hash.c
     state/history.c

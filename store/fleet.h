@@ -22,6 +22,10 @@
  * They may not change who belongs to the cluster, its settings or its level. They may not do what
  * is the leader's, nor use or end the session of another machine. All of that is PERM.
  *
+ * From level 7 on no reader may change STORE_PARTS. An invitation with STORE_INVITE_CONFINED has
+ * paths as its `name`, each with a newline. Its readers may change and lock only what is at or
+ * below one of them; a named lock has the path .quorum/locks/NAME. All of that is CONFINED.
+ *
  * Nobody else may use a reader's session, and a removed machine may use no other's. A command that
  * is refused for its session leaves no trace in it. Its result has session 0 and seq 0, so that
  * the owner of the session does not take it for an answer. A staged part of a reader that cannot
@@ -35,10 +39,15 @@
 #include "store/base/buf.h"
 #include "store/constants.h"
 
+struct store_op;
 struct store_reader;
+
+#define STORE_PARTS ".quorum-parts" /* in the root: the files of replica/parts */
 
 enum {
     STORE_FLEET_LEVEL = 5,
+    STORE_CONFINE_LEVEL = 7,
+    STORE_WRITES_MAX = 2048, /* bytes of the paths of a confined reader */
     STORE_FLEET_MAX = 100000,
     STORE_FLEET_NAME_MAX = 64, /* bytes: printable ASCII without blanks; it may be empty */
 };
@@ -50,6 +59,7 @@ enum store_invite_kind {
     STORE_INVITE_READER = 1,
     STORE_INVITE_LEAF = 2,      /* the reader may not feed others */
     STORE_INVITE_READ_ONLY = 4, /* the reader gets no session: PERM */
+    STORE_INVITE_CONFINED = 8,  /* the reader writes only below some paths. It is always a leaf */
 };
 
 struct store_fleet_row {
@@ -57,12 +67,15 @@ struct store_fleet_row {
     unsigned kind; /* enum store_invite_kind */
     uint8_t key[STORE_KEY_SIZE];
     char name[STORE_FLEET_NAME_MAX + 1];
+    uint64_t writes_hash; /* of the paths of a confined one */
 };
 
 /* All readers, ascending by id. The callback returns false to stop. None below level 5. */
 typedef bool (*store_fleet_cb)(void *data, const struct store_fleet_row *row);
 int store_fleet(struct store_reader *r, store_fleet_cb cb, void *data);
 int store_fleet_get(struct store_reader *r, uint32_t id, struct store_fleet_row *out); /* NOENT */
+/* QE_CONFINED: that reader would not be allowed this operation now. */
+int store_fleet_may(struct store_reader *r, uint32_t id, const struct store_op *op);
 
 /* Whether an entry of the log may remove a reader. True also if it cannot be read. Any thread. */
 bool store_entry_removes_reader(const void *data, size_t len);

@@ -89,6 +89,7 @@ struct invitation_row {
     uint8_t id[STORE_KEY_SIZE];
     int64_t uses, ends; /* so many may still come; until when, in the store's time */
     unsigned kind;      /* enum store_invite_kind; 0: for members */
+    char writes[STORE_WRITES_MAX + 1]; /* of STORE_INVITE_CONFINED; else "" */
 };
 
 struct session_table {
@@ -398,8 +399,8 @@ int members_each(struct conn *c, store_member_cb cb, void *data);
 
 typedef void (*invitation_cb)(void *data, const struct invitation_row *i);
 int invitations_each(struct conn *c, invitation_cb cb, void *data); /* none at level 1 */
-/* For a reader, whose kind is told; `reader_kind` NULL: for a member. 0, QE_PERM, QE_STALE. */
-int invitation_use(struct store *s, struct store_bytes id, unsigned *reader_kind);
+/* For a reader, who is told of the invitation; `for_reader` NULL: for a member. 0, QE_PERM, QE_STALE. */
+int invitation_use(struct store *s, struct store_bytes id, struct invitation_row *for_reader);
 int member_find(struct store *s, uint32_t id); /* 0, QE_NOENT */
 /* QE_CORRUPT: a row that no command can have made. */
 int member_check(const struct store_member *m, int64_t next_member);
@@ -411,6 +412,11 @@ int fleet_by_id(struct conn *c, uint64_t id, struct store_fleet_row *out); /* QE
 int fleet_each(struct conn *c, store_fleet_cb cb, void *data);
 bool fleet_kind_ok(uint64_t kind); /* for a reader */
 bool fleet_allows(const struct store_command *cmd, const struct store_op *op); /* in a reader's session */
+int confine_check(struct conn *c, uint32_t reader, const struct store_op *op); /* the same, by the paths: QE_CONFINED */
+bool confine_writes_ok(struct store_bytes writes);
+/* db/path.c. Both append; a path is "/a/b", and that of the root "". QE_NOENT: the inode is deleted. QE_NAMETOOLONG: above about `max`. */
+int conn_name_of(struct conn *c, uint64_t ino, uint64_t *parent, struct buf *name);
+int conn_path_of(struct conn *c, uint64_t ino, size_t max, struct buf *path);
 
 /* ---- State, changes, meta (apply.c, meta.c) --------------------------------------------------------------------------------- */
 

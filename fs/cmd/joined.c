@@ -101,7 +101,7 @@ void joined_tell_reader(const struct fs_options *o, uint32_t id)
 
     printf("joined the cluster as reader %" PRIu32 " in %s\n", id, o->dir);
     printf("root of this machine can read %sthe whole tree, whatever the modes of its files\n",
-           kind & STORE_INVITE_READ_ONLY ? "" : "and change ");
+           kind & (STORE_INVITE_READ_ONLY | STORE_INVITE_CONFINED) ? "" : "and change ");
     if (o->reads_local)
         printf("reads = local: reads go on while this reader is cut off, and may be of any age\n");
     if (o->forget_after_s)

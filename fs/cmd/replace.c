@@ -38,6 +38,8 @@ static int join_anew(struct fs_options *o, struct buf *why)
 
 static const char *kind_text(unsigned kind)
 {
+    if (kind & STORE_INVITE_CONFINED)
+        return "--reader --write";
     if (kind & STORE_INVITE_READ_ONLY)
         return kind & STORE_INVITE_LEAF ? "--reader --read-only --leaf" : "--reader --read-only";
     return kind & STORE_INVITE_LEAF ? "--reader --leaf" : "--reader";

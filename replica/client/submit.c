@@ -399,6 +399,8 @@ static int error_of(const struct replica_request *req, const struct store_result
         return result->err;
     if (result->late == STORE_FORGOTTEN || (result->late && request_is_late(req, clock_boottime_ns())))
         return QE_TIMEDOUT;
+    if (result->err == QE_CONFINED)
+        return QE_ROFS;
     return result->late || result->err == QE_NOROOM ? QE_DISKFULL : result->err;
 }
 

@@ -67,6 +67,7 @@ static bool is_trusted(struct replica *r, struct store_reader *reader, uint32_t 
 {
     uint8_t print[STORE_KEY_SIZE];
     struct store_fleet_row signer, own;
+    const unsigned limits = STORE_INVITE_READ_ONLY | STORE_INVITE_CONFINED;
     struct member_row member;
 
     if (id == r->id.member_id)
@@ -78,7 +79,7 @@ static bool is_trusted(struct replica *r, struct store_reader *reader, uint32_t 
     return r->id.is_reader && !store_fleet_get(reader, id, &signer) &&
            !store_fleet_get(reader, r->id.member_id, &own) &&
            !memcmp(signer.key, print, sizeof print) &&
-           !(signer.kind & ~own.kind & STORE_INVITE_READ_ONLY);
+           (!(signer.kind & limits) || own.kind & STORE_INVITE_READ_ONLY);
 }
 
 bool replica_trusts(struct replica *r, struct store_reader *reader, struct store_bytes text,

@@ -36,6 +36,7 @@ enum qfs_err {
     QE_NOLOCK = -25,      /* too many locks */
     QE_COMPACTED = -26,   /* the keys of that revision cannot be read any more */
     QE_NOROOM = -27,      /* the disks of the members have no room for what the command writes */
+    QE_CONFINED = -28,    /* this reader may not write there */
 
     /* The environment's: this member, this moment. Never part of a kept result. */
     QE_TIMEDOUT = -64,    /* no quorum, or no answer in time: may or may not have taken effect */

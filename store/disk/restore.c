@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "store/base/log.h"
 #include "store/disk/check.h"
 #include "store/state/keys/kv.h"
 #include "store/state/level.h"
@@ -292,6 +293,16 @@ static int new_identity(struct store *s, const struct store_initial *initial)
     return err;
 }
 
+static void warn_of_lines(struct store *s)
+{
+    struct node dir;
+
+    if (!node_load_name(s, STORE_ROOT_INO, (struct store_bytes){STORE_PARTS, strlen(STORE_PARTS)}, &dir))
+        log_warn("init", "the copy has " STORE_PARTS ": lines that were revoked since work again, and machines with a line need the one that "
+                 "\"quorumfs invite --members\" prints");
+    node_fini(&dir);
+}
+
 static int forget_old_life(struct store *s, const struct store_initial *initial)
 {
     const bool was_closed = s->st.closed;
@@ -301,6 +312,8 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
     if (!err)
         err = conn_exec(&s->conn, "DELETE FROM session; DELETE FROM result; DELETE FROM stage; DELETE FROM member; DELETE FROM lease; "
                                   "DELETE FROM lock; DELETE FROM invitation; DELETE FROM fleet;");
+    if (!err)
+        warn_of_lines(s);
     if (!err)
         err = new_identity(s, initial);
     if (!err)

@@ -214,52 +214,6 @@ int store_listxattr(struct store_reader *r, int64_t at, uint64_t ino, struct buf
 
 /* ---- Other facts --------------------------------------------------------------------------------------------------------- */
 
-static void reverse(uint8_t *p, size_t len)
-{
-    for (size_t i = 0; i < len / 2; i++) {
-        uint8_t c = p[i];
-
-        p[i] = p[len - 1 - i];
-        p[len - 1 - i] = c;
-    }
-}
-
-static int name_of(struct conn *c, uint64_t ino, uint64_t *parent, struct buf *name)
-{
-    sqlite3_stmt *q = conn_stmt(c, STMT_NODE_NAME);
-    struct store_bytes bytes;
-    int err;
-
-    bind_u(q, 1, ino);
-    err = conn_get(c, q, QE_NOENT);
-    if (err)
-        return err;
-    bytes = col_b(q, 1);
-    err = col_u(q, 0) == 0 ? QE_NOENT : buf_append(name, bytes.data, bytes.len);
-    if (!err)
-        *parent = col_u(q, 0);
-    conn_reset(q);
-    return err;
-}
-
-/* The path is put together from its end, back to front: it may be very long. */
-static int path_of(struct conn *c, uint64_t ino, struct buf *path)
-{
-    int err = 0;
-
-    while (!err && ino != STORE_ROOT_INO) {
-        size_t old = path->len;
-
-        err = name_of(c, ino, &ino, path);
-        if (err)
-            return err;
-        reverse(path->data + old, path->len - old);
-        err = buf_append(path, "/", 1);
-    }
-    reverse(path->data, path->len);
-    return err;
-}
-
 int store_list_rev(struct store_reader *r, uint64_t dir, int64_t *rev)
 {
     sqlite3_stmt *q;
@@ -296,7 +250,7 @@ int store_path(struct store_reader *r, uint64_t ino, struct buf *out)
 
     if (err)
         return err;
-    err = path_of(&r->conn, ino, &path);
+    err = conn_path_of(&r->conn, ino, SIZE_MAX, &path);
     if (!err)
         err = path.len ? buf_append(out, path.data, path.len) : buf_append(out, "/", 1);
     buf_fini(&path);
@@ -310,7 +264,7 @@ int store_name(struct store_reader *r, uint64_t ino, uint64_t *parent, struct bu
 
     if (err)
         return err;
-    err = name_of(&r->conn, ino, parent, name);
+    err = conn_name_of(&r->conn, ino, parent, name);
     reader_close_at(r);
     return err;
 }

@@ -157,7 +157,11 @@ int run_ops(struct store *s, struct txn *t, const struct store_op *list, size_t 
 
     for (size_t i = 0; !err && i < n; i++) {
         ++*at;
-        err = t->by_reader && !fleet_allows(t->cmd, &list[i]) ? QE_PERM : ops[list[i].kind].run(s, t, &list[i], ino);
+        err = t->by_reader && !fleet_allows(t->cmd, &list[i]) ? QE_PERM : 0;
+        if (!err && t->by_reader)
+            err = confine_check(&s->conn, t->cmd->member, &list[i]);
+        if (!err)
+            err = ops[list[i].kind].run(s, t, &list[i], ino);
         if (!err && t->has_savepoint)
             err = allowance_check(s, t, 0);
     }

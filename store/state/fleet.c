@@ -7,7 +7,8 @@ bool fleet_kind_ok(uint64_t kind)
 {
     const uint64_t all = STORE_INVITE_READER | STORE_INVITE_LEAF | STORE_INVITE_READ_ONLY;
 
-    return kind & STORE_INVITE_READER && !(kind & ~all);
+    return (kind & STORE_INVITE_READER && !(kind & ~all)) ||
+           kind == (STORE_INVITE_READER | STORE_INVITE_LEAF | STORE_INVITE_CONFINED);
 }
 
 static bool name_ok(struct store_bytes name)
@@ -22,7 +23,7 @@ static bool name_ok(struct store_bytes name)
 
 /* ---- Rows ------------------------------------------------------------------------------------ */
 
-enum { FLEET_ID, FLEET_KIND, FLEET_KEY, FLEET_NAME }; /* the columns of table fleet */
+enum { FLEET_ID, FLEET_KIND, FLEET_KEY, FLEET_NAME, FLEET_WRITES }; /* the columns of table fleet */
 
 static int from_row(struct conn *c, sqlite3_stmt *q, struct store_fleet_row *out)
 {
@@ -38,6 +39,8 @@ static int from_row(struct conn *c, sqlite3_stmt *q, struct store_fleet_row *out
     memcpy(out->key, key.data, key.len);
     if (name.len)
         memcpy(out->name, name.data, name.len);
+    if (kind & STORE_INVITE_CONFINED && c->level >= STORE_CONFINE_LEVEL)
+        out->writes_hash = hash_content(col_b(q, FLEET_WRITES).data, col_b(q, FLEET_WRITES).len);
     return 0;
 }
 
@@ -110,9 +113,9 @@ int fleet_load(struct store *s)
 
 /* ---- The operation --------------------------------------------------------------------------- */
 
-static int insert(struct store *s, const struct store_fleet_row *row)
+static int insert(struct store *s, const struct store_fleet_row *row, const char *writes)
 {
-    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_FLEET_INSERT);
+    sqlite3_stmt *q = conn_stmt(&s->conn, *writes ? STMT_FLEET_INSERT_7 : STMT_FLEET_INSERT);
     int err;
 
     s->st.hash += hash_reader(row);
@@ -122,6 +125,8 @@ static int insert(struct store *s, const struct store_fleet_row *row)
     bind_i(q, 2, row->kind);
     bind_b(q, 3, row->key, STORE_KEY_SIZE);
     bind_t(q, 4, row->name);
+    if (*writes)
+        bind_b(q, 5, writes, strlen(writes));
     err = conn_run(&s->conn, q);
     return err ? err : event_fleet(s, row->id);
 }
@@ -130,6 +135,7 @@ static int add(struct store *s, struct txn *t, const struct store_op *op, uint64
 {
     const uint8_t *key = op->bytes.data;
     struct store_fleet_row row = {0};
+    struct invitation_row invitation;
     int err;
 
     if (op->bytes.len != (size_t)2 * STORE_KEY_SIZE || !name_ok(op->name))
@@ -141,16 +147,20 @@ static int add(struct store *s, struct txn *t, const struct store_op *op, uint64
     }
     if (s->st.n_readers >= STORE_FLEET_MAX || s->st.next_member > STORE_MEMBER_ID_MAX)
         return QE_NOSPC;
-    err = invitation_use(s, (struct store_bytes){key + STORE_KEY_SIZE, STORE_KEY_SIZE}, &row.kind);
+    err =
+        invitation_use(s, (struct store_bytes){key + STORE_KEY_SIZE, STORE_KEY_SIZE}, &invitation);
     if (err)
         return err;
+    row.kind = invitation.kind;
+    if (*invitation.writes)
+        row.writes_hash = hash_content(invitation.writes, strlen(invitation.writes));
     *id = row.id = (uint32_t)s->st.next_member++;
     memcpy(row.key, key, STORE_KEY_SIZE);
     if (op->name.len)
         memcpy(row.name, op->name.data, op->name.len);
     /* An id that is not given out yet can get a session, with the rights of a member. */
     err = session_end_of(s, t, row.id);
-    return err ? err : insert(s, &row);
+    return err ? err : insert(s, &row, invitation.writes);
 }
 
 static int remove_reader(struct store *s, struct txn *t, const struct store_op *op, uint64_t *id)
@@ -243,6 +253,17 @@ int store_fleet_get(struct store_reader *r, uint32_t id, struct store_fleet_row 
     if (err)
         return err;
     err = fleet_by_id(&r->conn, id, out);
+    reader_close_at(r);
+    return err;
+}
+
+int store_fleet_may(struct store_reader *r, uint32_t id, const struct store_op *op)
+{
+    int err = reader_open(r);
+
+    if (err)
+        return err;
+    err = confine_check(&r->conn, id, op);
     reader_close_at(r);
     return err;
 }

@@ -130,6 +130,8 @@ uint64_t hash_reader(const struct store_fleet_row *row)
     pack_u(&p, 'F');
     pack_u(&p, row->id);
     pack_u(&p, row->kind);
+    if (row->kind & STORE_INVITE_CONFINED)
+        pack_u(&p, row->writes_hash);
     memcpy(p.bytes + p.len, row->key, STORE_KEY_SIZE);
     return XXH3_64bits_withSeed(row->name, strlen(row->name), XXH3_64bits(p.bytes, p.len + STORE_KEY_SIZE));
 }
@@ -143,6 +145,8 @@ uint64_t hash_invitation(const struct invitation_row *i)
     pack_i(&p, i->ends);
     if (i->kind) /* else as it was before there were readers */
         pack_u(&p, i->kind);
+    if (*i->writes)
+        pack_u(&p, hash_content(i->writes, strlen(i->writes)));
     memcpy(p.bytes + p.len, i->id, STORE_KEY_SIZE);
     return XXH3_64bits(p.bytes, p.len + STORE_KEY_SIZE);
 }

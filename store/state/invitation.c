@@ -10,14 +10,17 @@
 #define FOR_MAX_NS (INT64_C(366) * 86400 * 1000000000)
 
 /* The columns of table invitation, in order. */
-enum { INVITATION_ID, INVITATION_USES, INVITATION_ENDS, INVITATION_KIND /* from level 5 on */ };
+enum { INVITATION_ID, INVITATION_USES, INVITATION_ENDS, INVITATION_KIND /* from level 5 on */, INVITATION_WRITES /* 7 */ };
 
 static int from_row(const struct conn *c, sqlite3_stmt *q, struct invitation_row *out)
 {
     const struct store_bytes id = col_b(q, INVITATION_ID);
+    const struct store_bytes writes = c->level >= STORE_CONFINE_LEVEL ? col_b(q, INVITATION_WRITES) : (struct store_bytes){0};
 
-    if (id.len != STORE_KEY_SIZE)
+    if (id.len != STORE_KEY_SIZE || writes.len > STORE_WRITES_MAX)
         return QE_CORRUPT;
+    memcpy(out->writes, writes.len ? writes.data : "", writes.len);
+    out->writes[writes.len] = 0;
     memcpy(out->id, id.data, id.len);
     out->uses = col_i(q, INVITATION_USES);
     out->ends = col_i(q, INVITATION_ENDS);
@@ -64,7 +67,7 @@ static int get(struct store *s, struct store_bytes id, struct invitation_row *ou
 static int set(struct store *s, const struct invitation_row *i)
 {
     const bool has_kind = s->st.level >= STORE_FLEET_LEVEL;
-    sqlite3_stmt *q = conn_stmt(&s->conn, has_kind ? STMT_INVITATION_SET_5 : STMT_INVITATION_SET);
+    sqlite3_stmt *q = conn_stmt(&s->conn, *i->writes ? STMT_INVITATION_SET_7 : has_kind ? STMT_INVITATION_SET_5 : STMT_INVITATION_SET);
 
     s->st.hash += hash_invitation(i);
     s->members_changed = true;
@@ -73,22 +76,24 @@ static int set(struct store *s, const struct invitation_row *i)
     bind_i(q, 3, i->ends);
     if (has_kind)
         bind_i(q, 4, i->kind);
+    if (*i->writes)
+        bind_b(q, 5, i->writes, strlen(i->writes));
     return conn_run(&s->conn, q);
 }
 
-int invitation_use(struct store *s, struct store_bytes id, unsigned *reader_kind)
+int invitation_use(struct store *s, struct store_bytes id, struct invitation_row *for_reader)
 {
     struct invitation_row i;
     int err = get(s, id, &i);
 
     if (err)
         return err == QE_NOENT ? QE_PERM : err;
-    if ((i.kind != 0) != (reader_kind != NULL))
+    if ((i.kind != 0) != (for_reader != NULL))
         return QE_PERM;
     if (i.uses == 0 || i.ends <= s->st.time)
         return QE_STALE;
-    if (reader_kind)
-        *reader_kind = i.kind;
+    if (for_reader)
+        *for_reader = i;
     s->st.hash -= hash_invitation(&i);
     i.uses--;
     return set(s, &i);
@@ -127,10 +132,14 @@ static int parse(const struct store *s, const struct store_op *op, struct invita
 
     if (s->st.level < 2 || op->bytes.len != STORE_KEY_SIZE || (kind && !fleet_kind_ok(kind)))
         return QE_INVAL;
+    if (kind & STORE_INVITE_CONFINED && (s->st.level < STORE_CONFINE_LEVEL || !confine_writes_ok(op->name)))
+        return QE_INVAL;
     if (op->mode > uses_max || (op->mode && (op->rev <= 0 || op->rev > FOR_MAX_NS)))
         return QE_INVAL;
     *out = (struct invitation_row){.uses = op->mode, .ends = op->mode ? s->st.time + op->rev : 0, .kind = kind};
     memcpy(out->id, op->bytes.data, STORE_KEY_SIZE);
+    if (kind & STORE_INVITE_CONFINED)
+        memcpy(out->writes, op->name.data, op->name.len);
     return 0;
 }
 

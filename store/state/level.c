@@ -64,7 +64,9 @@ static const char *const steps[STORE_LEVEL + 1] = {
           "INSERT INTO kv_gone SELECT key, id FROM kv WHERE seq = 0;"
           "DELETE FROM kv WHERE seq = 0;"
           "CREATE INDEX kv_milestone ON kv_log(key, id) WHERE " KV_IS_MILESTONE,
-    [7] = "ALTER TABLE meta ADD COLUMN written INTEGER NOT NULL DEFAULT 0", /* replicated: allowance.c */
+    [7] = "ALTER TABLE meta ADD COLUMN written INTEGER NOT NULL DEFAULT 0;" /* replicated: allowance.c */
+          "ALTER TABLE invitation ADD COLUMN writes BLOB;" /* replicated: the paths of a confined reader; else NULL */
+          "ALTER TABLE fleet ADD COLUMN writes BLOB",      /* replicated: those of its invitation */
 };
 
 int level_tables(sqlite3 *db, int level)

@@ -10,6 +10,7 @@ static const char *const texts[] = {
     [STORE_INVITE_READER | STORE_INVITE_LEAF] = "reader,leaf",
     [STORE_INVITE_READER | STORE_INVITE_READ_ONLY] = "reader,read-only",
     [STORE_INVITE_READER | STORE_INVITE_LEAF | STORE_INVITE_READ_ONLY] = "reader,leaf,read-only",
+    [STORE_INVITE_READER | STORE_INVITE_LEAF | STORE_INVITE_CONFINED] = "reader,leaf,confined",
 };
 enum { N_TEXTS = sizeof texts / sizeof *texts };
 

@@ -1,5 +1,5 @@
 /* What a machine is invited as, in words: "member", "reader", or "reader" with ",leaf" and
- * ",read-only" behind it. The numbers are those of enum store_invite_kind. */
+ * ",read-only" or ",confined" behind it. The numbers are those of enum store_invite_kind. */
 #ifndef QFS_FS_KIND_H
 #define QFS_FS_KIND_H
 

@@ -46,7 +46,7 @@ static bool take_id(const char *text, struct buf *out)
 }
 
 /* Takes `ID USES TIME` or `ID USES TIME KIND`. */
-static bool take_invitation(const char *line, struct control_command *cmd)
+static bool take_terms(const char *line, struct control_command *cmd)
 {
     char id[HEX_SIZE(STORE_KEY_SIZE) + 1] = "", time[32] = "", kind[32] = "member", end;
     unsigned uses = 0, flags = 0;
@@ -56,6 +56,26 @@ static bool take_invitation(const char *line, struct control_command *cmd)
     if (n < 3 || n > 4 || !kind_parse(kind, &flags) || uses < 1 || uses > kind_max_uses(flags) || !value_time(time, &ns) || ns <= 0 || !take_id(id, &cmd->hold))
         return false;
     cmd->op = (struct store_op){.kind = STORE_OP_INVITE, .bytes = {cmd->hold.data, cmd->hold.len}, .mode = uses, .rev = ns, .flags = flags};
+    return true;
+}
+
+/* The paths of a confined reader follow, each behind a tab. */
+static bool take_invitation(const char *line, struct control_command *cmd)
+{
+    const char *paths = strstr(line, "confined\t");
+    const size_t len = paths ? (size_t)(paths - line) + strlen("confined") : strlen(line);
+    char *terms = strndup(line, len);
+    const bool is_taken = terms && take_terms(terms, cmd);
+
+    free(terms);
+    if (!is_taken || !paths)
+        return is_taken;
+    if (buf_printf(&cmd->hold, "%s\n", line + len + 1))
+        return false;
+    for (size_t i = STORE_KEY_SIZE; i < cmd->hold.len; i++)
+        cmd->hold.data[i] = cmd->hold.data[i] == '\t' ? '\n' : cmd->hold.data[i];
+    cmd->op.bytes.data = cmd->hold.data;
+    cmd->op.name = (struct store_bytes){cmd->hold.data + STORE_KEY_SIZE, cmd->hold.len - STORE_KEY_SIZE};
     return true;
 }
 

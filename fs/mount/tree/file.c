@@ -64,6 +64,12 @@ void file_make_writer(struct handle *h, const struct fuse_ctx *ctx)
     handle_opener(h, ctx->pid);
 }
 
+/* Shells ignore what close returns, so a reader asks at the open what the store would say. */
+static int may_commit(struct fs *fs, const struct store_op *op)
+{
+    return replica_is_reader(fs->replica) && store_fleet_may(fs->reader, fs->member, op) == QE_CONFINED ? QE_ROFS : 0;
+}
+
 int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fuse_ctx *ctx, bool made, struct handle **out)
 {
     const bool writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC);
@@ -78,6 +84,8 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
         err = QE_STALE;
     if (!err && !made && writes)
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
+    if (!err && !made && writes)
+        err = may_commit(fs, &(struct store_op){.kind = STORE_OP_COMMIT, .ino = in->ino});
     if (!err && !creation_is_hidden(fs, in))
         err = cursor_load(h);
     if (!err)
@@ -300,6 +308,8 @@ int file_create_check(struct fs *fs, const struct fuse_ctx *ctx, fuse_ino_t pare
         err = dirty_admit(fs, ctx->uid);
     if (!err)
         err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : replica_writable(fs->replica);
+    if (!err)
+        err = may_commit(fs, &(struct store_op){.kind = STORE_OP_COMMIT, .parent = fs_number_of(parent), .name = {name, strlen(name)}});
     replica_glance(fs->replica, &g);
     if (!err && g.live_bytes + STORE_ENTRY_COST + (int64_t)strlen(name) > g.quota)
         err = QE_NOSPC;
