@@ -2,6 +2,7 @@ add_library(qfs_fs STATIC
     cmd/check.c
     cmd/checksum.c
     cmd/client/announce.c
+    cmd/client/announce_line.c
     cmd/client/backup.c
     cmd/client/child.c
     cmd/client/cleanup.c
@@ -16,6 +17,7 @@ add_library(qfs_fs STATIC
     cmd/client/follow/hook.c
     cmd/client/follow/mirror.c
     cmd/client/follow/mounted.c
+    cmd/client/follow/remote.c
     cmd/client/follow/shelf.c
     cmd/client/follow/survey.c
     cmd/client/follow/top_links.c
@@ -23,6 +25,9 @@ add_library(qfs_fs STATIC
     cmd/client/follow/walk.c
     cmd/client/holders.c
     cmd/client/invite.c
+    cmd/client/invite_part.c
+    cmd/client/line.c
+    cmd/client/parts.c
     cmd/client/lock.c
     cmd/client/log.c
     cmd/client/members.c
@@ -108,6 +113,7 @@ add_library(qfs_fs STATIC
     mount/control/copy.c
     mount/control/etcd_keys.c
     mount/control/followers.c
+    mount/control/parts.c
     mount/control/holders.c
     mount/control/invitations.c
     mount/control/lease/leases.c

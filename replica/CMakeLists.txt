@@ -4,7 +4,12 @@ file(MAKE_DIRECTORY ${REPLICA_GEN})
 add_custom_command(OUTPUT ${REPLICA_GEN}/peer.pb-c.c ${REPLICA_GEN}/peer.pb-c.h
     COMMAND ${PROTOC_C} --c_out=${REPLICA_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/net peer.proto
     DEPENDS net/peer.proto VERBATIM)
-set_source_files_properties(${REPLICA_GEN}/peer.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
+set(PARTS_GEN ${CMAKE_CURRENT_BINARY_DIR}/parts)
+file(MAKE_DIRECTORY ${PARTS_GEN})
+add_custom_command(OUTPUT ${PARTS_GEN}/parts.pb-c.c ${PARTS_GEN}/parts.pb-c.h
+    COMMAND ${PROTOC_C} --c_out=${PARTS_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/parts parts.proto
+    DEPENDS parts/parts.proto VERBATIM)
+set_source_files_properties(${REPLICA_GEN}/peer.pb-c.c ${PARTS_GEN}/parts.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
 
 add_library(qfs_replica STATIC
     loop.c
@@ -118,6 +123,25 @@ add_library(qfs_replica STATIC
     relay/relay.c
     relay/search.c
     relay/stream.c
+    join/base32.c
+    parts/answer.c
+    parts/caller.c
+    parts/copy.c
+    parts/grant.c
+    parts/line.c
+    parts/listing.c
+    parts/members.c
+    parts/put.c
+    parts/round.c
+    parts/rules.c
+    parts/scan.c
+    parts/talk.c
+    parts/tell.c
+    parts/thread.c
+    parts/view.c
+    parts/visitor.c
+    ${PARTS_GEN}/parts.pb-c.c
+    ${PARTS_GEN}/parts.pb-c.h
     ${REPLICA_GEN}/peer.pb-c.c
     ${REPLICA_GEN}/peer.pb-c.h)
 target_include_directories(qfs_replica PUBLIC ${PROJECT_BINARY_DIR})

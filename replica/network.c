@@ -242,6 +242,11 @@ static bool hook_closed(void *data)
     return closing_is_closed(data);
 }
 
+static void hook_part(void *data, int fd)
+{
+    parts_take(data, fd);
+}
+
 static int hook_level(void *data)
 {
     const struct replica *r = data;
@@ -258,7 +263,7 @@ int network_open(struct replica *r, struct buf *why)
     const struct peer_hooks hooks = {.data = r, .address = hook_address, .members = hook_members, .raft = hook_raft, .message = hook_message,
                                      .guest = hook_guest, .guest_gone = hook_guest_gone,
                                      .up = hook_up, .down = hook_down, .gone = hook_gone, .refused = hook_refused, .seen = hook_seen, .saw = hook_saw,
-                                     .trust = hook_trust, .closed = hook_closed, .level = hook_level,
+                                     .trust = hook_trust, .closed = hook_closed, .level = hook_level, .part = hook_part,
                                      .judge_reader = sockets_judge, .reader = sockets_accept, .tell_kinds = sockets_tell_kinds};
     struct peer_config config = {.member_id = r->id.member_id, .incarnation = r->starts.incarnation, .run = r->starts.run,
                                  .listen = r->opt.listen, .advertise = r->opt.advertise, .insecure = r->opt.insecure, .side = r->own_key.side};

@@ -498,10 +498,14 @@ struct replica_roll {
     size_t n;
     bool wants_reports;            /* the caller's: members are asked as well, and all tell of their followers */
     struct buf reports;            /* after the callback with 0: the content of .quorum/followers; the caller frees it */
+    struct buf uses;               /* likewise: what each member says of each line, as "NAME TIME CONNECTIONS" */
 };
 /* Asks all readers how they are, and calls back when all have answered, or after a second. QE_PERM on a reader; QE_NOMEM,
  * QE_SHUTDOWN. Any thread. */
 void replica_roll_call(struct replica *r, struct replica_roll *roll);
+
+/* Appends today's members as a line qfm1 (parts/line.h). QE_NODATA: none has a key and an address. Any thread. */
+int replica_members_line(struct replica *r, struct buf *out);
 
 enum { REPLICA_REPORT_MAX = 1024 };
 /* Keeps the report of a follower: its name, a tab, and any text. It replaces this user's report of that name; the name

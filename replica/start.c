@@ -520,8 +520,9 @@ static struct replica *member_new(const struct replica_options *options)
     member_table_init(&r->members);
     change_init(r);
     standing_init(r);
-    if (dir_init(&r->dir, options->dir) == 0 && applier_init(r) == 0)
+    if (dir_init(&r->dir, options->dir) == 0 && parts_new(r, &r->parts) == 0 && applier_init(r) == 0)
         return r;
+    parts_free(r->parts);
     dir_fini(&r->dir);
     free(r);
     return NULL;
@@ -533,6 +534,7 @@ static void member_close(struct replica *r, bool loop_made)
 {
     bool keep = false;
 
+    parts_stop(r->parts);
     scrub_stop(r);
     if (loop_made) {
         loop_stop(r);
@@ -554,6 +556,7 @@ static void member_close(struct replica *r, bool loop_made)
     }
     if (r->io_inited)
         raft_uv_close(&r->io);
+    parts_free(r->parts);
     guard_fini(&r->guard);
     applier_fini(r);
     ino_fini(r);
@@ -655,6 +658,7 @@ void replica_stop(struct replica *r)
     int patience_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS;
 
     r->end = (struct replica_request){.data = r, .cb = ended_cb};
+    parts_stop(r->parts);
     atomic_store(&r->stopping, true);
     submit_refuse(r, QE_SHUTDOWN, false);
     if (atomic_load(&r->role) == RAFT_LEADER && atomic_load(&r->n_voters) > 1)

@@ -111,8 +111,8 @@ static int take_option(struct cmdline *l, const struct command_option *option, c
         return redirect(l, option);
     if (option->id == CLIENT_MOUNT_OPTIONS)
         return member_options_take_list(c, value);
-    if (option->id == CLIENT_EXCLUDE)
-        c->excludes[c->n_excludes++] = value;
+    if (option->id == CLIENT_EXCLUDE || option->id == CLIENT_ONLY || option->id == CLIENT_WRITE)
+        c->repeated[c->n_repeated++] = (struct client_repeated){option->id, value};
     c->option[option->id] = value;
     c->option_name[option->id] = option->name;
     return 0;
@@ -280,7 +280,7 @@ int cmdline_parse(struct client *c, int argc, char *const argv[], const struct c
     int status;
 
     c->argv = argv;
-    c->excludes = client_keep(c, calloc((size_t)argc + 1, sizeof *c->excludes));
+    c->repeated = client_keep(c, calloc((size_t)argc + 1, sizeof *c->repeated));
     status = take_command(&l, is_from_mount8(argc, argv));
     *command = l.command;
     return status == REDIRECTED ? 0 : status;

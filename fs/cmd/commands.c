@@ -12,6 +12,8 @@
     CLIENT_DRY_RUN, 'n', "dry-run", NULL, "says what would be done, and changes nothing"
 #define MESSAGE_OPTION \
     CLIENT_MESSAGE, 'm', "message", "WHY", "is kept with the revision, and quorumfs log shows it"
+#define LINE_OPTION \
+    CLIENT_LINE, 0, "line", "FILE", "has a line of invite --name; no mount is needed then"
 #define NOW_OPTION CLIENT_NOW, 0, "now", NULL, "followers take it without their delay"
 #define WAIT_OPTION \
     CLIENT_WAIT, 0, "wait", NULL, \
@@ -125,9 +127,18 @@ static const struct command commands[] = {
      .completes = "MOUNTPOINT",
      .usage =
          "[MOUNTPOINT] [--for TIME] [--uses N]\n"
-         "[MOUNTPOINT] --reader [--leaf] [--read-only] [--reads local] [--forget-after TIME] ...",
-     .summary = "Prints a line with which another machine joins the cluster.",
-     .options = {{CLIENT_READER, 0, "reader", NULL,
+         "[MOUNTPOINT] --reader [--leaf] [--read-only] [--reads local] [--forget-after TIME] ...\n"
+         "[MOUNTPOINT] --name NAME [--only PATH]... [--write PATH]... [--for TIME]\n"
+         "[MOUNTPOINT] --members",
+     .summary = "Prints a line with which another machine joins the cluster, or gets a part of it.",
+     .options = {{CLIENT_NAME, 0, "name", "NAME",
+                  "of a line for follow and announce, which need no mount then"},
+                 {CLIENT_ONLY, 0, "only", "PATH", "that line may read this; %h stands for NAME"},
+                 {CLIENT_WRITE, 0, "write", "PATH",
+                  "that line may announce there; a reader may write only there"},
+                 {CLIENT_MEMBERS, 0, "members", NULL,
+                  "prints today's members, for the file of a line"},
+                 {CLIENT_READER, 0, "reader", NULL,
                   "as a reader: it mounts the tree and does not vote, so there can be thousands. "
                   "Root of its machine can read and change the whole tree"},
                  {CLIENT_LEAF, 0, "leaf", NULL, "the reader feeds no other readers"},
@@ -137,7 +148,8 @@ static const struct command commands[] = {
                   "the reader goes on serving while it is cut off, however old its files are"},
                  {CLIENT_FORGET_AFTER, 0, "forget-after",
                   "TIME", "the members remove the reader when it has been away for so long"},
-                 {CLIENT_FOR, 0, "for", "TIME", "how long it can be used; default 1h"},
+                 {CLIENT_FOR, 0, "for",
+                  "TIME", "how long it can be used; default 1h, and for ever with --name"},
                  {CLIENT_USES, 0, "uses", "N", "by how many machines; default 1"}},
      .notes = DIR_NOTE},
 
@@ -157,13 +169,15 @@ static const struct command commands[] = {
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 1,
      .completes = "MOUNTPOINT",
-     .usage = "[MOUNTPOINT] [--locks] [--readers|--reader NAME] [--json] "
+     .usage = "[MOUNTPOINT] [--locks] [--parts] [--readers|--reader NAME] [--json] "
               "[--majority] [--wait [--timeout TIME]]",
      .summary = "Shows the members of the cluster, who leads, who lags, and what is wrong.",
      .text = "Without MOUNTPOINT: of each mount of this machine.\n"
              "Exit status 1 if something is wrong.\n",
      .options = {{CLIENT_LOCKS, 0, "locks", NULL,
                   "lists who holds each lock, and who waits for it"},
+                 {CLIENT_PARTS, 0, "parts", NULL,
+                  "lists the lines, and who is connected; for root, on a member"},
                  {CLIENT_READERS, 0, "readers", NULL,
                   "asks all readers, and lists them; for root, on a member"},
                  {CLIENT_READER, 0, "reader", "READER",
@@ -204,8 +218,9 @@ static const struct command commands[] = {
      .run = client_follow,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
-     .usage = "PATH DIR [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]\n"
-              "--file FILE",
+     .usage =
+         "PATH DIR [--line FILE] [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]\n"
+         "--file FILE",
      .summary = "Keeps the local directory DIR a copy of PATH, and switches only to what works.",
      .text = "If the check or the reload fails, the last good revision stays or comes back.\n",
      .options = {{CLIENT_CHECK, 0, "check", "COMMAND", "runs in the new copy, before the switch"},
@@ -214,6 +229,7 @@ static const struct command commands[] = {
                   "how long each of them may take; default 30s"},
                  {CLIENT_DELAY, 0, "delay",
                   "TIME", "takes a revision only when it has been the newest for so long"},
+                 {LINE_OPTION},
                  {CLIENT_FILE, 0, "file", "FILE", "has FROM, TO, CHECK and so on, as for the unit"},
                  {CLIENT_ONCE, 0, "once", NULL,
                   "ends after one round, with status 1 if it has refused"}},
@@ -298,11 +314,12 @@ static const struct command commands[] = {
      .flags = COMMAND_USES_MOUNT | COMMAND_RUNS,
      .max_words = 2,
      .needed = {"PATH", "VALUE"},
-     .usage = "PATH VALUE [--ttl TIME] -- COMMAND...",
+     .usage = "PATH VALUE [--ttl TIME] [--line FILE] -- COMMAND...",
      .summary = "Runs COMMAND, and keeps a file with the line VALUE in the tree while it runs.",
      .text = "The exit status is that of COMMAND. Missing directories of PATH are made.\n",
      .options = {{CLIENT_TTL, 0, "ttl", "TIME",
-                  "how long the file stays when this machine dies; default 10s"}},
+                  "how long the file stays when this machine dies; default 10s, with --line 30s"},
+                 {LINE_OPTION}},
      .notes = PATH_NOTE},
 
     {.name = "backup",

@@ -14,7 +14,7 @@ enum command_flag {
     COMMAND_HIDDEN = 1 << 6,     /* only programs call it, so it is in no list */
 };
 
-enum { COMMAND_OPTIONS_MAX = 12 };
+enum { COMMAND_OPTIONS_MAX = 14 };
 
 struct command_option {
     enum client_option id;

@@ -61,6 +61,7 @@ struct fleet_roll {
     bool reports_wanted;                /* under fleet.lock: by one that waits */
     bool wants_reports;                 /* the call under way */
     struct buf reports;                 /* those that have come */
+    struct buf uses;                    /* likewise, as in replica_roll */
     uint32_t silent[STORE_MEMBERS_MAX]; /* the members whose reports have not */
     size_t n_silent;
 };
@@ -178,7 +179,8 @@ void post_fini(struct replica *r);
 void roll_step(struct replica *r, int64_t now_ns);
 void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
 void roll_answer_member(struct replica *r, const Qfs__RollCall *call);
-void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence);
+void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
+                      struct store_bytes parts);
 void roll_close(struct replica *r);
 void reports_fini(struct replica *r);
 

@@ -23,7 +23,7 @@ void replica_roll_call(struct replica *r, struct replica_roll *roll)
 
     roll->list = NULL;
     roll->n = 0;
-    roll->reports = (struct buf){0};
+    roll->reports = roll->uses = (struct buf){0};
     request_begin(&roll->req, 0);
     pthread_mutex_lock(&f->lock);
     err = r->id.is_reader ? QE_PERM : f->closed ? QE_SHUTDOWN : 0;
@@ -84,6 +84,22 @@ static bool add_reports(struct fleet_roll *roll, uint32_t id, const char *host,
     return !err;
 }
 
+/* What a member says of the machines that have a line: parts/README.md. False: there is no room. */
+static bool add_parts(struct fleet_roll *roll, struct store_bytes parts)
+{
+    const char *line = parts.data, *end;
+    int err = roll->reports.len + roll->uses.len + parts.len < REPORTS_BYTES_MAX ? 0 : QE_2BIG;
+
+    for (size_t left = parts.len; !err && left && (end = memchr(line, '\n', left));
+         line = end + 1) {
+        const size_t len = (size_t)(end + 1 - line);
+
+        err = buf_append(memchr(line, '\t', len) ? &roll->reports : &roll->uses, line, len);
+        left -= len;
+    }
+    return !err;
+}
+
 /* A machine that is away has a line with its id and name alone. */
 static int copy_reports(const struct fleet_roll *roll, struct buf *out)
 {
@@ -113,12 +129,15 @@ static void end(struct fleet_roll *roll, int err)
             memcpy(out->list, roll->list, bytes);
             out->n = roll->n;
         }
-        if (out->list && out->wants_reports && copy_reports(roll, &out->reports))
+        if (out->list && out->wants_reports &&
+            (copy_reports(roll, &out->reports) ||
+             (roll->uses.len && buf_append(&out->uses, roll->uses.data, roll->uses.len))))
             req->cb(req, QE_NOMEM, 0, 0);
         else
             req->cb(req, err ? err : out->list ? 0 : QE_NOMEM, 0, 0);
     }
     buf_fini(&roll->reports);
+    buf_fini(&roll->uses);
     roll->n_silent = 0;
     free(roll->list);
     roll->list = NULL;
@@ -130,12 +149,14 @@ static void end_if_complete(struct fleet_roll *roll)
         end(roll, 0);
 }
 
-void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence)
+void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
+                      struct store_bytes parts)
 {
     struct fleet_roll *roll = &r->fleet.roll;
 
     for (size_t i = 0; presence->number == roll->number && i < roll->n_silent; i++) {
-        if (roll->silent[i] == from && add_reports(roll, from, presence->host, presence->reports)) {
+        if (roll->silent[i] == from && add_parts(roll, parts) &&
+            add_reports(roll, from, presence->host, presence->reports)) {
             roll->silent[i] = roll->silent[--roll->n_silent];
             end_if_complete(roll);
         }
@@ -146,20 +167,22 @@ void roll_answer_member(struct replica *r, const Qfs__RollCall *call)
 {
     Qfs__Presence presence = QFS__PRESENCE__INIT;
     struct utsname machine = {0};
-    struct buf own = {0};
+    struct buf own = {0}, parts = {0};
 
-    if (call->reports && !replica_own_reports(r, &own)) {
+    if (call->reports && !replica_own_reports(r, &own) && !parts_tell(r, &parts)) {
         (void)uname(&machine);
         presence.number = call->number;
         presence.host = machine.nodename;
         presence.reports = (ProtobufCBinaryData){own.len, own.data};
         if (call->member == r->id.member_id)
-            roll_take_member(r, call->member, &presence);
+            roll_take_member(r, call->member, &presence,
+                             (struct store_bytes){parts.data, parts.len});
         else
             (void)peer_send(r->network.peers, call->member, MESSAGE(PRESENCE, presence, &presence),
-                            NULL, 0);
+                            parts.data, parts.len);
     }
     buf_fini(&own);
+    buf_fini(&parts);
 }
 
 static int await_members(struct replica *r)

@@ -154,7 +154,7 @@ bool top_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
         roll_answer_member(r, m->roll_call);
         return true;
     case QFS__PEER_MESSAGE__KIND_PRESENCE:
-        roll_take_member(r, from, m->presence);
+        roll_take_member(r, from, m->presence, (struct store_bytes){payload, len});
         return true;
     default:
         return false;

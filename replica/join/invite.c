@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "replica/join/base32.h"
 #include "replica/join/init.h"
 #include "store/base/crc32c.h"
 #include "store/base/err.h"
 #include "store/base/le.h"
 
 static const char prefix[] = "qfs1", prefix_of_readers[] = "qfr1"; /* the kind and the version */
-static const char digits[] = "abcdefghijklmnopqrstuvwxyz234567";
 
 enum { HOST_NAME_LONG = 31 }; /* one that begins as an invitation does, and has no dot, is shorter */
 enum { CARRIED_BYTES = 5 };
@@ -31,47 +31,6 @@ bool replica_invites_readers(const char *text)
 bool replica_is_invitation(const char *text)
 {
     return begins_with(text, prefix) || replica_invites_readers(text);
-}
-
-/* ---- Base32 (RFC 4648) in small letters ---------------------------------------------------------------------------------- */
-
-static int put_text(const uint8_t *bytes, size_t n, struct buf *out)
-{
-    uint32_t bits = 0;
-    unsigned have = 0;
-    int err = 0;
-
-    for (size_t i = 0; !err && i < n; i++) {
-        bits = bits << 8 | bytes[i];
-        have += 8;
-        for (; !err && have >= 5; have -= 5)
-            err = buf_append(out, &digits[bits >> (have - 5) & 31], 1);
-    }
-    return err || !have ? err : buf_append(out, &digits[bits << (5 - have) & 31], 1);
-}
-
-/* The number of bytes; 0: there is a letter in it that cannot be, or too many. */
-static size_t take_text(const char *text, uint8_t out[BYTES_MAX])
-{
-    uint32_t bits = 0;
-    unsigned have = 0;
-    size_t n = 0;
-
-    for (; *text; text++) {
-        const char *digit = isalnum((unsigned char)*text) ? strchr(digits, tolower((unsigned char)*text)) : NULL;
-
-        if (!isalnum((unsigned char)*text))
-            continue;
-        if (!digit || n == BYTES_MAX)
-            return 0;
-        bits = bits << 5 | (uint32_t)(digit - digits);
-        have += 5;
-        if (have >= 8) {
-            have -= 8;
-            out[n++] = (uint8_t)(bits >> have);
-        }
-    }
-    return n;
 }
 
 /* ---- The line ------------------------------------------------------------------------------------------------------------- */
@@ -99,7 +58,7 @@ int invite_read(const char *line, struct invite *out, struct buf *why)
 {
     uint8_t bytes[BYTES_MAX];
     const char *begin = replica_invites_readers(line) ? prefix_of_readers : prefix, *text = strstr(line, begin);
-    size_t n = text ? take_text(text + sizeof prefix - 1, bytes) : 0;
+    size_t n = text ? base32_take(text + sizeof prefix - 1, bytes, sizeof bytes) : 0;
     int err = n < KEYS_SECRET_SIZE + 4 || crc32c(0, bytes, n - 4) != le32_get(bytes + n - 4) ? QE_INVAL : 0;
 
     if (!err) {
@@ -165,7 +124,7 @@ static int make_line(const struct replica_invite *members, size_t n, const struc
     if (!err)
         err = buf_printf(line, "%s", carried ? prefix_of_readers : prefix);
     if (!err)
-        err = put_text(bytes.data, bytes.len, line);
+        err = base32_put(bytes.data, bytes.len, line);
     if (bytes.data)
         OPENSSL_cleanse(bytes.data, bytes.len);
     OPENSSL_cleanse(secret, sizeof secret);

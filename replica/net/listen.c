@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,7 @@
 #include "store/base/log.h"
 
 enum {
-    BACKLOG = 64,
+    BACKLOG = 4096,          /* all followers of a member that has died come at once */
     KNOWN_MAX = 16,          /* machines of members that are remembered */
     STRANGERS_PER_SECOND = 50,
     COMPLAIN_MS = 60000,
@@ -26,6 +27,8 @@ struct listener {
     const struct tls_side *side;   /* borrowed; NULL: in the clear */
     void (*accepted)(void *data, struct wire *c);
     void *data;
+    void (*take_part)(void *data, int fd); /* NULL: none are taken */
+    void *part_data;
     void (*closed)(void *data);
     void *closed_data;
     int64_t complained_ms;         /* when an accept that failed was last logged */
@@ -140,7 +143,11 @@ static void connection_cb(uv_stream_t *server, int status)
     struct wire *c = NULL;
 
     if (status == 0 && wire_accept(server, &c) == 0) {
-        if (!is_one_too_many(l, c) && (!l->side || wire_seal(c, l->side, true) == 0))
+        const int part = l->take_part && l->side ? wire_take_if_first(c, LISTEN_PART_BYTE) : -1;
+
+        if (part >= 0)
+            l->take_part(l->part_data, part);
+        if (part < 0 && !is_one_too_many(l, c) && (!l->side || wire_seal(c, l->side, true) == 0))
             l->accepted(l->data, c);
         else
             wire_close(c, NULL, NULL);
@@ -237,6 +244,18 @@ bool replica_port_is_taken(const char *address)
         close(fd);
     buf_fini(&ignored);
     return taken;
+}
+
+/* The kernel tells of a connection only when its first byte is there, or after a second. */
+void listener_takes_parts(struct listener *l, void (*take)(void *data, int fd), void *data)
+{
+    const int seconds = 1;
+    uv_os_fd_t fd;
+
+    l->take_part = take;
+    l->part_data = data;
+    if (uv_fileno((uv_handle_t *)&l->tcp, &fd) || setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds))
+        log_warn("peer", "machines with a line may have to call more than once: TCP_DEFER_ACCEPT cannot be set");
 }
 
 void listener_has_key(struct listener *l, const struct tls_side *side)

@@ -12,6 +12,9 @@ struct listener;
  * `beyond`, which is for a closed or an insecure cluster; a key alone keeps nobody out), QE_BUSY, QE_IO, QE_NOMEM. */
 int listener_open(uv_loop_t *loop, const char *address, bool beyond, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
                   struct listener **out, struct buf *why);
+/* A machine with a part begins with this byte. `take` gets its socket, behind the byte, and has to close it. */
+enum { LISTEN_PART_BYTE = 'P' };
+void listener_takes_parts(struct listener *l, void (*take)(void *data, int fd), void *data);
 unsigned listener_port(const struct listener *l);
 void listener_has_key(struct listener *l, const struct tls_side *side); /* as `side` of listener_open */
 void listener_knows(struct listener *l, const struct wire *c); /* a member called from that machine: it may do so as often as it likes */

@@ -193,6 +193,8 @@ int peer_open(uv_loop_t *loop, const struct peer_config *config, const struct pe
             return err;
         }
         p->handles++;
+        if (hooks->part)
+            listener_takes_parts(p->listener, hooks->part, hooks->data);
         if (listener_port(p->listener) && strlen(p->listen) > 2 && strcmp(p->listen + strlen(p->listen) - 2, ":0") == 0)
             snprintf(p->listen + strlen(p->listen) - 1, sizeof p->listen - strlen(p->listen) + 1, "%u", listener_port(p->listener));
     }

@@ -88,6 +88,7 @@ struct peer_hooks { /* on the raft loop; none of them may call peer_close */
     /* The level of our store. NULL: 1. */
     int (*level)(void *data);
     /* Whether who has shown these certificates is that reader; else `text` says why not. NULL: readers are refused. */
+    void (*part)(void *data, int fd); /* as `take` of listener_takes_parts; may be NULL */
     enum peer_refusal (*judge_reader)(void *data, const struct tls *t, uint32_t id, char *text, size_t size);
     void (*reader)(void *data, struct link *link, uint32_t id); /* it was welcomed: the connection is the callee's from now on */
     /* Fills in the answer to Hello.invitation of a reader that is welcome. May be NULL. */

@@ -9,6 +9,7 @@
 enum {
     CHAIN_BYTES_MAX = 16384,  /* that a stranger may send */
     KEPT_BYTES_MAX = 65536,   /* of the buffer for what is sent */
+    LEAN_BYTES_MAX = 1024,    /* the same of a lean one */
     UPDATE_RECORDS = 1 << 22, /* after so many the keys are changed: AES-GCM is good for some more */
 };
 
@@ -21,6 +22,7 @@ struct tls {
     BIO *in, *out; /* of ssl */
     uint32_t sent; /* records since the keys were changed */
     bool up;
+    bool is_lean;
 };
 
 /* ---- Who we are ---------------------------------------------------------------------------------------------------------- */
@@ -137,6 +139,11 @@ void tls_free(struct tls *t)
     free(t);
 }
 
+void tls_be_lean(struct tls *t)
+{
+    t->is_lean = true;
+}
+
 int tls_feed(struct tls *t, const void *data, size_t len, const char **why)
 {
     if (BIO_write(t->in, data, (int)len) != (int)len) {
@@ -185,7 +192,7 @@ int tls_write(struct tls *t, const void *data, size_t len)
  * replaced: else each heartbeat would pay for the largest message. */
 static void empty_out(struct tls *t, long len)
 {
-    BIO *fresh = len > KEPT_BYTES_MAX ? BIO_new(BIO_s_mem()) : NULL;
+    BIO *fresh = len > (t->is_lean ? LEAN_BYTES_MAX : KEPT_BYTES_MAX) ? BIO_new(BIO_s_mem()) : NULL;
 
     if (fresh) {
         SSL_set0_wbio(t->ssl, fresh);

@@ -17,6 +17,7 @@ void tls_side_free(struct tls_side *s);                        /* connections li
 
 int tls_new(const struct tls_side *s, bool server, struct tls **out);
 void tls_free(struct tls *t);
+void tls_be_lean(struct tls *t); /* it is one of thousands, so it keeps next to no buffer */
 
 /* Bytes from the other side. `why` gets a text for QE_CORRUPT. */
 int tls_feed(struct tls *t, const void *data, size_t len, const char **why);

@@ -4,6 +4,7 @@
 #include "replica/net/wire.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -160,6 +161,16 @@ int wire_accept(uv_stream_t *server, struct wire **out)
     if (c)
         wire_close(c, NULL, NULL);
     return QE_NOMEM;
+}
+
+int wire_take_if_first(struct wire *c, char byte)
+{
+    uv_os_fd_t fd;
+    char first;
+
+    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) || recv(fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) != 1 || first != byte || recv(fd, &first, 1, MSG_DONTWAIT) != 1)
+        return -1;
+    return fcntl(fd, F_DUPFD_CLOEXEC, 0);
 }
 
 /* ---- Reading and writing ------------------------------------------------------------------------------------------------- */

@@ -29,6 +29,8 @@ qfs_fuzz(etcd_wire qfs_fs)
 target_link_options(fuzz_etcd_wire PRIVATE LINKER:--wrap=replica_glance LINKER:--wrap=replica_writable
     LINKER:--wrap=replica_reached LINKER:--wrap=replica_barrier_needed LINKER:--wrap=rules_read)
 qfs_fuzz(keys qfs_replica PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
+qfs_fuzz(parts qfs_replica PkgConfig::PROTOBUFC)
+target_link_options(fuzz_parts PRIVATE LINKER:--wrap=caller_exchange LINKER:--wrap=view_find)
 qfs_fuzz(peer qfs_replica PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
 qfs_fuzz(relay qfs_replica PkgConfig::PROTOBUFC)
 qfs_fuzz(require qfs_fs)

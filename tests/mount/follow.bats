@@ -297,6 +297,40 @@ follow_large_directory() {
     same reloads "$(xargs <loaded)" '3 2'
 }
 
+@test "a follower whose good copy cannot be reloaded says so, and tries again" {
+    follow --reload "[ ! -e $S/down ] && ! grep crash conf || ! touch $S/down"
+    runs 1
+    echo crash >"$T/conf"
+    wait_until 10 grep 'is refused' out
+    echo 1 >"$T/conf"
+    wait_until 10 eval "quorumfs rollout '$T' | grep 'revision $(rev): 0 run it, 1 refused'"
+    rm down && touch "$T/conf"
+    wait_until 10 eval "quorumfs rollout '$T' | grep '1 runs it'"
+}
+
+@test "a follower notices that DIR or the place beside it was replaced" {
+    follow
+    runs 1
+    mv "$live" etc/old && cp -a etc/old "$live" && echo 2 >"$T/conf"
+    runs 2
+    wait_until 10 rmdir "$shelf"
+    echo 3 >"$T/conf"
+    runs 3
+}
+
+@test "a link of a user does not lead a follower behind a directory that is closed to that user" {
+    mkdir -p "$T/secret/db" && chmod 700 "$T/secret" && ln -s secret/db "$T/link" && chown -h 1234 "$T/link"
+    T=$T/link ends_with 1 'which is closed to others' once
+    chmod 755 "$T/secret"
+    T=$T/link once
+}
+
+@test "the refusal of a revision with --now is reported, also behind a change that is not due" {
+    mkdir src && once
+    echo typo >src/conf && quorumfs publish src "$T" --now && touch "$T/later"
+    fails_with "revision $(($(rev) - 1)) is refused" once --delay 1h "${hooks[@]}"
+}
+
 @test "only followers of root and of the publisher decide a wait" {
     report() { setpriv --reuid 1234 sh -c "printf 'n\t$1\t${T#"$MNT/"}\t1\t1\t99999\t0\t0\tno\n' >$MNT/.quorum/followers"; }
     mkdir src && echo 2 >src/conf

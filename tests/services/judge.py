@@ -106,8 +106,8 @@ class Trial:
     def publish(self, kind: str, trouble: str, rng: random.Random) -> None:
         waits = ["--wait", "--timeout", "120s"] if trouble == "none" else []
         command = [QUORUMFS, "publish", str(self.write(kind)), str(self.path), *waits]
-        status = subprocess.run(command, **QUIET).returncode
-        assert status == (1 if waits and kind != "good" else 0), f"{kind}: status {status}"
+        ran = subprocess.run(command, text=True, **QUIET)
+        assert ran.returncode == (1 if waits and kind != "good" else 0), f"{kind}: {ran}"
         if trouble != "none":
             time.sleep(rng.random() * 0.8)  # the trouble comes at any step of the switch
         if trouble == "kill":

@@ -176,7 +176,7 @@ static int keep(struct child *child, void *data)
     return 0;
 }
 
-int client_announce(struct client *c)
+static int announce_on_mount(struct client *c)
 {
     struct announcement a = {.c = c, .ttl_ns = 10 * SECOND_NS, .alive = -1};
     int error, status = client_time(c, CLIENT_TTL, &a.ttl_ns);
@@ -196,4 +196,9 @@ int client_announce(struct client *c)
         return client_fail(c, "\"%s\" cannot be announced: %s", c->words[0],
                            client_strerror(error));
     return child_run(c, a.alive, false, keep, &a);
+}
+
+int client_announce(struct client *c)
+{
+    return c->option[CLIENT_LINE] ? client_announce_by_line(c) : announce_on_mount(c);
 }

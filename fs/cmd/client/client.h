@@ -36,6 +36,12 @@ enum client_option {
     CLIENT_DELAY,
     CLIENT_FILE,
     CLIENT_NOW,
+    CLIENT_LINE,
+    CLIENT_NAME,
+    CLIENT_ONLY,
+    CLIENT_WRITE,
+    CLIENT_MEMBERS,
+    CLIENT_PARTS,
     CLIENT_UNDO,
     CLIENT_KEEP_MOUNT,
     CLIENT_ONCE,
@@ -79,8 +85,11 @@ struct client {
     int n_words;
     char *const *run;                   /* the COMMAND of lock and announce */
     const char *option[CLIENT_OPTIONS]; /* NULL: not given; "": given, and it has no value */
-    const char **excludes;              /* each value of --exclude */
-    size_t n_excludes;
+    struct client_repeated {
+        enum client_option option;
+        const char *value;
+    } * repeated; /* each --exclude, --only and --write; no command takes the first and another */
+    size_t n_repeated;
     const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
     struct fs_options member;                /* for a command that takes settings */
     struct buf *why;
@@ -123,6 +132,7 @@ int client_number(struct client *c, enum client_option option, int64_t max, int6
 int client_time(struct client *c, enum client_option option, int64_t *out_ns);
 
 int client_announce(struct client *c);
+int client_announce_by_line(struct client *c);
 int client_backup(struct client *c);
 int client_config(struct client *c);
 int client_control(struct client *c);

@@ -178,6 +178,16 @@ static int read_both(struct comparison *k, const char *path, const struct found 
     return error && !*differs ? compare_unreadable(k, k->old, path, error) : 0;
 }
 
+/* Only the hash of a listed file is at hand. */
+static int compare_hashes(struct comparison *k, const char *path, const struct found *a,
+                          const struct found *b, bool *differs)
+{
+    const int error = side_content(&a->entry, a->st.st_mode, &k->old_bytes);
+
+    *differs = error || part_hash(k->old_bytes.data, k->old_bytes.len) != b->entry.listed->hash;
+    return error && error != EACCES ? compare_unreadable(k, k->old, path, error) : 0;
+}
+
 static int look_closely(struct comparison *k, const char *path, bool *differs)
 {
     const struct buf *was = &k->old_bytes, *is = &k->new_bytes;
@@ -191,6 +201,8 @@ static int look_closely(struct comparison *k, const char *path, bool *differs)
     if (status)
         return compare_unreadable(k, k->new, path, status);
     *differs = stats_differ(k, &a.st, &b.st);
+    if (!*differs && !S_ISDIR(a.st.st_mode) && b.entry.listed)
+        return compare_hashes(k, path, &a, &b, differs);
     if (!*differs && !S_ISDIR(a.st.st_mode)) {
         status = read_both(k, path, &a, &b, side_content, differs);
         *differs = *differs || was->len != is->len ||
@@ -220,11 +232,37 @@ static int by_bytes(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
+static void list_listed(const struct part_listing *l, const char *path, struct names *out)
+{
+    const struct part_entry *dir = part_listing_find(l, path);
+    const size_t len = *path ? strlen(path) + 1 : 0;
+    size_t cap = 0;
+
+    for (size_t i = dir ? (size_t)(dir - l->list) + 1 : l->n;
+         i < l->n && place_is_within(l->list[i].path, path); i++) {
+        const char *name = l->list[i].path + len;
+        struct dirent *e;
+
+        if (!*name || strchr(name, '/'))
+            continue;
+        e = client_memory(calloc(1, sizeof *e));
+        e->d_type = (unsigned char)IFTODT(l->list[i].mode);
+        snprintf(e->d_name, sizeof e->d_name, "%s", name);
+        client_memory(ARRAY_RESERVE(out->list, cap, (size_t)out->n + 1) ? NULL : out);
+        out->list[out->n++] = e;
+    }
+}
+
 static int list_names(struct comparison *k, struct side *s, const char *path, struct names *out)
 {
     struct side_entry e;
-    int error = side_find(s, path, &e), fd = -1;
+    int error, fd = -1;
 
+    if (s->listing) {
+        list_listed(s->listing, path, out);
+        return 0;
+    }
+    error = side_find(s, path, &e);
     if (!error) {
         fd = openat(e.dir, e.name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         out->n = fd < 0 ? -1 : scandirat(fd, ".", &out->list, is_name, by_bytes);
@@ -287,8 +325,8 @@ static bool is_excluded(const struct comparison *k, const char *path, bool is_di
     const char *below = side_below(k->new, path), *slash = strrchr(path, '/');
     bool matches = false;
 
-    for (size_t i = 0; !matches && i < k->c->n_excludes; i++) {
-        char *pattern = client_memory(strdup(k->c->excludes[i]));
+    for (size_t i = 0; !matches && i < k->c->n_repeated; i++) {
+        char *pattern = client_memory(strdup(k->c->repeated[i].value));
         const size_t len = strlen(pattern);
         const size_t dot = strncmp(pattern, "./", 2) ? 0 : 1;
 

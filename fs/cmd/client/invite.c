@@ -8,10 +8,12 @@
 #include <strings.h>
 
 #include "fs/cmd/client/members.h"
+#include "fs/cmd/client/parts.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
 #include "fs/common/settings/kind.h"
 #include "fs/common/settings/value.h"
+#include "replica/parts/rules.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
@@ -23,6 +25,7 @@ struct invite_terms {
     long uses;
     const char *time; /* for which it can be used */
     struct replica_carried carried;
+    const char *writes; /* of a confined reader: its paths, each behind a tab */
 };
 
 /* Some members that answer. */
@@ -52,8 +55,9 @@ static int announce(struct client *c, const uint8_t id[STORE_KEY_SIZE],
 
     hex_put(id, STORE_KEY_SIZE, hex);
     return place_write(c, c->control, "invitations",
-                       client_format(c, "%s %ld %s%s%s", hex, t->uses, t->time, t->kind ? " " : "",
-                                     t->kind ? kind_text(t->kind) : ""));
+                       client_format(c, "%s %ld %s%s%s%s", hex, t->uses, t->time,
+                                     t->kind ? " " : "", t->kind ? kind_text(t->kind) : "",
+                                     t->writes));
 }
 
 static const char *why_refused(int error)
@@ -76,15 +80,16 @@ static int may_invite(struct client *c, const struct invite_terms *t)
 {
     const char *level = place_read(c, c->control, "config/level"),
                *closed = place_read(c, c->control, "config/closed");
+    const int needed = *t->writes ? STORE_CONFINE_LEVEL : STORE_FLEET_LEVEL;
 
     if (readers_is_this_one(c))
         return client_fail(c, "cannot invite: %s", readers_strerror(EPERM));
-    if (t->kind && level && strtol(level, NULL, 10) < STORE_FLEET_LEVEL)
+    if (t->kind && level && strtol(level, NULL, 10) < needed)
         return client_fail(c,
-                           "readers need level %d, and the cluster is at level %s: upgrade all "
+                           "%sreaders need level %d, and the cluster is at level %s: upgrade all "
                            "members, then type %s",
-                           STORE_FLEET_LEVEL, level,
-                           place_how_to_set(c, "level", client_format(c, "%d", STORE_FLEET_LEVEL)));
+                           *t->writes ? "such " : "", needed, level,
+                           place_how_to_set(c, "level", client_format(c, "%d", needed)));
     if (!t->kind && closed && strcmp(closed, "yes") != 0)
         return client_fail(c,
                            "the cluster in \"%s\" is open: machines join it with init --join "
@@ -169,6 +174,45 @@ static int take_carried(struct client *c, struct invite_terms *t)
     return 0;
 }
 
+static const char *fault_of_write(const char *typed, struct buf *writes)
+{
+    const size_t begin = writes->len;
+    const char *fault = part_path_take(typed, NULL, writes), *path = buf_cstr(writes) + begin;
+
+    if (fault || !*path)
+        return fault ? fault : "it is the root";
+    if (strstr(path, "%h"))
+        return "a reader names itself, so it has no %h";
+    if (strpbrk(path, "\t\n\r"))
+        return "it has a tab or a line break";
+    if (*path == '.' && !part_is_within(path, ".quorum/locks"))
+        return "it begins with a dot, and is not .quorum/locks/NAME";
+    return writes->len > STORE_WRITES_MAX ? "all paths together may have 2048 bytes" : NULL;
+}
+
+/* A confined reader is a leaf, or it could write in the name of those that it feeds. */
+static int take_writes(struct client *c, struct invite_terms *t)
+{
+    struct buf writes = {0};
+    int status = 0;
+
+    for (size_t i = 0; !status && i < c->n_repeated; i++) {
+        const char *fault;
+
+        buf_printf(&writes, "\t");
+        fault = fault_of_write(c->repeated[i].value, &writes);
+        if (fault)
+            status =
+                client_usage(c, "bad path \"%s\" for --write: %s", c->repeated[i].value, fault);
+    }
+    t->writes = client_format(c, "%s", buf_cstr(&writes));
+    buf_fini(&writes);
+    if (*t->writes && t->kind & STORE_INVITE_READ_ONLY)
+        return client_usage(c, "--write and --read-only exclude each other");
+    t->kind |= *t->writes ? STORE_INVITE_LEAF | STORE_INVITE_CONFINED : 0;
+    return status;
+}
+
 static int take_terms(struct client *c, struct invite_terms *t)
 {
     char *end;
@@ -190,16 +234,21 @@ static int take_terms(struct client *c, struct invite_terms *t)
         return client_usage(c, "bad value \"%s\" for --uses: allowed is a number from 1 to %ld%s",
                             c->option[CLIENT_USES], max_uses,
                             t->kind ? "" : "; more machines join with --reader");
-    return take_carried(c, t);
+    return take_writes(c, t) ? OPTS_EXIT_USAGE : take_carried(c, t);
 }
 
 int client_invite(struct client *c)
 {
-    struct invite_terms t = {0};
-    int status = take_terms(c, &t);
+    const bool is_of_part = c->option[CLIENT_NAME] || c->option[CLIENT_ONLY] ||
+                            c->option[CLIENT_MEMBERS] ||
+                            (c->option[CLIENT_WRITE] && !c->option[CLIENT_READER]);
+    struct invite_terms t = {.writes = ""};
+    int status = is_of_part ? parts_check_options(c) : take_terms(c, &t);
 
     if (!status)
         status = find_member(c, c->option[CLIENT_MOUNT]);
+    if (!status && is_of_part)
+        return parts_invite(c);
     if (!status)
         status = may_invite(c, &t);
     if (!status)

@@ -466,7 +466,7 @@ static void try_undo(struct copy *p, const char *message)
                         .patience = p->patience};
     int64_t level = 0;
 
-    c->n_excludes = 0;
+    c->n_repeated = 0; /* nothing is excluded */
     if (!place_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
         c->option[CLIENT_MESSAGE] = message;
     if (!revision_open(c, back.source_rev, &back.source.root) && !copy(&back))

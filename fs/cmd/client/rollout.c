@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/events.h"
+#include "fs/cmd/client/parts.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
@@ -17,15 +18,30 @@
 enum { SILENT_AFTER_S = 60, ASK_AGAIN_MS = 200 };
 
 static const int64_t RECENT_REVISIONS = 20000;
+static const int64_t GRACE_NS =
+    2000000000; /* for the followers of a member that has just started */
 
+/* A follower with a line has the machine 0, and the line's name as its host. */
 static int by_follower(const void *a, const void *b)
 {
     const struct follower_report *x = a, *y = b;
-    const int order = strcmp(x->name, y->name);
+    const int order = x->machine ? 0 : strcmp(x->host, y->host);
 
     if (x->machine != y->machine)
         return x->machine < y->machine ? -1 : 1;
-    return x->uid != y->uid ? (x->uid < y->uid ? -1 : 1) : order;
+    if (x->uid != y->uid)
+        return x->uid < y->uid ? -1 : 1;
+    return order ? order : strcmp(x->name, y->name);
+}
+
+/* Such a follower has a report for each path of its part. Any other has one, whose path may change.
+ */
+static int by_report(const void *a, const void *b)
+{
+    const struct follower_report *x = a, *y = b;
+    const int order = by_follower(a, b);
+
+    return order || x->machine ? order : strcmp(x->path, y->path);
 }
 
 static int by_path(const struct follower_report *x, const struct follower_report *y)
@@ -48,8 +64,36 @@ static bool decides(const struct follower_report *f)
 
 int rollout_begin(struct client *c, const char *path, struct rollout *r)
 {
+    struct follower_report *all;
+    size_t kept = 0;
+    int status;
+
     *r = (struct rollout){.c = c, .path = path};
-    return reports_collect(c, path, &r->known);
+    status = reports_collect(c, path, &r->known);
+    if (status)
+        return status;
+    all = r->known.list;
+    qsort(all, r->known.n, sizeof *all, by_report);
+    for (size_t i = 0; i < r->known.n;
+         i++) /* the member that a follower has left may not know yet */
+        if (kept == 0 || by_report(&all[kept - 1], &all[i]))
+            all[kept++] = all[i];
+        else if (all[i].age_s < all[kept - 1].age_s)
+            all[kept - 1] = all[i];
+    r->known.n = kept;
+    return 0;
+}
+
+/* A line that may read the path and has no connection counts as a machine that is away. */
+static void count_lines_away(struct rollout *r)
+{
+    struct listed_parts all = {0};
+
+    if (!access(client_format(r->c, "%s/" STORE_PARTS, r->c->mount), F_OK))
+        (void)parts_list(r->c, &all); /* after an error the list is empty */
+    for (size_t i = 0; i < all.n; i++)
+        r->known.n_away += all.list[i].connections == 0 && !strcmp(all.list[i].state, "ok") &&
+                           parts_concern(r->c, &all.list[i], r->path);
 }
 
 /* The last change of a path behind `after`, up to `last`; 0: there is none. If the log cannot tell,
@@ -100,7 +144,7 @@ static int64_t oldest_believed(struct client *c, int64_t head)
     return rev < head - RECENT_REVISIONS ? rev : head - RECENT_REVISIONS;
 }
 
-/* Makes the state of a report the state of the change `rev`, and counts it. */
+/* Makes the state of a report the state of the change `rev`. */
 static void judge(struct rollout *r, struct follower_report *f, int64_t rev)
 {
     if (f->seen < rev) {
@@ -112,7 +156,33 @@ static void judge(struct rollout *r, struct follower_report *f, int64_t rev)
         f->state = FOLLOWER_SILENT;
     f->due_in_s = f->state == FOLLOWER_DUE && f->due_in_s > f->age_s ? f->due_in_s - f->age_s : 0;
     r->due_in_s = f->due_in_s > r->due_in_s ? f->due_in_s : r->due_in_s;
-    r->n[f->state]++;
+}
+
+static int how_far_behind(const struct follower_report *f)
+{
+    static const int ranks[FOLLOWER_STATES] = {
+        [FOLLOWER_DUE] = 1, [FOLLOWER_BUSY] = 2, [FOLLOWER_SILENT] = 3, [FOLLOWER_REFUSED] = 4};
+
+    return ranks[f->state];
+}
+
+/* Each follower counts once, by its worst report. */
+static void count_followers(struct rollout *r)
+{
+    struct follower_report *all = r->known.list;
+    size_t kept = 0;
+
+    if (all)
+        qsort(all, r->known.n, sizeof *all, by_report);
+    for (size_t i = 0; all && i < r->known.n; i++)
+        if (kept == 0 || by_follower(&all[kept - 1], &all[i]))
+            all[kept++] = all[i];
+        else if (how_far_behind(&all[i]) > how_far_behind(&all[kept - 1]))
+            all[kept - 1] = all[i];
+    r->known.n = kept;
+    memset(r->n, 0, sizeof r->n);
+    for (size_t i = 0; i < kept; i++)
+        r->n[all[i].state]++;
 }
 
 /* Judges all by the tree at `head`. `only_changed`: leaves out whose path `head` has not changed.
@@ -125,7 +195,6 @@ static void judge_all(struct rollout *r, int64_t head, bool only_changed)
 
     if (all)
         qsort(all, r->known.n, sizeof *all, by_path_and_follower);
-    memset(r->n, 0, sizeof r->n);
     r->due_in_s = r->rev = 0;
     for (size_t i = 0, end; i < r->known.n; i = end) {
         int64_t seen = head, newest = head, rev;
@@ -142,6 +211,7 @@ static void judge_all(struct rollout *r, int64_t head, bool only_changed)
         r->rev = rev > r->rev ? rev : r->rev;
     }
     r->known.n = kept;
+    count_followers(r);
     r->rev = r->rev && !only_changed ? r->rev : head;
 }
 
@@ -261,6 +331,7 @@ int client_rollout(struct client *c)
     if (status)
         return status;
     judge_all(&r, head, false);
+    count_lines_away(&r);
     if (c->option[CLIENT_JSON])
         show_json(rollout_json(&r));
     else
@@ -292,10 +363,9 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
     all = client_keep(r->c, calloc(n + before->n + 1, sizeof *all));
     if (n > 0)
         memcpy(all, r->known.list, n * sizeof *all);
-    qsort(all, n, sizeof *all, by_follower);
     for (size_t i = 0; i < before->n; i++) {
         struct follower_report *last = &before->list[i];
-        const struct follower_report *now = bsearch(last, all, n, sizeof *all, by_follower);
+        const struct follower_report *now = bsearch(last, all, n, sizeof *all, by_report);
 
         if (!now) {
             all[r->known.n++] = *last;
@@ -347,7 +417,7 @@ static int conclude(struct rollout *r)
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
                   int64_t timeout_ns)
 {
-    const int64_t until_ns = clock_boottime_ns() + timeout_ns;
+    const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
     const struct follower_reports before = r->known;
     const bool shows = isatty(STDOUT_FILENO) && !r->c->option[CLIENT_JSON];
     const size_t mark = client_mark(r->c);
@@ -355,11 +425,12 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
 
     patience_hold_signals();
     while (!is_over && !patience->signal) {
-        bool waits = false;
+        bool waits;
 
         client_release(r->c, mark);
         ask_again(r, &before);
         judge_all(r, rev, is_new);
+        waits = !first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < began_ns + GRACE_NS;
         for (size_t i = 0; i < r->known.n; i++)
             waits = waits || is_awaited(r, &r->known.list[i]);
         is_over = !waits || first_in(r, FOLLOWER_REFUSED, false) || clock_boottime_ns() >= until_ns;
@@ -372,8 +443,10 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
     }
     if (shows)
         printf("\r\033[K");
-    if (is_over)
+    if (is_over) {
+        count_lines_away(r);
         return conclude(r);
+    }
     return client_fail(r->c, "revision %" PRId64 " was published before a signal ended the wait",
                        r->rev);
 }

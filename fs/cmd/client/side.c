@@ -140,11 +140,35 @@ static void drop_acl(struct side *s, const struct side_entry *e, mode_t *mode)
             *mode &= ~(mode_t)S_IRWXG | (mode_t)le16toh(acl.entries[i].e_perm) << 3;
 }
 
+static int stat_listed(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
+{
+    struct part_entry *e = part_listing_find(s->listing, path);
+
+    if (!e)
+        return ENOENT;
+    *entry = (struct side_entry){.dir = -1, .name = "", .listed = e, .side = s};
+    *st = (struct stat){
+        .st_mode = e->mode, .st_uid = e->uid, .st_gid = e->gid, .st_size = (off_t)e->size};
+    return 0;
+}
+
+static int read_listed(const struct side_entry *entry, struct buf *out)
+{
+    struct part_entry *e = entry->listed;
+    const int error = e->content || !e->size ? 0 : entry->side->fetch(entry->side->fetch_data, e);
+
+    if (!error && e->size)
+        client_memory(buf_append(out, e->content, e->size) ? NULL : out);
+    return error;
+}
+
 int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
 {
     const struct side_known *known;
     int error;
 
+    if (s->listing)
+        return stat_listed(s, path, entry, st);
     HASH_FIND_STR(s->known, path, known);
     if (known) {
         *entry = (struct side_entry){.dir = -1, .name = "", .known = known};
@@ -171,6 +195,8 @@ int side_content(const struct side_entry *e, mode_t mode, struct buf *out)
     int fd, error;
 
     buf_clear(out);
+    if (e->listed)
+        return read_listed(e, out);
     if (e->known) {
         client_memory(buf_append(out, e->known->bytes, (size_t)e->known->st.st_size) ? NULL : out);
         return 0;

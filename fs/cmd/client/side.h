@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
+#include "replica/parts/listing.h"
 #include "store/base/buf.h"
 
 struct side {
@@ -17,6 +18,12 @@ struct side {
     bool may_have_acls; /* side_stat then gives the rights of the group, not the mask of an ACL */
     bool met_acl;
 
+    /* If this is not NULL, it is all that the side has. `fetch` gives an entry its content, and
+     * returns 0 or an errno. */
+    struct part_listing *listing;
+    int (*fetch)(void *data, struct part_entry *e);
+    void *fetch_data;
+
     char *dir; /* owned; the directory that was opened last, */
     int dir_fd;
     struct side_known *known; /* owned; see side_remember */
@@ -26,6 +33,8 @@ struct side_entry {
     int dir;                        /* borrowed until the side is used again */
     const char *name;               /* in it; "." for the root */
     const struct side_known *known; /* if this is not NULL, the two above are not set */
+    struct part_entry *listed;      /* likewise */
+    struct side *side;              /* of `listed` */
 };
 
 /* From now on side_stat answers for this path from memory. Its entry serves only side_content and

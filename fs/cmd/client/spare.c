@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 
 #include "fs/cmd/client/place.h"
+#include "store/fleet.h"
 
 /* A member of an older release lacks the first attribute. It tells only of leases that still
  * exist. */
@@ -55,6 +56,7 @@ int spare_changes(struct comparison *k, const char *top, struct side *now, size_
     for (size_t i = k->changes.n; !status && i-- > 0;) {
         struct change *x = &k->changes.list[i];
 
+        x->spared = x->spared || (!*top && place_is_within(x->path, STORE_PARTS));
         if (!x->spared && !x->same && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
             strcmp(x->path, top) != 0) {
             status = touches_lease(k, x, now, &x->spared);

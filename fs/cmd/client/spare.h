@@ -1,5 +1,6 @@
 /* What publish and rollback leave alone within a directory: names that --exclude matches, and files
- * with a lease. Such a file is somebody's lock or address, and no configuration. */
+ * with a lease. Such a file is somebody's lock or address, and no configuration. .quorum-parts
+ * stays too, unless the path names it: a rollback must not bring a revoked line back. */
 #ifndef QFS_FS_CLIENT_SPARE_H
 #define QFS_FS_CLIENT_SPARE_H
 

@@ -14,6 +14,7 @@
 
 #include "fs/cmd/client/holders.h"
 #include "fs/cmd/client/members.h"
+#include "fs/cmd/client/parts.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
 #include "fs/cmd/client/show.h"
@@ -36,6 +37,7 @@ struct report {
     struct listed_readers readers;
     bool lists_locks;
     struct listed_holders holders;
+    struct listed_parts parts;
 };
 
 static int64_t number_of(const struct report *r, const char *field)
@@ -233,6 +235,8 @@ static void print_text(struct client *c, const struct report *r)
         printf("  there are no readers\n");
     if (r->lists_locks)
         holders_print(c, &r->holders);
+    if (r->parts.list)
+        parts_print(c, &r->parts);
 }
 
 static struct json_object *member_json(const struct report *r, const struct listed_member *m)
@@ -271,6 +275,8 @@ static void print_json(struct client *c, const struct report *r)
         show_json_set(all, "readers", readers_json(&r->readers));
     if (r->lists_locks)
         show_json_set(all, "holders", holders_json(&r->holders));
+    if (r->parts.list)
+        show_json_set(all, "parts", parts_json(c, &r->parts));
     show_json(all);
 }
 
@@ -314,6 +320,13 @@ static const char *list_locks(struct client *c, struct report *r)
     return failure ? client_format(c, "cannot list the locks: %s", failure) : NULL;
 }
 
+static const char *list_parts(struct client *c, struct report *r)
+{
+    const int error = c->option[CLIENT_PARTS] ? parts_list(c, &r->parts) : 0;
+
+    return error ? client_format(c, "cannot list the lines: %s", readers_strerror(error)) : NULL;
+}
+
 /* A read of the revision needs a majority. Without a leader it would only wait. */
 static bool has_majority(struct client *c, const struct report *r)
 {
@@ -339,6 +352,7 @@ static bool print_report(struct client *c, bool on_terminal)
     count_members(&r);
     failure = call_readers(c, &r);
     failure = failure ? failure : list_locks(c, &r);
+    failure = failure ? failure : list_parts(c, &r);
     if (failure) {
         print_failure(c, failure);
         json_object_put(r.status);

@@ -21,7 +21,10 @@ int control__members_only(struct fs *fs, struct buf *why)
 
 /* ---- The roll call ---- */
 
+enum roll_file { ROLL_READERS, ROLL_FOLLOWERS, ROLL_PARTS };
+
 struct call {
+    enum roll_file file;
     struct replica_roll roll;
     struct pending *pending;
     fuse_ino_t node;
@@ -64,10 +67,14 @@ static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     struct call *call = data;
     struct buf text = {0};
 
-    (void)fs, (void)rev, (void)ino;
-    buf_move(&text, &call->roll.reports);
-    if (req && !err && !call->roll.wants_reports)
-        err = control__print_roll(&call->roll, &text);
+    (void)rev, (void)ino;
+    if (call->file == ROLL_FOLLOWERS)
+        buf_move(&text, &call->roll.reports);
+    else if (req && !err)
+        err = call->file == ROLL_PARTS ? control__print_parts(fs, &call->roll, &text)
+                                       : control__print_roll(&call->roll, &text);
+    buf_fini(&call->roll.reports);
+    buf_fini(&call->roll.uses);
     if (req && !err) {
         control__reply_text(req, call->node, &call->fi, &text);
     } else {
@@ -87,8 +94,10 @@ static void call_answered(struct replica_request *request, int err, int64_t rev,
     pending_finish(call->pending, err, rev, ino);
 }
 
-static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, bool reports)
+static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi,
+                      enum roll_file file)
 {
+    static const char *const names[] = {"readers", "followers", "parts"};
     struct fs *fs = fs_of(req);
     struct buf why = {0};
     struct pending *pending;
@@ -96,8 +105,7 @@ static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     int err = fs->stage >= FS_STOPPING ? QE_SHUTDOWN : control__members_only(fs, &why);
 
     if (why.len)
-        control__failed(fs, fuse_req_ctx(req)->uid, reports ? "followers" : "readers",
-                        buf_cstr(&why));
+        control__failed(fs, fuse_req_ctx(req)->uid, names[file], buf_cstr(&why));
     buf_fini(&why);
     if (!err)
         call = malloc(sizeof *call);
@@ -106,7 +114,8 @@ static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
         return;
     }
     *call = (struct call){.roll.req = {.data = call, .cb = call_answered}, .node = node, .fi = *fi};
-    call->roll.wants_reports = reports;
+    call->file = file;
+    call->roll.wants_reports = file != ROLL_READERS;
     pending =
         pending_wait(fs, &(struct pending_call){.req = req, .settle = call_settle, .data = call});
     if (!pending)
@@ -117,12 +126,17 @@ static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
 
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    open_roll(req, node, fi, false);
+    open_roll(req, node, fi, ROLL_READERS);
 }
 
 void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    open_roll(req, node, fi, true);
+    open_roll(req, node, fi, ROLL_FOLLOWERS);
+}
+
+void control__open_parts(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    open_roll(req, node, fi, ROLL_PARTS);
 }
 
 /* ---- readers-seen ---- */

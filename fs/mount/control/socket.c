@@ -132,7 +132,11 @@ static int await_newest(struct replica *replica)
 /* Who reaches the socket owns the data directory, so the command is made as root. */
 static int carry_out(struct replica *replica, const struct control_command *taken)
 {
-    const struct store_command cmd = {.comm = "quorumfs", .ops = &taken->op, .n_ops = 1};
+    const struct store_command cmd = {.comm = "quorumfs",
+                                      .ops = &taken->op,
+                                      .n_ops = 1,
+                                      .conditions = &taken->condition,
+                                      .n_conditions = taken->condition.kind != 0};
     const int err = taken->op.kind ? replica_accepts(replica, &taken->op) : 0;
     struct replica_request request;
     struct answer answer;
@@ -178,10 +182,10 @@ static int find_row(struct request *r, struct control_ref *out)
     return !child || control__ref(control__find(node, child + 1), out) ? 0 : QE_NOENT;
 }
 
-static int call_readers(struct request *r)
+static int call_roll(struct request *r, bool of_parts)
 {
     struct answer answer;
-    struct replica_roll roll = {0};
+    struct replica_roll roll = {.wants_reports = of_parts};
     int err = control__members_only(&r->fs, &r->why);
 
     if (err)
@@ -190,7 +194,10 @@ static int call_readers(struct request *r)
     replica_roll_call(r->fs.replica, &roll);
     err = wait_for(&answer);
     if (!err)
-        err = control__print_roll(&roll, &r->content);
+        err = of_parts ? control__print_parts(&r->fs, &roll, &r->content)
+                       : control__print_roll(&roll, &r->content);
+    buf_fini(&roll.reports);
+    buf_fini(&roll.uses);
     free(roll.list);
     return err;
 }
@@ -218,8 +225,8 @@ static int read_file(struct request *r)
         err = await_newest(r->fs.replica);
     if (err)
         return err;
-    if (ref.row->open == control__open_readers)
-        return call_readers(r);
+    if (ref.row->open == control__open_readers || ref.row->open == control__open_parts)
+        return call_roll(r, ref.row->open == control__open_parts);
     if (ref.row->open == control__open_holders)
         return control__read_all_holders(&r->fs, &r->content);
     if (S_ISDIR(ref.mode))

@@ -23,6 +23,8 @@
 struct control_command {
     struct store_op op; /* kind 0: none; may point into `hold` */
     struct buf hold;    /* memory for op */
+    struct store_edit edits[2];       /* for op */
+    struct store_condition condition; /* of the command; kind 0: none */
     bool is_report;     /* `hold` is the report of a follower, and there is nothing else */
     enum replica_change_kind change; /* 0: none */
     uint32_t member;    /* of the change */
@@ -117,10 +119,17 @@ int control__command_compact(struct fs *fs, const char *child, const char *line,
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 int control__read_readers_seen(struct fs *fs, const char *child, struct buf *out);
 void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void control__open_parts(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 int control__command_readers(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
 int control__print_roll(struct replica_roll *roll, struct buf *out); /* appends the content of that file */
 /* 0 on a member. On a reader QE_PERM, with a sentence. */
 int control__members_only(struct fs *fs, struct buf *why);
+
+/* ---- parts.c ---- */
+
+int control__read_members_line(struct fs *fs, const char *child, struct buf *out);
+int control__print_parts(struct fs *fs, struct replica_roll *roll, struct buf *out);
+int control__command_parts(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why);
 
 /* ---- holders.c ---- */
 

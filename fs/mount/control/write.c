@@ -86,7 +86,7 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     struct fs *fs = fs_of(req);
     struct control_command taken = {0};
     struct buf why = {0};
-    struct store_command cmd = {.ops = &taken.op, .n_ops = 1};
+    struct store_command cmd = {.ops = &taken.op, .n_ops = 1, .conditions = &taken.condition};
     struct pending_call call = {.req = req, .settle = written_settle};
     int err = to->line ? control__take_lines(fs, to, data, size, &taken, &why) : QE_ACCES;
 
@@ -105,6 +105,7 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     } else if (!taken.op.kind) {
         fuse_reply_write(req, size);
     } else {
+        cmd.n_conditions = taken.condition.kind != 0;
         pending_submit(fs, &cmd, &call);
     }
     buf_fini(&taken.hold);

@@ -22,7 +22,13 @@ static const char USAGE[] =
 
 #define KV "/etcdserverpb.KV/"
 #define MS INT64_C(1000000)
-enum { KEY_BYTES = 32, TXN_PUTS = 100, CLIENTS_MAX = 1000, WATCH_GAP_MS = 10, PATIENCE_MS = 60000 };
+enum {
+    KEY_BYTES = 32,
+    TXN_PUTS = 100,
+    CLIENTS_MAX = 20000,
+    WATCH_GAP_MS = 10,
+    PATIENCE_MS = 60000
+};
 
 struct client {
     struct call call; /* first, so that a callback finds the client */

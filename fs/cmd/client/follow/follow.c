@@ -43,6 +43,7 @@ struct follower {
     int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
     struct buf refusal;   /* of `newest`; empty: none */
     uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
+    bool owes_reload;     /* the good copy is back, and its reload has failed */
     int64_t reported_ns;
 };
 
@@ -58,13 +59,21 @@ static int64_t due_ns(const struct follower *f)
     return *f->mirror.good && f->hurried < f->newest ? f->changed_ns + f->delay_ns : 0;
 }
 
+/* A later change waits for its delay, and must not hold up one that was published with --now. */
+static bool has_older_hurry(const struct follower *f)
+{
+    return f->hurried > mirror_revision(&f->mirror) && clock_boottime_ns() < due_ns(f);
+}
+
 /* `withdraws`: this follower is stopped on purpose, so nobody is to wait for it. */
 static void report(struct follower *f, bool withdraws)
 {
     const int64_t second = 1000 * MS, left_ns = due_ns(f) - clock_boottime_ns();
-    const bool is_due = f->delay_ns && left_ns > 0;
+    const bool is_due = f->delay_ns && left_ns > 0 && !has_older_hurry(f);
+    /* After a loss of the source it is not known yet whether an earlier refusal still holds. */
+    const bool refuses = f->refusal.len && (!f->refused_sum || f->next_ns == NEVER);
     const struct follower_report r = {.name = f->name,
-                                      .state = f->refusal.len        ? FOLLOWER_REFUSED
+                                      .state = refuses               ? FOLLOWER_REFUSED
                                                : f->next_ns == NEVER ? FOLLOWER_RUNS
                                                : is_due              ? FOLLOWER_DUE
                                                                      : FOLLOWER_BUSY,
@@ -75,7 +84,7 @@ static void report(struct follower *f, bool withdraws)
                                       .seen = f->source->seen,
                                       .delay_s = (f->delay_ns + second - 1) / second,
                                       .due_in_s = is_due ? left_ns / second + 1 : 0,
-                                      .why = buf_cstr(&f->refusal)};
+                                      .why = refuses ? buf_cstr(&f->refusal) : ""};
 
     f->source->kind->report(f->source, &r);
     f->reported_ns = clock_boottime_ns();
@@ -89,7 +98,7 @@ static void note_news(struct follower *f, const struct source_news *news)
     f->next_ns = clock_boottime_ns();
     f->changed_ns = f->next_ns - news->age_ns;
     f->is_removal = news->is_removal;
-    if (news->hurried || source_compares_all(f->source)) /* PATH may lead elsewhere by now */
+    if (news->hurried || news->has_moved)
         f->hurried = news->hurried;
 }
 
@@ -102,6 +111,7 @@ static int begin(struct follower *f)
     if (status)
         return status;
     source_forget_touched(f->source, true);
+    news.has_moved = true;
     note_news(f, &news);
     if (!f->refused_sum)
         buf_clear(&f->refusal);
@@ -186,18 +196,30 @@ static void attempt_fini(struct attempt *a)
     side_close(&a->new);
 }
 
+static int reload_good(struct follower *f)
+{
+    struct mirror *m = &f->mirror;
+    const int status = hook_run(f->c, &f->reload, m->dir, mirror_revision(m));
+
+    f->owes_reload = status != 0;
+    if (!status)
+        mirror_has_gone_back(m);
+    return status;
+}
+
 /* True: the good copy is in use and reloaded. The first failure stays in c->why. */
 static bool go_back(struct follower *f, const struct comparison *k)
 {
     struct mirror *m = &f->mirror;
-    bool is_loaded;
+    const bool needs_reload = !k || mirror_has_switched(m);
 
     if (!*m->good || mirror_go_back(m, k))
         return false;
-    is_loaded = !hook_run(f->c, &f->reload, m->dir, mirror_revision(m));
-    if (is_loaded || !ending)
+    if (needs_reload)
+        return !reload_good(f);
+    if (!f->owes_reload)
         mirror_has_gone_back(m);
-    return is_loaded;
+    return false;
 }
 
 /* A failed reload disturbs the service. So it is tried again only if the good copy could not be
@@ -222,11 +244,13 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     status = hook_run(f->c, &f->reload, m->dir, rev);
     if (!status)
         status = mirror_confirm(m);
-    if (status)
+    if (status) {
         *for_good = go_back(f, k);
-    else
-        printf("revision %" PRId64 " is in use\n", rev);
-    return status;
+        return status;
+    }
+    f->owes_reload = false;
+    printf("revision %" PRId64 " is in use\n", rev);
+    return 0;
 }
 
 static int fetch(struct follower *f, const struct comparison *k)
@@ -234,30 +258,35 @@ static int fetch(struct follower *f, const struct comparison *k)
     return f->source->kind->fetch ? f->source->kind->fetch(f->source, &k->changes) : 0;
 }
 
-static void refuse(struct follower *f, bool for_good)
+static void refuse(struct follower *f, int64_t rev, bool for_good)
 {
     if (f->refusal.len == 0 && !f->c->option[CLIENT_ONCE])
-        client_warn("revision %" PRId64 " is refused: %s", f->newest, buf_cstr(f->c->why));
+        client_warn("revision %" PRId64 " is refused: %s", rev, buf_cstr(f->c->why));
     buf_fini(&f->refusal);
     buf_move(&f->refusal, f->c->why);
     f->next_ns = for_good ? NEVER : clock_boottime_ns() + RETRY_NS;
 }
 
-/* A later change waits for its delay, and must not hold up one that was published with --now. */
-static void try_hurried(struct follower *f)
+/* Its refusal stands until the newest revision is due. */
+static int try_older_hurry(struct follower *f)
 {
-    const int64_t rev = f->hurried;
     struct attempt a;
-    bool for_good;
+    bool for_good = false;
+    int status;
 
-    f->hurried = 0;
     source_forget_touched(f->source, true);
-    if (find_changes(f, rev, &a) ||
-        (a.k.changes.n > 0 && (fetch(f, &a.k) || take(f, &a.k, rev, &for_good))))
-        client_warn("revision %" PRId64 " is refused: %s", rev, buf_cstr(f->c->why));
-    buf_clear(f->c->why);
+    status = find_changes(f, f->hurried, &a);
+    if (!status && a.k.changes.n > 0)
+        status = take(f, &a.k, f->hurried, &for_good);
     attempt_fini(&a);
     mirror_sweep(&f->mirror);
+    if (status) {
+        refuse(f, f->hurried, for_good);
+        f->next_ns = f->next_ns < due_ns(f) ? f->next_ns : due_ns(f);
+    }
+    if (!status || for_good)
+        f->hurried = 0;
+    return status;
 }
 
 static void take_or_refuse(struct follower *f, struct comparison *k, int status)
@@ -272,6 +301,8 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     }
     if (!status && f->refused_sum)
         buf_clear(&f->refusal);
+    if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
+        status = reload_good(f);
     if (!status && k->changes.n > 0 && clock_boottime_ns() < due_ns(f)) {
         f->next_ns = due_ns(f);
         printf("revision %" PRId64 " is due in %" PRId64 " s\n", f->newest,
@@ -285,7 +316,7 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     f->refused_sum = for_good ? survey_sum(k) : 0;
     source_forget_touched(f->source, status != 0);
     if (status)
-        refuse(f, for_good);
+        refuse(f, f->newest, for_good);
     else
         buf_clear(&f->refusal);
 }
@@ -296,9 +327,8 @@ static void try_newest(struct follower *f)
     struct attempt a;
     int status;
 
-    if (f->hurried > mirror_revision(&f->mirror) && clock_boottime_ns() < due_ns(f) &&
-        !f->refused_sum)
-        try_hurried(f);
+    if (has_older_hurry(f) && !f->refused_sum && try_older_hurry(f))
+        return;
     status = find_changes(f, f->source->seen, &a);
     take_or_refuse(f, &a.k, status);
     fflush(stdout);
@@ -319,6 +349,8 @@ static int follow_round(struct follower *f)
         mirror_is_edited(&f->mirror))
         source_forget_touched(s, true);
     status = await_quiet(f);
+    if (!status && !mirror_is_in_place(&f->mirror, f->c->words[1]))
+        status = client_fail(f->c, "somebody has removed or replaced it");
     if (status || ending)
         return status;
     if (clock_boottime_ns() >= f->next_ns) {
@@ -334,16 +366,38 @@ static int follow_round(struct follower *f)
     return await(f, f->next_ns < until_ns ? f->next_ns : until_ns, &news);
 }
 
+static int open_mirror(struct follower *f)
+{
+    struct client *c = f->c;
+    bool interrupted = false;
+    const int status = mirror_open(c, c->words[1], &f->mirror, &interrupted);
+
+    f->refused_sum = 0;
+    if (!status && interrupted && !go_back(f, NULL)) {
+        client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
+        buf_clear(c->why);
+    }
+    return status;
+}
+
 static int follow_for_ever(struct follower *f)
 {
     struct client *c = f->c;
-    const size_t before = client_mark(c);
-    bool lost = false;
+    bool lost = false, refused = false;
 
     while (!ending) {
-        int status = begin(f);
-        const size_t mark = client_mark(c);
+        size_t before, mark;
+        int status = 0;
 
+        if (!mirror_is_in_place(&f->mirror, c->words[1])) {
+            mirror_close(&f->mirror);
+            status = open_mirror(f);
+        }
+        if (status)
+            return status;
+        before = client_mark(c);
+        status = begin(f);
+        mark = client_mark(c);
         if (status && f->source->is_hopeless)
             return status;
         if (!status && lost)
@@ -355,9 +409,10 @@ static int follow_for_ever(struct follower *f)
         }
         if (ending)
             report(f, true);
-        if (!lost && !ending)
+        if ((!lost || (f->source->is_refused && !refused)) && !ending)
             client_warn("\"%s\" stays as it is for now: %s", f->mirror.dir, buf_cstr(c->why));
         lost = true;
+        refused = f->source->is_refused;
         buf_clear(c->why);
         client_release(c, before);
         if (!ending)
@@ -370,16 +425,18 @@ static int follow_for_ever(struct follower *f)
 
 static int follow_once(struct follower *f)
 {
-    const int status = begin(f);
+    int status = begin(f);
 
+    if (!status && f->is_removal)
+        status = await_quiet(f);
     if (status)
         return status;
     try_newest(f);
     mirror_sweep(&f->mirror);
     if (f->refusal.len == 0)
         return 0;
-    return client_fail(f->c, "revision %" PRId64 " is refused: %s", f->newest,
-                       buf_cstr(&f->refusal));
+    return client_fail(f->c, "revision %" PRId64 " is refused: %s",
+                       has_older_hurry(f) ? f->hurried : f->newest, buf_cstr(&f->refusal));
 }
 
 /* ---- The start ---- */
@@ -399,6 +456,9 @@ static int take_options(struct follower *f)
     if (timeout_ns == 0)
         return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",
                             c->option[CLIENT_TIMEOUT]);
+    if (c->option[CLIENT_LINE] && c->option[CLIENT_ONCE] && f->delay_ns)
+        return client_usage(c, "with --line, --delay counts from when the follower first saw a "
+                               "change, so --once cannot have it");
     f->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
     f->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};
     return 0;
@@ -424,21 +484,20 @@ static int start(struct follower *f)
 {
     struct client *c = f->c;
     struct utsname machine;
-    bool interrupted = false;
     int status = take_options(f);
 
+    signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
+    if (!status && c->option[CLIENT_LINE])
+        status = source_of_line(c, &f->mirror, &f->source);
+    else if (!status)
+        f->source = source_of_mount(c, f->delay_ns);
     if (!status)
-        status = mirror_open(c, c->words[1], &f->mirror, &interrupted);
+        status = open_mirror(f);
     if (status)
         return status;
-    f->source = source_of_mount(c, f->delay_ns);
+    f->source->ending = &ending;
     f->name = uname(&machine) ? "?" : client_format(c, "%s:%s", machine.nodename, f->mirror.dir);
-    signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
     introduce(f);
-    if (interrupted && !go_back(f, NULL)) {
-        client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
-        buf_clear(c->why);
-    }
     return 0;
 }
 

@@ -17,6 +17,7 @@
 #include "fs/cmd/client/place.h"
 
 #define BACK "..back"
+#define TRIED "..tried"
 #define NO_COPY "..none" /* where BACK leads when the directory is filled for the first time */
 
 enum { DRAFT_NAMES = 1000 }; /* a copy with fewer is linked within about 20 ms */
@@ -96,14 +97,28 @@ static int make_directory(char *dir)
     return mkdir(dir, 0755) && errno != EEXIST ? errno : 0;
 }
 
+/* 0 or an errno. */
+static int note_tried(struct mirror *m, const char *copy)
+{
+    if (m->shelf.trouble)
+        return 0;
+    (void)unlinkat(m->shelf.fd, TRIED, 0);
+    return symlinkat(copy, m->shelf.fd, TRIED) ? errno : 0;
+}
+
 /* Returns whether the last switch was interrupted. */
 static bool find_good(struct mirror *m, const char *in_use)
 {
-    char back[MIRROR_NAME_SIZE];
+    char back[MIRROR_NAME_SIZE], tried[MIRROR_NAME_SIZE];
 
-    (void)shelf_move(m->fd, m->shelf.fd, BACK); /* a follower without a shelf may have left it */
-    if (!is_copy(in_use))
-        (void)unlinkat(m->shelf.fd, BACK, 0); /* somebody may have emptied the directory */
+    read_link(m->shelf.fd, BACK, back);
+    read_link(m->shelf.fd, TRIED, tried);
+    /* Somebody may have emptied the directory, or a follower without a shelf has worked in it. */
+    if (!is_copy(in_use) ||
+        (!m->shelf.trouble && strcmp(in_use, back) != 0 && strcmp(in_use, tried) != 0))
+        (void)unlinkat(m->shelf.fd, BACK, 0);
+    if (!m->shelf.trouble && has(m->fd, BACK) && !note_tried(m, in_use))
+        (void)shelf_move(m->fd, m->shelf.fd, BACK);
     read_link(m->shelf.fd, BACK, back);
     snprintf(m->good, sizeof m->good, "%s", *back ? back : in_use);
     if (!is_copy(m->good) || !has(place_of(m, m->good), m->good))
@@ -140,6 +155,19 @@ int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *inter
         buf_clear(c->why);
     }
     return 0;
+}
+
+static bool is_at(int fd, const char *path)
+{
+    struct stat held, named;
+
+    return !fstat(fd, &held) && !stat(path, &named) && held.st_dev == named.st_dev &&
+           held.st_ino == named.st_ino;
+}
+
+bool mirror_is_in_place(const struct mirror *m, const char *dir)
+{
+    return is_at(m->fd, dir) && is_at(m->shelf.fd, m->shelf.path);
 }
 
 void mirror_close(struct mirror *m)
@@ -195,17 +223,6 @@ void mirror_drop_draft(struct mirror *m)
     m->draft_tried = false;
 }
 
-/* Somebody may have removed the shelf, which is mostly empty. */
-static void reopen_shelf(struct mirror *m)
-{
-    struct stat st;
-
-    if (m->shelf.trouble || (!fstat(m->shelf.fd, &st) && st.st_nlink > 0))
-        return;
-    shelf_close(&m->shelf);
-    shelf_open(m->c, m->dir, m->fd, MIRROR_NEW_LINK, &m->shelf);
-}
-
 /* Makes m->next equal to mirror_side. 0 or an errno. */
 static int begin_next(struct mirror *m, int64_t rev)
 {
@@ -241,7 +258,6 @@ int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev)
     if (status)
         return status;
     m->next_sum = m->good_sum - edits_sum_of(&k->changes, CHANGE_ADDED, k->old);
-    reopen_shelf(m);
     error = begin_next(m, rev);
     if (error)
         return cannot(m, "write to", error);
@@ -291,8 +307,10 @@ int mirror_switch(struct mirror *m, const struct comparison *k)
     struct side next;
     int error;
 
-    if ((symlinkat(*m->good ? m->good : NO_COPY, shelf, BACK) && errno != EEXIST) || fsync(shelf))
-        return cannot(m, "switch", errno);
+    error = note_tried(m, m->next);
+    if (error || (symlinkat(*m->good ? m->good : NO_COPY, shelf, BACK) && errno != EEXIST) ||
+        fsync(shelf))
+        return cannot(m, "switch", error ? error : errno);
     error = m->links_differ ? top_links_add(m, shelf, m->next) : 0;
     if (error)
         return cannot(m, "make the links in", error);
@@ -321,13 +339,21 @@ int mirror_confirm(struct mirror *m)
 
 /* ---- Going back ---- */
 
+bool mirror_has_switched(const struct mirror *m)
+{
+    char in_use[MIRROR_NAME_SIZE];
+
+    read_link(m->fd, MIRROR_DATA, in_use);
+    return strcmp(in_use, m->good) != 0;
+}
+
 /* A second name for ..back needs no inode. If there is no room even for that, ..back goes. */
 static int bring_good_in(struct mirror *m, const struct comparison *k)
 {
     const int shelf = m->shelf.fd;
 
     (void)unlinkat(shelf, MIRROR_NEW_LINK, 0);
-    if (!has(shelf, BACK)) /* the switch has not begun */
+    if (!mirror_has_switched(m))
         return 0;
     return bring_in(m, m->good,
                     linkat(shelf, BACK, shelf, MIRROR_NEW_LINK, 0) ? BACK : MIRROR_NEW_LINK, k);
@@ -374,6 +400,7 @@ void mirror_has_gone_back(struct mirror *m)
 {
     if (*m->good && !unlinkat(m->shelf.fd, BACK, 0))
         (void)fsync(m->shelf.fd); /* else the next start reloads once more */
+    mirror_sweep(m);
 }
 
 /* ---- Sweeping ---- */
@@ -401,6 +428,8 @@ void mirror_sweep(struct mirror *m)
 {
     *m->next = 0;
     (void)clone_remove(m->shelf.fd, MIRROR_NEW_LINK); /* a switch that failed may have left it */
+    if (!has(m->shelf.fd, BACK))
+        (void)unlinkat(m->shelf.fd, TRIED, 0);
     (void)walk_entries(m->fd, ".", remove_unused, m);
     if (!m->shelf.trouble)
         (void)walk_entries(m->shelf.fd, ".", remove_unused, m);

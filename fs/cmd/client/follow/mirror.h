@@ -10,6 +10,7 @@
  *   ..0.xY7zQw/      a draft of the next copy, if the good one is large
  *   ..back           a link with the name of the last good copy. It is there from before a switch
  *                    until the service has loaded one of the two.
+ *   ..tried          a link with the name of the other one
  *
  * A switch moves a copy in, renames a link over ..data, and moves the other copy out. Going back
  * does the same, and needs no room on the disk. ..back tells the next start that it has to go back.
@@ -28,7 +29,7 @@
 
 #define MIRROR_DATA "..data"
 #define MIRROR_NEW_LINK "..data_tmp" /* any link, before it is renamed into its place */
-#define MIRROR_MEMBERS "..members"   /* line.c keeps this file on the shelf */
+#define MIRROR_MEMBERS "..members"   /* remote.c keeps this file on the shelf */
 
 enum { MIRROR_NAME_SIZE = 32 };
 
@@ -49,6 +50,8 @@ struct mirror {
  * has to call mirror_go_back. */
 int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *interrupted);
 void mirror_close(struct mirror *m);
+/* False: somebody has removed or replaced the directory or its shelf. It has to be opened anew. */
+bool mirror_is_in_place(const struct mirror *m, const char *dir);
 /* The revision of the good copy; 0: there is none. */
 int64_t mirror_revision(const struct mirror *m);
 /* What the next copy is made from, as a side that stands for `path`: the draft, or else the good
@@ -69,6 +72,7 @@ void mirror_drop_draft(struct mirror *m);
 int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev);
 int mirror_switch(struct mirror *m, const struct comparison *k);
 int mirror_confirm(struct mirror *m);
+bool mirror_has_switched(const struct mirror *m); /* the copy in use is not the good one */
 /* Undoes the switch that `k` has led to; NULL: that is not known. Without a good copy, the new one
  * stays in use, and is not confirmed. */
 int mirror_go_back(struct mirror *m, const struct comparison *k);

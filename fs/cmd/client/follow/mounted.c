@@ -69,22 +69,50 @@ static void find_links(struct client *c, struct buf *links)
     note_links(c, client_format(c, "%s/%s", c->mount, c->words[0]), links);
 }
 
+/* The copy lacks the directories above the path. So a user's link must not lead behind one that
+ * keeps this user out. */
+static int check_link(struct client *c, const char *link, const char *path)
+{
+    struct stat st, dir;
+
+    if (lstat(client_format(c, "%s/%s", c->mount, link), &st) || st.st_uid == 0 ||
+        st.st_uid == geteuid() ||
+        (!lstat(client_format(c, "%s/%s", c->mount, path), &dir) && dir.st_uid == st.st_uid))
+        return 0;
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        const char *above = client_format(c, "%.*s", (int)(slash - path), path);
+
+        if (!place_is_within(link, above) &&
+            !lstat(client_format(c, "%s/%s", c->mount, above), &dir) && dir.st_uid != st.st_uid &&
+            !(dir.st_mode & S_IXOTH))
+            return client_fail(c,
+                               "the link \"%s\" of uid %u leads into \"%s\", which is closed to "
+                               "others: make it as root",
+                               link, st.st_uid, above);
+    }
+    return 0;
+}
+
 /* `has_moved`: PATH leads to another place than before. */
 static int resolve(struct mounted *m, bool *has_moved)
 {
     struct source *s = &m->source;
     const char *mount = s->c->mount, *control = s->c->control, *path;
     struct buf links = {0};
-    const int status = place_find_path(s->c, s->c->words[0], true, &path);
+    int status = place_find_path(s->c, s->c->words[0], true, &path);
 
     if (!status)
         find_links(s->c, &links);
+    for (const char *p = buf_cstr(&links), *end; !status && (end = strchr(p, '\n')); p = end + 1)
+        status = check_link(s->c, client_format(s->c, "%.*s", (int)(end - p), p), path);
     if (mount) { /* these strings live until the next `begin` */
         s->c->mount = mount;
         s->c->control = control;
     }
-    if (status)
+    if (status) {
+        buf_fini(&links);
         return status;
+    }
     free(m->links);
     s->links = m->links = client_memory(strdup(buf_cstr(&links)));
     buf_fini(&links);
@@ -183,26 +211,52 @@ static int catch_up(struct mounted *m, struct source_news *news)
             status = resolve(m, &has_moved);
         if (!status && !has_moved)
             return 0;
-        if (!last_link)
+        if (last_link) /* the log of the new place is read from there on */
+            s->seen = last_link;
+        else
             *news = (struct source_news){.rev = s->seen, .has_others = true};
+        news->has_moved = true;
+        news->hurried = news->hurried == last_link ? last_link : 0;
     }
     return status ? status : client_fail(s->c, "the links in \"%s\" do not rest", s->c->words[0]);
 }
 
 /* ---- The functions of a source ---- */
 
-/* A change that is not due yet may hide one that was published with --now before. */
-static void find_older_hurry(struct source *s, int64_t after, int64_t last,
-                             struct source_news *news)
+/* What has happened from `after` up to now. It is nothing if the log cannot tell. */
+static struct source_news look_back(struct source *s, int64_t after)
 {
-    struct source_news older = {0};
-    int64_t compacted = 0;
+    const int64_t seen = s->seen;
+    struct source_news news = {0};
+    int64_t compacted = 0, last_link;
+    int status = place_status(s->c, "compacted", &compacted);
 
-    if (*s->links || place_status(s->c, "compacted", &compacted) ||
-        read_log(s, s->path, after > compacted ? after : compacted, last, &older))
-        buf_clear(s->c->why); /* then the delay holds */
-    else
+    s->seen = after > compacted ? after : compacted;
+    status = status ? status : read_logs(s, &news, &last_link);
+    s->seen = seen;
+    buf_clear(s->c->why);
+    return status ? (struct source_news){0} : news;
+}
+
+/* A change that is not due yet may hide one that was published with --now before. And a follower
+ * may start in the middle of `rm -r`. */
+static void look_further_back(struct mounted *m, int64_t runs, struct source_news *news)
+{
+    struct source *s = &m->source;
+    struct source_news older = {0};
+    int64_t after;
+
+    if (m->delay_ns && runs && news->age_ns < m->delay_ns && !news->hurried)
+        older = look_back(s, runs);
+    else if (!m->delay_ns && runs && !revision_find(s->c, "1s ago", true, &after))
+        older = look_back(s, after);
+    buf_clear(s->c->why);
+    if (m->delay_ns && older.hurried && older.hurried <= s->seen)
         news->hurried = older.hurried;
+    if (!m->delay_ns && older.is_removal) {
+        news->is_removal = true;
+        news->age_ns = older.age_ns;
+    }
 }
 
 /* The changes were made before this follower looked, so their times in the log count. */
@@ -211,7 +265,6 @@ static int begin(struct source *s, int64_t runs, struct source_news *news)
     struct mounted *m = (struct mounted *)s;
     struct client *c = s->c;
     const char *then = client_format(c, "%" PRId64 "ms ago", m->delay_ns / MS);
-    int64_t first;
     bool has_moved;
     int status;
 
@@ -226,10 +279,10 @@ static int begin(struct source *s, int64_t runs, struct source_news *news)
     }
     if (status)
         return status;
-    news->rev = first = s->seen;
+    news->rev = s->seen;
     status = catch_up(m, news);
-    if (!status && m->delay_ns && runs && news->age_ns < m->delay_ns && !news->hurried)
-        find_older_hurry(s, runs, first, news);
+    if (!status)
+        look_further_back(m, runs, news);
     return status;
 }
 

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <linux/limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -77,26 +78,29 @@ static const char *prepare(struct client *c, struct shelf *s, int dir, const cha
 
 void shelf_open(struct client *c, const char *dir, int fd, const char *probe, struct shelf *s)
 {
-    const char *name = strrchr(dir, '/') + 1;
+    const char *name = strrchr(dir, '/') + 1, *trouble;
 
     *s = (struct shelf){.path = client_format(c, "%.*s.%s.quorumfs", (int)(name - dir), dir, name),
                         .fd = -1};
-    s->trouble = prepare(c, s, fd, probe);
-    if (!s->trouble)
+    trouble = prepare(c, s, fd, probe);
+    s->path = client_memory(strdup(trouble ? dir : s->path));
+    if (!trouble)
         return;
     if (s->fd >= 0)
         close(s->fd);
-    s->path = dir;
+    s->trouble = client_memory(strdup(trouble));
     s->fd = fd;
 }
 
 void shelf_close(struct shelf *s)
 {
-    if (!s->path || s->trouble)
-        return;
-    close(s->fd);
-    (void)rmdir(s->path);
-    s->path = NULL;
+    if (s->path && !s->trouble) {
+        close(s->fd);
+        (void)rmdir(s->path);
+    }
+    free(s->path);
+    free(s->trouble);
+    *s = (struct shelf){.fd = -1};
 }
 
 /* Only root can move a read-only directory to another parent. */

@@ -6,9 +6,9 @@
 #include "fs/cmd/client/client.h"
 
 struct shelf {
-    const char *path;
+    char *path; /* owned; NULL: it is closed */
     int fd;
-    const char *trouble; /* why DIR itself has to serve as the shelf; NULL: it does not */
+    char *trouble; /* owned; why DIR itself has to serve as the shelf; NULL: it does not */
 };
 
 /* `dir` is absolute, and `fd` is open on it. `probe` is a name that may be made in both. */

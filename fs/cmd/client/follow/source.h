@@ -1,7 +1,9 @@
 /* Where a follower gets its revisions: from a mount (mounted.c), or from a member by a line
- * (line.c). Functions that return an int return 0 or an exit status. */
+ * (remote.c). Functions that return an int return 0 or an exit status. */
 #ifndef QFS_FS_FOLLOW_SOURCE_H
 #define QFS_FS_FOLLOW_SOURCE_H
+
+#include <signal.h>
 
 #include "fs/cmd/client/compare.h"
 #include "fs/cmd/client/patch.h"
@@ -13,18 +15,21 @@ struct source_news {
     bool is_removal; /* it has only removed one name, as each step of `rm -r` does */
     bool has_others; /* some change before or at it has done something else */
     int64_t hurried; /* the last one that was published with --now; 0: none */
+    bool has_moved;  /* revisions that were named as `hurried` before cannot be opened any more */
 };
 
 struct source {
     const struct source_kind *kind;
     struct client *c;
-    const char *path;     /* in the tree; NULL before `begin` has found it */
-    const char *links;    /* as in a report */
-    int64_t seen;         /* all changes are known up to here */
-    struct patch touched; /* since the good copy */
-    size_t n_touched;     /* SOURCE_TOUCHED_MAX: all has to be compared */
-    int64_t retry_ns;     /* the pause after a failure, before the next `begin` */
-    bool is_hopeless;     /* `begin` has failed by the arguments, so no later one can work */
+    const char *path;                    /* in the tree; NULL before `begin` has found it */
+    const char *links;                   /* as in a report */
+    int64_t seen;                        /* all changes are known up to here */
+    struct patch touched;                /* since the good copy */
+    size_t n_touched;                    /* SOURCE_TOUCHED_MAX: all has to be compared */
+    int64_t retry_ns;                    /* the pause after a failure, before the next `begin` */
+    const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
+    bool is_refused;  /* `begin` has failed, and will until somebody changes the line */
+    bool is_hopeless; /* `begin` has failed by the arguments, so no later one can work */
 };
 
 enum { SOURCE_TOUCHED_MAX = 100000 };
@@ -44,6 +49,8 @@ struct source_kind {
 };
 
 struct source *source_of_mount(struct client *c, int64_t delay_ns);
+struct mirror;
+int source_of_line(struct client *c, const struct mirror *mirror, struct source **out);
 
 static inline bool source_compares_all(const struct source *s)
 {

@@ -19,15 +19,21 @@ uint64_t survey_sum(struct comparison *k)
 
     for (size_t i = 0; i < k->changes.n; i++) {
         const struct change *x = &k->changes.list[i];
-        uint64_t seed = XXH3_64bits(x->path, strlen(x->path));
+        const uint64_t seed = XXH3_64bits(x->path, strlen(x->path));
+        const struct part_entry *listed =
+            k->new->listing ? part_listing_find(k->new->listing, x->path) : NULL;
+        uint64_t facts[4] = {0};
         struct stat st;
 
-        if (read_new(k, x, &st)) {
-            const uint32_t facts[] = {st.st_mode, st.st_uid, st.st_gid};
-
-            seed = XXH3_64bits_withSeed(facts, sizeof facts, seed);
-        }
-        sum += XXH3_64bits_withSeed(buf_cstr(&k->new_bytes), k->new_bytes.len, seed);
+        if (listed)
+            memcpy(facts, (uint64_t[]){listed->mode, listed->uid, listed->gid, listed->hash},
+                   sizeof facts);
+        else if (read_new(k, x, &st))
+            memcpy(facts,
+                   (uint64_t[]){st.st_mode, st.st_uid, st.st_gid,
+                                part_hash(k->new_bytes.data, k->new_bytes.len)},
+                   sizeof facts);
+        sum += XXH3_64bits_withSeed(facts, sizeof facts, seed);
     }
     return sum | 1;
 }

@@ -11,12 +11,13 @@
 #define BLANKS " \t"
 
 static const struct key {
-    const char *name;
+    const char *name, *option_name;
     enum client_option option;
-} keys[] = {{"CHECK", CLIENT_CHECK},
-            {"RELOAD", CLIENT_RELOAD},
-            {"DELAY", CLIENT_DELAY},
-            {"TIMEOUT", CLIENT_TIMEOUT}};
+} keys[] = {{"CHECK", "check", CLIENT_CHECK},
+            {"RELOAD", "reload", CLIENT_RELOAD},
+            {"DELAY", "delay", CLIENT_DELAY},
+            {"TIMEOUT", "timeout", CLIENT_TIMEOUT},
+            {"LINE", "line", CLIENT_LINE}};
 
 enum { KEYS = sizeof keys / sizeof *keys, NAME_SHOWN_MAX = 60 };
 
@@ -189,7 +190,7 @@ static const char *key_meant_by(const char *name)
                                 !strcasecmp(name + len, "_COMMAND"));
 
         if (!is_set(k->name) && strcmp(name, k->name) != 0 && !is_mentioned(name) &&
-            (is_longer || is_near(name, k->name, len > 5 ? 2 : 1)))
+            (is_longer || is_near(name, k->name, len > 5 ? 2 : len > 4)))
             return k->name;
     }
     return NULL;
@@ -202,6 +203,8 @@ static const char *fault_of(struct file *f, const struct assignment *a)
 
     if (!a->name)
         return client_format(f->c, "the line with \"%s\" is not NAME=VALUE", a->value);
+    if (!strcmp(a->name, "Environment"))
+        return "this is no unit, so write NAME=VALUE alone";
     return meant ? client_format(f->c, "%s is not known: write %s", a->name, meant) : NULL;
 }
 
@@ -275,7 +278,7 @@ int unit_file_take(struct client *c)
         if (c->option[k->option])
             continue;
         c->option[k->option] = value_of(c, k->name);
-        c->option_name[k->option] = k->name;
+        c->option_name[k->option] = k->option_name;
     }
     if (!status)
         status = judge(&f);

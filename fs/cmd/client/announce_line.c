@@ -1,0 +1,146 @@
+/* `quorumfs announce --line`. The same Put is repeated at each third of the TTL, at any member. */
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/child.h"
+#include "fs/cmd/client/line.h"
+#include "fs/cmd/client/place.h"
+
+static const int64_t MS = 1000000;
+
+struct announcement {
+    struct line line;
+    struct part_put put;
+    int done; /* an eventfd that ends the renewals */
+};
+
+static int put_once(struct announcement *a)
+{
+    struct line *l = &a->line;
+    struct buf why = {0};
+    int status = l->caller ? 0 : line_read(l), err;
+
+    if (!status && !l->caller)
+        status = line_connect(l);
+    if (status)
+        return status;
+    err = part_put(l->caller, &a->put, &why);
+    if (err)
+        return line_fail(l, err, &why);
+    l->failures = 0;
+    return 0;
+}
+
+/* A connection may have ended unnoticed, so a second try follows at once. */
+static int put(struct announcement *a)
+{
+    const bool was_connected = a->line.caller;
+    const int status = put_once(a);
+
+    if (!status || !was_connected || a->line.err == QE_INTR)
+        return status;
+    buf_clear(a->line.c->why);
+    return put_once(a);
+}
+
+static void *renew(void *data)
+{
+    struct announcement *a = data;
+    struct client *c = a->line.c;
+    const int64_t period_ns = a->put.ttl_ms * MS / 3;
+    int64_t pause_ns = period_ns;
+    bool is_lost = false;
+
+    while (poll(&(struct pollfd){a->done, POLLIN, 0}, 1, (int)(pause_ns / MS)) <= 0) {
+        const size_t mark = client_mark(c);
+        const bool fails = put(a) != 0;
+
+        if (fails && !is_lost && a->line.err != QE_INTR)
+            client_warn("\"%s\" is not announced for now: %s", a->put.path, buf_cstr(c->why));
+        else if (!fails && is_lost)
+            client_warn("\"%s\" is announced again", a->put.path);
+        is_lost = fails;
+        pause_ns = fails ? line_pause_ns(&a->line) : period_ns;
+        buf_clear(c->why);
+        client_release(c, mark);
+    }
+    return NULL;
+}
+
+static int keep(struct child *child, void *data)
+{
+    struct announcement *a = data;
+    pthread_t thread = 0;
+    int error;
+
+    a->line.cancel_fd = a->done = eventfd(0, EFD_CLOEXEC);
+    error = a->done < 0 ? errno : pthread_create(&thread, NULL, renew, a);
+    if (error)
+        client_warn("\"%s\" cannot be renewed: %s", a->put.path, strerror(error));
+    while (!child_wait(child, 60000 * MS))
+        ;
+    if (!error) {
+        eventfd_t count;
+
+        (void)eventfd_write(a->done, 1);
+        pthread_join(thread, NULL);
+        (void)eventfd_read(a->done, &count);
+    }
+    a->put.ttl_ms = 0;
+    if (put(a))
+        client_warn("\"%s\" stays until its time is over: %s", a->put.path,
+                    buf_cstr(a->line.c->why));
+    buf_clear(a->line.c->why);
+    line_close(&a->line);
+    return 0;
+}
+
+static int take_arguments(struct client *c, struct announcement *a)
+{
+    const char *value = client_format(c, "%s\n", c->words[1]), *fault;
+    int64_t ttl_ns = 30000 * MS;
+    struct buf path = {0};
+
+    if (client_time(c, CLIENT_TTL, &ttl_ns))
+        return OPTS_EXIT_USAGE;
+    if (ttl_ns < PART_TTL_MIN_MS * MS || ttl_ns > PART_TTL_MAX_MS * MS)
+        return client_usage(c, "bad value \"%s\" for --ttl: allowed with --line is 3s to 1d",
+                            c->option[CLIENT_TTL]);
+    if (strlen(value) > PART_VALUE_MAX)
+        return client_usage(c, "the value has %zu bytes: allowed with --line are %d",
+                            strlen(c->words[1]), PART_VALUE_MAX - 1);
+    fault = part_path_take(c->words[0], NULL, &path);
+    a->put = (struct part_put){.path = client_format(c, "%s", buf_cstr(&path)),
+                               .value = {value, strlen(value)},
+                               .ttl_ms = ttl_ns / MS,
+                               .is_first = true};
+    if (place_absolute(c, c->option[CLIENT_LINE])) /* the keeper leaves the working directory */
+        c->option[CLIENT_LINE] = place_absolute(c, c->option[CLIENT_LINE]);
+    arc4random_buf(a->put.id, sizeof a->put.id);
+    buf_fini(&path);
+    return fault ? client_usage(c, "bad path \"%s\": %s", c->words[0], fault) : 0;
+}
+
+/* The keeper makes a connection of its own, since two processes cannot share one of TLS. */
+int client_announce_by_line(struct client *c)
+{
+    struct announcement a = {.line = {.c = c, .typed = c->words[0], .cancel_fd = -1}};
+    int status = take_arguments(c, &a);
+
+    if (!status)
+        status = child_check(c); /* or a mistyped COMMAND would cost the file that is there */
+    if (!status)
+        status = put(&a);
+    part_close(a.line.caller);
+    a.line.caller = NULL;
+    a.put.is_first = false;
+    if (!status)
+        status = child_run(c, -1, false, keep, &a);
+    line_close(&a.line);
+    return status;
+}

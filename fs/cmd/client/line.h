@@ -1,0 +1,34 @@
+/* The file of --line, and the way to a member that it names. Functions that return an int return 0
+ * or an exit status. */
+#ifndef QFS_FS_CLIENT_LINE_H
+#define QFS_FS_CLIENT_LINE_H
+
+#include "fs/cmd/client/client.h"
+#include "replica/parts/caller.h"
+
+enum { LINE_EXIT_UNKNOWN = 3 };
+
+struct line {
+    struct client *c;
+    const char *typed;   /* the path that is followed or announced, for messages */
+    const char *follows; /* that path in plain form; NULL: it is announced */
+    int cancel_fd;       /* as in caller.h */
+    struct part_line line;
+    uint64_t file_sum;          /* of the file as it was read last */
+    struct part_caller *caller; /* NULL: there is no connection */
+    uint32_t member;            /* that it leads to */
+    unsigned failures;          /* in a row */
+    int err;                    /* of the last one */
+};
+
+/* Reads the file. Members that were learnt since stay, unless the file has changed. */
+int line_read(struct line *l);
+/* Asks each member once, in an order by chance, until one takes the line. */
+int line_connect(struct line *l);
+/* Ends the connection after an error of caller.h, and says why. It frees `why`. */
+int line_fail(struct line *l, int err, struct buf *why);
+bool line_is_refused(const struct line *l);  /* by the last failure: the line, or its path */
+int64_t line_pause_ns(const struct line *l); /* before the next try */
+void line_close(struct line *l);
+
+#endif

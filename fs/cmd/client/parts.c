@@ -1,0 +1,114 @@
+#include "fs/cmd/client/parts.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
+
+enum { NAME, STATE, CONNECTIONS, USED, UNTIL, FIELDS };
+
+static bool parse(char *line, struct listed_part *p)
+{
+    char *field[FIELDS];
+
+    for (int i = 0; i < FIELDS; i++)
+        if (!(field[i] = strsep(&line, "\t")))
+            return false;
+    *p = (struct listed_part){.name = field[NAME],
+                              .state = field[STATE],
+                              .connections = strtoll(field[CONNECTIONS], NULL, 10),
+                              .used_s = strtoll(field[USED], NULL, 10),
+                              .until_s = strtoll(field[UNTIL], NULL, 10),
+                              .rules = line ? line : ""};
+    return true;
+}
+
+int parts_list(struct client *c, struct listed_parts *out)
+{
+    const char *text = place_read(c, c->control, "parts");
+    size_t lines = 1;
+
+    *out = (struct listed_parts){0};
+    if (!text)
+        return errno;
+    for (const char *p = text; *p; p++)
+        lines += *p == '\n';
+    out->list = client_keep(c, calloc(lines, sizeof *out->list));
+    for (char *rest = client_format(c, "%s", text); rest;)
+        out->n += parse(strsep(&rest, "\n"), &out->list[out->n]);
+    return 0;
+}
+
+bool parts_concern(struct client *c, const struct listed_part *p, const char *path)
+{
+    static const char word[] = "read ";
+
+    for (char *rest = client_format(c, "%s", p->rules); rest;) {
+        const char *rule = strsep(&rest, "\t");
+
+        if (!strncmp(rule, word, strlen(word)) && (place_is_within(rule + strlen(word), path) ||
+                                                   place_is_within(path, rule + strlen(word))))
+            return true;
+    }
+    return false;
+}
+
+static const char *time_text(struct client *c, int64_t time_s)
+{
+    char text[SHOW_TIME_SIZE];
+
+    return client_format(c, "%s", show_time(time_s % INT64_C(9000000000) * 1000000000, text));
+}
+
+void parts_print(struct client *c, const struct listed_parts *all)
+{
+    if (all->n == 0)
+        printf("  there are no lines\n");
+    else
+        printf("  %-16s %-6s %-10s %-26s %s\n", "LINE", "STATE", "CONNECTED", "LAST USED", "PART");
+    for (const struct listed_part *p = all->list; p < all->list + all->n; p++) {
+        printf("  %-16s %-6s %-10" PRId64 " %-26s ", p->name, p->state, p->connections,
+               p->connections ? "now"
+               : p->used_s    ? time_text(c, p->used_s)
+                              : "never");
+        for (char *rest = client_format(c, "%s", p->rules); rest;) {
+            const char *rule = strsep(&rest, "\t");
+
+            show_line(rule, strlen(rule));
+            fputs(rest ? ", " : "", stdout);
+        }
+        printf("%s%s\n", p->until_s ? ", until " : "", p->until_s ? time_text(c, p->until_s) : "");
+    }
+}
+
+struct json_object *parts_json(struct client *c, const struct listed_parts *all)
+{
+    struct json_object *list = show_json_array();
+
+    for (const struct listed_part *p = all->list; p < all->list + all->n; p++) {
+        struct json_object *one = show_json_object(), *rules = show_json_array();
+        const bool is_void = !strcmp(p->state, "void");
+
+        show_json_text(one, "name", p->name);
+        show_json_text(one, "state", p->state);
+        show_json_number(one, "connections", p->connections);
+        show_json_number(one, "last_used", p->used_s);
+        show_json_number(one, "until", p->until_s);
+        show_json_text(one, "why", is_void ? p->rules : "");
+        for (char *rest = is_void || !*p->rules ? NULL : client_format(c, "%s", p->rules); rest;) {
+            struct json_object *rule = show_json_object();
+            char *path = strsep(&rest, "\t");
+
+            show_json_text(rule, "may", strsep(&path, " "));
+            show_json_text(rule, "path", path ? path : "");
+            show_json_append(rules, rule);
+        }
+        show_json_set(one, "rules", rules);
+        show_json_append(list, one);
+    }
+    return list;
+}

@@ -1,0 +1,292 @@
+#include <errno.h>
+#include <netdb.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "replica/join/authority.h"
+#include "replica/net/address.h"
+#include "replica/net/listen.h"
+#include "replica/parts/caller_internal.h"
+
+enum { SILENCE_MS = 10000, CONNECT_MS = 3000 };
+
+int caller_fail(struct part_caller *c, int err, const char *text, struct buf *why)
+{
+    talk_close(&c->talk);
+    for (; *text; text++) /* a member may have chosen it */
+        buf_append(why, (unsigned char)*text < ' ' ? "?" : text, 1);
+    return err;
+}
+
+/* 0, QE_TIMEDOUT or QE_INTR. */
+static int await(const struct part_caller *c, int fd, short events, int ms)
+{
+    struct pollfd fds[] = {{fd, events, 0}, {c->cancel_fd, POLLIN, 0}};
+    const int n = poll(fds, 2, ms);
+
+    return n < 0 || fds[1].revents ? QE_INTR : n == 0 ? QE_TIMEDOUT : 0;
+}
+
+/* Sends what is to be sent, or else takes what comes. */
+static int move_on(struct part_caller *c, struct buf *why)
+{
+    struct talk *ch = &c->talk;
+    const bool sends = talk_unsent(ch) > 0;
+    const char *text = "the connection has broken";
+    int err = await(c, ch->fd, sends ? POLLOUT : POLLIN, SILENCE_MS);
+
+    if (err)
+        return caller_fail(c, err, err == QE_INTR ? "interrupted" : "it does not answer", why);
+    err = sends ? talk_flush(ch) : talk_receive(ch, &text);
+    return err ? caller_fail(c, err, text, why) : 0;
+}
+
+static int send_call(struct part_caller *c, const Qfp__Call *call, struct buf *why)
+{
+    int err = c->talk.fd < 0 ? QE_IO : talk_send(&c->talk, &call->base);
+
+    if (err)
+        return caller_fail(c, err, "the connection has broken", why);
+    while (!err && talk_unsent(&c->talk) > 0)
+        err = move_on(c, why);
+    return err;
+}
+
+int caller_exchange(struct part_caller *c, const Qfp__Call *call, Qfp__Answer **out,
+                    struct buf *why)
+{
+    ProtobufCMessage *message = NULL;
+    const Qfp__Refusal *refusal;
+    int err = send_call(c, call, why);
+
+    while (!err && !message) {
+        if (talk_take(&c->talk, &qfp__answer__descriptor, PART_ANSWER_MAX, &message))
+            return caller_fail(c, QE_IO, "its answer cannot be read", why);
+        err = message ? 0 : move_on(c, why);
+    }
+    *out = (Qfp__Answer *)message;
+    if (err || (*out)->kind_case != QFP__ANSWER__KIND_REFUSAL)
+        return err;
+    refusal = (*out)->refusal;
+    err = caller_fail(c,
+                      refusal->cause == QFP__REFUSAL__CAUSE__UNKNOWN_LINE ? QE_NOENT
+                      : refusal->cause == QFP__REFUSAL__CAUSE__OUTSIDE    ? QE_ACCES
+                                                                          : QE_IO,
+                      refusal->text, why);
+    qfp__answer__free_unpacked(*out, NULL);
+    *out = NULL;
+    return err;
+}
+
+/* ---- Connecting ---- */
+
+/* Returns a socket that has sent its first byte, or -1 with errno. */
+static int dial_one(const struct part_caller *c, const struct addrinfo *a)
+{
+    const int fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int error = fd < 0 || connect(fd, a->ai_addr, a->ai_addrlen) ? errno : 0;
+    socklen_t len = sizeof error;
+
+    if (error == EINPROGRESS) {
+        const int err = await(c, fd, POLLOUT, CONNECT_MS);
+
+        if (err || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len))
+            error = err == QE_INTR ? EINTR : ETIMEDOUT;
+    }
+    /* It leaves together with the first bytes of TLS. */
+    if (!error && send(fd, &(char){LISTEN_PART_BYTE}, 1, MSG_MORE | MSG_NOSIGNAL) != 1)
+        error = errno;
+    if (error && fd >= 0)
+        close(fd);
+    errno = error;
+    return error ? -1 : fd;
+}
+
+static int dial(struct part_caller *c, const char *address, struct buf *why)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
+    struct addrinfo *list = NULL;
+    struct address a;
+    const int rv =
+        address_parse(address, &a) ? EAI_NONAME : getaddrinfo(a.host, a.port, &hints, &list);
+    int error = 0;
+
+    if (rv)
+        return caller_fail(c, QE_IO, gai_strerror(rv), why);
+    for (const struct addrinfo *x = list; x && c->talk.fd < 0 && error != EINTR; x = x->ai_next) {
+        c->talk.fd = dial_one(c, x);
+        error = errno;
+    }
+    freeaddrinfo(list);
+    return error ? caller_fail(c, error == EINTR ? QE_INTR : QE_IO, strerror(error), why) : 0;
+}
+
+static int begin_tls(struct part_caller *c, const struct part_line *line, const struct pki *pki,
+                     struct buf *why)
+{
+    struct tls_side *side = NULL;
+    struct tls *tls = NULL;
+    struct keys keys;
+    int err = keys_of_secret(&keys, line->secret);
+
+    if (!err)
+        err = keys_certify(&keys, &(struct keys_name){.member = 0}, NULL);
+    if (!err)
+        err = tls_side_new(&keys, pki, &side);
+    if (!err)
+        err = tls_new(side, false, &tls);
+    tls_side_free(side);
+    keys_fini(&keys);
+    if (!err)
+        talk_open(&c->talk, c->talk.fd, tls);
+    if (!err)
+        err = talk_flush(&c->talk);
+    if (err)
+        return caller_fail(c, err, qfs_strerror(err), why);
+    while (!err && !tls_is_up(tls))
+        err = move_on(c, why);
+    return err;
+}
+
+static int judge_member(struct part_caller *c, const struct part_members *m, const struct pki *pki,
+                        const char *address, struct buf *why)
+{
+    struct trust_row rows[STORE_MEMBERS_MAX];
+    struct trust_table table = {.rows = rows, .n_rows = m->n, .next = m->next};
+    struct trust_cert chain[KEYS_CHAIN_MAX];
+    const size_t n = tls_chain(c->talk.tls, chain);
+    char text[256] = "it is no member";
+
+    memcpy(table.cluster, m->cluster, sizeof table.cluster);
+    for (size_t i = 0; i < m->n; i++) {
+        rows[i].id = m->list[i].id;
+        memcpy(rows[i].key, m->list[i].key, sizeof rows[i].key);
+    }
+    if (n > 0 && memcmp(chain->name.cluster, m->cluster, sizeof m->cluster) != 0)
+        return caller_fail(c, QE_PERM,
+                           "it belongs to another cluster: after a restore, add the line that "
+                           "\"quorumfs invite --members\" prints",
+                           why);
+    if (trust_judge(&table, chain, n, text, sizeof text) != TRUST_MEMBER ||
+        !authority_accepts(pki, c->talk.tls, address, text, sizeof text))
+        return caller_fail(c, QE_PERM, text, why);
+    return 0;
+}
+
+static bool take_welcome(struct part_caller *c, const Qfp__Answer *answer, struct part_line *line)
+{
+    const Qfp__Welcome *w = answer->kind_case == QFP__ANSWER__KIND_WELCOME ? answer->welcome : NULL;
+    struct part_members members;
+
+    if (!w || w->n_paths > (c->path ? PART_PATHS_MAX : 0) ||
+        !part_members_take(w->members, &members))
+        return false;
+    for (size_t i = 0; i < w->n_paths; i++)
+        if (!part_path_is_plain(w->paths[i]) || !part_is_within(w->paths[i], c->path) ||
+            !(c->paths[i] = strdup(w->paths[i])))
+            return false;
+    line->members = members;
+    return true;
+}
+
+static int greet(struct part_caller *c, struct part_line *line, struct buf *why)
+{
+    Qfp__Hello hello = QFP__HELLO__INIT;
+    Qfp__Answer *answer;
+    int err;
+
+    hello.version = PART_VERSION;
+    hello.name = line->name;
+    hello.follows = c->path != NULL;
+    hello.path = c->path ? c->path : hello.path;
+    err = caller_exchange(c, CALL(HELLO, hello, &hello), &answer, why);
+    if (err)
+        return err;
+    if (!take_welcome(c, answer, line))
+        err = caller_fail(c, QE_IO, "its welcome makes no sense", why);
+    qfp__answer__free_unpacked(answer, NULL);
+    return err;
+}
+
+int part_connect(struct part_line *line, const struct part_member *member,
+                 const struct replica_tls *tls, const char *path, int cancel_fd,
+                 struct part_caller **out, struct buf *why)
+{
+    struct part_caller *c = calloc(1, sizeof *c);
+    struct pki *pki = NULL;
+    int err;
+
+    if (!c)
+        return QE_NOMEM;
+    *c = (struct part_caller){.talk.fd = -1, .cancel_fd = cancel_fd};
+    err = path && !(c->path = strdup(path)) ? QE_NOMEM : pki_read(tls, &pki, why);
+    if (!err)
+        err = dial(c, member->address, why);
+    if (!err)
+        err = begin_tls(c, line, pki, why);
+    if (!err)
+        err = judge_member(c, &line->members, pki, member->address, why);
+    if (!err)
+        err = greet(c, line, why);
+    pki_free(pki);
+    if (err)
+        part_close(c);
+    *out = err ? NULL : c;
+    return err;
+}
+
+void part_close(struct part_caller *c)
+{
+    if (!c)
+        return;
+    talk_close(&c->talk);
+    for (char **path = c->paths; *path; path++)
+        free(*path);
+    free(c->path);
+    free(c);
+}
+
+char *const *part_paths(const struct part_caller *c)
+{
+    return c->paths;
+}
+
+/* ---- Reports and puts ---- */
+
+int part_send_report(struct part_caller *c, const struct part_report *r, struct buf *why)
+{
+    Qfp__Report report = QFP__REPORT__INIT;
+
+    report.name = (char *)(uintptr_t)r->name;
+    report.state = (char *)(uintptr_t)r->state;
+    report.why = (char *)(uintptr_t)r->why;
+    report.runs = r->runs;
+    report.newest = r->newest;
+    report.seen = r->seen;
+    report.delay_s = r->delay_s;
+    report.due_in_s = r->due_in_s;
+    return send_call(c, CALL(REPORT, report, &report), why);
+}
+
+int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)
+{
+    Qfp__Put wish = QFP__PUT__INIT;
+    Qfp__Answer *answer;
+    int err;
+
+    wish.path = (char *)(uintptr_t)put->path;
+    wish.value = (ProtobufCBinaryData){put->value.len, (uint8_t *)(uintptr_t)put->value.data};
+    wish.ttl_ms = put->ttl_ms;
+    wish.id = (ProtobufCBinaryData){sizeof put->id, (uint8_t *)(uintptr_t)put->id};
+    wish.is_first = put->is_first;
+    err = caller_exchange(c, CALL(PUT, put, &wish), &answer, why);
+    if (err)
+        return err;
+    if (answer->kind_case != QFP__ANSWER__KIND_DONE)
+        err = caller_fail(c, QE_IO, "its answer makes no sense", why);
+    qfp__answer__free_unpacked(answer, NULL);
+    return err;
+}

@@ -1,0 +1,28 @@
+/* What caller.c shares with copy.c, which keeps the follower's listing. */
+#ifndef QFS_REPLICA_PARTS_CALLER_INTERNAL_H
+#define QFS_REPLICA_PARTS_CALLER_INTERNAL_H
+
+#include "replica/parts/caller.h"
+#include "replica/parts/talk.h"
+#include "replica/parts/parts.pb-c.h"
+
+#define CALL(KIND, field, body) \
+    (&(Qfp__Call){.base = PROTOBUF_C_MESSAGE_INIT(&qfp__call__descriptor), \
+                  .kind_case = QFP__CALL__KIND_##KIND, \
+                  .field = (body)})
+
+struct part_caller {
+    struct talk talk;
+    int cancel_fd;
+    char *path;                      /* owned; that it follows, or NULL */
+    char *paths[PART_PATHS_MAX + 1]; /* owned */
+    bool has_listing;
+};
+
+/* Sends a call, and waits for an answer that is no refusal. The caller frees that. */
+int caller_exchange(struct part_caller *c, const Qfp__Call *call, Qfp__Answer **out,
+                    struct buf *why);
+/* Closes the connection, and says why. Returns `err`. */
+int caller_fail(struct part_caller *c, int err, const char *text, struct buf *why);
+
+#endif

@@ -1,0 +1,238 @@
+/* A follower's copy of the listing, and the contents that it fetches. Nothing that a member sends
+ * is believed before it is looked at. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "replica/parts/caller_internal.h"
+
+/* ---- Listings ---- */
+
+static bool is_followed(const struct part_caller *c, const char *path)
+{
+    for (char *const *top = c->paths; *top; top++)
+        if (part_is_within(path, *top))
+            return part_path_is_plain(path);
+    return false;
+}
+
+static bool makes_sense(const struct part_caller *c, const Qfp__Entry *e)
+{
+    const bool has_content = e->content.len > 0 || S_ISLNK(e->mode);
+
+    return is_followed(c, e->path) && e->size <= STORE_MAX_VALUE_CAP &&
+           (S_ISREG(e->mode) || S_ISDIR(e->mode) || S_ISLNK(e->mode)) &&
+           (!has_content ||
+            (e->content.len == e->size && part_hash(e->content.data, e->size) == e->hash));
+}
+
+static int by_path(const void *a, const void *b)
+{
+    return part_path_order(((const struct part_entry *)a)->path,
+                           ((const struct part_entry *)b)->path);
+}
+
+static void sort(struct part_listing *l)
+{
+    if (l->n > 0)
+        qsort(l->list, l->n, sizeof *l->list, by_path);
+}
+
+/* Drops the entries whose mode is 0, and the contents of files. */
+static void sift(struct part_listing *l)
+{
+    size_t kept = 0;
+
+    for (struct part_entry *e = l->list; e && e < l->list + l->n; e++) {
+        if (!S_ISLNK(e->mode)) {
+            free(e->content);
+            e->content = NULL;
+        }
+        if (e->mode == 0 || e->is_way)
+            part_entry_fini(e);
+        else
+            l->list[kept++] = *e;
+    }
+    l->n = kept;
+}
+
+static void strike_out(struct part_listing *l, const char *path)
+{
+    struct part_entry *e = part_listing_find(l, path);
+
+    if (e)
+        e->mode = 0;
+}
+
+/* The directories between PATH and the paths of the part belong to root, with the mode 0755. */
+static bool add_ways(const struct part_caller *c, struct part_listing *l)
+{
+    struct part_listing ways = {0};
+    bool is_done = true;
+
+    for (char *const *top = c->paths; is_done && *top; top++) {
+        char path[PART_PATH_MAX + 1];
+        struct part_entry way = {.path = path, .mode = S_IFDIR | 0755};
+
+        way.is_way = true;
+        memcpy(path, *top, strlen(*top) + 1);
+        while (is_done && part_listing_find(l, *top) && strlen(path) > strlen(c->path)) {
+            *(strrchr(path, '/') ? strrchr(path, '/') : path) = 0;
+            is_done = part_listing_add(&ways, &way);
+        }
+    }
+    sort(&ways);
+    for (size_t i = 0; is_done && i < ways.n; i++)
+        if (i == 0 || by_path(&ways.list[i - 1], &ways.list[i]))
+            is_done = part_listing_add(l, &ways.list[i]);
+    part_listing_fini(&ways);
+    sort(l);
+    return is_done;
+}
+
+static int apply(const struct part_caller *c, const Qfp__Listing *m, struct part_listing *l)
+{
+    for (size_t i = 0; i < m->n_entries; i++)
+        if (!makes_sense(c, m->entries[i]))
+            return QE_IO;
+    if (m->is_whole)
+        part_listing_fini(l);
+    for (size_t i = 0; i < m->n_removed; i++)
+        strike_out(l, m->removed[i]);
+    for (size_t i = 0; i < m->n_entries; i++)
+        strike_out(l, m->entries[i]->path);
+    sift(l);
+    for (size_t i = 0; i < m->n_entries; i++) {
+        const Qfp__Entry *e = m->entries[i];
+        const struct part_entry entry = {.path = e->path,
+                                         .mode = e->mode,
+                                         .uid = e->uid,
+                                         .gid = e->gid,
+                                         .size = e->size,
+                                         .hash = e->hash,
+                                         .content = e->content.len ? e->content.data : NULL};
+
+        if (!part_listing_add(l, &entry))
+            return QE_NOMEM;
+    }
+    sort(l);
+    return add_ways(c, l) ? 0 : QE_NOMEM;
+}
+
+/* The directories on the way come and go with a path of the part. */
+static void tell_touched(const struct part_caller *c, const char *path,
+                         void (*touched)(void *data, const char *path), void *data)
+{
+    for (char *const *top = c->paths; *top; top++)
+        if (!strcmp(path, *top))
+            path = c->path;
+    touched(data, path);
+}
+
+int part_ask(struct part_caller *c, int wait_ms, struct part_listing *listing,
+             void (*touched)(void *data, const char *path), void *data, struct part_news *news,
+             struct buf *why)
+{
+    Qfp__Ask ask = QFP__ASK__INIT;
+    const Qfp__Listing *m;
+    Qfp__Answer *answer;
+    int err;
+
+    *news = (struct part_news){0};
+    ask.wait_ms = (uint32_t)wait_ms;
+    err = caller_exchange(c, CALL(ASK, ask, &ask), &answer, why);
+    if (err)
+        return err;
+    m = answer->kind_case == QFP__ANSWER__KIND_LISTING ? answer->listing : NULL;
+    if (m && m->revision > 0 && (m->is_whole || c->has_listing))
+        err = apply(c, m, listing);
+    else if (answer->kind_case != QFP__ANSWER__KIND_SAME || !c->has_listing)
+        err = QE_IO;
+    if (!err && m) {
+        *news = (struct part_news){m->revision, m->is_whole, m->is_hurried, m->is_removal};
+        c->has_listing = true;
+        for (size_t i = 0; !m->is_whole && i < m->n_removed + m->n_entries; i++)
+            tell_touched(c, i < m->n_removed ? m->removed[i] : m->entries[i - m->n_removed]->path,
+                         touched, data);
+    }
+    qfp__answer__free_unpacked(answer, NULL);
+    return err ? caller_fail(c, err, "its listing cannot be taken", why) : 0;
+}
+
+/* ---- Contents ---- */
+
+struct batch {
+    struct part_entry *entries[PART_GET_PATHS_MAX];
+    char *paths[PART_GET_PATHS_MAX];
+    size_t n, at;       /* `at`: the first one that is not whole */
+    struct buf content; /* of that one, so far */
+};
+
+static size_t fill_batch(struct batch *b, struct part_listing *l, size_t first)
+{
+    size_t i = first, bytes = 0, path_bytes = 0;
+
+    for (; i < l->n && b->n < PART_GET_PATHS_MAX; i++) {
+        struct part_entry *e = &l->list[i];
+
+        if (i > first && (!e->is_wanted || e->content || !S_ISREG(e->mode) || !e->size))
+            continue;
+        bytes += e->size;
+        path_bytes += strlen(e->path) + 4;
+        if (i > first && (bytes > PART_PIECES_BYTES || path_bytes > PART_CALL_MAX / 2))
+            break;
+        b->entries[b->n] = e;
+        b->paths[b->n++] = e->path;
+    }
+    return i;
+}
+
+static bool take_pieces(struct batch *b, const Qfp__Answer *answer)
+{
+    const Qfp__Contents *m =
+        answer->kind_case == QFP__ANSWER__KIND_CONTENTS ? answer->contents : NULL;
+
+    if (!m || m->n_pieces == 0 || m->n_pieces > b->n - b->at)
+        return false;
+    for (size_t i = 0; i < m->n_pieces; i++) {
+        struct part_entry *e = b->entries[b->at];
+        const ProtobufCBinaryData piece = m->pieces[i];
+
+        if (piece.len == 0 || piece.len > e->size - b->content.len ||
+            buf_append(&b->content, piece.data, piece.len))
+            return false;
+        if (b->content.len < e->size)
+            return i + 1 == m->n_pieces;
+        if (part_hash(b->content.data, b->content.len) != e->hash)
+            return false;
+        e->content = b->content.data;
+        b->content = (struct buf){0};
+        b->at++;
+    }
+    return true;
+}
+
+int part_get(struct part_caller *c, struct part_listing *listing, size_t first, size_t *end,
+             struct buf *why)
+{
+    struct batch b = {.n = 0};
+    int err = 0;
+
+    *end = fill_batch(&b, listing, first);
+    while (!err && b.at < b.n) {
+        Qfp__Get get = QFP__GET__INIT;
+        Qfp__Answer *answer;
+
+        get.paths = b.paths + b.at;
+        get.n_paths = b.n - b.at;
+        get.offset = b.content.len;
+        err = caller_exchange(c, CALL(GET, get, &get), &answer, why);
+        if (err)
+            break;
+        if (!take_pieces(&b, answer))
+            err = caller_fail(c, QE_IO, "its contents are not those of its listing", why);
+        qfp__answer__free_unpacked(answer, NULL);
+    }
+    buf_fini(&b.content);
+    return err;
+}

@@ -1,0 +1,46 @@
+/* The two texts that a machine with a part has in its file. Both are base32, with a CRC-32C at the
+ * end. Numbers are little-endian.
+ *
+ *   qfm1  the members: the cluster's id (16 bytes) and the next id of a member (4). Then for each
+ *         member its id (4), the SHA-256 of its key (32), the length of its address (2), the
+ * address. qfp1  the line: its secret (16), the length of its name (1), the name, and then the
+ * members.
+ *
+ * Any thread. */
+#ifndef QFS_REPLICA_PARTS_LINE_H
+#define QFS_REPLICA_PARTS_LINE_H
+
+#include "replica/parts/rules.h"
+
+enum { PART_SECRET_SIZE = 16 };
+
+struct part_members {
+    uint8_t cluster[STORE_CLUSTER_ID_SIZE];
+    uint32_t next, n;
+    struct part_member {
+        uint32_t id;
+        uint8_t key[STORE_KEY_SIZE];
+        char address[STORE_ADDRESS_MAX + 1];
+    } list[STORE_MEMBERS_MAX];
+};
+
+struct part_line {
+    char name[PART_NAME_MAX + 1];
+    uint8_t secret[PART_SECRET_SIZE];
+    struct part_members members;
+};
+
+/* These append a text. 0 or QE_NOMEM. */
+int part_members_put(const struct part_members *m, struct buf *out);
+int part_line_put(const struct part_line *line, struct buf *out);
+
+bool part_members_take(const char *text, struct part_members *out);
+/* Reads a file with one qfp1, and perhaps a qfm1 that replaces its members. Comments and blanks do
+ * no harm, nor do breaks within a text. QE_INVAL with a sentence that quotes nothing. */
+int part_line_take(const char *file, struct part_line *out, struct buf *why);
+
+/* Gives the line a secret by chance. `key` gets what its file in the tree has to say. */
+int part_line_make_secret(struct part_line *line, uint8_t key[STORE_KEY_SIZE]);
+void part_line_forget(struct part_line *line);
+
+#endif

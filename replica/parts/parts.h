@@ -1,0 +1,22 @@
+/* parts: a member serves machines that have a line, on a thread of its own. README.md tells how. */
+#ifndef QFS_REPLICA_PARTS_H
+#define QFS_REPLICA_PARTS_H
+
+#include "store/base/buf.h"
+
+struct replica;
+struct parts;
+
+int parts_new(struct replica *r, struct parts **out); /* 0 or QE_NOMEM. The thread starts later */
+/* Ends the thread, after the member has answered all requests. NULL is fine. */
+void parts_free(struct parts *p);
+
+/* Raft loop. */
+void parts_take(struct replica *r, int fd); /* a socket whose first byte was LISTEN_PART_BYTE */
+/* Appends lines for a roll call: README.md. 0 or QE_NOMEM. */
+int parts_tell(struct replica *r, struct buf *out);
+
+/* Any thread, before the member refuses all requests. */
+void parts_stop(struct parts *p);
+
+#endif

@@ -1,0 +1,278 @@
+/* The file of `quorumfs announce --line`. Each step looks at the store, and does the next thing
+ * that is missing: the lease, the file, and last the renewal. So any member can go on with it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "replica/parts/server.h"
+#include "store/base/clock.h"
+#include "store/base/hex.h"
+
+enum { STEPS_MAX = 12, DEPTH_MAX = 32, LEASE_BYTES = 16 };
+
+static const int64_t BETWEEN_NS = 900000000; /* two puts, which a follower sends once a second */
+
+struct put {
+    struct parts_request req;
+    struct visitor *visitor; /* NULL: it has gone */
+    Qfp__Call *call;         /* owned */
+    char lease[STORE_LEASE_NAME_MAX + 1];
+    unsigned steps;
+    bool is_last; /* the request that is under way */
+    bool has_put;
+};
+
+static void step(struct parts_request *req);
+
+static void finish(struct parts *p, struct put *put, int err)
+{
+    struct visitor *v = put->visitor;
+    Qfp__Done done = QFP__DONE__INIT;
+
+    if (v)
+        v->put = NULL;
+    if (v && err == QE_ACCES)
+        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
+    else if (v && err)
+        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER, qfs_strerror(err));
+    else if (v)
+        visitor_send(p, v, ANSWER(DONE, done, &done));
+    qfp__call__free_unpacked(put->call, NULL);
+    free(put);
+}
+
+void put_abandon(struct visitor *v)
+{
+    if (v->put)
+        v->put->visitor = NULL;
+    v->put = NULL;
+}
+
+/* ---- Commands ---- */
+
+struct change {
+    struct store_op ops[DEPTH_MAX];
+    struct store_condition conditions[DEPTH_MAX + 1];
+    struct store_command cmd;
+    struct store_edit edits[2];
+    char rule[sizeof STORE_PARTS + PART_NAME_MAX + 1];
+};
+
+static int submit(struct parts *p, struct put *put, struct store_command *cmd)
+{
+    const int err = replica_accepts(p->r, cmd->ops);
+
+    cmd->comm = "announce";
+    cmd->author.name[STORE_AUTHOR_LOGIN] = put->visitor->grant->name;
+    if (!err)
+        replica_submit(p->r, parts_expect(p, &put->req, step), cmd);
+    return err;
+}
+
+static int submit_one(struct parts *p, struct put *put, const struct store_op *op)
+{
+    return submit(p, put, &(struct store_command){.ops = op, .n_ops = 1});
+}
+
+/* Each name on the way has to stay as it was seen, so no rename leads the file outside. `file` gets
+ * what is there now, or the inode 0. */
+static int plan_way(struct parts *p, const char *path, struct change *c, struct store_attr *file)
+{
+    uint64_t dir = STORE_ROOT_INO;
+    bool exists = true;
+
+    for (const char *name = path;; name += strcspn(name, "/") + 1) {
+        const struct store_bytes bytes = {name, strcspn(name, "/")};
+        struct store_op op = {.kind = STORE_OP_MKDIR, .parent = dir, .name = bytes, .mode = 0755};
+        const int err = exists
+                            ? store_lookup(p->views.reader, STORE_HEAD, dir, name, bytes.len, file)
+                            : QE_NOENT;
+
+        if (err && err != QE_NOENT)
+            return err;
+        file->ino = err ? 0 : file->ino;
+        if (exists)
+            c->conditions[c->cmd.n_conditions++] = (struct store_condition){
+                .kind = STORE_IF_BOUND, .parent = dir, .name = bytes, .ino = file->ino};
+        exists = !err;
+        c->ops[c->cmd.n_ops] = op;
+        if (!name[bytes.len])
+            return exists && !S_ISREG(file->mode) ? QE_EXIST : 0;
+        if (exists && !S_ISDIR(file->mode))
+            return QE_NOTDIR;
+        dir = exists ? file->ino : replica_new_ino(p->r, STORE_DIR);
+        if (!dir)
+            return QE_AGAIN;
+        c->ops[c->cmd.n_ops].new_ino = dir;
+        c->cmd.n_ops += !exists;
+    }
+}
+
+/* The file of another announcer stays, but for the first time. */
+static int is_in_place(struct parts *p, const struct put *put, const struct store_attr *file,
+                       uint64_t lease, bool *out)
+{
+    const Qfp__Put *wish = put->call->put;
+    struct buf content = {0};
+    int err = 0;
+
+    *out = file->ino && file->lease && file->lease != lease && (!wish->is_first || put->has_put);
+    if (file->ino && file->lease == lease && file->size == (int64_t)wish->value.len) {
+        err = store_content(p->views.reader, STORE_HEAD, file->ino, &content, NULL);
+        *out = !err && content.len == wish->value.len &&
+               (!content.len || !memcmp(content.data, wish->value.data, content.len));
+    }
+    buf_fini(&content);
+    return err;
+}
+
+/* The condition on the line's own file keeps a revoked line from writing at a member that lags. */
+static int commit_file(struct parts *p, struct put *put, struct change *c, uint64_t lease)
+{
+    const struct grant *g = put->visitor->grant;
+    const Qfp__Put *wish = put->call->put;
+    struct store_op *op = &c->ops[c->cmd.n_ops++];
+
+    c->edits[0] = (struct store_edit){.kind = STORE_EDIT_TRUNCATE};
+    c->edits[1] = (struct store_edit){STORE_EDIT_WRITE, 0, {wish->value.data, wish->value.len}};
+    op->kind = STORE_OP_COMMIT;
+    op->new_ino = replica_new_ino(p->r, STORE_FILE);
+    op->mode = 0644;
+    op->valid = STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID | STORE_ATTR_LEASE;
+    op->lease = lease;
+    op->edits = c->edits;
+    op->n_edits = 2;
+    snprintf(c->rule, sizeof c->rule, STORE_PARTS "/%s", g->name);
+    c->conditions[c->cmd.n_conditions++] = (struct store_condition){
+        .kind = STORE_IF_MOD_REV, .name = {c->rule, strlen(c->rule)}, .number = g->mod_rev};
+    c->cmd.ops = c->ops;
+    c->cmd.conditions = c->conditions;
+    put->has_put = true;
+    return op->new_ino ? submit(p, put, &c->cmd) : QE_AGAIN;
+}
+
+static int keep_file(struct parts *p, struct put *put, uint64_t lease)
+{
+    struct change c = {0};
+    struct store_attr file;
+    bool is_there = false;
+    int err = plan_way(p, put->call->put->path, &c, &file);
+
+    if (!err)
+        err = is_in_place(p, put, &file, lease, &is_there);
+    if (err || !is_there)
+        return err ? err : commit_file(p, put, &c, lease);
+    put->is_last = true;
+    replica_lease_renew(p->r, parts_expect(p, &put->req, step), lease);
+    return 0;
+}
+
+/* 0: a request is under way. QE_NOENT: there is nothing to do. */
+static int do_next(struct parts *p, struct put *put)
+{
+    const Qfp__Put *wish = put->call->put;
+    struct store_op op = {.kind = STORE_OP_LEASE};
+    struct store_lease lease;
+    const int err = store_lease(p->views.reader, put->lease, &lease);
+
+    if (err == QE_NOENT && wish->ttl_ms) {
+        op.flags = STORE_LEASE_GRANT;
+        op.name = (struct store_bytes){put->lease, strlen(put->lease)};
+        op.rev = wish->ttl_ms * 1000000;
+        return submit_one(p, put, &op);
+    }
+    if (err || lease.owner != 0)
+        return err ? err : QE_PERM;
+    if (wish->ttl_ms)
+        return keep_file(p, put, lease.id);
+    op.flags = STORE_LEASE_REVOKE;
+    op.ino = lease.id;
+    return submit_one(p, put, &op);
+}
+
+/* Somebody else may have been quicker, or the lease may just have ended. */
+static bool passes(int err)
+{
+    return !err || err == QE_CANCELED || err == QE_EXIST || err == QE_STALE || err == QE_NOENT;
+}
+
+static void step(struct parts_request *req)
+{
+    struct put *put = (struct put *)req;
+    struct parts *p = req->parts;
+    int err = req->err;
+
+    if (!put->visitor || !passes(err) || (put->is_last && !err)) {
+        finish(p, put, err);
+        return;
+    }
+    put->is_last = false;
+    put->has_put = put->has_put && !err;
+    err = ++put->steps > STEPS_MAX ? QE_AGAIN : do_next(p, put);
+    if (err == QE_AGAIN && put->steps <= STEPS_MAX)
+        replica_await_ino(p->r, parts_expect(p, &put->req, step));
+    else if (err)
+        finish(p, put, err == QE_NOENT && !put->call->put->ttl_ms ? 0 : err);
+}
+
+/* ---- The request ---- */
+
+static int judge(const struct visitor *v, const Qfp__Put *wish)
+{
+    const struct part_rules *rules = &v->grant->rules;
+    bool is_granted = false;
+    size_t depth = 1;
+
+    for (size_t i = 0; i < rules->n; i++)
+        is_granted = is_granted ||
+                     (rules->list[i].writes && part_is_within(wish->path, rules->list[i].path));
+    if (!is_granted || !part_path_is_plain(wish->path))
+        return QE_ACCES;
+    for (const char *p = wish->path; *p; p++)
+        depth += *p == '/';
+    if (depth > DEPTH_MAX || wish->value.len > PART_VALUE_MAX)
+        return depth > DEPTH_MAX ? QE_NAMETOOLONG : QE_FBIG;
+    if (wish->id.len != STORE_KEY_SIZE ||
+        (wish->ttl_ms && (wish->ttl_ms < PART_TTL_MIN_MS || wish->ttl_ms > PART_TTL_MAX_MS)))
+        return QE_INVAL;
+    return wish->ttl_ms && v->put_ns && clock_boottime_ns() - v->put_ns < BETWEEN_NS ? QE_BUSY : 0;
+}
+
+/* No line can name the lease of another one. */
+static int name_lease(const struct visitor *v, struct put *put)
+{
+    uint8_t hash[STORE_KEY_SIZE];
+    char hex[HEX_SIZE(LEASE_BYTES)];
+    const int err = part_key_of(v->grant->name, put->call->put->id.data, hash);
+
+    if (err)
+        return err;
+    hex_put(hash, LEASE_BYTES, hex);
+    snprintf(put->lease, sizeof put->lease, "line-%s", hex);
+    return 0;
+}
+
+void put_begin(struct parts *p, struct visitor *v, Qfp__Call *call)
+{
+    struct put *put = calloc(1, sizeof *put);
+    int err;
+
+    if (!put) {
+        qfp__call__free_unpacked(call, NULL);
+        visitor_end(p, v);
+        return;
+    }
+    put->visitor = v;
+    put->call = call;
+    err = judge(v, call->put);
+    if (!err)
+        err = name_lease(v, put);
+    v->put = put;
+    v->put_ns = clock_boottime_ns();
+    if (err)
+        finish(p, put, err);
+    else
+        replica_barrier(p->r, parts_expect(p, &put->req, step));
+}

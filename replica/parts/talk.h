@@ -1,0 +1,46 @@
+/* Messages over TLS on a socket that does not block. A message is its length (4 bytes,
+ * little-endian) and its bytes. An idle talk keeps no buffer. It belongs to one thread. */
+#ifndef QFS_REPLICA_PARTS_TALK_H
+#define QFS_REPLICA_PARTS_TALK_H
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "replica/net/tls.h"
+
+enum {
+    PART_VERSION = 1,
+    PART_CALL_MAX = 64 << 10,
+    PART_HELLO_MAX = 8 << 10,
+    PART_ANSWER_MAX = 256 << 20,
+    PART_PIECES_BYTES = 256 << 10, /* in one Contents */
+    PART_GET_PATHS_MAX = 512,
+    PART_WAIT_MAX_MS = 3000, /* of an Ask */
+};
+
+struct talk {
+    int fd;          /* owned; -1: it is closed */
+    struct tls *tls; /* owned */
+    struct buf in, out;
+    size_t sent; /* of `out` */
+};
+
+void talk_open(struct talk *ch, int fd, struct tls *tls);
+void talk_close(struct talk *ch);
+
+/* These return 0, QE_NOMEM or QE_IO. */
+
+/* Reads what has come, if anything has. `why` gets a text for an error. */
+int talk_receive(struct talk *ch, const char **why);
+/* `out` gets the next message, or NULL if it has not come whole. Free it with
+ * protobuf_c_message_free_unpacked. */
+int talk_take(struct talk *ch, const ProtobufCMessageDescriptor *type, size_t max,
+              ProtobufCMessage **out);
+int talk_send(struct talk *ch, const ProtobufCMessage *m);
+int talk_flush(struct talk *ch); /* as far as the socket takes it */
+
+static inline size_t talk_unsent(const struct talk *ch)
+{
+    return ch->out.len - ch->sent;
+}
+
+#endif

@@ -1,0 +1,165 @@
+/* What a member tells a roll call of its visitors: their reports, and when each line was last used.
+ * The latter outlasts a restart in DIR/parts-seen. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replica/member.h"
+#include "replica/parts/server.h"
+#include "store/base/clock.h"
+
+#define SEEN_FILE "parts-seen"
+
+enum { SEEN_BYTES_MAX = 16 << 20, KEPT_S = 400 * 86400 };
+
+struct use {
+    UT_hash_handle hh;
+    char name[PART_NAME_MAX + 1];
+    int64_t time_s;
+    unsigned n_visitors; /* counted for each roll call */
+};
+
+/* ---- Uses. All is under the lock. ---- */
+
+/* NULL: there is no memory. */
+static struct use *use_of(struct parts *p, const char *name)
+{
+    struct use *u;
+
+    HASH_FIND_STR(p->uses, name, u);
+    if (u || !(u = calloc(1, sizeof *u)))
+        return u;
+    snprintf(u->name, sizeof u->name, "%s", name);
+    HASH_ADD_STR(p->uses, name, u);
+    if (u->hh.tbl)
+        return u;
+    free(u);
+    return NULL;
+}
+
+/* Without the file it is only not known when the lines were used. */
+static void load(struct parts *p)
+{
+    const int64_t oldest_s = clock_realtime_ns() / 1000000000 - KEPT_S;
+    struct buf text = {0};
+    char *rest = NULL;
+
+    if (!p->has_uses && !dir_read_file(p->r->dir.path, SEEN_FILE, SEEN_BYTES_MAX, &text) &&
+        *buf_cstr(&text))
+        rest = (char *)text.data;
+    p->has_uses = true;
+    for (char *line; (line = strsep(&rest, "\n"));) {
+        const char *name = strsep(&line, " ");
+        const int64_t time_s = line ? strtoll(line, NULL, 10) : 0;
+        struct use *u = time_s > oldest_s && part_name_ok(name) ? use_of(p, name) : NULL;
+
+        if (u)
+            u->time_s = time_s;
+    }
+    buf_fini(&text);
+}
+
+void tell_used(struct parts *p, const char *name)
+{
+    struct use *u;
+
+    load(p);
+    u = use_of(p, name);
+    if (u)
+        u->time_s = clock_realtime_ns() / 1000000000;
+    p->has_new_uses = true;
+}
+
+static void count_visitors(struct parts *p)
+{
+    const int64_t now_s = clock_realtime_ns() / 1000000000;
+
+    load(p);
+    for (struct use *u = p->uses; u; u = u->hh.next)
+        u->n_visitors = 0;
+    for (const struct visitor *v = p->visitors; v; v = v->next) {
+        struct use *u = v->grant ? use_of(p, v->grant->name) : NULL;
+
+        if (!u)
+            continue;
+        u->n_visitors++;
+        u->time_s = now_s;
+        p->has_new_uses = true;
+    }
+}
+
+void tell_save(struct parts *p)
+{
+    struct buf text = {0}, why = {0};
+    int err = 0;
+
+    pthread_mutex_lock(&p->lock);
+    count_visitors(p);
+    for (const struct use *u = p->uses; !err && u && p->has_new_uses; u = u->hh.next)
+        err = buf_printf(&text, "%s %" PRId64 "\n", u->name, u->time_s);
+    p->has_new_uses = false;
+    pthread_mutex_unlock(&p->lock);
+    if (!err && text.len && dir_write_file(p->r->dir.path, SEEN_FILE, text.data, text.len, &why))
+        parts_complain(p, "%s", buf_cstr(&why));
+    buf_fini(&why);
+    buf_fini(&text);
+}
+
+void tell_fini(struct parts *p)
+{
+    struct use *u = p->uses;
+
+    HASH_CLEAR(hh, p->uses);
+    for (struct use *next; u; u = next) {
+        next = u->hh.next;
+        free(u);
+    }
+}
+
+/* ---- Reports ---- */
+
+/* Appends a tab and a field. A path is escaped here; the follower has escaped its own texts. */
+static int append_field(struct buf *out, const char *text, bool is_escaped)
+{
+    int err = buf_append(out, "\t", 1);
+
+    for (const unsigned char *p = (const unsigned char *)text; !err && *p; p++)
+        err = *p < ' ' || *p == 0x7F || (*p == '%' && !is_escaped) ? buf_printf(out, "%%%02X", *p)
+                                                                   : buf_append(out, p, 1);
+    return err;
+}
+
+/* A follower that has the last change of a view knows the view up to the newest revision. */
+static int append_report(const struct parts *p, const struct visitor *v, const struct view *view,
+                         struct buf *out)
+{
+    const Qfp__Report *r = v->report->report;
+    const int64_t seen = r->seen >= view->changed_rev && r->seen < p->rev ? p->rev : r->seen;
+
+    return buf_printf(out, "0\t%s\t0\t%" PRId64, v->grant->name,
+                      (clock_boottime_ns() - v->heard_ns) / 1000000000) ||
+                   append_field(out, r->name, true) || append_field(out, r->state, true) ||
+                   append_field(out, view->path, false) ||
+                   buf_printf(out, "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64,
+                              r->runs, r->newest, seen, r->delay_s, r->due_in_s) ||
+                   append_field(out, r->why, true) || buf_append(out, "\n", 1)
+               ? QE_NOMEM
+               : 0;
+}
+
+int parts_tell(struct replica *r, struct buf *out)
+{
+    struct parts *p = r->parts;
+    int err = 0;
+
+    pthread_mutex_lock(&p->lock);
+    count_visitors(p);
+    for (const struct use *u = p->uses; !err && u; u = u->hh.next)
+        err = buf_printf(out, "%s %" PRId64 " %u\n", u->name, u->time_s, u->n_visitors);
+    for (const struct visitor *v = p->visitors; v; v = v->next)
+        for (size_t i = 0; !err && v->grant && v->report && i < v->n_views; i++)
+            err = append_report(p, v, v->views[i], out);
+    pthread_mutex_unlock(&p->lock);
+    return err;
+}

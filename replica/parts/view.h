@@ -1,0 +1,83 @@
+/* A view is the listing of one path, shared by all its followers. An event of the store wakes the
+ * views that it may concern, and these are walked again. They belong to the thread of parts. */
+#ifndef QFS_REPLICA_PARTS_VIEW_H
+#define QFS_REPLICA_PARTS_VIEW_H
+
+#include <uthash.h>
+
+#include "replica/parts/listing.h"
+#include "store/store.h"
+
+enum {
+    VIEW_REMOVED_MAX = 1000,
+    VIEW_INLINE_MAX = 4096,        /* of a file that comes with its entry */
+    VIEW_INLINE_BYTES = 64 << 10,  /* of all such files in one change */
+    VIEW_BYTES_MAX = 32 << 20,     /* of the paths and links of one view */
+    VIEWS_NAMES_MAX = 2 * 1000000, /* of all views */
+};
+
+struct view {
+    UT_hash_handle hh;
+    unsigned n_users;
+    struct part_listing listing;
+    size_t bytes;
+
+    int64_t changed_rev; /* at which something last differed; written under the lock of parts */
+    int64_t before_rev;  /* at which something differed before that */
+    size_t *changed;     /* owned; the indexes of the entries that differed at changed_rev */
+    size_t n_changed;
+    struct view_removed {
+        char *path; /* owned */
+        int64_t rev;
+    } * removed; /* owned; oldest first */
+    size_t n_removed;
+    int64_t whole_rev; /* a follower that is further behind needs all again */
+    int64_t last_rev;  /* of the last event in it, whether or not anything differed */
+    bool is_hurried;   /* that revision was published with --now */
+    bool is_removal;   /* it was a plain removal, and nothing else differed */
+
+    bool is_woken;
+    bool woke_by_removal;
+    int err; /* of the last walk: it is of no use any more. QE_2BIG: it is too large */
+    struct view_bell *bells; /* owned */
+    size_t n_bells;
+    char path[];
+};
+
+struct views {
+    struct store_reader *reader;
+    struct view *all;
+    struct view_rope *ropes;
+    size_t n_names;
+};
+
+/* The view of a path, which is walked at `rev` if it is new. */
+int views_use(struct views *vs, const char *path, int64_t rev, struct view **out);
+void views_leave(struct views *vs, struct view *v);
+void views_wake(struct views *vs, const struct store_event *e); /* NULL: all of them */
+/* Walks a view that is woken. `differs`: its followers have to be told. QE_STALE: `rev` is
+ * compacted, and it stays woken. */
+int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs);
+
+/* Goes name by name from the root, and follows no link. `steps` (may be NULL) gets a number for
+ * each step that was tried. */
+int view_find(struct store_reader *reader, int64_t rev, const char *path, struct buf *steps,
+              struct store_attr *out);
+
+/* ---- scan.c ---- */
+
+struct scan {
+    struct store_reader *reader;
+    int64_t rev;
+    const struct part_listing *old; /* its hashes spare the reading of contents */
+    struct part_listing listing;
+    struct buf keys; /* numbers of 64 bits, for the steps to the path and each directory in it */
+    size_t bytes, inline_bytes;
+    int64_t last_rev;
+    struct buf path, content;
+};
+
+int scan(struct scan *s, const char *path); /* a path that is missing has no entries */
+void scan_fini(struct scan *s);
+
+#endif

@@ -1,0 +1,123 @@
+#!/usr/bin/env bats
+# A machine gets only its part of the tree: invite --name, follow --line and announce --line.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load parts
+
+setup_file() { cluster_file 2 && allow_readers && allow_log 'parts: |control: |2 voters'; }
+teardown_file() { readers_end && cluster_file_end; }
+setup() { enter_parts_test; }
+teardown() { leave_parts_test; }
+
+@test "a follower has its part and no more, until its line is widened, narrowed and revoked" {
+    local file=$M1/.quorum-parts/$T
+    head -c 700000 /dev/urandom >"$M1/$T/nginx/large" && ln -s conf "$M1/$T/nginx/link"
+    mkdir "$M1/$T/hosts/$T" && echo mine >"$M1/$T/hosts/$T/key" && chmod 600 "$M1/$T/hosts/$T/key"
+    invite --only "$T/nginx" --only "/$T/hosts/%h/"
+    same file "$(tail -n +2 "$file" | xargs) $(stat -c %a "$file" "${file%/*}" | xargs)" \
+        "read $T/nginx read $T/hosts/$T 600 700"
+    { printf '\xef\xbb\xbf# for qfp1\r\n\r\n' && fold -w 40 line | sed 's/.*/  & \r/'; } >saved
+    start_stranger follow "$T" live --line saved --check '! grep typo nginx/conf'
+    has nginx/conf 1
+    same names "$(names)" "hosts hosts/$T hosts/$T/key nginx nginx/conf nginx/large nginx/link"
+    cmp "$M1/$T/nginx/large" live/nginx/large
+    same modes "$(stat -Lc %a live/hosts "live/hosts/$T/key" | xargs)" '755 600'
+    mv "$M1/$T/nginx/large" "$M1/$T/db" && echo 2 >"$M1/$T/nginx/conf"
+    has nginx/conf 2
+    echo "read $T/db/password" >>"$file"
+    has db/password hunter2
+    sed -i '/hosts/d' "$file"
+    becomes names 'db db/password nginx nginx/conf nginx/link' names
+    rm "$file" && echo 3 >"$M1/$T/nginx/conf"
+    wait_until 60 grep 'the members do not know this line' out
+    holds live/nginx/conf '2\n'
+    ends_with 3 'it was revoked, or has ended' stranger follow . other --line line --once
+    ! grep -F "$(head -c 30 line | tail -c 24)" out "$M1.log" "$M2.log" || false
+}
+
+@test "rollout, --wait, --undo and --now count followers with a line" {
+    invite --only "$T/nginx" --only "$T/hosts"
+    quorumfs invite "$M1" --name "$T-away" --only "$T/nginx" >/dev/null
+    start_stranger follow "$T" live --line line --check '! grep typo nginx/conf'
+    start_stranger follow "$T/nginx" late --line line --delay 1h
+    rollout_says '2 run it (1 machine is away)'
+    mkdir src && echo 2 >src/conf
+    quorumfs publish src "$M1/$T/nginx" --wait | grep '1 runs it, 1 is due in 60 min'
+    setfattr -n user.x -v 1 src/conf
+    quorumfs publish src "$M1/$T/nginx" --wait --timeout 30s # nothing of that is sent
+    echo typo >src/conf
+    fails_with "1 refused (1 machine is away). $T: the check failed" \
+        quorumfs publish src "$M1/$T/nginx" --wait --undo
+    echo 3 >src/conf
+    quorumfs publish src "$M1/$T/nginx" --wait --now | grep '2 run it'
+    same copies "$(cat live/nginx/conf late/conf | xargs)" '3 3'
+    quorumfs status "$M2" --parts | tee said | grep -E "^  $T +ok +2 +now +read $T/nginx, read"
+    grep -E "^  $T-away +ok +0 +never" said
+}
+
+@test "announce keeps a file while its command runs, and only where its line may write" {
+    invite --write "$T/services/%h"
+    start_stranger announce "$T/services/$T" 10.0.0.7:80 --line line -- tail -f /dev/null
+    wait_until 60 file_is 2 "$T/services/$T" 10.0.0.7:80
+    same file "$(stat -c '%a %u' "$M1/$T/services/$T")" '644 0'
+    quorumfs log "$M1/$T/services" | grep -w "$T" | grep announce
+    kill "$job"
+    wait_until 60 test ! -e "$M1/$T/services/$T"
+    ends_with 1 "\"$T/db/password\" is not in the part of $T" \
+        stranger announce "$T/db/password" x --line line -- true
+    ends_with 1 'is not in the part' stranger follow "$T/services" live --line line --once
+}
+
+@test "a member answers alike for what is outside and what is not there" {
+    mkdir "$M1/$T"/{nginx2,hosts/web70,services} && touch "$M1/$T"/{nginx2,hosts/web70}/f
+    ln -s ../db "$M1/$T/nginx/link" && ln -s ../db "$M1/$T/services/web7"
+    invite --only "$T/nginx" --only "$T/hosts/web7" --write "$T/services/web7"
+    quorumfs invite "$M1" --name "$T-other" --only "$T/db" >/dev/null
+    cp -p "$M1/.quorum-parts/$T"{,.bak}
+    within 120 python3 -B "$BATS_TEST_DIRNAME/guards.py" line "$T" 3>&-
+    holds "$M1/$T/db/password" 'hunter2\n'
+}
+
+@test "bad input is refused by name, and no rollback of the root brings a revoked line back" {
+    local before
+    ends_with 2 'a part needs --name' quorumfs invite "$M1" --only x
+    ends_with 2 '--reader is for machines that join' invite --only x --reader
+    ends_with 2 'it is the root' invite --only /
+    ends_with 2 'it has ".." in it' invite --only a/../b
+    ends_with 2 'it begins with a dot' invite --only .quorum-parts
+    ends_with 0 "there is no \"$T/none\" in the tree yet" invite --only "$T/none" --only "$T/nginx"
+    ends_with 1 'already' quorumfs invite "$M1" --name "$T" --only x
+    head -c 90 line >short
+    ends_with 2 'copy all of the line' stranger follow . live --line short --once
+    ends_with 2 'nobody sees the secret' stranger follow . live --line "$(cat line)" --once
+    ends_with 2 'so --once cannot have it' stranger follow . live --line line --once --delay 1m
+    before=$(cat "$M1/.quorum/revision")
+    echo 'reed x' >>"$M1/.quorum-parts/$T"
+    ends_with 3 'do not know this line' stranger follow . live --line line --once
+    quorumfs status "$M1" --parts | grep -E "^  $T +void .* its line 4 is wrong"
+    rm "$M1/.quorum-parts/$T"
+    quorumfs rollback "$M1/." "$before"
+    [ ! -e "$M1/.quorum-parts/$T" ]
+}
+
+@test "a reader with --write changes only its paths, and no reader changes the lines" {
+    local own=$QFS_ROOT/mr1/$T
+    invite --only "$T/db"
+    reader_join r1 "$(reader_line --write "$T/nginx" --write .quorum/locks/deploy)" >/dev/null
+    reader_join r2 "$(reader_line)" >/dev/null
+    readers_start r1 r2
+    same kind "$(said_by r1 invited_as)" reader,leaf,confined
+    write_on r1 "$T/nginx/new" 2 && flock "$own/nginx/conf" true
+    quorumfs lock deploy --mount "$QFS_ROOT/mr1" -- true
+    fails_with 'Read-only' bash -c "exec >'$own/db/password'"
+    fails_with 'Read-only' bash -c "exec >'$own/nginx2'"
+    fails_with 'Read-only' mv "$own/db/password" "$own/nginx"
+    fails_with 'Read-only' quorumfs lock other --mount "$QFS_ROOT/mr1" -- true
+    fails_with 'Read-only' bash -c "echo 'read x' >>'$QFS_ROOT/mr2/.quorum-parts/$T'"
+    fails_with 'Read-only' mv "$QFS_ROOT/mr2/.quorum-parts" "$QFS_ROOT/mr2/x"
+    write_on r2 "$T/db/password" other
+    ends_with 2 'it has no %h' reader_line --write 'hosts/%h'
+}

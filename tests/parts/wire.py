@@ -1,0 +1,107 @@
+"""A client of the protocol of parts that shares no code with the product. It can say anything."""
+
+import base64
+import hashlib
+import socket
+import ssl
+import struct
+import subprocess
+import tempfile
+from pathlib import Path
+
+Fields = list[tuple[int, int | bytes]]
+HELLO, ASK, REPORT, GET, PUT = range(1, 6)
+WELCOME, REFUSAL, LISTING, SAME, CONTENTS, DONE = range(1, 7)
+KEY_HEAD = bytes.fromhex("302e020100300506032b657004220420")  # of an Ed25519 key in PKCS#8
+
+
+def varint(n: int) -> bytes:
+    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
+
+
+def pack(fields: Fields) -> bytes:
+    return b"".join(
+        varint(n << 3) + varint(v)
+        if isinstance(v, int)
+        else varint(n << 3 | 2) + varint(len(v)) + v
+        for n, v in fields
+    )
+
+
+def take_varint(data: bytes, at: int) -> tuple[int, int]:
+    n = shift = 0
+    while data[at] > 127:
+        n, shift, at = n | (data[at] & 127) << shift, shift + 7, at + 1
+    return n | data[at] << shift, at + 1
+
+
+def unpack(data: bytes) -> Fields:
+    fields: Fields = []
+    at = 0
+    while at < len(data):
+        tag, at = take_varint(data, at)
+        n, at = (8, at) if tag & 7 == 1 else take_varint(data, at)
+        fields.append((tag >> 3, data[at : at + n] if tag & 7 else n))
+        at += n if tag & 7 else 0
+    return fields
+
+
+def texts(fields: Fields, number: int) -> list[bytes]:
+    return [v for n, v in fields if n == number and isinstance(v, bytes)]
+
+
+class Line:
+    def __init__(self, text: str) -> None:
+        digits = text.strip().removeprefix("qfp1").upper()
+        data = base64.b32decode(digits + "=" * (-len(digits) % 8))
+        self.name = data[17 : 17 + data[16]]
+        at = 17 + data[16] + 20 + 36
+        self.address = data[at + 2 : at + 2 + data[at]].decode()  # of the first member
+        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE
+        seed = hashlib.sha256(b"quorumfs invitation" + data[:16]).digest()
+        with tempfile.TemporaryDirectory() as scratch:
+            key, certificate = Path(scratch, "key"), Path(scratch, "certificate")
+            label = b" PRIVATE KEY-----\n"
+            key.write_bytes(
+                b"-----BEGIN" + label + base64.encodebytes(KEY_HEAD + seed) + b"-----END" + label
+            )
+            subprocess.run(
+                f"openssl req -x509 -subj /CN=x -key {key} -out {certificate}".split(), check=True
+            )
+            self.context.load_cert_chain(certificate, key)
+
+
+class Connection:
+    def __init__(self, line: Line, address: str = "") -> None:
+        host, port = (address or line.address).rsplit(":", 1)
+        plain = socket.create_connection((host, int(port)), timeout=120)
+        plain.send(b"P")
+        self.line, self.socket = line, line.context.wrap_socket(plain)
+        self.file = self.socket.makefile("rb")
+
+    def call(self, kind: int, fields: Fields) -> tuple[int, Fields]:
+        """The kind 0: the member has closed the connection."""
+        message = pack([(kind, pack(fields))])
+        try:
+            self.socket.sendall(struct.pack("<I", len(message)) + message)
+            head = self.file.read(4)
+        except (ConnectionError, ssl.SSLError):
+            head = b""
+        if not head:
+            return 0, []
+        [(answer, body)] = unpack(self.file.read(struct.unpack("<I", head)[0]))
+        assert isinstance(body, bytes)
+        return answer, unpack(body)
+
+    def hello(self, path: bytes = b"", name: bytes = b"") -> tuple[int, Fields]:
+        return self.call(HELLO, [(1, 1), (2, name or self.line.name), (3, 1), (4, path)])
+
+    def ask(self, wait_ms: int = 0) -> tuple[int, Fields]:
+        return self.call(ASK, [(1, wait_ms)])
+
+    def get(self, path: bytes) -> tuple[int, Fields]:
+        return self.call(GET, [(1, path)])
+
+    def put(self, path: bytes) -> tuple[int, Fields]:
+        return self.call(PUT, [(1, path), (2, b"v"), (3, 30000), (4, bytes(32)), (5, 1)])
