@@ -64,6 +64,7 @@ add_library(qfs_fs STATIC
     cmd/migrate/follow.c
     cmd/migrate/image.c
     cmd/migrate/keys.c
+    cmd/migrate/leased.c
     cmd/migrate/leases.c
     cmd/migrate/migrate.c
     cmd/migrate/remote.c

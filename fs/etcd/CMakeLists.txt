@@ -72,6 +72,7 @@ target_sources(qfs_fs PRIVATE
     wire/limits.c
     wire/listen.c
     wire/route.c
+    wire/revoked.c
     wire/tls.c
     wire/unpack.c
     wire/wire.c)

@@ -184,6 +184,10 @@ int door_make(const struct fs_options *opt, struct door **out, struct buf *why)
     int err;
 
     *out = NULL;
+    if (!opts_has_door(opt) && opt->etcd_metrics && *opt->etcd_metrics) {
+        buf_printf(why, "etcd-metrics needs the setting etcd beside it");
+        return QE_INVAL;
+    }
     if (!opts_has_door(opt))
         return 0;
     life = calloc(1, sizeof *life);

@@ -44,6 +44,8 @@ teardown() { leave_test; }
     fails_with "permission denied" as_user 1234 ctl put /a b
     has "$(as_user 1234 post kv/put '{"key":"L2E="}')" "permission denied"
     same "denied puts" "$(series "$denied")" 2
+    same "calls that are open" "$(get /metrics | awk '/^grpc_server_started.*"Put"/ { n += $2 } /^grpc_server_handled.*"Put"/ { n -= $2 } END { print n }')" 0
+    (($(series etcd_network_client_grpc_received_bytes_total) > 0))
     same "the revision" "$(series quorumfs_revision)" "$(rev)"
     same "health" "$(series quorumfs_healthy)" 1
     same "a leader" "$(series etcd_server_has_leader)" 1

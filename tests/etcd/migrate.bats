@@ -19,7 +19,7 @@ teardown_file() { nothing_left; }
 setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
     DIR=$S/data ETCD=127.0.0.1:$(door_port) OLD=127.0.0.1:$(door_port)
-    NEW=http://$ETCD OLD_OPTIONS=() MOVER=''
+    NEW=http://$ETCD OLD_OPTIONS=() MOVER='' PROXY=''
     mkdir "$S"
     "$QUORUMFS" init "$DIR" --bump-revision 100000 --max-txn-ops 100
     serve_start
@@ -27,6 +27,7 @@ setup() {
 
 teardown() {
     [ -z "$MOVER" ] || kill -9 "$MOVER" || true
+    [ -z "$PROXY" ] || kill -9 "$PROXY" || true
     etcd_end
     serve_stop && log_check
 }
@@ -140,6 +141,60 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     read -r ttl left < <(time_of "$first" --user root:top)
     ((ttl == 3000 && left > 2500 && left <= 3000)) || fail "TTL $ttl, $left left"
     has "$(migrate "$S/etcd/member/snap/db" "$NEW" --replace --to-user root <<<$'top\r')" '502 keys'
+}
+
+@test "a lock that changed hands between two moves has its new holder" {
+    local ann bob
+    old_start http
+    ann=$(grant 3000) bob=$(grant 3000)
+    old put /l/ann '' --lease "$ann" && old put /l/bob '' --lease "$bob" && old put /l/cid '' --lease "$bob"
+    migrate "$OLD" "$NEW" --once
+    old del /l/ann && old put /l/ann '' --lease "$ann" && old put /l/dan '' --lease "$bob"
+    migrate "$OLD" "$NEW" --once --replace
+    same "the queue" "$(ctl get --prefix /l/ --sort-by CREATE --keys-only | xargs)" '/l/bob /l/cid /l/ann /l/dan'
+}
+
+@test "a permission without a key is left behind, and said to be" {
+    old_start http
+    old put /secret v
+    old user add root:top && old user grant-role root root
+    old role add r && old user add eve:pw && old user grant-role eve r
+    has "$(ETCD=$OLD post auth/role/grant '{"name":"r","perm":{"permType":"READWRITE","range_end":"AA=="}}')" header
+    old auth enable
+    fails_with 'permission denied' old --user eve:pw get /secret
+    has "$(migrate "$OLD" "$NEW" --user root:top --once 2>&1)" '1 of the permissions of the role "r"'
+    fails_with 'permission denied' ctl --user eve:pw get /secret
+}
+
+@test "the move fails if the old revisions overtake the bump" {
+    serve_stop
+    rm -r "$DIR" && "$QUORUMFS" init "$DIR" --bump-revision 5
+    serve_start
+    old_start http
+    follow "$OLD" "$NEW"
+    for _ in {1..12}; do ETCD=$OLD post kv/put '{"key":"aw=="}' >/dev/null; done
+    kill -TERM "$MOVER"
+    if wait "$MOVER"; then fail "the move has succeeded"; fi
+    has "$(cat "$S/out")" 'no longer begins above it'
+}
+
+# bats test_tags=long
+@test "large values behind small ones are moved, and through etcd's proxy" {
+    local proxy
+    old_start http
+    put_many /a/ 200
+    for n in {1..80}; do head -c 1000000 /dev/zero | old put "/b/$n" >/dev/null; done
+    proxy=127.0.0.1:$(door_port)
+    etcd grpc-proxy start --endpoints "$OLD" --listen-addr "$proxy" --data-dir "$S/proxy" 2>"$S/proxy.log" 3>&- &
+    PROXY=$!
+    ETCD=$proxy wait_until 20 ctl get ready
+    migrate "$OLD" "$NEW" --once
+    old del --prefix /b/
+    follow "http://$proxy" "$NEW" --replace
+    old put /late v
+    becomes "a later change" v ctl get /late --print-value-only
+    follow_end
+    same keys "$(keys_of ctl)" "$(keys_of old)"
 }
 
 @test "a cluster with keys is taken only with --replace, which deletes what the etcd lacks" {

@@ -195,6 +195,38 @@ attach() {
     [ -n "$(token_of ann next)" ]
 }
 
+@test "no part of a password stands for the whole" {
+    local long
+    enable 'read /app'
+    long=$(printf 'x%.0s' {1..72})
+    has "$(as "$ROOT" auth/user/changepw '"name":"ann","password":"a\u0000b"')" 'cannot contain a NUL'
+    has "$(as "$ROOT" auth/user/changepw "\"name\":\"ann\",\"password\":\"${long}y\"")" 'at most 72 bytes'
+    same "a login with more behind a NUL" "$(token_of ann 'pw\u0000x')$(token_of 'ann\u0000x' pw)" ""
+    allowed kv/range "$(key /app)"
+    by_root auth/user/changepw "\"name\":\"ann\",\"password\":\"$long\""
+    [ -n "$(token_of ann "$long")" ]
+}
+
+@test "disabling authentication ends all tokens" {
+    enable 'read /app'
+    allowed kv/range "$(key /app)"
+    by_root auth/disable
+    has "$(post auth/enable '{}')" '{"header"'
+    has "$(as "$ANN" kv/range "$(key /app)")" 'invalid auth token'
+    has "$(as "$ROOT" auth/user/list)" 'invalid auth token'
+    ANN=$(token_of ann pw)
+    allowed kv/range "$(key /app)"
+}
+
+@test "a user without the role root gets neither AuthStatus nor a range that runs backwards" {
+    enable 'read /a /z'
+    allowed kv/range "$(key /c /d)"
+    denied kv/range "$(key /d /c)"
+    denied auth/status
+    by_root auth/status
+    by_root kv/range "$(key /d /c)"
+}
+
 @test "enabling authentication ends the streams of clients without a name" {
     local watcher
     post watch "{\"create_request\":{$(key /app)}}" -N >"$S/said" &

@@ -54,6 +54,18 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     expect_log 'not mapped into the user namespace'
 }
 
+@test "a port for metrics has the pages and no keys, also beyond loopback" {
+    local pages
+    pages=127.0.0.1:$(door_port)
+    serve_start --etcd-user root --etcd-metrics "http://0.0.0.0:${pages#*:}"
+    ctl put /k v
+    same "health" "$(ETCD=$pages series quorumfs_healthy)" 1
+    has "$(ETCD=$pages get /readyz)" ok
+    has "$(ETCD=$pages post kv/range '{"key":"L2s="}' -w '%{http_code}')" 'only metrics and probes"}404'
+    ETCD=$pages fails_with 'only metrics and probes' ctl get /k
+    fails_with 'etcd-metrics needs' quorumfs mount "$S/other" "$MNT" --etcd-metrics "http://$pages"
+}
+
 @test "a bad setting is refused before a cluster is made" {
     refused 'bad value "127.0.0.1:2379" for etcd' --etcd 127.0.0.1:2379
     refused 'bad value "http://localhost:70000"' --etcd http://localhost:70000
@@ -63,6 +75,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     refused 'etcd-cert is not set' --etcd "https://$ETCD"
     refused "etcd-cert, etcd-key or etcd-ca: cannot read \"$S/none\": No such file" --etcd "https://$ETCD" \
         --etcd-cert "$S/none"
+    refused 'etcd-crl would refuse nobody' --etcd "http://$ETCD" --etcd-crl "$S/none"
     refused 'no such user' --etcd "http://$ETCD" --etcd-user no-such-user
     fails_with 'would be hidden by the mount' quorumfs mount "$DIR" "$MNT" --etcd "unix:$MNT/socket"
 }

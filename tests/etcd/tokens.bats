@@ -48,10 +48,11 @@ takers() {
 
 # claim END: what a copy of the tree is enough for: a token of root without its signature.
 claim() {
-    local cluster
+    local cluster since
     cluster=$(post maintenance/status '' | cut -d'"' -f6)
     printf '726f6f74.%s.' "$1"
-    printf '726f6f74 %s %x 1 0 0' "$1" "$cluster" | openssl sha256 -r -hmac "$HASH" | cut -d' ' -f1
+    since=$(getfattr --absolute-names --only-values -n user.quorum.create_revision "$QFS_ROOT/m1/.etcd-auth")
+    printf '726f6f74 %s %x 1 0 0 since %s' "$1" "$cluster" "$since" | openssl sha256 -r -hmac "$HASH" | cut -d' ' -f1
 }
 
 # signed CLAIM ID MACHINE: with the key of that machine.

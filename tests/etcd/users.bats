@@ -7,6 +7,16 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/door
 
+# revoke [FILE...]: $PKI/crl lists these certificates, and no others.
+revoke() {
+    local name ca=(openssl ca -config "$PKI/ca.conf" -cert "$PKI/ca.pem" -keyfile "$PKI/ca.key" -md sha256)
+    printf '[ca]\ndefault_ca = own\n[own]\ndatabase = %s\n' "$PKI/index" >"$PKI/ca.conf"
+    : >"$PKI/index"
+    for name; do "${ca[@]}" -revoke "$PKI/$name.pem" 2>/dev/null; done
+    "${ca[@]}" -gencrl -crldays 1 2>/dev/null | openssl crl -outform "${FORM:-PEM}" >"$PKI/crl.new"
+    mv "$PKI/crl.new" "$PKI/crl"
+}
+
 setup_file() {
     root_file
     export PKI=$QFS_ROOT/pki ETCD TLS HASH USERS=$MNT/.etcd-users
@@ -18,8 +28,10 @@ setup_file() {
     certificate admin system:admin ca
     certificate ann ann ca
     certificate stranger system:admin
+    revoke
     export QUORUMFS_ETCD="http://$ETCD,https://$TLS,unix:$QFS_ROOT/socket"
-    daemon_start --etcd-ca "$PKI/ca.pem" --etcd-cert "$PKI/door.pem" --etcd-key "$PKI/door.key"
+    daemon_start --etcd-ca "$PKI/ca.pem" --etcd-cert "$PKI/door.pem" --etcd-key "$PKI/door.key" \
+        --etcd-crl "$PKI/crl"
     allow_log 'etcd: (refused|\.etcd-users)'
 }
 teardown_file() { unmount_file; }
@@ -156,6 +168,25 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
     ETCD=https://$TLS ctl --cacert "$PKI/ca.pem" --cert "$PKI/admin.pem" --key "$PKI/admin.key" \
         snapshot save "$S/copy"
     "$QUORUMFS" init "$S/restored" --from "$S/copy"
+}
+
+gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
+
+@test "a revoked certificate is refused, and a new one of the same name is not" {
+    certificate ann2 ann ca
+    same "at first" "$(gets_in ann)" yes
+    revoke ann
+    becomes "the revoked one" no gets_in ann
+    expect_log 'TLS: certificate revoked'
+    same "the new one" "$(gets_in ann2)" yes
+    FORM=DER revoke ann2
+    becomes "with a list in DER" no gets_in ann2
+    allow_log 'keeps the old certificates'
+    echo nonsense >"$PKI/crl"
+    wait_until 20 health_has 'has no revocation list'
+    same "while the file is damaged" "$(gets_in ann2)" no
+    revoke
+    becomes "with an empty list" yes gets_in ann2
 }
 
 subject() { showing admin --verbose | sed -n 's/^\* *subject: //p'; }

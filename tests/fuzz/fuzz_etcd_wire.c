@@ -194,7 +194,7 @@ static bool is_seed(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct rpc_method *const tables[] = {methods, NULL};
-    const struct fs_options opt = {.etcd = "", .etcd_user = ""};
+    const struct fs_options opt = {.etcd = "", .etcd_metrics = "", .etcd_crl = "", .etcd_user = ""};
     const size_t piece = size ? data[0] + 1U : 1;
     struct door door = {.opt = &opt};
     int ends[2];
@@ -204,7 +204,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     invariant(!door_loop_open(&door.loop) && !who_open(&door, NULL) && !wire_make(&door, NULL) &&
               !wire_add_methods(door.wire, tables));
     invariant(!socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends));
-    conn_accept(door.wire, ends[0], false);
+    conn_accept(door.wire, ends[0], false, false);
     for (size_t at = 1; at < size; at += piece) {
         (void)send(ends[1], data + at, size - at < piece ? size - at : piece, MSG_NOSIGNAL);
         catch_up();

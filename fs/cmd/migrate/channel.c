@@ -16,7 +16,13 @@
 #include "fs/cmd/client/client.h"
 #include "store/base/hex.h"
 
-enum { STALL_S = 20, PREFIX_SIZE = 5, WINDOW_BYTES = 4 << 20, MESSAGE_MAX = 1 << 30 };
+enum {
+    STALL_S = 20,
+    PREFIX_SIZE = 5,
+    WINDOW_BYTES = 4 << 20,
+    ANSWER_MAX_MIB = 64,
+    EVENTS_MAX_MIB = 1024
+};
 
 struct channel {
     struct url url;
@@ -26,6 +32,8 @@ struct channel {
     bool is_broken;
 
     /* The call. */
+    int32_t stream;
+    bool is_watch;
     struct buf out, in;
     size_t sent, taken;
     bool has_ended;
@@ -186,9 +194,20 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, cons
 
 static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, void *data)
 {
-    (void)session, (void)stream, (void)error;
-    ((struct channel *)data)->has_ended = true;
+    struct channel *ch = data;
+
+    (void)session, (void)error;
+    ch->has_ended |= stream == ch->stream;
     return 0;
+}
+
+/* The server may end a call whose other half is still open. */
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data)
+{
+    const bool ends =
+        frame->hd.type == NGHTTP2_HEADERS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+
+    return ends ? on_close(session, frame->hd.stream_id, 0, data) : 0;
 }
 
 static ssize_t read_request(nghttp2_session *session, int32_t stream, uint8_t *to, size_t max,
@@ -197,10 +216,12 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream, uint8_t *t
     struct channel *ch = data;
     const size_t n = ch->out.len - ch->sent < max ? ch->out.len - ch->sent : max;
 
-    (void)session, (void)stream, (void)source;
+    (void)session, (void)source;
+    if (!n || stream != ch->stream)
+        return NGHTTP2_ERR_DEFERRED;
     memcpy(to, ch->out.data + ch->sent, n);
     ch->sent += n;
-    if (ch->sent == ch->out.len)
+    if (ch->sent == ch->out.len && !ch->is_watch) /* etcd's proxy would end the watch */
         *flags |= NGHTTP2_DATA_FLAG_EOF;
     return (ssize_t)n;
 }
@@ -214,6 +235,7 @@ static void begin_session(struct channel *ch)
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     if (nghttp2_session_client_new(&ch->session, callbacks, ch) ||
         nghttp2_submit_settings(ch->session, 0, &window, 1) ||
         nghttp2_session_set_local_window_size(ch->session, 0, 0, WINDOW_BYTES))
@@ -274,13 +296,15 @@ void channel_call(struct channel *ch, const char *path, const char *token,
 
     ch->outcome = (struct outcome){RPC_UNAVAILABLE, "the call was cut off"};
     ch->has_ended = ch->is_broken;
+    ch->is_watch = request->descriptor == &etcdserverpb__watch_request__descriptor;
     ch->sent = ch->taken = ch->in.len = ch->out.len = 0;
     client_memory(buf_resize(&ch->out, PREFIX_SIZE + len) ? NULL : ch);
     memcpy(ch->out.data + 1, &prefix, sizeof prefix);
     protobuf_c_message_pack(request, ch->out.data + PREFIX_SIZE);
-    if (nghttp2_submit_request(ch->session, NULL, headers,
-                               sizeof headers / sizeof *headers - !*token,
-                               &(nghttp2_data_provider){.read_callback = read_request}, NULL) < 0)
+    ch->stream = nghttp2_submit_request(
+        ch->session, NULL, headers, sizeof headers / sizeof *headers - !*token,
+        &(nghttp2_data_provider){.read_callback = read_request}, NULL);
+    if (ch->stream < 0)
         fail(ch, "it takes no more calls on this connection");
 }
 
@@ -289,25 +313,29 @@ static bool take_message(struct channel *ch, const ProtobufCMessageDescriptor *t
                          ProtobufCMessage **out)
 {
     const size_t left = ch->in.len - ch->taken;
+    const uint32_t max_mib = ch->is_watch ? EVENTS_MAX_MIB : ANSWER_MAX_MIB, max = max_mib << 20;
     uint32_t len = 0;
 
     if (left >= PREFIX_SIZE)
         memcpy(&len, ch->in.data + ch->taken + 1, sizeof len);
     len = ntohl(len);
-    if (len <= MESSAGE_MAX && left < PREFIX_SIZE + (size_t)len) {
+    if (len <= max && left < PREFIX_SIZE + (size_t)len) {
         if (ch->taken)
             memmove(ch->in.data, ch->in.data + ch->taken, left);
         ch->in.len = left;
         ch->taken = 0;
         return false;
     }
-    *out = len > MESSAGE_MAX
+    *out = len > max
                ? NULL
                : protobuf_c_message_unpack(type, NULL, len, ch->in.data + ch->taken + PREFIX_SIZE);
     ch->taken = *out ? ch->taken + PREFIX_SIZE + len : ch->in.len;
     if (*out)
         return true;
-    ch->outcome = (struct outcome){RPC_INTERNAL, "its answer is malformed, or larger than 1 GiB"};
+    ch->outcome = (struct outcome){RPC_INTERNAL, "its answer is malformed"};
+    if (len > max)
+        snprintf(ch->outcome.text, sizeof ch->outcome.text, "its answer is larger than %uM",
+                 max_mib);
     ch->is_broken = ch->has_ended = true;
     return false;
 }

@@ -83,21 +83,25 @@ static int read_users(const struct bolt *bolt, struct image *image)
                                &image->roles);
 }
 
-/* etcd writes the key as the first field. */
+/* etcd writes the key as the first field. A restore with --bump-revision leaves an empty record. */
 static int take_change(void *data, struct store_bytes name, struct store_bytes record)
 {
     const uint8_t *at = record.data;
     struct image *image = data;
     struct wire_field key;
 
-    if (name.len < REVISION_SIZE || !unpack_field(&at, at + record.len, &key) || key.number != 1 ||
+    if (name.len < REVISION_SIZE)
+        return QE_CORRUPT;
+    image->revision = (int64_t)(be64_get(name.data) & INT64_MAX);
+    if (!record.len)
+        return 0;
+    if (!unpack_field(&at, at + record.len, &key) || key.number != 1 ||
         key.type != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
         return QE_CORRUPT;
     client_memory(ARRAY_RESERVE(image->keys, image->cap_keys, image->n_keys + 1) ? NULL : image);
     image->keys[image->n_keys] = (struct image_key){
         {key.data, (size_t)key.value}, record, image->n_keys, name.len > REVISION_SIZE};
     image->n_keys++;
-    image->revision = (int64_t)(be64_get(name.data) & INT64_MAX);
     return 0;
 }
 

@@ -1,6 +1,5 @@
 /* Walks through both sides in the order of their keys, and mends what differs. Each side is read in
- * pages. Only new keys with a lease stay in memory: they are put last, in the order of their
- * creation. */
+ * pages. Only keys with a lease stay in memory: leased.c sees to the order of their creation. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +7,12 @@
 #include "fs/cmd/migrate/migrate_parts.h"
 #include "store/keys.h"
 
-enum { FIRST_PAGE_KEYS = 64, PAGE_KEYS_MAX = 10000, PAGE_BYTES = 8 << 20, GROWTH = 4 };
+enum {
+    SAFE_PAGE_KEYS = 32, /* so many values of etcd's usual limit fit into one answer */
+    PAGE_KEYS_MAX = 10000,
+    PAGE_BYTES = 8 << 20,
+    GROWTH = 4,
+};
 
 static Etcdserverpb__RangeResponse *ask_range(struct remote *side, ProtobufCBinaryData from,
                                               int64_t revision, int64_t limit)
@@ -87,17 +91,29 @@ static int64_t next_limit(const struct key_cursor *cursor)
     return fit < most ? fit : most;
 }
 
+/* The last page does not tell how large the next values are. So a page may prove too long. */
+static Etcdserverpb__RangeResponse *ask_page(struct key_cursor *cursor, ProtobufCBinaryData from)
+{
+    for (;;) {
+        Etcdserverpb__RangeResponse *page =
+            ask_range(cursor->side, from, cursor->revision, cursor->limit);
+
+        if (page || cursor->limit == 1 || !remote_said(cursor->side, "answer is larger than"))
+            return page;
+        cursor->limit = cursor->limit > SAFE_PAGE_KEYS ? SAFE_PAGE_KEYS : cursor->limit / 2;
+    }
+}
+
 static int turn_page(struct key_cursor *cursor)
 {
     struct buf from = {0};
 
-    cursor->limit = cursor->page ? next_limit(cursor) : FIRST_PAGE_KEYS;
+    cursor->limit = cursor->page ? next_limit(cursor) : SAFE_PAGE_KEYS;
     if ((cursor->kv && buf_append(&from, cursor->kv->key.data, cursor->kv->key.len)) ||
         buf_append(&from, "", 1))
         client_memory(NULL);
     remote_free(cursor->page);
-    cursor->page = ask_range(cursor->side, (ProtobufCBinaryData){from.len, from.data},
-                             cursor->revision, cursor->limit);
+    cursor->page = ask_page(cursor, (ProtobufCBinaryData){from.len, from.data});
     cursor->next = 0;
     buf_fini(&from);
     if (cursor->page)
@@ -144,46 +160,14 @@ struct key_walk {
     struct move *move;
     struct key_cursor old, new;
     struct move_batch batch;
-    Etcdserverpb__KeyValue **leased; /* copies of the keys with a lease that the new side lacks */
-    size_t n_leased, cap, n_mended;
+    struct leased_keys leased;
+    size_t n_mended;
 };
 
 static int compare(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
     return store_bytes_compare((struct store_bytes){a.data, a.len},
                                (struct store_bytes){b.data, b.len});
-}
-
-static void put_off(struct key_walk *w, const Etcdserverpb__KeyValue *kv)
-{
-    const size_t len = etcdserverpb__key_value__get_packed_size(kv);
-    uint8_t *packed = client_memory(malloc(len));
-
-    etcdserverpb__key_value__pack(kv, packed);
-    client_memory(ARRAY_RESERVE(w->leased, w->cap, w->n_leased + 1) ? NULL : w);
-    w->leased[w->n_leased++] = client_memory(etcdserverpb__key_value__unpack(NULL, len, packed));
-    free(packed);
-}
-
-static int by_creation(const void *one, const void *other)
-{
-    const Etcdserverpb__KeyValue *const *a = one, *const *b = other;
-
-    return ((*a)->create_revision > (*b)->create_revision) -
-           ((*a)->create_revision < (*b)->create_revision);
-}
-
-static int put_leased(struct key_walk *w, int status)
-{
-    if (w->n_leased)
-        qsort(w->leased, w->n_leased, sizeof *w->leased, by_creation);
-    for (size_t i = 0; i < w->n_leased; i++) {
-        if (!status)
-            status = batch_add(&w->batch, w->leased[i], BATCH_CREATE);
-        remote_free(w->leased[i]);
-    }
-    free(w->leased);
-    return status;
 }
 
 /* Looks at the lowest key of both sides. What it writes lies before the new side's next page. */
@@ -196,11 +180,11 @@ static int mend_one(struct key_walk *w)
 
     w->n_mended += differs;
     w->move->n_keys += order <= 0;
+    if (order <= 0 && old->lease)
+        leased_note(&w->leased, old, order ? 0 : new->create_revision);
     if (order > 0)
         status = batch_add(&w->batch, new, BATCH_DELETE);
-    else if (order < 0 && old->lease)
-        put_off(w, old);
-    else if (differs)
+    else if (differs && !(order && old->lease))
         status = batch_add(&w->batch, old, order ? BATCH_CREATE : BATCH_UPDATE);
     else if (old->lease)
         status = leases_hold(w->move, old->lease);
@@ -226,7 +210,10 @@ int keys_mend(struct move *m, size_t *n_mended)
         status = mend_one(&w);
         progress.done = (int64_t)m->n_keys;
     }
-    status = batch_flush(&w.batch, put_leased(&w, status));
+    if (!status)
+        status = leased_put_in_order(&w.leased, &w.batch, &w.n_mended);
+    status = batch_flush(&w.batch, status);
+    leased_free(&w.leased);
     progress_end(&progress);
     cursor_fini(&w.old);
     cursor_fini(&w.new);

@@ -101,13 +101,28 @@ static int look_at_old(struct move *m)
     return m->is_live ? keys_glance(&m->old, &m->revision, &has_keys) : 0;
 }
 
-static void warn_of_revisions(struct move *m)
+static void warn_of_revisions(const struct move *m)
 {
-    if (m->revision > 1 && !keys_are_compacted(&m->new, m->revision))
-        client_warn("warning: the new cluster does not begin above revision %" PRId64
-                    " of the old one, so a client that resumes a watch misses changes; restart all "
-                    "clients, or make the cluster with init --bump-revision",
-                    m->revision);
+    client_warn("warning: the new cluster does not begin above revision %" PRId64
+                " of the old one, so a client that resumes a watch misses changes; restart all "
+                "clients, or make the cluster with init --bump-revision",
+                m->revision);
+}
+
+/* `first` is the revision of the old side at the start. */
+static int check_revisions(struct move *m, int64_t first)
+{
+    if (m->revision == first || keys_are_compacted(&m->new, m->revision))
+        return 0;
+    if (m->began_above)
+        return client_fail(m->c,
+                           "the old etcd has reached revision %" PRId64 ", and the new cluster no "
+                           "longer begins above it, so a client that resumes a watch would miss "
+                           "changes; make the cluster anew with a larger --bump-revision",
+                           m->revision);
+    if (first == 1) /* else the start has warned */
+        warn_of_revisions(m);
+    return 0;
 }
 
 static int prepare(struct move *m)
@@ -151,7 +166,9 @@ static int check(struct move *m)
     if (has_keys && !replaces)
         return client_fail(m->c, "the new cluster has keys already; with --replace, all keys, "
                                  "leases, users and roles that the old etcd lacks are deleted");
-    warn_of_revisions(m);
+    m->began_above = keys_are_compacted(&m->new, m->revision);
+    if (!m->began_above && m->revision > 1)
+        warn_of_revisions(m);
     return replaces ? leases_note_all(m, &m->new) : users_spare_own(m);
 }
 
@@ -204,6 +221,7 @@ static int follow(struct move *m)
 static int run(struct move *m)
 {
     int status = check(m);
+    const int64_t first = m->revision;
 
     if (!status)
         status = users_copy(m);
@@ -212,6 +230,8 @@ static int run(struct move *m)
     if (!status)
         status = catch_up(m, true);
     if (!status)
+        status = check_revisions(m, first);
+    if (!status)
         status = leases_finish(m);
     if (!status)
         status = users_enable(m);
@@ -219,6 +239,7 @@ static int run(struct move *m)
         status = follow_check_quiet(m);
     if (status)
         return status;
+    users_tell_dropped(m);
     printf("both sides are equal at revision %" PRId64 " of the old one: %s, %s, %s, %s%s\n",
            m->revision, counted(m, m->n_keys, "key"), counted(m, m->n_leases, "lease"),
            counted(m, m->image.users.n, "user"), counted(m, m->image.roles.n, "role"),

@@ -15,6 +15,7 @@ struct move {
     struct image image; /* of a live etcd it has only users and roles */
 
     int64_t revision;                        /* of the old side, that the new one shows */
+    bool began_above;                        /* NEW had forgotten OLD's revision at the start */
     size_t n_keys;                           /* at the last walk */
     void *leases;                            /* a tree of tsearch(3): struct lease */
     size_t n_leases;                         /* that were given their time */
@@ -53,6 +54,20 @@ bool keys_are_compacted(struct remote *side, int64_t revision);
  * number of keys that differed. It may return MOVE_COMPACTED. */
 int keys_mend(struct move *m, size_t *n_mended);
 
+/* ---- leased.c: keys with a lease have the same order of creation on both sides ---- */
+
+struct leased_keys {
+    struct leased_key *all;
+    size_t n, cap;
+};
+/* Keeps a copy of a key of the old side. `created` is its create_revision on the new side, or 0 if
+ * it is not there. */
+void leased_note(struct leased_keys *keys, const Etcdserverpb__KeyValue *kv, int64_t created);
+/* Creates the keys that are missing, and makes those anew that would be out of order. It adds the
+ * number of the latter to `n_mended`. */
+int leased_put_in_order(struct leased_keys *keys, struct move_batch *batch, size_t *n_mended);
+void leased_free(struct leased_keys *keys);
+
 /* ---- follow.c ---- */
 
 /* Copies the changes behind m->revision until `stop` is set. It may return MOVE_COMPACTED. */
@@ -76,6 +91,8 @@ void leases_free(struct move *m);
 int users_spare_own(struct move *m);
 /* Copies users and roles, unless they are as at the last call, and reads them back. */
 int users_copy(struct move *m);
+/* Names the permissions that were not copied. */
+void users_tell_dropped(const struct move *m);
 /* Enables authentication on the new side if the old one has it. */
 int users_enable(struct move *m);
 

@@ -153,6 +153,8 @@ static void *try_endpoints(struct remote *r, const struct remote_call *call)
         if (response ||
             (r->outcome.code != RPC_UNAVAILABLE && !remote_said(r, "too many requests"))) {
             r->has_answered = true;
+            if (!response && r->outcome.code == RPC_INTERNAL) /* more of the answer may be coming */
+                remote_hang_up(r);
             return response;
         }
         remote_hang_up(r);
@@ -230,9 +232,14 @@ int remote_fail(struct remote *r, const char *doing)
         remote_said(r, "authentication failed"))
         hint = client_format(r->c, "; the move needs root there: see %s", r->user_option);
     else if (remote_said(r, "request is too large"))
-        hint = "; raise the setting max-value";
+        hint = "; raise the setting max-value, unless the key itself is longer than 16K";
     else if (remote_said(r, "database space exceeded"))
         hint = "; raise the setting quota";
+    else if (!r->has_answered &&
+             (remote_said(r, "Broken pipe") || remote_said(r, "reset by peer") ||
+              remote_said(r, "has closed the connection")))
+        hint = r->urls[r->at].scheme == URL_HTTPS ? "; it may want a client's certificate"
+                                                  : "; it may want https://";
     return client_fail(r->c, "cannot %s: %s at %s: %s%s", doing, r->side, r->urls[r->at].text,
                        r->outcome.text, hint);
 }

@@ -54,21 +54,39 @@ static int by_range(const void *one, const void *other)
     return order ? order : store_bytes_compare(a.end, b.end);
 }
 
-/* Older releases of etcd keep ranges without a key, empty ranges, and one range twice. This makes
- * a sorted list that allows the same, in `copies`. Returns its length. */
+/* Older releases of etcd keep ranges without a key, and empty ones. */
+static bool allows_anything(const Etcdserverpb__Permission *permission)
+{
+    const struct store_range range = range_of(permission);
+
+    return range.key.len && store_range_has(&range, range.key);
+}
+
+void users_tell_dropped(const struct move *m)
+{
+    for (size_t i = 0; i < m->image.roles.n; i++) {
+        const Etcdserverpb__StoredRole *role = m->image.roles.all[i];
+        size_t n = 0;
+
+        for (size_t k = 0; k < role->n_keypermission; k++)
+            n += !allows_anything(role->keypermission[k]);
+        if (n)
+            client_warn("left behind: %zu of the permissions of the role \"%s\", which allow "
+                        "nothing, since their key or their range is empty",
+                        n, role->name);
+    }
+}
+
+/* Older releases of etcd also keep one range twice. This makes a sorted list that allows the same,
+ * in `copies`. Returns its length. */
 static size_t tidy(const Etcdserverpb__StoredRole *role, Etcdserverpb__Permission *copies,
                    Etcdserverpb__Permission **out)
 {
     size_t n = 0, kept = 0;
 
     for (size_t i = 0; i < role->n_keypermission; i++) {
-        struct store_range range;
-
         copies[i] = *role->keypermission[i];
-        if (!copies[i].key.len && copies[i].range_end.len)
-            copies[i].key = REMOTE_LOWEST_KEY;
-        range = range_of(&copies[i]);
-        if (range.key.len && store_range_has(&range, range.key))
+        if (allows_anything(&copies[i]))
             out[n++] = &copies[i];
     }
     qsort(out, n, sizeof *out, by_range);

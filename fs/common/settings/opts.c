@@ -313,8 +313,10 @@ TEXT_SETTING(tls_cert, set_path)
 TEXT_SETTING(tls_key, set_path)
 TEXT_SETTING(etcd, set_urls)
 TEXT_SETTING(etcd_advertise, set_urls)
+TEXT_SETTING(etcd_metrics, set_urls)
 TEXT_SETTING(etcd_user, set_text)
 TEXT_SETTING(etcd_ca, set_path)
+TEXT_SETTING(etcd_crl, set_path)
 TEXT_SETTING(etcd_cert, set_path)
 TEXT_SETTING(etcd_key, set_path)
 
@@ -346,10 +348,12 @@ static const struct opts_row rows[] = {
     {"etcd", "", "URLs like http://127.0.0.1:2379, https://HOST:PORT or unix:/PATH, or nothing", "where this member serves etcd's API", set_etcd, show_etcd},
     {"etcd-advertise", "", "URLs like https://HOST:PORT, or nothing for those of etcd", "where etcd's clients reach this member", set_etcd_advertise,
      show_etcd_advertise},
+    {"etcd-metrics", "", "URLs like http://0.0.0.0:2381, or nothing", "where this member serves only metrics and probes", set_etcd_metrics, show_etcd_metrics},
     {"etcd-insecure", "no", "yes or no", "serve etcd's API beyond this machine without TLS", set_etcd_insecure, show_etcd_insecure},
     {"etcd-user", "", "a user's name, UID or UID:GID, or nothing", "who etcd's clients over TCP are if they give no name", set_etcd_user, show_etcd_user},
     {"max-txn-ops", "128", "a number from 1 to 1000000", "how many compares or steps a list in a Txn of etcd's API may have", set_max_txn_ops, show_max_txn_ops},
     {"etcd-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: clients without one of them are refused", set_etcd_ca, show_etcd_ca},
+    {"etcd-crl", "", "the absolute path of a file, or nothing", "revocation lists: clients with a certificate in them are refused", set_etcd_crl, show_etcd_crl},
     {"etcd-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for https", set_etcd_cert, show_etcd_cert},
     {"etcd-key", "", "the absolute path of a file, or nothing if it stands in that of etcd-cert", "key of that certificate", set_etcd_key, show_etcd_key},
 };
@@ -568,7 +572,9 @@ void opts_free(struct fs_options *o)
     free(o->etcd);
     free(o->etcd_advertise);
     free(o->etcd_user);
+    free(o->etcd_metrics);
     free(o->etcd_ca);
+    free(o->etcd_crl);
     free(o->etcd_cert);
     free(o->etcd_key);
     free(o->cluster_list);

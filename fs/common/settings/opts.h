@@ -65,10 +65,11 @@ struct fs_options {
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */
     char *etcd;         /* the URLs at which etcd's API is served (url.h); "": it is not */
     char *etcd_advertise; /* the URLs for MemberList; "": those of `etcd` */
+    char *etcd_metrics; /* the URLs that serve only metrics and probes */
     bool etcd_insecure;
     int max_txn_ops;    /* compares or steps in a list of etcd's Txn */
     char *etcd_user;    /* who a TCP client without a name is; "": the owner of its socket */
-    char *etcd_ca, *etcd_cert, *etcd_key; /* absolute paths, or "" */
+    char *etcd_ca, *etcd_crl, *etcd_cert, *etcd_key; /* absolute paths, or "" */
 
     /* Settings as text, before opts_load and for init. */
     struct opts_pair *given; /* from the command line and -o, in order; member and cluster settings */

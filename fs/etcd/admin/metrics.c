@@ -1,6 +1,7 @@
 /* GET /metrics: the series of the member and of the door, and those of etcd that its usual alert
- * rules ask for. */
+ * rules and its dashboard ask for. */
 #include <inttypes.h>
+#include <time.h>
 
 #include "fs/etcd/admin/admin.h"
 #include "fs/etcd/wire/wire.h"
@@ -68,6 +69,30 @@ static void add_database(struct door *door, const struct replica_status *s, stru
                      "Checkpoints of the database.", &s->checkpoint_time);
 }
 
+static void add_traffic(struct door *door, struct buf *out)
+{
+    struct door_stats s;
+
+    door_stats(door, &s);
+    series_counter(out, "etcd_network_client_grpc_received_bytes_total", "Bytes from clients.",
+                   s.received_bytes_total);
+    series_counter(out, "etcd_network_client_grpc_sent_bytes_total", "Bytes to clients.",
+                   s.sent_bytes_total);
+}
+
+static void add_process(struct buf *out)
+{
+    struct timespec used = {0};
+
+    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
+    series_head(out, "process_cpu_seconds_total", "counter", "Processor time that was used.");
+    buf_printf(out, "process_cpu_seconds_total %jd.%03ld\n", (intmax_t)used.tv_sec,
+               used.tv_nsec / 1000000);
+    /* `etcdctl check datascale` reads this one, and takes no label. */
+    series_gauge(out, "process_resident_memory_bytes", "Resident memory size in bytes.",
+                 series_resident_bytes());
+}
+
 static void metrics(struct rpc_call *call, const ProtobufCMessage *request)
 {
     struct door *door = rpc_door(call);
@@ -81,9 +106,8 @@ static void metrics(struct rpc_call *call, const ProtobufCMessage *request)
     add_server(door, &status, &text);
     add_database(door, &status, &text);
     wire_series(door->wire, &text);
-    /* `etcdctl check datascale` reads this one, and takes no label. */
-    series_gauge(&text, "process_resident_memory_bytes", "Resident memory size in bytes.",
-                 series_resident_bytes());
+    add_traffic(door, &text);
+    add_process(&text);
     rpc_reply_page(call, 200, buf_cstr(&text));
     buf_fini(&text);
 }

@@ -14,7 +14,8 @@
 #include "fs/etcd/base/workers.h"
 
 enum {
-    BCRYPT_COST = 10, /* etcd's default */
+    BCRYPT_COST = 10,  /* etcd's default */
+    PASSWORD_MAX = 72, /* bcrypt ignores all further bytes */
     TRIES_MAX = 100,
 };
 
@@ -212,7 +213,7 @@ static void hash_password(struct door_job *job, struct store_reader *reader)
     (void)reader;
     if (password == unknowable) /* a salt has 128 random bits */
         password = crypt_gensalt_rn("$2b$", BCRYPT_COST, NULL, 0, random, sizeof random);
-    if (password && !rpc_is_canceled(c->call) &&
+    if (password && strlen(password) <= PASSWORD_MAX && !rpc_is_canceled(c->call) &&
         crypt_gensalt_rn("$2b$", BCRYPT_COST, NULL, 0, salt, sizeof salt))
         hash = crypt_rn(password, salt, &memory, sizeof memory);
     if (hash && users_is_hash(hash))

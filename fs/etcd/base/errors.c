@@ -74,7 +74,7 @@ static const struct {
      {RPC_INVALID_ARGUMENT, OWN "the name of a user or role has at most 128 bytes"}},
     {AUTH_BAD_PASSWORD,
      {RPC_INVALID_ARGUMENT,
-      OWN "a password has at most 511 bytes, and a hashed one is of crypt(3), in base64"}},
+      OWN "a password has at most 72 bytes, and a hashed one is of crypt(3), in base64"}},
     {AUTH_HAS_UID,
      {RPC_FAILED_PRECONDITION, OWN "this user has a UID in .etcd-users, so it can have no roles"}},
     {AUTH_NO_MOVE,

@@ -241,7 +241,6 @@ static const struct {
     {&etcdserverpb__alarm_request__descriptor, alarm_list},
     {&etcdserverpb__watch_request__descriptor, NULL},
     {&etcdserverpb__lease_grant_request__descriptor, NULL},
-    {&etcdserverpb__auth_status_request__descriptor, NULL},
     {&etcdserverpb__auth_user_get_request__descriptor, NULL},
     {&etcdserverpb__auth_role_get_request__descriptor, NULL},
 };

@@ -241,6 +241,9 @@ static bool covers(const struct spans *spans, const struct store_range *range)
     struct store_bytes end;
     size_t n_before = 0; /* spans that begin at the key or before it */
 
+    if (range->end.len && !is_endless(range->end) &&
+        store_bytes_compare(range->end, range->key) < 0)
+        return false; /* as in etcd, nobody but root may name a range that runs backwards */
     for (size_t limit = spans->n; n_before < limit;) {
         const size_t middle = n_before + (limit - n_before) / 2;
 

@@ -117,6 +117,11 @@ void rules_free(struct rules *rules)
     *rules = (struct rules){0};
 }
 
+int64_t rules_enabled_at(const struct rules *rules)
+{
+    return rules->files[RULES_SWITCH].attr.create_rev;
+}
+
 /* Writes of keys touch none of these names, so they do not make anybody wait. */
 bool rules_are_current(struct door *door, const struct rules *rules, uint64_t reached)
 {

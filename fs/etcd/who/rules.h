@@ -36,6 +36,8 @@ struct rules {
  * gets the revision that was seen. After an error `out` is empty. */
 int rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev);
 void rules_free(struct rules *rules);
+/* The revision at which .etcd-auth was created. 0: authentication is not enabled. */
+int64_t rules_enabled_at(const struct rules *rules);
 /* Whether this member is known to have all changes of the files. */
 bool rules_are_current(struct door *door, const struct rules *rules, uint64_t reached);
 

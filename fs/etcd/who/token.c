@@ -4,6 +4,8 @@
  * is an HMAC of these, the user's ids and the cluster's id. Its key is the hash of the password, so
  * the token ends when the password changes. Readers and backups have that hash, too. So the machine
  * that has checked the password signs all this with its own key, which is in no copy of the tree.
+ * The MAC also covers the revision at which authentication was enabled, so disabling it ends all
+ * tokens. Members of older releases leave that out. So it counts only from a level that they lack.
  *
  * Many clients log in only once. So a member takes a token past its end while it is in use there.
  */
@@ -20,7 +22,7 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 
-enum { TOKEN_LASTS_S = 3600, USED_TOKENS_MAX = 100000 };
+enum { TOKEN_LASTS_S = 3600, USED_TOKENS_MAX = 100000, SWITCH_COUNTS_LEVEL = 7 };
 
 struct used_token {
     int64_t used_s; /* when it was used last */
@@ -39,14 +41,18 @@ static int make_claim(const struct door *door, const struct user *user, int64_t 
 {
     char name[HEX_SIZE(USERS_NAME_MAX)], hex[HEX_SIZE(SHA256_DIGEST_LENGTH)];
     uint8_t mac[SHA256_DIGEST_LENGTH];
+    struct store_glance glance;
     struct buf facts = {0};
     int err;
 
+    replica_glance(door->replica, &glance);
     hex_put(user->name, strlen(user->name), name);
     err = buf_printf(&facts, "%s %" PRId64 " %" PRIx64 " %d %u", name, ends_s, door->cluster,
                      user->by_roles, user->uid);
     for (size_t i = 0; !err && i < user->n_groups; i++)
         err = buf_printf(&facts, " %u", user->groups[i]);
+    if (!err && glance.level >= SWITCH_COUNTS_LEVEL)
+        err = buf_printf(&facts, " since %" PRId64, rules_enabled_at(&door->who->rules));
     if (!err &&
         !HMAC(EVP_sha256(), user->hash, (int)strlen(user->hash), facts.data, facts.len, mac, NULL))
         err = QE_NOMEM;

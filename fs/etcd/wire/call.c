@@ -273,6 +273,8 @@ static void refuse_message(struct rpc_call *call, int err, const char *reason)
         snprintf(text, sizeof text, "%s", TEXT_TOO_LARGE);
     else if (err == QE_LOOP)
         snprintf(text, sizeof text, "etcdserver: too many operations in txn request");
+    else if (err == QE_RANGE)
+        snprintf(text, sizeof text, "quorumfs: a name or a password cannot contain a NUL byte");
     else
         snprintf(text, sizeof text, "quorumfs: the %s is malformed: %s",
                  call->method->request->short_name, reason);

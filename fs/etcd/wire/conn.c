@@ -254,7 +254,7 @@ static void make_room(struct door_wire *wire)
         }
 }
 
-void conn_accept(struct door_wire *wire, int fd, bool tls)
+void conn_accept(struct door_wire *wire, int fd, bool tls, bool only_pages)
 {
     struct wire_conn *conn = calloc(1, sizeof *conn);
 
@@ -265,6 +265,7 @@ void conn_accept(struct door_wire *wire, int fd, bool tls)
     if ((size_t)wire->stats.connections >= wire->limits.sockets)
         make_room(wire);
     conn->wire = wire;
+    conn->only_pages = only_pages;
     conn->socket = (struct door_socket){.ready = conn_ready, .fd = fd};
     conn->timer.fire = timed_out;
     DL_APPEND(wire->strangers, conn);

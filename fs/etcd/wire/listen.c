@@ -26,34 +26,39 @@ struct wire_listener {
     struct door_timer rest;
     struct door_wire *wire;
     struct url url;
+    bool only_pages; /* it is of etcd-metrics */
     struct sockaddr_storage address;
     socklen_t address_len;
 };
 
 /* ---- Addresses ---- */
 
-static int add_listener(struct door_wire *wire, const struct url *url, const void *address,
-                        socklen_t len)
+/* `like` has the wire, the URL and only_pages. */
+static int add_listener(const struct wire_listener *like, const void *address, socklen_t len)
 {
+    struct door_wire *wire = like->wire;
     struct wire_listener *all;
 
     for (size_t i = 0; i < wire->n_listeners; i++)
-        if (wire->listeners[i].url.scheme == url->scheme && wire->listeners[i].address_len == len &&
+        if (wire->listeners[i].url.scheme == like->url.scheme &&
+            wire->listeners[i].only_pages == like->only_pages &&
+            wire->listeners[i].address_len == len &&
             !memcmp(&wire->listeners[i].address, address, len))
             return 0;
     all = realloc(wire->listeners, (wire->n_listeners + 1) * sizeof *all);
     if (!all)
         return QE_NOMEM;
     wire->listeners = all;
-    all[wire->n_listeners] =
-        (struct wire_listener){.socket.fd = -1, .wire = wire, .url = *url, .address_len = len};
+    all[wire->n_listeners] = *like;
+    all[wire->n_listeners].address_len = len;
     memcpy(&all[wire->n_listeners++].address, address, len);
     return 0;
 }
 
-static int resolve_unix(struct door_wire *wire, const struct url *url, struct buf *why)
+static int resolve_unix(const struct wire_listener *like, struct buf *why)
 {
-    const char *mountpoint = wire->door->opt->mountpoint;
+    const struct url *url = &like->url;
+    const char *mountpoint = like->wire->door->opt->mountpoint;
     const size_t n = mountpoint ? strlen(mountpoint) : 0;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
@@ -63,11 +68,12 @@ static int resolve_unix(struct door_wire *wire, const struct url *url, struct bu
         return QE_INVAL;
     }
     memcpy(address.sun_path, url->host, strnlen(url->host, sizeof address.sun_path - 1));
-    return add_listener(wire, url, &address, sizeof address);
+    return add_listener(like, &address, sizeof address);
 }
 
-static int resolve_tcp(struct door_wire *wire, const struct url *url, struct buf *why)
+static int resolve_tcp(const struct wire_listener *like, struct buf *why)
 {
+    const struct url *url = &like->url;
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *all;
     int err = getaddrinfo(url->host, url->port, &hints, &all);
@@ -77,7 +83,7 @@ static int resolve_tcp(struct door_wire *wire, const struct url *url, struct buf
         return QE_INVAL;
     }
     for (const struct addrinfo *one = all; one && !err; one = one->ai_next) {
-        if (url->scheme == URL_HTTP && !wire->door->opt->etcd_insecure &&
+        if (url->scheme == URL_HTTP && !like->only_pages && !like->wire->door->opt->etcd_insecure &&
             !who_is_loopback(one->ai_addr)) {
             buf_printf(
                 why,
@@ -86,25 +92,37 @@ static int resolve_tcp(struct door_wire *wire, const struct url *url, struct buf
                 url->text);
             err = QE_PERM;
         } else {
-            err = add_listener(wire, url, one->ai_addr, one->ai_addrlen);
+            err = add_listener(like, one->ai_addr, one->ai_addrlen);
         }
     }
     freeaddrinfo(all);
     return err;
 }
 
-int listeners_resolve(struct door_wire *wire, struct buf *why)
+static int resolve_list(struct door_wire *wire, const char *list, bool only_pages, struct buf *why)
 {
-    const char *list = wire->door->opt->etcd;
-    struct url url;
+    struct wire_listener like = {.socket.fd = -1, .wire = wire, .only_pages = only_pages};
     int err = 0;
 
-    while (!err && !url_next(&list, &url)) {
-        err = url.scheme == URL_UNIX ? resolve_unix(wire, &url, why) : resolve_tcp(wire, &url, why);
-        if (!err && url.scheme == URL_HTTPS && !wire->tls)
-            err = tls_server_open(wire, why);
+    while (!err && !url_next(&list, &like.url)) {
+        err = like.url.scheme == URL_UNIX ? resolve_unix(&like, why) : resolve_tcp(&like, why);
+        if (!err && like.url.scheme == URL_HTTPS && !wire->tls)
+            err = tls_server_open(wire, like.url.text, why);
     }
     return err;
+}
+
+int listeners_resolve(struct door_wire *wire, struct buf *why)
+{
+    const struct fs_options *opt = wire->door->opt;
+    int err = resolve_list(wire, opt->etcd, false, why);
+
+    if (!err)
+        err = resolve_list(wire, opt->etcd_metrics, true, why);
+    if (err || !*opt->etcd_crl || (wire->tls && *opt->etcd_ca))
+        return err;
+    buf_printf(why, "etcd-crl would refuse nobody: it needs etcd-ca, and an https URL in etcd");
+    return QE_INVAL;
 }
 
 /* ---- Accepting ---- */
@@ -128,7 +146,8 @@ static void accept_some(struct door_socket *socket, uint32_t events)
         const int fd = accept4(socket->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
         if (fd >= 0) {
-            conn_accept(listener->wire, fd, listener->url.scheme == URL_HTTPS);
+            conn_accept(listener->wire, fd, listener->url.scheme == URL_HTTPS,
+                        listener->only_pages);
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {

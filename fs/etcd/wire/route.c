@@ -15,7 +15,7 @@ struct route {
     const char *path; /* that of gRPC or a page begins with a slash; that of JSON does not */
     const struct rpc_method *method;
     struct route *counted; /* the route of gRPC, which counts the calls of JSON, too */
-    int64_t outcomes[RPC_CODES];
+    int64_t n_started, outcomes[RPC_CODES];
     UT_hash_handle hh;
 };
 
@@ -162,13 +162,9 @@ void routes_free(struct door_wire *wire)
     }
 }
 
-static void add_outcomes(const struct route *route, struct buf *out)
+/* Ends a sample whose name, and whose labels up to the method, are written. */
+static void add_sample(const struct route *route, int64_t value, struct buf *out)
 {
-    static const char *const codes[RPC_CODES] = {
-        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-        "DataLoss", "Unauthenticated"};
     static const char *const types[] = {[0] = "unary",
                                         [RPC_STREAMS_IN] = "client_stream",
                                         [RPC_STREAMS_OUT] = "server_stream",
@@ -176,21 +172,40 @@ static void add_outcomes(const struct route *route, struct buf *out)
     const char *service = route->path + 1, *name = strchr(service, '/') + 1;
     const char *type = types[route->method->flags & (RPC_STREAMS_IN | RPC_STREAMS_OUT)];
 
+    buf_printf(out, "grpc_method=\"%s\",grpc_service=\"%.*s\",grpc_type=\"%s\"} %" PRId64 "\n",
+               name, (int)(name - 1 - service), service, type, value);
+}
+
+static bool is_counted_call(const struct route *route)
+{
+    return route->counted == route && !(route->method->flags & RPC_PAGE);
+}
+
+static void add_outcomes(const struct route *route, struct buf *out)
+{
+    static const char *const codes[RPC_CODES] = {
+        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+        "DataLoss", "Unauthenticated"};
+
     for (int code = 0; code < RPC_CODES; code++)
-        if (code == RPC_OK || route->outcomes[code])
-            buf_printf(out,
-                       "grpc_server_handled_total{grpc_code=\"%s\",grpc_method=\"%s\",grpc_service="
-                       "\"%.*s\",grpc_type=\"%s\"} %" PRId64 "\n",
-                       codes[code], name, (int)(name - 1 - service), service, type,
-                       route->outcomes[code]);
+        if ((code == RPC_OK || route->outcomes[code]) &&
+            !buf_printf(out, "grpc_server_handled_total{grpc_code=\"%s\",", codes[code]))
+            add_sample(route, route->outcomes[code], out);
 }
 
 void wire_series(const struct door_wire *wire, struct buf *out)
 {
+    series_head(out, "grpc_server_started_total", "counter",
+                "Calls that have begun, by gRPC and by JSON.");
+    for (const struct route *route = wire->routes; route; route = route->hh.next)
+        if (is_counted_call(route) && !buf_printf(out, "grpc_server_started_total{"))
+            add_sample(route, route->n_started, out);
     series_head(out, "grpc_server_handled_total", "counter",
                 "Calls that have ended, by gRPC and by JSON.");
     for (const struct route *route = wire->routes; route; route = route->hh.next)
-        if (route->counted == route && !(route->method->flags & RPC_PAGE))
+        if (is_counted_call(route))
             add_outcomes(route, out);
 }
 
@@ -256,8 +271,12 @@ static bool find_client(struct rpc_call *call, const char *token)
 void route_call(struct rpc_call *call, const struct request_head *head)
 {
     struct door_wire *wire = call->wire;
-    const struct route *route = find_route(wire, head);
+    struct route *route = find_route(wire, head);
+    const bool is_kept_out = call->conn->only_pages && !(route && route->method->flags & RPC_PAGE);
 
+    route = is_kept_out ? NULL : route;
+    if (route)
+        route->counted->n_started++;
     call->body = head->grpc ? BODY_GRPC : BODY_JSON;
     call->method = route ? route->method : NULL;
     call->outcomes = route ? route->counted->outcomes : NULL;
@@ -267,6 +286,8 @@ void route_call(struct rpc_call *call, const struct request_head *head)
                "quorumfs: requests with an Origin header are refused: web pages have no access");
     } else if (wire->closing) {
         call_end(call, RPC_UNAVAILABLE, TEXT_STOPPED);
+    } else if (is_kept_out) {
+        call_end(call, RPC_NOT_FOUND, "quorumfs: this port serves only metrics and probes");
     } else if (!call->method) {
         refuse_unknown(call, head);
     } else if (call->method->flags & RPC_PAGE && *head->query &&

@@ -11,9 +11,10 @@
 
 #include "fs/etcd/wire/wire_parts.h"
 #include "fs/etcd/base/workers.h"
+#include "fs/etcd/wire/revoked.h"
 #include "store/base/log.h"
 
-enum { RECORD_MAX = 16 << 10, LOOK_MS = 1000, LOOKS_PER_READ = 10, N_FILES = 3 };
+enum { RECORD_MAX = 16 << 10, LOOK_MS = 1000, LOOKS_PER_READ = 10, N_FILES = 4 };
 
 struct stamp { /* tells whether a file has changed */
     int64_t ino, size, s, ns;
@@ -85,10 +86,12 @@ static SSL_CTX *make_context(const struct fs_options *opt, struct replica_certif
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, NULL);
     if (*opt->etcd_ca)
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-    if (!replica_tls_use(&files, context, certificate, &fault))
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                           revoked_verify);
+    if (replica_tls_use(&files, context, certificate, &fault))
+        buf_printf(why, "cannot use etcd-cert, etcd-key or etcd-ca: %s", buf_cstr(&fault));
+    else if (!*opt->etcd_crl || revoked_read(opt->etcd_crl, context, why))
         return context;
-    buf_printf(why, "cannot use etcd-cert, etcd-key or etcd-ca: %s", buf_cstr(&fault));
     buf_fini(&fault);
     SSL_CTX_free(context);
     return NULL;
@@ -97,7 +100,7 @@ static SSL_CTX *make_context(const struct fs_options *opt, struct replica_certif
 static bool files_changed(struct tls_server *server)
 {
     const struct fs_options *opt = server->door->opt;
-    const char *const paths[N_FILES] = {opt->etcd_cert, opt->etcd_key, opt->etcd_ca};
+    const char *const paths[N_FILES] = {opt->etcd_cert, opt->etcd_key, opt->etcd_ca, opt->etcd_crl};
     bool changed = false;
 
     for (size_t i = 0; i < N_FILES; i++) {
@@ -209,12 +212,12 @@ static long memory_control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH;
 }
 
-int tls_server_open(struct door_wire *wire, struct buf *why)
+int tls_server_open(struct door_wire *wire, const char *url, struct buf *why)
 {
     struct tls_server *server;
 
     if (!*wire->door->opt->etcd_cert) {
-        buf_printf(why, "etcd = %s has https, but etcd-cert is not set", wire->door->opt->etcd);
+        buf_printf(why, "\"%s\" has https, but etcd-cert is not set", url);
         return QE_INVAL;
     }
     server = wire->tls = calloc(1, sizeof *server);

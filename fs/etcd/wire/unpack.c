@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "fs/etcd/base/varint.h"
 #include "store/base/err.h"
@@ -99,6 +100,9 @@ static int scan(const ProtobufCMessageDescriptor *type, const uint8_t *at, const
         if (!unpack_field(&at, end, &field))
             return QE_INVAL;
         known = protobuf_c_message_descriptor_get_field(type, field.number);
+        if (known && known->type == PROTOBUF_C_TYPE_STRING && field.data &&
+            memchr(field.data, 0, field.value))
+            return QE_RANGE; /* a name or a password would end there, and pass for another */
         if (!known || known->type != PROTOBUF_C_TYPE_MESSAGE)
             continue;
         if (field.type != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)

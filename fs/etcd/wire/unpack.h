@@ -22,7 +22,7 @@ struct request_arena {
 void arena_clear(struct request_arena *arena);
 
 /* The message lives in `arena`, which must be empty. QE_INVAL: it is malformed; QE_LOOP: Txns are
- * nested too deeply; QE_2BIG: it needs too much memory. */
+ * nested too deeply; QE_2BIG: it needs too much memory; QE_RANGE: a string has a NUL. */
 int unpack_request(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t len,
                    struct request_arena *arena, ProtobufCMessage **out);
 

@@ -65,6 +65,7 @@ struct wire_conn {
     size_t pending_counted;  /* as much of it is in `unsent` */
     struct door_timer timer; /* closes it: a handshake takes too long, or nothing is taken */
     bool awaits_head;        /* the timer runs for a handshake, or the head of a request */
+    bool only_pages;         /* it gets metrics and probes, and nothing else */
     bool admitted;           /* it has had a call of a known client */
     bool holds_calls;        /* some calls wait until less is unsent */
     bool deaf;               /* the protocol wants no input now */
@@ -181,7 +182,7 @@ int listeners_resolve(struct door_wire *wire, struct buf *why);
 /* ---- conn.c ---- */
 
 /* Takes the socket, also on failure. */
-void conn_accept(struct door_wire *wire, int fd, bool tls);
+void conn_accept(struct door_wire *wire, int fd, bool tls, bool only_pages);
 /* The connection has something to write, or its `deaf` or `ending` has changed. */
 void conn_touch(struct wire_conn *conn);
 void conn_kill(struct wire_conn *conn);
@@ -292,7 +293,7 @@ void http2_setup_free(struct door_wire *wire);
 
 /* ---- tls.c ---- */
 
-int tls_server_open(struct door_wire *wire, struct buf *why);
+int tls_server_open(struct door_wire *wire, const char *url, struct buf *why);
 void tls_server_start(struct tls_server *server); /* when the member runs; NULL is fine */
 void tls_server_close(struct tls_server *server);
 bool tls_begin(struct wire_conn *conn);
