@@ -499,6 +499,7 @@ struct replica_roll {
     bool wants_reports;            /* the caller's: members are asked as well, and all tell of their followers */
     struct buf reports;            /* after the callback with 0: the content of .quorum/followers; the caller frees it */
     struct buf uses;               /* likewise: what each member says of each line, as "NAME TIME CONNECTIONS" */
+    bool is_cut;                   /* likewise: not all reports of followers with a line have fit */
 };
 /* Asks all readers how they are, and calls back when all have answered, or after a second. QE_PERM on a reader; QE_NOMEM,
  * QE_SHUTDOWN. Any thread. */

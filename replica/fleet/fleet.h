@@ -62,6 +62,7 @@ struct fleet_roll {
     bool wants_reports;                 /* the call under way */
     struct buf reports;                 /* those that have come */
     struct buf uses;                    /* likewise, as in replica_roll */
+    bool is_cut;                        /* likewise */
     uint32_t silent[STORE_MEMBERS_MAX]; /* the members whose reports have not */
     size_t n_silent;
 };

@@ -84,17 +84,22 @@ static bool add_reports(struct fleet_roll *roll, uint32_t id, const char *host,
     return !err;
 }
 
-/* What a member says of the machines that have a line: parts/README.md. False: there is no room. */
+/* What a member says of the machines that have a line: parts/README.md. False: there is no memory.
+ */
 static bool add_parts(struct fleet_roll *roll, struct store_bytes parts)
 {
     const char *line = parts.data, *end;
-    int err = roll->reports.len + roll->uses.len + parts.len < REPORTS_BYTES_MAX ? 0 : QE_2BIG;
+    int err = 0;
 
     for (size_t left = parts.len; !err && left && (end = memchr(line, '\n', left));
          line = end + 1) {
         const size_t len = (size_t)(end + 1 - line);
+        struct buf *to = memchr(line, '\t', len) ? &roll->reports : &roll->uses;
 
-        err = buf_append(memchr(line, '\t', len) ? &roll->reports : &roll->uses, line, len);
+        if (*line == *PARTS_CUT || to->len + len > REPORTS_BYTES_MAX / 2)
+            roll->is_cut = true;
+        else
+            err = buf_append(to, line, len);
         left -= len;
     }
     return !err;
@@ -124,6 +129,7 @@ static void end(struct fleet_roll *roll, int err)
     while ((req = request_pop(&roll->served)) != NULL) {
         struct replica_roll *out = (struct replica_roll *)req;
 
+        out->is_cut = roll->is_cut;
         out->list = err ? NULL : malloc(bytes);
         if (out->list) {
             memcpy(out->list, roll->list, bytes);
@@ -138,6 +144,7 @@ static void end(struct fleet_roll *roll, int err)
     }
     buf_fini(&roll->reports);
     buf_fini(&roll->uses);
+    roll->is_cut = false;
     roll->n_silent = 0;
     free(roll->list);
     roll->list = NULL;

@@ -11,6 +11,12 @@ enum {
     ENTRY_BYTES = 48,       /* besides its path and content */
 };
 
+/* The slow connections of one line hold up no other line. */
+static bool is_congested(const struct parts *p, const struct visitor *v)
+{
+    return p->unsent > (v->grant->unsent ? UNSENT_MAX : 2 * UNSENT_MAX + PART_ANSWER_MAX);
+}
+
 /* ---- Listings ---- */
 
 struct draft {
@@ -109,7 +115,7 @@ void answer_ask(struct parts *p, struct visitor *v, int64_t now_ns)
     const size_t bytes = v->ask_until_ns && p->is_whole ? weigh(v, &is_whole, &newest) : 0;
 
     if (!v->ask_until_ns || !p->is_whole ||
-        (bytes ? bytes > SMALL_BYTES && p->unsent > UNSENT_MAX : now_ns < v->ask_until_ns))
+        (bytes ? bytes > SMALL_BYTES && is_congested(p, v) : now_ns < v->ask_until_ns))
         return;
     v->ask_until_ns = 0;
     v->rev = p->rev;
@@ -159,7 +165,7 @@ static int read_file(struct parts *p, int64_t rev, const char *path)
 static int read_pieces(struct parts *p, const struct visitor *v, const Qfp__Get *get,
                        struct buf *bytes, Qfp__Contents *out)
 {
-    const size_t room = p->unsent > UNSENT_MAX ? SMALL_BYTES : PART_PIECES_BYTES;
+    const size_t room = is_congested(p, v) ? SMALL_BYTES : PART_PIECES_BYTES;
     int err = buf_reserve(bytes, room);
 
     for (size_t i = 0; !err && i < get->n_paths && bytes->len < room; i++) {

@@ -268,6 +268,7 @@ int part_send_report(struct part_caller *c, const struct part_report *r, struct 
     report.seen = r->seen;
     report.delay_s = r->delay_s;
     report.due_in_s = r->due_in_s;
+    report.process = r->process;
     return send_call(c, CALL(REPORT, report, &report), why);
 }
 

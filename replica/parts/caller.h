@@ -22,6 +22,7 @@ struct part_news {
 struct part_report { /* as in parts.proto */
     const char *name, *state, *why;
     int64_t runs, newest, seen, delay_s, due_in_s;
+    uint32_t process; /* a number that no other follower with this line and name has */
 };
 
 struct part_put {

@@ -146,8 +146,10 @@ void grant_leave(struct parts *p, struct visitor *v)
     for (size_t i = 0; i < n; i++)
         views_leave(&p->views, views[i]);
     free(views);
-    if (g)
+    if (g) {
         g->n_visitors--;
+        g->unsent -= v->unsent;
+    }
     drop_if_unused(p, g);
 }
 
@@ -248,6 +250,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
         v->stage = VISITOR_SERVED;
         p->n_strangers--;
         g->n_visitors++;
+        g->unsent += v->unsent;
         welcome.paths = paths;
         welcome.members = (char *)(uintptr_t)buf_cstr(&members);
         visitor_send(p, v, ANSWER(WELCOME, welcome, &welcome));
@@ -261,7 +264,9 @@ static void refuse(struct parts *p, struct visitor *v, int err, const char *text
     const char *name = v->hello->hello->name;
 
     if (err == QE_2BIG)
-        text = "a path of the part has more than 100,000 names, or one of more than 4095 bytes";
+        text =
+            "a path of the part has more than 100,000 names, or 32M of them, or one of more than "
+            "4095 bytes";
     else if (err == QE_NOSPC)
         text = "its followers have more than 2,000,000 different names";
     else if (err != QE_PERM)
@@ -287,7 +292,7 @@ void grant_welcome(struct parts *p, struct visitor *v)
     char text[200] = "the cluster is open, and lines need a closed one";
     int err;
 
-    replica_glance(p->r, &glance);
+    store_glance(p->r->store, &glance);
     err = glance.closed && has_certificate(p, v, text, sizeof text)
               ? find_grant(p, v->hello->hello->name, &g)
               : QE_PERM;

@@ -155,7 +155,7 @@ static bool take_line(const char *text, struct part_line *out)
 }
 
 /* Sorts the letters and digits of a file into its two texts. The digit 1 is only in a prefix.
- * False: there is something else, or one of them twice. */
+ * Of several lists of members the last counts. False: there is something else, or a second line. */
 static bool sort_out(const char *file, struct buf *line, struct buf *members)
 {
     struct buf *to = NULL;
@@ -167,8 +167,12 @@ static bool sort_out(const char *file, struct buf *line, struct buf *members)
             p = strchrnul(p, '\n') - 1;
             continue;
         }
-        if (is_line || !strncmp(p, MEMBERS, PREFIX_LEN))
-            to = (is_line ? line : members)->len ? NULL : is_line ? line : members;
+        if (is_line) {
+            to = line->len ? NULL : line;
+        } else if (!strncmp(p, MEMBERS, PREFIX_LEN)) {
+            to = members;
+            buf_clear(members);
+        }
         if (isalnum((unsigned char)*p) && (!to || buf_append(to, p, 1)))
             return false;
     }
@@ -183,7 +187,7 @@ int part_line_take(const char *file, struct part_line *out, struct buf *why)
     if (buf_reserve(&line, strlen(file) + 1)) /* so that growing leaves no copy of the secret */
         return QE_NOMEM;
     if (!sort_out(file, &line, &members))
-        fault = "allowed are one line qfp1..., one line qfm1..., and comments behind #";
+        fault = "allowed are one line qfp1..., lines qfm1..., and comments behind #";
     else if (!line.len || !take_line(buf_cstr(&line), out))
         fault = "copy all of the line that \"quorumfs invite --name\" has printed, from qfp1 on";
     else if (members.len && !part_members_take(buf_cstr(&members), &out->members))

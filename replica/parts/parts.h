@@ -4,6 +4,8 @@
 
 #include "store/base/buf.h"
 
+#define PARTS_CUT "!\n" /* the last line of a member whose reports do not all fit */
+
 struct replica;
 struct parts;
 

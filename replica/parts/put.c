@@ -10,7 +10,13 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 
-enum { STEPS_MAX = 12, DEPTH_MAX = 32, LEASE_BYTES = 16 };
+enum {
+    STEPS_MAX = 12,
+    DEPTH_MAX = 32,
+    LINE_BYTES = 8,
+    LEASE_BYTES = 16,
+    LEASES_OF_LINE_MAX = 2000
+};
 
 static const int64_t BETWEEN_NS = 900000000; /* two puts, which a follower sends once a second */
 
@@ -35,6 +41,9 @@ static void finish(struct parts *p, struct put *put, int err)
         v->put = NULL;
     if (v && err == QE_ACCES)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
+    else if (v && err == QE_2BIG)
+        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
+                       "the line has 2,000 announcements already");
     else if (v && err)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER, qfs_strerror(err));
     else if (v)
@@ -169,19 +178,47 @@ static int keep_file(struct parts *p, struct put *put, uint64_t lease)
     return 0;
 }
 
+struct census {
+    char prefix[sizeof "line-" + HEX_SIZE(LINE_BYTES)];
+    size_t n;
+};
+
+static bool count_lease(void *data, const struct store_lease *lease)
+{
+    struct census *census = data;
+
+    return !strncmp(lease->name, census->prefix, strlen(census->prefix)) &&
+           ++census->n < LEASES_OF_LINE_MAX;
+}
+
+/* No lease is granted for a file that cannot be made, and no line takes all leases. */
+static int may_grant(struct parts *p, const struct put *put)
+{
+    struct census census = {0};
+    struct change c = {0};
+    struct store_attr file;
+    int err = plan_way(p, put->call->put->path, &c, &file);
+
+    memcpy(census.prefix, put->lease, sizeof census.prefix - 1);
+    if (!err)
+        err = store_leases(p->views.reader, census.prefix, count_lease, &census);
+    return err || census.n < LEASES_OF_LINE_MAX ? err : QE_2BIG;
+}
+
 /* 0: a request is under way. QE_NOENT: there is nothing to do. */
 static int do_next(struct parts *p, struct put *put)
 {
     const Qfp__Put *wish = put->call->put;
     struct store_op op = {.kind = STORE_OP_LEASE};
     struct store_lease lease;
-    const int err = store_lease(p->views.reader, put->lease, &lease);
+    int err = store_lease(p->views.reader, put->lease, &lease);
 
     if (err == QE_NOENT && wish->ttl_ms) {
         op.flags = STORE_LEASE_GRANT;
         op.name = (struct store_bytes){put->lease, strlen(put->lease)};
         op.rev = wish->ttl_ms * 1000000;
-        return submit_one(p, put, &op);
+        err = may_grant(p, put);
+        return err ? err : submit_one(p, put, &op);
     }
     if (err || lease.owner != 0)
         return err ? err : QE_PERM;
@@ -240,17 +277,21 @@ static int judge(const struct visitor *v, const Qfp__Put *wish)
     return wish->ttl_ms && v->put_ns && clock_boottime_ns() - v->put_ns < BETWEEN_NS ? QE_BUSY : 0;
 }
 
-/* No line can name the lease of another one. */
+/* No line can name the lease of another one. The leases of a line begin alike. */
 static int name_lease(const struct visitor *v, struct put *put)
 {
-    uint8_t hash[STORE_KEY_SIZE];
-    char hex[HEX_SIZE(LEASE_BYTES)];
-    const int err = part_key_of(v->grant->name, put->call->put->id.data, hash);
+    static const uint8_t no_id[STORE_KEY_SIZE];
+    uint8_t of_line[STORE_KEY_SIZE], hash[STORE_KEY_SIZE];
+    char line[HEX_SIZE(LINE_BYTES)], hex[HEX_SIZE(LEASE_BYTES)];
+    int err = part_key_of(v->grant->name, no_id, of_line);
 
+    if (!err)
+        err = part_key_of(v->grant->name, put->call->put->id.data, hash);
     if (err)
         return err;
+    hex_put(of_line, LINE_BYTES, line);
     hex_put(hash, LEASE_BYTES, hex);
-    snprintf(put->lease, sizeof put->lease, "line-%s", hex);
+    snprintf(put->lease, sizeof put->lease, "line-%s-%s", line, hex);
     return 0;
 }
 

@@ -8,6 +8,7 @@
 enum { EVENTS_AT_ONCE = 4096, EVENTS_MAX = 200000 }; /* with more in a round, all views are woken */
 
 static const int64_t SECOND_NS = 1000000000;
+static const int64_t WELCOMES_NS = SECOND_NS / 2; /* of one round; each may walk a new view */
 static const int64_t BARRIER_NS = 2 * SECOND_NS;
 static const int64_t STRANGER_NS = 30 * SECOND_NS; /* for the handshake and the hello */
 static const int64_t SILENT_NS = 3600 * SECOND_NS; /* a follower says nothing during its check */
@@ -88,7 +89,7 @@ static int walk_views(struct parts *p, int64_t rev)
     for (struct view *v = p->views.all; !err && v; v = v->hh.next) {
         bool differs = false;
 
-        err = v->is_woken ? view_walk(&p->views, v, rev, &differs) : 0;
+        err = v->is_woken && !v->err ? view_walk(&p->views, v, rev, &differs) : 0;
         if (!differs)
             continue;
         pthread_mutex_lock(&p->lock);
@@ -101,9 +102,9 @@ static int walk_views(struct parts *p, int64_t rev)
 static int advance(struct parts *p)
 {
     struct store_glance g;
-    int err = p->views.reader ? 0 : replica_reader(p->r, &p->views.reader);
+    int err = p->views.reader ? 0 : store_reader_open(p->r->store, &p->views.reader);
 
-    replica_glance(p->r, &g);
+    store_glance(p->r->store, &g);
     if (!err && (p->views.all || p->grants) && g.rev > p->rev)
         read_events(p, g.rev);
     if (!err)
@@ -131,14 +132,24 @@ static bool has_broken_view(const struct visitor *v)
     return false;
 }
 
+static int64_t timed_welcome(struct parts *p, struct visitor *v)
+{
+    const int64_t began_ns = clock_boottime_ns();
+
+    grant_welcome(p, v);
+    return clock_boottime_ns() - began_ns;
+}
+
 void parts_round(struct parts *p)
 {
     const int64_t now_ns = clock_boottime_ns();
+    int64_t welcomes_ns = 0;
     uint64_t passed;
     int err;
 
     if (p->n_visitors == 0)
         return;
+    views_forget(&p->views, now_ns);
     begin_barrier(p, now_ns);
     passed = p->barriers_passed;
     err = advance(p);
@@ -150,7 +161,7 @@ void parts_round(struct parts *p)
             has_broken_view(v))
             visitor_end(p, v);
         else if (v->stage == VISITOR_WAITS && v->hello && v->barrier <= passed && p->is_whole)
-            grant_welcome(p, v);
+            welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(p, v) : 0;
         else if (v->stage == VISITOR_SERVED)
             answer_ask(p, v, now_ns);
     }

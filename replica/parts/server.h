@@ -24,6 +24,7 @@ struct grant { /* a line that has connections */
     uint64_t ino; /* of its file */
     int64_t mod_rev;
     unsigned n_visitors;
+    size_t unsent;   /* of all of them */
     bool is_doubted; /* an event may have changed the file */
     bool is_void;    /* its connections have to end; it is out of the table */
 };

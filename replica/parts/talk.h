@@ -3,8 +3,7 @@
 #ifndef QFS_REPLICA_PARTS_TALK_H
 #define QFS_REPLICA_PARTS_TALK_H
 
-#include <protobuf-c/protobuf-c.h>
-
+#include "replica/parts/parts.pb-c.h"
 #include "replica/net/tls.h"
 
 enum {

@@ -11,7 +11,7 @@
 
 #define SEEN_FILE "parts-seen"
 
-enum { SEEN_BYTES_MAX = 16 << 20, KEPT_S = 400 * 86400 };
+enum { SEEN_BYTES_MAX = 16 << 20, TOLD_BYTES_MAX = 15 << 20, KEPT_S = 400 * 86400 };
 
 struct use {
     UT_hash_handle hh;
@@ -143,9 +143,16 @@ static int append_report(const struct parts *p, const struct visitor *v, const s
                    append_field(out, view->path, false) ||
                    buf_printf(out, "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64,
                               r->runs, r->newest, seen, r->delay_s, r->due_in_s) ||
-                   append_field(out, r->why, true) || buf_append(out, "\n", 1)
+                   append_field(out, r->why, true) ||
+                   buf_printf(out, "\t\t%" PRIu32 "\n", r->process)
                ? QE_NOMEM
                : 0;
+}
+
+/* All has to fit one message between members. */
+static bool has_room(const struct buf *out)
+{
+    return out->len < TOLD_BYTES_MAX;
 }
 
 int parts_tell(struct replica *r, struct buf *out)
@@ -155,11 +162,11 @@ int parts_tell(struct replica *r, struct buf *out)
 
     pthread_mutex_lock(&p->lock);
     count_visitors(p);
-    for (const struct use *u = p->uses; !err && u; u = u->hh.next)
+    for (const struct use *u = p->uses; !err && u && has_room(out); u = u->hh.next)
         err = buf_printf(out, "%s %" PRId64 " %u\n", u->name, u->time_s, u->n_visitors);
     for (const struct visitor *v = p->visitors; v; v = v->next)
-        for (size_t i = 0; !err && v->grant && v->report && i < v->n_views; i++)
+        for (size_t i = 0; !err && v->grant && v->report && i < v->n_views && has_room(out); i++)
             err = append_report(p, v, v->views[i], out);
     pthread_mutex_unlock(&p->lock);
-    return err;
+    return err || has_room(out) ? err : buf_printf(out, PARTS_CUT);
 }

@@ -258,6 +258,7 @@ void parts_free(struct parts *p)
         (void)take_mail(p); /* requests whose visitors have gone */
     invariant(!p->visitors);
     close_descriptors(p);
+    views_forget(&p->views, INT64_MAX);
     tell_fini(p);
     pki_free(p->pki);
     buf_fini(&p->content);

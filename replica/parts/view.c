@@ -4,7 +4,10 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "store/base/clock.h"
 #include "store/base/failpoint.h"
+
+static const int64_t TOO_LARGE_FOR_NS = 5000000000;
 
 /* ---- Waking ---- */
 
@@ -151,18 +154,21 @@ static int find_differences(struct view *v, struct part_listing *now, int64_t re
     return err;
 }
 
-static bool is_hurried(struct store_reader *reader, int64_t rev)
+/* A directory that was published elsewhere, and has come here by a rename, does not count. */
+static bool is_hurried(const struct view *v, const struct scan *s)
 {
     struct store_revision r;
+    struct store_attr then;
 
-    return rev > 0 && !store_revision_after(reader, rev - 1, &r) && r.rev == rev &&
-           store_is_hurried(r.author.name[STORE_AUTHOR_MESSAGE]);
+    return s->listing.n && !store_revision_after(s->reader, s->last_rev - 1, &r) &&
+           r.rev == s->last_rev && store_is_hurried(r.author.name[STORE_AUTHOR_MESSAGE]) &&
+           !view_find(s->reader, r.rev, v->path, NULL, &then) && then.ino == s->listing.list->ino;
 }
 
 /* If nothing differs, both listings have the same names at the same indexes. */
 static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *differs)
 {
-    const bool hurries = is_hurried(s->reader, s->last_rev);
+    const bool hurries = is_hurried(v, s);
     const struct part_listing old = v->listing;
     struct buf changed = {0};
     bool has_removed = false;
@@ -204,6 +210,8 @@ int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs)
         return err;
     v->is_woken = false;
     v->err = err;
+    if (err == QE_2BIG || err == QE_NOSPC)
+        v->kept_until_ns = clock_boottime_ns() + TOO_LARGE_FOR_NS;
     return 0;
 }
 
@@ -239,18 +247,39 @@ int views_use(struct views *vs, const char *path, int64_t rev, struct view **out
     return err;
 }
 
+static void empty(struct views *vs, struct view *v)
+{
+    take_bells_down(vs, v);
+    vs->n_names -= v->listing.n;
+    part_listing_fini(&v->listing);
+    v->listing = (struct part_listing){0};
+    while (v->n_removed)
+        free(v->removed[--v->n_removed].path);
+}
+
+static void forget(struct views *vs, struct view *v)
+{
+    invariant(vs->all && v->n_users == 0);
+    HASH_DEL(vs->all, v);
+    free(v->removed);
+    free(v->changed);
+    free(v);
+}
+
 void views_leave(struct views *vs, struct view *v)
 {
     if (--v->n_users > 0)
         return;
-    take_bells_down(vs, v);
-    invariant(vs->all);
-    HASH_DEL(vs->all, v);
-    vs->n_names -= v->listing.n;
-    part_listing_fini(&v->listing);
-    for (size_t i = 0; i < v->n_removed; i++)
-        free(v->removed[i].path);
-    free(v->removed);
-    free(v->changed);
-    free(v);
+    empty(vs, v);
+    if (!v->kept_until_ns)
+        forget(vs, v);
+}
+
+void views_forget(struct views *vs, int64_t now_ns)
+{
+    for (struct view *v = vs->all, *next; v; v = next) {
+        next = v->hh.next;
+        if (v->n_users == 0 && v->kept_until_ns <= now_ns)
+            forget(vs, v);
+    }
 }

@@ -39,6 +39,8 @@ struct view {
     bool is_woken;
     bool woke_by_removal;
     int err; /* of the last walk: it is of no use any more. QE_2BIG: it is too large */
+    int64_t
+        kept_until_ns; /* a view that is too large stays without users, so it is not walked again */
     struct view_bell *bells; /* owned */
     size_t n_bells;
     char path[];
@@ -54,6 +56,8 @@ struct views {
 /* The view of a path, which is walked at `rev` if it is new. */
 int views_use(struct views *vs, const char *path, int64_t rev, struct view **out);
 void views_leave(struct views *vs, struct view *v);
+/* Frees the views without users whose time is over. */
+void views_forget(struct views *vs, int64_t now_ns);
 void views_wake(struct views *vs, const struct store_event *e); /* NULL: all of them */
 /* Walks a view that is woken. `differs`: its followers have to be told. QE_STALE: `rev` is
  * compacted, and it stays woken. */

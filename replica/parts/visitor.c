@@ -125,6 +125,8 @@ static void note_unsent(struct parts *p, struct visitor *v, int err)
     const uint32_t events = unsent ? EPOLLOUT : EPOLLIN;
 
     p->unsent += unsent - v->unsent;
+    if (v->grant)
+        v->grant->unsent += unsent - v->unsent;
     v->unsent = unsent;
     if (err || (v->is_refused && !unsent) ||
         (events != v->events && !change_poll(p, v, EPOLL_CTL_MOD, events)))

@@ -25,10 +25,11 @@ forbid store/base '(store/.+|sqlite3)\.h' 'store/base knows nothing of the store
 forbid replica 'fs/.*' 'replica does not know fs'
 forbid replica 'store/.*' 'replica sees store/store.h only' 'store/(store|base/.*)\.h'
 forbid fs 'store/.*' 'fs sees store/store.h and store/keys.h only' 'store/(store|keys|base/.*)\.h'
-forbid fs 'replica/.*' 'fs sees replica/replica.h only' 'replica/replica\.h'
+forbid fs 'replica/.*' 'fs sees replica/replica.h and replica/lines.h only' 'replica/(replica|lines)\.h'
 
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'
-forbid replica 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|fuse.*' 'sqlite3 is for store, fuse is for fs, and of protobuf replica has its own messages' 'replica/net/peer\.pb-c\.h'
+forbid replica 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|fuse.*' 'sqlite3 is for store, fuse is for fs, and of protobuf replica has its own messages' \
+    'replica/net/peer\.pb-c\.h|replica/parts/parts\.pb-c\.h'
 forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica' 'fs/etcd/etcd\.pb-c\.h'
 [ ! -d fs/etcd ] || forbid fs/etcd 'fs/mount/.*|fuse.*' 'the door to etcd clients knows nothing of the mount'
 

@@ -23,9 +23,11 @@ config/etcd 444 file
 config/etcd-advertise 444 file
 config/etcd-ca 444 file
 config/etcd-cert 444 file
+config/etcd-crl 444 file
 config/etcd-insecure 444 file
 config/etcd-key 444 file
 config/etcd-keys 644 file
+config/etcd-metrics 444 file
 config/etcd-user 444 file
 config/feeds 444 file
 config/forget-after 444 file
@@ -61,6 +63,7 @@ local 755 directory
 locks 1777 directory
 log 555 directory
 members 755 directory
+members-line 444 file
 members/1 555 directory
 members/1/address 444 file
 members/1/applied 444 file
@@ -71,6 +74,7 @@ members/1/release 444 file
 members/1/role 644 file
 members/1/state 444 file
 metrics 444 file
+parts 600 file
 readers 600 file
 readers-seen 400 file
 revision 444 file

@@ -213,8 +213,8 @@ follow_large_directory() {
 }
 
 @test "a new name has its link before the switch, and the next start removes one that leads nowhere" {
-    killed_at_switch() { # two renames come at the start, and one moves the copy in
-        within 30 strace -o /dev/null -e 'inject=/^rename:error=EIO:signal=KILL:when=4' \
+    killed_at_switch() { # one rename tries the way into the directory, and one moves the copy in
+        within 30 strace -o /dev/null -e 'inject=/^rename:error=EIO:signal=KILL:when=3' \
             "$QUORUMFS" follow --once "$T" "$live" 3>&-
     }
     for name in first second; do # the first round fills an empty directory

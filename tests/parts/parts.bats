@@ -58,6 +58,36 @@ teardown() { leave_parts_test; }
     grep -E "^  $T-away +ok +0 +never" said
 }
 
+@test "clones that share a line count each, and a revoked follower is not waited for" {
+    invite --only "$T/nginx" --only "$T/typo"
+    quorumfs invite "$M1" --members >>line && quorumfs invite "$M1" --members >>line
+    quorumfs status "$M1" --parts | grep -F "read $T/nginx, read $T/typo (missing)"
+    mkdir -p clone/a clone/b && chown -R 54321 clone
+    for check in a:true 'b:! grep 2 conf'; do
+        # shellcheck disable=SC2016
+        unshare -m sh -c 'mount --bind "$0" clone && shift && exec "$@"' "clone/${check%%:*}" - "${STRANGER[@]}" \
+            "$QFS_ROOT" follow "$T/nginx" "$S/clone/live" --line line --check "${check#*:}" >>out 2>&1 3>&- &
+        jobs+=("$!")
+    done
+    rollout_says '2 run it'
+    echo 2 >"$M1/$T/nginx/conf"
+    rollout_says '1 runs it, 1 refused'
+    quorumfs invite "$M1" --name "$T-next" --only "$T/nginx" >next
+    start_stranger follow "$T/nginx" live --line next
+    rollout_says '2 run it, 1 refused'
+    mkdir src && echo 3 >src/conf
+    rm "$M1/.quorum-parts/$T"
+    quorumfs publish src "$M1/$T/nginx" --wait --undo --timeout 20s
+}
+
+@test "a follower can show a certificate, whose files have relative paths" {
+    invite --only "$T/nginx"
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=web -keyout key -out cert 2>/dev/null
+    chmod 644 key
+    QUORUMFS_TLS_CERT=cert QUORUMFS_TLS_KEY=key stranger follow "$T/nginx" live --line line --once
+    holds live/conf '1\n'
+}
+
 @test "announce keeps a file while its command runs, and only where its line may write" {
     invite --write "$T/services/%h"
     start_stranger announce "$T/services/$T" 10.0.0.7:80 --line line -- tail -f /dev/null
@@ -69,6 +99,21 @@ teardown() { leave_parts_test; }
     ends_with 1 "\"$T/db/password\" is not in the part of $T" \
         stranger announce "$T/db/password" x --line line -- true
     ends_with 1 'is not in the part' stranger follow "$T/services" live --line line --once
+    mkdir "$M1/$T/services/$T"
+    ends_with 1 'name is taken' stranger announce "$T/services/$T" x --ttl 1d --line line -- true
+    same "leases that are left" "$(ls "$M1/.quorum/leases")" ''
+}
+
+@test "a directory that was published with --now elsewhere waits for the delay" {
+    mkdir src && echo other >src/f
+    quorumfs publish src "$M1/$T/new/w" --now
+    mkdir "$M1/$T/hosts/w"
+    invite --only "$T/hosts"
+    start_stranger follow "$T/hosts/w" live --line line --delay 1h
+    wait_until 60 test -e live/..data
+    mv "$M1/$T/hosts" "$M1/$T/old" && mv "$M1/$T/new" "$M1/$T/hosts"
+    quorumfs publish src "$M1/$T/hosts/w" --wait | grep '1 is due in'
+    absent live/f
 }
 
 @test "a member answers alike for what is outside and what is not there" {

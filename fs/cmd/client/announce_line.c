@@ -119,8 +119,7 @@ static int take_arguments(struct client *c, struct announcement *a)
                                .value = {value, strlen(value)},
                                .ttl_ms = ttl_ns / MS,
                                .is_first = true};
-    if (place_absolute(c, c->option[CLIENT_LINE])) /* the keeper leaves the working directory */
-        c->option[CLIENT_LINE] = place_absolute(c, c->option[CLIENT_LINE]);
+    line_anchor_files(c); /* the keeper leaves the working directory */
     arc4random_buf(a->put.id, sizeof a->put.id);
     buf_fini(&path);
     return fault ? client_usage(c, "bad path \"%s\": %s", c->words[0], fault) : 0;

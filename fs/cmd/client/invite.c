@@ -13,7 +13,7 @@
 #include "fs/cmd/client/readers.h"
 #include "fs/common/settings/kind.h"
 #include "fs/common/settings/value.h"
-#include "replica/parts/rules.h"
+#include "replica/lines.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"

@@ -11,7 +11,7 @@
 #include "fs/cmd/client/parts.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
-#include "replica/parts/line.h"
+#include "replica/lines.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 

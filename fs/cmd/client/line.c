@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/cmd/client/place.h"
+
 static const int64_t MS = 1000000;
 static const int64_t REFUSED_NS = 30000 * MS;
 
@@ -56,6 +58,19 @@ static const char *setting(const char *name)
     return value ? value : "";
 }
 
+void line_anchor_files(struct client *c)
+{
+    static const char *const names[] = {"QUORUMFS_TLS_CA", "QUORUMFS_TLS_CERT", "QUORUMFS_TLS_KEY"};
+    const char *path = place_absolute(c, c->option[CLIENT_LINE]);
+
+    c->option[CLIENT_LINE] = path ? path : c->option[CLIENT_LINE];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        path = *setting(names[i]) ? place_absolute(c, setting(names[i])) : NULL;
+        if (path && setenv(names[i], path, true))
+            client_memory(NULL);
+    }
+}
+
 /* A member answers after a barrier, so its refusal is that of all. */
 int line_connect(struct line *l)
 {
@@ -68,13 +83,15 @@ int line_connect(struct line *l)
     while (untried.n > 0 && err && err != QE_NOENT && err != QE_ACCES && err != QE_INTR) {
         struct part_member *pick = &untried.list[arc4random_uniform(untried.n)];
         const struct part_member member = *pick;
+        struct buf why = {0};
 
         *pick = untried.list[--untried.n];
         l->member = member.id;
-        buf_printf(&failures,
-                   "%s%s: ", failures.len ? "; " : "no member serves this line: ", member.address);
-        err =
-            part_connect(&l->line, &member, &tls, l->follows, l->cancel_fd, &l->caller, &failures);
+        err = part_connect(&l->line, &member, &tls, l->follows, l->cancel_fd, &l->caller, &why);
+        buf_printf(&failures, "%s%s: %s",
+                   failures.len ? "; " : "no member serves this line: ", member.address,
+                   buf_cstr(&why));
+        buf_fini(&why);
     }
     status = err ? explain(l, err, buf_cstr(&failures)) : 0;
     buf_fini(&failures);

@@ -4,7 +4,7 @@
 #define QFS_FS_CLIENT_LINE_H
 
 #include "fs/cmd/client/client.h"
-#include "replica/parts/caller.h"
+#include "replica/lines.h"
 
 enum { LINE_EXIT_UNKNOWN = 3 };
 
@@ -27,6 +27,8 @@ int line_read(struct line *l);
 int line_connect(struct line *l);
 /* Ends the connection after an error of caller.h, and says why. It frees `why`. */
 int line_fail(struct line *l, int err, struct buf *why);
+/* Makes the paths of --line and of the certificates absolute. */
+void line_anchor_files(struct client *c);
 bool line_is_refused(const struct line *l);  /* by the last failure: the line, or its path */
 int64_t line_pause_ns(const struct line *l); /* before the next try */
 void line_close(struct line *l);

@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/show.h"
+#include "store/store.h"
 
 enum { NAME, STATE, CONNECTIONS, USED, UNTIL, FIELDS };
 
@@ -43,15 +45,29 @@ int parts_list(struct client *c, struct listed_parts *out)
     return 0;
 }
 
-bool parts_concern(struct client *c, const struct listed_part *p, const char *path)
+/* NULL: the rule is of another kind. */
+static const char *path_to_read(const char *rule)
 {
     static const char word[] = "read ";
 
-    for (char *rest = client_format(c, "%s", p->rules); rest;) {
-        const char *rule = strsep(&rest, "\t");
+    return strncmp(rule, word, strlen(word)) ? NULL : rule + strlen(word);
+}
 
-        if (!strncmp(rule, word, strlen(word)) && (place_is_within(rule + strlen(word), path) ||
-                                                   place_is_within(path, rule + strlen(word))))
+/* Without a mount that is not known. */
+static bool is_missing(struct client *c, const char *rule)
+{
+    const char *path = path_to_read(rule);
+
+    return path && !access(client_format(c, "%s/" STORE_PARTS, c->mount), F_OK) &&
+           access(client_format(c, "%s/%s", c->mount, path), F_OK) && errno == ENOENT;
+}
+
+bool parts_concern(struct client *c, const struct listed_part *p, const char *path)
+{
+    for (char *rest = client_format(c, "%s", p->rules); rest;) {
+        const char *read = path_to_read(strsep(&rest, "\t"));
+
+        if (read && (place_is_within(read, path) || place_is_within(path, read)))
             return true;
     }
     return false;
@@ -79,6 +95,7 @@ void parts_print(struct client *c, const struct listed_parts *all)
             const char *rule = strsep(&rest, "\t");
 
             show_line(rule, strlen(rule));
+            fputs(is_missing(c, rule) ? " (missing)" : "", stdout);
             fputs(rest ? ", " : "", stdout);
         }
         printf("%s%s\n", p->until_s ? ", until " : "", p->until_s ? time_text(c, p->until_s) : "");

@@ -106,6 +106,7 @@ static bool parse(char *line, struct follower_report *r)
                                   .host = field[HOST],
                                   .uid = number(field[UID]),
                                   .age_s = number(field[AGE])};
+    r->process = line && !r->machine ? number(line) : 0;
     while (r->state < FOLLOWER_SILENT && strcmp(field[STATE], reports_state_name(r->state)) != 0)
         r->state++;
     return r->state < FOLLOWER_SILENT;

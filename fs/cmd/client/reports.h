@@ -29,6 +29,7 @@ struct follower_report {
     int64_t machine; /* the id of a member or reader */
     const char *host;
     int64_t uid, age_s;
+    int64_t process; /* of a follower with a line: a random number; else 0 */
 };
 
 struct follower_reports {

@@ -3,6 +3,7 @@
  * changed since then. */
 #include "fs/cmd/client/rollout.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +45,24 @@ static int by_report(const void *a, const void *b)
     return order || x->machine ? order : strcmp(x->path, y->path);
 }
 
+/* Clones of a machine share a line and a name. A follower that restarts keeps both, too. So only
+ * reports that are there at the same time are told apart by their process. */
+static int then_by_process(int order, const struct follower_report *x,
+                           const struct follower_report *y)
+{
+    return order ? order : (x->process > y->process) - (x->process < y->process);
+}
+
+static int by_report_and_process(const void *a, const void *b)
+{
+    return then_by_process(by_report(a, b), a, b);
+}
+
+static int by_follower_and_process(const void *a, const void *b)
+{
+    return then_by_process(by_follower(a, b), a, b);
+}
+
 static int by_path(const struct follower_report *x, const struct follower_report *y)
 {
     const int order = strcmp(x->path, y->path);
@@ -73,10 +92,10 @@ int rollout_begin(struct client *c, const char *path, struct rollout *r)
     if (status)
         return status;
     all = r->known.list;
-    qsort(all, r->known.n, sizeof *all, by_report);
-    for (size_t i = 0; i < r->known.n;
-         i++) /* the member that a follower has left may not know yet */
-        if (kept == 0 || by_report(&all[kept - 1], &all[i]))
+    qsort(all, r->known.n, sizeof *all, by_report_and_process);
+    /* The member that a follower has left may not know yet. */
+    for (size_t i = 0; i < r->known.n; i++)
+        if (kept == 0 || by_report_and_process(&all[kept - 1], &all[i]))
             all[kept++] = all[i];
         else if (all[i].age_s < all[kept - 1].age_s)
             all[kept - 1] = all[i];
@@ -173,9 +192,9 @@ static void count_followers(struct rollout *r)
     size_t kept = 0;
 
     if (all)
-        qsort(all, r->known.n, sizeof *all, by_report);
+        qsort(all, r->known.n, sizeof *all, by_follower_and_process);
     for (size_t i = 0; all && i < r->known.n; i++)
-        if (kept == 0 || by_follower(&all[kept - 1], &all[i]))
+        if (kept == 0 || by_follower_and_process(&all[kept - 1], &all[i]))
             all[kept++] = all[i];
         else if (how_far_behind(&all[i]) > how_far_behind(&all[kept - 1]))
             all[kept - 1] = all[i];
@@ -351,6 +370,13 @@ int client_rollout(struct client *c)
 
 /* ---- Waiting ---- */
 
+static bool is_revoked(struct client *c, const struct follower_report *f)
+{
+    return !f->machine &&
+           access(client_format(c, "%s/" STORE_PARTS "/%s", c->mount, f->host), F_OK) &&
+           errno == ENOENT;
+}
+
 /* Asks again. Who was there before the change and does not answer keeps the last report. */
 static void ask_again(struct rollout *r, const struct follower_reports *before)
 {
@@ -368,7 +394,8 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
         const struct follower_report *now = bsearch(last, all, n, sizeof *all, by_report);
 
         if (!now) {
-            all[r->known.n++] = *last;
+            all[r->known.n] = *last;
+            r->known.n += !is_revoked(r->c, last);
         } else if (now->state == FOLLOWER_RUNS) { /* it is done, whatever becomes of it */
             last->state = now->state;
             last->seen = now->seen;

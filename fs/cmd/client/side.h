@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "replica/parts/listing.h"
+#include "replica/lines.h"
 #include "store/base/buf.h"
 
 struct side {

@@ -7,7 +7,7 @@
 #include <sys/xattr.h>
 
 #include "fs/cmd/client/place.h"
-#include "store/fleet.h"
+#include "store/store.h"
 
 /* A member of an older release lacks the first attribute. It tells only of leases that still
  * exist. */

@@ -7,7 +7,7 @@
 
 #include "fs/common/hash.h"
 #include "fs/mount/control/tree.h"
-#include "replica/parts/rules.h"
+#include "replica/lines.h"
 #include "store/base/clock.h"
 
 int control__read_members_line(struct fs *fs, const char *child, struct buf *out)

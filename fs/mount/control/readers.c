@@ -68,7 +68,9 @@ static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     struct buf text = {0};
 
     (void)rev, (void)ino;
-    if (call->file == ROLL_FOLLOWERS)
+    if (call->file == ROLL_FOLLOWERS && req && !err && call->roll.is_cut)
+        err = QE_FBIG; /* a follower that refuses may be among those that are missing */
+    else if (call->file == ROLL_FOLLOWERS)
         buf_move(&text, &call->roll.reports);
     else if (req && !err)
         err = call->file == ROLL_PARTS ? control__print_parts(fs, &call->roll, &text)

@@ -6,8 +6,7 @@
 static const char text[] =
     "This is the control tree of quorumfs. Reading changes nothing. See quorumfs(7) for how to do it, quorumfs(5) for all of it.\n"
     "\n"
-    "  status       facts about this member, `name: value` lines (status.json: the same as JSON)\n"
-    "  health       `ok`, or a line for each thing that is wrong\n"
+    "  status       facts about this member, `name: value` lines (status.json: as JSON); health: `ok`, or a line for each fault\n"
     "  metrics      counters and durations in Prometheus' text format; followers: what each quorumfs follow reports\n"
     "  revision     the current revision of the tree; hash: `REVISION HASH` of this member's state, the same on all members\n"
     "  leader       the id of the member that leads; root may write another:  echo 2 > leader; readers, readers-seen: all readers\n"

@@ -31,7 +31,7 @@ static struct fs fs;
 static struct fs_options opt;
 static int replica, reader; /* only their addresses count */
 
-void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data);
+void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd, enum pending_news news, const _Atomic bool *given_up, pending_settle_cb settle, void *data);
 int __wrap_pending_post(struct fs *f, pending_settle_cb settle, void *data);
 int __wrap_replica_writable(struct replica *r);
 uint64_t __wrap_replica_session(struct replica *r);
@@ -40,9 +40,9 @@ int __wrap_replica_accepts(struct replica *r, const struct store_op *op);
 int __wrap_store_locks_of(struct store_reader *r, uint64_t session, const struct store_lock *after, store_lock_cb cb, void *data);
 int __wrap_store_locks_of_request(struct store_reader *r, uint64_t session, uint64_t owner, uint64_t request, store_lock_cb cb, void *data);
 
-void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd, enum pending_news news, pending_settle_cb settle, void *data)
+void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd, enum pending_news news, const _Atomic bool *given_up, pending_settle_cb settle, void *data)
 {
-    (void)news;
+    (void)news, (void)given_up;
     assert_true(n_commands < COMMANDS_MAX);
     if (refuse) {
         settle(f, NULL, QE_NOMEM, 0, 0, data);

@@ -182,7 +182,8 @@ static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
         return status;
     error = side_stat(&a->new, s->path, &e, &st);
     if (error == ENOENT || (!error && !S_ISDIR(st.st_mode)))
-        return client_fail(f->c, "there is no directory \"%s\" in the tree", s->path);
+        return client_fail(f->c, "there is no directory \"%s\" in the tree",
+                           *s->path ? s->path : f->c->words[0]);
     if (error)
         return compare_unreadable(&a->k, &a->new, s->path, error);
     return source_compares_all(s) ? compare(&a->k, s->path, true)
@@ -380,6 +381,12 @@ static int open_mirror(struct follower *f)
     return status;
 }
 
+/* Only a person can mend such a failure. So it is logged, even if another one was before it. */
+static bool is_lasting(const struct follower *f, int status)
+{
+    return f->source->is_refused || status == OPTS_EXIT_USAGE;
+}
+
 static int follow_for_ever(struct follower *f)
 {
     struct client *c = f->c;
@@ -409,10 +416,10 @@ static int follow_for_ever(struct follower *f)
         }
         if (ending)
             report(f, true);
-        if ((!lost || (f->source->is_refused && !refused)) && !ending)
+        if ((!lost || (is_lasting(f, status) && !refused)) && !ending)
             client_warn("\"%s\" stays as it is for now: %s", f->mirror.dir, buf_cstr(c->why));
         lost = true;
-        refused = f->source->is_refused;
+        refused = is_lasting(f, status);
         buf_clear(c->why);
         client_release(c, before);
         if (!ending)

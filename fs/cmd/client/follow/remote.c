@@ -27,6 +27,7 @@ struct remote {
     size_t fetched_from, fetched_to; /* the entries of the last batch */
     uint64_t state_sum;              /* of the listing */
     int64_t state_ns;                /* when it was first seen so */
+    uint32_t process;                /* random; in its reports */
     uint64_t report_sum;             /* of the last one that this member has got */
 };
 
@@ -241,6 +242,7 @@ static void report(struct source *s, const struct follower_report *f)
     err = part_send_report(
         r->line.caller,
         &(struct part_report){.name = client_format(s->c, "%.*s", (int)strcspn(line, "\t"), line),
+                              .process = r->process,
                               .state = f->path ? reports_state_name(f->state) : "",
                               .why = why_field ? why_field + 1 : "",
                               .runs = f->runs,
@@ -276,6 +278,8 @@ int source_of_line(struct client *c, const struct mirror *mirror, struct source 
     r->line =
         (struct line){.c = c, .typed = c->words[0], .follows = r->source.path, .cancel_fd = -1};
     r->mirror = mirror;
+    r->process = arc4random();
+    line_anchor_files(c);
     *out = &r->source;
     return fault ? client_usage(c, "bad path \"%s\": %s", c->words[0], fault) : 0;
 }
