@@ -169,8 +169,8 @@ static const struct command commands[] = {
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 1,
      .completes = "MOUNTPOINT",
-     .usage = "[MOUNTPOINT] [--locks|--parts|--readers|--reader NAME] [--json] "
-              "[--majority] [--wait [--timeout TIME]]",
+     .usage = "[MOUNTPOINT] [--locks] [--parts] [--readers|--reader NAME] [--json]\n"
+              "[MOUNTPOINT] [--majority] [--wait [--timeout TIME]]",
      .summary = "Shows the members of the cluster, who leads, who lags, and what is wrong.",
      .text = "Without MOUNTPOINT: of each mount of this machine.\n"
              "Exit status 1 if something is wrong.\n",

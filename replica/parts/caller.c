@@ -195,7 +195,7 @@ static bool take_welcome(struct part_caller *c, const Qfp__Answer *answer, struc
 static int greet(struct part_caller *c, struct part_line *line, struct buf *why)
 {
     Qfp__Hello hello = QFP__HELLO__INIT;
-    Qfp__Answer *answer;
+    Qfp__Answer *answer = NULL;
     int err;
 
     hello.version = PART_VERSION;
@@ -205,6 +205,7 @@ static int greet(struct part_caller *c, struct part_line *line, struct buf *why)
     err = caller_exchange(c, CALL(HELLO, hello, &hello), &answer, why);
     if (err)
         return err;
+    invariant(answer);
     if (!take_welcome(c, answer, line))
         err = caller_fail(c, QE_IO, "its welcome makes no sense", why);
     qfp__answer__free_unpacked(answer, NULL);

@@ -173,7 +173,8 @@ static int write_content(struct fs *fs, const char *verb, const struct store_att
     return err || !strcmp(verb, "drop") ? err : buf_printf(out, "%s\n", rest);
 }
 
-/* The file has to be as it was read, or absent. cmd->hold has its path, and then its content. */
+/* The file has to be as it was read, or absent. Without `rest` it is removed. cmd->hold has its
+ * path, and then its content. */
 static int change_file(struct fs *fs, const char *verb, const struct store_attr *file, char *rest,
                        struct control_command *cmd, struct buf *why)
 {
@@ -181,7 +182,7 @@ static int change_file(struct fs *fs, const char *verb, const struct store_attr 
     struct part_rules rules = {0};
     int err = buf_append(&cmd->hold, "", 1);
 
-    if (!err && strcmp(verb, "remove") != 0)
+    if (!err && rest)
         err = write_content(fs, verb, file, rest, &cmd->hold, why);
     if (err)
         return err;
@@ -189,7 +190,7 @@ static int change_file(struct fs *fs, const char *verb, const struct store_attr 
     cmd->condition = (struct store_condition){.kind = STORE_IF_MOD_REV,
                                               .name = {cmd->hold.data, len},
                                               .number = file->ino ? file->mod_rev : 0};
-    cmd->op.kind = strcmp(verb, "remove") ? STORE_OP_COMMIT : STORE_OP_UNLINK;
+    cmd->op.kind = rest ? STORE_OP_COMMIT : STORE_OP_UNLINK;
     if (cmd->op.kind == STORE_OP_UNLINK)
         return 0;
     cmd->edits[0] = (struct store_edit){.kind = STORE_EDIT_TRUNCATE};

@@ -176,8 +176,9 @@ static bool is_near(const char *a, const char *b, int slips)
 
 static bool is_mentioned(const char *name)
 {
-    return (is_set("CHECK") && strstr(getenv("CHECK"), name)) ||
-           (is_set("RELOAD") && strstr(getenv("RELOAD"), name));
+    const char *check = getenv("CHECK"), *reload = getenv("RELOAD");
+
+    return (check && strstr(check, name)) || (reload && strstr(reload, name));
 }
 
 /* A script may read any variable. So only one that looks like a missing key counts as a slip. */
