@@ -1,5 +1,6 @@
 /* Random commands of a member and of readers, and a plain model of who may do what. Readers come
- * and go, and name their own sessions or those of others. The cluster begins at level 4.
+ * and go, and name their own sessions or those of others. The cluster begins at level 4. From
+ * level 7 on, some readers may write only the file a, and take only the lock b.
  *
  *     check_fleet [COMMANDS [SEED]]       environment: QFS_SEED */
 #include <inttypes.h>
@@ -10,7 +11,14 @@
 #include "store/base/le.h"
 #include "tests/model/pair.h"
 
-enum { MEMBER = 1, MACHINES = 2000, INVITATIONS = 4, KEYS = 12, ANY = 1 /* any answer but PERM */ };
+enum {
+    MEMBER = 1,
+    MACHINES = 2000,
+    INVITATIONS = 4,
+    KEYS = 12,
+    ANY = 1 /* but PERM and CONFINED */
+};
+enum { CONFINED = STORE_INVITE_READER | STORE_INVITE_LEAF | STORE_INVITE_CONFINED };
 #define HOUR (INT64_C(3600) * 1000000000)
 
 static struct pair p;
@@ -35,7 +43,7 @@ static void expect(const struct store_command *cmd, int want)
     const int err = pair_apply(&p, cmd);
 
     p.answers[-err & 31]++;
-    if (want == ANY ? err == QE_PERM : err != want)
+    if (want == ANY ? err == QE_PERM || err == QE_CONFINED : err != want)
         PAIR_FAIL(&p, "operation %d, flags %u, of %" PRIu32 ": error %d, should be %d",
                   (int)cmd->ops->kind, cmd->ops->flags, cmd->member, err, want);
 }
@@ -73,11 +81,15 @@ static uint32_t some_reader(void)
 static void do_invite(void)
 {
     const uint8_t id[STORE_KEY_SIZE] = {(uint8_t)pair_random(&p, INVITATIONS)};
-    const uint32_t flags = pair_random(&p, 2) ? STORE_INVITE_READER : (uint32_t)pair_random(&p, 9);
+    const bool confines = level >= STORE_CONFINE_LEVEL && pair_random(&p, 2);
+    const uint32_t flags = confines             ? CONFINED
+                           : pair_random(&p, 2) ? STORE_INVITE_READER
+                                                : (uint32_t)pair_random(&p, 9);
     const uint32_t uses = (uint32_t)pair_random(&p, 4);
     const unsigned kind = level < STORE_FLEET_LEVEL ? 0 : flags;
     const struct store_op op = {.kind = STORE_OP_INVITE,
                                 .bytes = {id, sizeof id},
+                                .name = kit_str(confines ? "a\n.quorum/locks/b\n" : ""),
                                 .flags = flags,
                                 .mode = uses,
                                 .rev = HOUR};
@@ -171,6 +183,16 @@ static void do_foreign(uint32_t sender, uint32_t owner)
         expect(&cmd, machines[owner].session ? QE_PERM : QE_STALE);
 }
 
+static bool is_outside(const struct store_op *op, char name)
+{
+    if (op->kind == STORE_OP_COMMIT || op->kind == STORE_OP_UNLINK)
+        return name != 'a';
+    if (op->kind == STORE_OP_LOCK)
+        return name != 'b';
+    return op->kind == STORE_OP_BOOKMARK || op->kind == STORE_OP_COMPACT ||
+           op->kind == STORE_OP_KEYS;
+}
+
 static void do_allowed(uint32_t id)
 {
     const char name[] = {(char)('a' + pair_random(&p, 4))};
@@ -196,8 +218,9 @@ static void do_allowed(uint32_t id)
         {.kind = STORE_OP_COMPACT, .rev = (int64_t)p.index / 100},
         {.kind = STORE_OP_KEYS, .flags = 1},
     };
+    const struct store_op *op = &ops[pair_random(&p, sizeof ops / sizeof *ops)];
 
-    give(id, &ops[pair_random(&p, sizeof ops / sizeof *ops)], ANY);
+    give(id, op, machines[id].kind == CONFINED && is_outside(op, *name) ? QE_CONFINED : ANY);
 }
 
 static void do_forbidden(uint32_t id)
@@ -323,6 +346,8 @@ int main(int argc, char **argv)
 
         if (i == commands / 50)
             raise_level(STORE_FLEET_LEVEL);
+        if (i == commands / 2)
+            raise_level(STORE_CONFINE_LEVEL);
         if (what < 15 && next_id < MACHINES)
             do_add();
         else if (what < 22 || next_id == MEMBER + 1)
