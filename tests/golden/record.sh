@@ -1,6 +1,6 @@
 #!/bin/bash
 # record.sh COMMIT LEVEL: makes the golden logs of a level, tests/golden/level-LEVEL, with the model checks of the release whose highest level it is.
-# They are made once, when that release is out, and never changed: they say what each entry means for ever.
+# They never change once that release is out: they say what each entry means for ever.
 set -euo pipefail
 commit=$1 level=$2
 here=$(cd "$(dirname "$0")" && pwd)
