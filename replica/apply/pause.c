@@ -33,12 +33,15 @@ static bool take_out(struct applier *a, struct applier_item *item)
     return kind == APPLIER_SWITCH;
 }
 
-/* Reads wait for a database until their timeout. Room may never come, so they fail at once then. */
+/* Reads wait for a database until their timeout. Room may never come, and a cluster of one gets no
+ * other database, so they fail at once then. */
 static void wait_a_moment(struct replica *r, int err)
 {
     const int64_t until = clock_boottime_ns() + MOMENT_NS;
     struct applier *a = &r->applier;
     struct request_list reads = {0};
+    const bool is_hopeless = err == QE_DISKFULL || (atomic_load(&a->broken) && !r->id.is_reader &&
+                                                    member_table_count(&r->members) == 1);
     bool switches = false;
 
     pthread_mutex_lock(&a->lock);
@@ -47,7 +50,7 @@ static void wait_a_moment(struct replica *r, int err)
     for (size_t i = 0; i < a->n; i++) {
         struct applier_item *item = &a->items[(a->head + i) % a->cap];
 
-        if (err == QE_DISKFULL)
+        if (is_hopeless)
             request_join(&reads, &item->barriers);
         else
             request_take_late(&item->barriers, until, &reads);

@@ -118,7 +118,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     write_on alone kept "$(yes content-of-kept | head -1000)"
     member_stop alone
     flip_text alone content-of-lost 500
-    members_start alone
+    QUORUMFS_TIMEOUT=3s members_start alone
     wait_until 30 says alone 'damaged (page [0-9]* is not what was written).*Restore a backup'
     fails_with 'Input/output error' cat "$QFS_ROOT/malone/lost"
     same kept "$(sort -u "$QFS_ROOT/malone/kept")" content-of-kept

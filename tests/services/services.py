@@ -59,9 +59,13 @@ class Service:
             return None
         return None if state == "Z" else pid
 
+    def note_pid(self) -> None:
+        """The new process does this itself, since the one that starts it may be killed."""
+        (self.home / "pid").write_text(str(os.getpid()))
+
     def start(self) -> None:
         with open(self.home / "log", "ab") as log:
-            process = subprocess.Popen(
+            subprocess.Popen(
                 self.command(),
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -69,8 +73,8 @@ class Service:
                 cwd=self.home,
                 env=os.environ | self.environment(),
                 start_new_session=True,
+                preexec_fn=self.note_pid,
             )
-        (self.home / "pid").write_text(str(process.pid))
 
 
 class Nginx(Service):

@@ -6,6 +6,7 @@ healthy                      waits until the service answers from its directory;
 stop                         ends it with all its processes"""
 
 import contextlib
+import fcntl
 import os
 import re
 import signal
@@ -40,11 +41,8 @@ def is_healthy(service: services.Service) -> bool:
     return becomes(lambda: service.answer() == number, 20) and kind != "unhealthy"
 
 
-def main() -> None:
-    service, verb = services.make(Path(sys.argv[1]), sys.argv[2]), sys.argv[3]
+def act(service: services.Service, verb: str) -> None:
     pid = service.pid()
-    if verb == "healthy":
-        sys.exit(0 if is_healthy(service) else 1)
     if verb == "reload-or-restart" and pid:
         assert service.reload_signal, "a reload would not make it read its configuration"
         os.kill(pid, service.reload_signal)
@@ -52,6 +50,15 @@ def main() -> None:
     stop(service)
     if verb != "stop":
         service.start()
+
+
+def main() -> None:
+    service, verb = services.make(Path(sys.argv[1]), sys.argv[2]), sys.argv[3]
+    if verb == "healthy":
+        sys.exit(0 if is_healthy(service) else 1)
+    with open(service.home / "job", "w") as job:  # systemd runs one job of a unit at a time
+        fcntl.flock(job, fcntl.LOCK_EX)
+        act(service, verb)
 
 
 if __name__ == "__main__":
