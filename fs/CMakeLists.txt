@@ -62,6 +62,7 @@ add_library(qfs_fs STATIC
     cmd/migrate/bolt.c
     cmd/migrate/channel.c
     cmd/migrate/follow.c
+    cmd/migrate/foreign.c
     cmd/migrate/image.c
     cmd/migrate/keys.c
     cmd/migrate/leased.c

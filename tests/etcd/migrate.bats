@@ -55,6 +55,7 @@ time_of() { ctl "${@:2}" lease timetolive "$1" | sed 's/.*TTL(\(.*\)s), remainin
 
 # follow ARGUMENT...: starts a move, and waits until it follows.
 follow() {
+    : >"$S/out"
     "$QUORUMFS" migrate "$@" >"$S/out" 2>&1 3>&- &
     MOVER=$!
     wait_until 20 grep -q . "$S/out"
@@ -154,6 +155,38 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same "the queue" "$(ctl get --prefix /l/ --sort-by CREATE --keys-only | xargs)" '/l/bob /l/cid /l/ann /l/dan'
 }
 
+@test "a write of somebody else to the new cluster stops the move, and is named" {
+    stops_with() {
+        if wait "$MOVER"; then fail "the move has succeeded"; fi
+        has "$(cat "$S/out")" "somebody else writes to the new cluster: $1"
+    }
+    old_start http
+    old put /a 1 && old put /b 1
+    follow "$OLD" "$NEW"
+    ctl put /order 7
+    kill -TERM "$MOVER"
+    stops_with '"/order" was put'
+    same "its value" "$(ctl get /order --print-value-only)" 7
+    follow "$OLD" "$NEW" --replace
+    ctl del /a
+    kill -TERM "$MOVER"
+    stops_with '"/a" was deleted'
+    follow "$OLD" "$NEW" --replace
+    ctl put /b mine && old put /b 2
+    stops_with '"/b" had a value at revision'
+}
+
+@test "a lease that ends on the etcd ends on the new side while the move follows" {
+    local ends stays
+    old_start http
+    ends=$(grant 3000) stays=$(grant 3000)
+    old put /ends v --lease "$ends" && old put /stays v --lease "$stays"
+    follow "$OLD" "$NEW"
+    old lease revoke "$ends"
+    becomes leases "found 1 leases"$'\n'"$stays" ctl lease list
+    follow_end
+}
+
 @test "a permission without a key is left behind, and said to be" {
     old_start http
     old put /secret v
@@ -250,14 +283,12 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     old_start http
     old put /a 1 && old put /b 1
     follow "$OLD" "$NEW"
-    ctl put /b wrong && ctl put /c wrong
     kill -STOP "$MOVER"
     etcd_end
     OLD=${OLD#*//} old_start http
     old del /a && old put /d 1 && old put /d 2 && old compact 6
     kill -CONT "$MOVER"
     becomes keys "$(keys_of old)" keys_of ctl
-    ctl put /d wrong
     follow_end
     same keys "$(keys_of ctl)" "$(keys_of old)"
 }

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "fs/cmd/migrate/migrate_parts.h"
+#include "store/base/clock.h"
 
 enum { LOOK_MS = 200, QUIET_MS = 5000, SHOWN_MAX = 200 };
 
@@ -60,6 +61,14 @@ static int copy_events(struct move_batch *batch, const Etcdserverpb__WatchRespon
     return status;
 }
 
+static int flush(struct move_batch *batch, int status)
+{
+    status = batch_flush(batch, status);
+    if (!status)
+        batch->move->mirrored = batch->move->revision;
+    return status;
+}
+
 /* Changes are collected while more of them are there at once. Returns 0 when the stream ends. */
 static int follow_stream(struct move *m, const volatile sig_atomic_t *stop)
 {
@@ -69,13 +78,15 @@ static int follow_stream(struct move *m, const volatile sig_atomic_t *stop)
     int status = response ? 0 : remote_fail(&watch, "watch the keys");
 
     while (!status && !*stop) {
-        status = response ? copy_events(&batch, response) : batch_flush(&batch, 0);
+        status = response ? copy_events(&batch, response) : flush(&batch, 0);
+        if (!status && clock_boottime_ns() > m->sweep_ns && !(status = flush(&batch, 0)))
+            status = leases_sweep(m);
         if (!status && next(&watch, batch.n ? 0 : LOOK_MS, &response) == CHANNEL_END)
             break;
     }
     remote_free(response);
     remote_hang_up(&watch);
-    return batch_flush(&batch, status);
+    return flush(&batch, status);
 }
 
 int follow_until(struct move *m, const volatile sig_atomic_t *stop)

@@ -178,6 +178,10 @@ static int mend_one(struct key_walk *w)
     const bool differs = order || old->lease != new->lease || compare(old->value, new->value);
     int status = 0;
 
+    if (differs && order >= 0 && foreign_has_written(w->move, new))
+        return foreign_fail(w->move, new->key, "was put");
+    if (order < 0 && old->mod_revision <= w->move->mirrored)
+        return foreign_fail(w->move, old->key, "was deleted");
     w->n_mended += differs;
     w->move->n_keys += order <= 0;
     if (order <= 0 && old->lease)
@@ -213,6 +217,7 @@ int keys_mend(struct move *m, size_t *n_mended)
     if (!status)
         status = leased_put_in_order(&w.leased, &w.batch, &w.n_mended);
     status = batch_flush(&w.batch, status);
+    m->mirrored = status ? m->mirrored : m->revision;
     leased_free(&w.leased);
     progress_end(&progress);
     cursor_fini(&w.old);

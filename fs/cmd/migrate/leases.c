@@ -5,14 +5,16 @@
 #include <stdlib.h>
 
 #include "fs/cmd/migrate/migrate_parts.h"
+#include "store/base/clock.h"
 
 #define SET_LEASE "/quorumfs.Move/SetLease", &etcdserverpb__set_lease_response__descriptor
 #define NOT_FOUND "requested lease not found"
-enum { HELD_FOR_S = 365 * 86400 };
+enum { HELD_FOR_S = 365 * 86400, SWEEP_REST_NS = 1000000000, SWEEP_REST_TIMES = 20 };
 
 struct lease {
     int64_t id;
     bool is_held;
+    bool is_listed;        /* by the old side, in the sweep that is under way */
     int64_t ttl_s, left_s; /* on the old side; ttl_s 0: it is gone */
 };
 
@@ -56,7 +58,8 @@ static bool set_time(struct move *m, int64_t id, int64_t ttl_s, int64_t left_s)
     return remote_do(&m->new, SET_LEASE, &request, NULL);
 }
 
-int leases_note_all(struct move *m, struct remote *side)
+/* `adds`: a lease that is not known yet is noted. */
+static int mark_listed(struct move *m, struct remote *side, bool adds)
 {
     const Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     Etcdserverpb__LeaseLeasesResponse *response =
@@ -64,10 +67,19 @@ int leases_note_all(struct move *m, struct remote *side)
 
     if (!response)
         return remote_fail(side, "list the leases");
-    for (size_t i = 0; i < response->n_leases; i++)
-        note(m, response->leases[i]->id);
+    for (size_t i = 0; i < response->n_leases; i++) {
+        const int64_t id = response->leases[i]->id;
+
+        if (adds || tfind(&(struct lease){.id = id}, &m->leases, by_id))
+            note(m, id)->is_listed = !adds;
+    }
     remote_free(response);
     return 0;
+}
+
+int leases_note_all(struct move *m, struct remote *side)
+{
+    return mark_listed(m, side, true);
 }
 
 int leases_hold(struct move *m, int64_t id)
@@ -82,6 +94,67 @@ int leases_hold(struct move *m, int64_t id)
             remote_do(&m->new, REMOTE_METHOD("Lease/LeaseGrant", lease_grant), &request, NULL) ||
             (remote_said(&m->new, "lease already exists") && set_time(m, id, HELD_FOR_S, 0));
     return lease->is_held ? 0 : fail(&m->new, "grant", id);
+}
+
+/* ---- Leases that have ended ---- */
+
+static int end_lease(struct move *m, int64_t id)
+{
+    Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+
+    request.id = id;
+    if (remote_do(&m->new, REMOTE_METHOD("Lease/LeaseRevoke", lease_revoke), &request, NOT_FOUND))
+        return 0;
+    return fail(&m->new, "revoke", id);
+}
+
+static void collect_unlisted(const void *node, VISIT visit, void *ended)
+{
+    struct lease *lease = *(struct lease *const *)node;
+
+    if (visit != postorder && visit != leaf)
+        return;
+    if (!lease->is_listed && buf_append(ended, &lease, sizeof(struct lease *)))
+        client_memory(NULL);
+    lease->is_listed = false;
+}
+
+/* The move learns of the deletion of its keys by itself. Until then the lease stays, so a member of
+ * the old side that lags and does not list it yet does no harm. */
+static int revoke_if_unused(struct move *m, struct lease *lease)
+{
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    Etcdserverpb__LeaseTimeToLiveResponse *response;
+    int status;
+
+    request.id = lease->id;
+    request.keys = true;
+    response =
+        remote_call(&m->new, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
+    status = response ? 0 : fail(&m->new, "look at", lease->id);
+    if (response && !response->n_keys) {
+        status = end_lease(m, lease->id);
+        tdelete(lease, &m->leases, by_id);
+        free(lease);
+    }
+    remote_free(response);
+    return status;
+}
+
+int leases_sweep(struct move *m)
+{
+    const int64_t began_ns = clock_boottime_ns();
+    struct buf ended = {0};
+    int status = m->leases ? mark_listed(m, &m->old, false) : 0;
+    const int64_t rest_ns = SWEEP_REST_NS + (clock_boottime_ns() - began_ns) * SWEEP_REST_TIMES;
+
+    if (!status)
+        twalk_r(m->leases, collect_unlisted, &ended);
+    for (size_t i = 0; !status && i < ended.len / sizeof(struct lease *); i++)
+        status = revoke_if_unused(m, ((struct lease **)ended.data)[i]);
+    buf_fini(&ended);
+    m->sweep_ns = clock_boottime_ns() + rest_ns;
+    return status;
 }
 
 /* ---- The end ---- */
@@ -105,17 +178,10 @@ static int ask_time(struct move *m, struct lease *lease)
 
 static int finish(struct move *m, struct lease *lease)
 {
-    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     int status = m->is_live ? ask_time(m, lease) : 0;
 
-    revoke.id = lease->id;
-    if (status)
-        return status;
-    if (lease->ttl_s <= 0)
-        return remote_do(&m->new, REMOTE_METHOD("Lease/LeaseRevoke", lease_revoke), &revoke,
-                         NOT_FOUND)
-                   ? 0
-                   : fail(&m->new, "revoke", lease->id);
+    if (status || lease->ttl_s <= 0)
+        return status ? status : end_lease(m, lease->id);
     m->n_leases++;
     status = leases_hold(m, lease->id);
     if (!status && !set_time(m, lease->id, lease->ttl_s, lease->left_s))

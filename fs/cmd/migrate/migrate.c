@@ -143,7 +143,6 @@ static int prepare(struct move *m)
 static int check(struct move *m)
 {
     const bool replaces = m->c->option[CLIENT_REPLACE];
-    int64_t revision;
     bool has_keys = false;
     int status = m->is_live ? log_in(&m->old) : 0;
 
@@ -154,7 +153,7 @@ static int check(struct move *m)
     if (!status)
         status = prepare(m);
     if (!status)
-        status = keys_glance(&m->new, &revision, &has_keys);
+        status = keys_glance(&m->new, &m->own.began, &has_keys);
     if (!status)
         status = keys_check_endpoints(&m->old);
     if (!status)
@@ -260,6 +259,7 @@ int client_migrate(struct client *c)
     remote_free(m.own_users);
     remote_free(m.own_roles);
     leases_free(&m);
+    free(m.own.spans);
     image_close(&m.image);
     remote_fini(&m.old);
     remote_fini(&m.new);

@@ -8,17 +8,26 @@
 
 enum { MOVE_COMPACTED = -1 }; /* in the place of an exit status: the old revision is gone */
 
+struct own_writes { /* revisions of the new side */
+    int64_t began;  /* before the move wrote anything */
+    struct own_span *spans;
+    size_t n, cap;
+};
+
 struct move {
     struct client *c;
     bool is_live; /* the old side is `old`; else it is `image` */
     struct remote old, new;
     struct image image; /* of a live etcd it has only users and roles */
 
-    int64_t revision;                        /* of the old side, that the new one shows */
+    int64_t revision; /* of the old side, that the new one shows */
+    int64_t mirrored; /* the new side has got all changes of the old one up to here */
+    struct own_writes own;
     bool began_above;                        /* NEW had forgotten OLD's revision at the start */
     size_t n_keys;                           /* at the last walk */
     void *leases;                            /* a tree of tsearch(3): struct lease */
     size_t n_leases;                         /* that were given their time */
+    int64_t sweep_ns;                        /* when leases_sweep is due */
     bool has_users;                          /* they were copied once */
     Etcdserverpb__PrepareResponse *prepared; /* it names the new side's users with a UID */
     /* The users and roles that the new side had before, which stay. NULL: none. */
@@ -32,6 +41,7 @@ enum { BATCH_MAX = 128 };
 struct move_batch {
     struct move *move;
     Etcdserverpb__RequestOp *ops[BATCH_MAX];
+    bool has_to_exist[BATCH_MAX];
     size_t n, bytes;
     int64_t created; /* the old create_revision of its new keys that have a lease; 0: it has none */
 };
@@ -41,6 +51,13 @@ enum batch_change { BATCH_CREATE, BATCH_UPDATE, BATCH_DELETE };
 int batch_add(struct move_batch *b, const Etcdserverpb__KeyValue *kv, enum batch_change change);
 /* Makes the changes, unless `status` is an error. Returns that, or its own. */
 int batch_flush(struct move_batch *b, int status);
+
+/* ---- foreign.c ---- */
+
+void foreign_note_own(struct move *m, int64_t revision);
+/* Whether somebody else has written that key of the new side since the move began. */
+bool foreign_has_written(const struct move *m, const Etcdserverpb__KeyValue *kv);
+int foreign_fail(struct move *m, ProtobufCBinaryData key, const char *what);
 
 /* ---- keys.c ---- */
 
@@ -81,6 +98,8 @@ int follow_check_quiet(struct move *m);
 int leases_note_all(struct move *m, struct remote *side);
 /* Makes sure that the lease exists on the new side, and does not end there before leases_finish. */
 int leases_hold(struct move *m, int64_t id);
+/* Revokes the leases that have ended on the old side. The next call is due at m->sweep_ns. */
+int leases_sweep(struct move *m);
 /* Gives each lease the TTL and the time left that it has on the old side, or revokes it. */
 int leases_finish(struct move *m);
 void leases_free(struct move *m);
