@@ -62,9 +62,16 @@ fall_behind() { # member 3 misses more than the log keeps for it
     echo "writes go on" >"$M1/$T"
 }
 
+is_small() { (($(stat -c %s "$(database_of "$1")") < 20 << 20)); }
+
+# Neither history nor the voter's own database can make room for the copy.
 # bats test_tags=long
 @test "a voter that cannot catch up does not count, and health says why" {
-    fall_behind
+    echo wipe >"$M1/.quorum/compact"
+    wait_until 120 is_small 3
+    member_stop 3
+    for n in $(seq 190); do head -c 1000000 /dev/urandom >"$M1/$T-$n"; done
+    cp "$M1/$T-1" "$M1/$T"
     fill_disk 3 $((150 << 20))
     members_start 3
     wait_until 60 health_has 1 '^member 3: it cannot catch up.*no space left'
