@@ -187,6 +187,12 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     follow_end
 }
 
+# bats test_tags=long
+@test "each move that ends well has equal sides, over kills and compactions" {
+    old_start http
+    within 900 python3 -B "$BATS_TEST_DIRNAME/moving.py" "$QUORUMFS" "$OLD" "$NEW" "${QFS_SEED:-1}" 15 3>&-
+}
+
 @test "a permission without a key is left behind, and said to be" {
     old_start http
     old put /secret v
