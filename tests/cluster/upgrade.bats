@@ -115,6 +115,21 @@ load_ends() {
     wait_until 30 hashes_agree
 }
 
+@test "a backup of an earlier release opens whole" {
+    local DIR=$QFS_ROOT/restored MNT=$QFS_ROOT/alone-mount copy=$QFS_ROOT/backup.db before
+    listed() { (cd "$1" && find old @ -printf '%p %y %m %U %s %l\n' | sort && cat old/app/conf old/app/large | cksum); }
+    head -c 700000 /dev/urandom >"$M1/old/app/large" && chmod 640 "$M1/old/app/large" && ln -s conf "$M1/old/app/link"
+    before=$(listed "$M1")
+    within 60 cp "$M1/.quorum/snapshot.db" "$copy"
+    rm "$M1"/old/app/{large,link}
+    within 60 "$NEW" check "$copy"
+    within 60 "$NEW" init "$DIR" --from "$copy"
+    daemon_start
+    same "the restored tree" "$(listed "$MNT")" "$before"
+    same "its history" "$(cat "$MNT"/.quorum/history/old/app/conf/* | xargs)" "$(cat "$M1"/.quorum/history/old/app/conf/* | xargs)"
+    daemon_stop
+}
+
 @test "members of an earlier release are replaced while programs write, go back, and forward again" {
     local round id
     load_begins
@@ -134,6 +149,8 @@ level_is() { # level_is N: on all members
     [ "$(cat "$QFS_ROOT"/m?/.quorum/config/level | sort -u)" = "$1" ]
 }
 
+all_have_checksums() { [ "$(cat "$QFS_ROOT"/m?/.quorum/status | grep -c '^checksums: yes$')" = 3 ]; }
+
 @test "the level is raised while programs write, once all members know the next one" {
     local level q=$QFS_ROOT/m1/.quorum
     only_from_first
@@ -144,11 +161,12 @@ level_is() { # level_is N: on all members
     grep 'the release of member 3 does not know level 2: upgrade it first' "$q/why"
     [ "$(cat "$q/config/level")" = 1 ]
     replace 3 "$NEW"
-    wait_until 20 grep -q '^next_level: 6$' "$q/status"
-    for level in 2 3 4 5 6; do
+    wait_until 20 grep -q '^next_level: 7$' "$q/status"
+    for level in 2 3 4 5 6 7; do
         within 20 sh -c "echo $level >'$q/config/level'"
         wait_until 20 level_is $level
     done
+    wait_until 120 all_have_checksums
     replace 2 "$NEW"
     load_ends
 }
@@ -169,7 +187,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     fails_with "$advice" ctl put /new v
     fails_with "$advice" ctl get /old/app/conf
     has "$(cat "$q/health")" "$advice"
-    wait_until 20 grep -q '^next_level: 6$' "$q/status"
+    wait_until 20 grep -q '^next_level: 7$' "$q/status"
     within 20 sh -c "echo 4 >'$q/config/level'"
     for ETCD in "${doors[@]}"; do
         wait_until 20 door_has /old/app/conf two
@@ -188,17 +206,17 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 @test "the newest level is reached from that of any release while programs write" {
     local id q=$M1/.quorum
     [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
-    [ "$(cat "$q/config/level")" -lt 6 ] || skip "that release has the newest level"
     load_begins
     for id in $(members); do replace "$id" "$NEW"; done
-    wait_until 20 grep -q '^next_level: 6$' "$q/status"
+    wait_until 20 grep -q '^next_level: 7$' "$q/status"
     allow_log 'readers need level 5'
     if (($(<"$q/config/level") < 5)); then
         fails_with "then type echo 5 > $q/config/level" "$NEW" invite "$M1" --reader
         fails_with 'not supported' sh -c "env echo $(printf '%064d' 1) 1 1h reader >'$q/invitations'"
     fi
-    within 20 sh -c "echo 6 >'$q/config/level'"
-    wait_until 20 level_is 6
+    within 20 sh -c "echo 7 >'$q/config/level'"
+    wait_until 20 level_is 7
+    wait_until 120 all_have_checksums
     replace 2 "$NEW"
     load_ends
 }
@@ -239,7 +257,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     only_from_first
     member_stop 3
     run within 20 "$OLD" mount "$QFS_ROOT/d3" "$QFS_ROOT/m3" -f
-    [[ $status = 1 && $output == *"its format is 8"* ]]
+    [[ $status = 1 && $output == *"its format is 9"* ]]
     members_start 3
     wait_all_follow
     wait_until 30 hashes_agree
