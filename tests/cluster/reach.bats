@@ -48,7 +48,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     quorumfs_at 1 init DIR --id 1 --cluster 1=host1:7400,2=host2:7400,3=host3:7400 --insecure yes
     [[ $(mounts 1 2>&1) == *'waits for a majority: host2:7400 and host3:7400 do not answer'* ]]
     at 1 grep -qx 'waits for a majority: host2:7400 and host3:7400 do not answer' "$QFS_ROOT/m1/.quorum/health"
-    [[ $(quorumfs_at 1 status --mount "$QFS_ROOT/m1") == *'"Recover from a lost majority" in quorumfs(7)'* ]]
+    [[ $(quorumfs_at 1 status --mount "$QFS_ROOT/m1") == *'this member is empty; start the others'* ]]
 }
 
 # bats test_tags=long

@@ -37,7 +37,7 @@ qfs_fuzz(require qfs_fs)
 qfs_fuzz(settings qfs_fs)
 qfs_fuzz(unpack qfs_fs)
 target_link_options(fuzz_control PRIVATE LINKER:--wrap=replica_glance LINKER:--wrap=replica_members LINKER:--wrap=replica_is_reader
-    LINKER:--wrap=store_setting)
+    LINKER:--wrap=store_setting LINKER:--wrap=store_lookup LINKER:--wrap=replica_new_ino)
 target_link_options(fuzz_require PRIVATE LINKER:--wrap=store_getattr LINKER:--wrap=store_lookup)
 target_link_options(fuzz_unpack PRIVATE LINKER:--wrap=store_getattr LINKER:--wrap=store_lookup LINKER:--wrap=replica_glance LINKER:--wrap=replica_has_ino
     LINKER:--wrap=replica_new_ino)

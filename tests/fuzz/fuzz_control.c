@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "fs/mount/control/at_name.h"
 #include "fs/mount/control/tree.h"
@@ -9,6 +10,7 @@
 
 static const char *const seeds[] = {
     "12", "0", "9223372036854775808", "-1", " 7", "2G", "revisions:100000,bytes:2G", "time:24h", "10s", "100ms", "head-3", "2026-11-22T10:00:00.5Z", "1M", "\xff\xfe", "12x", "2.5", "1.0000000001",
+    "begin", "new web key 00\tread a/%h", "remove web",
 };
 
 size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
@@ -47,6 +49,22 @@ int __wrap_store_setting(struct store_reader *r, const char *name, struct buf *o
 {
     (void)r;
     return buf_printf(out, "%s", strcmp(name, "heartbeat") ? "1s" : "100ms");
+}
+
+/* The tree has .quorum-parts, and nothing in it. */
+int __wrap_store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void *name, size_t len, struct store_attr *out);
+int __wrap_store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void *name, size_t len, struct store_attr *out)
+{
+    (void)r, (void)at, (void)name, (void)len;
+    *out = (struct store_attr){.ino = 5, .mode = S_IFDIR | 0700};
+    return parent == STORE_ROOT_INO ? 0 : QE_NOENT;
+}
+
+uint64_t __wrap_replica_new_ino(struct replica *r, enum store_kind kind);
+uint64_t __wrap_replica_new_ino(struct replica *r, enum store_kind kind)
+{
+    (void)r, (void)kind;
+    return 8;
 }
 
 static int bookmark_line(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why)

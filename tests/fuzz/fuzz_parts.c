@@ -137,7 +137,9 @@ static void take_call(void)
 {
     Qfp__Call *call = qfp__call__unpack(NULL, input.len, input.data);
     struct view *view = calloc(1, sizeof *view + sizeof "a/b");
-    struct visitor gone = {.stage = VISITOR_GONE, .views = &view, .n_views = 1, .rev = 1};
+    struct grant grant = {0};
+    struct visitor gone = {
+        .stage = VISITOR_GONE, .grant = &grant, .views = &view, .n_views = 1, .rev = 1};
     struct parts p = {0};
 
     invariant(view);
