@@ -5,7 +5,7 @@
 
 #include "fs/cmd/migrate/migrate_parts.h"
 
-enum { BATCH_BYTES = 256 << 10, SHOWN_MAX = 200 };
+enum { BATCH_BYTES = 256 << 10 };
 
 static ProtobufCBinaryData key_of(const Etcdserverpb__RequestOp *op)
 {
@@ -84,9 +84,8 @@ static int submit_all(struct move_batch *b)
 
         status = submit(b, i, 1);
         if (status == REFUSED)
-            return remote_fail(new, client_format(new->c, "write the key \"%.*s\"",
-                                                  key.len < SHOWN_MAX ? (int)key.len : SHOWN_MAX,
-                                                  (const char *)key.data));
+            return remote_fail(
+                new, client_format(new->c, "write the key \"%s\"", remote_key_text(new->c, key)));
     }
     return status;
 }

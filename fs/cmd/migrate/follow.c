@@ -5,7 +5,7 @@
 #include "fs/cmd/migrate/migrate_parts.h"
 #include "store/base/clock.h"
 
-enum { LOOK_MS = 200, QUIET_MS = 5000, SHOWN_MAX = 200 };
+enum { LOOK_MS = 200, QUIET_MS = 5000 };
 
 /* `watch` is a twin of the old side. NULL: its outcome says why not. */
 static Etcdserverpb__WatchResponse *begin(struct remote *watch, int64_t after, bool with_old)
@@ -107,11 +107,10 @@ static int check_events(struct move *m, const Etcdserverpb__WatchResponse *respo
 
         if (kv && (!deletes(event) || !event->prev_kv || !event->prev_kv->lease))
             return client_fail(m->c,
-                               "clients still write to the old etcd: \"%.*s\" has changed at "
+                               "clients still write to the old etcd: \"%s\" has changed at "
                                "revision %" PRId64 ", after the comparison; stop them, and repeat "
                                "the move with --replace",
-                               kv->key.len < SHOWN_MAX ? (int)kv->key.len : SHOWN_MAX,
-                               (const char *)kv->key.data, kv->mod_revision);
+                               remote_key_text(m->c, kv->key), kv->mod_revision);
         *seen = kv ? kv->mod_revision : *seen;
     }
     return 0;

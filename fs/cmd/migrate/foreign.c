@@ -4,8 +4,6 @@
 
 #include "fs/cmd/migrate/migrate_parts.h"
 
-enum { SHOWN_MAX = 200 };
-
 struct own_span {
     int64_t first, last;
 };
@@ -42,8 +40,7 @@ bool foreign_has_written(const struct move *m, const Etcdserverpb__KeyValue *kv)
 int foreign_fail(struct move *m, ProtobufCBinaryData key, const char *what)
 {
     return client_fail(m->c,
-                       "somebody else writes to the new cluster: \"%.*s\" %s; stop that client, "
+                       "somebody else writes to the new cluster: \"%s\" %s; stop that client, "
                        "save what you need, and repeat the move with --replace",
-                       key.len < SHOWN_MAX ? (int)key.len : SHOWN_MAX, (const char *)key.data,
-                       what);
+                       remote_key_text(m->c, key), what);
 }

@@ -58,8 +58,8 @@ static bool set_time(struct move *m, int64_t id, int64_t ttl_s, int64_t left_s)
     return remote_do(&m->new, SET_LEASE, &request, NULL);
 }
 
-/* `adds`: a lease that is not known yet is noted. */
-static int mark_listed(struct move *m, struct remote *side, bool adds)
+static int for_each_listed(struct move *m, struct remote *side,
+                           void (*visit)(struct move *m, int64_t id))
 {
     const Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     Etcdserverpb__LeaseLeasesResponse *response =
@@ -67,19 +67,20 @@ static int mark_listed(struct move *m, struct remote *side, bool adds)
 
     if (!response)
         return remote_fail(side, "list the leases");
-    for (size_t i = 0; i < response->n_leases; i++) {
-        const int64_t id = response->leases[i]->id;
-
-        if (adds || tfind(&(struct lease){.id = id}, &m->leases, by_id))
-            note(m, id)->is_listed = !adds;
-    }
+    for (size_t i = 0; i < response->n_leases; i++)
+        visit(m, response->leases[i]->id);
     remote_free(response);
     return 0;
 }
 
+static void add(struct move *m, int64_t id)
+{
+    note(m, id);
+}
+
 int leases_note_all(struct move *m, struct remote *side)
 {
-    return mark_listed(m, side, true);
+    return for_each_listed(m, side, add);
 }
 
 int leases_hold(struct move *m, int64_t id)
@@ -106,6 +107,14 @@ static int end_lease(struct move *m, int64_t id)
     if (remote_do(&m->new, REMOTE_METHOD("Lease/LeaseRevoke", lease_revoke), &request, NOT_FOUND))
         return 0;
     return fail(&m->new, "revoke", id);
+}
+
+static void mark_listed(struct move *m, int64_t id)
+{
+    struct lease *const *known = tfind(&(struct lease){.id = id}, &m->leases, by_id);
+
+    if (known)
+        (*known)->is_listed = true;
 }
 
 static void collect_unlisted(const void *node, VISIT visit, void *ended)
@@ -145,7 +154,7 @@ int leases_sweep(struct move *m)
 {
     const int64_t began_ns = clock_boottime_ns();
     struct buf ended = {0};
-    int status = m->leases ? mark_listed(m, &m->old, false) : 0;
+    int status = m->leases ? for_each_listed(m, &m->old, mark_listed) : 0;
     const int64_t rest_ns = SWEEP_REST_NS + (clock_boottime_ns() - began_ns) * SWEEP_REST_TIMES;
 
     if (!status)

@@ -224,6 +224,14 @@ bool remote_do(struct remote *r, const char *path, const ProtobufCMessageDescrip
     return done;
 }
 
+const char *remote_key_text(struct client *c, ProtobufCBinaryData key)
+{
+    enum { SHOWN_MAX = 200 };
+
+    return client_format(c, "%.*s", key.len < SHOWN_MAX ? (int)key.len : SHOWN_MAX,
+                         (const char *)key.data);
+}
+
 int remote_fail(struct remote *r, const char *doing)
 {
     const char *hint = "";

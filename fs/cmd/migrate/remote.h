@@ -64,4 +64,7 @@ int remote_fail(struct remote *r, const char *doing);
 /* False: none of the logins works. True also if authentication is not enabled. */
 bool remote_log_in(struct remote *r);
 
+/* The beginning of a key, for a message. */
+const char *remote_key_text(struct client *c, ProtobufCBinaryData key);
+
 #endif

@@ -230,10 +230,10 @@ static void granted(struct file_lock *l, const struct lock_grant *grant)
     for (size_t i = 1; i < grant->n_parts; i++)
         if (!hold_part(l, &grant->parts[i]))
             flock__lose(h);
+    /* After ENOENT the kernel has no caller for the answer, so nobody knows of the lock. */
     if (req && granted_answer(req, h) == -ENOENT)
-        flock__drop(
-            h, l->lock); /* the kernel has no caller for the answer, so nobody knows of the lock */
-    handle_unref(h);     /* RELEASE ends the lock before the open file is freed */
+        flock__drop(h, l->lock);
+    handle_unref(h); /* RELEASE ends the lock before the open file is freed */
 }
 
 /* SQLite only says "disk I/O error", so the log says once what to do. */

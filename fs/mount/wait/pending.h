@@ -63,7 +63,7 @@ struct pending_call {
  * Copies all that cmd points to. FUSE loop. */
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call);
 /* The same for a command without a deadline, for which no request waits: settle gets its result,
- * however long that takes. replica_submit_patiently says when it is QE_TIMEDOUT all the same.
+ * however long that takes. struct replica_share says when it is QE_TIMEDOUT all the same.
  * If `given_up` (or NULL) is set while a heavy command waits for its turn, the result is QE_AGAIN. */
 void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pending_news news, const _Atomic bool *given_up, pending_settle_cb settle, void *data);
 /* One operation, whose reply is its error alone. Refused at once when the member cannot write. */
