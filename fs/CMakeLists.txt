@@ -67,7 +67,9 @@ add_library(qfs_fs STATIC
     cmd/migrate/keys.c
     cmd/migrate/leased.c
     cmd/migrate/leases.c
+    cmd/migrate/logins.c
     cmd/migrate/migrate.c
+    cmd/migrate/pages.c
     cmd/migrate/remote.c
     cmd/migrate/users.c
     cmd/replace.c

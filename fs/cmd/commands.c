@@ -80,6 +80,15 @@ static const struct command commands[] = {
      .options = {{CLIENT_MOUNT_OPTIONS, 'o', NULL, "OPT,...",
                   "nocreate, ro, allow_other, and every NAME=VALUE of the settings below"}}},
 
+    {.name = "protect",
+     .run = start_protect,
+     .max_words = 1,
+     .needed = {"MOUNTPOINT"},
+     .completes = "DIR",
+     .usage = "MOUNTPOINT",
+     .summary = "Makes all calls below MOUNTPOINT fail whenever no tree is mounted there.",
+     .text = "This lasts until umount or a reboot. It is for root.\n"},
+
     {.name = "init",
      .run = init_run,
      .flags = COMMAND_SETTINGS | COMMAND_HELP_FIRST,
@@ -113,6 +122,8 @@ static const struct command commands[] = {
                  {CLIENT_CLOSED, 0, "closed", "yes|no",
                   "yes: members speak TLS, and only who is invited can join. The default where "
                   "other machines can reach it, unless insecure = yes"},
+                 {CLIENT_OWNER, 0, "owner", "UID:GID",
+                  "of the root directory of a new tree; default: the user of this command"},
                  {CLIENT_FROM, 0, "from", "FILE",
                   "takes the tree and the history of a snapshot, or of the data directory of a "
                   "member that is not running"},
@@ -373,7 +384,7 @@ static const struct command commands[] = {
      .run = client_migrate,
      .max_words = 2,
      .needed = {"OLD", "NEW"},
-     .usage = "OLD NEW [--once] [--replace] [OPTION]...",
+     .usage = "OLD NEW [--once] [--replace] [--to-etcd] [OPTION]...",
      .summary = "Moves the keys, leases, users and roles of an etcd into a new cluster.",
      .text = "OLD is a list of URLs, or a file of etcdctl snapshot save. It is only read.\n"
              "NEW is a list of URLs at which members serve etcd's API.\n"
@@ -381,6 +392,7 @@ static const struct command commands[] = {
      .options = {{CLIENT_ONCE, 0, "once", NULL, "does not follow"},
                  {CLIENT_REPLACE, 0, "replace", NULL,
                   "takes a NEW that has keys, and deletes what OLD lacks"},
+                 {CLIENT_TO_ETCD, 0, "to-etcd", NULL, "NEW is a real etcd: this is the way back"},
                  {CLIENT_CACERT, 0, "cacert", "FILE",
                   "the CA that has signed the certificate of OLD"},
                  {CLIENT_CERT, 0, "cert", "FILE", "the client certificate for OLD"},

@@ -45,6 +45,22 @@ static int64_t bump_of(const struct fs_options *o)
     return o->bump[strspn(o->bump, "0123456789")] || n > STORE_BUMP_MAX ? -1 : n;
 }
 
+/* False: --owner is not UID:GID. */
+static bool take_owner(const struct fs_options *o, struct replica_init *init)
+{
+    char uid[11], gid[11], rest;
+
+    init->root_uid = geteuid();
+    init->root_gid = getegid();
+    if (!o->owner)
+        return true;
+    if (sscanf(o->owner, "%10[0-9]:%10[0-9]%c", uid, gid, &rest) != 2 || strtoll(uid, NULL, 10) >= UINT32_MAX || strtoll(gid, NULL, 10) >= UINT32_MAX)
+        return false;
+    init->root_uid = (uint32_t)strtoll(uid, NULL, 10);
+    init->root_gid = (uint32_t)strtoll(gid, NULL, 10);
+    return true;
+}
+
 /* A tree that begins with etcd's keys takes values as large as etcd does, unless max-value is given. */
 static int settings_of(const struct fs_options *o, bool keys, const char *(**out)[2], size_t *n)
 {
@@ -109,13 +125,14 @@ static int init_from_anything(const struct replica_init *init, struct buf *why)
 static int make_cluster(const struct fs_options *o, const struct member_list *l, struct buf *why)
 {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
-    struct replica_init init = {.dir = o->dir, .member_id = o->id, .root_uid = geteuid(), .root_gid = getegid(), .members = l->members,
+    struct replica_init init = {.dir = o->dir, .member_id = o->id, .members = l->members,
                                 .n_members = l->n, .token = o->token, .listen = o->listen, .advertise = o->advertise, .from = *o->from ? o->from : NULL,
                                 .bump = bump_of(o), .keys = !l->n && !*o->from && opts_has_door(o), .cluster_id = cluster_id};
     struct progress progress = {.doing = "restoring", .database = o->dir};
     const char *(*settings)[2] = NULL;
     int err = settings_of(o, init.keys, &settings, &init.n_settings);
 
+    (void)take_owner(o, &init); /* look_at_owner has checked it */
     init.closed = reach_is_closed(o);
     init.stays_closed = stays_closed(o);
     init.secret = l->secret.data;
@@ -291,12 +308,25 @@ static int inherit(struct fs_options *o, struct buf *why)
     return status;
 }
 
+static int look_at_owner(const struct fs_options *o, struct buf *why)
+{
+    if (!take_owner(o, &(struct replica_init){0}))
+        buf_printf(why, "bad value \"%s\" for --owner: allowed is UID:GID, like 0:0", o->owner);
+    else if (o->owner && (*o->join || *o->from))
+        buf_printf(why, "--owner and %s exclude each other: that tree has an owner already", *o->join ? "--join" : "--from");
+    else
+        return 0;
+    return OPTS_EXIT_USAGE;
+}
+
 /* Checks what was typed, before anything is made. Returns an exit status. */
 static int look_at_options(struct fs_options *o, struct member_list *l, struct buf *why)
 {
     bool typed, closed = false;
     int status = opts_load(o, why);
 
+    if (!status)
+        status = look_at_owner(o, why);
     if (status)
         return status;
     if (*o->token && !*o->cluster_list) {

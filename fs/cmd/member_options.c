@@ -210,7 +210,7 @@ int member_options_finish(struct client *c)
         [CLIENT_TOKEN] = &o->token,         [CLIENT_KEY] = &o->key,
         [CLIENT_JOIN] = &o->join,           [CLIENT_JOIN_FILE] = &o->join_file,
         [CLIENT_CLOSED] = &o->closed,       [CLIENT_FROM] = &o->from,
-        [CLIENT_BUMP_REVISION] = &o->bump,
+        [CLIENT_BUMP_REVISION] = &o->bump,  [CLIENT_OWNER] = &o->owner,
     };
 
     for (int i = 0; i < c->n_words; i++) {

@@ -151,6 +151,37 @@ int start_mount(struct client *c)
     return status;
 }
 
+/* ---- quorumfs protect ---- */
+
+static int cover(struct fs_options *o, struct buf *why)
+{
+    bool make = true, dead = false;
+
+    if (preflight_fuse(why) || preflight_mountpoint(&o->mountpoint, NULL, &make, &dead, why) ||
+        (dead && preflight_unmount_dead(o->mountpoint, why)))
+        return OPTS_EXIT_FAILED;
+    below_guard(o);
+    return !below_has_cover(o->mountpoint) && below_cover(o->mountpoint, why) ? OPTS_EXIT_FAILED
+                                                                              : 0;
+}
+
+int start_protect(struct client *c)
+{
+    struct fs_options o = {.protect = OPTS_PROTECT_YES, .foreground = true};
+    int status;
+
+    if (!*c->words[0])
+        return client_missing(c, "MOUNTPOINT");
+    if (geteuid() != 0)
+        return client_fail(c, "cannot protect \"%s\": only root may", c->words[0]);
+    if (preflight_is_covered(c->words[0]))
+        return 0;
+    o.mountpoint = client_memory(strdup(c->words[0]));
+    status = cover(&o, c->why);
+    free(o.mountpoint);
+    return status;
+}
+
 /* ---- quorumfs serve ---- */
 
 static int prepare_serve(struct fs_options *o, struct buf *why)

@@ -7,5 +7,7 @@
 /* These return the exit status when the member has ended. */
 int start_mount(struct client *c);
 int start_serve(struct client *c);
+/* `quorumfs protect`, which prepares a mount point before there is a member. */
+int start_protect(struct client *c);
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #define MOUNTS_OUR_TYPE "fuse.quorumfs"
+#define MOUNTS_DOWN_TYPE "fuse.quorumfs-down" /* the dead mount of `quorumfs protect` */
 
 struct mount_line {
     const char *point; /* borrowed for the call */

@@ -15,6 +15,7 @@ target_sources(qfs_fs PRIVATE
     admin/status.c
     auth/edit.c
     auth/login.c
+    auth/logins.c
     auth/manage.c
     auth/show.c
     base/door_parts.c

@@ -1,6 +1,7 @@
 # etcd's API, with real clients and with clients that misbehave.
 set(QFS_ETCD_TESTS
     alone
+    beside
     clients
     door
     gateway
@@ -18,6 +19,6 @@ if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_ETCD_TESTS)
         qfs_bats_test(etcd/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats etcd 600)
     endforeach()
-    # In the hunt this file needs minutes of processor time, and shares two processors with five others.
-    set_tests_properties(etcd/keys PROPERTIES TIMEOUT 3600)
+    # In the hunt these files need minutes of processor time, and share two processors with five others.
+    set_tests_properties(etcd/keys etcd/beside PROPERTIES TIMEOUT 3600)
 endif()

@@ -79,6 +79,8 @@ secure_old() {
     local lease gone revision
     old_start https --cert-file "$PKI/server.pem" --key-file "$PKI/server.key" \
         --trusted-ca-file "$PKI/ca.pem" --client-cert-auth
+    fails_with 'it may want https://' migrate "${OLD/https/http}" "$NEW"
+    fails_with certificate migrate "$OLD" "$NEW" --cacert "$PKI/ca.pem"
     lease=$(grant 3000) gone=$(grant 3000)
     put_many /app/leased 1000 "--lease=$lease"
     put_many /gone/ 200 "--lease=$gone"
@@ -187,10 +189,31 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     follow_end
 }
 
-# bats test_tags=long
-@test "each move that ends well has equal sides, over kills and compactions" {
+@test "the way back takes keys and leases into an etcd, but only with --to-etcd" {
+    local ann bob idle
     old_start http
-    within 900 python3 -B "$BATS_TEST_DIRNAME/moving.py" "$QUORUMFS" "$OLD" "$NEW" "${QFS_SEED:-1}" 15 3>&-
+    old put /stale v --lease "$(grant 3000)"
+    ann=$(ctl lease grant 3000 | cut -d' ' -f2) bob=$(ctl lease grant 2000 | cut -d' ' -f2)
+    idle=$(ctl lease grant 1000 | cut -d' ' -f2)
+    ctl put /l/bob '' --lease "$bob" && ctl put /l/ann '' --lease "$ann" && ctl put /k v
+    fails_with 'needs --to-etcd' migrate "$NEW" "$OLD" --once --replace
+    fails_with 'is a quorumfs' migrate "$OLD" "$NEW" --once --replace --to-etcd
+    fails_with 'has keys already' migrate "$NEW" "$OLD" --once --to-etcd
+    has "$(migrate "$NEW" "$OLD" --once --to-etcd --replace 2>&1)" 'etcdutl snapshot restore'
+    same keys "$(keys_of old)" "$(keys_of ctl)"
+    same "the queue" "$(old get --prefix /l/ --sort-by CREATE --keys-only | xargs)" '/l/bob /l/ann'
+    has "$(old lease list)" 'found 3 leases'
+    has "$(old lease timetolive "$bob")" 'TTL(2000s)'
+    has "$(old lease timetolive "$idle")" 'TTL(1000s)'
+}
+
+# bats test_tags=long
+@test "an etcd that would give a user an empty password is refused" {
+    [[ $(etcd --version) == *' 3.4.'* ]] || skip "this etcd takes hashes"
+    old_start http
+    ctl user add ann:pw
+    fails_with 'use etcd 3.5' migrate "$NEW" "$OLD" --once --to-etcd
+    same users "$(old user list)" ''
 }
 
 @test "a permission without a key is left behind, and said to be" {

@@ -1,77 +1,104 @@
-"""moving.py PROGRAM OLD NEW SEED MOVES: moves an etcd again and again while a client changes it.
+"""moving.py PROGRAM ETCD OURS SEED MOVES: moves there and back again while a client works.
 
-Moves are killed, and overtaken by compaction. Each one that is let finish has to succeed. Then
-both sides have the same keys, values and leases, and the same order in each queue of a lock."""
+The client takes locks, campaigns and changes users. Moves are killed, and overtaken by compaction.
+Each one that is let finish has to succeed. Then the same calls get the same answers on both sides,
+and the client may go on with the other side."""
 
-import base64
-import json
 import random
 import signal
 import subprocess
 import sys
-import urllib.request
-from typing import Any
+from typing import Iterator
 
-ALL = {"key": "AA==", "range_end": "AA=="}
-DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+from sides import ALL, Message, Requests, Side, encoded, essence, is_sound
 
-
-def call(side: str, path: str, **fields: Any) -> dict[str, Any]:
-    with DIRECT.open(f"{side}/v3/{path}", json.dumps(fields).encode(), timeout=60) as answer:
-        return dict(json.load(answer))
-
-
-def encoded(text: str) -> str:
-    return base64.b64encode(text.encode()).decode()
+QUEUES = ("/l0", "/l1", "/l2")
 
 
 class Client:
-    def __init__(self, side: str, chance: random.Random) -> None:
-        self.side, self.chance = side, chance
-        self.leases: list[str] = []
+    def __init__(self, side: Side, chance: random.Random) -> None:
+        self.side, self.chance, self.requests = side, chance, Requests(chance)
+        self.leases: list[int] = []
+
+    def queue_up(self, name: str, lease: int) -> None:
+        """Who would have to wait only makes its key, as etcd's libraries do."""
+        keys = {"key": encoded(f"{name}/"), "range_end": encoded(f"{name}0")}
+        value = encoded(str(self.chance.randrange(3)))
+        if self.side.do("kv/range", **keys).get("kvs"):
+            self.side.do("kv/put", key=encoded(f"{name}/{lease:x}"), value=value, lease=lease)
+        elif self.chance.random() < 0.5:
+            self.side.do("lock/lock", name=encoded(name), lease=lease)
+        else:
+            self.side.do("election/campaign", name=encoded(name), lease=lease, value=value)
 
     def step(self) -> None:
-        what, pick = self.chance.random(), self.chance.randrange
-        key = encoded(f"/lock{pick(3)}/{pick(12)}")
+        what, pick = self.chance.random(), self.chance.choice
+        key = encoded(pick(Requests.KEYS[1:]).replace("/l0/", "/other"))
         if what < 0.1 or not self.leases:
-            self.leases.append(call(self.side, "lease/grant", TTL=3000)["ID"])
+            self.leases.append(int(self.side.do("lease/grant", TTL=pick((3000, 4000)))["ID"]))
         elif what < 0.17:
-            call(self.side, "lease/revoke", ID=self.leases.pop(pick(len(self.leases))))
-        elif what < 0.4:
-            call(self.side, "kv/deleterange", key=key)
+            self.side.do("lease/revoke", ID=self.leases.pop(pick(range(len(self.leases)))))
+        elif what < 0.45:
+            self.queue_up(pick(QUEUES), pick(self.leases))
+        elif what < 0.6:
+            self.side.do("lock/unlock", key=encoded(f"{pick(QUEUES)}/{pick(self.leases):x}"))
+        elif what < 0.65:
+            self.side.do("kv/deleterange", key=key)
+        elif what < 0.8:
+            self.side.do("kv/put", key=key, value=pick(("", key)), lease=pick([0] + self.leases))
         else:
-            lease = self.chance.choice(self.leases) if pick(4) else 0
-            call(self.side, "kv/put", key=key, value=encoded(str(pick(2))), lease=lease)
+            self.change_users()
+
+    def change_users(self) -> None:
+        path, request = self.requests.of_root()
+        if "\0" not in request.get("password", ""):  # only etcd takes that
+            self.side.ask(self.side.root, path, request)
 
     def work(self) -> None:
         for _ in range(self.chance.randrange(60)):
             self.step()
 
     def compact(self) -> None:
-        revision = call(self.side, "kv/put", key=encoded("/compacted"))["header"]["revision"]
-        call(self.side, "kv/compaction", revision=revision)
+        revision = self.side.do("kv/put", key=encoded("/compacted"))["header"]["revision"]
+        self.side.do("kv/compaction", revision=revision)
 
 
-def state(side: str) -> dict[str, object]:
-    keys = call(side, "kv/range", **ALL).get("kvs", [])
-    leased = sorted((kv for kv in keys if "lease" in kv), key=lambda kv: int(kv["create_revision"]))
-    return {
-        "keys": [(kv["key"], kv.get("value"), kv.get("lease")) for kv in keys],
-        "order": [kv["key"] for kv in leased],
-        "leases": sorted(one["ID"] for one in call(side, "lease/leases").get("leases", [])),
-    }
+def questions_of_root(leases: list[int]) -> Iterator[tuple[str, Message]]:
+    yield "kv/range", ALL
+    for path in ("lease/leases", "auth/user/list", "auth/role/list"):
+        yield path, {}
+    yield from (("lease/timetolive", {"ID": lease, "keys": True}) for lease in leases)
+    yield from (("auth/user/get", {"name": name}) for name in Requests.USERS)
+    for name in QUEUES:
+        queue = {"key": encoded(f"{name}/"), "range_end": encoded(f"{name}0")}
+        yield "kv/range", queue | {"sort_order": "ASCEND", "sort_target": "CREATE"}
+        yield "election/leader", {"name": encoded(name)}
 
 
-def move(program: str, client: Client, new: str) -> bool:
+def answers(side: Side, leases: list[int], seed: float) -> Iterator[object]:
+    """No call changes anything: the deletes lie in the branch that is not taken."""
+    requests, root = Requests(random.Random(seed)), side.log_in("root", "top")
+    for path, request in questions_of_root(leases):
+        yield path, request, essence(side.ask(root, path, request))
+    for name in Requests.USERS:
+        for password in Requests.PASSWORDS[:3]:
+            token = side.log_in(name, password)
+            yield name, password, bool(token)
+            for where in filter(is_sound, [requests.range() for _ in range(30)] * bool(token)):
+                delete = {"failure": [{"request_delete_range": where}]}
+                yield name, where, essence(side.ask(token, "kv/range", where))
+                yield name, delete, essence(side.ask(token, "kv/txn", delete))
+
+
+def move(command: list[str], client: Client) -> bool:
     """Whether it was let finish."""
-    command = [program, "migrate", client.side, new, "--replace"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as mover:
         try:
             assert mover.stdout
             client.work()
             if client.chance.random() < 0.2:
                 return False
-            assert "follows the old etcd" in mover.stdout.readline()
+            assert "and follows" in mover.stdout.readline()
             for _ in range(client.chance.randrange(4)):
                 client.work()
                 mover.send_signal(signal.SIGSTOP)
@@ -89,13 +116,22 @@ def move(program: str, client: Client, new: str) -> bool:
 
 
 def main() -> None:
-    program, old, new, seed, moves = sys.argv[1:]
-    client, finished = Client(old, random.Random(int(seed))), 0
+    program, etcd, ours, seed, moves = sys.argv[1:]
+    chance, old, new, finished = random.Random(int(seed)), Side(etcd), Side(ours), 0
+    client = Client(old, chance)
+    old.secure()
     while finished < int(moves):
         client.work()
-        if move(program, client, new):
-            finished += 1
-            assert state(old) == state(new), f"{state(old)} became {state(new)}"
+        command = [program, "migrate", old.url, new.url, "--replace", "--user", "root:top"]
+        if not move(command + ["--to-etcd"] * (new.url == etcd), client):
+            continue
+        finished += 1
+        same = (client.leases, chance.random())
+        for theirs, mine in zip(answers(old, *same), answers(new, *same)):
+            assert theirs == mine, f"from {old.url}: {theirs} became {mine}"
+        if chance.random() < 0.6:
+            old, new = new, old
+            client.side = old
 
 
 main()

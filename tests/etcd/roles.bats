@@ -218,6 +218,17 @@ attach() {
     allowed kv/range "$(key /app)"
 }
 
+@test "a watch ends also if its member sees disabling and enabling as one change" {
+    local watcher
+    enable 'read /app'
+    as "$(token_of ann pw)" watch "\"create_request\":{$(key /app)}" -N >"$S/said" &
+    watcher=$!
+    wait_until 5 grep -q created "$S/said"
+    (umask 077 && : >"$MNT/.etcd-next" && sync "$MNT/.etcd-next" && mv "$MNT/.etcd-next" "$MNT/.etcd-auth")
+    wait_until 5 grep -q 'invalid auth token' "$S/said"
+    wait $watcher
+}
+
 @test "a user without the role root gets neither AuthStatus nor a range that runs backwards" {
     enable 'read /a /z'
     allowed kv/range "$(key /c /d)"

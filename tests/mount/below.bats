@@ -65,3 +65,21 @@ by_mount8() {
     unmount "$MNT"
     wait_until 10 flock -n "$DIR/lock" true
 }
+
+@test "after quorumfs protect, calls fail whenever no tree is mounted" {
+    quorumfs protect "$MNT"
+    fails_with 'not connected' ls "$MNT"
+    quorumfs protect "$MNT/"
+    daemon_start -o protect
+    quorumfs protect "$MNT"
+    save "$MNT/f" kept
+    kill -9 "$(daemon_pid)"
+    daemon_gone 137
+    daemon_start
+    holds "$MNT/f" 'kept\n'
+    kill "$(daemon_pid)"
+    daemon_gone 0
+    fails_with 'not connected' ls "$MNT"
+    umount "$MNT"
+    refuses_programs 'not permitted'
+}

@@ -774,3 +774,11 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     grep -q "^$MNT: the process of this mount has died" out || fail "$(cat out)"
     umount -l "$MNT"
 }
+
+@test "init --owner gives the tree away, and refuses what is no UID:GID" {
+    fails_with 'bad value "root" for --owner' "$QUORUMFS" init "$DIR" --owner root
+    "$QUORUMFS" init "$DIR" --owner 12:34
+    daemon_start
+    same owner "$(stat -c %u:%g "$MNT")" 12:34
+    daemon_stop
+}

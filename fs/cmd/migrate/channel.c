@@ -102,7 +102,7 @@ static bool connect_socket(struct channel *ch)
     return connected;
 }
 
-static bool shake_hands(struct channel *ch, SSL_CTX *tls)
+static bool shake_hands(struct channel *ch, SSL_CTX *tls, const char *protocol)
 {
     char *host = ch->url.host;
 
@@ -115,11 +115,26 @@ static bool shake_hands(struct channel *ch, SSL_CTX *tls)
         return fail_io(ch);
     ERR_clear_error();
     errno = 0;
-    if (SSL_set_alpn_protos(ch->ssl, (const uint8_t *)"\2h2", 3))
+    if (SSL_set_alpn_protos(ch->ssl, (const uint8_t *)protocol, (unsigned)strlen(protocol)))
         return fail_io(ch);
     for (int n; (n = SSL_connect(ch->ssl)) != 1; errno = 0)
         if (errno == EAGAIN || SSL_get_error(ch->ssl, n) != SSL_ERROR_WANT_READ)
             return fail_io(ch);
+    return true;
+}
+
+static bool send_all(struct channel *ch, const uint8_t *data, size_t left)
+{
+    while (left) {
+        ssize_t n;
+
+        errno = 0;
+        n = ch->ssl ? SSL_write(ch->ssl, data, (int)left) : write(ch->fd, data, left);
+        if (n <= 0 && errno != EINTR)
+            return fail_io(ch);
+        data += n > 0 ? n : 0;
+        left -= n > 0 ? (size_t)n : 0;
+    }
     return true;
 }
 
@@ -128,30 +143,48 @@ static bool flush(struct channel *ch)
     const uint8_t *data;
     ssize_t left;
 
-    while ((left = nghttp2_session_mem_send(ch->session, &data)) > 0) {
-        for (ssize_t n; left > 0; data += n, left -= n) {
-            errno = 0;
-            n = ch->ssl ? SSL_write(ch->ssl, data, (int)left) : write(ch->fd, data, (size_t)left);
-            if (n <= 0 && errno != EINTR)
-                return fail_io(ch);
-            n = n > 0 ? n : 0;
-        }
-    }
+    while ((left = nghttp2_session_mem_send(ch->session, &data)) > 0)
+        if (!send_all(ch, data, (size_t)left))
+            return false;
     return left == 0 || fail(ch, nghttp2_strerror((int)left));
+}
+
+/* The number of bytes. After 0, ch->is_broken tells whether more can come. */
+static size_t read_some(struct channel *ch, uint8_t *data, size_t size)
+{
+    ssize_t n;
+
+    errno = 0;
+    n = ch->ssl ? SSL_read(ch->ssl, data, (int)size) : read(ch->fd, data, size);
+    if (n <= 0 && errno != EINTR &&
+        (errno || !ch->ssl || SSL_get_error(ch->ssl, (int)n) != SSL_ERROR_WANT_READ))
+        fail_io(ch);
+    return n > 0 ? (size_t)n : 0;
 }
 
 static void receive(struct channel *ch)
 {
     uint8_t data[16 << 10];
-    ssize_t n;
+    const size_t n = read_some(ch, data, sizeof data);
 
-    errno = 0;
-    n = ch->ssl ? SSL_read(ch->ssl, data, sizeof data) : read(ch->fd, data, sizeof data);
-    if (n > 0 && nghttp2_session_mem_recv(ch->session, data, (size_t)n) < 0)
+    if (n && nghttp2_session_mem_recv(ch->session, data, n) < 0)
         fail(ch, "it does not speak gRPC");
-    else if (n <= 0 && errno != EINTR &&
-             (errno || !ch->ssl || SSL_get_error(ch->ssl, (int)n) != SSL_ERROR_WANT_READ))
-        fail_io(ch);
+}
+
+/* ---- HTTP/1 ---- */
+
+void channel_get_page(const struct url *url, SSL_CTX *tls, const char *path, struct buf *out)
+{
+    struct channel *ch = client_memory(calloc(1, sizeof *ch));
+    uint8_t data[1024];
+
+    *ch = (struct channel){.url = *url, .fd = -1};
+    client_memory(buf_printf(&ch->out, "GET %s HTTP/1.0\r\n\r\n", path) ? NULL : ch);
+    if (connect_socket(ch) && (url->scheme != URL_HTTPS || shake_hands(ch, tls, "\10http/1.1")))
+        send_all(ch, ch->out.data, ch->out.len);
+    while (!ch->is_broken && out->len < sizeof data)
+        client_memory(buf_append(out, data, read_some(ch, data, sizeof data)) ? NULL : ch);
+    channel_close(ch);
 }
 
 /* ---- HTTP/2 ---- */
@@ -248,7 +281,7 @@ struct channel *channel_open(const struct url *url, SSL_CTX *tls, struct outcome
     struct channel *ch = client_memory(malloc(sizeof *ch));
 
     *ch = (struct channel){.url = *url, .fd = -1};
-    if (connect_socket(ch) && (url->scheme != URL_HTTPS || shake_hands(ch, tls))) {
+    if (connect_socket(ch) && (url->scheme != URL_HTTPS || shake_hands(ch, tls, "\2h2"))) {
         begin_session(ch);
         return ch;
     }

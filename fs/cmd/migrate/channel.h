@@ -19,6 +19,10 @@ struct outcome { /* of a call. A connection that fails gives RPC_UNAVAILABLE. */
 struct channel *channel_open(const struct url *url, SSL_CTX *tls, struct outcome *outcome);
 void channel_close(struct channel *channel); /* NULL is fine */
 
+/* Appends the beginning of the answer to a GET of HTTP/1, with its head. After an error that is
+ * nothing. */
+void channel_get_page(const struct url *url, SSL_CTX *tls, const char *path, struct buf *out);
+
 /* Begins a call. The one before it must have ended. `token` may be "". */
 void channel_call(struct channel *channel, const char *path, const char *token,
                   const ProtobufCMessage *request);

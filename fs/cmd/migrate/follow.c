@@ -5,7 +5,7 @@
 #include "fs/cmd/migrate/migrate_parts.h"
 #include "store/base/clock.h"
 
-enum { LOOK_MS = 200, QUIET_MS = 5000 };
+enum { LOOK_MS = 200, QUIET_MS = 12000 /* a quorumfs tells its progress every 5 s */ };
 
 /* `watch` is a twin of the old side. NULL: its outcome says why not. */
 static Etcdserverpb__WatchResponse *begin(struct remote *watch, int64_t after, bool with_old)
@@ -16,7 +16,7 @@ static Etcdserverpb__WatchResponse *begin(struct remote *watch, int64_t after, b
 
     create.key = create.range_end = REMOTE_LOWEST_KEY;
     create.start_revision = after + 1;
-    create.prev_kv = with_old;
+    create.prev_kv = create.progress_notify = with_old;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
     if (watch->logins[0].name && !remote_log_in(watch)) /* etcd only cancels for an old token */
@@ -107,12 +107,14 @@ static int check_events(struct move *m, const Etcdserverpb__WatchResponse *respo
 
         if (kv && (!deletes(event) || !event->prev_kv || !event->prev_kv->lease))
             return client_fail(m->c,
-                               "clients still write to the old etcd: \"%s\" has changed at "
+                               "clients still write to %s: \"%s\" has changed at "
                                "revision %" PRId64 ", after the comparison; stop them, and repeat "
                                "the move with --replace",
-                               remote_key_text(m->c, kv->key), kv->mod_revision);
+                               m->old.side, remote_key_text(m->c, kv->key), kv->mod_revision);
         *seen = kv ? kv->mod_revision : *seen;
     }
+    if (!response->n_events && !response->created && !response->canceled && response->header)
+        *seen = response->header->revision; /* a quorumfs has revisions in which no key changes */
     return 0;
 }
 
@@ -132,8 +134,10 @@ int follow_check_quiet(struct move *m)
     while (response && !(status = check_events(m, response, &seen)) && seen < newest)
         next(&watch, QUIET_MS, &response);
     if (!status && seen < newest)
-        status = client_fail(m->c, "the old etcd has changed after the comparison, and does not "
-                                   "tell how; repeat the move with --replace");
+        status = client_fail(m->c,
+                             "%s has changed after the comparison, and does not "
+                             "tell how; repeat the move with --replace",
+                             m->old.side);
     remote_free(response);
     remote_hang_up(&watch);
     return status;

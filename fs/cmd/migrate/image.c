@@ -222,7 +222,8 @@ int image_fetch_users(struct remote *from, struct image *out)
     file = client_memory(fdopen(fd, "w"));
     status = download(from, file, dir);
     if (!status)
-        status = read_file(from->c, fd, "the snapshot of the old etcd", false, out);
+        status = read_file(from->c, fd, client_format(from->c, "the snapshot of %s", from->side),
+                           false, out);
     fclose(file);
     return status;
 }

@@ -20,7 +20,8 @@ struct image {                      /* all zeros: an etcd without anything */
     struct store_bytes file;        /* mapped */
     struct image_list users, roles; /* StoredUser and StoredRole, by name */
     bool auth_is_enabled;
-    uint64_t auth_revision; /* rises with each change of these three */
+    uint64_t auth_revision;  /* rises with each change of these three */
+    size_t n_users_with_uid; /* of a quorumfs; they are not among `users` */
 
     /* Only from image_open. */
     int64_t revision;

@@ -1,34 +1,14 @@
-/* Walks through both sides in the order of their keys, and mends what differs. Each side is read in
- * pages. Only keys with a lease stay in memory: leased.c sees to the order of their creation. */
+/* Walks through both sides in the order of their keys, and mends what differs. Only keys with a
+ * lease stay in memory: leased.c sees to the order of their creation. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "fs/common/progress.h"
 #include "fs/cmd/migrate/migrate_parts.h"
-#include "store/keys.h"
-
-enum {
-    SAFE_PAGE_KEYS = 32, /* so many values of etcd's usual limit fit into one answer */
-    PAGE_KEYS_MAX = 10000,
-    PAGE_BYTES = 8 << 20,
-    GROWTH = 4,
-};
-
-static Etcdserverpb__RangeResponse *ask_range(struct remote *side, ProtobufCBinaryData from,
-                                              int64_t revision, int64_t limit)
-{
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-
-    request.key = from;
-    request.range_end = REMOTE_LOWEST_KEY;
-    request.revision = revision;
-    request.limit = limit;
-    return remote_call(side, REMOTE_METHOD("KV/Range", range), &request);
-}
 
 int keys_glance(struct remote *side, int64_t *revision, bool *has_keys)
 {
-    Etcdserverpb__RangeResponse *response = ask_range(side, REMOTE_LOWEST_KEY, 0, 1);
+    Etcdserverpb__RangeResponse *response = pages_ask(side, PAGES_EVERYTHING, 0, 1);
 
     if (!response)
         return remote_fail(side, "read keys");
@@ -51,7 +31,7 @@ int keys_check_endpoints(struct remote *side)
         one.n_urls = 1;
         one.at = 0;
         one.has_answered = false;
-        response = ask_range(&one, REMOTE_LOWEST_KEY, 0, 1);
+        response = pages_ask(&one, PAGES_EVERYTHING, 0, 1);
         differs = response && response->header && response->header->cluster_id != side->cluster;
         remote_free(response);
         remote_hang_up(&one);
@@ -64,63 +44,18 @@ int keys_check_endpoints(struct remote *side)
 
 bool keys_are_compacted(struct remote *side, int64_t revision)
 {
-    remote_free(ask_range(side, REMOTE_LOWEST_KEY, revision, 1));
+    remote_free(pages_ask(side, PAGES_EVERYTHING, revision, 1));
     return remote_said(side, "has been compacted");
 }
 
 /* ---- Cursors ---- */
 
 struct key_cursor {
-    struct remote *side;       /* NULL: it reads `image` */
-    const struct image *image; /* likewise */
-    int64_t revision;          /* 0: the newest one of each page */
-    int64_t limit;
-    Etcdserverpb__RangeResponse *page;
+    struct pages pages; /* without a side, the cursor reads `image` */
+    const struct image *image;
     size_t next;
     Etcdserverpb__KeyValue *kv; /* NULL: the end. That of an image is owned. */
 };
-
-/* etcd counts all keys behind a page, so pages are as long as their bytes allow. */
-static int64_t next_limit(const struct key_cursor *cursor)
-{
-    const size_t bytes = protobuf_c_message_get_packed_size(&cursor->page->base) + 1;
-    const int64_t fit = (int64_t)(cursor->page->n_kvs * PAGE_BYTES / bytes) + 1;
-    const int64_t most =
-        cursor->limit < PAGE_KEYS_MAX / GROWTH ? cursor->limit * GROWTH : PAGE_KEYS_MAX;
-
-    return fit < most ? fit : most;
-}
-
-/* The last page does not tell how large the next values are. So a page may prove too long. */
-static Etcdserverpb__RangeResponse *ask_page(struct key_cursor *cursor, ProtobufCBinaryData from)
-{
-    for (;;) {
-        Etcdserverpb__RangeResponse *page =
-            ask_range(cursor->side, from, cursor->revision, cursor->limit);
-
-        if (page || cursor->limit == 1 || !remote_said(cursor->side, "answer is larger than"))
-            return page;
-        cursor->limit = cursor->limit > SAFE_PAGE_KEYS ? SAFE_PAGE_KEYS : cursor->limit / 2;
-    }
-}
-
-static int turn_page(struct key_cursor *cursor)
-{
-    struct buf from = {0};
-
-    cursor->limit = cursor->page ? next_limit(cursor) : SAFE_PAGE_KEYS;
-    if ((cursor->kv && buf_append(&from, cursor->kv->key.data, cursor->kv->key.len)) ||
-        buf_append(&from, "", 1))
-        client_memory(NULL);
-    remote_free(cursor->page);
-    cursor->page = ask_page(cursor, (ProtobufCBinaryData){from.len, from.data});
-    cursor->next = 0;
-    buf_fini(&from);
-    if (cursor->page)
-        return 0;
-    return remote_said(cursor->side, "has been compacted") ? MOVE_COMPACTED
-                                                           : remote_fail(cursor->side, "read keys");
-}
 
 static int step_in_image(struct client *c, struct key_cursor *cursor)
 {
@@ -137,21 +72,14 @@ static int step_in_image(struct client *c, struct key_cursor *cursor)
 
 static int step(struct client *c, struct key_cursor *cursor)
 {
-    int status = 0;
-
-    if (!cursor->side)
-        return step_in_image(c, cursor);
-    if (!cursor->page || (cursor->next == cursor->page->n_kvs && cursor->page->more))
-        status = turn_page(cursor);
-    cursor->kv = NULL;
-    if (cursor->page && cursor->next < cursor->page->n_kvs)
-        cursor->kv = cursor->page->kvs[cursor->next++];
-    return status;
+    return cursor->pages.side ? pages_next(&cursor->pages, &cursor->kv) : step_in_image(c, cursor);
 }
 
 static void cursor_fini(struct key_cursor *cursor)
 {
-    remote_free(cursor->side ? (void *)cursor->page : cursor->kv);
+    if (!cursor->pages.side)
+        remote_free(cursor->kv);
+    pages_fini(&cursor->pages);
 }
 
 /* ---- The walk ---- */
@@ -160,7 +88,6 @@ struct key_walk {
     struct move *move;
     struct key_cursor old, new;
     struct move_batch batch;
-    struct leased_keys leased;
     size_t n_mended;
 };
 
@@ -185,7 +112,7 @@ static int mend_one(struct key_walk *w)
     w->n_mended += differs;
     w->move->n_keys += order <= 0;
     if (order <= 0 && old->lease)
-        leased_note(&w->leased, old, order ? 0 : new->create_revision);
+        leased_note(&w->move->leased, old, order ? 0 : new->create_revision);
     if (order > 0)
         status = batch_add(&w->batch, new, BATCH_DELETE);
     else if (differs && !(order && old->lease))
@@ -200,13 +127,14 @@ static int mend_one(struct key_walk *w)
 int keys_mend(struct move *m, size_t *n_mended)
 {
     struct key_walk w = {.move = m,
-                         .old = {m->is_live ? &m->old : NULL, &m->image, m->revision},
-                         .new = {&m->new},
+                         .old = {{m->is_live ? &m->old : NULL, m->revision}, &m->image},
+                         .new = {{&m->new}},
                          .batch.move = m};
     struct progress progress = {.doing = "copying and comparing", .unit = "keys"};
     int status = step(m->c, &w.old);
 
     m->n_keys = 0;
+    leased_free(&m->leased);
     progress_begin(&progress);
     if (!status)
         status = step(m->c, &w.new);
@@ -215,10 +143,9 @@ int keys_mend(struct move *m, size_t *n_mended)
         progress.done = (int64_t)m->n_keys;
     }
     if (!status)
-        status = leased_put_in_order(&w.leased, &w.batch, &w.n_mended);
+        status = leased_put_in_order(&m->leased, &w.batch, &w.n_mended);
     status = batch_flush(&w.batch, status);
     m->mirrored = status ? m->mirrored : m->revision;
-    leased_free(&w.leased);
     progress_end(&progress);
     cursor_fini(&w.old);
     cursor_fini(&w.new);

@@ -67,9 +67,22 @@ int leased_put_in_order(struct leased_keys *keys, struct move_batch *batch, size
     return status;
 }
 
+/* The last walk has sorted them. */
+int leased_put_anew(struct move *m)
+{
+    struct move_batch batch = {.move = m};
+    int status = 0;
+
+    for (size_t i = 0; !status && i < m->leased.n; i++)
+        if (leases_lives(m, m->leased.all[i].kv->lease))
+            status = batch_add(&batch, m->leased.all[i].kv, BATCH_CREATE);
+    return batch_flush(&batch, status);
+}
+
 void leased_free(struct leased_keys *keys)
 {
     for (size_t i = 0; i < keys->n; i++)
         remote_free(keys->all[i].kv);
     free(keys->all);
+    *keys = (struct leased_keys){0};
 }

@@ -1,5 +1,7 @@
 /* Leases keep their ids. While the move runs, they last for a year on the new side, since their
- * owners renew them on the old one. At the end each gets its TTL and the time that it has left. */
+ * owners renew them on the old one. At the end each gets its TTL and the time that it has left.
+ * etcd cannot change a TTL. So there each lease is granted anew at the end, and gets its keys
+ * again. */
 #include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
@@ -14,6 +16,7 @@ enum { HELD_FOR_S = 365 * 86400, SWEEP_REST_NS = 1000000000, SWEEP_REST_TIMES = 
 struct lease {
     int64_t id;
     bool is_held;
+    bool is_final;         /* the next grant has `ttl_s` */
     bool is_listed;        /* by the old side, in the sweep that is under way */
     int64_t ttl_s, left_s; /* on the old side; ttl_s 0: it is gone */
 };
@@ -83,22 +86,6 @@ int leases_note_all(struct move *m, struct remote *side)
     return for_each_listed(m, side, add);
 }
 
-int leases_hold(struct move *m, int64_t id)
-{
-    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    struct lease *lease = note(m, id);
-
-    request.id = id;
-    request.ttl = HELD_FOR_S;
-    if (!lease->is_held)
-        lease->is_held =
-            remote_do(&m->new, REMOTE_METHOD("Lease/LeaseGrant", lease_grant), &request, NULL) ||
-            (remote_said(&m->new, "lease already exists") && set_time(m, id, HELD_FOR_S, 0));
-    return lease->is_held ? 0 : fail(&m->new, "grant", id);
-}
-
-/* ---- Leases that have ended ---- */
-
 static int end_lease(struct move *m, int64_t id)
 {
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
@@ -108,6 +95,71 @@ static int end_lease(struct move *m, int64_t id)
         return 0;
     return fail(&m->new, "revoke", id);
 }
+
+static bool grant(struct move *m, const struct lease *lease)
+{
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+
+    request.id = lease->id;
+    request.ttl = lease->is_final ? lease->ttl_s : HELD_FOR_S;
+    return remote_do(&m->new, REMOTE_METHOD("Lease/LeaseGrant", lease_grant), &request, NULL);
+}
+
+/* On an etcd such a lease has no keys: leases_clear has run, or there were no keys at all. */
+static bool take_over(struct move *m, const struct lease *lease)
+{
+    if (!m->new.is_etcd)
+        return set_time(m, lease->id, HELD_FOR_S, 0);
+    return !end_lease(m, lease->id) && grant(m, lease);
+}
+
+int leases_hold(struct move *m, int64_t id)
+{
+    struct lease *lease = note(m, id);
+
+    if (!lease->is_held)
+        lease->is_held = grant(m, lease) ||
+                         (remote_said(&m->new, "lease already exists") && take_over(m, lease));
+    return lease->is_held ? 0 : fail(&m->new, "grant", id);
+}
+
+struct visitor {
+    struct move *move;
+    int (*visit)(struct move *m, struct lease *lease);
+    int status;
+};
+
+static void visit_node(const void *node, VISIT order, void *data)
+{
+    struct visitor *v = data;
+
+    if (!v->status && (order == postorder || order == leaf))
+        v->status = v->visit(v->move, *(struct lease *const *)node);
+}
+
+/* `visit` must not add or remove a lease. */
+static int for_each_noted(struct move *m, int (*visit)(struct move *m, struct lease *lease))
+{
+    struct visitor v = {m, visit, 0};
+
+    twalk_r(m->leases, visit_node, &v);
+    return v.status;
+}
+
+static int drop(struct move *m, struct lease *lease)
+{
+    lease->is_held = false;
+    return end_lease(m, lease->id);
+}
+
+int leases_clear(struct move *m)
+{
+    const int status = leases_note_all(m, &m->new);
+
+    return status ? status : for_each_noted(m, drop);
+}
+
+/* ---- Leases that have ended ---- */
 
 static void mark_listed(struct move *m, int64_t id)
 {
@@ -185,17 +237,28 @@ static int ask_time(struct move *m, struct lease *lease)
     return 0;
 }
 
-static int finish(struct move *m, struct lease *lease)
+static int settle(struct move *m, struct lease *lease)
 {
     int status = m->is_live ? ask_time(m, lease) : 0;
 
-    if (status || lease->ttl_s <= 0)
-        return status ? status : end_lease(m, lease->id);
-    m->n_leases++;
+    m->n_leases += lease->ttl_s > 0;
+    lease->is_final = m->new.is_etcd;
+    if (status || lease->ttl_s <= 0 || m->new.is_etcd)
+        return status ? status : drop(m, lease);
     status = leases_hold(m, lease->id);
     if (!status && !set_time(m, lease->id, lease->ttl_s, lease->left_s))
         status = fail(&m->new, "set the time of", lease->id);
     return status;
+}
+
+bool leases_lives(struct move *m, int64_t id)
+{
+    return note(m, id)->ttl_s > 0;
+}
+
+static int hold_if_it_lives(struct move *m, struct lease *lease)
+{
+    return lease->ttl_s > 0 ? leases_hold(m, lease->id) : 0;
 }
 
 int leases_finish(struct move *m)
@@ -208,12 +271,9 @@ int leases_finish(struct move *m)
         note(m, stored->id)->ttl_s = stored->ttl;
         note(m, stored->id)->left_s = stored->remainingttl;
     }
-    while (!status && m->leases) {
-        struct lease *lease = *(struct lease **)m->leases; /* the one at the root of the tree */
-
-        status = finish(m, lease);
-        tdelete(lease, &m->leases, by_id);
-        free(lease);
-    }
-    return status;
+    if (!status)
+        status = for_each_noted(m, settle);
+    if (!status && m->new.is_etcd)
+        status = leased_put_anew(m);
+    return status ? status : for_each_noted(m, hold_if_it_lives);
 }

@@ -7,7 +7,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/migrate/migrate_parts.h"
 
-enum { WALKS_MAX = 4 };
+enum { WALKS_MAX = 4, ROOM_FOR_REVISIONS = 1000000000 };
 
 /* ---- Options ---- */
 
@@ -71,6 +71,11 @@ static int take_options(struct move *m)
 
     m->old = (struct remote){.c = m->c, .side = "the old etcd", .user_option = "--user"};
     m->new = (struct remote){.c = m->c, .side = "the new cluster", .user_option = "--to-user"};
+    if (m->c->option[CLIENT_TO_ETCD]) {
+        m->old.side = "the old cluster";
+        m->new.side = "the new etcd";
+        m->new.is_etcd = true;
+    }
     m->is_live = strstr(old, "://") || !strncmp(old, "unix:", strlen("unix:"));
     status = m->is_live ? take_side(&m->old, old, CLIENT_CACERT) : image_open(m->c, old, &m->image);
     if (!status && !m->is_live)
@@ -101,12 +106,22 @@ static int look_at_old(struct move *m)
     return m->is_live ? keys_glance(&m->old, &m->revision, &has_keys) : 0;
 }
 
-static void warn_of_revisions(const struct move *m)
+static const char *how_to_raise(struct move *m)
 {
-    client_warn("warning: the new cluster does not begin above revision %" PRId64
-                " of the old one, so a client that resumes a watch misses changes; restart all "
-                "clients, or make the cluster with init --bump-revision",
-                m->revision);
+    if (!m->new.is_etcd)
+        return "make the cluster anew with a larger init --bump-revision";
+    return client_format(m->c,
+                         "raise its revisions, before or after the move: etcdctl snapshot save "
+                         "s.db, and on each member etcdutl snapshot restore s.db --bump-revision "
+                         "%" PRId64 " --mark-compacted, with that member's usual options",
+                         m->revision + ROOM_FOR_REVISIONS);
+}
+
+static void warn_of_revisions(struct move *m)
+{
+    client_warn("warning: %s does not begin above revision %" PRId64 " of the old one, so a "
+                "client that resumes a watch misses changes; restart all clients, or %s",
+                m->new.side, m->revision, how_to_raise(m));
 }
 
 /* `first` is the revision of the old side at the start. */
@@ -116,33 +131,36 @@ static int check_revisions(struct move *m, int64_t first)
         return 0;
     if (m->began_above)
         return client_fail(m->c,
-                           "the old etcd has reached revision %" PRId64 ", and the new cluster no "
-                           "longer begins above it, so a client that resumes a watch would miss "
-                           "changes; make the cluster anew with a larger --bump-revision",
-                           m->revision);
+                           "%s has reached revision %" PRId64 ", and %s no longer begins above it, "
+                           "so a client that resumes a watch would miss changes; %s",
+                           m->old.side, m->revision, m->new.side, how_to_raise(m));
     if (first == 1) /* else the start has warned */
         warn_of_revisions(m);
     return 0;
 }
 
+/* Without --to-etcd, swapped arguments and --replace would empty the etcd. */
 static int prepare(struct move *m)
 {
     const Etcdserverpb__PrepareRequest request = ETCDSERVERPB__PREPARE_REQUEST__INIT;
 
     m->prepared = remote_call(&m->new, "/quorumfs.Move/Prepare",
                               &etcdserverpb__prepare_response__descriptor, &request);
-    if (m->prepared)
-        return 0;
-    if (m->new.outcome.code != RPC_UNIMPLEMENTED)
+    if (!m->prepared && m->new.outcome.code != RPC_UNIMPLEMENTED)
         return remote_fail(&m->new, "begin");
-    return client_fail(m->c, "%s is no quorumfs, or one of an older release: NEW comes second",
+    if (!m->prepared == m->new.is_etcd)
+        return 0;
+    return client_fail(m->c,
+                       m->prepared
+                           ? "%s is a quorumfs, and --to-etcd needs an etcd: NEW comes second"
+                           : "%s is no quorumfs, or one of an older release: NEW comes "
+                             "second; a move into an etcd needs --to-etcd",
                        m->new.urls[m->new.at].text);
 }
 
 /* Nothing is written before this has passed. */
 static int check(struct move *m)
 {
-    const bool replaces = m->c->option[CLIENT_REPLACE];
     bool has_keys = false;
     int status = m->is_live ? log_in(&m->old) : 0;
 
@@ -162,13 +180,35 @@ static int check(struct move *m)
         return status;
     if (m->is_live && m->old.cluster == m->new.cluster)
         return client_fail(m->c, "OLD and NEW are the same cluster");
-    if (has_keys && !replaces)
-        return client_fail(m->c, "the new cluster has keys already; with --replace, all keys, "
-                                 "leases, users and roles that the old etcd lacks are deleted");
+    if (has_keys && !m->c->option[CLIENT_REPLACE])
+        return client_fail(m->c,
+                           "%s has keys already; with --replace, all keys, leases, users and roles "
+                           "that %s lacks are deleted",
+                           m->new.side, m->old.side);
     m->began_above = keys_are_compacted(&m->new, m->revision);
     if (!m->began_above && m->revision > 1)
         warn_of_revisions(m);
-    return replaces ? leases_note_all(m, &m->new) : users_spare_own(m);
+    return m->c->option[CLIENT_REPLACE] ? 0 : users_spare_own(m);
+}
+
+/* The leases of an etcd cannot be held, so they would end during the move. */
+static int replace_leases(struct move *m)
+{
+    if (!m->c->option[CLIENT_REPLACE])
+        return 0;
+    return m->new.is_etcd ? leases_clear(m) : leases_note_all(m, &m->new);
+}
+
+/* An etcd serves API 2 only if it was started with --enable-v2. */
+static void tell_of_api_2(struct move *m)
+{
+    struct buf page = {0};
+
+    if (m->is_live)
+        channel_get_page(&m->old.urls[m->old.at], m->old.tls, "/v2/keys/", &page);
+    if (strstr(buf_cstr(&page), "\"nodes\":[") || strstr(buf_cstr(&page), "\"errorCode\":110"))
+        client_warn("left behind: the keys of API 2, which %s still serves", m->old.side);
+    buf_fini(&page);
 }
 
 /* Brings the new side to the newest revision of the old one. With `compares` it walks until it has
@@ -186,7 +226,10 @@ static int catch_up(struct move *m, bool compares)
             return status;
     }
     if (status == MOVE_COMPACTED)
-        return client_fail(m->c, "the old etcd compacts faster than its keys can be read");
+        return client_fail(
+            m->c,
+            "%s compacts faster than its keys can be read; compact it less often during the move",
+            m->old.side);
     return client_fail(m->c, "%zu keys differ again and again: somebody writes to the new cluster",
                        n_mended);
 }
@@ -208,8 +251,8 @@ static int follow(struct move *m)
         return status;
     sigaction(SIGINT, &once, NULL);
     sigaction(SIGTERM, &once, NULL);
-    printf("copied %s, and follows the old etcd; stop its clients, then press Ctrl-C\n",
-           counted(m, m->n_keys, "key"));
+    printf("copied %s, and follows %s; stop its clients, then press Ctrl-C\n",
+           counted(m, m->n_keys, "key"), m->old.side);
     fflush(stdout);
     while ((status = follow_until(m, &stop)) == MOVE_COMPACTED && !(status = catch_up(m, false)))
         continue;
@@ -224,6 +267,8 @@ static int run(struct move *m)
 
     if (!status)
         status = users_copy(m);
+    if (!status)
+        status = replace_leases(m);
     if (!status && m->is_live && !m->c->option[CLIENT_ONCE])
         status = follow(m);
     if (!status)
@@ -239,6 +284,7 @@ static int run(struct move *m)
     if (status)
         return status;
     users_tell_dropped(m);
+    tell_of_api_2(m);
     printf("both sides are equal at revision %" PRId64 " of the old one: %s, %s, %s, %s%s\n",
            m->revision, counted(m, m->n_keys, "key"), counted(m, m->n_leases, "lease"),
            counted(m, m->image.users.n, "user"), counted(m, m->image.roles.n, "role"),
@@ -259,6 +305,7 @@ int client_migrate(struct client *c)
     remote_free(m.own_users);
     remote_free(m.own_roles);
     leases_free(&m);
+    leased_free(&m.leased);
     free(m.own.spans);
     image_close(&m.image);
     remote_fini(&m.old);

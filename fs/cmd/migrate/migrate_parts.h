@@ -5,12 +5,18 @@
 #include <signal.h>
 
 #include "fs/cmd/migrate/image.h"
+#include "store/keys.h"
 
 enum { MOVE_COMPACTED = -1 }; /* in the place of an exit status: the old revision is gone */
 
 struct own_writes { /* revisions of the new side */
     int64_t began;  /* before the move wrote anything */
     struct own_span *spans;
+    size_t n, cap;
+};
+
+struct leased_keys {
+    struct leased_key *all;
     size_t n, cap;
 };
 
@@ -25,11 +31,12 @@ struct move {
     struct own_writes own;
     bool began_above;                        /* NEW had forgotten OLD's revision at the start */
     size_t n_keys;                           /* at the last walk */
+    struct leased_keys leased;               /* at the last walk */
     void *leases;                            /* a tree of tsearch(3): struct lease */
     size_t n_leases;                         /* that were given their time */
     int64_t sweep_ns;                        /* when leases_sweep is due */
     bool has_users;                          /* they were copied once */
-    Etcdserverpb__PrepareResponse *prepared; /* it names the new side's users with a UID */
+    Etcdserverpb__PrepareResponse *prepared; /* the new side's users with a UID; NULL: an etcd */
     /* The users and roles that the new side had before, which stay. NULL: none. */
     Etcdserverpb__AuthUserListResponse *own_users;
     Etcdserverpb__AuthRoleListResponse *own_roles;
@@ -59,6 +66,29 @@ void foreign_note_own(struct move *m, int64_t revision);
 bool foreign_has_written(const struct move *m, const Etcdserverpb__KeyValue *kv);
 int foreign_fail(struct move *m, ProtobufCBinaryData key, const char *what);
 
+/* ---- pages.c: all keys of a running side, in their order ---- */
+
+#define PAGES_EVERYTHING ((struct store_range){{"", 1}, {"", 1}})
+
+struct pages { /* all zeros at first, but for these two: */
+    struct remote *side;
+    int64_t revision; /* 0: the newest one of each page */
+
+    Etcdserverpb__RangeResponse *page;
+    size_t next;
+    bool is_last;
+    /* The next page has the keys from `from` on that share its first `depth` bytes. */
+    struct buf from;
+    size_t depth;
+    int64_t limit;
+};
+/* One page, as remote_call gives it. */
+Etcdserverpb__RangeResponse *pages_ask(struct remote *side, struct store_range range,
+                                       int64_t revision, int64_t limit);
+/* `out` is valid until the next call, and NULL at the end. It may return MOVE_COMPACTED. */
+int pages_next(struct pages *p, Etcdserverpb__KeyValue **out);
+void pages_fini(struct pages *p);
+
 /* ---- keys.c ---- */
 
 /* The newest revision of a side, and whether it has any key. */
@@ -73,16 +103,14 @@ int keys_mend(struct move *m, size_t *n_mended);
 
 /* ---- leased.c: keys with a lease have the same order of creation on both sides ---- */
 
-struct leased_keys {
-    struct leased_key *all;
-    size_t n, cap;
-};
 /* Keeps a copy of a key of the old side. `created` is its create_revision on the new side, or 0 if
  * it is not there. */
 void leased_note(struct leased_keys *keys, const Etcdserverpb__KeyValue *kv, int64_t created);
 /* Creates the keys that are missing, and makes those anew that would be out of order. It adds the
  * number of the latter to `n_mended`. */
 int leased_put_in_order(struct leased_keys *keys, struct move_batch *batch, size_t *n_mended);
+/* Creates all of them in their order, when their leases have been revoked on the new side. */
+int leased_put_anew(struct move *m);
 void leased_free(struct leased_keys *keys);
 
 /* ---- follow.c ---- */
@@ -96,13 +124,31 @@ int follow_check_quiet(struct move *m);
 
 /* Notes the leases of a side, so that leases_finish looks at them. */
 int leases_note_all(struct move *m, struct remote *side);
+/* Revokes all leases of the new side, and so deletes their keys. */
+int leases_clear(struct move *m);
 /* Makes sure that the lease exists on the new side, and does not end there before leases_finish. */
 int leases_hold(struct move *m, int64_t id);
 /* Revokes the leases that have ended on the old side. The next call is due at m->sweep_ns. */
 int leases_sweep(struct move *m);
-/* Gives each lease the TTL and the time left that it has on the old side, or revokes it. */
+/* Gives each lease the TTL and the time left that it has on the old side, or revokes it. An etcd
+ * takes only the TTL. */
 int leases_finish(struct move *m);
+/* False: leases_finish has found that it has ended. */
+bool leases_lives(struct move *m, int64_t id);
 void leases_free(struct move *m);
+
+/* ---- logins.c ---- */
+
+int logins_list(struct remote *side, Etcdserverpb__AuthUserListResponse **users,
+                Etcdserverpb__AuthRoleListResponse **roles);
+/* Replaces `out` by the users and roles of a running side. */
+int logins_fetch(struct remote *side, struct image *out);
+/* As remote_call. etcd 3.4 lacks the call. */
+Etcdserverpb__AuthStatusResponse *logins_ask_status(struct remote *side);
+/* Fails if the new side, an etcd, cannot take the passwords in m->image. */
+int logins_check_passwords(struct move *m);
+/* Fails unless the new side has them. */
+int logins_compare_passwords(struct move *m);
 
 /* ---- users.c ---- */
 
@@ -110,7 +156,7 @@ void leases_free(struct move *m);
 int users_spare_own(struct move *m);
 /* Copies users and roles, unless they are as at the last call, and reads them back. */
 int users_copy(struct move *m);
-/* Names the permissions that were not copied. */
+/* Names the permissions and users that were not copied. */
 void users_tell_dropped(const struct move *m);
 /* Enables authentication on the new side if the old one has it. */
 int users_enable(struct move *m);

@@ -240,9 +240,14 @@ int remote_fail(struct remote *r, const char *doing)
         remote_said(r, "authentication failed"))
         hint = client_format(r->c, "; the move needs root there: see %s", r->user_option);
     else if (remote_said(r, "request is too large"))
-        hint = "; raise the setting max-value, unless the key itself is longer than 16K";
+        hint = r->is_etcd
+                   ? "; raise its --max-request-bytes"
+                   : "; raise the setting max-value, unless the key itself is longer than 16K";
     else if (remote_said(r, "database space exceeded"))
-        hint = "; raise the setting quota";
+        hint = r->is_etcd ? "; raise its --quota-backend-bytes, and run etcdctl alarm disarm"
+                          : "; raise the setting quota";
+    else if (remote_said(r, "requested lease not found"))
+        hint = "; it has ended meanwhile, so repeat the move with --replace";
     else if (!r->has_answered &&
              (remote_said(r, "Broken pipe") || remote_said(r, "reset by peer") ||
               remote_said(r, "has closed the connection")))

@@ -17,6 +17,7 @@ struct remote {
     struct client *c;
     const char *side;        /* for messages: "the old etcd" */
     const char *user_option; /* likewise: "--user" */
+    bool is_etcd;            /* false: it is a quorumfs, or may be one */
     struct url urls[REMOTE_URLS_MAX];
     size_t n_urls, at;
     SSL_CTX *tls;                           /* NULL: no URL needs it */

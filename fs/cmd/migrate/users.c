@@ -1,10 +1,12 @@
-/* Users and roles. They come from a snapshot, and are made on the new side by etcd's calls. */
+/* Users and roles. They come from logins.c or from a file, and are made on the new side by etcd's
+ * calls. */
 #include <openssl/evp.h>
+#include <openssl/rand.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fs/cmd/migrate/migrate_parts.h"
-#include "store/keys.h"
+#include "store/base/hex.h"
 
 #define ROOT "root"
 
@@ -21,21 +23,9 @@ static bool is_among(char *const *names, size_t n, const char *name)
     return false;
 }
 
-static int list(struct remote *side, Etcdserverpb__AuthUserListResponse **users,
-                Etcdserverpb__AuthRoleListResponse **roles)
-{
-    const Etcdserverpb__AuthUserListRequest of_users = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
-    const Etcdserverpb__AuthRoleListRequest of_roles = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
-
-    *users = remote_call(side, REMOTE_METHOD("Auth/UserList", auth_user_list), &of_users);
-    *roles = *users ? remote_call(side, REMOTE_METHOD("Auth/RoleList", auth_role_list), &of_roles)
-                    : NULL;
-    return *roles ? 0 : remote_fail(side, "list users and roles");
-}
-
 int users_spare_own(struct move *m)
 {
-    return list(&m->new, &m->own_users, &m->own_roles);
+    return logins_list(&m->new, &m->own_users, &m->own_roles);
 }
 
 /* ---- Roles ---- */
@@ -75,6 +65,10 @@ void users_tell_dropped(const struct move *m)
                         "nothing, since their key or their range is empty",
                         n, role->name);
     }
+    if (m->image.n_users_with_uid)
+        client_warn(
+            "left behind: the users with a UID in .etcd-users (%zu), since they have no roles",
+            m->image.n_users_with_uid);
 }
 
 /* Older releases of etcd also keep one range twice. This makes a sorted list that allows the same,
@@ -123,7 +117,7 @@ static bool revoke_permission(struct move *m, char *role,
                      &request, "permission is not granted");
 }
 
-/* The new side lists a role in the order of by_range. False: a call has failed. */
+/* False: a call has failed. A grant that only changes the type may leave the old one in etcd. */
 static bool mend_permissions(struct move *m, char *role, Etcdserverpb__Permission **wanted,
                              size_t n, size_t *n_mended)
 {
@@ -134,12 +128,14 @@ static bool mend_permissions(struct move *m, char *role, Etcdserverpb__Permissio
     request.role = role;
     has = remote_call(&m->new, REMOTE_METHOD("Auth/RoleGet", auth_role_get), &request);
     ok = has != NULL;
+    if (ok && has->n_perm)
+        qsort(has->perm, has->n_perm, sizeof(Etcdserverpb__Permission *), by_range);
     for (size_t i = 0, k = 0; ok && (i < n || k < has->n_perm);) {
         const int order = i == n ? 1 : k == has->n_perm ? -1 : by_range(&wanted[i], &has->perm[k]);
 
         if (order || wanted[i]->permtype != has->perm[k]->permtype) {
-            ok = order > 0 ? revoke_permission(m, role, has->perm[k])
-                           : grant_permission(m, role, wanted[i]);
+            ok = (order < 0 || revoke_permission(m, role, has->perm[k])) &&
+                 (order > 0 || grant_permission(m, role, wanted[i]));
             ++*n_mended;
         }
         i += order <= 0;
@@ -178,30 +174,50 @@ static bool delete_user(struct move *m, char *name)
                      "not found");
 }
 
+/* etcd ignores the hash of a new user. That user gets a password which nobody knows at first. */
+static bool add_user(struct move *m, char *name, char *hash)
+{
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__UserAddOptions options = ETCDSERVERPB__USER_ADD_OPTIONS__INIT;
+    uint8_t secret[16];
+    char unknown[HEX_SIZE(sizeof secret)];
+
+    add.name = name;
+    add.options = &options;
+    options.no_password = !*hash;
+    if (*hash && m->new.is_etcd) {
+        invariant(RAND_bytes(secret, sizeof secret) == 1);
+        hex_put(secret, sizeof secret, unknown);
+        add.password = unknown;
+    } else {
+        add.hashedpassword = hash;
+    }
+    return remote_do(&m->new, REMOTE_METHOD("Auth/UserAdd", auth_user_add), &add, "already exists");
+}
+
+static bool set_hash(struct move *m, char *name, char *hash)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest change =
+        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+
+    change.name = name;
+    change.hashedpassword = hash;
+    return remote_do(&m->new, REMOTE_METHOD("Auth/UserChangePassword", auth_user_change_password),
+                     &change, NULL);
+}
+
 /* While authentication is enabled, root cannot be deleted. It then only gets the old password. */
 static int make_user(struct move *m, const Etcdserverpb__StoredUser *user)
 {
-    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
-    Etcdserverpb__AuthUserChangePasswordRequest change =
-        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
-    Etcdserverpb__UserAddOptions options = ETCDSERVERPB__USER_ADD_OPTIONS__INIT;
     char *hash = client_keep(m->c, calloc(user->password.len / 3 + 2, 4));
-    bool ok;
+    bool ok, is_new;
 
-    EVP_EncodeBlock((uint8_t *)hash, user->password.data, (int)user->password.len);
-    options.no_password = !*hash || (user->options && user->options->no_password);
-    add.name = change.name = user->name;
-    add.hashedpassword = change.hashedpassword = hash;
-    add.options = &options;
-    if (delete_user(m, user->name))
-        ok = remote_do(&m->new, REMOTE_METHOD("Auth/UserAdd", auth_user_add), &add,
-                       "already exists");
-    else
-        ok =
-            remote_said(&m->new, "invalid auth management") &&
-            (options.no_password ||
-             remote_do(&m->new, REMOTE_METHOD("Auth/UserChangePassword", auth_user_change_password),
-                       &change, NULL));
+    if (!user->options || !user->options->no_password)
+        EVP_EncodeBlock((uint8_t *)hash, user->password.data, (int)user->password.len);
+    is_new = delete_user(m, user->name);
+    ok = is_new ? add_user(m, user->name, hash) : remote_said(&m->new, "invalid auth management");
+    if (ok && *hash && (!is_new || m->new.is_etcd))
+        ok = set_hash(m, user->name, hash);
     return ok ? 0 : fail(m, "copy the user", user->name);
 }
 
@@ -243,7 +259,8 @@ static bool is_stored(const struct image_list *stored, const char *name)
 
 static bool has_uid(const struct move *m, const char *name)
 {
-    return is_among(m->prepared->users_with_uid, m->prepared->n_users_with_uid, name);
+    return m->prepared &&
+           is_among(m->prepared->users_with_uid, m->prepared->n_users_with_uid, name);
 }
 
 static int check_names(struct move *m)
@@ -266,7 +283,7 @@ static int delete_others(struct move *m)
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     Etcdserverpb__AuthUserListResponse *users;
     Etcdserverpb__AuthRoleListResponse *roles;
-    int status = list(&m->new, &users, &roles);
+    int status = logins_list(&m->new, &users, &roles);
 
     for (size_t i = 0; !status && i < users->n_users; i++) {
         char *name = users->users[i];
@@ -309,9 +326,7 @@ static int mend_all(struct move *m, bool makes_users, size_t *n_mended)
 /* Only etcd 3.5 and later can tell. That saves a second snapshot while the clients are stopped. */
 static bool are_unchanged(struct move *m)
 {
-    const Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
-    Etcdserverpb__AuthStatusResponse *status =
-        remote_call(&m->old, REMOTE_METHOD("Auth/AuthStatus", auth_status), &request);
+    Etcdserverpb__AuthStatusResponse *status = logins_ask_status(&m->old);
     const bool same = status && status->authrevision == m->image.auth_revision &&
                       !status->enabled == !m->image.auth_is_enabled;
 
@@ -319,31 +334,12 @@ static bool are_unchanged(struct move *m)
     return same;
 }
 
-/* An etcd without users and roles is not asked for a snapshot. */
-static int fetch(struct move *m)
+/* The last pass only reads, unless somebody else has changed the new side. */
+static int write_users(struct move *m)
 {
-    Etcdserverpb__AuthUserListResponse *users;
-    Etcdserverpb__AuthRoleListResponse *roles;
-    int status = list(&m->old, &users, &roles);
-
-    image_close(&m->image);
-    if (!status && (users->n_users || roles->n_roles))
-        status = image_fetch_users(&m->old, &m->image);
-    remote_free(users);
-    remote_free(roles);
-    return status;
-}
-
-int users_copy(struct move *m)
-{
-    const uint64_t before = m->image.auth_revision;
     size_t n_mended = 0;
-    int status = m->is_live && !(m->has_users && are_unchanged(m)) ? fetch(m) : 0;
+    int status = m->new.is_etcd ? logins_check_passwords(m) : check_names(m);
 
-    if (status || (m->has_users && m->image.auth_revision == before))
-        return status;
-    m->has_users = true;
-    status = check_names(m);
     if (!status)
         status = mend_all(m, true, &n_mended);
     if (!status)
@@ -351,9 +347,20 @@ int users_copy(struct move *m)
     if (!status)
         status = mend_all(m, false, &n_mended);
     if (!status && n_mended)
-        status =
-            client_fail(m->c, "the roles differ after the copy: somebody changes the new side");
-    return status;
+        return client_fail(m->c, "the roles differ after the copy: somebody changes the new side");
+    return !status && m->new.is_etcd ? logins_compare_passwords(m) : status;
+}
+
+int users_copy(struct move *m)
+{
+    const uint64_t before = m->image.auth_revision;
+    const int status =
+        m->is_live && !(m->has_users && are_unchanged(m)) ? logins_fetch(&m->old, &m->image) : 0;
+
+    if (status || (m->has_users && m->image.auth_revision == before))
+        return status;
+    m->has_users = true;
+    return write_users(m);
 }
 
 int users_enable(struct move *m)

@@ -581,6 +581,7 @@ void opts_free(struct fs_options *o)
     free(o->token);
     free(o->from);
     free(o->bump);
+    free(o->owner);
     free(o->join);
     free(o->join_file);
     free(o->carried);

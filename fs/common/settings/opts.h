@@ -35,6 +35,7 @@ struct fs_options {
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     bool replace;      /* init --replace */
     char *from;        /* init --from: a snapshot; "" */
+    char *owner;       /* init --owner: UID:GID; or NULL */
     char *bump;        /* init --bump-revision: a number; "" */
 
     /* Mount options. */

@@ -16,6 +16,15 @@ extern const struct rpc_method login_methods[], show_methods[], manage_methods[]
 
 /* The header of a response of Auth. */
 void show_header(struct door *door, Etcdserverpb__ResponseHeader *out);
+/* `out` borrows from a grant that allows something. */
+void show_permission(const struct grant *grant, Etcdserverpb__Permission *out);
+/* The revision of the newest of the three files. */
+uint64_t show_revision(const struct rules *rules);
+
+/* ---- logins.c ---- */
+
+/* Answers /quorumfs.Move/Logins. 0, or an error for rpc_fail. */
+int logins_reply(struct rpc_call *call, const struct rules *rules);
 
 /* ---- edit.c ---- */
 

@@ -107,6 +107,14 @@ static ProtobufCBinaryData data_of(struct store_bytes bytes)
     return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
 }
 
+void show_permission(const struct grant *grant, Etcdserverpb__Permission *out)
+{
+    etcdserverpb__permission__init(out);
+    out->permtype = (Etcdserverpb__Permission__Type)(grant->may - 1);
+    out->key = data_of(grant->range.key);
+    out->range_end = data_of(grant->range.end);
+}
+
 static int reply_grants(struct rpc_call *call, const struct grant *grants, size_t n)
 {
     Etcdserverpb__AuthRoleGetResponse response = ETCDSERVERPB__AUTH_ROLE_GET_RESPONSE__INIT;
@@ -117,10 +125,7 @@ static int reply_grants(struct rpc_call *call, const struct grant *grants, size_
     for (size_t i = 0; !err && i < n; i++) {
         if (!grants[i].may)
             continue;
-        etcdserverpb__permission__init(&all[i]);
-        all[i].permtype = (Etcdserverpb__Permission__Type)(grants[i].may - 1);
-        all[i].key = data_of(grants[i].range.key);
-        all[i].range_end = data_of(grants[i].range.end);
+        show_permission(&grants[i], &all[i]);
         list[response.n_perm++] = &all[i];
     }
     show_header(rpc_door(call), &header);
@@ -149,6 +154,16 @@ static int role_get(struct rpc_call *call, const struct rules *rules, const char
                                    : reply_grants(call, &everything, 1);
 }
 
+uint64_t show_revision(const struct rules *rules)
+{
+    int64_t newest = 1;
+
+    for (size_t i = 0; i < RULES_N; i++)
+        if (rules->files[i].attr.mod_rev > newest)
+            newest = rules->files[i].attr.mod_rev;
+    return (uint64_t)newest;
+}
+
 static int status(struct rpc_call *call, const struct rules *rules)
 {
     Etcdserverpb__AuthStatusResponse response = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
@@ -157,10 +172,7 @@ static int status(struct rpc_call *call, const struct rules *rules)
     show_header(rpc_door(call), &header);
     response.header = &header;
     response.enabled = rules->enabled;
-    response.authrevision = 1;
-    for (size_t i = 0; i < RULES_N; i++)
-        if ((uint64_t)rules->files[i].attr.mod_rev > response.authrevision)
-            response.authrevision = (uint64_t)rules->files[i].attr.mod_rev;
+    response.authrevision = show_revision(rules);
     rpc_reply(call, &response.base);
     return 0;
 }
@@ -180,6 +192,8 @@ static int show_now(struct rpc_call *call, const ProtobufCMessage *request)
         return QE_ACCES;
     if (type == &etcdserverpb__prepare_request__descriptor)
         return prepare_move(call, rules);
+    if (type == &etcdserverpb__logins_request__descriptor)
+        return logins_reply(call, rules);
     return type == &etcdserverpb__auth_user_list_request__descriptor ? user_list(call, rules)
                                                                      : role_list(call, rules);
 }
@@ -210,6 +224,11 @@ const struct rpc_method show_methods[] = {
      {NULL},
      &etcdserverpb__prepare_request__descriptor,
      &etcdserverpb__prepare_response__descriptor,
+     .message = show},
+    {"/quorumfs.Move/Logins",
+     {NULL},
+     &etcdserverpb__logins_request__descriptor,
+     &etcdserverpb__logins_response__descriptor,
      .message = show},
     {0},
 };

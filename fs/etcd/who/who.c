@@ -28,13 +28,18 @@ void who_changed(struct who *who, const struct store_change *changes, size_t n, 
         atomic_store(&who->changed_rev, rev);
 }
 
-/* Users whose password and ids are the same keep their client. Those of the others are revoked. */
-static void hand_clients_over(const struct users *old, const struct users *users)
+/* Users whose password and ids are the same keep their client. Those of the others are revoked. So
+ * are users with roles if authentication was disabled in between, which this machine may not have
+ * seen. */
+static void hand_clients_over(const struct rules *before, const struct rules *after)
 {
+    const struct users *old = &before->users, *users = &after->users;
+    const bool was_off = after->enabled && rules_enabled_at(before) != rules_enabled_at(after);
+
     for (size_t i = 0; i < old->n; i++) {
         struct user *was = &old->all[i], *is = was->client ? users_find(users, was->name) : NULL;
 
-        if (is && users_are_equal(is, was)) {
+        if (is && users_are_equal(is, was) && !(was_off && is->by_roles)) {
             is->client = was->client;
             identity_renew(is);
         } else if (was->client) {
@@ -60,7 +65,7 @@ void who_look(struct door *door)
         who->seen_rev = changed_rev;
     if (err) /* after a failure the old rules stay for running calls, and new calls fail */
         return;
-    hand_clients_over(&who->rules.users, &rules.users);
+    hand_clients_over(&who->rules, &rules);
     rules_free(&who->rules);
     who->rules = rules;
     door->rights_changed = true;
@@ -95,10 +100,12 @@ static int by_token(struct door *door, struct caller *caller, const char *token,
     struct user *user;
 
     if (!caller->token || strcmp(caller->token, token) || caller->by_token->revoked ||
+        caller->token_enabled_at != rules_enabled_at(&door->who->rules) ||
         now_ns - caller->token_checked_ns > TOKEN_CHECKED_FOR_NS) {
         forget_token(caller);
         user = token_user(door, token);
         caller->token_checked_ns = now_ns;
+        caller->token_enabled_at = rules_enabled_at(&door->who->rules);
         if (!user)
             return AUTH_BAD_TOKEN;
         if (!identity_of_user(door->who, user) || !(caller->token = strdup(token)))

@@ -34,6 +34,7 @@ struct caller {
     char *token;
     struct identity *by_token;
     int64_t token_checked_ns;
+    int64_t token_enabled_at; /* rules_enabled_at at that time */
     /* Its logins since no password was waiting to be checked. */
     uint64_t login_round;
     size_t n_logins;

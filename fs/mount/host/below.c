@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fs.h>
 #include <mntent.h>
 #include <stdarg.h>
@@ -9,8 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/common/mounts.h"
+#include "store/base/err.h"
 #include "store/base/log.h"
 
 /* In the background the log is not on the terminal, and both should have it. */
@@ -85,9 +90,13 @@ static void warn_of_entries(const struct fs_options *o, DIR *d)
 
 void below_guard(const struct fs_options *o)
 {
-    DIR *d = opendir(o->mountpoint);
-    int err = !is_wanted(o) ? 0 : d ? make_immutable(dirfd(d)) : EACCES;
+    DIR *d;
+    int err;
 
+    if (below_has_cover(o->mountpoint))
+        return;
+    d = opendir(o->mountpoint);
+    err = !is_wanted(o) ? 0 : d ? make_immutable(dirfd(d)) : EACCES;
     if (err)
         warn(o,
              "cannot make the mount point \"%s\" immutable (%s): programs can write into it "
@@ -97,4 +106,42 @@ void below_guard(const struct fs_options *o)
         return;
     warn_of_entries(o, d);
     closedir(d);
+}
+
+struct cover_search {
+    const char *mountpoint;
+    bool is_covered;
+};
+
+static bool note_cover(void *data, const struct mount_line *m)
+{
+    struct cover_search *s = data;
+
+    if (!strcmp(m->point, s->mountpoint) && strcmp(m->type, MOUNTS_OUR_TYPE) != 0)
+        s->is_covered = !strcmp(m->type, MOUNTS_DOWN_TYPE);
+    return false; /* a later mount may hide it */
+}
+
+bool below_has_cover(const char *mountpoint)
+{
+    struct cover_search s = {mountpoint, false};
+
+    return !mounts_each(note_cover, &s) && s.is_covered;
+}
+
+int below_cover(const char *mountpoint, struct buf *why)
+{
+    const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+    char data[96];
+    int err;
+
+    snprintf(data, sizeof data, "fd=%d,rootmode=%o,user_id=0,group_id=0,allow_other", fd, S_IFDIR);
+    err = fd < 0 || mount("quorumfs", mountpoint, MOUNTS_DOWN_TYPE, MS_NOSUID | MS_NODEV, data)
+              ? QE_IO
+              : 0;
+    if (err)
+        buf_printf(why, "cannot mount on \"%s\": %s", mountpoint, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return err;
 }

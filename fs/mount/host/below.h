@@ -11,4 +11,10 @@
  * there. */
 void below_guard(const struct fs_options *o);
 
+/* An immutable directory still reads as an empty tree. A *cover* hides it: that is a FUSE mount
+ * which never had a daemon, so each call fails with ENOTCONN. The tree is mounted on top of it.
+ * These functions take an absolute path without symbolic links. */
+bool below_has_cover(const char *mountpoint);
+int below_cover(const char *mountpoint, struct buf *why);
+
 #endif

@@ -20,6 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/mount/host/below.h"
 #include "fs/mount/host/handover.h"
 #include "fs/common/mounts.h"
 #include "replica/replica.h"
@@ -203,10 +204,10 @@ static int clear_mount(const char *path, const char *dir, bool *kept, struct buf
         }
         if (!at.n_ours)
             return 0;
-        if (kept && (*kept = handover_is_offered(dir, at.major, at.minor)))
+        if (kept && dir && (*kept = handover_is_offered(dir, at.major, at.minor)))
             return 0;
         err = probe_mount(&at, kept ? dir : NULL);
-        if (kept && (*kept = handover_is_offered(dir, at.major, at.minor))) /* its daemon has ended just now */
+        if (kept && dir && (*kept = handover_is_offered(dir, at.major, at.minor))) /* its daemon has ended just now */
             return 0;
         if (err != ENOTCONN) {
             buf_printf(why, err == ETIMEDOUT ? "\"%s\" is busy: a quorumfs that does not answer is mounted there"
@@ -240,6 +241,16 @@ static int mountpoint_found(char **path, const char *real, struct buf *why)
     return QE_INVAL;
 }
 
+bool preflight_is_covered(const char *path)
+{
+    struct buf ignored = {0};
+    char real[PATH_MAX];
+    const bool is_covered = !resolve_parent(path, real, &ignored) && below_has_cover(real);
+
+    buf_fini(&ignored);
+    return is_covered;
+}
+
 int preflight_mountpoint(char **path, const char *dir, bool *make, bool *dead, struct buf *why)
 {
     bool may_make = *make;
@@ -253,7 +264,7 @@ int preflight_mountpoint(char **path, const char *dir, bool *make, bool *dead, s
         err = resolve_parent(*path, real, why);
         if (!err)
             err = clear_mount(real, dir, dead, why);
-        if (err || *dead)
+        if (err || *dead || below_has_cover(real))
             return err ? err : replace_path(path, real, why);
         if (may_make && lstat(real, &st) && errno == ENOENT)
             *make = mkdir(real, 0777) == 0;

@@ -11,8 +11,10 @@ int preflight_dir(char **path, struct buf *why);
 /* The same for a mount point, which has to be a directory without a member's data. With *make a
  * missing one is made, and *make tells whether it was. A live mount of ours on it is refused. A
  * dead one stays, and *dead tells of it: it keeps programs out of the directory below. One that
- * lingers for the data directory `dir` counts as dead. */
+ * lingers for the data directory `dir`, which may be NULL, counts as dead. */
 int preflight_mountpoint(char **path, const char *dir, bool *make, bool *dead, struct buf *why);
+/* below_has_cover, for a path as it was typed. */
+bool preflight_is_covered(const char *path);
 /* Takes that mount away, when the new one is ready. The only function here that may be called
  * beside other threads. */
 int preflight_unmount_dead(const char *path, struct buf *why);
