@@ -45,7 +45,7 @@ EVERYDAY = ("shipped", "coverage")  # these builds run the everyday tests as the
 
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.
-RESERVED = ("power/", "guest/")
+RESERVED = ("power/", "guest/", "kubernetes/")
 # These tests limit times and need all processors. No other test runs beside them.
 ALONE = ("cluster/canaries", "cluster/fleet")
 
@@ -58,10 +58,10 @@ class Test(NamedTuple):
         return self.name in ALONE and self.preset not in EVERYDAY
 
     def group(self) -> str:
-        """Groups take turns. They are the builds, each kernel, and the power failures."""
+        """Groups take turns. They are the builds, each kernel, the power failures and Kubernetes."""
         if self.name.startswith("guest/"):
             return self.name.split("-")[0]
-        return "power" if self.name.startswith("power/") else self.preset
+        return self.name.split("/")[0] if self.name.startswith(RESERVED) else self.preset
 
 
 class Run(NamedTuple):

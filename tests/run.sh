@@ -22,7 +22,8 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-
     qemu-system-x86 xz-utils)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
     gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx
-    apache2 bind9 bind9-utils dnsmasq-base haproxy)
+    apache2 bind9 bind9-utils dnsmasq-base haproxy mmdebstrap buildah podman podman-compose
+    netavark aardvark-dns iptables containerd runc containernetworking-plugins)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
@@ -47,12 +48,9 @@ install_packages() {
     apt-get -q install -y --no-install-recommends "${missing[@]}"
     # Debian starts services that it installs. The tests need only their programs.
     [ -d /run/systemd/system ] || return 0
-    [[ " ${missing[*]} " != *" etcd-server "* ]] || systemctl -q disable --now etcd
-    [[ " ${missing[*]} " != *" prometheus "* ]] || systemctl -q disable --now prometheus
-    [[ " ${missing[*]} " != *" nginx "* ]] || systemctl -q disable --now nginx
-    [[ " ${missing[*]} " != *" apache2 "* ]] || systemctl -q disable --now apache2
-    [[ " ${missing[*]} " != *" bind9 "* ]] || systemctl -q disable --now named
-    [[ " ${missing[*]} " != *" haproxy "* ]] || systemctl -q disable --now haproxy
+    for p in etcd-server:etcd bind9:named prometheus nginx apache2 haproxy containerd; do
+        [[ " ${missing[*]} " != *" ${p%:*} "* ]] || systemctl -q disable --now "${p#*:}"
+    done
 }
 
 has_capability() { (((0x$(awk '/^CapEff:/ { print $2 }' /proc/self/status) >> $1) & 1)); }
@@ -112,6 +110,8 @@ hunt() {
     install_packages "${packages[@]}" "${packages_of_hunt[@]}"
     choose_tmpdir
     for preset in $(tests/hunt.py presets); do build "$preset"; done
+    tests/etcd/newer.sh # the tests have no network, so these two fill the cache
+    tests/kubernetes/image.sh prepare
     exec tests/hunt.py run "$build" "$1" "$jobs"
 }
 

@@ -1,22 +1,32 @@
 #!/bin/sh
-# What the container runs: makes the data directory the first time, then mounts it in the foreground.
-# With the argument `serve` it mounts nothing, and serves etcd's API.
+# What the container runs. The settings of the machine come from variables QUORUMFS_NAME.
 #
-#   DATA   the data directory   (default /var/lib/quorumfs/data, on a volume)
-#   MOUNT  where the tree shows (default /mnt/q; bind it with shared propagation so that the host and other containers see it)
-#   INIT   words for `quorumfs init`, used when there is no data yet: "--id 1 --cluster 1=a:7400,2=b:7400,3=c:7400",
-#          or "--join LINE --listen d:7400". Without it there has to be data.
+#   DATA     the data directory (default /var/lib/quorumfs/data, on a volume)
+#   MOUNT    the mount point (default /mnt/q). The host and other containers see the tree if the
+#            directory above it is bound with shared propagation.
 #   OPTIONS  more mount options, like protect
-# Member settings come from QUORUMFS_NAME variables.
+#   ROLE     hands the container to supervise.sh, which never founds a cluster by itself
+#   INIT     without ROLE: words for `quorumfs init`, which runs whenever there is no data
+#
+# Without ROLE, the argument `serve` mounts nothing and serves etcd's API.
 set -eu
 data=${DATA:-/var/lib/quorumfs/data} mount=${MOUNT:-/mnt/q} quorumfs=${QUORUMFS:-quorumfs}
 
+[ -z "${ROLE:-}" ] || exec "$(dirname "$0")/supervise.sh"
+
+if [ "${1:-}" != serve ]; then
+    mkdir -p "$mount" 2>/dev/null || true # mkdir cannot look at a dead mount
+    case ,${OPTIONS:-}, in *,protect,*) "$quorumfs" protect "$mount" ;; esac
+fi
+case ${INIT:-} in *--cluster*)
+    echo "warning: members with INIT found an empty tree if most of them lose their data." \
+        "Set ROLE in its place: see \"Containers\" in quorumfs(7)." >&2
+    ;;
+esac
 # The file `init` is left by a container that was ended while it made the directory.
 if { [ ! -e "$data/CURRENT" ] || [ -e "$data/init" ]; } && [ -n "${INIT:-}" ]; then
-    # The words are meant to be split.
-    # shellcheck disable=SC2086
+    # shellcheck disable=SC2086 # the words are meant to be split
     "$quorumfs" init "$data" $INIT
 fi
 [ "${1:-}" != serve ] || exec "$quorumfs" serve -o "nocreate${OPTIONS:+,$OPTIONS}" "$data"
-mkdir -p "$mount" 2>/dev/null || true # a dead mount of an earlier life is there, but cannot be looked at
 exec "$quorumfs" mount -f -o "nocreate${OPTIONS:+,$OPTIONS}" "$data" "$mount"

@@ -1,16 +1,17 @@
-# Three members that serve etcd's API, without FUSE and without privileges:
-#     openssl rand -hex 32 > examples/container/quorumfs.key
-#     podman-compose -f examples/container/serve.yaml up --build
+# Three members that serve etcd's API, without FUSE and without privileges. In this directory:
+#     podman-compose -f serve.yaml up --build -d
+#     ./cluster.sh --podman found
 #     etcdctl --endpoints 127.0.0.1:23791,127.0.0.1:23792,127.0.0.1:23793 put a b
-#     podman-compose -f examples/container/serve.yaml exec a quorumfs status /var/lib/quorumfs/data
+#     ./cluster.sh --podman status
 # As with a new etcd, each client that reaches a port is root. Before others can reach them, enable
 # authentication and set QUORUMFS_ETCD_CERT.
 x-member: &member
   build: {context: ../.., dockerfile: examples/container/Containerfile}
-  command: [serve]
+  image: localhost/quorumfs
+  labels: {quorumfs: member} # cluster.sh finds the containers by this
   restart: on-failure
-  secrets: [quorumfs.key]
 x-door: &door
+  ROLE: server
   QUORUMFS_ETCD: "http://0.0.0.0:2379"
   QUORUMFS_ETCD_INSECURE: "yes"
   QUORUMFS_ETCD_USER: root
@@ -20,7 +21,7 @@ services:
     hostname: a
     environment:
       <<: *door
-      INIT: "--id 1 --cluster 1=a:7400,2=b:7400,3=c:7400 --key /run/secrets/quorumfs.key"
+      QUORUMFS_LISTEN: "a:7400"
       QUORUMFS_ETCD_ADVERTISE: "http://127.0.0.1:23791"
     ports: ["127.0.0.1:23791:2379"]
     volumes: [data-a:/var/lib/quorumfs]
@@ -29,7 +30,7 @@ services:
     hostname: b
     environment:
       <<: *door
-      INIT: "--id 2 --cluster 1=a:7400,2=b:7400,3=c:7400 --key /run/secrets/quorumfs.key"
+      QUORUMFS_LISTEN: "b:7400"
       QUORUMFS_ETCD_ADVERTISE: "http://127.0.0.1:23792"
     ports: ["127.0.0.1:23792:2379"]
     volumes: [data-b:/var/lib/quorumfs]
@@ -38,9 +39,8 @@ services:
     hostname: c
     environment:
       <<: *door
-      INIT: "--id 3 --cluster 1=a:7400,2=b:7400,3=c:7400 --key /run/secrets/quorumfs.key"
+      QUORUMFS_LISTEN: "c:7400"
       QUORUMFS_ETCD_ADVERTISE: "http://127.0.0.1:23793"
     ports: ["127.0.0.1:23793:2379"]
     volumes: [data-c:/var/lib/quorumfs]
 volumes: {data-a: {}, data-b: {}, data-c: {}}
-secrets: {quorumfs.key: {file: ./quorumfs.key}} # without ./, podman-compose makes a volume of that name

@@ -118,29 +118,6 @@ E
     done
 }
 
-@test "compose.yaml describes three members with one list" {
-    python3 - "$QFS_EXAMPLES/container/compose.yaml" <<'EOF'
-import sys, yaml
-services = yaml.safe_load(open(sys.argv[1]))["services"]
-assert sorted(services) == ["a", "b", "c"], services
-lists = {s["environment"]["INIT"].split("--cluster ")[1] for s in services.values()}
-ids = sorted(s["environment"]["INIT"].split()[1] for s in services.values())
-assert len(lists) == 1 and ids == ["1", "2", "3"], (lists, ids)
-for s in services.values():
-    assert "/dev/fuse" in s["devices"] and {"SYS_ADMIN", "SYS_PTRACE"} <= set(s["cap_add"]) and s["pid"] == "host"
-    assert s["volumes"][1]["bind"]["propagation"] == "rshared"
-EOF
-}
-
-@test "the compose files name their secret by a path, which podman-compose cannot take for a volume" {
-    python3 - "$QFS_EXAMPLES"/container/*.yaml <<'EOF'
-import sys, yaml
-for name in sys.argv[1:]:
-    secret, = yaml.safe_load(open(name))["secrets"].values()
-    assert secret["file"].startswith("./"), (name, secret)
-EOF
-}
-
 @test "the container's entry point makes the data directory once and mounts it" {
     mkdir "$S/volume"
     start_it() {
@@ -186,19 +163,4 @@ P
 @test "alerts fire for readers that are away or lag, and when only readers are left" {
     command -v promtool >/dev/null || skip "promtool is not installed: it is in the package prometheus"
     promtool test rules "$BATS_TEST_DIRNAME/alerts.yaml"
-}
-
-@test "Kubernetes: each node of the list begins with its id, and every other one joins" {
-    cp "$QFS_EXAMPLES/kubernetes/quorumfs.yaml" "$S/k"
-    python3 - "$S/k" >"$S/start" <<'P'
-import sys, yaml
-daemons, = [d for d in yaml.safe_load_all(open(sys.argv[1])) if d["kind"] == "DaemonSet"]
-member, = daemons["spec"]["template"]["spec"]["containers"]
-shell, options, text = member["command"]
-assert (shell, options) == ("/bin/sh", "-euc"), member["command"]
-print(text.replace("exec /entrypoint.sh", 'echo "$INIT"').replace("/run/quorumfs", sys.argv[1] + ".secret"))
-P
-    starts_on() { MEMBERS="node1 node2 node3" NODE=$1 sh -eu "$S/start"; }
-    same "the second node" "$(starts_on node2)" "--id 2 --cluster 1=node1:7400,2=node2:7400,3=node3:7400 --key $S/k.secret/key"
-    same "another node" "$(starts_on node9)" "--join-file $S/k.secret/invitation --listen node9:7400"
 }

@@ -1,0 +1,131 @@
+#!/bin/bash
+# member.sh STEP [ARGUMENT...]: one step for the member or reader of this container.
+# Probes and cluster.sh call it, and supervise.sh uses its functions. Files beside $DATA:
+#
+#   DATA.hold    the daemon must not start
+#   DATA.new     a new cluster, until all other members have given up the old one
+#   DATA.before  the data that this member had last; it is kept until the next one takes its place
+#   DATA.turn    is locked by the container that may run the daemon, and names it
+set -euo pipefail
+data=${DATA:-/var/lib/quorumfs/data} mount=${MOUNT:-/mnt/q} program=${QUORUMFS:-quorumfs}
+place=$mount
+[ "${ROLE:-}" != server ] || place=$data
+
+ask() { "$program" "$1" --mount "$place" "${@:2}"; }
+has_data() { [ -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
+this_container() { readlink /proc/self/ns/mnt; }
+has_turn() { [ "$(cat "$data.turn" 2>/dev/null)" = "$(this_container)" ]; }
+
+# ---- Probes ----
+
+step_ready() { has_turn && ask control revision; }
+
+# A container without a daemon is alive. A daemon that hangs makes the probe time out.
+step_alive() { ! has_turn || ask control status >/dev/null 2>&1 || true; }
+
+# ---- Members come and go ----
+
+step_state() {
+    if has_data; then echo data; elif [ -e "$data.before" ]; then echo retired; else echo empty; fi
+}
+
+step_address() { echo "${QUORUMFS_ADVERTISE:-$QUORUMFS_LISTEN}"; }
+step_ask() { ask "$@"; }
+
+# Pods use all kinds of user ids, so the tree must not belong to that of this one.
+step_found() { "$program" init "$data" --closed yes --owner 0:0 "$@"; }
+
+# Removes the member with this address, if there is one.
+step_forget() {
+    local ids id
+    if [ "$ROLE" = server ]; then ids=$(ask control members/); else ids=$(ls "$mount/.quorum/members"); fi
+    for id in $ids; do
+        [ "$(ask control "members/$id/address")" != "$1" ] || ask remove "$id"
+    done
+}
+
+# Reads an invitation. The member of an unfinished join has been removed, so that join is dropped.
+step_join() {
+    has_data || rm -rf "$data"
+    "$program" init "$data" --join -
+}
+
+step_settle() {
+    local id
+    ask status --wait --majority --timeout 2m >/dev/null
+    [ "$ROLE" = standby ] || return 0
+    id=$(ask control status | sed -n 's/^member: //p')
+    ask control "members/$id/role" standby
+}
+
+# ---- A new cluster takes the place of the old one ----
+
+step_receive() {
+    cat >"$data.restore"
+    TMPDIR=${data%/*} "$program" check "$data.restore"
+}
+
+step_hold() {
+    touch "$data.hold"
+    [ ! -e "$data/lock" ] || flock -w 120 "$data/lock" true
+}
+
+step_release() { rm -rf "$data.hold" "$data.restore" "$data.new"; }
+
+# Prints the term and the index at which the log ends.
+step_end() {
+    local report
+    report=$("$program" check "$data") || { echo "$report" >&2 && return 1; }
+    sed -nE 's/.* index [0-9]+-([0-9]+) term [0-9]+-([0-9]+).*/\2 \1/p
+        s/^store: .* applied ([0-9]+) of term ([0-9]+).*/\2 \1/p' <<<"$report" |
+        sort -k1,1n -k2,2n | tail -n 1
+}
+
+# step_prepare backup|data [OPTION...]
+step_prepare() {
+    local from=$data
+    [ "$1" = data ] || from=$data.restore
+    rm -rf "$data.new"
+    "$program" init "$data.new" --from "$from" --closed yes "${@:2}"
+}
+
+step_retire() {
+    if has_data; then
+        rm -rf "$data.before"
+        mv "$data" "$data.before"
+    fi
+    rm -rf "$data"
+    sync "${data%/*}"
+}
+
+step_adopt() {
+    step_retire
+    mv "$data.new" "$data"
+    sync "${data%/*}"
+}
+
+# ---- Files go in and out. The checksum of gzip shows a stream that was cut off. ----
+
+step_backup() {
+    folder=$(mktemp -d "$data.backup.XXXXXX")
+    trap 'rm -rf "$folder"' EXIT
+    "$program" backup "$place" "$folder/db" | sed "s|^$folder/db: ||" >&2
+    gzip -1 <"$folder/db"
+}
+
+# step_publish NAME DEST [OPTION...]: reads an archive that has NAME.
+step_publish() {
+    folder=$(mktemp -d)
+    trap 'rm -rf "$folder"' EXIT
+    trap '' PIPE # the caller may go away, and --undo must still happen
+    mkdir "$folder/src"
+    tar -xzp --no-same-owner --warning=no-unknown-keyword --warning=no-timestamp -C "$folder/src"
+    ask publish "$folder/src/$1" "${@:2}"
+}
+
+step_run() {
+    ask control revision >/dev/null
+    cd "$mount" && exec "$@"
+}
+
+[ "${BASH_SOURCE[0]}" != "$0" ] || "step_${1:?STEP is missing}" "${@:2}"

@@ -1,0 +1,75 @@
+#!/usr/bin/env bats
+# The scripts of the image, and cluster.sh. A stand-in for podman runs them without containers.
+# The hunt runs them in real ones: tests/kubernetes.
+load ../lib/harness
+
+setup() {
+    root_file
+    export S=$QFS_ROOT/s SCRIPTS=$QFS_EXAMPLES/container
+    mkdir -p "$S/bin"
+    cat >"$S/bin/podman" <<'END'
+#!/bin/bash
+# podman ps ...; podman exec -i N /member.sh ...; podman run -d N /entrypoint.sh
+[ "$1" != ps ] || exec seq 3
+export ROLE=server DATA=$S/$3/data QUORUMFS_LISTEN=127.0.0.$3:7400 QUORUMFS_ETCD=unix:$S/$3/etcd
+exec "$SCRIPTS$4" "${@:5}"
+END
+    chmod +x "$S/bin/podman"
+    PATH=$S/bin:$PATH
+    for n in 1 2 3; do start $n; done
+}
+
+teardown() {
+    for n in 1 2 3; do stop $n; done
+    nothing_left
+}
+
+start() {
+    podman run -d "$1" /entrypoint.sh </dev/null >>"$S/log$1" 2>&1 3>&- &
+    pids[$1]=$!
+    wait_until 20 test -s "$S/$1/data.turn"
+}
+
+stop() { kill "${pids[$1]}" && wait "${pids[$1]}"; }
+cluster() { within 120 "$SCRIPTS/cluster.sh" --podman "$@" 3>&-; }
+has_three_voters() { [[ $(cluster status) == *": healthy, "*"1 more voter may fail"* ]]; }
+
+lose_volume() {
+    stop "$1"
+    rm -r "${S:?}/$1"
+    start "$1"
+}
+
+@test "no restart founds a tree, and one command mends a lost volume" {
+    wait_until 20 grep 'has no data, and waits' "$S/log1"
+    fails_with 'no member has data' cluster recover
+    cluster found --quota 7M
+    has_three_voters
+    fails_with 'there is a tree already' cluster found
+    lose_volume 1
+    cluster mend
+    has_three_voters
+    cluster backup "$S/backup.db"
+    "$QUORUMFS" check "$S/backup.db"
+}
+
+# bats test_tags=long
+@test "two lost volumes found no tree, and recover keeps the last change" {
+    cluster found
+    cluster config quota 8M
+    lose_volume 1
+    lose_volume 3
+    absent "$S/1/data"
+    cluster recover
+    has_three_voters
+    same "the last change" "$(cluster config quota)" 8M
+}
+
+# bats test_tags=long
+@test "a member that was removed keeps its data aside, and comes back by mend" {
+    cluster found
+    cluster remove 3
+    wait_until 20 test -e "$S/3/data.before/CURRENT"
+    cluster mend
+    has_three_voters
+}

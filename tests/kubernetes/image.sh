@@ -1,0 +1,84 @@
+#!/bin/bash
+# Makes images without a registry, and prints the path of an archive that podman and containerd load.
+#
+#   image.sh base                  Debian 12, made of its packages
+#   image.sh pause                 what Kubernetes runs in each pod, on that base
+#   image.sh with PROGRAM FOLDER   the Containerfile's image, with a program that is built already
+#   image.sh prepare               fills the guests' cache, so that those three need no network
+#   image.sh whole                 a test: builds the Containerfile, runs it, and prints its size
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=tests/guest/cache.bash
+. "$here/../guest/cache.bash"
+examples=$source_tree/examples/container
+
+engine() { buildah --root "$PWD/storage" --runroot "$PWD/run" --storage-driver vfs "$@"; }
+
+# The documents are left out, as in debian:12-slim.
+make_base() {
+    local mirror container
+    # shellcheck disable=SC2016 # apt expands these
+    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' |
+        awk '$1 == "bookworm" && !found++ { print $2 }')
+    mmdebstrap --variant=minbase --dpkgopt=path-exclude=/usr/share/{doc,man,info,locale}'/*' \
+        --dpkgopt='path-include=/usr/share/doc/*/copyright' bookworm root.tar "$mirror"
+    container=$(engine from scratch)
+    engine add "$container" root.tar /
+    engine config --env PATH=/usr/sbin:/usr/bin "$container"
+    engine commit --rm "$container" "docker-archive:$1/image.tar:docker.io/library/debian:12"
+}
+
+base() { echo "$(cached base "$(declare -f make_base)" make_base)/image.tar"; }
+
+make_pause() {
+    local container
+    container=$(engine from -q "docker-archive:$(base)")
+    engine config --entrypoint '["sh", "-c", "trap exit TERM; sleep infinity & wait"]' "$container"
+    engine commit -q --rm "$container" "docker-archive:$1/image.tar:localhost/pause:1"
+}
+
+pause() { echo "$(cached pause "$(declare -f make_pause make_base)" make_pause)/image.tar"; }
+
+build() { # build FOLDER [OPTION...]
+    engine bud --isolation chroot --format docker --build-arg "BASE=docker-archive:$(base)" \
+        -f "$examples/Containerfile" -t "docker-archive:$1/image.tar:localhost/quorumfs" "${@:2}" \
+        "$source_tree"
+}
+
+make_libraries() { build "$1" --target libraries; }
+libraries() { echo "$(cached libraries "$(<"$examples/Containerfile")" make_libraries)/image.tar"; }
+
+with() {
+    local container from
+    from=$(libraries)
+    mkdir "$2/build" && cd "$2/build"
+    container=$(engine from -q "docker-archive:$from")
+    engine copy -q "$container" "$1" /usr/bin/quorumfs
+    engine copy -q "$container" "$examples"/{entrypoint,supervise,member}.sh /
+    engine config --entrypoint '["/entrypoint.sh"]' "$container"
+    engine commit -q --rm "$container" "docker-archive:$2/image.tar:registry.example/quorumfs:0.5.0"
+    cd "$2"
+    rm -rf build
+}
+
+whole() {
+    local container
+    command -v buildah mmdebstrap >/dev/null || { echo "this machine lacks buildah" && exit 77; }
+    folder=$(mktemp -d /var/tmp/quorumfs-image.XXXXXX)
+    trap 'rm -rf "$folder"' EXIT
+    cd "$folder"
+    build "$folder"
+    container=$(engine from -q docker-archive:image.tar)
+    engine run --isolation chroot "$container" /member.sh state | grep -x empty
+    engine run --isolation chroot "$container" quorumfs init /tmp/data
+    echo "the image has $(($(stat -c %s image.tar) / 1000000)) MB," \
+        "and $(($(gzip <image.tar | wc -c) / 1000000)) MB when it is compressed"
+}
+
+case ${1:-} in
+    base | pause) "$1" ;;
+    prepare) pause && libraries ;;
+    whole) whole ;;
+    with) with "$2" "$3" >&2 && echo "$3/image.tar" ;;
+    *) die "usage: image.sh base | pause | prepare | whole | with PROGRAM FOLDER" ;;
+esac
