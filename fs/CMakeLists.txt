@@ -70,7 +70,9 @@ add_library(qfs_fs STATIC
     cmd/migrate/logins.c
     cmd/migrate/migrate.c
     cmd/migrate/pages.c
+    cmd/migrate/quiet.c
     cmd/migrate/remote.c
+    cmd/migrate/rights.c
     cmd/migrate/users.c
     cmd/replace.c
     cmd/secret.c

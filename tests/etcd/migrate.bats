@@ -353,3 +353,62 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     touch "$S/stop" && wait "$writer"
     has "$(migrate "$OLD" "$NEW" --once --replace)" '1001 keys'
 }
+
+@test "users and leases that others add to the new side stop the move" {
+    stops_at() {
+        kill -TERM "$MOVER"
+        if wait "$MOVER"; then fail "the move has succeeded"; fi
+        has "$(cat "$S/out")" "$1"
+    }
+    old_start http
+    old user add ann:pw
+    follow "$OLD" "$NEW"
+    ctl user grant-role ann root
+    stops_at 'the user or role "ann" is not as it was copied'
+    follow "$OLD" "$NEW" --replace
+    ctl lease grant 3000
+    stops_at 'was granted'
+}
+
+@test "logins that only the new side had are named, and its root loses a password that the old one lacks" {
+    old_start http
+    old user add root --no-password && old user grant-role root root
+    ctl user add root:temp && ctl user add own:pw && ctl user grant-role root root && ctl auth enable
+    run migrate "$OLD" "$NEW" --once --to-user root:temp
+    ((status == 0))
+    has "$output" '"own" can still log in'
+    has "$output" 'authentication stays enabled'
+    fails_with 'authentication failed' ctl --user root:temp get /k
+}
+
+@test "the way back is refused for a user who does not see all keys" {
+    old_start http
+    old put /k v
+    serve_stop
+    chown -R 1500 "$S"
+    AS='setpriv --reuid=1500 --regid=1500 --clear-groups' serve_start
+    fails_with 'hides keys from this user' setpriv --reuid=1500 --regid=1500 --clear-groups \
+        "$QFS_ROOT/bin/quorumfs" migrate "$NEW" "$OLD" --once --replace --to-etcd
+    same "the etcd's key" "$(old get /k --print-value-only)" v
+}
+
+# bats test_tags=long
+@test "an unlock or a foreign put in the last step fails the move" {
+    local lease side before
+    has_more_leases_than() { (($(ctl lease list | wc -l) > $1)); }
+    old_start http
+    lease=$(grant 3000)
+    for side in old ctl; do
+        ETCD=$OLD get '/v3/lease/grant?[1-1500]' --data '{"TTL":3000}' >/dev/null
+        old put /lock/1 '' --lease "$lease"
+        follow "$OLD" "$NEW" --replace
+        before=$(ctl lease list | wc -l)
+        kill -TERM "$MOVER"
+        wait_until 20 has_more_leases_than "$before"
+        kill -STOP "$MOVER"
+        $side del /lock/1
+        kill -CONT "$MOVER"
+        if wait "$MOVER"; then fail "the move has succeeded"; fi
+        has "$(cat "$S/out")" '"/lock/1"'
+    done
+}

@@ -5,7 +5,7 @@
 
 #include "fs/cmd/migrate/migrate_parts.h"
 
-enum { BATCH_BYTES = 256 << 10 };
+enum { BATCH_BYTES = 256 << 10, REPLACED_MAX = 40 /* the answer has their old values: 64M */ };
 
 static ProtobufCBinaryData key_of(const Etcdserverpb__RequestOp *op)
 {
@@ -96,7 +96,7 @@ int batch_flush(struct move_batch *b, int status)
         status = submit_all(b);
     while (b->n)
         free(b->ops[--b->n]);
-    b->bytes = 0;
+    b->bytes = b->n_replaced = 0;
     b->created = 0;
     return status;
 }
@@ -146,7 +146,8 @@ int batch_add(struct move_batch *b, const Etcdserverpb__KeyValue *kv, enum batch
     const bool deletes = change == BATCH_DELETE;
     const size_t bytes = kv->key.len + (deletes ? 0 : kv->value.len);
     const int64_t created = change == BATCH_CREATE && kv->lease ? kv->create_revision : 0;
-    const bool fits = b->n < BATCH_MAX && b->bytes + bytes <= BATCH_BYTES &&
+    const bool fits = b->n < BATCH_MAX && b->n_replaced < REPLACED_MAX &&
+                      b->bytes + bytes <= BATCH_BYTES &&
                       (!created || !b->created || created == b->created) && !has_key(b, kv->key);
     int status = !deletes && kv->lease ? leases_hold(b->move, kv->lease) : 0;
 
@@ -157,6 +158,7 @@ int batch_add(struct move_batch *b, const Etcdserverpb__KeyValue *kv, enum batch
     b->has_to_exist[b->n] = change == BATCH_UPDATE;
     b->ops[b->n++] = change_new(kv, deletes);
     b->bytes += bytes;
+    b->n_replaced += change != BATCH_CREATE;
     if (created)
         b->created = created;
     return 0;

@@ -1,5 +1,6 @@
 #include "fs/cmd/migrate/channel.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -311,6 +312,24 @@ static nghttp2_nv header(const char *name, const char *value)
                         strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
+static void append_message(struct channel *ch, const ProtobufCMessage *message)
+{
+    const size_t at = ch->out.len, len = protobuf_c_message_get_packed_size(message);
+    const uint32_t prefix = htonl((uint32_t)len);
+
+    client_memory(buf_resize(&ch->out, at + PREFIX_SIZE + len) ? NULL : ch);
+    ch->out.data[at] = 0;
+    memcpy(ch->out.data + at + 1, &prefix, sizeof prefix);
+    protobuf_c_message_pack(message, ch->out.data + at + PREFIX_SIZE);
+}
+
+void channel_send(struct channel *ch, const ProtobufCMessage *request)
+{
+    assert(ch->is_watch);
+    append_message(ch, request);
+    (void)nghttp2_session_resume_data(ch->session, ch->stream); /* it may not have paused */
+}
+
 void channel_call(struct channel *ch, const char *path, const char *token,
                   const ProtobufCMessage *request)
 {
@@ -324,16 +343,12 @@ void channel_call(struct channel *ch, const char *path, const char *token,
         header("te", "trailers"),
         header("hasleader", "true"),
         header("token", token)};
-    const size_t len = protobuf_c_message_get_packed_size(request);
-    const uint32_t prefix = htonl((uint32_t)len);
 
     ch->outcome = (struct outcome){RPC_UNAVAILABLE, "the call was cut off"};
     ch->has_ended = ch->is_broken;
     ch->is_watch = request->descriptor == &etcdserverpb__watch_request__descriptor;
     ch->sent = ch->taken = ch->in.len = ch->out.len = 0;
-    client_memory(buf_resize(&ch->out, PREFIX_SIZE + len) ? NULL : ch);
-    memcpy(ch->out.data + 1, &prefix, sizeof prefix);
-    protobuf_c_message_pack(request, ch->out.data + PREFIX_SIZE);
+    append_message(ch, request);
     ch->stream = nghttp2_submit_request(
         ch->session, NULL, headers, sizeof headers / sizeof *headers - !*token,
         &(nghttp2_data_provider){.read_callback = read_request}, NULL);

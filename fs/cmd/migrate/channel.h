@@ -26,6 +26,8 @@ void channel_get_page(const struct url *url, SSL_CTX *tls, const char *path, str
 /* Begins a call. The one before it must have ended. `token` may be "". */
 void channel_call(struct channel *channel, const char *path, const char *token,
                   const ProtobufCMessage *request);
+/* One more message of a watch. channel_next sends it. */
+void channel_send(struct channel *channel, const ProtobufCMessage *request);
 
 enum channel_event { CHANNEL_MESSAGE, CHANNEL_QUIET, CHANNEL_END };
 /* Waits for the next message, which the caller frees. CHANNEL_QUIET: no byte has come for that

@@ -1,14 +1,12 @@
 /* Watches all keys of the old side. */
-#include <inttypes.h>
 #include <poll.h>
 
 #include "fs/cmd/migrate/migrate_parts.h"
 #include "store/base/clock.h"
 
-enum { LOOK_MS = 200, QUIET_MS = 12000 /* a quorumfs tells its progress every 5 s */ };
+enum { LOOK_MS = 200 };
 
-/* `watch` is a twin of the old side. NULL: its outcome says why not. */
-static Etcdserverpb__WatchResponse *begin(struct remote *watch, int64_t after, bool with_old)
+Etcdserverpb__WatchResponse *follow_watch(struct remote *watch, int64_t after, bool with_old)
 {
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
@@ -16,7 +14,7 @@ static Etcdserverpb__WatchResponse *begin(struct remote *watch, int64_t after, b
 
     create.key = create.range_end = REMOTE_LOWEST_KEY;
     create.start_revision = after + 1;
-    create.prev_kv = create.progress_notify = with_old;
+    create.prev_kv = with_old;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
     if (watch->logins[0].name && !remote_log_in(watch)) /* etcd only cancels for an old token */
@@ -73,7 +71,7 @@ static int flush(struct move_batch *batch, int status)
 static int follow_stream(struct move *m, const volatile sig_atomic_t *stop)
 {
     struct remote watch = remote_twin(&m->old);
-    Etcdserverpb__WatchResponse *response = begin(&watch, m->revision, false);
+    Etcdserverpb__WatchResponse *response = follow_watch(&watch, m->revision, false);
     struct move_batch batch = {.move = m};
     int status = response ? 0 : remote_fail(&watch, "watch the keys");
 
@@ -86,7 +84,8 @@ static int follow_stream(struct move *m, const volatile sig_atomic_t *stop)
     }
     remote_free(response);
     remote_hang_up(&watch);
-    return flush(&batch, status);
+    status = flush(&batch, status);
+    return !status && remote_said(&watch, "answer is larger than") ? MOVE_COMPACTED : status;
 }
 
 int follow_until(struct move *m, const volatile sig_atomic_t *stop)
@@ -95,50 +94,5 @@ int follow_until(struct move *m, const volatile sig_atomic_t *stop)
 
     while (!*stop && !(status = follow_stream(m, stop)))
         poll(NULL, 0, *stop ? 0 : LOOK_MS);
-    return status;
-}
-
-/* Leases end without a client, so the deletion of a key that had one does not count. */
-static int check_events(struct move *m, const Etcdserverpb__WatchResponse *response, int64_t *seen)
-{
-    for (size_t i = 0; i < response->n_events; i++) {
-        const Etcdserverpb__Event *event = response->events[i];
-        const Etcdserverpb__KeyValue *kv = event->kv;
-
-        if (kv && (!deletes(event) || !event->prev_kv || !event->prev_kv->lease))
-            return client_fail(m->c,
-                               "clients still write to %s: \"%s\" has changed at "
-                               "revision %" PRId64 ", after the comparison; stop them, and repeat "
-                               "the move with --replace",
-                               m->old.side, remote_key_text(m->c, kv->key), kv->mod_revision);
-        *seen = kv ? kv->mod_revision : *seen;
-    }
-    if (!response->n_events && !response->created && !response->canceled && response->header)
-        *seen = response->header->revision; /* a quorumfs has revisions in which no key changes */
-    return 0;
-}
-
-int follow_check_quiet(struct move *m)
-{
-    struct remote watch = remote_twin(&m->old);
-    Etcdserverpb__WatchResponse *response;
-    int64_t newest = 0, seen = m->revision;
-    bool has_keys;
-    int status = keys_glance(&m->old, &newest, &has_keys);
-
-    if (status || newest == seen)
-        return status;
-    response = begin(&watch, seen, true);
-    if (!response)
-        status = remote_fail(&watch, "watch the keys");
-    while (response && !(status = check_events(m, response, &seen)) && seen < newest)
-        next(&watch, QUIET_MS, &response);
-    if (!status && seen < newest)
-        status = client_fail(m->c,
-                             "%s has changed after the comparison, and does not "
-                             "tell how; repeat the move with --replace",
-                             m->old.side);
-    remote_free(response);
-    remote_hang_up(&watch);
     return status;
 }

@@ -131,11 +131,13 @@ int keys_mend(struct move *m, size_t *n_mended)
                          .new = {{&m->new}},
                          .batch.move = m};
     struct progress progress = {.doing = "copying and comparing", .unit = "keys"};
-    int status = step(m->c, &w.old);
+    int status = keys_glance(&m->new, &m->walked, &(bool){false});
 
     m->n_keys = 0;
     leased_free(&m->leased);
     progress_begin(&progress);
+    if (!status)
+        status = step(m->c, &w.old);
     if (!status)
         status = step(m->c, &w.new);
     while (!status && (w.old.kv || w.new.kv)) {

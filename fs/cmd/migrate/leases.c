@@ -11,11 +11,14 @@
 
 #define SET_LEASE "/quorumfs.Move/SetLease", &etcdserverpb__set_lease_response__descriptor
 #define NOT_FOUND "requested lease not found"
+#define FIRST_ID_OF_MOUNTS INT64_C(0x7ffff80000000000)
 enum { HELD_FOR_S = 365 * 86400, SWEEP_REST_NS = 1000000000, SWEEP_REST_TIMES = 20 };
 
 struct lease {
     int64_t id;
     bool is_held;
+    bool is_spared;        /* the new side had it before the move */
+    int64_t revoked_at;    /* the revision of the new side at which the move did that */
     bool is_final;         /* the next grant has `ttl_s` */
     bool is_listed;        /* by the old side, in the sweep that is under way */
     int64_t ttl_s, left_s; /* on the old side; ttl_s 0: it is gone */
@@ -89,11 +92,17 @@ int leases_note_all(struct move *m, struct remote *side)
 static int end_lease(struct move *m, int64_t id)
 {
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    Etcdserverpb__LeaseRevokeResponse *response;
+    int status = 0;
 
     request.id = id;
-    if (remote_do(&m->new, REMOTE_METHOD("Lease/LeaseRevoke", lease_revoke), &request, NOT_FOUND))
-        return 0;
-    return fail(&m->new, "revoke", id);
+    response = remote_call(&m->new, REMOTE_METHOD("Lease/LeaseRevoke", lease_revoke), &request);
+    if (response && response->header)
+        note(m, id)->revoked_at = response->header->revision;
+    else if (!remote_said(&m->new, NOT_FOUND))
+        status = fail(&m->new, "revoke", id);
+    remote_free(response);
+    return status;
 }
 
 static bool grant(struct move *m, const struct lease *lease)
@@ -117,9 +126,15 @@ int leases_hold(struct move *m, int64_t id)
 {
     struct lease *lease = note(m, id);
 
+    lease->is_spared = false;
     if (!lease->is_held)
         lease->is_held = grant(m, lease) ||
                          (remote_said(&m->new, "lease already exists") && take_over(m, lease));
+    if (!lease->is_held && id >= FIRST_ID_OF_MOUNTS && !m->new.is_etcd)
+        return client_fail(m->c,
+                           "the lease %016" PRIx64 " has an id that quorumfs keeps for leases of "
+                           "its mounts: revoke it on %s, and repeat the move with --replace",
+                           (uint64_t)id, m->old.side);
     return lease->is_held ? 0 : fail(&m->new, "grant", id);
 }
 
@@ -175,7 +190,7 @@ static void collect_unlisted(const void *node, VISIT visit, void *ended)
 
     if (visit != postorder && visit != leaf)
         return;
-    if (!lease->is_listed && buf_append(ended, &lease, sizeof(struct lease *)))
+    if (!lease->is_listed && !lease->is_spared && buf_append(ended, &lease, sizeof(struct lease *)))
         client_memory(NULL);
     lease->is_listed = false;
 }
@@ -221,16 +236,17 @@ int leases_sweep(struct move *m)
 /* ---- The end ---- */
 
 /* etcd cuts the time that is left to whole seconds. A lease must not end sooner for the move. */
-static int ask_time(struct move *m, struct lease *lease)
+static int ask_time(struct remote *side, struct lease *lease)
 {
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     Etcdserverpb__LeaseTimeToLiveResponse *response;
 
     request.id = lease->id;
     response =
-        remote_call(&m->old, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
+        remote_call(side, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
+    lease->ttl_s = 0;
     if (!response)
-        return remote_said(&m->old, NOT_FOUND) ? 0 : fail(&m->old, "look at", lease->id);
+        return remote_said(side, NOT_FOUND) ? 0 : fail(side, "look at", lease->id);
     lease->ttl_s = response->ttl < 0 ? 0 : response->grantedttl;
     lease->left_s = response->ttl < lease->ttl_s ? response->ttl + 1 : lease->ttl_s;
     remote_free(response);
@@ -239,8 +255,10 @@ static int ask_time(struct move *m, struct lease *lease)
 
 static int settle(struct move *m, struct lease *lease)
 {
-    int status = m->is_live ? ask_time(m, lease) : 0;
+    int status = m->is_live ? ask_time(&m->old, lease) : 0;
 
+    if (lease->is_spared && lease->ttl_s <= 0)
+        return status;
     m->n_leases += lease->ttl_s > 0;
     lease->is_final = m->new.is_etcd;
     if (status || lease->ttl_s <= 0 || m->new.is_etcd)
@@ -276,4 +294,63 @@ int leases_finish(struct move *m)
     if (!status && m->new.is_etcd)
         status = leased_put_anew(m);
     return status ? status : for_each_noted(m, hold_if_it_lives);
+}
+
+/* ---- What others have done ---- */
+
+int leases_explain(struct move *m, struct remote *side, int64_t id, int64_t revision,
+                   bool *has_ended)
+{
+    struct lease now = {.id = id};
+    int status;
+
+    *has_ended = side == &m->new &&note(m, id)->revoked_at == revision;
+    if (*has_ended)
+        return 0;
+    status = ask_time(side, &now);
+    *has_ended = !status && now.ttl_s <= 0;
+    return *has_ended && side == &m->old ? end_lease(m, id) : status;
+}
+
+static void spare(struct move *m, int64_t id)
+{
+    note(m, id)->is_spared = true;
+}
+
+int leases_spare_own(struct move *m)
+{
+    return for_each_listed(m, &m->new, spare);
+}
+
+static void find_foreign(struct move *m, int64_t id)
+{
+    if (!tfind(&(struct lease){.id = id}, &m->leases, by_id))
+        m->foreign_lease = id;
+    mark_listed(m, id);
+}
+
+/* A lease that nobody renews ends on the old side first. */
+static int check_has_not_ended(struct move *m, struct lease *lease)
+{
+    const int status =
+        m->is_live && !lease->is_listed && lease->ttl_s > 0 ? ask_time(&m->old, lease) : 0;
+
+    if (status || !m->is_live || lease->is_listed || lease->ttl_s <= 0 || lease->left_s <= 1)
+        return status;
+    return client_fail(m->c,
+                       "the lease %016" PRIx64 " has ended on %s, and a client still renews it on "
+                       "%s; stop that client, and repeat the move with --replace",
+                       (uint64_t)lease->id, m->new.side, m->old.side);
+}
+
+int leases_check_new(struct move *m)
+{
+    const int status = for_each_listed(m, &m->new, find_foreign);
+
+    if (status || !m->foreign_lease)
+        return status ? status : for_each_noted(m, check_has_not_ended);
+    return client_fail(m->c,
+                       "somebody else writes to the new cluster: the lease %016" PRIx64 " was "
+                       "granted; stop that client, and repeat the move with --replace",
+                       (uint64_t)m->foreign_lease);
 }

@@ -30,16 +30,33 @@ static int fetch_from_etcd(struct remote *side, struct image *out)
     return status;
 }
 
-int logins_fetch(struct remote *side, struct image *out)
+static Etcdserverpb__AuthStatusResponse *ask_status(struct remote *side)
 {
-    const Etcdserverpb__LoginsRequest request = ETCDSERVERPB__LOGINS_REQUEST__INIT;
-    Etcdserverpb__LoginsResponse *all = remote_call(
-        side, "/quorumfs.Move/Logins", &etcdserverpb__logins_response__descriptor, &request);
+    const Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
 
+    return remote_call(side, REMOTE_METHOD("Auth/AuthStatus", auth_status), &request);
+}
+
+/* Only etcd 3.5 and later can tell. That saves a snapshot while the clients are stopped. */
+static int refresh_from_etcd(struct remote *side, struct image *image)
+{
+    Etcdserverpb__AuthStatusResponse *status = ask_status(side);
+    const bool is_current =
+        status && image->file.data && status->authrevision == image->auth_revision;
+
+    side->is_etcd = true;
+    if (is_current)
+        image->auth_is_enabled = status->enabled;
+    remote_free(status);
+    if (is_current)
+        return 0;
+    image_close(image);
+    return fetch_from_etcd(side, image);
+}
+
+static void take_logins(Etcdserverpb__LoginsResponse *all, struct image *out)
+{
     image_close(out);
-    if (!all)
-        return side->outcome.code == RPC_UNIMPLEMENTED ? fetch_from_etcd(side, out)
-                                                       : remote_fail(side, "read the users");
     out->users = (struct image_list){(void **)all->users, all->n_users, all->n_users};
     out->roles = (struct image_list){(void **)all->roles, all->n_roles, all->n_roles};
     out->auth_is_enabled = all->enabled;
@@ -48,28 +65,39 @@ int logins_fetch(struct remote *side, struct image *out)
     all->users = NULL; /* the image owns both lists now */
     all->roles = NULL;
     all->n_users = all->n_roles = 0;
-    remote_free(all);
-    return 0;
 }
 
-Etcdserverpb__AuthStatusResponse *logins_ask_status(struct remote *side)
+/* The user of a daemon may make these calls, but the files of other users are hidden from it. */
+int logins_refresh(struct remote *side, struct image *image, bool is_old)
 {
-    const Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+    const Etcdserverpb__LoginsRequest request = ETCDSERVERPB__LOGINS_REQUEST__INIT;
+    Etcdserverpb__LoginsResponse *all = remote_call(
+        side, "/quorumfs.Move/Logins", &etcdserverpb__logins_response__descriptor, &request);
+    int status = 0;
 
-    return remote_call(side, REMOTE_METHOD("Auth/AuthStatus", auth_status), &request);
+    if (!all)
+        return side->outcome.code == RPC_UNIMPLEMENTED ? refresh_from_etcd(side, image)
+                                                       : remote_fail(side, "read the users");
+    if (is_old && !all->sees_all_keys)
+        status =
+            client_fail(side->c,
+                        "%s hides keys from this user: run the move as root, or give %s a user "
+                        "with the role root",
+                        side->side, side->user_option);
+    else if (is_old && *all->unfit)
+        status = client_fail(side->c, "a file .etcd-* of %s does not count, so mend it first: %s",
+                             side->side, all->unfit);
+    take_logins(all, image);
+    remote_free(all);
+    return status;
 }
 
 /* ---- Passwords for an etcd ---- */
 
-static bool has_password(const Etcdserverpb__StoredUser *user)
-{
-    return user->password.len && !(user->options && user->options->no_password);
-}
-
 /* AuthStatus and hashes in requests both came with etcd 3.5. */
 static bool takes_hashes(struct remote *side)
 {
-    remote_free(logins_ask_status(side));
+    remote_free(ask_status(side));
     return side->outcome.code != RPC_UNIMPLEMENTED;
 }
 
@@ -79,9 +107,10 @@ int logins_check_passwords(struct move *m)
 
     for (size_t i = 0; i < m->image.users.n; i++) {
         const Etcdserverpb__StoredUser *user = m->image.users.all[i];
+        const struct store_bytes hash = rights_password(user);
 
-        is_needed = is_needed || has_password(user);
-        if (has_password(user) && (user->password.len < 2 || memcmp(user->password.data, "$2", 2)))
+        is_needed = is_needed || hash.len;
+        if (hash.len && (hash.len < 2 || memcmp(hash.data, "$2", 2) != 0))
             return client_fail(m->c,
                                "the password of \"%s\" has a hash that etcd does not know; set it "
                                "anew with etcdctl user passwd",
@@ -91,37 +120,4 @@ int logins_check_passwords(struct move *m)
         return client_fail(m->c, "%s cannot take passwords from another cluster: use etcd 3.5",
                            m->new.side);
     return 0;
-}
-
-static bool has_same_password(const struct image *copy, const Etcdserverpb__StoredUser *user)
-{
-    for (size_t i = 0; i < copy->users.n; i++) {
-        const Etcdserverpb__StoredUser *other = copy->users.all[i];
-
-        if (strcmp(other->name, user->name) != 0)
-            continue;
-        if (!has_password(user) || !has_password(other))
-            return has_password(user) == has_password(other);
-        return user->password.len == other->password.len &&
-               !memcmp(user->password.data, other->password.data, user->password.len);
-    }
-    return false;
-}
-
-int logins_compare_passwords(struct move *m)
-{
-    struct image copy = {0};
-    int status = m->image.users.n ? logins_fetch(&m->new, &copy) : 0;
-
-    for (size_t i = 0; !status && i < m->image.users.n; i++) {
-        const Etcdserverpb__StoredUser *user = m->image.users.all[i];
-
-        if (!has_same_password(&copy, user))
-            status = client_fail(m->c,
-                                 "\"%s\" has another password on %s after the copy; disable "
-                                 "authentication there, and repeat the move with --replace",
-                                 user->name, m->new.side);
-    }
-    image_close(&copy);
-    return status;
 }

@@ -195,7 +195,7 @@ static int check(struct move *m)
 static int replace_leases(struct move *m)
 {
     if (!m->c->option[CLIENT_REPLACE])
-        return 0;
+        return leases_spare_own(m);
     return m->new.is_etcd ? leases_clear(m) : leases_note_all(m, &m->new);
 }
 
@@ -256,7 +256,19 @@ static int follow(struct move *m)
     fflush(stdout);
     while ((status = follow_until(m, &stop)) == MOVE_COMPACTED && !(status = catch_up(m, false)))
         continue;
-    return status ? status : users_copy(m);
+    return status;
+}
+
+/* The steps before this one take time, in which a client may have written. */
+static int check_all_stayed(struct move *m)
+{
+    int status = users_check(m);
+
+    if (!status && m->is_live)
+        status = quiet_check(m, &m->old, m->revision);
+    if (!status)
+        status = quiet_check(m, &m->new, m->walked);
+    return status ? status : leases_check_new(m);
 }
 
 /* The leases come late, since their time runs from then on. */
@@ -276,14 +288,18 @@ static int run(struct move *m)
     if (!status)
         status = check_revisions(m, first);
     if (!status)
+        status = users_copy(m);
+    if (!status)
         status = leases_finish(m);
     if (!status)
-        status = users_enable(m);
-    if (!status && m->is_live)
-        status = follow_check_quiet(m);
+        status = check_all_stayed(m);
+    if (!status)
+        status = users_enable(m); /* the command may have no name that counts afterwards */
+    if (!status)
+        status = users_lock_root(m);
     if (status)
         return status;
-    users_tell_dropped(m);
+    rights_tell_differences(m);
     tell_of_api_2(m);
     printf("both sides are equal at revision %" PRId64 " of the old one: %s, %s, %s, %s%s\n",
            m->revision, counted(m, m->n_keys, "key"), counted(m, m->n_leases, "lease"),
@@ -308,6 +324,7 @@ int client_migrate(struct client *c)
     leased_free(&m.leased);
     free(m.own.spans);
     image_close(&m.image);
+    image_close(&m.copy);
     remote_fini(&m.old);
     remote_fini(&m.new);
     return status;

@@ -25,17 +25,20 @@ struct move {
     bool is_live; /* the old side is `old`; else it is `image` */
     struct remote old, new;
     struct image image; /* of a live etcd it has only users and roles */
+    struct image copy;  /* the users and roles of the new side, when they were last read */
 
     int64_t revision; /* of the old side, that the new one shows */
     int64_t mirrored; /* the new side has got all changes of the old one up to here */
+    int64_t walked;   /* the revision of the new side before the last walk */
     struct own_writes own;
-    bool began_above;                        /* NEW had forgotten OLD's revision at the start */
-    size_t n_keys;                           /* at the last walk */
-    struct leased_keys leased;               /* at the last walk */
-    void *leases;                            /* a tree of tsearch(3): struct lease */
-    size_t n_leases;                         /* that were given their time */
-    int64_t sweep_ns;                        /* when leases_sweep is due */
-    bool has_users;                          /* they were copied once */
+    bool began_above;          /* NEW had forgotten OLD's revision at the start */
+    size_t n_keys;             /* at the last walk */
+    struct leased_keys leased; /* at the last walk */
+    void *leases;              /* a tree of tsearch(3): struct lease */
+    size_t n_leases;           /* that were given their time */
+    int64_t foreign_lease;     /* one that somebody else has granted on the new side; or 0 */
+    int64_t sweep_ns;          /* when leases_sweep is due */
+    bool has_users;            /* they were copied once */
     Etcdserverpb__PrepareResponse *prepared; /* the new side's users with a UID; NULL: an etcd */
     /* The users and roles that the new side had before, which stay. NULL: none. */
     Etcdserverpb__AuthUserListResponse *own_users;
@@ -49,7 +52,7 @@ struct move_batch {
     struct move *move;
     Etcdserverpb__RequestOp *ops[BATCH_MAX];
     bool has_to_exist[BATCH_MAX];
-    size_t n, bytes;
+    size_t n, n_replaced, bytes;
     int64_t created; /* the old create_revision of its new keys that have a lease; 0: it has none */
 };
 enum batch_change { BATCH_CREATE, BATCH_UPDATE, BATCH_DELETE };
@@ -117,8 +120,14 @@ void leased_free(struct leased_keys *keys);
 
 /* Copies the changes behind m->revision until `stop` is set. It may return MOVE_COMPACTED. */
 int follow_until(struct move *m, const volatile sig_atomic_t *stop);
-/* Fails if a client has written to the old side behind m->revision. */
-int follow_check_quiet(struct move *m);
+/* Watches all keys behind a revision. `watch` is a twin of a side. NULL: its outcome says why not.
+ */
+Etcdserverpb__WatchResponse *follow_watch(struct remote *watch, int64_t after, bool with_old);
+
+/* ---- quiet.c ---- */
+
+/* Fails if a client has written to that side behind the revision `seen`. */
+int quiet_check(struct move *m, struct remote *side, int64_t seen);
 
 /* ---- leases.c ---- */
 
@@ -133,6 +142,14 @@ int leases_sweep(struct move *m);
 /* Gives each lease the TTL and the time left that it has on the old side, or revokes it. An etcd
  * takes only the TTL. */
 int leases_finish(struct move *m);
+/* Whether a key of this lease was deleted at that revision because the lease ended. A lease that
+ * has ended on the old side is revoked on the new one. */
+int leases_explain(struct move *m, struct remote *side, int64_t id, int64_t revision,
+                   bool *has_ended);
+/* Notes the leases of the new side, so that they stay. */
+int leases_spare_own(struct move *m);
+/* Fails if somebody else has granted a lease on the new side, or if one has ended only there. */
+int leases_check_new(struct move *m);
 /* False: leases_finish has found that it has ended. */
 bool leases_lives(struct move *m, int64_t id);
 void leases_free(struct move *m);
@@ -141,23 +158,41 @@ void leases_free(struct move *m);
 
 int logins_list(struct remote *side, Etcdserverpb__AuthUserListResponse **users,
                 Etcdserverpb__AuthRoleListResponse **roles);
-/* Replaces `out` by the users and roles of a running side. */
-int logins_fetch(struct remote *side, struct image *out);
-/* As remote_call. etcd 3.4 lacks the call. */
-Etcdserverpb__AuthStatusResponse *logins_ask_status(struct remote *side);
+/* Brings the users and roles in `image` up to date with a running side. */
+int logins_refresh(struct remote *side, struct image *image, bool is_old);
 /* Fails if the new side, an etcd, cannot take the passwords in m->image. */
 int logins_check_passwords(struct move *m);
-/* Fails unless the new side has them. */
-int logins_compare_passwords(struct move *m);
+
+/* ---- rights.c ---- */
+
+#define RIGHTS_ROOT "root"
+int rights_by_range(const void *one, const void *other); /* of two Permissions */
+/* A sorted list that allows the same as those `n`, and has no range twice. `n` gets its length. The
+ * caller frees it. */
+Etcdserverpb__Permission *rights_tidy(Etcdserverpb__Permission *const *all, size_t *n);
+bool rights_is_among(char *const *names, size_t n, const char *name);
+const void *rights_find(const struct image_list *stored,
+                        const char *name);                                /* NULL: there is none */
+struct store_bytes rights_password(const Etcdserverpb__StoredUser *user); /* its hash, or empty */
+/* Whether this is root, and only the copy has a password. The move may need that until its end. */
+bool rights_keeps_password(const Etcdserverpb__StoredUser *user,
+                           const Etcdserverpb__StoredUser *copy);
+/* The name of a user or role that `in` lacks, or has otherwise. NULL: it has all. */
+const char *rights_find_missing(const struct image *from, const struct image *in);
+/* Names what was not copied, and the logins that only the new side has. */
+void rights_tell_differences(const struct move *m);
 
 /* ---- users.c ---- */
 
 /* Notes the users and roles of the new side, so that they stay. */
 int users_spare_own(struct move *m);
-/* Copies users and roles, unless they are as at the last call, and reads them back. */
+/* Makes the users and roles of the new side those of the old one, unless they are already. */
 int users_copy(struct move *m);
-/* Names the permissions and users that were not copied. */
-void users_tell_dropped(const struct move *m);
+/* Fails if they differ. */
+int users_check(struct move *m);
+/* Root on the new side keeps its password during the move. This takes it away if the old root has
+ * none. */
+int users_lock_root(struct move *m);
 /* Enables authentication on the new side if the old one has it. */
 int users_enable(struct move *m);
 

@@ -81,7 +81,7 @@ static void shorten_for_large_values(struct pages *p)
         const size_t bytes = p->page->kvs[i]->key.len + p->page->kvs[i]->value.len;
 
         if (bytes > USUAL_RECORD_MAX && limit_for(bytes) < p->limit)
-            p->limit = limit_for(bytes);
+            p->limit = p->side->page_keys = limit_for(bytes);
     }
 }
 
@@ -110,7 +110,7 @@ static int turn_page(struct pages *p)
     struct buf end = {0};
 
     if (!p->limit) {
-        p->limit = first_limit(p->side);
+        p->limit = p->side->page_keys ? p->side->page_keys : first_limit(p->side);
         client_memory(buf_append(&p->from, "", 1) ? NULL : p);
     }
     find_end(p, &end);

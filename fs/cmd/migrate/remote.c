@@ -236,8 +236,11 @@ int remote_fail(struct remote *r, const char *doing)
 {
     const char *hint = "";
 
-    if (needs_login(r) || r->outcome.code == RPC_PERMISSION_DENIED ||
-        remote_said(r, "authentication failed"))
+    if (r->has_old_password && (needs_login(r) || remote_said(r, "authentication failed")))
+        hint = "; root there has the old side's password now: repeat the move with that, and with "
+               "--replace";
+    else if (needs_login(r) || r->outcome.code == RPC_PERMISSION_DENIED ||
+             remote_said(r, "authentication failed"))
         hint = client_format(r->c, "; the move needs root there: see %s", r->user_option);
     else if (remote_said(r, "request is too large"))
         hint = r->is_etcd

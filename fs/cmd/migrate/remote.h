@@ -22,12 +22,14 @@ struct remote {
     size_t n_urls, at;
     SSL_CTX *tls;                           /* NULL: no URL needs it */
     struct login logins[REMOTE_LOGINS_MAX]; /* the first one that works counts */
+    bool has_old_password;                  /* the move has given it to root there */
     bool has_answered;                      /* so it is worth waiting for */
 
     struct channel *channel; /* NULL: it is not connected */
     const char *token;
     struct outcome outcome; /* of the last call */
-    uint64_t cluster;       /* its id, from keys_glance */
+    int64_t page_keys; /* not 0: it has values above the usual limit, so pages are this short */
+    uint64_t cluster;  /* its id, from keys_glance */
 };
 
 /* Takes the list of URLs, and the files for TLS. It does not connect. */

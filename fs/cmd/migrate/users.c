@@ -8,19 +8,9 @@
 #include "fs/cmd/migrate/migrate_parts.h"
 #include "store/base/hex.h"
 
-#define ROOT "root"
-
 static int fail(struct move *m, const char *what, const char *name)
 {
     return remote_fail(&m->new, client_format(m->c, "%s \"%s\"", what, name));
-}
-
-static bool is_among(char *const *names, size_t n, const char *name)
-{
-    for (size_t i = 0; i < n; i++)
-        if (!strcmp(names[i], name))
-            return true;
-    return false;
 }
 
 int users_spare_own(struct move *m)
@@ -29,68 +19,6 @@ int users_spare_own(struct move *m)
 }
 
 /* ---- Roles ---- */
-
-static struct store_range range_of(const Etcdserverpb__Permission *p)
-{
-    return (struct store_range){{p->key.data, p->key.len}, {p->range_end.data, p->range_end.len}};
-}
-
-static int by_range(const void *one, const void *other)
-{
-    const struct store_range a = range_of(*(Etcdserverpb__Permission *const *)one);
-    const struct store_range b = range_of(*(Etcdserverpb__Permission *const *)other);
-    const int order = store_bytes_compare(a.key, b.key);
-
-    return order ? order : store_bytes_compare(a.end, b.end);
-}
-
-/* Older releases of etcd keep ranges without a key, and empty ones. */
-static bool allows_anything(const Etcdserverpb__Permission *permission)
-{
-    const struct store_range range = range_of(permission);
-
-    return range.key.len && store_range_has(&range, range.key);
-}
-
-void users_tell_dropped(const struct move *m)
-{
-    for (size_t i = 0; i < m->image.roles.n; i++) {
-        const Etcdserverpb__StoredRole *role = m->image.roles.all[i];
-        size_t n = 0;
-
-        for (size_t k = 0; k < role->n_keypermission; k++)
-            n += !allows_anything(role->keypermission[k]);
-        if (n)
-            client_warn("left behind: %zu of the permissions of the role \"%s\", which allow "
-                        "nothing, since their key or their range is empty",
-                        n, role->name);
-    }
-    if (m->image.n_users_with_uid)
-        client_warn(
-            "left behind: the users with a UID in .etcd-users (%zu), since they have no roles",
-            m->image.n_users_with_uid);
-}
-
-/* Older releases of etcd also keep one range twice. This makes a sorted list that allows the same,
- * in `copies`. Returns its length. */
-static size_t tidy(const Etcdserverpb__StoredRole *role, Etcdserverpb__Permission *copies,
-                   Etcdserverpb__Permission **out)
-{
-    size_t n = 0, kept = 0;
-
-    for (size_t i = 0; i < role->n_keypermission; i++) {
-        copies[i] = *role->keypermission[i];
-        if (allows_anything(&copies[i]))
-            out[n++] = &copies[i];
-    }
-    qsort(out, n, sizeof *out, by_range);
-    for (size_t i = 0; i < n; i++)
-        if (!kept || by_range(&out[kept - 1], &out[i]))
-            out[kept++] = out[i];
-        else if (out[kept - 1]->permtype != out[i]->permtype)
-            out[kept - 1]->permtype = ETCDSERVERPB__PERMISSION__TYPE__READWRITE;
-    return kept;
-}
 
 static bool grant_permission(struct move *m, char *role, Etcdserverpb__Permission *permission)
 {
@@ -118,47 +46,44 @@ static bool revoke_permission(struct move *m, char *role,
 }
 
 /* False: a call has failed. A grant that only changes the type may leave the old one in etcd. */
-static bool mend_permissions(struct move *m, char *role, Etcdserverpb__Permission **wanted,
-                             size_t n, size_t *n_mended)
+static bool mend_permissions(struct move *m, char *role, Etcdserverpb__Permission *wanted, size_t n)
 {
     Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
-    Etcdserverpb__AuthRoleGetResponse *has;
-    bool ok;
+    Etcdserverpb__AuthRoleGetResponse *response;
+    Etcdserverpb__Permission *has;
+    size_t n_has;
+    bool ok = true;
 
     request.role = role;
-    has = remote_call(&m->new, REMOTE_METHOD("Auth/RoleGet", auth_role_get), &request);
-    ok = has != NULL;
-    if (ok && has->n_perm)
-        qsort(has->perm, has->n_perm, sizeof(Etcdserverpb__Permission *), by_range);
-    for (size_t i = 0, k = 0; ok && (i < n || k < has->n_perm);) {
-        const int order = i == n ? 1 : k == has->n_perm ? -1 : by_range(&wanted[i], &has->perm[k]);
+    response = remote_call(&m->new, REMOTE_METHOD("Auth/RoleGet", auth_role_get), &request);
+    if (!response)
+        return false;
+    n_has = response->n_perm;
+    has = rights_tidy(response->perm, &n_has);
+    for (size_t i = 0, k = 0; ok && (i < n || k < n_has);) {
+        const int order = i == n ? 1 : k == n_has ? -1 : rights_by_range(&wanted[i], &has[k]);
 
-        if (order || wanted[i]->permtype != has->perm[k]->permtype) {
-            ok = (order < 0 || revoke_permission(m, role, has->perm[k])) &&
-                 (order > 0 || grant_permission(m, role, wanted[i]));
-            ++*n_mended;
-        }
+        if (order || wanted[i].permtype != has[k].permtype)
+            ok = (order < 0 || revoke_permission(m, role, &has[k])) &&
+                 (order > 0 || grant_permission(m, role, &wanted[i]));
         i += order <= 0;
         k += order >= 0;
     }
-    remote_free(has);
+    free(has);
+    remote_free(response);
     return ok;
 }
 
-static int mend_role(struct move *m, const Etcdserverpb__StoredRole *role, size_t *n_mended)
+static int mend_role(struct move *m, const Etcdserverpb__StoredRole *role)
 {
     Etcdserverpb__AuthRoleAddRequest add = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
-    Etcdserverpb__Permission *copies =
-        client_memory(calloc(role->n_keypermission + 1, sizeof *copies));
-    Etcdserverpb__Permission **wanted =
-        client_memory(calloc(role->n_keypermission + 1, sizeof *wanted));
-    const size_t n = tidy(role, copies, wanted);
+    size_t n = role->n_keypermission;
+    Etcdserverpb__Permission *wanted = rights_tidy(role->keypermission, &n);
     bool ok;
 
     add.name = role->name;
     ok = remote_do(&m->new, REMOTE_METHOD("Auth/RoleAdd", auth_role_add), &add, "already exists") &&
-         (!strcmp(role->name, ROOT) || mend_permissions(m, role->name, wanted, n, n_mended));
-    free(copies);
+         (!strcmp(role->name, RIGHTS_ROOT) || mend_permissions(m, role->name, wanted, n));
     free(wanted);
     return ok ? 0 : fail(m, "copy the role", role->name);
 }
@@ -212,55 +137,56 @@ static int make_user(struct move *m, const Etcdserverpb__StoredUser *user)
     char *hash = client_keep(m->c, calloc(user->password.len / 3 + 2, 4));
     bool ok, is_new;
 
-    if (!user->options || !user->options->no_password)
+    if (rights_password(user).len)
         EVP_EncodeBlock((uint8_t *)hash, user->password.data, (int)user->password.len);
     is_new = delete_user(m, user->name);
     ok = is_new ? add_user(m, user->name, hash) : remote_said(&m->new, "invalid auth management");
     if (ok && *hash && (!is_new || m->new.is_etcd))
         ok = set_hash(m, user->name, hash);
+    m->new.has_old_password = m->new.has_old_password || (ok && *hash && !is_new);
     return ok ? 0 : fail(m, "copy the user", user->name);
 }
 
-static int mend_roles_of(struct move *m, const Etcdserverpb__StoredUser *user, size_t *n_mended)
+static bool set_role(struct move *m, char *user, char *role, bool has)
+{
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Etcdserverpb__AuthUserRevokeRoleRequest revoke =
+        ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
+
+    grant.user = revoke.name = user;
+    grant.role = revoke.role = role;
+    if (has)
+        return remote_do(&m->new, REMOTE_METHOD("Auth/UserGrantRole", auth_user_grant_role), &grant,
+                         NULL);
+    return remote_do(&m->new, REMOTE_METHOD("Auth/UserRevokeRole", auth_user_revoke_role), &revoke,
+                     "not granted");
+}
+
+static int mend_roles_of(struct move *m, const Etcdserverpb__StoredUser *user)
 {
     Etcdserverpb__AuthUserGetRequest get = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
-    Etcdserverpb__AuthUserGrantRoleRequest request =
-        ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
     Etcdserverpb__AuthUserGetResponse *has;
     bool ok;
 
-    get.name = request.user = user->name;
+    get.name = user->name;
     has = remote_call(&m->new, REMOTE_METHOD("Auth/UserGet", auth_user_get), &get);
     ok = has != NULL;
-    for (size_t i = 0; ok && i < user->n_roles; i++) {
-        request.role = user->roles[i];
-        if (is_among(has->roles, has->n_roles, request.role))
-            continue;
-        ++*n_mended;
-        ok = remote_do(&m->new, REMOTE_METHOD("Auth/UserGrantRole", auth_user_grant_role), &request,
-                       NULL);
-    }
+    for (size_t i = 0; ok && i < user->n_roles; i++)
+        if (!rights_is_among(has->roles, has->n_roles, user->roles[i]))
+            ok = set_role(m, user->name, user->roles[i], true);
+    for (size_t i = 0; ok && i < has->n_roles; i++)
+        if (!rights_is_among(user->roles, user->n_roles, has->roles[i]))
+            ok = set_role(m, user->name, has->roles[i], false);
     remote_free(has);
     return ok ? 0 : fail(m, "copy the roles of the user", user->name);
 }
 
 /* ---- All of them ---- */
 
-/* Both kinds of message begin with the name. */
-static bool is_stored(const struct image_list *stored, const char *name)
-{
-    _Static_assert(
-        offsetof(Etcdserverpb__StoredUser, name) == offsetof(Etcdserverpb__StoredRole, name), "");
-    for (size_t i = 0; i < stored->n; i++)
-        if (!strcmp(((const Etcdserverpb__StoredUser *)stored->all[i])->name, name))
-            return true;
-    return false;
-}
-
 static bool has_uid(const struct move *m, const char *name)
 {
     return m->prepared &&
-           is_among(m->prepared->users_with_uid, m->prepared->n_users_with_uid, name);
+           rights_is_among(m->prepared->users_with_uid, m->prepared->n_users_with_uid, name);
 }
 
 static int check_names(struct move *m)
@@ -278,89 +204,123 @@ static int check_names(struct move *m)
 }
 
 /* Root stays, since the new side may need it. */
+static bool user_may_stay(const struct move *m, const char *name)
+{
+    return !strcmp(name, RIGHTS_ROOT) || rights_find(&m->image.users, name) ||
+           (m->own_users && rights_is_among(m->own_users->users, m->own_users->n_users, name));
+}
+
+static bool role_may_stay(const struct move *m, const char *name)
+{
+    return !strcmp(name, RIGHTS_ROOT) || rights_find(&m->image.roles, name) ||
+           (m->own_roles && rights_is_among(m->own_roles->roles, m->own_roles->n_roles, name));
+}
+
 static int delete_others(struct move *m)
 {
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
-    Etcdserverpb__AuthUserListResponse *users;
-    Etcdserverpb__AuthRoleListResponse *roles;
-    int status = logins_list(&m->new, &users, &roles);
-
-    for (size_t i = 0; !status && i < users->n_users; i++) {
-        char *name = users->users[i];
-
-        if (!strcmp(name, ROOT) || is_stored(&m->image.users, name) || has_uid(m, name) ||
-            (m->own_users && is_among(m->own_users->users, m->own_users->n_users, name)))
-            continue;
-        status = delete_user(m, name) ? 0 : fail(m, "delete the user", name);
-    }
-    for (size_t i = 0; !status && i < roles->n_roles; i++) {
-        char *name = request.role = roles->roles[i];
-
-        if (!strcmp(name, ROOT) || is_stored(&m->image.roles, name) ||
-            (m->own_roles && is_among(m->own_roles->roles, m->own_roles->n_roles, name)))
-            continue;
-        if (!remote_do(&m->new, REMOTE_METHOD("Auth/RoleDelete", auth_role_delete), &request,
-                       "not found"))
-            status = fail(m, "delete the role", name);
-    }
-    remote_free(users);
-    remote_free(roles);
-    return status;
-}
-
-static int mend_all(struct move *m, bool makes_users, size_t *n_mended)
-{
     int status = 0;
 
-    *n_mended = 0;
-    for (size_t i = 0; !status && i < m->image.roles.n; i++)
-        status = mend_role(m, m->image.roles.all[i], n_mended);
-    for (size_t i = 0; !status && i < m->image.users.n; i++) {
-        status = makes_users ? make_user(m, m->image.users.all[i]) : 0;
-        if (!status)
-            status = mend_roles_of(m, m->image.users.all[i], n_mended);
+    for (size_t i = 0; !status && i < m->copy.users.n; i++) {
+        char *name = ((Etcdserverpb__StoredUser *)m->copy.users.all[i])->name;
+
+        if (!user_may_stay(m, name) && !delete_user(m, name))
+            status = fail(m, "delete the user", name);
+    }
+    for (size_t i = 0; !status && i < m->copy.roles.n; i++) {
+        request.role = ((Etcdserverpb__StoredRole *)m->copy.roles.all[i])->name;
+        if (!role_may_stay(m, request.role) &&
+            !remote_do(&m->new, REMOTE_METHOD("Auth/RoleDelete", auth_role_delete), &request,
+                       "not found"))
+            status = fail(m, "delete the role", request.role);
     }
     return status;
 }
 
-/* Only etcd 3.5 and later can tell. That saves a second snapshot while the clients are stopped. */
-static bool are_unchanged(struct move *m)
+/* The name of a user or role in which the sides differed when they were read. NULL: none. */
+static const char *find_difference(const struct move *m)
 {
-    Etcdserverpb__AuthStatusResponse *status = logins_ask_status(&m->old);
-    const bool same = status && status->authrevision == m->image.auth_revision &&
-                      !status->enabled == !m->image.auth_is_enabled;
+    const char *name = rights_find_missing(&m->image, &m->copy);
 
-    remote_free(status);
-    return same;
+    for (size_t i = 0; !name && i < m->copy.users.n; i++) {
+        const Etcdserverpb__StoredUser *user = m->copy.users.all[i];
+
+        name = user_may_stay(m, user->name) ? NULL : user->name;
+    }
+    for (size_t i = 0; !name && i < m->copy.roles.n; i++) {
+        const Etcdserverpb__StoredRole *role = m->copy.roles.all[i];
+
+        name = role_may_stay(m, role->name) ? NULL : role->name;
+    }
+    return name;
 }
 
-/* The last pass only reads, unless somebody else has changed the new side. */
 static int write_users(struct move *m)
 {
-    size_t n_mended = 0;
     int status = m->new.is_etcd ? logins_check_passwords(m) : check_names(m);
 
-    if (!status)
-        status = mend_all(m, true, &n_mended);
-    if (!status)
-        status = delete_others(m);
-    if (!status)
-        status = mend_all(m, false, &n_mended);
-    if (!status && n_mended)
-        return client_fail(m->c, "the roles differ after the copy: somebody changes the new side");
-    return !status && m->new.is_etcd ? logins_compare_passwords(m) : status;
+    for (size_t i = 0; !status && i < m->image.roles.n; i++)
+        status = mend_role(m, m->image.roles.all[i]);
+    for (size_t i = 0; !status && i < m->image.users.n; i++) {
+        status = make_user(m, m->image.users.all[i]);
+        if (!status)
+            status = mend_roles_of(m, m->image.users.all[i]);
+    }
+    return status ? status : delete_others(m);
+}
+
+/* m->image must still be what was copied. */
+static int check_new_side(struct move *m)
+{
+    const int status = logins_refresh(&m->new, &m->copy, false);
+    const char *name = status ? NULL : find_difference(m);
+
+    if (!name)
+        return status;
+    return client_fail(m->c,
+                       "somebody else writes to the new cluster: the user or role \"%s\" is not as "
+                       "it was copied; stop that client, and repeat the move with --replace",
+                       name);
+}
+
+static int refresh_old(struct move *m)
+{
+    return m->is_live ? logins_refresh(&m->old, &m->image, true) : 0;
 }
 
 int users_copy(struct move *m)
 {
-    const uint64_t before = m->image.auth_revision;
-    const int status =
-        m->is_live && !(m->has_users && are_unchanged(m)) ? logins_fetch(&m->old, &m->image) : 0;
+    int status = m->has_users ? check_new_side(m) : logins_refresh(&m->new, &m->copy, false);
 
-    if (status || (m->has_users && m->image.auth_revision == before))
-        return status;
+    if (!status)
+        status = refresh_old(m);
     m->has_users = true;
-    return write_users(m);
+    return !status && find_difference(m) ? write_users(m) : status;
+}
+
+int users_check(struct move *m)
+{
+    int status = check_new_side(m);
+
+    if (!status)
+        status = refresh_old(m);
+    if (!status && find_difference(m))
+        return client_fail(m->c,
+                           "the users or roles of %s have changed after the comparison; repeat the "
+                           "move with --replace",
+                           m->old.side);
+    return status;
+}
+
+int users_lock_root(struct move *m)
+{
+    const Etcdserverpb__StoredUser *root = rights_find(&m->image.users, RIGHTS_ROOT);
+    const Etcdserverpb__StoredUser *copy = rights_find(&m->copy.users, RIGHTS_ROOT);
+
+    if (!root || !copy || !rights_keeps_password(root, copy) ||
+        set_hash(m, root->name, (char[]){""}))
+        return 0;
+    return fail(m, "take the password from", root->name);
 }
 
 int users_enable(struct move *m)

@@ -96,6 +96,10 @@ int logins_reply(struct rpc_call *call, const struct rules *rules)
         add_roles(&l, &rules->roles);
         show_header(rpc_door(call), &header);
         l.response.header = &header;
+        l.response.sees_all_keys = door_client(call)->uid == 0;
+        for (size_t i = 0; i < RULES_N; i++)
+            if (rules->files[i].attr.ino && rules->files[i].unfit)
+                l.response.unfit = lend(rules->files[i].unfit);
         l.response.enabled = rules->enabled;
         l.response.authrevision = show_revision(rules);
         rpc_reply(call, &l.response.base);
