@@ -13,7 +13,7 @@
 #   log, diff, rollback, rollout, status, config, control, invite, remove    as in quorumfs
 #   run COMMAND...          runs it in the tree, like: run ls -l conf
 #   line NAMESPACE NAME OPTION...   makes the Secret NAME for sidecars; options as for invite --name
-#   readers [OPTION...]     makes the Secret for readers.yaml; options as for invite --reader
+#   readers [OPTION...]     makes the Secret for readers.yaml; options as for invite --reader, or the last ones
 #
 # The Bash of macOS can run it.
 set -euo pipefail
@@ -34,18 +34,27 @@ usage() {
 
 list_pods() { # list_pods NAMESPACE STATEFULSET
     local n i
-    n=$(kubectl get statefulset -n "$1" "$2" --ignore-not-found -o 'jsonpath={.spec.replicas}')
+    n=$(kubectl get statefulset -n "$1" "$2" --ignore-not-found -o 'jsonpath={.spec.replicas}') || return
     for ((i = 0; i < ${n:-0}; i++)); do echo "$1/$2-$i"; done
 }
 
+list_containers() {
+    local project=com.docker.compose.project filter=(--filter label=quorumfs=member) projects
+    [ -z "${COMPOSE_PROJECT_NAME:-}" ] || filter+=(--filter "label=$project=$COMPOSE_PROJECT_NAME")
+    members=$($engine ps -a "${filter[@]}" --format '{{.Names}}' | sort)
+    [ -n "$members" ] || return 0
+    # shellcheck disable=SC2086 # a word for each container
+    projects=$($engine inspect --format "{{index .Config.Labels \"$project\"}}" $members | sort -u)
+    [[ $projects != *$'\n'* ]] || die "several projects have members: set COMPOSE_PROJECT_NAME"
+}
+
 list_members() {
+    if [ "$engine" = kubectl ]; then members=$(list_pods $voters quorumfs); else list_containers; fi
+    [ -n "$members" ] || die "$engine finds no members: start them first"
     if [ "$engine" = kubectl ]; then
-        members=$(list_pods $voters quorumfs)
-        members+=" $(list_pods $mounts quorumfs-admin)"
-    else
-        members=$($engine ps -a --filter label=quorumfs=member --format '{{.Names}}' | sort)
+        admin=$(list_pods $mounts quorumfs-admin)
+        members+=" $admin"
     fi
-    [ -n "${members// /}" ] || die "$engine finds no members: start them first"
 }
 
 enter() { # enter -i|-i=false MEMBER STEP...: runs a step of member.sh
@@ -60,18 +69,27 @@ step() { enter -i=false "$@" </dev/null; }
 feed() { enter -i "$@"; } # the step gets the standard input
 
 # Sets `full`, `empty` and `away`, and counts the members that keep old data in `retired`.
+# `clusters` gets a line for each member that tells the id of its cluster.
 survey() { # survey SECONDS: waits so long for containers that do not run
     local member state end=$((SECONDS + $1))
-    full='' empty='' away='' retired=0
+    full='' empty='' away='' retired=0 clusters=''
     for member in $members; do
         until state=$(step "$member" state 2>/dev/null) || ((SECONDS >= end)); do sleep 1; done
         case $state in
-            data) full+=" $member" ;;
+            'data ') full+=" $member" ;;
+            data*) full+=" $member" clusters+="${state#data } $member"$'\n' ;;
             empty) empty+=" $member" ;;
             retired) empty+=" $member" retired=$((retired + 1)) ;;
             *) away+=" $member" ;;
         esac
     done
+}
+
+# A member that missed a restore still has the cluster from before it.
+need_one_cluster() {
+    (($(printf %s "$clusters" | cut -d ' ' -f 1 | sort -u | wc -l) > 1)) || return 0
+    die "the members have different clusters. Delete the volumes of the one that you do not want," \
+        "or restore a backup."$'\n'"$clusters"
 }
 
 # A member that does not run may have the only copy, or may go on with the old cluster.
@@ -94,7 +112,13 @@ need_sound() {
 }
 
 need_mount() {
-    if [ "$engine" = kubectl ]; then sound=$mounts/quorumfs-admin-0; else need_sound; fi
+    if [ "$engine" != kubectl ]; then
+        need_sound
+    elif [ -z "$admin" ]; then
+        die "this needs the pod of admin.yaml"
+    else
+        sound=$admin
+    fi
 }
 
 retry() { # a member counts as dead only after some seconds
@@ -107,61 +131,90 @@ retry() { # a member counts as dead only after some seconds
 
 # ---- Secrets ----
 
+cluster_id() { step "$sound" ask control status | sed -n 's/^cluster: //p'; }
+
 secret() { # secret create|replace NAMESPACE NAME KIND LINE [TERMS]
+    local cluster
+    cluster=$(cluster_id) || return
     kubectl "$1" -f - <<END
 {"apiVersion": "v1", "kind": "Secret",
- "metadata": {"namespace": "$2", "name": "$3", "labels": {"quorumfs": "$4"}},
+ "metadata": {"namespace": "$2", "name": "$3",
+              "labels": {"quorumfs": "$4", "quorumfs-cluster": "$cluster"}},
  "stringData": {"line": "$5", "terms": "${6:-}"}}
 END
 }
 
-secrets() { # secrets KIND FIELD: namespace, name and that field
-    local field="{{with .data.$2}}{{base64decode .}}{{end}}"
+# Prints namespace, name and that field of each such Secret. The field is in Base64.
+secrets() { # secrets KIND FIELD
     kubectl get secrets -A -l "quorumfs=$1" -o \
-        "go-template={{range .items}}{{.metadata.namespace}} {{.metadata.name}} $field{{\"\\n\"}}{{end}}"
+        "go-template={{range .items}}{{.metadata.namespace}} {{.metadata.name}} {{.data.$2}}{{\"\\n\"}}{{end}}"
 }
 
+decode() { base64 --decode <<<"$1"; }
+
 do_line() {
-    local line
+    local line all verb=create
     (($# > 2)) || usage
     need_sound
+    all=$(secrets line line)
+    [[ $'\n'$all != *$'\n'"$1 $2 "* ]] || verb=replace
     line=$(step "$sound" ask invite --name "$1.$2" "${@:3}")
-    secret create "$1" "$2" line "$line" && return
+    ! secret $verb "$1" "$2" line "$line" || return 0
     step "$sound" ask control parts "remove $1.$2"
     die "the line was withdrawn, since its Secret could not be made"
 }
 
 invitations() { step "$sound" ask control invitations | cut -d ' ' -f 1 | sort; }
 
-# The terms in the Secret are the id of the invitation, and its options.
+# Sets `old_id` and `old_options` from the Secret of the readers. The options are one a line, in Base64.
+read_terms() {
+    local all
+    all=$(secrets readers terms | sed -n "s/^$mounts invitation //p")
+    read -r old_id old_options <<<"$(decode "$all")"
+}
+
+# shellcheck disable=SC2120 # the command line gives it options
 do_readers() {
-    local line old before id verb=create
+    local line before id options verb=create
     need_sound
-    old=$(secrets readers terms | cut -d ' ' -f 3)
+    read_terms
+    if (($# == 0)); then
+        while read -r options; do [ -z "$options" ] || set -- "$@" "$options"; done < <(decode "$old_options")
+    fi
+    options=$(printf '%s\n' "$@" | base64 | tr -d '\n')
     before=$(invitations)
     line=$(step "$sound" ask invite --reader --uses 100000 --for 366d --forget-after 1h "$@")
     id=$(invitations | comm -13 <(echo "$before") - | head -n 1)
-    [ -z "$old" ] || verb=replace
-    secret $verb $mounts invitation readers "$line" "$id $*"
-    [[ -z $old || $before != *"$old"* ]] || step "$sound" ask control invitations "revoke $old"
+    [ -z "$old_id" ] || verb=replace
+    secret $verb $mounts invitation readers "$line" "$id $options"
+    [[ -z $old_id || $before != *"$old_id"* ]] || step "$sound" ask control invitations "revoke $old_id"
+    [[ -z $old_id || $options = "$old_options" ]] ||
+        echo "warning: readers that have joined keep their rights until \"cluster.sh remove NODE\"" >&2
 }
 
 # A line names members by their keys. New pods would not know a member that came later.
 renew_lines() {
-    local all namespace name line today
+    local all namespace name line today known
     today=$(step "$sound" ask invite --members)
+    known=$(step "$sound" ask status --parts) || true
     all=$(secrets line line)
-    while read -r namespace name line _; do
-        [ -z "$name" ] || secret replace "$namespace" "$name" line "$line $today"
+    while read -r namespace name line; do
+        [ -n "$name" ] || continue
+        line=$(decode "$line" 2>/dev/null | grep -o 'qfp1[[:alnum:]]*') || line=''
+        if [[ $line =~ ^[[:alnum:]]+$ && $known == *" $namespace.$name "* ]]; then
+            secret replace "$namespace" "$name" line "$line $today"
+        else
+            echo "warning: the tree has no line for the Secret $name in $namespace, so its pods get" \
+                "no files: run \"cluster.sh line $namespace $name --only PATH\"" >&2
+        fi
     done <<<"$all"
 }
 
-renew_invitation() {
-    local all options
-    all=$(secrets readers terms)
-    read -r _ _ _ options <<<"$all"
-    # shellcheck disable=SC2086 # the options are meant to be split
-    [ -z "$all" ] || do_readers $options
+check_secrets() {
+    local old
+    old=$(kubectl get secrets -A -o name -l "quorumfs in (line,readers),quorumfs-cluster!=$(cluster_id)")
+    [ -z "$old" ] || die "new pods get no files by these Secrets. \"cluster.sh mend\" renews them," \
+        "or says what to do:" "$old"
 }
 
 # ---- Members ----
@@ -184,13 +237,16 @@ join_empty() {
 fill_up() {
     local member status=0
     survey 60
+    need_one_cluster
     need_sound
     join_empty
     for member in $full; do retry step "$member" settle; done
     step "$sound" ask status --wait --timeout 2m || status=1
     if [ "$engine" = kubectl ]; then
         renew_lines
-        renew_invitation
+        read_terms
+        [ -z "$old_id" ] || do_readers
+        check_secrets
     fi
     return $status
 }
@@ -239,14 +295,17 @@ do_recover() {
     local member end ends='' newest
     survey_all
     [ -n "$full" ] || die "no member has data: run \"cluster.sh restore FILE\""
+    need_one_cluster
     ! find_sound || die "$sound reaches a majority, so nothing is lost: run \"cluster.sh mend\""
     hold_all
+    clusters=''
     for member in $full; do
         end=$(step "$member" end) ||
             die "the data of $member is damaged: delete its volume, or restore a backup"
-        ends+="$end $member"$'\n'
+        ends+="$end $member"$'\n' clusters+="${end##* } $member"$'\n'
     done
-    read -r _ _ newest < <(printf %s "$ends" | sort -k1,1nr -k2,2nr)
+    need_one_cluster
+    read -r _ _ _ newest < <(printf %s "$ends" | sort -k1,1nr -k2,2nr)
     echo "$newest has the newest data"
     begin_anew "$newest" data
 }
@@ -269,7 +328,9 @@ do_backup() {
     (($# == 1)) || usage
     [ ! -s "$1" ] || [ "$(head -c 15 "$1")" = "SQLite format 3" ] ||
         die "\"$1\" is there and is no backup: remove it, or name another FILE"
-    find_sound || { survey 0 && read -r sound _ <<<"$full"; }
+    survey 0
+    need_one_cluster
+    find_sound || read -r _ sound <<<"$clusters"
     [ -n "$sound" ] || die "no member that runs has data"
     temporary=$(mktemp "$1.XXXXXX")
     trap 'rm -f "$temporary"' EXIT
@@ -291,16 +352,25 @@ do_publish() {
         name=./$(basename "$1")
         tar -czhf "$temporary" -C "$(dirname "$1")" "$name"
     fi
+    survey 0
+    need_one_cluster
     need_mount
     feed "$sound" publish "$name" "${@:2}" <"$temporary"
 }
 
+do_run() {
+    need_mount
+    feed "$sound" run "$@"
+}
+
 do_status() {
     survey 0
+    need_one_cluster
     read -r sound _ <<<"$full"
     [ -z "$away" ] || echo "these members do not run:$away" >&2
     [ -z "$empty" ] || echo "these members have no data:$empty" >&2
-    [ -n "$sound" ] && step "$sound" ask status "$@" && [ -z "$away$empty" ]
+    [ -n "$sound" ] && step "$sound" ask status "$@" && [ -z "$away$empty" ] || return
+    [ "$engine" != kubectl ] || check_secrets
 }
 
 case ${1:-} in --podman | --docker) engine=${1#--} && shift ;; esac
@@ -314,8 +384,11 @@ esac
 shift
 list_members
 case $command in
-    log | diff | rollback | rollout) need_mount && step "$sound" ask "$command" "$@" ;;
-    run) need_mount && step "$sound" run "$@" ;;
-    config | control | invite | remove) need_sound && step "$sound" ask "$command" "$@" ;;
-    *) "do_$command" "$@" ;;
+    log | diff | rollback | rollout) need_mount ;;
+    config | control | invite | remove) need_sound ;;
+    *)
+        "do_$command" "$@"
+        exit
+        ;;
 esac
+step "$sound" ask "$command" "$@"

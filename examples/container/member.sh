@@ -4,33 +4,61 @@
 #
 #   DATA.hold    the daemon must not start
 #   DATA.new     a new cluster, until all other members have given up the old one
-#   DATA.before  the data that this member had last; it is kept until the next one takes its place
+#   DATA.next    the same afterwards, until it has taken the place of DATA
+#   DATA.before  the data that this member had last; older ones get a date behind this name
 #   DATA.turn    is locked by the container that may run the daemon, and names it
 set -euo pipefail
 data=${DATA:-/var/lib/quorumfs/data} mount=${MOUNT:-/mnt/q} program=${QUORUMFS:-quorumfs}
+mount=${mount%/} data=${data%/}
 place=$mount
 [ "${ROLE:-}" != server ] || place=$data
 
 ask() { "$program" "$1" --mount "$place" "${@:2}"; }
 has_data() { [ -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
+is_damaged() { [ -e "$data/raft" ] && [ ! -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
 this_container() { readlink /proc/self/ns/mnt; }
 has_turn() { [ "$(cat "$data.turn" 2>/dev/null)" = "$(this_container)" ]; }
 
 # ---- Probes ----
 
-step_ready() { has_turn && ask control revision; }
+# A container that has once served stays ready while the next one does. So Kubernetes keeps it until
+# the next one is ready.
+step_ready() {
+    local served=${TMPDIR:-/tmp}/quorumfs-served
+    [ -e "$served" ] || has_turn || return 1
+    ask control revision
+    ! has_turn || touch "$served"
+}
 
 # A container without a daemon is alive. A daemon that hangs makes the probe time out.
 step_alive() { ! has_turn || ask control status >/dev/null 2>&1 || true; }
 
 # ---- Members come and go ----
 
+# Prints "empty", "retired", or "data" and the id of the cluster if the daemon tells it.
 step_state() {
-    if has_data; then echo data; elif [ -e "$data.before" ]; then echo retired; else echo empty; fi
+    if has_data; then
+        echo data "$(timeout -s KILL 5 "$program" control status --mount "$place" 2>/dev/null |
+            sed -n 's/^cluster: //p')"
+    elif [ -e "$data.before" ] || is_damaged; then
+        echo retired
+    else
+        echo empty
+    fi
 }
 
 step_address() { echo "${QUORUMFS_ADVERTISE:-$QUORUMFS_LISTEN}"; }
-step_ask() { ask "$@"; }
+
+need_daemon() {
+    [ ! -e "$data.hold" ] && has_data && return
+    echo "$(hostname) has no data, or a restore has stopped it: run \"cluster.sh mend\"" >&2
+    return 1
+}
+
+step_ask() {
+    need_daemon
+    ask "$@"
+}
 
 # Pods use all kinds of user ids, so the tree must not belong to that of this one.
 step_found() { "$program" init "$data" --closed yes --owner 0:0 "$@"; }
@@ -46,7 +74,7 @@ step_forget() {
 
 # Reads an invitation. The member of an unfinished join has been removed, so that join is dropped.
 step_join() {
-    has_data || rm -rf "$data"
+    has_data || step_retire
     "$program" init "$data" --join -
 }
 
@@ -70,15 +98,19 @@ step_hold() {
     [ ! -e "$data/lock" ] || flock -w 120 "$data/lock" true
 }
 
-step_release() { rm -rf "$data.hold" "$data.restore" "$data.new"; }
+step_release() {
+    finish_adoption
+    rm -rf "$data.hold" "$data.restore" "$data.new"
+}
 
-# Prints the term and the index at which the log ends.
+# Prints the term and the index at which the log ends, and the id of the cluster.
 step_end() {
     local report
     report=$("$program" check "$data") || { echo "$report" >&2 && return 1; }
     sed -nE 's/.* index [0-9]+-([0-9]+) term [0-9]+-([0-9]+).*/\2 \1/p
         s/^store: .* applied ([0-9]+) of term ([0-9]+).*/\2 \1/p' <<<"$report" |
-        sort -k1,1n -k2,2n | tail -n 1
+        sort -k1,1n -k2,2n | tail -n 1 | tr '\n' ' '
+    awk '$1 == "cluster" { print $2 }' <<<"$report"
 }
 
 # step_prepare backup|data [OPTION...]
@@ -90,18 +122,27 @@ step_prepare() {
 }
 
 step_retire() {
-    if has_data; then
-        rm -rf "$data.before"
+    if has_data || is_damaged; then
+        [ "$ROLE" != reader ] || rm -rf "$data.before"
+        [ ! -e "$data.before" ] || mv -T "$data.before" "$(mktemp -du "$data.before.$(date +%FT%T).XXX")"
         mv "$data" "$data.before"
     fi
     rm -rf "$data"
     sync "${data%/*}"
 }
 
-step_adopt() {
+finish_adoption() (
+    exec 8<"${data%/*}"
+    flock 8
+    [ -d "$data.next" ] || return 0
     step_retire
-    mv "$data.new" "$data"
+    mv -T "$data.next" "$data"
     sync "${data%/*}"
+)
+
+step_adopt() {
+    mv -T "$data.new" "$data.next"
+    finish_adoption
 }
 
 # ---- Files go in and out. The checksum of gzip shows a stream that was cut off. ----
@@ -115,16 +156,18 @@ step_backup() {
 
 # step_publish NAME DEST [OPTION...]: reads an archive that has NAME.
 step_publish() {
+    need_daemon
     folder=$(mktemp -d)
     trap 'rm -rf "$folder"' EXIT
     trap '' PIPE # the caller may go away, and --undo must still happen
     mkdir "$folder/src"
     tar -xzp --no-same-owner --warning=no-unknown-keyword --warning=no-timestamp -C "$folder/src"
+    cd "$mount"
     ask publish "$folder/src/$1" "${@:2}"
 }
 
 step_run() {
-    ask control revision >/dev/null
+    step_ask control revision >/dev/null
     cd "$mount" && exec "$@"
 }
 

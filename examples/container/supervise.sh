@@ -12,7 +12,7 @@
 # shellcheck source=examples/container/member.sh
 . "$(dirname "$0")/member.sh"
 
-daemon='' joiner='' tried='' said='' said_at=0 start_at=0 join_at=0
+daemon='' joiner='' tried='' said='' has_rival='' said_at=0 start_at=0 join_at=0
 
 say() { # repeats itself once a minute
     [ "$*" != "$said" ] || ((SECONDS - said_at >= 60)) || return 0
@@ -69,6 +69,16 @@ give_turn() {
     take_turn
 }
 
+# The container that ran before this one may still be there, with a daemon that works.
+offer_turn_back() {
+    has_rival=''
+    : >"$data.turn"
+    end_children TERM
+    flock -u 9
+    for _ in 1 2 3; do pause; done
+    take_turn
+}
+
 start_daemon() {
     local options=nocreate${OPTIONS:+,$OPTIONS}
     if [ "$ROLE" = server ]; then
@@ -85,7 +95,10 @@ reap_daemon() {
     wait "$daemon" || status=$?
     daemon=''
     say "the daemon has ended with status $status"
-    ((status == 3)) || return 0
+    if ((status != 3)); then
+        [ -z "$has_rival" ] || offer_turn_back
+        return 0
+    fi
     end_children TERM
     step_retire
     say "its data is now in $data.before"
@@ -132,8 +145,9 @@ esac
 trap 'trap "" TERM INT; end_children TERM; exit 0' TERM INT
 mkdir -p "${data%/*}"
 exec 9>>"$data.turn"
-flock -n 9 || touch "$data.wanted"
+flock -n 9 || { has_rival=yes && touch "$data.wanted"; }
 take_turn
+finish_adoption
 while :; do
     [ ! -e "$data.wanted" ] || give_turn
     tend

@@ -11,6 +11,7 @@ setup() {
 #!/bin/bash
 # podman ps ...; podman exec -i N /member.sh ...; podman run -d N /entrypoint.sh
 [ "$1" != ps ] || exec seq 3
+[ "$1" != inspect ] || exec echo project
 export ROLE=server DATA=$S/$3/data QUORUMFS_LISTEN=127.0.0.$3:7400 QUORUMFS_ETCD=unix:$S/$3/etcd
 exec "$SCRIPTS$4" "${@:5}"
 END
@@ -72,4 +73,29 @@ lose_volume() {
     wait_until 20 test -e "$S/3/data.before/CURRENT"
     cluster mend
     has_three_voters
+}
+
+# bats test_tags=long
+@test "a member that missed a restore is named, and recover does not take its data" {
+    cluster found
+    cluster backup "$S/backup.db"
+    stop 3
+    cp -a "$S/3" "$S/3.old"
+    start 3
+    cluster restore "$S/backup.db"
+    stop 3
+    rm -r "$S/3" && mv "$S/3.old" "$S/3"
+    start 3
+    lose_volume 2
+    fails_with 'different clusters' cluster recover
+    test -e "$S/1/data/CURRENT"
+}
+
+@test "a list of members that cannot be read is no empty list" {
+    # shellcheck disable=SC2016 # the script expands them
+    printf '#!/bin/sh\n[ "$5" != quorumfs ] || exit 1\n[ "$1" = get ] && echo 1 || echo "$*" >>"$S/entered"\n' >"$S/bin/kubectl"
+    chmod +x "$S/bin/kubectl"
+    run "$SCRIPTS/cluster.sh" found
+    ((status == 1))
+    absent "$S/entered"
 }

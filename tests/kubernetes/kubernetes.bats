@@ -129,6 +129,8 @@ print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n s
     [[ $(cluster diff "$good" conf) == *+later* ]]
     cluster rollback conf "$good" --wait
     [[ $(cluster rollout conf) == *'2 run it'* ]]
+    echo piped | "$EXAMPLES/container/cluster.sh" run tee note
+    same "what was piped" "$(cluster run cat note)" piped
     start_writer
 }
 
@@ -160,6 +162,19 @@ print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n s
     kubectl rollout status -n quorumfs-mounts statefulset,daemonset --timeout 4m
     wait_until 60 has_one_reader 1
     on_node 1 kill -9 "$(cat "$WORLD/node1/var/lib/quorumfs/reader/lock")"
+    all_is_well
+    wait_until 60 grep -x "$(tail -n 1 "$WORLD/acknowledged")" "$WORLD/events"
+}
+
+@test "an update of the readers that cannot mount leaves the old ones serving" {
+    old=$(reader_on 1)
+    kubectl set env -n quorumfs-mounts daemonset/quorumfs-reader OPTIONS=raeds=local
+    wait_until 60 eval "kubectl logs -n quorumfs-mounts -l app=quorumfs-reader | grep 'status 2'"
+    all_is_well
+    for n in 1 2 3 4; do on_node $n timeout 20 cat "$TREE/conf/site.conf"; done
+    kubectl rollout undo -n quorumfs-mounts daemonset/quorumfs-reader
+    for n in 1 2 3 4; do wait_until 60 has_one_reader $n; done
+    same "the pod" "$(reader_on 1)" "$old"
     all_is_well
     wait_until 60 grep -x "$(tail -n 1 "$WORLD/acknowledged")" "$WORLD/events"
 }
@@ -234,11 +249,17 @@ print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n s
     run cluster restore "$WORLD/cut.db"
     ((status == 1))
     has_three_voters
-    cluster restore "$WORLD/backup.db"
+    cluster line shop late --only conf
+    fails_with 'cluster.sh line shop late' cluster restore "$WORLD/backup.db"
+    fails_with secret/late cluster status
+    cluster line shop late --only conf
+    has_three_voters
+    same "kept copies" "$(kubectl exec -n quorumfs-mounts quorumfs-admin-0 -- sh -c 'ls -d /var/lib/quorumfs/data.before*' | wc -l)" 2
     members_are_ready
     nothing_is_lost "$WORLD/before"
     applications_follow restored
     stop_writer
     publish_version last
     for n in 1 2 3 4; do wait_until 60 tree_of_node_has $n last; done
+    fails_with 'Read-only' on_node 1 touch "$TREE/by-root"
 }

@@ -4,7 +4,7 @@
 
 EXAMPLES=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../examples" && pwd)
 
-cluster() { within 200 "$EXAMPLES/container/cluster.sh" ${ENGINE:+"$ENGINE"} "$@"; }
+cluster() { within 200 "$EXAMPLES/container/cluster.sh" ${ENGINE:+"$ENGINE"} "$@" </dev/null; }
 
 begin_chapter() { [ ! -e "$WORLD/failed" ] || skip "an earlier test has failed"; }
 
