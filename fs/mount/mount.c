@@ -505,6 +505,8 @@ static enum served mount_serve(struct mount *m)
 
     if (n == -EINTR || n == -EAGAIN) {
         pending_drain(fs);
+        look_tell(fs, false);
+        late_serve(fs);
         return SERVED_NONE;
     }
     if (n <= 0)
@@ -516,6 +518,7 @@ static enum served mount_serve(struct mount *m)
     if (is_known(fs, request) && linger_pass(fs, request) && !late_keep(fs, request))
         noted_serve(fs, request);
     pending_drain(fs);
+    look_tell(fs, true);
     late_serve(fs);
     moves_look(fs);
     locks_look(fs);
@@ -633,10 +636,10 @@ static int mount_turn(struct mount *m)
         return mount_failed(m);
     if (fds[SUPERSEDED].revents && !mount_move(m))
         return OPTS_EXIT_FAILED;
-    if (fds[PENDING].revents) {
+    if (fds[PENDING].revents)
         pending_woken(fs);
-        late_serve(fs);
-    }
+    look_tell(fs, fds[REQUESTS].revents);
+    late_serve(fs);
     if (fds[REPLAY].revents)
         replay_woken(fs);
     if (fds[SIGNALS].revents)

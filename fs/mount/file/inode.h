@@ -70,6 +70,8 @@ struct inode {
     bool stands_in;               /* an alias that lookups get while `real` runs an old content */
     struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */
     struct note *note;            /* noted.h; or NULL */
+    int64_t closed_ns;            /* when a close last committed it: inotify/replay_own.c */
+    bool is_closed_often;         /* another close had done so just before */
     UT_hash_handle hh;
 };
 

@@ -6,7 +6,8 @@
  *
  * A change is left out if nobody can watch it: the kernel knows neither its directories nor its
  * inode. A watch keeps what it watches known. Of several new contents of one file that wait, the
- * first and the last are told: a file that changes faster than that is told of again and again. */
+ * first and the last are told: a file that changes faster than that is told of again and again.
+ * Such merged contents are told at a pace, since more of them would only slow down their writers. */
 #include "fs/mount/inotify/replay.h"
 
 #include <assert.h>
@@ -29,9 +30,11 @@ enum {
     NO_WORKER_MS = 20,   /* how often it asks for a worker while there is none */
     LINE_LOOK_MAX = 256, /* so many changes of a directory are looked at for one question */
     LOCALS_MAX = 100000, /* names that are noted while items wait */
+    MERGED_AT_ONCE = 3,  /* merged contents that are told within REST_NS */
 };
 #define WARN_NS INT64_C(10000000000)    /* between two lines of the log about failures */
 #define REST_NS INT64_C(5000000)        /* until a resting item is tried again */
+#define MERGED_LAG_NS INT64_C(200000000) /* a merged content that is so old does not wait for the pace */
 #define DIRECTORY_S 0.01
 
 /* ---- Names that local operations have changed ---- */
@@ -119,20 +122,21 @@ static bool may_be_watched(struct replay *r, const struct replay_item *i)
 }
 
 /* Drops the last item of a file, if it tells of a content and another one before it does so, too: a
- * newer content is about to be added. */
-static void make_way(struct replay *r, uint64_t ino)
+ * newer content is about to be added. True: it has dropped one. */
+static bool make_way(struct replay *r, uint64_t ino)
 {
     struct replay_link *first = replay_queue_line(&r->queue, ino);
     struct replay_link *last = replay_queue_last(&r->queue, ino);
     enum replay_kind before;
 
     if (last == first || last->item->kind != REPLAY_CONTENT || last->item->running)
-        return;
+        return false;
     before = last->prev->item->kind;
     if (before != REPLAY_CONTENT && before != REPLAY_FILE)
-        return;
+        return false;
     replay_queue_remove(&r->queue, last->item);
     r->stats.superseded++;
+    return true;
 }
 
 static void add(struct replay *r, const struct replay_item *from, const char *name, size_t len, const char *old, size_t old_len)
@@ -141,9 +145,9 @@ static void add(struct replay *r, const struct replay_item *from, const char *na
 
     if (r->fs->opt->no_inotify && !from->row && !replay_item_changes_names(from))
         return;
-    if (from->kind == REPLAY_CONTENT)
-        make_way(r, from->ino);
     item = replay_item_new(from, name, len, old, old_len);
+    if (item && from->kind == REPLAY_CONTENT)
+        item->is_merged = make_way(r, from->ino);
     if (item && replay_queue_add(&r->queue, item) == 0)
         return;
     replay_item_free(item);
@@ -404,6 +408,21 @@ static void run(struct replay *r, struct replay_worker *w, struct replay_item *i
     }
 }
 
+/* Whether the item has to wait for the next turn. Its directory waits with it, which keeps the
+ * order. Nothing waits while a name has changed, since lookups may wait for that. */
+static bool is_paced(struct replay *r, const struct replay_item *item)
+{
+    const int64_t now = clock_boottime_ns();
+
+    if (!item->is_merged || item->row || r->queue.n_names || now - item->applied_ns >= MERGED_LAG_NS)
+        return false;
+    if (now - r->paced_since_ns >= REST_NS) {
+        r->paced_since_ns = now;
+        r->n_paced = 0;
+    }
+    return r->n_paced++ >= MERGED_AT_ONCE;
+}
+
 void replay__dispatch(struct replay *r)
 {
     struct replay_worker *w;
@@ -413,6 +432,8 @@ void replay__dispatch(struct replay *r)
     while (r->queue.ready && replay__crew_is_gone(r) && (item = replay_queue_take(&r->queue)))
         give_up(r, item);
     while (r->running && !r->held && r->queue.ready && replay__crew_idle(r, 0) && (item = replay_queue_take(&r->queue))) {
+        if (is_paced(r, item) && rest(r, item))
+            continue;
         w = replay__crew_idle(r, item->parent);
         run(r, w, item);
     }

@@ -1,14 +1,20 @@
 /* Commits of this member of which the kernel does not tell all. It tells of a write while that is
  * still private, and of a close only when the open file ends. So each commit is told once more.
- * They wait here, one for each file, so that a busy writer causes few calls of the replayer. */
+ * They wait here, one for each file, so that a busy writer causes few calls of the replayer.
+ *
+ * A file that is closed again and again waits until it is quiet. Until then the kernel's IN_MODIFY
+ * for each write also follows the commit before it. */
 #include <stdlib.h>
 
+#include "fs/mount/file/inode.h"
 #include "fs/mount/inotify/replay_parts.h"
 #include "store/base/clock.h"
 
 enum { SILENT_AT_ONCE = 8 };            /* files that are told in one round */
 #define SILENT_PACE_NS INT64_C(5000000) /* between two rounds: writers must not suffer */
 #define RELEASE_NS INT64_C(100000000)   /* a close is followed by its release in much less */
+#define QUIET_NS INT64_C(50000000)      /* a file is quiet after so long without a close */
+#define PUT_OFF_NS INT64_C(500000000)   /* at most, since writes to a mapping cause no IN_MODIFY */
 
 void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint64_t parent,
                      int64_t rev, int64_t applied_ns)
@@ -49,23 +55,41 @@ static uint64_t parent_of(struct replay *r, const struct replay_silent *s)
     return parent;
 }
 
+static bool is_put_off(struct replay *r, const struct replay_silent *s, int64_t now_ns)
+{
+    const struct inode *in = s->kind == REPLAY_MODIFY ? inode_find(r->fs, s->ino) : NULL;
+
+    return in && in->is_closed_often && now_ns - in->closed_ns < QUIET_NS &&
+           now_ns - s->applied_ns < PUT_OFF_NS;
+}
+
+static void tell_one(struct replay *r, struct replay_silent *s)
+{
+    const struct replay_item item = {.kind = s->kind,
+                                     .rev = s->rev,
+                                     .applied_ns = s->applied_ns,
+                                     .ino = s->ino,
+                                     .parent = parent_of(r, s)};
+
+    HASH_DEL(r->silent, s);
+    replay__add(r, &item, "", 0, "", 0);
+    free(s);
+}
+
 /* Adds items for the files of `silent`, if it is time. */
 static void tell_silent(struct replay *r, int64_t now_ns)
 {
+    int n = 0;
+
     if (!r->silent || now_ns < r->silent_next_ns || r->held)
         return;
     r->silent_next_ns = now_ns + SILENT_PACE_NS;
-    for (int n = 0; r->silent && n < SILENT_AT_ONCE; n++) {
-        struct replay_silent *s = r->silent;
-        const struct replay_item item = {.kind = s->kind,
-                                         .rev = s->rev,
-                                         .applied_ns = s->applied_ns,
-                                         .ino = s->ino,
-                                         .parent = parent_of(r, s)};
-
-        HASH_DEL(r->silent, s);
-        replay__add(r, &item, "", 0, "", 0);
-        free(s);
+    for (struct replay_silent *s = r->silent, *next; s && n < SILENT_AT_ONCE; s = next) {
+        next = s->hh.next;
+        if (is_put_off(r, s, now_ns))
+            continue;
+        tell_one(r, s);
+        n++;
     }
 }
 
@@ -81,21 +105,26 @@ void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev)
 {
     struct replay *r = fs->replay;
     struct replay_closing *c = closing_of(r, file);
+    struct inode *in = inode_find(fs, ino);
+    const int64_t now_ns = clock_boottime_ns();
 
+    if (in) {
+        in->is_closed_often = now_ns - in->closed_ns < QUIET_NS;
+        in->closed_ns = now_ns;
+    }
     if (c)
         c->rev = rev;
     if (c || !r->running)
         return;
     c = malloc(sizeof *c);
     if (c) {
-        *c = (struct replay_closing){
-            .file = file, .ino = ino, .rev = rev, .closed_ns = clock_boottime_ns()};
+        *c = (struct replay_closing){.file = file, .ino = ino, .rev = rev, .closed_ns = now_ns};
         HASH_ADD(hh, r->closing, file, sizeof c->file, c);
     }
     if (c && c->hh.tbl)
         return;
     free(c); /* memory is short, so it cannot wait for the release */
-    replay__own_add(r, REPLAY_CONTENT, ino, 0, rev, clock_boottime_ns());
+    replay__own_add(r, REPLAY_CONTENT, ino, 0, rev, now_ns);
 }
 
 /* The kernel has sent IN_CLOSE_WRITE by now. So IN_MODIFY always comes behind it. */

@@ -212,6 +212,8 @@ struct replay {
     int64_t silent_next_ns;      /* when the next of `silent` may be told */
     struct replay_item *resting; /* go back into the queue at rested_ns */
     int64_t rested_ns;
+    int64_t paced_since_ns;      /* since then, */
+    int n_paced;                 /* so many merged contents have asked for their turn */
     struct replay_size *sizes;   /* the oldest comes first */
     char no_name[STORE_NAME_MAX + 2]; /* a name that is too long for any file */
     struct replay_stats stats;

@@ -58,6 +58,7 @@ struct replay_item {
     size_t bytes;             /* of memory */
     unsigned tries;           /* how often it has failed and was planned again */
     bool running;             /* replay_queue_take has given it out */
+    bool is_merged;           /* CONTENT: it stands for an earlier one, too */
     bool done;                /* the kernel has been answered, and tells inotify */
     int64_t rests_ns;         /* since when it has had to wait for something else; 0: it has not */
 

@@ -2,7 +2,8 @@
  *
  *   look_start   the loop puts it into a queue for the threads
  *   look_main    a thread takes it, reads /proc, and posts it back
- *   look_settle  the loop tells who asked, and frees it
+ *   look_settle  the loop keeps it while requests wait, so that the commits of many closes share an entry of the log
+ *   look_tell    the loop tells who asked, and frees it
  *
  * A process in execve cannot be read before it has our answer (kernels since the summer of 2026).
  * Such a look stands still and keeps its thread. look_tick gives it up, and tells PROC_UNKNOWN;
@@ -23,11 +24,12 @@
 enum {
     LOOKERS_MAX = 16,
     TICK_MS = 10,         /* so long a process in execve is waited for, and a queue that does not move */
+    GATHER_MS = 2,        /* so long a look that has ended waits for others, at most */
     CLOSE_WAIT_S = 1,     /* at the end, for threads that stand still */
 };
 
 struct look_job {
-    struct look_job *next; /* in the queue */
+    struct look_job *next; /* in the queue, or in `seen` */
     struct look_job *prev_live, *next_live;
     struct fs *fs;
     struct look_for what;
@@ -39,7 +41,10 @@ struct look_job {
 
 struct lookers {
     /* FUSE loop only. */
-    struct look_job *live; /* all that are not settled */
+    struct look_job *live; /* all that are not freed */
+    struct look_job *seen, **last_seen; /* those that have ended */
+    uint64_t n_seen;
+    int64_t seen_ns; /* when the first of them ended */
     int64_t ticked_ns;
     pthread_t threads[LOOKERS_MAX];
     int n;
@@ -62,12 +67,43 @@ static void job_free(struct look_job *j)
 /* Back on the loop. */
 static void look_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
+    struct lookers *ls = fs->lookers;
     struct look_job *j = data;
 
     (void)req, (void)err, (void)rev, (void)ino;
-    if (j->cb)
-        j->cb(fs, j->seen, j->data);
-    job_free(j);
+    if (ls->n_seen++ == 0) {
+        ls->seen_ns = clock_boottime_ns();
+        ls->last_seen = &ls->seen;
+    }
+    j->next = NULL;
+    *ls->last_seen = j;
+    ls->last_seen = &j->next;
+}
+
+/* More closes can come only if more files have edits. */
+static bool gathers(const struct fs *fs)
+{
+    const struct lookers *ls = fs->lookers;
+
+    return ls->n_seen < atomic_load(&fs->n_dirty) && clock_boottime_ns() - ls->seen_ns < GATHER_MS * INT64_C(1000000);
+}
+
+void look_tell(struct fs *fs, bool is_busy)
+{
+    struct lookers *ls = fs->lookers;
+    struct look_job *j;
+
+    if (!ls || !ls->seen || (is_busy && gathers(fs)))
+        return;
+    replica_hold();
+    while ((j = ls->seen)) {
+        ls->seen = j->next;
+        ls->n_seen--;
+        if (j->cb)
+            j->cb(fs, j->seen, j->data);
+        job_free(j);
+    }
+    replica_release(fs->replica);
 }
 
 /* Whether another process that counts has the file open for writing. */
@@ -196,6 +232,8 @@ int look_tick(struct fs *fs)
 
     if (!ls || !ls->live)
         return -1;
+    if (ls->seen)
+        return 0;
     now = clock_boottime_ns();
     if (now - ls->ticked_ns < TICK_MS * INT64_C(1000000))
         return TICK_MS;

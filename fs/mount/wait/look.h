@@ -24,6 +24,8 @@ struct look_for {
 };
 /* 0; QE_NOMEM: `cb` is not called. */
 int look_start(struct fs *fs, const struct look_for *what, look_cb cb, void *data);
+/* Calls back for the looks that have ended. `is_busy`: requests wait, so more closes may come. */
+void look_tell(struct fs *fs, bool is_busy);
 /* Gives up looks that take too long. Returns in how many ms it wants to be called again, or -1. */
 int look_tick(struct fs *fs);
 /* Whether no look is under way. */

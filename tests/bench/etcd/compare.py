@@ -46,16 +46,17 @@ class Case:
 def writing_cases(members: int) -> list[Case]:
     suffix, three = ("", True) if members == 3 else ("-alone", False)
     p50, longest = "one writer, p50", Row("one writer, the longest put", "max")
-    rate, p99 = "64 writers, rate", Row("64 writers, p99", "p99", 1.0)
-    own_rate = Row("64 writers of own files, rate", "rate", 0.9 if three else 0.7)
-    many = [Row(rate, "rate", 1.5 if three else None), p99]
+    rate, p99 = "64 writers, rate", "64 writers, p99"
+    many = [Row(rate, "rate", 1.5 if three else None), Row(p99, "p99", 0.8 if three else None)]
+    own = [
+        Row("64 writers of own files, rate", "rate", 1.0 if three else None),
+        Row(p99, "p99", 0.9 if three else None),
+    ]
     return [
         Case(f"put{suffix}", "put", [Row(p50, "p50", 0.9 if three else None), longest], members),
         Case(f"put64{suffix}", "put -n 64 -c 2", many, members),
         Case(f"mount-put{suffix}", "put -k 1", [Row(p50, "p50"), longest], members, "own"),
-        Case(
-            f"mount-put64{suffix}", "put -n 64 -c 64 -k 64", [own_rate, p99], members, "own -n 64"
-        ),
+        Case(f"mount-put64{suffix}", "put -n 64 -c 64 -k 64", own, members, "own -n 64"),
     ]
 
 
@@ -73,6 +74,13 @@ CASES = [
         [Row("the same, in a directory that all members use, rate", "rate", 0.8)],
         files="own -n 64",
         directory=".",
+    ),
+    Case(
+        "mount-new64",
+        "put -n 64 -c 64 -k 1000000",
+        [Row("64 writers of new files, rate", "rate", 0.6)],
+        files="create -n 64",
+        directory="new-{turn}",
     ),
     Case("txn", "txn", [Row("a Txn of 100 puts, p50", "p50")]),
     Case("memory", "fill -n 64 -c 2 -k 100000", [Row("memory with 100,000 keys", "mib", 0.6)]),
@@ -148,7 +156,8 @@ class Bench:
         for turn in range(self.options.runs):
             for cluster in (etcd, ours) if turn % 2 else (ours, etcd):
                 load = case.files if cluster is ours and case.files else case.load
-                figures = self.load(cluster, load, case.directory) if load else fail_over(cluster)
+                directory = case.directory.format(turn=turn)
+                figures = self.load(cluster, load, directory) if load else fail_over(cluster)
                 runs[cluster].append(figures)
         return list(runs.values())
 

@@ -1,0 +1,30 @@
+#!/usr/bin/env bats
+# What puts cost in requests, and what the watchers of busy files hear: busy.py.
+# QFS_BUSY_FILES and QFS_BUSY_SECONDS give the size of the storm.
+load ../lib/harness
+load ../lib/cluster
+load ../lib/door
+setup_file() { door_cluster_file 3; }
+teardown_file() { cluster_file_end; }
+setup() { enter_cluster_test && mkdir "$M1/$T"; }
+teardown() { leave_cluster_test; }
+
+busy() { within $((${QFS_BUSY_SECONDS:-0} + 120)) python3 -B "$BATS_TEST_DIRNAME/busy.py" "$1" "$M1/$T" "$M2/$T" "${@:2}"; }
+
+@test "a put that stands alone takes at most 16 requests" {
+    busy lone
+}
+
+@test "a file that is closed again and again gets its second IN_MODIFY when it is quiet" {
+    busy hot
+}
+
+# bats test_tags=long
+@test "files that never rest are told once a second, and their last content is told" {
+    busy storm "${QFS_BUSY_FILES:-32}" "${QFS_BUSY_SECONDS:-10}" >&3
+}
+
+# bats test_tags=long
+@test "a storm of transactions is told at a pace" {
+    busy transactions "$E1"
+}
