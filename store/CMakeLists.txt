@@ -36,6 +36,7 @@ add_library(qfs_store STATIC
     disk/check_lives.c
     disk/check_tree.c
     disk/check_versions.c
+    disk/checkpoint.c
     disk/compact.c
     disk/create.c
     disk/current.c

@@ -20,7 +20,7 @@ enum {
     STORE_VER_COST = 64,            /* what a version counts in hist_bytes besides name, content, xattrs */
     COMM_SIZE = 16, SIGNATURE_MAX = COMM_SIZE + STORE_AUTHOR_BYTES, /* bytes of a signature: author.c */
     ACTOR_NUMBERS = 12, ACTOR_MAX = ACTOR_NUMBERS + SIGNATURE_MAX, /* bytes of the column ver.actor */
-    STORE_CHECKPOINT_FRAMES = 1000, /* WAL frames at which a checkpoint pays; writers wait for it */
+    STORE_CHECKPOINT_FRAMES = 3000, /* WAL frames at which a checkpoint pays; writers wait for its end */
     STORE_WRITE_OUT_FRAMES = 128,   /* so many new ones are sent on their way to the disk */
     WAL_FRAME_SIZE = STORE_PAGE_SIZE + 24,
     STORE_EXPORT_WAL_FACTOR = 8,    /* how much longer than its limit the WAL may become while a copy is made */
@@ -173,6 +173,9 @@ struct store {
     struct store_reader *readers;
     char damage_text[STORE_DAMAGE_SIZE];
     pthread_mutex_t checkpointing; /* held while the database file is written, and over the next one */
+    struct checkpoint_round *round; /* owned; on another thread; or NULL: disk/checkpoint.h */
+    bool has_new_frames;         /* a commit has come since the last checkpoint or round */
+    bool flush_has_failed;       /* of a round: the file may lack pages, so the WAL has to stay */
     bool file_is_whole;          /* the last checkpoint has come to its end */
     _Atomic bool wal_is_full;    /* writers wait for readers */
     _Atomic uint64_t generation; /* raised then: readers open the new one */
@@ -427,7 +430,7 @@ int verify_state(struct store *s); /* the present state; it has been loaded in t
 char *store_path_now(struct store *s, uint64_t *generation); /* the caller frees it; NULL: no memory */
 void damage_note(struct store *s, uint64_t generation, enum store_damage damage, const char *what); /* unless that database has gone */
 void readers_leave_old_database(struct store *s);
-int wal_checkpoint(struct store *s, int mode); /* maintain.c: SQLITE_CHECKPOINT_*. QE_AGAIN: a reader is on old frames */
+
 /* sums.c: the sums of the hashes of all rows; the sessions are loaded. */
 int verify_sum_tree(struct store *s, uint64_t *out);   /* of table node */
 int verify_sum_others(struct store *s, uint64_t *out); /* of all other tables */

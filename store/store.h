@@ -403,6 +403,7 @@ struct store_initial {
      * with; then root_* and time_ns do not count, and `settings` replace those of the copy. Or
      * the directory of a store that nobody has open, which is not changed. NULL: an empty tree. */
     const char *from;
+    bool is_trial;           /* only to verify `from`: nobody is warned of what a restore means */
     int64_t bump;            /* is added to the revision of `from`, or to 1, at most STORE_BUMP_MAX; those between never exist */
     bool keys;               /* an empty tree begins with etcd's keys on */
     bool blank;              /* it only stands in until a copy is installed: see store_is_blank */

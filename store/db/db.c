@@ -76,9 +76,8 @@ int conn_prepare(struct conn *c, enum conn_kind kind)
     return 0;
 }
 
-/* Checkpoints are the writer's alone, under no concurrent commit: SQLite before 3.51.3 can lose
- * commits when one starts while another connection resets the WAL. So no automatic ones, and
- * none when a reader closes. */
+/* A checkpoint at a bad moment can lose commits: see disk/checkpoint.c. So there are no automatic
+ * ones, and none when a reader closes. */
 static int configure(struct conn *c, enum conn_kind kind, size_t cache_bytes)
 {
     char sql[96];

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/base/failpoint.h"
 #include "store/base/fds.h"
 #include "store/db/page_sum.h"
 
@@ -115,6 +116,13 @@ static int file_fetch(sqlite3_file *file, sqlite3_int64 offset, int len, void **
     return real_of(file)->pMethods->xFetch(real_of(file), offset, len, out);
 }
 
+/* SQLite calls this without a page when it has read a new header of the WAL. */
+static int file_unfetch(sqlite3_file *file, sqlite3_int64 offset, void *page)
+{
+    (void)(!page && FAILPOINT("store.header"));
+    return real_of(file)->pMethods->xUnfetch(real_of(file), offset, page);
+}
+
 /* ---- What passes unchanged ---- */
 
 #define PASS(name, parameters, ...) \
@@ -136,7 +144,6 @@ PASS(SectorSize, (sqlite3_file *file), real)
 PASS(DeviceCharacteristics, (sqlite3_file *file), real)
 PASS(ShmLock, (sqlite3_file *file, int at, int n, int flags), real, at, n, flags)
 PASS(ShmUnmap, (sqlite3_file *file, int deletes), real, deletes)
-PASS(Unfetch, (sqlite3_file *file, sqlite3_int64 offset, void *page), real, offset, page)
 /* clang-format on */
 
 /* The VFS without locks has no shared memory. */
@@ -172,7 +179,7 @@ static const sqlite3_io_methods methods = {.iVersion = 3,
                                            .xShmBarrier = file_shm_barrier,
                                            .xShmUnmap = pass_ShmUnmap,
                                            .xFetch = file_fetch,
-                                           .xUnfetch = pass_Unfetch};
+                                           .xUnfetch = file_unfetch};
 
 /* ---- Opening ---- */
 

@@ -18,6 +18,7 @@
 
 #include "store/base/failpoint.h"
 #include "store/base/fds.h"
+#include "store/disk/checkpoint.h"
 #include "store/disk/compact.h"
 #include "store/disk/frozen.h"
 
@@ -41,7 +42,7 @@ int store_export_begin(struct store *s, struct store_export *out)
     if (s->st.blank || store_damage(s) == STORE_UNREADABLE)
         err = QE_BUSY;
     else if (exports(s) == 0)
-        err = FAILPOINT("store.export") ? QE_IO : wal_checkpoint(s, SQLITE_CHECKPOINT_FULL);
+        err = FAILPOINT("store.export") ? QE_IO : checkpoint_now(s, SQLITE_CHECKPOINT_FULL);
     else if (exports(s) >= STORE_EXPORTS_MAX)
         err = QE_BUSY;
     else if (s->st.applied != s->export_applied || s->st.rev != s->export_rev)

@@ -17,6 +17,7 @@
 
 #include "store/base/failpoint.h"
 #include "store/disk/check.h"
+#include "store/disk/checkpoint.h"
 
 /* Whether it is the name of a database, or of a file that SQLite keeps beside one. */
 static bool number_of(const char *name, unsigned *n)
@@ -188,7 +189,7 @@ int store_switch(struct store *s, struct buf *why)
     if (!path)
         return why_set(why, QE_NOMEM, "out of memory");
     export_revoke(s);
-    conn_close(&s->conn);
+    checkpoint_close(s);
     pthread_mutex_lock(&s->where);
     free(s->path);
     s->path = path;
@@ -215,7 +216,7 @@ void store_discard(struct store *s)
 
     store_note_damage(s, STORE_UNREADABLE, "it was removed to make room for another one");
     export_revoke(s);
-    conn_close(&s->conn);
+    checkpoint_close(s);
     atomic_fetch_add(&s->generation, 1);
     readers_leave_old_database(s);
     if (nothing >= 0) {

@@ -1,6 +1,6 @@
 /* Upkeep between batches: checkpoints, and slices of compaction.
  *
- * Checkpoints are made here alone, on the thread that writes, never beside a commit. RESTART and
+ * A checkpoint ends on the thread that writes (checkpoint.h). That is RESTART and
  * not PASSIVE: it waits the moment until readers have moved to the newest frames, so that the
  * next commit starts the WAL over; PASSIVE beside busy readers almost never gets that far and
  * the WAL only grows. */
@@ -11,8 +11,16 @@
 
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/disk/checkpoint.h"
 #include "store/disk/compact.h"
 #include "store/internal.h"
+
+enum { EARLY_FRAMES = 100 }; /* for tests that write little */
+
+static bool cannot_wait(const struct store *s)
+{
+    return store_wal_full(s) || s->wal_is_bloated;
+}
 
 static bool checkpoint_due(struct store *s, bool idle)
 {
@@ -22,26 +30,11 @@ static bool checkpoint_due(struct store *s, bool idle)
         export_revoke(s);
     if (exports(s))
         return false;
-    if (store_wal_full(s) || s->wal_is_bloated)
+    if (cannot_wait(s) || checkpoint_is_prepared(s))
+        return true;
+    if (FAILPOINT("store.round.early") && s->wal_frames >= EARLY_FRAMES)
         return true;
     return s->wal_frames >= s->checkpoint_retry && ((idle && !compact_pending(s)) || s->wal_frames >= STORE_CHECKPOINT_FRAMES);
-}
-
-int wal_checkpoint(struct store *s, int mode)
-{
-    int total = 0, copied = 0, rc;
-
-    pthread_mutex_lock(&s->checkpointing);
-    rc = sqlite3_wal_checkpoint_v2(s->conn.db, "main", mode, &total, &copied);
-    s->file_is_whole = rc == SQLITE_OK && copied == total;
-    pthread_mutex_unlock(&s->checkpointing);
-    if (rc == SQLITE_BUSY || (rc == SQLITE_OK && copied != total))
-        return QE_AGAIN;
-    if (rc)
-        return conn_error(&s->conn, rc);
-    if (mode != SQLITE_CHECKPOINT_FULL)
-        s->wal_frames = s->written_out = s->checkpoint_retry = 0;
-    return 0;
 }
 
 static bool wal_is_oversized(const struct store *s)
@@ -51,7 +44,7 @@ static bool wal_is_oversized(const struct store *s)
 
 static int checkpoint(struct store *s)
 {
-    int err = FAILPOINT("store.checkpoint") ? QE_IO : wal_checkpoint(s, s->wal_is_bloated || wal_is_oversized(s) ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART);
+    int err = FAILPOINT("store.checkpoint") ? QE_IO : checkpoint_now(s, s->wal_is_bloated || wal_is_oversized(s) ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART);
 
     s->wal_is_bloated = false;
     if (err != QE_AGAIN)
@@ -67,7 +60,7 @@ void store_shrink_wal(struct store *s)
     memcpy(keep, s->conn.msg, sizeof keep);
     export_revoke(s);
     if (s->conn.db)
-        (void)wal_checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
+        (void)checkpoint_now(s, SQLITE_CHECKPOINT_TRUNCATE);
     memcpy(s->conn.msg, keep, sizeof keep);
 }
 
@@ -113,7 +106,7 @@ int store_maintain(struct store *s, int budget_ms, bool idle, bool *more)
     int err = 0;
 
     *more = false;
-    if (checkpoint_due(s, idle)) { /* which takes what it takes: never both in one call */
+    if (checkpoint_due(s, idle) && (idle || cannot_wait(s) || !checkpoint_ahead(s))) { /* which takes what it takes: never both in one call */
         err = checkpoint(s);
         *more = !err && compact_pending(s);
     } else if (s->wal_frames >= s->written_out + STORE_WRITE_OUT_FRAMES) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "store/db/vfs.h"
+#include "store/disk/checkpoint.h"
 #include "store/state/allowance.h"
 #include "store/state/level.h"
 
@@ -28,6 +29,7 @@ struct store *store_new(void)
 
 void store_free(struct store *s)
 {
+    invariant(!s->round);
     if (s->copy_fd >= 0)
         close(s->copy_fd);
     pthread_mutex_destroy(&s->where);
@@ -59,6 +61,7 @@ static int on_commit(void *data, sqlite3 *db, const char *name, int frames)
     if (frames < s->written_out) /* the WAL has begun anew */
         s->written_out = 0;
     s->wal_frames = frames;
+    s->has_new_frames = true;
     return SQLITE_OK;
 }
 
@@ -181,8 +184,8 @@ void store_close(struct store *s)
         return;
     /* What cannot be copied into the database file now is found in the WAL at the next start. */
     if (s->conn.db)
-        (void)wal_checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
-    conn_close(&s->conn);
+        (void)checkpoint_now(s, SQLITE_CHECKPOINT_TRUNCATE);
+    checkpoint_close(s);
     store_free(s);
 }
 

@@ -312,7 +312,7 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
     if (!err)
         err = conn_exec(&s->conn, "DELETE FROM session; DELETE FROM result; DELETE FROM stage; DELETE FROM member; DELETE FROM lease; "
                                   "DELETE FROM lock; DELETE FROM invitation; DELETE FROM fleet;");
-    if (!err)
+    if (!err && !initial->is_trial)
         warn_of_lines(s);
     if (!err)
         err = new_identity(s, initial);

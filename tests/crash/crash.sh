@@ -8,7 +8,7 @@ set -u
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/harness.bash"
 ROUNDS=${1:-200} SEED=$QFS_SEED
 
-POINTS=(store.apply store.commit store.committed store.checkpoint store.compact replica.propose replica.committed replica.store
+POINTS=(store.apply store.commit store.committed store.checkpoint store.round.flush store.compact replica.propose replica.committed replica.store
     replica.applied)
 declare -A DEATHS=()
 STARTED=$SECONDS
@@ -74,7 +74,7 @@ choose_death() {
         draw ${#POINTS[@]}
         how=${POINTS[DRAWN]}
         case $how in
-            store.checkpoint | store.compact) draw 3 ;;
+            store.checkpoint | store.round.flush | store.compact) draw 3 ;;
             *) draw 300 ;;
         esac
         points=$how=crash@$((DRAWN + 1)),

@@ -13,6 +13,8 @@ setup() {
     root_file
     cd "$QFS_ROOT" || return 1
     mkdir images shown
+    # These tests write too little for a checkpoint beside commits. Even seeds make such ones early.
+    ((QFS_SEED % 2)) || export QFS_TEST_FAILPOINTS=store.round.early=error
     allow_coming_and_going
     allow_log 'commit: (commit of .* failed|uncommitted changes to .* are lost)'
 }

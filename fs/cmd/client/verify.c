@@ -42,7 +42,8 @@ static int read_facts(struct store *s, struct verified *v)
 static int restore(const char *file, const char *scratch, struct verified *v, struct buf *why)
 {
     const struct store_member member = {.id = 1, .address = "", .role = STORE_MEMBER_VOTER};
-    struct store_initial initial = {.epoch = 1, .members = &member, .n_members = 1, .bump = BUMP};
+    struct store_initial initial = {
+        .epoch = 1, .members = &member, .n_members = 1, .is_trial = true, .bump = BUMP};
     char copy[sizeof FDS_PATH + 16];
     struct store *s = NULL;
     int fd, err = checksum_strip(file, scratch, &fd, why);

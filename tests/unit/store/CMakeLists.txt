@@ -11,3 +11,11 @@ endforeach()
 set_tests_properties(unit/store/many PROPERTIES TIMEOUT 900) # a million rows
 qfs_long_tests(unit/store/many)
 qfs_slow_tests(40 unit/store/life)
+
+if(QFS_FAILPOINTS)
+    add_executable(unit_store_checkpoint test_checkpoint.c)
+    target_link_libraries(unit_store_checkpoint PRIVATE store_kit)
+    target_link_options(unit_store_checkpoint PRIVATE -Wl,--wrap=failpoint_hit)
+    add_test(NAME unit/store/checkpoint COMMAND unit_store_checkpoint)
+    set_tests_properties(unit/store/checkpoint PROPERTIES TIMEOUT 600)
+endif()

@@ -148,30 +148,38 @@ static void sync_names_what_is_durable(void **state)
     assert_int_equal(store_sync(k->s, &index), 0);
 }
 
+/* This field of the WAL's header changes whenever the WAL starts over. */
+static uint32_t wal_starts(const char *path)
+{
+    const int fd = open(path, O_RDONLY);
+    uint32_t salt = 0;
+
+    assert_true(fd >= 0 && pread(fd, &salt, sizeof salt, 16) >= 0);
+    close(fd);
+    return salt;
+}
+
 static void a_checkpoint_starts_the_wal_over(void **state)
 {
     struct kit *k = *state;
     char path[256], big[4001];
     struct stat st;
-    off_t size;
+    int starts = 0;
     bool more;
 
     memset(big, 'x', 4000);
     big[4000] = 0;
     in_dir(k, "state-1.db-wal", path);
-    for (int i = 0; i < 1500; i++) {
+    for (int i = 0; i < 5000; i++) {
+        const uint32_t before = wal_starts(path);
+
         assert_int_equal(kit_put(k, ROOT, "f", big), 0);
         assert_int_equal(store_maintain(k->s, 5, false, &more), 0);
+        assert_int_equal(stat(path, &st), 0);
+        assert_true(st.st_size < 33 << 20); /* commits go on beside a checkpoint, up to the hard limit */
+        starts += wal_starts(path) != before;
     }
-    assert_int_equal(stat(path, &st), 0);
-    size = st.st_size;
-    assert_true(size < 12 << 20);
-    for (int i = 0; i < 1500; i++) {
-        assert_int_equal(kit_put(k, ROOT, "f", big), 0);
-        assert_int_equal(store_maintain(k->s, 5, false, &more), 0);
-    }
-    assert_int_equal(stat(path, &st), 0);
-    assert_in_range(st.st_size, size, size + 16 * 4120); /* the last put before a checkpoint may have more pages */
+    assert_in_range(starts, 3, 20);
 }
 
 static void a_long_reader_holds_the_wal_back_up_to_its_hard_limit(void **state)
