@@ -1,5 +1,5 @@
 # Completion for bash, with the package bash-completion. `quorumfs __complete` lists the commands and
-# what each takes (fs/cmd/help.h). The values of settings come from `quorumfs help`.
+# what each takes (fs/cmd/help.h). The values of settings come from `quorumfs help settings`.
 
 # _quorumfs_values HELP NAME: what a setting may be, if these are some words, or else its default; `FILE` if it is a file
 _quorumfs_values() {
@@ -35,7 +35,7 @@ _quorumfs_kind() {
         DIR | FILE) allowed=$2 ;;
         SUBCOMMAND) allowed=$("$1" __complete) ;;
         READER) allowed=$(_quorumfs_readers) ;;
-        VALUE) allowed=$(_quorumfs_values "$("$1" help)" "${3#--}") ;;
+        VALUE) allowed=$(_quorumfs_values "$("$1" help settings)" "${3#--}") ;;
         SETTING) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
         LOCK)
             allowed=$(_quorumfs_mounts | while read -r mount; do

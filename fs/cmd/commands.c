@@ -35,6 +35,7 @@
 static const struct command commands[] = {
     {.name = "mount",
      .run = start_mount,
+     .task = TASK_RUN,
      .flags = COMMAND_SETTINGS | COMMAND_HELP_FIRST,
      .max_words = 2,
      .needed = {"DIR", "MOUNTPOINT"},
@@ -68,6 +69,7 @@ static const struct command commands[] = {
 
     {.name = "serve",
      .run = start_serve,
+     .task = TASK_RUN,
      .flags = COMMAND_SETTINGS | COMMAND_HELP_FIRST,
      .max_words = 1,
      .needed = {"DIR"},
@@ -82,6 +84,7 @@ static const struct command commands[] = {
 
     {.name = "protect",
      .run = start_protect,
+     .task = TASK_RUN,
      .max_words = 1,
      .needed = {"MOUNTPOINT"},
      .completes = "DIR",
@@ -91,6 +94,7 @@ static const struct command commands[] = {
 
     {.name = "init",
      .run = init_run,
+     .task = TASK_RUN,
      .flags = COMMAND_SETTINGS | COMMAND_HELP_FIRST,
      .max_words = 1,
      .needed = {"DIR"},
@@ -133,6 +137,7 @@ static const struct command commands[] = {
 
     {.name = "invite",
      .run = client_invite,
+     .task = TASK_CLUSTER,
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD | COMMAND_HELP_FIRST,
      .max_words = 1,
      .completes = "MOUNTPOINT",
@@ -166,6 +171,7 @@ static const struct command commands[] = {
 
     {.name = "check",
      .run = check_run,
+     .task = TASK_DATA,
      .flags = COMMAND_HELP_FIRST,
      .max_words = 1,
      .needed = {"DIR or FILE"},
@@ -177,6 +183,7 @@ static const struct command commands[] = {
 
     {.name = "status",
      .run = client_status,
+     .task = TASK_CLUSTER,
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 1,
      .completes = "MOUNTPOINT",
@@ -204,6 +211,7 @@ static const struct command commands[] = {
 
     {.name = "publish",
      .run = client_publish,
+     .task = TASK_FILES,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .needed = {"SRC", "DEST"},
@@ -227,6 +235,7 @@ static const struct command commands[] = {
 
     {.name = "follow",
      .run = client_follow,
+     .task = TASK_FLEET,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .usage =
@@ -248,6 +257,7 @@ static const struct command commands[] = {
 
     {.name = "rollout",
      .run = client_rollout,
+     .task = TASK_FLEET,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 1,
      .needed = {"PATH"},
@@ -259,6 +269,7 @@ static const struct command commands[] = {
 
     {.name = "log",
      .run = client_log,
+     .task = TASK_FILES,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 1,
      .usage = "[PATH] [-f] [-p] [--last N] [--since REV] [--json]",
@@ -274,6 +285,7 @@ static const struct command commands[] = {
 
     {.name = "diff",
      .run = client_diff,
+     .task = TASK_FILES,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .needed = {"REV"},
@@ -285,6 +297,7 @@ static const struct command commands[] = {
 
     {.name = "rollback",
      .run = client_rollback,
+     .task = TASK_FILES,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .needed = {"PATH", "REV"},
@@ -303,6 +316,7 @@ static const struct command commands[] = {
 
     {.name = "lock",
      .run = client_lock,
+     .task = TASK_JOBS,
      .flags = COMMAND_USES_MOUNT | COMMAND_RUNS,
      .max_words = 1,
      .needed = {"NAME"},
@@ -322,6 +336,7 @@ static const struct command commands[] = {
 
     {.name = "announce",
      .run = client_announce,
+     .task = TASK_JOBS,
      .flags = COMMAND_USES_MOUNT | COMMAND_RUNS,
      .max_words = 2,
      .needed = {"PATH", "VALUE"},
@@ -335,6 +350,7 @@ static const struct command commands[] = {
 
     {.name = "backup",
      .run = client_backup,
+     .task = TASK_DATA,
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 2,
      .needed = {"FILE"},
@@ -347,6 +363,7 @@ static const struct command commands[] = {
 
     {.name = "remove",
      .run = client_remove,
+     .task = TASK_CLUSTER,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 1,
      .completes = "MEMBER",
@@ -362,6 +379,7 @@ static const struct command commands[] = {
 
     {.name = "config",
      .run = client_config,
+     .task = TASK_CLUSTER,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .completes = "SETTING",
@@ -372,6 +390,7 @@ static const struct command commands[] = {
 
     {.name = "control",
      .run = client_control,
+     .task = TASK_CLUSTER,
      .flags = COMMAND_USES_MOUNT,
      .max_words = 2,
      .needed = {"FILE"},
@@ -382,6 +401,7 @@ static const struct command commands[] = {
 
     {.name = "migrate",
      .run = client_migrate,
+     .task = TASK_DATA,
      .max_words = 2,
      .needed = {"OLD", "NEW"},
      .usage = "OLD NEW [--once] [--replace] [--to-etcd] [OPTION]...",
@@ -406,6 +426,7 @@ static const struct command commands[] = {
 
     {.name = "stop",
      .run = client_stop,
+     .task = TASK_RUN,
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 1,
      .completes = "MOUNTPOINT",
@@ -419,14 +440,16 @@ static const struct command commands[] = {
 
     {.name = "help",
      .run = help_run,
+     .task = TASK_LEARN,
      .flags = COMMAND_ANY_WORDS,
      .max_words = 1,
      .completes = "SUBCOMMAND",
-     .usage = "[COMMAND]",
-     .summary = "Says more about a command."},
+     .usage = "[COMMAND|settings]",
+     .summary = "Says more about a command, or lists the settings."},
 
     {.name = "version",
      .run = help_version,
+     .task = TASK_LEARN,
      .flags = COMMAND_ANY_WORDS,
      .usage = "",
      .summary = "Prints the version."},

@@ -14,6 +14,17 @@ enum command_flag {
     COMMAND_HIDDEN = 1 << 6,     /* only programs call it, so it is in no list */
 };
 
+enum command_task { /* under which `quorumfs help` lists a command */
+                    TASK_RUN,
+                    TASK_CLUSTER,
+                    TASK_FILES,
+                    TASK_FLEET,
+                    TASK_JOBS,
+                    TASK_DATA,
+                    TASK_LEARN,
+                    COMMAND_TASKS
+};
+
 enum { COMMAND_OPTIONS_MAX = 14 };
 
 struct command_option {
@@ -26,7 +37,8 @@ struct command_option {
 
 struct command {
     const char *name;
-    int (*run)(struct client *c);         /* returns the exit status */
+    int (*run)(struct client *c); /* returns the exit status */
+    enum command_task task;
     unsigned flags;                       /* enum command_flag */
     int max_words;                        /* a word is an argument that is no option */
     const char *needed[CLIENT_WORDS_MAX]; /* names of the words that it cannot do without */

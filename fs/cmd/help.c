@@ -9,6 +9,13 @@
 
 enum { WIDTH = 100, MARGIN = 20 /* columns before what is said of an option or a setting */ };
 
+static const char *const task_names[COMMAND_TASKS] = {
+    [TASK_RUN] = "Run a machine:",          [TASK_CLUSTER] = "Look after the cluster:",
+    [TASK_FILES] = "Change and undo:",      [TASK_FLEET] = "Roll out:",
+    [TASK_JOBS] = "Run jobs and services:", [TASK_DATA] = "Back up, move from etcd:",
+    [TASK_LEARN] = "Learn more:",
+};
+
 /* Appends a text to a line that has MARGIN columns already. Further lines begin there, too. */
 static void put_folded(struct buf *out, const char *text)
 {
@@ -31,14 +38,14 @@ static void put_folded(struct buf *out, const char *text)
     buf_printf(out, "\n");
 }
 
-static void put_settings(struct buf *out)
+void help_settings(struct buf *out)
 {
     size_t n_rows, n_defs;
     const struct opts_row *rows = opts__rows(&n_rows);
     const struct store_setting_def *defs = store_setting_defs(&n_defs);
     char text[512];
 
-    buf_printf(out, "\nSettings of a machine (command line or -o, else environment QUORUMFS_NAME, "
+    buf_printf(out, "Settings of a machine (command line or -o, else environment QUORUMFS_NAME, "
                     "else DIR/quorumfs.conf, else default):\n");
     for (size_t i = 0; i < n_rows; i++) {
         buf_printf(out, "  %-17s %s\n%*s", rows[i].name, rows[i].help, MARGIN, "");
@@ -96,21 +103,31 @@ static void put_command(struct buf *out, const struct command *command)
         put_option(out, option);
     if (command->notes)
         buf_printf(out, "\n%s", command->notes);
-    if (command->flags & COMMAND_SETTINGS)
-        put_settings(out);
+    if (command->flags & COMMAND_SETTINGS) {
+        buf_printf(out, "\n");
+        help_settings(out);
+    }
 }
 
+/* The first step, and each command under its task. It fits a screen of 24 lines and 80 columns. */
 void help_overview(struct buf *out)
 {
-    for (const struct command *one = NULL; (one = commands_next(one));)
-        put_usage(out, one);
-    buf_printf(out, "\nA small tree of files, replicated by raft: closing a file is one atomic, "
-                    "durable commit.\n\n");
-    for (const struct command *one = NULL; (one = commands_next(one));)
-        buf_printf(out, "%s: %s\n", one->name, one->summary);
-    put_settings(out);
-    buf_printf(out, "\nExit status: 0 done, 1 failed (one line on stderr says why), 2 wrong usage. "
-                    "See quorumfs(7), (8) and (5).\n");
+    buf_printf(out,
+               "usage: quorumfs COMMAND [ARGUMENT]...\n\n"
+               "quorumfs keeps a small tree of files the same on several machines.\n"
+               "Closing a file is one atomic, durable commit. A first step, as root:\n\n"
+               "  quorumfs mount /var/lib/quorumfs/q /mnt/q && echo hello > /mnt/q/greeting\n\n");
+    for (size_t task = 0; task < COMMAND_TASKS; task++) {
+        buf_printf(out, "%-26s", task_names[task]);
+        for (const struct command *one = NULL; (one = commands_next(one));)
+            if (one->task == task)
+                buf_printf(out, " %s", one->name);
+        buf_printf(out, "\n");
+    }
+    buf_printf(out, "\n\"quorumfs help COMMAND\" describes a command.\n"
+                    "\"quorumfs help settings\" lists the settings.\n"
+                    "The exit status is 0 for done, 1 for failed, and 2 for wrong usage.\n"
+                    "For recipes, see \"man 7 quorumfs\".\n");
 }
 
 int help_run(struct client *c)
@@ -119,10 +136,12 @@ int help_run(struct client *c)
     const struct command *command = name ? commands_find(name) : NULL;
     struct buf text = {0};
 
-    if (name && *name != '-' && !command)
-        return commands_refuse(c, name);
     if (command)
         put_command(&text, command);
+    else if (name && !strcmp(name, "settings"))
+        help_settings(&text);
+    else if (name && *name != '-')
+        return commands_refuse(c, name);
     else
         help_overview(&text);
     fputs(buf_cstr(&text), stdout);

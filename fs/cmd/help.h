@@ -16,7 +16,8 @@ int help_version(struct client *c);
  */
 int help_complete(struct client *c);
 
-/* Fills an empty buffer with what `quorumfs help` prints. */
+/* These append what `quorumfs help` and `quorumfs help settings` print. */
 void help_overview(struct buf *out);
+void help_settings(struct buf *out);
 
 #endif

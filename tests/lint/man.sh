@@ -39,9 +39,9 @@ has() {
     done
 }
 
-help=$("$quorumfs" --help)
-mapfile -t words < <(sed -nE 's/^(usage:| {6}) quorumfs ([a-z]+).*/\2/p' <<<"$help")
+mapfile -t words < <("$quorumfs" __complete)
 has command.md '^quorumfs ' "${words[@]}"
+help=$("$quorumfs" help settings)
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
 has command.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)

@@ -344,14 +344,15 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     same help "$(quorumfs help)" "$(quorumfs --help)"
     same "help of check" "$(quorumfs help check)" "$(quorumfs check --help)"
     same "first line" "$(quorumfs check --help | head -1)" 'usage: quorumfs check DIR|FILE | --settings DIR'
-    (($(quorumfs check --help | wc -l) < 5 && $(quorumfs help | wc -L) <= 120))
+    (($(quorumfs check --help | wc -l) < 5 && $(quorumfs help settings | wc -L) <= 120))
+    (($(quorumfs help | wc -l) < 24 && $(quorumfs help | wc -L) <= 80))
     quorumfs help init | grep -q -- --cluster
 }
 
 @test "--help and --version" {
     quorumfs --help >out
-    grep -q 'quorumfs mount DIR MOUNTPOINT' out
-    grep -q 'quorumfs check DIR' out
+    for name in $(quorumfs __complete); do grep -q ":.* $name\b" out; done
+    quorumfs help settings | grep -q '^  quota '
     [[ $(quorumfs --version) =~ ^quorumfs\ [0-9]+\.[0-9]+\.[0-9]+$ ]]
 }
 

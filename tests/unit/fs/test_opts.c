@@ -316,7 +316,7 @@ static void test_help_names_every_setting(void **state)
     assert_string_equal(f->command->name, "version");
     assert_int_equal(run(f, "quorumfs --version"), 0);
     assert_string_equal(f->command->name, "version");
-    help_overview(&help);
+    help_settings(&help);
     for (const char *const *name = fs_options_names(); *name; name++)
         assert_non_null(strstr(buf_cstr(&help), *name));
     for (size_t i = 0; i < n; i++)
