@@ -125,7 +125,7 @@ die_at_each_point() {
     for point in "${POINTS[@]}" replica.marker replica.marked; do
         round=$((round + 1))
         case $point in
-            store.checkpoint | store.compact | replica.mark*) die_at "$point" 2 ;;
+            store.checkpoint | store.round.flush | store.compact | replica.mark*) die_at "$point" 2 ;;
             *) draw 20 && die_at "$point" $((DRAWN + 20)) ;;
         esac
     done
