@@ -5,12 +5,13 @@
 #include "replica/dir/segment.h"
 #include "replica/member.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
 enum {
     STEPS_TO_TELL = 2, /* until the other members have heard that this one waits */
     WAITED_MAX = 30,   /* steps for a member that waits, too, and does not begin */
 };
-static const int64_t STEP_NS = 1000000000;
+static const int64_t STEP_NS = SECOND;
 static const int64_t SPARE_BYTES = 2 * (int64_t)MEMBER_SEGMENT_BYTES; /* for the log meanwhile */
 
 /* ---- The log of a wipe ---- */

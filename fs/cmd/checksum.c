@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "store/base/err.h"
+#include "store/base/fds.h"
 
 enum { PIECE = 64 << 10, SECTOR = 512 }; /* a database has whole sectors */
 
@@ -28,14 +29,6 @@ static int nameless_file(const char *dir)
     return fd;
 }
 
-static bool write_all(int fd, const uint8_t *data, size_t len)
-{
-    for (ssize_t n; len; data += n, len -= (size_t)n)
-        if ((n = write(fd, data, len)) < 0)
-            return false;
-    return true;
-}
-
 /* Copies `size` bytes, and compares their digest with what follows them. QE_IO sets errno. */
 static int copy_and_compare(int in, int out, off_t size)
 {
@@ -48,7 +41,7 @@ static int copy_and_compare(int in, int out, off_t size)
         const ssize_t n = read(in, piece, left < PIECE ? (size_t)left : PIECE);
 
         ok = n > 0 && EVP_DigestUpdate(context, piece, (size_t)n) &&
-             write_all(out, piece, (size_t)n);
+             !fds_write_all(out, piece, (size_t)n);
         left -= n;
     }
     ok = ok && EVP_DigestFinal_ex(context, digest, NULL) &&

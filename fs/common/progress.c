@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 static const int64_t PERIOD_NS = 250000000;
 
@@ -55,7 +56,7 @@ static void *progress_main(void *data)
     while (!p->ending) {
         if (cond_wait_until(&p->wake, &p->lock, next_ns))
             continue;
-        show(p, (clock_boottime_ns() - began_ns) / 1000000000);
+        show(p, (clock_boottime_ns() - began_ns) / SECOND);
         next_ns = clock_boottime_ns() + PERIOD_NS;
     }
     pthread_mutex_unlock(&p->lock);

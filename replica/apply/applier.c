@@ -16,6 +16,7 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
 enum {
     BATCH_ENTRIES = 32,        /* in one SQLite transaction, */
@@ -27,7 +28,6 @@ enum {
     WAL_FULL_PAUSE_MS = 2,     /* between tries to shorten the WAL when a reader holds it */
     QUEUE_FIRST = 64,          /* items that the ring holds at first */
 };
-#define MS INT64_C(1000000)
 static const int64_t IDLE_NS = 300 * MS;              /* without work: time for a checkpoint */
 static const int64_t COMPACT_BUSY_NS = 1000 * MS;     /* how often compaction is looked at under load */
 static const int64_t COMPACT_SHORT_NS = 50 * MS;      /* while the disk fills up */

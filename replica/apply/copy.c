@@ -15,8 +15,7 @@
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/units.h"
 
 static int send_to(struct replica *r, const struct copy_asker *to, const Qfs__PeerMessage *m, const void *payload, size_t len)
 {

@@ -13,8 +13,7 @@
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/units.h"
 
 static void give_up(struct replica *r, const char *what, int err)
 {

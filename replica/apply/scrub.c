@@ -4,8 +4,7 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/units.h"
 
 enum { REST_FACTOR = 100 }; /* it rests at least so many times as long as a pass takes */
 static const int64_t FIRST_NS =

@@ -2,10 +2,11 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 static int64_t bound_ns(const struct replica *r)
 {
-    return r->opt.behind_ms * INT64_C(1000000);
+    return r->opt.behind_ms * MS;
 }
 
 static void barrier_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)

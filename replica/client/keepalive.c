@@ -13,8 +13,8 @@
 #include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 static const int64_t AGAIN_NS = 300 * MS;        /* what has no answer, and somebody waits */
 static const int64_t KEEP_AGAIN_NS = 1000 * MS;  /* what has no answer, and is only to be kept: a tenth of its TTL at most */
 static const int64_t KEEP_NS = 100000 * MS;      /* a kept lease is renewed at least so often: then it needs no checkpoints (lessor.c) */

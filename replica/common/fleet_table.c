@@ -17,18 +17,11 @@ void fleet_table_fini(struct fleet_table *t)
 /* Where the row of that id is, or would be. Under the lock. */
 static bool find(const struct fleet_table *t, uint32_t id, size_t *at)
 {
-    size_t low = 0, high = t->n;
+    size_t i;
 
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (t->rows[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *at = low;
-    return low < t->n && t->rows[low].id == id;
+    ARRAY_SEARCH(i, t->n, t->rows[i].id < id);
+    *at = i;
+    return i < t->n && t->rows[i].id == id;
 }
 
 struct loading {

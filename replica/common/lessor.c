@@ -8,12 +8,12 @@
 #include <utlist.h>
 
 #include "store/base/err.h"
+#include "store/base/units.h"
 
-#define SEC INT64_C(1000000000)
-static const int64_t LONG_NS = 300 * SEC;        /* leases of a longer TTL have checkpoints, */
-static const int64_t POINTS_NS = 60 * SEC;       /* at most so often, */
-static const int64_t DRIFT_NS = 300 * SEC;       /* when a new leader would give them so much more than they have left */
-static const int64_t AGAIN_NS = SEC;             /* an end that could not be proposed */
+static const int64_t LONG_NS = 300 * SECOND;        /* leases of a longer TTL have checkpoints, */
+static const int64_t POINTS_NS = 60 * SECOND;       /* at most so often, */
+static const int64_t DRIFT_NS = 300 * SECOND;       /* when a new leader would give them so much more than they have left */
+static const int64_t AGAIN_NS = SECOND;             /* an end that could not be proposed */
 
 /* ---- The table ----------------------------------------------------------------------------------------------------------- */
 

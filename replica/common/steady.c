@@ -4,8 +4,7 @@
 
 #include "store/base/clock.h"
 #include "store/base/log.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/units.h"
 
 static int64_t difference(void)
 {

@@ -19,6 +19,7 @@
 #include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
+#include "store/base/fds.h"
 
 enum { LOCK_POLL_MS = 20, IDENTITY_MAX = 512, IDENTITY_MEMBER = 1, IDENTITY_READER = 2 /* the formats: a release without readers refuses theirs */ };
 enum {
@@ -141,23 +142,6 @@ int64_t dir_passing_bytes(const char *path)
     return log + taken(path, "-wal") + taken(path, "ballast");
 }
 
-static int write_all(int fd, const void *data, size_t len)
-{
-    const char *p = data;
-
-    while (len > 0) {
-        ssize_t n = write(fd, p, len);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return QE_IO;
-        p += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
 /* Under a temporary name first, so that the name always has the whole content. */
 int dir_write_file(const char *dir, const char *name, const void *data, size_t len, struct buf *why)
 {
@@ -169,7 +153,7 @@ int dir_write_file(const char *dir, const char *name, const void *data, size_t l
     sprintf(tmp, "%s.tmp", path);
     err = QE_IO;
     fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0 || write_all(fd, data, len) || fsync(fd))
+    if (fd < 0 || fds_write_all(fd, data, len) || fsync(fd))
         goto out;
     if (close(fd)) {
         fd = -1;

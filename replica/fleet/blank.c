@@ -20,6 +20,7 @@
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
 static const int64_t AGAIN_NS = 10000000000; /* the disk was full */
 enum { TEXT_MAX = (STORE_MEMBERS_MAX + 1) * (STORE_ADDRESS_MAX + 100) };
@@ -43,8 +44,7 @@ static int describe_self(struct replica *r, int64_t next, int64_t level, struct 
         return buf_printf(out,
                           "self %" PRIu32 "\nnext %" PRId64 "\nlevel %" PRId64 "\nelection %" PRId64
                           "\nheartbeat %" PRId64 "\n",
-                          r->id.member_id, next, level, r->election_ns / 1000000,
-                          r->heartbeat_ns / 1000000);
+                          r->id.member_id, next, level, r->election_ns / MS, r->heartbeat_ns / MS);
     if (!fleet_table_get(&r->readers, r->id.member_id, &own))
         return 0; /* it was removed */
     return buf_printf(out, "kind %u\nnext %" PRId64 "\n", own.kind, next);

@@ -3,6 +3,7 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 void fleet_init(struct replica *r)
 {
@@ -67,7 +68,7 @@ void fleet_feed_soon(struct replica *r)
     if (!f->open || uv_is_active((uv_handle_t *)&f->feed))
         return;
     rest_ns = f->rested_ns - clock_boottime_ns();
-    uv_timer_start(&f->feed, feed_cb, rest_ns > 0 ? (uint64_t)(rest_ns + 500000) / 1000000 : 0, 0);
+    uv_timer_start(&f->feed, feed_cb, rest_ns > 0 ? (uint64_t)(rest_ns + 500000) / MS : 0, 0);
 }
 
 uint64_t fleet_applied(void *data)

@@ -9,9 +9,10 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
 enum { PLACES = 16 };
-static const int64_t SUCCESSOR_NS = 1000000000;
+static const int64_t SUCCESSOR_NS = SECOND;
 static const int64_t WAYLESS_NS = 3000000000; /* at least; then requests fail at once */
 
 /* ---- The state ---- */
@@ -87,7 +88,7 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
                  (r->install.wants_bytes >> 20) + 1);
     else if (n->stream == RELAY_COPIES)
         snprintf(out, size, "this reader is far behind: it fetches the database of a member");
-    else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * INT64_C(1000000) && f->reader.had_way)
+    else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * MS && f->reader.had_way)
         snprintf(out, size, "%s", f->reader.port.trouble);
     else if (!n->parent.link && n->search.crowded)
         snprintf(out, size, "no machine has room to feed this reader: " FLEET_REMEDY_ROOM);

@@ -36,17 +36,10 @@ static int read_entry(const struct recent_file *f, const struct recent_place *p,
 /* The first place whose index is above `after`. */
 static size_t find(const struct recent_file *f, uint64_t after)
 {
-    size_t low = 0, high = f->n;
+    size_t at;
 
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (f->places[middle].index <= after)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    ARRAY_SEARCH(at, f->n, f->places[at].index <= after);
+    return at;
 }
 
 /* A record that stays behind `size` does no harm: a start takes only what leads to the store's

@@ -8,11 +8,11 @@
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { ROOM_OF_USERS = 32 }; /* the other places are for root */
 
-static const int64_t SECOND_NS = 1000000000;
-static const int64_t KEPT_NS = 600 * SECOND_NS;
+static const int64_t KEPT_NS = 600 * SECOND;
 
 static void drop(struct fleet_reports *all, size_t i)
 {
@@ -68,7 +68,7 @@ int replica_own_reports(struct replica *r, struct buf *out)
     drop_old(all, now_ns);
     for (const struct fleet_report *x = all->list; !err && x < all->list + all->n; x++)
         err = buf_printf(out, "%" PRIu32 "\t%" PRId64 "\t%s\n", x->uid,
-                         (now_ns - x->at_ns) / SECOND_NS, x->line);
+                         (now_ns - x->at_ns) / SECOND, x->line);
     pthread_mutex_unlock(&r->fleet.lock);
     return err;
 }

@@ -10,10 +10,12 @@
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/text.h"
+#include "store/base/units.h"
 
 enum { REPORTS_BYTES_MAX = 64 << 20 }; /* a machine whose reports do not fit counts as away */
 
-static const int64_t WAIT_NS = 1000000000;
+static const int64_t WAIT_NS = SECOND;
 static const int64_t GRACE_NS = 200000000; /* for a machine that has only just connected */
 
 void replica_roll_call(struct replica *r, struct replica_roll *roll)
@@ -50,12 +52,10 @@ static void take_waiting(struct fleet *f, bool closes)
     pthread_mutex_unlock(&f->lock);
 }
 
-static void take_printable(char *to, size_t size, const char *text, char lowest)
+static void take_printable(char *to, size_t size, const char *text, enum text_kind kind)
 {
     snprintf(to, size, "%s", text);
-    for (; *to; to++)
-        if (*to < lowest || *to > '~')
-            *to = '?';
+    text_mask_string(to, kind);
 }
 
 /* Each line gets the id and the name of the machine, so that none can speak for another. False:
@@ -68,7 +68,7 @@ static bool add_reports(struct fleet_roll *roll, uint32_t id, const char *host,
     char name[STORE_FLEET_NAME_MAX + 1];
     int err = 0;
 
-    take_printable(name, sizeof name, host, '!');
+    take_printable(name, sizeof name, host, TEXT_WORD);
     for (size_t i = 0; !err && i < lines.len; i++) {
         const uint8_t c = lines.data[i];
         const bool ends = c == '\n' || i + 1 == lines.len;
@@ -114,7 +114,7 @@ static int copy_reports(const struct fleet_roll *roll, struct buf *out)
     for (size_t i = 0; !err && i < roll->n_silent; i++)
         err = buf_printf(out, "%" PRIu32 "\t?\n", roll->silent[i]);
     for (size_t i = 0; !err && i < roll->n; i++) {
-        take_printable(name, sizeof name, roll->list[i].name, '!');
+        take_printable(name, sizeof name, roll->list[i].name, TEXT_WORD);
         if (!roll->list[i].present)
             err = buf_printf(out, "%" PRIu32 "\t%s\n", roll->list[i].id, name);
     }
@@ -293,8 +293,8 @@ void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *pr
     p->parent = presence->parent;
     p->depth = (uint32_t)mail->n_path;
     p->lag = presence->lag;
-    take_printable(p->release, sizeof p->release, presence->release, '!');
-    take_printable(p->warning, sizeof p->warning, presence->warning, ' ');
+    take_printable(p->release, sizeof p->release, presence->release, TEXT_WORD);
+    take_printable(p->warning, sizeof p->warning, presence->warning, TEXT_ASCII);
     roll->n_present++;
     end_if_complete(roll);
 }

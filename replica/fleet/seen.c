@@ -11,8 +11,7 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
-
-#define SECOND INT64_C(1000000000)
+#include "store/base/units.h"
 
 enum {
     PERIOD_MAX_S = 60,
@@ -199,7 +198,7 @@ static bool can_hear_all(struct replica *r)
 
         can = rows[i].id == r->id.member_id ||
               (standing_get(r, rows[i].id, &other) &&
-               clock_boottime_ns() - other.heard_ns < STANDING_SILENT_MS * INT64_C(1000000));
+               clock_boottime_ns() - other.heard_ns < STANDING_SILENT_MS * MS);
     }
     free(rows);
     return can;

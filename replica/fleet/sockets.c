@@ -13,8 +13,10 @@
 #include "replica/net/versions.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "store/base/text.h"
+#include "store/base/units.h"
 
-static const int64_t JUDGE_EVERY_NS = INT64_C(60) * 1000000000; /* certificates end */
+static const int64_t JUDGE_EVERY_NS = 60 * SECOND; /* certificates end */
 
 struct relay_link {
     struct relay_link *next, *prev;
@@ -130,9 +132,7 @@ static void note_failure(const struct relay_link *l, const char *why)
     if (l->peer.id != RELAY_ANY_MEMBER)
         snprintf(who, sizeof who, "%s %" PRIu32, l->is_member ? "member" : "reader", l->peer.id);
     snprintf(f->said, sizeof f->said, "%s at \"%.60s\": %.100s", who, l->peer.address, why);
-    for (char *c = f->said; *c; c++)
-        if (*c < ' ' || *c > '~')
-            *c = '?';
+    text_mask_string(f->said, TEXT_ASCII);
     if (l == f->relay.parent.link)
         log_warn("relay", "the parent is lost: %s", f->said);
     else if (is_foreign && !f->told_foreign)

@@ -5,8 +5,9 @@
 #include "replica/member.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
-static const int64_t AGAIN_NS = 1000000000;
+static const int64_t AGAIN_NS = SECOND;
 
 static bool is_alone(struct replica *r)
 {

@@ -25,12 +25,13 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
+#include "store/base/text.h"
+#include "store/base/units.h"
 
 enum { LOOK_MS = 50, SILENCE_MS = 15000 /* nothing came for so long: given up */, AGAIN_MS = 1000 /* to the next question */, BUSY_TRIES = 30 };
 enum { BROKEN_SILENCES = 8 /* for so many times SILENCE_MS a fetch that has broken off is tried again */ };
 enum { CROWD_MS = 300000 /* for so long a reader tries again, */, CROWD_PAUSE_MS = 8000 /* with pauses up to this */ };
 enum { QUEUE_MS = 3600000 /* and for so long, while the members say that others are before it */ };
-#define MS INT64_C(1000000)
 
 struct join {
     const struct replica_join *opt;
@@ -482,9 +483,7 @@ static void name_machine(char *out)
     struct utsname machine;
 
     snprintf(out, STORE_FLEET_NAME_MAX + 1, "%s", uname(&machine) || !*machine.nodename ? "?" : machine.nodename);
-    for (; *out; out++)
-        if (*out <= ' ' || *out > '~')
-            *out = '?';
+    text_mask_string(out, TEXT_WORD);
 }
 
 /* A member that cannot start would have to be removed again. A reader need not listen at all. */

@@ -9,6 +9,7 @@
 #include "replica/net/versions.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
+#include "store/base/text.h"
 
 /* Where others reach us: what we advertise, or listen on, unless that is "all addresses". */
 static void own_address(struct peers *p, char out[PEER_ADDRESS_SIZE])
@@ -192,9 +193,7 @@ enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, 
 
     if (w->refusal) { /* its own words say more */
         snprintf(text, size, "%.*s", (int)size - 1, w->text);
-        for (char *c = text; *c; c++)
-            if ((unsigned char)*c < ' ' || *c == 127)
-                *c = '?';
+        text_mask_string(text, TEXT_LINE);
         return (enum peer_refusal)w->refusal;
     }
     if (refusal)

@@ -7,6 +7,7 @@
 #include "replica/member.h"
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 static const int64_t PKI_NS = INT64_C(10000000000); /* between two reads of tls-ca */
 
@@ -14,7 +15,7 @@ static const int64_t PKI_NS = INT64_C(10000000000); /* between two reads of tls-
 
 static bool has_ended(const struct grant *g)
 {
-    return g->rules.until_s && clock_realtime_ns() / 1000000000 >= g->rules.until_s;
+    return g->rules.until_s && clock_realtime_ns() / SECOND >= g->rules.until_s;
 }
 
 static void make_void(struct parts *p, struct grant *g)

@@ -9,6 +9,7 @@
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
+#include "store/base/units.h"
 
 enum {
     STEPS_MAX = 12,
@@ -216,7 +217,7 @@ static int do_next(struct parts *p, struct put *put)
     if (err == QE_NOENT && wish->ttl_ms) {
         op.flags = STORE_LEASE_GRANT;
         op.name = (struct store_bytes){put->lease, strlen(put->lease)};
-        op.rev = wish->ttl_ms * 1000000;
+        op.rev = wish->ttl_ms * MS;
         err = may_grant(p, put);
         return err ? err : submit_one(p, put, &op);
     }

@@ -4,14 +4,14 @@
 #include "replica/member.h"
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { EVENTS_AT_ONCE = 4096, EVENTS_MAX = 200000 }; /* with more in a round, all views are woken */
 
-static const int64_t SECOND_NS = 1000000000;
-static const int64_t WELCOMES_NS = SECOND_NS / 2; /* of one round; each may walk a new view */
-static const int64_t BARRIER_NS = 2 * SECOND_NS;
-static const int64_t STRANGER_NS = 30 * SECOND_NS; /* for the handshake and the hello */
-static const int64_t SILENT_NS = 3600 * SECOND_NS; /* a follower says nothing during its check */
+static const int64_t WELCOMES_NS = SECOND / 2; /* of one round; each may walk a new view */
+static const int64_t BARRIER_NS = 2 * SECOND;
+static const int64_t STRANGER_NS = 30 * SECOND; /* for the handshake and the hello */
+static const int64_t SILENT_NS = 3600 * SECOND; /* a follower says nothing during its check */
 
 /* ---- Barriers ---- */
 

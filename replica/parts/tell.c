@@ -8,6 +8,8 @@
 #include "replica/member.h"
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
+#include "store/base/text.h"
+#include "store/base/units.h"
 
 #define SEEN_FILE "parts-seen"
 
@@ -41,7 +43,7 @@ static struct use *use_of(struct parts *p, const char *name)
 /* Without the file it is only not known when the lines were used. */
 static void load(struct parts *p)
 {
-    const int64_t oldest_s = clock_realtime_ns() / 1000000000 - KEPT_S;
+    const int64_t oldest_s = clock_realtime_ns() / SECOND - KEPT_S;
     struct buf text = {0};
     char *rest = NULL;
 
@@ -67,13 +69,13 @@ void tell_used(struct parts *p, const char *name)
     load(p);
     u = use_of(p, name);
     if (u)
-        u->time_s = clock_realtime_ns() / 1000000000;
+        u->time_s = clock_realtime_ns() / SECOND;
     p->has_new_uses = true;
 }
 
 static void count_visitors(struct parts *p)
 {
-    const int64_t now_s = clock_realtime_ns() / 1000000000;
+    const int64_t now_s = clock_realtime_ns() / SECOND;
 
     load(p);
     for (struct use *u = p->uses; u; u = u->hh.next)
@@ -122,12 +124,9 @@ void tell_fini(struct parts *p)
 /* Appends a tab and a field. A path is escaped here; the follower has escaped its own texts. */
 static int append_field(struct buf *out, const char *text, bool is_escaped)
 {
-    int err = buf_append(out, "\t", 1);
+    const int err = buf_append(out, "\t", 1);
 
-    for (const unsigned char *p = (const unsigned char *)text; !err && *p; p++)
-        err = *p < ' ' || *p == 0x7F || (*p == '%' && !is_escaped) ? buf_printf(out, "%%%02X", *p)
-                                                                   : buf_append(out, p, 1);
-    return err;
+    return err ? err : text_escape(out, text, strlen(text), TEXT_LINE, is_escaped ? "" : "%");
 }
 
 /* A follower that has the last change of a view knows the view up to the newest revision. */
@@ -138,7 +137,7 @@ static int append_report(const struct parts *p, const struct visitor *v, const s
     const int64_t seen = r->seen >= view->changed_rev && r->seen < p->rev ? p->rev : r->seen;
 
     return buf_printf(out, "0\t%s\t0\t%" PRId64, v->grant->name,
-                      (clock_boottime_ns() - v->heard_ns) / 1000000000) ||
+                      (clock_boottime_ns() - v->heard_ns) / SECOND) ||
                    append_field(out, r->name, true) || append_field(out, r->state, true) ||
                    append_field(out, view->path, false) ||
                    buf_printf(out, "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64,

@@ -9,6 +9,7 @@
 #include "replica/member.h"
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum {
     VISITORS_MAX = 20000,
@@ -17,7 +18,6 @@ enum {
     SHAKES_AT_ONCE = 8,
 };
 
-static const int64_t MS = 1000000;
 static const int64_t ROUND_NS = 100 * MS;
 static const int64_t SHAKE_NS = 10 * MS; /* for handshakes, however little the others have taken */
 static const int64_t SAVE_NS = 60000 * MS;

@@ -9,8 +9,9 @@
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
-static const int64_t COMPLAIN_NS = 1000000000;
+static const int64_t COMPLAIN_NS = SECOND;
 
 void parts_complain(struct parts *p, const char *format, ...)
 {
@@ -193,7 +194,7 @@ static void take_request(struct parts *p, struct visitor *v, Qfp__Call *call)
         const int64_t ms =
             call->ask->wait_ms < PART_WAIT_MAX_MS ? call->ask->wait_ms : PART_WAIT_MAX_MS;
 
-        v->ask_until_ns = now_ns + ms * 1000000;
+        v->ask_until_ns = now_ns + ms * MS;
         answer_ask(p, v, now_ns);
     } else if (call->kind_case == QFP__CALL__KIND_GET && v->rev) {
         answer_get(p, v, call->get);

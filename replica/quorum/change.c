@@ -15,8 +15,7 @@
 #include "store/base/clock.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/units.h"
 
 /* ---- What may be done ---------------------------------------------------------------------------------------------------- */
 

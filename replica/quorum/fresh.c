@@ -3,9 +3,8 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
-static const int64_t SECOND_NS = 1000 * MS;
 static const int64_t DELAY_NS = 20 * MS;  /* less than that in a second is no delay */
 static const int64_t TELL_NS = 500 * MS;  /* who has asked for a lease so lately may have one */
 
@@ -381,8 +380,8 @@ static void judge(struct fresh *f, int64_t now)
         if (h->delay_ns > DELAY_NS && 3 * h->delay_ns > f->busy_ns) {
             h->slow_s = h->slow_s ? 2 * h->slow_s : 1;
             h->slow_s = h->slow_s < FRESH_SLOW_S ? h->slow_s : FRESH_SLOW_S;
-            h->slow_until_ns = now + h->slow_s * SECOND_NS;
-        } else if (now - h->slow_until_ns > 2 * FRESH_SLOW_S * SECOND_NS) {
+            h->slow_until_ns = now + h->slow_s * SECOND;
+        } else if (now - h->slow_until_ns > 2 * FRESH_SLOW_S * SECOND) {
             h->slow_s = 0;
         }
         h->delay_ns = 0;
@@ -406,7 +405,7 @@ void fresh_tick(struct replica *r)
         store_glance(r->store, &g);
         f->on = g.level >= FRESH_LEVEL;
     }
-    if (now - f->second_ns >= SECOND_NS)
+    if (now - f->second_ns >= SECOND)
         judge(f, now);
 }
 

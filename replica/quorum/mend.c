@@ -2,8 +2,7 @@
 
 #include "replica/member.h"
 #include "store/base/log.h"
-
-#define SECOND INT64_C(1000000000)
+#include "store/base/units.h"
 
 static const int64_t NO_ROOM_NS = 3 * SECOND;  /* a shorter lack of room passes by itself */
 static const int64_t NO_DONOR_NS = 5 * SECOND; /* then a try ends */

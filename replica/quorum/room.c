@@ -6,9 +6,10 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
 static const int64_t SHORT_LOG_NS = INT64_C(60000000000); /* between two lines about a short disk */
-static const int64_t SHORTEN_EVERY_NS = 1000000000;
+static const int64_t SHORTEN_EVERY_NS = SECOND;
 enum { LARGE_BYTES = 64 << 10 }; /* a longer command has to fit before it enters the log */
 
 /* The members that are heard, and this one. */

@@ -8,8 +8,8 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 static const int64_t PAID_NS = 1000 * MS; /* promises that have saved no round for so long are not worth asking for */
 
 bool rounds_lead(struct replica *r)

@@ -13,8 +13,8 @@
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/text.h"
+#include "store/base/units.h"
 
 void standing_init(struct replica *r)
 {
@@ -136,8 +136,9 @@ static bool take_urls(struct standing_member *m, const Qfs__Standing *said)
     const size_t len = said->urls.len < sizeof m->urls ? said->urls.len : 0;
     char urls[sizeof m->urls];
 
-    for (size_t i = 0; i < len; i++)
-        urls[i] = (char)(said->urls.data[i] < ' ' || said->urls.data[i] > '~' ? '?' : said->urls.data[i]);
+    if (len)
+        memcpy(urls, said->urls.data, len);
+    text_mask(urls, len, TEXT_ASCII);
     urls[len] = 0;
     if (len)
         m->n_without_urls = 0;
@@ -169,9 +170,7 @@ void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE])
 static void take_word(char *to, size_t size, const char *word)
 {
     snprintf(to, size, "%s", word);
-    for (; *to; to++)
-        if (*to <= ' ' || *to > '~')
-            *to = '?';
+    text_mask_string(to, TEXT_WORD);
 }
 
 /* Returns whether the host has changed. */

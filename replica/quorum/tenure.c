@@ -14,8 +14,8 @@
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 enum { TTL_MAX_S = 3600 }; /* of session-ttl */
 #define TTL_MAX_NS (TTL_MAX_S * 1000 * MS)
 static const int64_t STILL_NS = 1000 * MS;         /* a loop that did nothing for so long has messages to read first, */

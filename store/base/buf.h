@@ -28,6 +28,21 @@ void buf_move(struct buf *to, struct buf *from);                 /* frees what `
 #define ARRAY_RESERVE(list, cap, n) array_reserve(&(list), &(cap), (n), sizeof *(list))
 int array_reserve(void *list, size_t *cap, size_t n, size_t size); /* `list` points to the pointer */
 
+/* Binary search. Sets the size_t `at` to the first index below `n` for which `is_before` is false, or
+ * to `n`. `is_before` is an expression of `at`, and is true for all indexes before that one. */
+#define ARRAY_SEARCH(at, n, is_before) \
+    do { \
+        size_t search_low = 0, search_high = (n); \
+        while (search_low < search_high) { \
+            (at) = search_low + (search_high - search_low) / 2; \
+            if (is_before) \
+                search_low = (at) + 1; \
+            else \
+                search_high = (at); \
+        } \
+        (at) = search_low; \
+    } while (0)
+
 /* The content as a C string: a NUL is put behind len. "" when that is not possible. */
 const char *buf_cstr(struct buf *b);
 

@@ -57,3 +57,19 @@ int fds_unnamed(const char *dir, int *fd)
         *fd = open_and_unlink(dir);
     return *fd >= 0 ? 0 : errno == ENOSPC ? QE_DISKFULL : QE_IO;
 }
+
+int fds_write_all(int fd, const void *data, size_t len)
+{
+    for (size_t at = 0; at < len;) {
+        const ssize_t n = write(fd, (const char *)data + at, len - at);
+
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n == 0)
+            errno = EIO;
+        if (n <= 0)
+            return errno;
+        at += (size_t)n;
+    }
+    return 0;
+}

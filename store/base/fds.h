@@ -2,6 +2,8 @@
 #ifndef QFS_BASE_FDS_H
 #define QFS_BASE_FDS_H
 
+#include <stddef.h>
+
 /* With the number of a descriptor behind it: a path that leads to what is open, wherever that has
  * been moved. */
 #define FDS_PATH "/proc/self/fd/"
@@ -12,5 +14,8 @@ void fds_close(unsigned first, unsigned last);
 
 /* Opens an empty file without a name in that directory. 0, QE_DISKFULL or QE_IO: then *fd is -1. */
 int fds_unnamed(const char *dir, int *fd);
+
+/* Writes all of it. 0 or an errno, which is also left in errno. */
+int fds_write_all(int fd, const void *data, size_t len);
 
 #endif

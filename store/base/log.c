@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "store/base/err.h"
+#include "store/base/text.h"
 
 enum { LINE_MAX_BYTES = 2048 }; /* longer lines are cut: a line is one write, so that lines never mix */
 
@@ -49,15 +50,6 @@ void log_close(void)
     log_fd = STDERR_FILENO;
 }
 
-/* Names of files and commands are anybody's: none may end the line and begin one of its own, or
- * talk to a terminal. */
-static void make_printable(char *text, const char *end)
-{
-    for (; text < end; text++)
-        if ((unsigned char)*text < ' ' || *text == 0x7f)
-            *text = '?';
-}
-
 void log_line(enum log_level level, const char *area, const char *fmt, ...)
 {
     char line[LINE_MAX_BYTES];
@@ -88,7 +80,7 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
     va_end(ap);
     if (k > 0)
         n += (size_t)k < sizeof line - n - 1 ? (size_t)k : sizeof line - n - 2;
-    make_printable(line + begin, line + n);
+    text_mask(line + begin, n - begin, TEXT_LINE); /* a name must not begin a line of its own */
     if (log_sink == LOG_SINK_SYSLOG) {
         syslog(level_syslog[level], "%.*s", (int)n, line);
         return;

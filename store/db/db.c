@@ -1,5 +1,6 @@
 /* A SQLite connection: opened with the pragmas that its kind needs, its statements prepared once,
  * its errors translated. */
+#include "store/base/text.h"
 #include "store/db/convert.h"
 #include "store/db/vfs.h"
 #include "store/state/level.h"
@@ -153,8 +154,8 @@ static int open_unwritable(struct conn *c, const char *path)
         return rc ? rc : sqlite3_exec(c->db, "PRAGMA locking_mode = EXCLUSIVE", NULL, NULL, NULL);
     }
     rc = buf_printf(&uri, "file:") ? SQLITE_NOMEM : SQLITE_OK;
-    for (const char *p = path; !rc && *p; p++)
-        rc = buf_printf(&uri, strchr("%?#", *p) ? "%%%02X" : "%c", (unsigned char)*p) ? SQLITE_NOMEM : SQLITE_OK;
+    if (!rc)
+        rc = text_escape(&uri, path, strlen(path), TEXT_LINE, "%?#") ? SQLITE_NOMEM : SQLITE_OK;
     if (!rc)
         rc = buf_printf(&uri, "?immutable=1") ? SQLITE_NOMEM : SQLITE_OK;
     if (!rc)

@@ -26,17 +26,10 @@ void check_damage(struct check *k, const char *fmt, ...)
 
 struct check_inode *check_find(struct check *k, uint64_t ino)
 {
-    size_t lo = 0, hi = k->n_inodes;
+    size_t at;
 
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-
-        if (k->inodes[mid].ino < ino)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo < k->n_inodes && k->inodes[lo].ino == ino ? &k->inodes[lo] : NULL;
+    ARRAY_SEARCH(at, k->n_inodes, k->inodes[at].ino < ino);
+    return at < k->n_inodes && k->inodes[at].ino == ino ? &k->inodes[at] : NULL;
 }
 
 int check_query(struct check *k, const char *sql, sqlite3_stmt **out)

@@ -23,6 +23,7 @@
 #include "store/state/level.h"
 #include "store/disk/restore.h"
 #include "store/state/skip.h"
+#include "store/base/fds.h"
 
 extern const char store__schema[]; /* schema.sql */
 
@@ -81,11 +82,8 @@ static int copy(const char *from, int in, int out, bool single, struct buf *why)
     for (int64_t off = 0; !err && (n = read_full(in, piece, PIECE)) >= 0 && (n > 0 || off == 0); off += n) {
         if (off == 0 && single)
             err = check_header(from, piece, n, st.st_size, why);
-        for (ssize_t done = 0, w; !err && done < n; done += w) {
-            w = write(out, piece + done, (size_t)(n - done));
-            if (w < 0)
-                err = why_set(why, errno == ENOSPC ? QE_DISKFULL : QE_IO, "cannot copy \"%s\": %s", from, strerror(errno));
-        }
+        if (!err && fds_write_all(out, piece, (size_t)n))
+            err = why_set(why, errno == ENOSPC ? QE_DISKFULL : QE_IO, "cannot copy \"%s\": %s", from, strerror(errno));
     }
     if (!err && n < 0)
         err = why_set(why, QE_IO, "cannot read \"%s\": %s", from, strerror(errno));

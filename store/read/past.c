@@ -358,19 +358,11 @@ static int compare(const struct past_name *a, struct store_bytes b)
 
 static void add_name(struct names *n, struct store_bytes name)
 {
-    size_t lo = 0, hi = n->n;
+    size_t lo;
 
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        int d = compare(&n->list[mid], name);
-
-        if (d == 0)
-            return;
-        if (d < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
+    ARRAY_SEARCH(lo, n->n, compare(&n->list[lo], name) < 0);
+    if (lo < n->n && compare(&n->list[lo], name) == 0)
+        return;
     if (lo == PAGE_NAMES || name.len > STORE_NAME_MAX)
         return;
     if (n->n < PAGE_NAMES)

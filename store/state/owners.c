@@ -14,17 +14,10 @@ struct owner {
 
 static size_t lower_bound(const struct owner_table *t, uint32_t uid)
 {
-    size_t lo = 0, hi = t->n;
+    size_t at;
 
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-
-        if (t->list[mid].uid < uid)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo;
+    ARRAY_SEARCH(at, t->n, t->list[at].uid < uid);
+    return at;
 }
 
 static bool is_at(const struct owner_table *t, size_t i, uint32_t uid)

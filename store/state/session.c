@@ -17,17 +17,10 @@
 
 static size_t lower_bound(const struct session_table *t, uint64_t id)
 {
-    size_t lo = 0, hi = t->n;
+    size_t at;
 
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-
-        if (t->list[mid].id < id)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo;
+    ARRAY_SEARCH(at, t->n, t->list[at].id < id);
+    return at;
 }
 
 static bool is_at(const struct session_table *t, size_t i, uint64_t id)
@@ -191,7 +184,7 @@ static bool answers_session(struct store *s, const struct store_command *cmd, st
 bool session_answers(struct store *s, const struct store_command *cmd, struct store_result *r)
 {
     struct session *ss;
-    size_t lo = 0, hi;
+    size_t lo;
 
     *r = (struct store_result){.session = cmd->session, .seq = cmd->seq, .rev = s->st.rev, .member = cmd->member};
     if (cmd->n_ops == 1 && cmd->ops[0].kind == STORE_OP_SESSION)
@@ -204,15 +197,7 @@ bool session_answers(struct store *s, const struct store_command *cmd, struct st
         r->err = 0;
         return false;
     }
-    hi = ss->n_results;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-
-        if (ss->results[mid].seq < cmd->seq)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
+    ARRAY_SEARCH(lo, ss->n_results, ss->results[lo].seq < cmd->seq);
     if (lo < ss->n_results && ss->results[lo].seq == cmd->seq) {
         r->err = ss->results[lo].err;
         r->rev = ss->results[lo].rev;

@@ -4,14 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/units.h"
 #include "store/internal.h"
 
 enum kind { SIZE, DURATION, MILLISECONDS, RETAIN };
 #define KIB INT64_C(1024)
 #define MIB (KIB * 1024)
 #define GIB (MIB * 1024)
-#define MS INT64_C(1000000)
-#define SEC (MS * 1000)
 
 static const struct store_setting_def defs[] = {
     {"quota", "2G", "a size from 1M, like 512M or 2G"},
@@ -27,8 +26,8 @@ static const struct rule { /* beside each of defs */
     enum kind kind;
     int64_t min, max; /* bytes or ns */
 } rules[N_DEFS] = {
-    {SIZE, MIB, MIB * MIB}, {SIZE, 4 * KIB, STORE_MAX_VALUE_CAP}, {DURATION, SEC, 3600 * SEC}, {RETAIN, 1, 0},
-    {MILLISECONDS, 10 * MS, 10 * SEC}, {MILLISECONDS, 100 * MS, 60 * SEC},
+    {SIZE, MIB, MIB * MIB}, {SIZE, 4 * KIB, STORE_MAX_VALUE_CAP}, {DURATION, SECOND, 3600 * SECOND}, {RETAIN, 1, 0},
+    {MILLISECONDS, 10 * MS, 10 * SECOND}, {MILLISECONDS, 100 * MS, 60 * SECOND},
 };
 
 struct unit {
@@ -36,7 +35,7 @@ struct unit {
     int64_t scale;
 };
 static const struct unit sizes[] = {{"G", GIB}, {"M", MIB}, {"K", KIB}, {"", 1}, {NULL, 0}};
-static const struct unit durations[] = {{"h", 3600 * SEC}, {"m", 60 * SEC}, {"s", SEC}, {"ms", MS}, {NULL, 0}};
+static const struct unit durations[] = {{"h", 3600 * SECOND}, {"m", 60 * SECOND}, {"s", SECOND}, {"ms", MS}, {NULL, 0}};
 
 /* ---- Numbers with a unit ------------------------------------------------------------------------------------------------- */
 

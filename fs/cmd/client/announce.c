@@ -15,10 +15,9 @@
 #include "fs/cmd/client/child.h"
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/place.h"
+#include "store/base/units.h"
 
 enum { LOOK_MS = 1000 }; /* between two looks at the file */
-
-static const int64_t SECOND_NS = 1000000000;
 
 struct announcement {
     struct client *c;
@@ -78,8 +77,7 @@ static int announce(struct announcement *a)
         error = errno;
     if (!error) {
         cleanup_note(CLEANUP_CONTROL, a->lease);
-        error =
-            place_write(c, a->lease, "ttl", client_format(c, "%" PRId64 "ms", a->ttl_ns / 1000000));
+        error = place_write(c, a->lease, "ttl", client_format(c, "%" PRId64 "ms", a->ttl_ns / MS));
     }
     if (!error) {
         a->alive = open(client_format(c, "%s/alive", a->lease), O_WRONLY | O_CLOEXEC);
@@ -164,7 +162,7 @@ static int keep(struct child *child, void *data)
     error = a->done < 0 ? errno : pthread_create(&watcher, NULL, watch_file, a);
     if (error)
         client_warn("\"%s\" will not be put back if it is lost: %s", a->path, strerror(error));
-    while (!child_wait(child, 60 * SECOND_NS))
+    while (!child_wait(child, 60 * SECOND))
         ;
     if (!error) {
         (void)eventfd_write(a->done, 1);
@@ -178,10 +176,10 @@ static int keep(struct child *child, void *data)
 
 static int announce_on_mount(struct client *c)
 {
-    struct announcement a = {.c = c, .ttl_ns = 10 * SECOND_NS, .alive = -1};
+    struct announcement a = {.c = c, .ttl_ns = 10 * SECOND, .alive = -1};
     int error, status = client_time(c, CLIENT_TTL, &a.ttl_ns);
 
-    if (!status && a.ttl_ns < SECOND_NS)
+    if (!status && a.ttl_ns < SECOND)
         status = client_usage(c, "bad value \"%s\" for --ttl: allowed is 1s or more",
                               c->option[CLIENT_TTL]);
     if (!status)

@@ -10,8 +10,7 @@
 #include "fs/cmd/client/child.h"
 #include "fs/cmd/client/line.h"
 #include "fs/cmd/client/place.h"
-
-static const int64_t MS = 1000000;
+#include "store/base/units.h"
 
 struct announcement {
     struct line line;

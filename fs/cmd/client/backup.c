@@ -16,6 +16,7 @@
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/client/verify.h"
 #include "fs/common/progress.h"
+#include "store/base/fds.h"
 
 enum { PIECE_BYTES = 1 << 20 };
 
@@ -76,9 +77,8 @@ static int copy_bytes(struct backup *b, int from, int to, struct progress *progr
     ssize_t n;
 
     while ((n = read(from, piece, PIECE_BYTES)) > 0) {
-        for (ssize_t done = 0, written; done < n; done += written)
-            if ((written = write(to, piece + done, (size_t)(n - done))) < 0)
-                return client_fail(b->c, "cannot write to \"%s\": %s", b->dir, strerror(errno));
+        if (fds_write_all(to, piece, (size_t)n))
+            return client_fail(b->c, "cannot write to \"%s\": %s", b->dir, strerror(errno));
         progress->done += n;
     }
     if (n < 0)

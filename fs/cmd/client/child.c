@@ -20,12 +20,12 @@
 
 #include "fs/cmd/client/cleanup.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 #define KEEPER_NAME "qfs-keeper"
 
 enum { CANNOT_RUN = 126, NOT_FOUND = 127, BY_SIGNAL = 128, ASKED_MAX = 1024 };
 
-static const int64_t SECOND_NS = 1000000000;
 static const int64_t LOOK_NS = 20000000; /* between two looks for orphans */
 /* A sender that goes from one process to the next reaches all three within this time. */
 static const int64_t TOGETHER_NS = 100000000;
@@ -187,7 +187,7 @@ static void await_news(struct child *child, int64_t ns)
 {
     struct pollfd fds[] = {{child->signals, POLLIN, 0}, {child->wrapper, POLLIN, 0}};
 
-    (void)poll(fds, 2, (int)(ns / 1000000) + 1);
+    (void)poll(fds, 2, (int)(ns / MS) + 1);
     note_signals(child);
     if (fds[1].revents)
         hear_wrapper(child);
@@ -244,10 +244,10 @@ static void signal_children(const struct child *child, struct asked *asked)
 /* A process that waits for a stopped member cannot end, so this gives up after another second. */
 void child_end(struct child *child)
 {
-    const int64_t kill_ns = clock_boottime_ns() + SECOND_NS;
+    const int64_t kill_ns = clock_boottime_ns() + SECOND;
     struct asked asked = {0};
 
-    while (reap(child) && clock_boottime_ns() < kill_ns + SECOND_NS) {
+    while (reap(child) && clock_boottime_ns() < kill_ns + SECOND) {
         signal_children(child, clock_boottime_ns() < kill_ns ? &asked : NULL);
         await_news(child, LOOK_NS);
     }

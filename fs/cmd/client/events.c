@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
+#include "store/base/units.h"
 
 /* The columns of a line. The names of the author follow, unless the member is an older one. */
 enum { REV, TIME, WHAT, PATH, OLD_PATH, MEMBER, UID, PID, COMMAND, CAUSE, COLUMNS };
@@ -39,7 +40,7 @@ static bool parse(const char *line, struct event *e)
         if (!(column[i] = strsep(&rest, "\t")))
             return false;
     e->rev = strtoll(column[REV], NULL, 10);
-    e->time_ns = strtoll(column[TIME], &fraction, 10) * 1000000000;
+    e->time_ns = strtoll(column[TIME], &fraction, 10) * SECOND;
     e->time_ns += *fraction ? strtoll(fraction + 1, NULL, 10) : 0;
     e->what = column[WHAT];
     e->path = strcmp(column[PATH], ".") ? events_unescape(column[PATH]) : "";

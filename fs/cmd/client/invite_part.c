@@ -14,8 +14,7 @@
 #include "replica/lines.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
-
-static const int64_t SECOND_NS = 1000000000;
+#include "store/base/units.h"
 
 /* Appends a tab and a rule for each path. */
 static int take_paths(struct client *c, enum client_option option, struct buf *rules)
@@ -43,7 +42,7 @@ static int take_rules(struct client *c, struct buf *rules)
     int64_t for_ns = 0;
     int status = client_time(c, CLIENT_FOR, &for_ns);
 
-    if (!status && c->option[CLIENT_FOR] && for_ns < SECOND_NS)
+    if (!status && c->option[CLIENT_FOR] && for_ns < SECOND)
         return client_usage(c, "bad value \"%s\" for --for: allowed is a time, like 90d",
                             c->option[CLIENT_FOR]);
     if (c->n_repeated > PART_PATHS_MAX)
@@ -53,7 +52,7 @@ static int take_rules(struct client *c, struct buf *rules)
         status = take_paths(c, CLIENT_ONLY, rules);
     if (!status)
         status = take_paths(c, CLIENT_WRITE, rules);
-    part_until_text(clock_realtime_ns() / SECOND_NS + for_ns / SECOND_NS + 1, until);
+    part_until_text(clock_realtime_ns() / SECOND + for_ns / SECOND + 1, until);
     if (for_ns)
         buf_printf(rules, "\tuntil %s", until);
     return status;

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "fs/cmd/client/place.h"
+#include "store/base/units.h"
 
-static const int64_t MS = 1000000;
 static const int64_t REFUSED_NS = 30000 * MS;
 
 int line_read(struct line *l)

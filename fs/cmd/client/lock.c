@@ -23,6 +23,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/common/settings/value.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum {
     PLACES_MAX = 9999,
@@ -55,7 +56,7 @@ static void on_alarm(int number)
 static void set_alarm(int64_t ns)
 {
     const struct itimerval timer = {
-        .it_value = {(time_t)(ns / 1000000000), ns ? (long)(ns % 1000000000 / 1000) | 1 : 0},
+        .it_value = {(time_t)(ns / SECOND), ns ? (long)(ns % SECOND / 1000) | 1 : 0},
         .it_interval = {0, ns ? TICK_MS * 1000 : 0}};
 
     sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
@@ -101,14 +102,14 @@ static int open_free_place(const struct lock *l)
 /* Returns when a lock with our name in its own may have been released. */
 static void await_release(const struct lock *l, int watch)
 {
-    const int64_t until = clock_boottime_ns() + LOOK_AGAIN_MS * INT64_C(1000000);
+    const int64_t until = clock_boottime_ns() + LOOK_AGAIN_MS * MS;
     char events[4096];
     int64_t left;
 
     while (!is_late(l) && (left = until - clock_boottime_ns()) > 0) {
         ssize_t n = 0;
 
-        if (poll(&(struct pollfd){watch, POLLIN, 0}, 1, (int)(left / 1000000) + 1) > 0)
+        if (poll(&(struct pollfd){watch, POLLIN, 0}, 1, (int)(left / MS) + 1) > 0)
             n = read(watch, events, sizeof events);
         if (n > 0 && memmem(events, (size_t)n, l->name, strlen(l->name)))
             return;
@@ -200,7 +201,7 @@ static void *watch_lock(void *data)
  * counted, not time: this process may have been stopped itself. */
 static const char *hold(struct lock *l, struct child *child)
 {
-    const int64_t tick_ns = TICK_MS * INT64_C(1000000);
+    const int64_t tick_ns = TICK_MS * MS;
     unsigned answers = l->answers;
     int64_t silent = 0;
 

@@ -4,6 +4,7 @@
 
 #include "fs/cmd/client/revision.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { OUTAGE_MINUTES = 10, RETRY_MS = 200 };
 
@@ -32,7 +33,7 @@ void patience_hold_signals(void)
 bool patience_pause(struct patience *p, long ms)
 {
     const sigset_t held = held_signals();
-    const int number = sigtimedwait(&held, NULL, &(struct timespec){.tv_nsec = ms * 1000000});
+    const int number = sigtimedwait(&held, NULL, &(struct timespec){.tv_nsec = ms * MS});
 
     if (number > 0)
         p->signal = number;

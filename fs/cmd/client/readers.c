@@ -8,6 +8,7 @@
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/show.h"
+#include "store/base/units.h"
 
 bool readers_is_this_one(struct client *c)
 {
@@ -208,7 +209,7 @@ int readers_remove_away(struct client *c)
     if (error)
         return client_fail(c, "cannot list the readers: %s", readers_strerror(error));
     for (size_t i = 0; !status && i < all.n; i++) {
-        if (!is_away(&all.list[i]) || all.list[i].away_s <= (ns - 1) / 1000000000)
+        if (!is_away(&all.list[i]) || all.list[i].away_s <= (ns - 1) / SECOND)
             continue;
         status = readers_remove(c, &all.list[i]);
         removed++;

@@ -8,6 +8,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
 #include "replica/replica.h"
+#include "store/base/text.h"
 
 enum { NAME_BYTES = 200 };
 enum { ID, HOST, UID, AGE, NAME, STATE, PATH, RUNS, NEWEST, SEEN, DELAY, DUE_IN, WHY, FIELDS };
@@ -22,19 +23,11 @@ const char *reports_state_name(enum follower_state state)
 /* Control characters and the percent sign become %HH. */
 static const char *escape(struct client *c, const char *text)
 {
-    static const char digits[] = "0123456789ABCDEF";
-    char *escaped = client_keep(c, calloc(3 * strlen(text) + 1, 1)), *to = escaped;
+    struct buf escaped = {0};
 
-    for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
-        if (*p >= ' ' && *p != 0x7F && *p != '%') {
-            *to++ = (char)*p;
-            continue;
-        }
-        *to++ = '%';
-        *to++ = digits[*p >> 4];
-        *to++ = digits[*p & 15];
-    }
-    return escaped;
+    if (text_escape(&escaped, text, strlen(text), TEXT_LINE, "%") || buf_append(&escaped, "", 1))
+        buf_fini(&escaped);
+    return client_keep(c, escaped.data);
 }
 
 static char *unescape(char *text)

@@ -15,10 +15,10 @@
 #include "fs/cmd/client/side.h"
 #include "fs/common/settings/value.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 #define DIGITS "0123456789"
 
-static const int64_t SECOND_NS = 1000000000;
 static const int64_t DAY_S = 86400;
 
 static bool is_number(const char *text)
@@ -41,7 +41,7 @@ static bool parse_span(const char *text, int64_t *ns)
         const size_t len = strlen(units[i].word);
 
         if (!strncasecmp(unit, units[i].word, len) && (!unit[len] || !strcmp(unit + len, "s"))) {
-            *ns = strtoll(text, NULL, 10) * units[i].seconds * SECOND_NS;
+            *ns = strtoll(text, NULL, 10) * units[i].seconds * SECOND;
             return true;
         }
     }
@@ -54,7 +54,7 @@ static const char *take_fraction(const char *p, int64_t *ns)
     if ((*p != '.' && *p != ',') || !isdigit((unsigned char)p[1]))
         return p;
     p++;
-    for (int64_t unit = SECOND_NS / 10; isdigit((unsigned char)*p); p++, unit /= 10)
+    for (int64_t unit = SECOND / 10; isdigit((unsigned char)*p); p++, unit /= 10)
         *ns += (*p - '0') * unit;
     return p;
 }
@@ -77,18 +77,18 @@ static bool parse_date(const char *text, int64_t *ns)
         return false;
     tm.tm_isdst = -1;
     if (!*p) {
-        *ns += mktime(&tm) * SECOND_NS;
+        *ns += mktime(&tm) * SECOND;
         return true;
     }
     end = strcmp(p, " UTC") ? strptime(p, " %z", &zone) : "";
-    *ns += (timegm(&tm) - zone.tm_gmtoff) * SECOND_NS;
+    *ns += (timegm(&tm) - zone.tm_gmtoff) * SECOND;
     return end && !*end;
 }
 
 static bool parse_time(struct client *c, const char *text, int64_t *ns)
 {
     const size_t len = strlen(text);
-    int64_t span = DAY_S * SECOND_NS;
+    int64_t span = DAY_S * SECOND;
 
     if (len > 4 && !strcmp(text + len - 4, " ago")) {
         if (!parse_span(client_format(c, "%.*s", (int)(len - 4), text), &span))
@@ -102,12 +102,12 @@ static bool parse_time(struct client *c, const char *text, int64_t *ns)
 
 static const char *name_of_time(struct client *c, int64_t ns)
 {
-    const time_t seconds = ns < 0 ? 0 : (time_t)(ns / SECOND_NS);
+    const time_t seconds = ns < 0 ? 0 : (time_t)(ns / SECOND);
     char utc[32];
     struct tm tm;
 
     strftime(utc, sizeof utc, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
-    return client_format(c, "%s.%09" PRId64 "Z", utc, ns < 0 ? 0 : ns % SECOND_NS);
+    return client_format(c, "%s.%09" PRId64 "Z", utc, ns < 0 ? 0 : ns % SECOND);
 }
 
 /* NULL: the text is not understood. */
@@ -185,8 +185,8 @@ static int search_log(struct client *c, int64_t ns, int64_t *out)
         int64_t after = oldest, last = head;
         int error;
 
-        (void)read_link(c, name_of_time(c, ns - windows_ms[i] * 1000000), &after);
-        error = read_link(c, name_of_time(c, ns + windows_ms[i] * 1000000), &last);
+        (void)read_link(c, name_of_time(c, ns - windows_ms[i] * MS), &after);
+        error = read_link(c, name_of_time(c, ns + windows_ms[i] * MS), &last);
         if (!error || error == ERANGE) /* ERANGE: the window ends in the future */
             status = search_between(c, ns, after, last, out);
     }

@@ -7,6 +7,7 @@
 
 #include "fs/cmd/client/client.h"
 #include "store/base/hex.h"
+#include "store/base/units.h"
 #include "store/base/utf8.h"
 
 /* The length of the character at `text`, if a terminal just shows it; else 0. The ranges are
@@ -95,14 +96,14 @@ void show_error(const char *sentence)
 
 static const char *write_time(int64_t ns, bool exact, char out[SHOW_TIME_SIZE])
 {
-    const time_t seconds = (time_t)(ns / 1000000000);
+    const time_t seconds = (time_t)(ns / SECOND);
     struct tm tm = {0};
     size_t len;
 
     localtime_r(&seconds, &tm);
     len = strftime(out, SHOW_TIME_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
     if (exact)
-        len += (size_t)snprintf(out + len, SHOW_TIME_SIZE - len, ".%09d", (int)(ns % 1000000000));
+        len += (size_t)snprintf(out + len, SHOW_TIME_SIZE - len, ".%09d", (int)(ns % SECOND));
     snprintf(out + len, SHOW_TIME_SIZE - len, "%c%02d:%02d", tm.tm_gmtoff < 0 ? '-' : '+',
              (int)(labs(tm.tm_gmtoff) / 3600 % 100), (int)(labs(tm.tm_gmtoff) / 60 % 60));
     return out;

@@ -21,10 +21,9 @@
 #include "fs/common/mounts.h"
 #include "fs/common/report/majority.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { ANSWER_WAIT_MS = 5000, LOOK_AGAIN_MS = 200, MOUNTS_MAX = 256 };
-
-static const int64_t MS = 1000000;
 
 /* ---- In the child: the report ---- */
 

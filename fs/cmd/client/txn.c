@@ -17,6 +17,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/common/settings/value.h"
+#include "store/base/units.h"
 
 enum { BLOCK_BYTES = 128 << 10 };
 
@@ -183,7 +184,7 @@ static void describe(struct packing *p, const char *path, const struct stat *st)
     archive_entry_set_gid(p->entry, st->st_gid);
     archive_entry_set_mtime(p->entry, st->st_mtim.tv_sec, st->st_mtim.tv_nsec);
     if (p->t->time_ns)
-        archive_entry_set_mtime(p->entry, p->t->time_ns / 1000000000, p->t->time_ns % 1000000000);
+        archive_entry_set_mtime(p->entry, p->t->time_ns / SECOND, p->t->time_ns % SECOND);
     archive_entry_set_size(p->entry, S_ISREG(st->st_mode) ? (la_int64_t)p->content.len : 0);
     if (S_ISLNK(st->st_mode))
         archive_entry_copy_symlink(p->entry, buf_cstr(&p->content));

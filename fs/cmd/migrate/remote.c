@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { ANSWER_MS = 60000, RETRY_FOR_MS = 60000, PAUSE_MS = 200, LOGINS_OF_A_CALL = 3 };
 
 static int64_t now_ms(void)
 {
-    return clock_boottime_ns() / 1000000;
+    return clock_boottime_ns() / MS;
 }
 
 /* ---- Life ---- */

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "store/base/err.h"
+#include "store/base/units.h"
 #include "store/store.h"
 
 static const char BLANKS[] = " \t\r\n";
@@ -36,14 +37,12 @@ struct unit {
     int64_t scale;
 };
 #define KIB INT64_C(1024)
-#define MS INT64_C(1000000)
-#define SEC (1000 * MS)
 
 static const struct unit sizes[] = {
     {{"", "b"}, 1}, {{"k", "kb", "kib"}, KIB}, {{"m", "mb", "mib"}, KIB * KIB}, {{"g", "gb", "gib"}, KIB * KIB * KIB},
     {{"t", "tb", "tib"}, KIB * KIB * KIB * KIB}, {{0}, 0}};
 static const struct unit times[] = {
-    {{"ms"}, MS}, {{"", "s", "sec"}, SEC}, {{"m", "min"}, 60 * SEC}, {{"h"}, 3600 * SEC}, {{"d"}, 24 * 3600 * SEC}, {{0}, 0}};
+    {{"ms"}, MS}, {{"", "s", "sec"}, SECOND}, {{"m", "min"}, 60 * SECOND}, {{"h"}, 3600 * SECOND}, {{"d"}, 24 * 3600 * SECOND}, {{0}, 0}};
 
 /* 0: there is no such unit. */
 static int64_t scale_of(const char *name, const struct unit *units)

@@ -6,6 +6,7 @@
 #include "fs/etcd/admin/admin.h"
 #include "fs/etcd/wire/wire.h"
 #include "fs/common/report/series.h"
+#include "store/base/units.h"
 
 void door_series(struct door *door, struct buf *out)
 {
@@ -87,7 +88,7 @@ static void add_process(struct buf *out)
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
     series_head(out, "process_cpu_seconds_total", "counter", "Processor time that was used.");
     buf_printf(out, "process_cpu_seconds_total %jd.%03ld\n", (intmax_t)used.tv_sec,
-               used.tv_nsec / 1000000);
+               used.tv_nsec / MS);
     /* `etcdctl check datascale` reads this one, and takes no label. */
     series_gauge(out, "process_resident_memory_bytes", "Resident memory size in bytes.",
                  series_resident_bytes());

@@ -5,8 +5,8 @@
 
 #include "fs/etcd/base/errors.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
-#define SECOND INT64_C(1000000000)
 enum { COMPLAINTS_BURST = 20, NO_SPACE_ALARM_S = 60 };
 
 void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHeader *out)

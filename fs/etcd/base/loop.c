@@ -10,8 +10,8 @@
 
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 enum { EVENTS_MAX = 128, PATIENCE_MS = 1 };
 
 struct door_loop {

@@ -74,17 +74,10 @@ static int take_event(void *data, const struct store_kv_event *e)
 /* The index of the first run that does not end before the position. */
 static size_t find_run(const struct interest *interest, int64_t position)
 {
-    size_t low = 0, high = interest->n_runs;
+    size_t at;
 
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (interest->runs[middle].last < position)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    ARRAY_SEARCH(at, interest->n_runs, interest->runs[at].last < position);
+    return at;
 }
 
 /* QE_PERM: the watcher has to list anew, as of reading.last_rev. Its events before that are of no

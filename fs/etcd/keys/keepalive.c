@@ -3,6 +3,7 @@
 
 #include "fs/etcd/keys/encode.h"
 #include "fs/etcd/keys/keys_parts.h"
+#include "store/base/units.h"
 
 enum { RENEWALS_MAX = 1024 }; /* of a stream at once; further requests wait in its socket */
 
@@ -85,7 +86,7 @@ static int renew(struct renewal *r)
         return err;
     if (!lease_is_of(&lease, door_client(r->stream->call)))
         return QE_ACCES;
-    r->ttl_s = lease.ttl_ns / SECOND_NS;
+    r->ttl_s = lease.ttl_ns / SECOND;
     replica_lease_renew(task->door->replica, task_quick_request(task, renewed), lease.id);
     return 0;
 }

@@ -8,12 +8,12 @@
 #include "fs/etcd/base/door_parts.h"
 #include "fs/etcd/base/errors.h"
 #include "fs/etcd/task.h"
+#include "store/base/units.h"
 #include "store/keys.h"
 
 /* The request and the response of a method. */
 #define MESSAGES(name) \
     &etcdserverpb__##name##_request__descriptor, &etcdserverpb__##name##_response__descriptor
-#define SECOND_NS INT64_C(1000000000)
 
 enum {
     LOOP_ROWS = 1000,       /* a read of more rows would hold up the loop */

@@ -6,6 +6,7 @@
 
 #include "fs/etcd/keys/encode.h"
 #include "fs/etcd/keys/keys_parts.h"
+#include "store/base/units.h"
 
 #define TTL_REFUSED_S \
     INT64_C(9000000000) /* as in etcd; up to there it is cut to the store's limit */
@@ -71,7 +72,7 @@ void lease_grant(struct task *task, int64_t number, int64_t ttl_s, task_cb then)
     const struct store_op op = {.kind = STORE_OP_LEASE,
                                 .flags = STORE_LEASE_GRANT_NUMBERED,
                                 .name = {name, strlen(name)},
-                                .rev = ttl_s * SECOND_NS};
+                                .rev = ttl_s * SECOND};
 
     if (!is_free)
         task_resume(task, QE_EXIST, then);
@@ -92,7 +93,7 @@ static void granted(struct task *task)
 
 static int64_t within_limits(int64_t ttl_s)
 {
-    const int64_t most = STORE_LEASE_TTL_MAX / SECOND_NS;
+    const int64_t most = STORE_LEASE_TTL_MAX / SECOND;
 
     return ttl_s < TTL_MIN_S ? TTL_MIN_S : ttl_s > most ? most : ttl_s;
 }
@@ -133,8 +134,8 @@ static void set_newest(struct task *task)
     const struct store_op op = {.kind = STORE_OP_LEASE,
                                 .flags = STORE_LEASE_TTL,
                                 .ino = c->lease.id,
-                                .rev = c->ttl_s * SECOND_NS,
-                                .last = c->left_s * SECOND_NS};
+                                .rev = c->ttl_s * SECOND,
+                                .last = c->left_s * SECOND};
 
     if (err)
         task_fail(task, err);
@@ -345,8 +346,8 @@ static void counted(struct task *task)
     const bool gone = task->err == QE_NOENT || task->err == QE_NODATA;
 
     encode_number(&c->out, 2, c->number);
-    encode_number(&c->out, 3, gone ? -1 : task->rev / SECOND_NS);
-    encode_number(&c->out, 4, gone ? 0 : c->lease.ttl_ns / SECOND_NS);
+    encode_number(&c->out, 3, gone ? -1 : task->rev / SECOND);
+    encode_number(&c->out, 4, gone ? 0 : c->lease.ttl_ns / SECOND);
     task->rev = keys_revision(task->door);
     if (gone)
         task->err = 0;

@@ -252,17 +252,10 @@ static int look_up(struct roster *roster, struct store_kv_view *view, size_t i,
 
 static size_t count_before(const struct roster_listing *l, int64_t create_rev)
 {
-    size_t low = 0, high = l->n;
+    size_t at;
 
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (l->places[middle].create_rev < create_rev)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    ARRAY_SEARCH(at, l->n, l->places[at].create_rev < create_rev);
+    return at;
 }
 
 /* Takes the places that have left off the end of the first `n`. Returns how many remain. */

@@ -13,6 +13,7 @@
 #include "fs/etcd/keys/keys_parts.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 enum {
     PERIOD_MS = 10 * 60 * 1000,
@@ -192,7 +193,7 @@ static bool is_due(struct dir_sweep *s)
     replica_glance(s->task.door->replica, &glance);
     surplus = glance.n_dirs - glance.n_files;
     due =
-        hurried() || s->goes_on || now_ns - s->swept_ns >= PERIOD_MS / 1000 * SECOND_NS ||
+        hurried() || s->goes_on || now_ns - s->swept_ns >= PERIOD_MS / 1000 * SECOND ||
         surplus - s->lowest_surplus > bytes_allowed(&glance) / (STORE_ENTRY_COST + STORE_NAME_MAX);
     if (due || surplus < s->lowest_surplus)
         s->lowest_surplus = surplus;
@@ -211,7 +212,7 @@ static void begin(struct door_timer *timer)
         rest(s);
         return;
     }
-    s->empty_before_ns = clock_realtime_ns() - (hurried() ? 0 : EMPTY_FOR_S * SECOND_NS);
+    s->empty_before_ns = clock_realtime_ns() - (hurried() ? 0 : EMPTY_FOR_S * SECOND);
     s->job = (struct door_job){.run = look, .done = looked};
     door_work(s->task.door, &s->job);
 }

@@ -72,18 +72,12 @@ static int by_key(const void *a, const void *b, void *data)
 /* How many puts have a key below `key`, or with `or_equal` up to it. */
 static size_t count_below(const struct puts *puts, struct store_bytes key, bool or_equal)
 {
-    size_t low = 0, high = puts->n;
+    size_t at;
 
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const int order = store_bytes_compare(puts->list[puts->sorted[middle]].range.key, key);
-
-        if (order < 0 || (order == 0 && or_equal))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    ARRAY_SEARCH(at, puts->n,
+                 store_bytes_compare(puts->list[puts->sorted[at]].range.key, key) <
+                     (or_equal ? 1 : 0));
+    return at;
 }
 
 /* Marks the writes that never run together with those of the branch. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "store/base/hex.h"
+#include "store/base/text.h"
 
 int lines_open(struct lines *lines, const uint8_t *text, size_t len, struct buf *faults)
 {
@@ -54,15 +55,7 @@ void lines_refuse(const struct lines *lines, const char *fault, struct buf *faul
 
 int lines_escape(struct store_bytes word, struct buf *out)
 {
-    const uint8_t *bytes = word.data;
-    int err = 0;
-
-    for (size_t i = 0; !err && i < word.len; i++)
-        if (bytes[i] <= ' ' || bytes[i] > '~' || strchr("%#:,", bytes[i]))
-            err = buf_printf(out, "%%%02X", bytes[i]);
-        else
-            err = buf_append(out, &bytes[i], 1);
-    return err;
+    return text_escape(out, word.data, word.len, TEXT_WORD, "%#:,");
 }
 
 int lines_escape_name(const char *name, struct buf *out)

@@ -21,6 +21,7 @@
 #include "fs/common/hash.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
+#include "store/base/units.h"
 
 enum { TOKEN_LASTS_S = 3600, USED_TOKENS_MAX = 100000, SWITCH_COUNTS_LEVEL = 7 };
 
@@ -32,7 +33,7 @@ struct used_token {
 
 static int64_t now_s(void)
 {
-    return clock_realtime_ns() / 1000000000;
+    return clock_realtime_ns() / SECOND;
 }
 
 /* The token up to its signature, with the last dot. */

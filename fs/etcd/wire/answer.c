@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fs/etcd/wire/wire_parts.h"
+#include "store/base/text.h"
 
 enum {
     GRPC_PREFIX = 5,
@@ -332,18 +333,11 @@ static void append_json_error(struct rpc_call *call, const char *text)
 /* gRPC's trailer has all but printable ASCII as %XX. */
 static char *percent_encoded(const char *text)
 {
-    char *encoded = malloc(3 * strlen(text) + 1), *to = encoded;
+    struct buf encoded = {0};
 
-    if (!encoded)
-        return NULL;
-    for (const unsigned char *c = (const unsigned char *)text; *c; c++) {
-        if (*c < ' ' || *c > '~' || *c == '%')
-            to += sprintf(to, "%%%02X", *c);
-        else
-            *to++ = (char)*c;
-    }
-    *to = 0;
-    return encoded;
+    if (text_escape(&encoded, text, strlen(text), TEXT_ASCII, "%") || buf_append(&encoded, "", 1))
+        buf_fini(&encoded);
+    return (char *)encoded.data;
 }
 
 void call_end(struct rpc_call *call, enum rpc_code code, const char *text)

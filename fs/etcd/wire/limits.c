@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "fs/etcd/wire/wire_parts.h"
+#include "store/base/units.h"
 
 enum {
     CONNECTIONS_MAX = 10000,
@@ -173,7 +174,7 @@ static void sweep(struct door_wire *wire, int64_t now_ns)
     for (size_t i = 0; i < 2; i++)
         DL_FOREACH(lists[i], conn) {
             DL_FOREACH(conn->calls, call)
-                sweep_call(call, now_ns - stall_ms * WIRE_MS, leaderless);
+                sweep_call(call, now_ns - stall_ms * MS, leaderless);
             if (conn->holds_calls)
                 wake_held(conn);
         }
@@ -184,7 +185,7 @@ static void tick(struct door_timer *timer)
     struct door_wire *wire = DOOR_OWNER(timer, struct door_wire, tick);
     const int64_t now = door_loop_now(wire->door->loop);
 
-    if (now - wire->swept_ns >= SWEEP_MS * WIRE_MS) {
+    if (now - wire->swept_ns >= SWEEP_MS * MS) {
         wire->swept_ns = now;
         sweep(wire, now);
     }

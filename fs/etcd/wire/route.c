@@ -10,6 +10,7 @@
 
 #include "fs/etcd/wire/wire_parts.h"
 #include "fs/common/report/series.h"
+#include "store/base/text.h"
 
 struct route {
     const char *path; /* that of gRPC or a page begins with a slash; that of JSON does not */
@@ -35,8 +36,8 @@ static bool begins(const char *text, size_t len, const char *word)
 static void copy_printable(char *to, size_t max, const char *text, size_t len)
 {
     len = len < max ? len : max;
-    for (size_t i = 0; i < len; i++)
-        to[i] = (char)(text[i] < ' ' || text[i] > '~' ? '?' : text[i]);
+    memcpy(to, text, len);
+    text_mask(to, len, TEXT_ASCII);
     to[len] = 0;
 }
 

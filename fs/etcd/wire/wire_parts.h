@@ -12,8 +12,8 @@
 #include "fs/etcd/wire/byte_queue.h"
 #include "fs/etcd/wire/unpack.h"
 #include "fs/etcd/wire/wire.h"
+#include "store/base/units.h"
 
-#define WIRE_MS INT64_C(1000000)
 enum {
     WIRE_READ_SIZE = 128 << 10,  /* of one socket in one turn */
     WIRE_WRITE_SIZE = 256 << 10, /* likewise */

@@ -26,6 +26,7 @@
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "store/base/units.h"
 
 /* ---- The end of a request ---- */
 
@@ -382,8 +383,8 @@ void flock__ask(fuse_req_t req, struct file_lock *l, bool wait)
  * only given up when it is being killed. */
 static bool signal_counts(const struct file_lock *l, int64_t now)
 {
-    if (l->wait && ((l->lock && locks_is_queued(l->lock)) ||
-                    now - l->signal_ns >= FLOCK_SIGNAL_MS * INT64_C(1000000)))
+    if (l->wait &&
+        ((l->lock && locks_is_queued(l->lock)) || now - l->signal_ns >= FLOCK_SIGNAL_MS * MS))
         return true;
     return proc_is_dying(fuse_req_ctx(l->req)->pid);
 }

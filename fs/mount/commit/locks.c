@@ -40,8 +40,7 @@
 #include "fs/mount/wait/pending.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
-
-#define MS INT64_C(1000000)
+#include "store/base/units.h"
 
 static int64_t deadline_of(const struct fs *fs)
 {

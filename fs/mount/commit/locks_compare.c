@@ -15,8 +15,8 @@
 
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 enum { PAGE = 128, STEP_MS = 5, REST_MS = 5000 };
 
 /* ---- The rows of one request ---- */

@@ -9,9 +9,9 @@
 #include "fs/mount/control/tree.h"
 #include "fs/mount/stream/feed.h"
 #include "fs/mount/wait/work.h"
+#include "store/base/units.h"
 
 enum { PAGE = 256 };
-#define NS_PER_S INT64_C(1000000000)
 #define LAST_SECOND (INT64_C(1) << 33)
 
 struct second { /* the revisions of one second of the store's time: after < rev <= last */
@@ -52,7 +52,7 @@ static int find_path(struct holders *h, const struct store_lock *l, const char *
 /* The newest revision at the end of a second; 0: history does not reach back so far. */
 static int revision_at(struct holders *h, int64_t second, int64_t *rev)
 {
-    const int err = store_rev_at(h->reader, (second + 1) * NS_PER_S - 1, rev);
+    const int err = store_rev_at(h->reader, (second + 1) * SECOND - 1, rev);
 
     if (err == QE_STALE || err == QE_NOENT)
         *rev = 0;

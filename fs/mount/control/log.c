@@ -17,12 +17,12 @@
 #include "fs/mount/control/tree.h"
 #include "fs/mount/stream/feed.h"
 #include "fs/mount/wait/work.h"
+#include "store/base/units.h"
 
 enum {
     EVENTS_MAX = 4096,   /* that one open looks at, and then the rest of the block */
     BYTES_MAX = 1 << 20, /* likewise, of lines */
     REV_DIGITS_MAX = 18,
-    NS_PER_S = 1000000000,
 };
 
 struct log_job {
@@ -109,8 +109,7 @@ static int append_line(struct log_job *job, const struct feed_block *b, size_t i
     if (!err)
         err = buf_printf(out, "%" PRId64 "\t", e->rev);
     if (!err && r->time_ns > 0)
-        err =
-            buf_printf(out, "%" PRId64 ".%09" PRId64, r->time_ns / NS_PER_S, r->time_ns % NS_PER_S);
+        err = buf_printf(out, "%" PRId64 ".%09" PRId64, r->time_ns / SECOND, r->time_ns % SECOND);
     if (!err)
         err = buf_printf(out, "\t%s", feed_word(b, i, seen));
     if (!err)

@@ -10,6 +10,7 @@
 #include "fs/mount/control/tree.h"
 #include "fs/common/settings/kind.h"
 #include "fs/mount/wait/pending.h"
+#include "store/base/text.h"
 
 int control__members_only(struct fs *fs, struct buf *why)
 {
@@ -34,10 +35,7 @@ struct call {
 /* Another machine has chosen the text, and it has to stay one field of the line. */
 static const char *as_field(char *text)
 {
-    for (char *p = text; *p; p++)
-        if (*p <= ' ' || *p > '~')
-            *p = '?';
-    return *text ? text : "-";
+    return *text ? text_mask_string(text, TEXT_WORD) : "-";
 }
 
 static int append_reader(struct buf *out, struct replica_presence *p)

@@ -8,6 +8,7 @@
 #include "fs/mount/file/pages.h"
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { CHOICE_MS = 100 }; /* cursor_end_choice */
 
@@ -339,7 +340,7 @@ void cursor_end_choice(struct handle *h, size_t size)
         replica_is_reader(h->fs->replica) && behind_ms < CHOICE_MS ? behind_ms : CHOICE_MS;
 
     if (h->cursor.chosen_ns && h->cursor.was_read && (int64_t)size != h->size &&
-        clock_boottime_ns() - h->cursor.chosen_ns >= moment_ms * 1000000)
+        clock_boottime_ns() - h->cursor.chosen_ns >= moment_ms * MS)
         h->cursor.began = true;
     h->cursor.chosen_ns = 0;
 }

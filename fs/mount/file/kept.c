@@ -9,9 +9,10 @@
 #include "fs/mount/host/kernel.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 #define TICKS_NS INT64_C(20000000)   /* the kernel rounds a timeout up, by two ticks at most */
-#define BUSY_NS INT64_C(1000000000)  /* a name that has changed is not granted for so long */
+#define BUSY_NS SECOND               /* a name that has changed is not granted for so long */
 #define QUIET_NS INT64_C(5000000000) /* after this time, nobody reads or writes any more */
 enum {
     SLOT_BITS = 12,

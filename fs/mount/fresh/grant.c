@@ -10,6 +10,7 @@
 #include "fs/mount/inotify/replay.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 #define SPARE_NS INT64_C(50000000) /* a grant ends so long before the read lease */
 enum { TICK_MS = 20 };
@@ -115,7 +116,7 @@ double grant_attributes(struct fs *fs, fuse_ino_t node)
 int grant_tick(struct fs *fs)
 {
     const int64_t now = fs->expire_ns ? clock_boottime_ns() : -1;
-    const int64_t next = now + TICK_MS * INT64_C(1000000);
+    const int64_t next = now + TICK_MS * MS;
 
     if (now >= fs->expire_ns)
         fs->expire_ns = kept_expire(fs, left_ns(fs) < SPARE_NS) ? next : 0;

@@ -13,6 +13,7 @@
 #include "fs/common/mounts.h"
 #include "fs/mount/host/proc_kept.h"
 #include "fs/mount/host/proc_text.h"
+#include "store/base/text.h"
 
 pid_t proc_session(pid_t tid)
 {
@@ -104,9 +105,7 @@ void proc_comm(pid_t pid, char out[16])
     if (n > 0 && text[n - 1] == '\n')
         text[n - 1] = 0;
     snprintf(out, 16, "%.15s", n > 0 ? text : "?");
-    for (char *p = out; *p; p++) /* a name may have any bytes, and is shown in lines */
-        if ((unsigned char)*p < ' ' || *p == 0x7f)
-            *p = '?';
+    text_mask_string(out, TEXT_LINE);
 }
 
 bool proc_login(pid_t pid, uid_t *out)

@@ -292,19 +292,12 @@ struct reread {
  * lock. */
 static enum replay_mail_state own_state(const struct replay *r, int64_t rev)
 {
-    size_t low = 0, high = r->n_own;
+    size_t at;
 
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-
-        if (r->own[mid].rev < rev)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    if (low == r->n_own || r->own[low].rev != rev)
+    ARRAY_SEARCH(at, r->n_own, r->own[at].rev < rev);
+    if (at == r->n_own || r->own[at].rev != rev)
         return MAIL_REMOTE;
-    return r->own[low].state == MAIL_OPEN ? MAIL_ORPHAN : r->own[low].state;
+    return r->own[at].state == MAIL_OPEN ? MAIL_ORPHAN : r->own[at].state;
 }
 
 static bool reread_event(void *data, const struct store_event *e)

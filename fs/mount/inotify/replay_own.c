@@ -9,6 +9,7 @@
 #include "fs/mount/file/inode.h"
 #include "fs/mount/inotify/replay_parts.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { SILENT_AT_ONCE = 8 };            /* files that are told in one round */
 #define SILENT_PACE_NS INT64_C(5000000) /* between two rounds: writers must not suffer */
@@ -161,7 +162,7 @@ int replay__own_wait_ms(const struct replay *r)
 {
     if (!r->silent && !r->closing)
         return -1;
-    return (int)((r->silent ? SILENT_PACE_NS : RELEASE_NS) / 1000000);
+    return (int)((r->silent ? SILENT_PACE_NS : RELEASE_NS) / MS);
 }
 
 void replay__own_fini(struct replay *r)

@@ -11,6 +11,7 @@
 #include "fs/common/hash.h"
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum {
     BYTES_MAX = 64 << 20,
@@ -124,7 +125,7 @@ bool backlog_send(const struct backlog *b, int sock)
  * times before that. The connection ends by itself with its last caller, unless files are open. */
 void backlog_redirect(int device, const struct buf *sent)
 {
-    const int64_t end_ms = clock_boottime_ns() / 1000000 + REDIRECT_MS;
+    const int64_t end_ms = clock_boottime_ns() / MS + REDIRECT_MS;
     struct pollfd more = {.fd = device, .events = POLLIN};
     struct fuse_in_header *room = malloc(raw_request_size());
     int64_t left_ms;
@@ -135,7 +136,7 @@ void backlog_redirect(int device, const struct buf *sent)
         raw_fail(device, h->unique, ESTALE);
         at += HANDOVER_PADDED(h->len);
     }
-    while (room && (left_ms = end_ms - clock_boottime_ns() / 1000000) > 0 &&
+    while (room && (left_ms = end_ms - clock_boottime_ns() / MS) > 0 &&
            poll(&more, 1, (int)left_ms) > 0 && !(more.revents & POLLERR))
         if (read(device, room, raw_request_size()) > 0)
             raw_fail(device, room->unique, ESTALE);

@@ -14,8 +14,8 @@
 #include "fs/mount/host/helper.h"
 #include "fs/mount/linger/backlog.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 enum {
     TICK_MS = 25,
     GRANTS_MS = 75,    /* by then the kernel keeps nothing that the last daemon has granted */

@@ -26,8 +26,8 @@
 #include "fs/mount/wait/look.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
-#define MS INT64_C(1000000)
 #define UNKNOWN_UNIQUE (UINT64_C(1) << 62) /* no request has this number */
 enum {
     WRITERS_MS = 1000, /* a daemon that leaves waits so long for writers to close */

@@ -13,6 +13,7 @@
 #include "fs/mount/linger/raw.h"
 #include "fs/mount/tree/tree.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { OPCODE_STATX = 52 /* newer than the headers that we build with */, LOOK_MS = 1000 };
 
@@ -259,7 +260,7 @@ static void server_end(struct server *s)
 static void *serve(void *data)
 {
     struct server *s = data;
-    const int64_t end_ms = clock_boottime_ns() / 1000000 + (int64_t)s->book->remains.ms;
+    const int64_t end_ms = clock_boottime_ns() / MS + (int64_t)s->book->remains.ms;
     struct pollfd more = {.fd = s->old.device, .events = POLLIN};
     int64_t left_ms;
 
@@ -269,7 +270,7 @@ static void *serve(void *data)
         answer(s, h);
         at += HANDOVER_PADDED(h->len);
     }
-    while (!(more.revents & POLLERR) && (left_ms = end_ms - clock_boottime_ns() / 1000000) > 0)
+    while (!(more.revents & POLLERR) && (left_ms = end_ms - clock_boottime_ns() / MS) > 0)
         if (poll(&more, 1, (int)MIN(left_ms, LOOK_MS)) > 0 &&
             read(more.fd, s->room, raw_request_size()) > 0)
             answer(s, s->room);

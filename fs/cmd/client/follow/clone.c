@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/follow/walk.h"
+#include "store/base/fds.h"
 
 enum {
     OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
@@ -120,18 +121,6 @@ int clone_link(int from, const char *from_name, int to, const char *to_name)
 
 /* ---- Changes ---- */
 
-static int write_all(int fd, const struct buf *content)
-{
-    for (size_t at = 0; at < content->len;) {
-        const ssize_t n = write(fd, content->data + at, content->len - at);
-
-        if (n < 0)
-            return errno;
-        at += (size_t)n;
-    }
-    return 0;
-}
-
 /* A file is never written in place, because the copy before shares it. */
 static int put(const struct side_entry *e, const struct stat *st, struct buf *content)
 {
@@ -154,7 +143,7 @@ static int put(const struct side_entry *e, const struct stat *st, struct buf *co
                 0600);
     if (fd < 0)
         return errno;
-    error = is_dir ? 0 : write_all(fd, content);
+    error = is_dir ? 0 : fds_write_all(fd, content->data, content->len);
     if (!error)
         error = set_owner_and_mode(fd, st);
     return close(fd) && !error ? errno : error;

@@ -19,8 +19,8 @@
 #include "fs/cmd/client/follow/survey.h"
 #include "fs/cmd/client/follow/unit_file.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
-static const int64_t MS = 1000000;
 static const int64_t QUIET_NS = 100 * MS;    /* without a change end a burst */
 static const int64_t REMOVAL_NS = 1000 * MS; /* the same after a removal: it may be `rm -r` */
 static const int64_t BURST_NS = 1000 * MS;   /* the longest that other changes put a switch off */

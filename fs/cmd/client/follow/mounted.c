@@ -13,10 +13,9 @@
 #include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/revision.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { LINKS_MAX = 40 }; /* as the kernel has it */
-
-static const int64_t MS = 1000000;
 
 struct mounted {
     struct source source;

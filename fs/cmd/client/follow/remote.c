@@ -13,10 +13,9 @@
 #include "fs/cmd/client/line.h"
 #include "fs/cmd/client/place.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 enum { WAIT_MS = 3000 };
-
-static const int64_t MS = 1000000;
 
 struct remote {
     struct source source;

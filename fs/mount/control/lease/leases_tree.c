@@ -148,18 +148,11 @@ static int collect(struct fs *fs, struct store_reader *reader, struct collect *c
 /* The index of the first path that does not sort before `key`. */
 static size_t first_from(const struct lease_tree *t, const char *key)
 {
-    size_t low = 0, high;
-    const struct tree_path *p = paths_of(t, &high);
+    size_t at, n;
+    const struct tree_path *p = paths_of(t, &n);
 
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-
-        if (strcmp(path_at(t, p + mid), key) < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
+    ARRAY_SEARCH(at, n, strcmp(path_at(t, p + at), key) < 0);
+    return at;
 }
 
 /* The node of a subdirectory; 1: it was removed just now. */

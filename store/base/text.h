@@ -1,0 +1,25 @@
+/* Makes text that a user or another machine has chosen safe for a line, a column or a terminal. */
+#ifndef QFS_BASE_TEXT_H
+#define QFS_BASE_TEXT_H
+
+#include <stddef.h>
+
+#include "store/base/buf.h"
+
+/* Which bytes may stay. */
+enum text_kind {
+    TEXT_LINE,  /* all but control characters */
+    TEXT_ASCII, /* printable ASCII */
+    TEXT_WORD,  /* printable ASCII without the blank */
+};
+
+/* Replaces each other byte by a question mark. text_mask_string returns `text`. */
+void text_mask(char *text, size_t len, enum text_kind kind);
+char *text_mask_string(char *text, enum text_kind kind);
+
+/* Appends the bytes to `out`. It writes each other byte as %HH, and also each that is in `also`.
+ * 0 or the error of the buffer. */
+int text_escape(struct buf *out, const void *bytes, size_t len, enum text_kind kind,
+                const char *also);
+
+#endif
