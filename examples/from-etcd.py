@@ -4,7 +4,8 @@
     etcdctl get --prefix "" --write-out json | examples/from-etcd.py /mnt/q
 
 A key that is also the directory of others, as /a where there is /a/b, becomes a/.value. A second
-call brings what has changed. Files whose key was deleted stay, unless --delete is given.
+call brings what has changed. Files whose key was deleted stay, unless --delete PREFIX is given.
+In a tree with etcd's keys on, that removes only keys.
 
 If DIRECTORY is the root of a tree with etcd's keys on, each key gets the file in which etcd's
 clients find it: foo becomes @/foo, and /a/.env becomes a/%%.env (etcd_names.py, beside this file).
