@@ -254,16 +254,16 @@ void replay_queue_hold(struct replay_queue *q, uint64_t node)
     struct replay_key *k = key_get(q, node);
 
     if (k)
-        k->held++;
+        k->held = true;
 }
 
 void replay_queue_let_go(struct replay_queue *q, uint64_t node)
 {
     struct replay_key *k = key_find(q, node);
 
-    if (!k || k->held == 0) /* there was no memory to hold it */
+    if (!k || !k->held) /* another one has let go, or there was no memory to hold it */
         return;
-    k->held--;
+    k->held = false;
     look_key(q, k);
     key_unused(q, k);
 }

@@ -6,7 +6,8 @@
  *
  * A local operation that waits for its command has a directory or file locked in the kernel. A
  * worker of the replayer would wait for that lock. So the operation holds the node, and no item of
- * the node runs meanwhile. FUSE loop only. */
+ * the node runs meanwhile. Operations that overlap, as closes do, have no such lock. So the end of
+ * any one ends the hold, and a stream of them cannot keep an item back. FUSE loop only. */
 #ifndef QFS_FS_REPLAY_QUEUE_H
 #define QFS_FS_REPLAY_QUEUE_H
 
@@ -73,7 +74,7 @@ struct replay_key {
     uint64_t node; /* key */
     struct replay_link *line;
     struct replay_link *ends; /* those of the line with `ends`: few, while a line may be long */
-    size_t held;              /* local operations that hold the node */
+    bool held;                /* by a local operation */
     UT_hash_handle hh;
 };
 

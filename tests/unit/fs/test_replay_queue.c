@@ -111,10 +111,9 @@ static void what_a_local_operation_holds_stands_back(void **state)
     replay_queue_hold(q, 10);
     assert_ptr_equal(replay_queue_take(q), b);
     assert_null(replay_queue_take(q));
-    replay_queue_let_go(q, 10);
-    assert_null(replay_queue_take(q));
-    replay_queue_let_go(q, 10);
+    replay_queue_let_go(q, 10); /* closes that always overlap must not keep it back */
     assert_ptr_equal(replay_queue_take(q), a);
+    replay_queue_let_go(q, 10);
 }
 
 static void a_node_may_be_held_before_anything_waits_for_it(void **state)
