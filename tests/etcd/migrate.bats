@@ -216,6 +216,15 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same users "$(old user list)" ''
 }
 
+@test "a name with a NUL is refused, since its beginning could be another name" {
+    old_start http
+    old user add eve:pw
+    has "$(ETCD=$OLD post auth/role/add '{"name":"root\u0000x"}')" header
+    has "$(ETCD=$OLD post auth/user/grant '{"user":"eve","role":"root\u0000x"}')" header
+    fails_with 'user or role "root%00x"' migrate "$OLD" "$NEW" --once
+    same users "$(ctl user list)" ''
+}
+
 @test "a permission without a key is left behind, and said to be" {
     old_start http
     old put /secret v
@@ -373,9 +382,11 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
 @test "logins that only the new side had are named, and its root loses a password that the old one lacks" {
     old_start http
     old user add root --no-password && old user grant-role root root
-    ctl user add root:temp && ctl user add own:pw && ctl user grant-role root root && ctl auth enable
+    ctl user add root:temp && ctl user add own:pw && ctl user grant-role root root
+    ctl lease grant 600 && ctl auth enable
     run migrate "$OLD" "$NEW" --once --to-user root:temp
     ((status == 0))
+    has "$output" 'keeps the leases that it had before the move (1)'
     has "$output" '"own" can still log in'
     has "$output" 'authentication stays enabled'
     fails_with 'authentication failed' ctl --user root:temp get /k

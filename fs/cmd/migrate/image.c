@@ -12,6 +12,7 @@
 
 #include "fs/etcd/wire/unpack.h"
 #include "fs/cmd/migrate/bolt.h"
+#include "store/base/text.h"
 #include "store/keys.h"
 
 enum {
@@ -33,7 +34,27 @@ static uint64_t be64_get(const void *bytes)
 struct unpacking {
     const ProtobufCMessageDescriptor *type;
     struct image_list *list;
+    struct buf *cut_name;
 };
+
+/* protobuf-c would cut a string at a NUL, and so make one name of another. */
+static bool has_cut_name(const struct unpacking *u, struct store_bytes message)
+{
+    const uint8_t *at = message.data, *end = at + message.len;
+    struct wire_field f;
+
+    while (at < end && unpack_field(&at, end, &f)) {
+        const ProtobufCFieldDescriptor *field =
+            protobuf_c_message_descriptor_get_field(u->type, f.number);
+
+        if (field && field->type == PROTOBUF_C_TYPE_STRING && f.data &&
+            memchr(f.data, 0, f.value)) {
+            text_escape(u->cut_name, f.data, f.value, TEXT_LINE, "%");
+            return true;
+        }
+    }
+    return false;
+}
 
 static int unpack_entry(void *data, struct store_bytes key, struct store_bytes value)
 {
@@ -41,6 +62,8 @@ static int unpack_entry(void *data, struct store_bytes key, struct store_bytes v
     struct image_list *list = u->list;
 
     (void)key;
+    if (has_cut_name(u, value))
+        return QE_RANGE;
     client_memory(ARRAY_RESERVE(list->all, list->cap, list->n + 1) ? NULL : list);
     list->all[list->n] = protobuf_c_message_unpack(u->type, NULL, value.len, value.data);
     if (!list->all[list->n])
@@ -50,9 +73,10 @@ static int unpack_entry(void *data, struct store_bytes key, struct store_bytes v
 }
 
 static int unpack_bucket(const struct bolt *bolt, const char *name,
-                         const ProtobufCMessageDescriptor *type, struct image_list *out)
+                         const ProtobufCMessageDescriptor *type, struct image *image,
+                         struct image_list *out)
 {
-    return bolt_each(bolt, name, unpack_entry, &(struct unpacking){type, out});
+    return bolt_each(bolt, name, unpack_entry, &(struct unpacking){type, out, &image->cut_name});
 }
 
 static bool is_word(struct store_bytes bytes, const char *word)
@@ -76,10 +100,10 @@ static int read_users(const struct bolt *bolt, struct image *image)
     int err = bolt_each(bolt, "auth", take_auth, image);
 
     if (!err)
-        err =
-            unpack_bucket(bolt, "authUsers", &etcdserverpb__stored_user__descriptor, &image->users);
+        err = unpack_bucket(bolt, "authUsers", &etcdserverpb__stored_user__descriptor, image,
+                            &image->users);
     return err ? err
-               : unpack_bucket(bolt, "authRoles", &etcdserverpb__stored_role__descriptor,
+               : unpack_bucket(bolt, "authRoles", &etcdserverpb__stored_role__descriptor, image,
                                &image->roles);
 }
 
@@ -163,8 +187,13 @@ static int read_file(struct client *c, int fd, const char *name, bool with_keys,
     if (!err && with_keys)
         err = read_keys(&bolt, image);
     if (!err && with_keys)
-        err =
-            unpack_bucket(&bolt, "lease", &etcdserverpb__stored_lease__descriptor, &image->leases);
+        err = unpack_bucket(&bolt, "lease", &etcdserverpb__stored_lease__descriptor, image,
+                            &image->leases);
+    if (image->cut_name.len)
+        return client_fail(c,
+                           "%s has the user or role \"%s\", and a name with a NUL cannot be moved; "
+                           "delete it in etcd",
+                           name, buf_cstr(&image->cut_name));
     if (err == QE_CORRUPT)
         return client_fail(c, "%s is damaged, or cut off", name);
     return err ? client_fail(c, "%s is no snapshot of etcd 3", name) : 0;
@@ -243,5 +272,6 @@ void image_close(struct image *image)
     free_list(&image->roles);
     free_list(&image->leases);
     free(image->keys);
+    buf_fini(&image->cut_name);
     *image = (struct image){0};
 }

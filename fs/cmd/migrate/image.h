@@ -22,6 +22,7 @@ struct image {                      /* all zeros: an etcd without anything */
     bool auth_is_enabled;
     uint64_t auth_revision;  /* rises with each change of these three */
     size_t n_users_with_uid; /* of a quorumfs; they are not among `users` */
+    struct buf cut_name;     /* a name with a NUL, escaped; it makes the image unusable */
 
     /* Only from image_open. */
     int64_t revision;

@@ -257,8 +257,10 @@ static int settle(struct move *m, struct lease *lease)
 {
     int status = m->is_live ? ask_time(&m->old, lease) : 0;
 
-    if (lease->is_spared && lease->ttl_s <= 0)
+    if (lease->is_spared && lease->ttl_s <= 0) {
+        m->n_spared_leases++;
         return status;
+    }
     m->n_leases += lease->ttl_s > 0;
     lease->is_final = m->new.is_etcd;
     if (status || lease->ttl_s <= 0 || m->new.is_etcd)
@@ -291,6 +293,10 @@ int leases_finish(struct move *m)
     }
     if (!status)
         status = for_each_noted(m, settle);
+    if (!status && m->n_spared_leases)
+        client_warn("warning: %s keeps the leases that it had before the move (%zu); "
+                    "--replace ends them",
+                    m->new.side, m->n_spared_leases);
     if (!status && m->new.is_etcd)
         status = leased_put_anew(m);
     return status ? status : for_each_noted(m, hold_if_it_lives);

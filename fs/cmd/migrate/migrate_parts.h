@@ -36,6 +36,7 @@ struct move {
     struct leased_keys leased; /* at the last walk */
     void *leases;              /* a tree of tsearch(3): struct lease */
     size_t n_leases;           /* that were given their time */
+    size_t n_spared_leases;    /* that only the new side has, from before the move */
     int64_t foreign_lease;     /* one that somebody else has granted on the new side; or 0 */
     int64_t sweep_ns;          /* when leases_sweep is due */
     bool has_users;            /* they were copied once */
