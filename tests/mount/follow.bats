@@ -392,7 +392,7 @@ nginx_conf() {
     local reload nginx signal="kill -HUP \$(cat $S/nginx.pid)" check='nginx -e stderr -t -c "$PWD/conf"' status=0
     reload=$(sed -n "s/^RELOAD='\(newest.*\)'$/\1/p" "$BATS_TEST_DIRNAME/../../fs/manual/guide.md")
     reload=${reload/\/run/$S}
-    reload=${reload/systemctl reload-or-restart nginx/$signal}
+    reload=${reload/systemctl start nginx \&\& systemctl reload nginx/$signal}
     python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 18082)); print(flush=True); signal.pause()' >"$S/taken" 3>&- &
     jobs+=("$!")
     nginx_conf 18080

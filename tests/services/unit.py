@@ -1,9 +1,10 @@
 """unit.py ROOT SERVICE VERB: what systemctl and a health check would do for a service.
 
-reload-or-restart, restart   as systemctl
-healthy                      waits until the service answers from its directory; fails for a
-                             revision that is marked as unhealthy
-stop                         ends it with all its processes"""
+start, reload, restart   as systemctl
+reset-failed             does nothing, since there is no limit of starts here
+healthy                  waits until the service answers from its directory; fails for a
+                         revision that is marked as unhealthy
+stop                     ends it with all its processes"""
 
 import contextlib
 import fcntl
@@ -43,12 +44,13 @@ def is_healthy(service: services.Service) -> bool:
 
 def act(service: services.Service, verb: str) -> None:
     pid = service.pid()
-    if verb == "reload-or-restart" and pid:
+    if verb == "reload":
         assert service.reload_signal, "a reload would not make it read its configuration"
+        assert pid, "it does not run"
         os.kill(pid, service.reload_signal)
-        return
-    stop(service)
-    if verb != "stop":
+    if verb in ("stop", "restart"):
+        stop(service)
+    if verb == "restart" or (verb == "start" and not pid):
         service.start()
 
 
