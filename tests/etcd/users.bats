@@ -181,8 +181,13 @@ gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
     same "the new one" "$(gets_in ann2)" yes
     FORM=DER revoke ann2
     becomes "with a list in DER" no gets_in ann2
+    cp "$PKI/crl" "$S/der" && revoke ann
+    { cat "$S/der" && echo a comment && sed 's/^/  /; s/$/\r/' "$PKI/crl"; } >"$S/both"
+    mv "$S/both" "$PKI/crl"
+    becomes "with an indented list behind another" no gets_in ann
+    same "the one of the first list" "$(gets_in ann2)" no
     allow_log 'keeps the old certificates'
-    echo nonsense >"$PKI/crl"
+    head -c -9 "$S/der" | cat "$S/der" - >"$S/cut" && mv "$S/cut" "$PKI/crl"
     wait_until 20 health_has 'has no revocation list'
     same "while the file is damaged" "$(gets_in ann2)" no
     revoke

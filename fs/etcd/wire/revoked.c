@@ -1,9 +1,15 @@
 #include "fs/etcd/wire/revoked.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+enum { FILE_MAX = 64 << 20, DER_SEQUENCE = 0x30 };
+static const char BEGIN[] = "-----BEGIN X509 CRL-----", END[] = "-----END X509 CRL-----";
 
 /* Frees the list. */
 static bool add_list(SSL_CTX *context, X509_CRL *list)
@@ -14,32 +20,87 @@ static bool add_list(SSL_CTX *context, X509_CRL *list)
     return added;
 }
 
-/* False: the file has no list, or a damaged one. */
-static bool add_lists(SSL_CTX *context, FILE *file)
+/* Takes the block that begins at `*at`. Its lines may be indented, and end in any way. */
+static X509_CRL *take_pem(const uint8_t **at, const uint8_t *end)
+{
+    const uint8_t *body = *at + strlen(BEGIN);
+    const uint8_t *stop = memmem(body, (size_t)(end - body), END, strlen(END));
+    uint8_t *der = stop ? malloc((size_t)(stop - body) + 1) : NULL;
+    EVP_ENCODE_CTX *decoder = der ? EVP_ENCODE_CTX_new() : NULL;
+    X509_CRL *list = NULL;
+    int len = 0, rest = 0;
+
+    if (decoder) {
+        EVP_DecodeInit(decoder);
+        if (EVP_DecodeUpdate(decoder, der, &len, body, (int)(stop - body)) >= 0 &&
+            EVP_DecodeFinal(decoder, der + len, &rest) == 1)
+            list = d2i_X509_CRL(NULL, &(const uint8_t *){der}, len + rest);
+        *at = stop + strlen(END);
+    }
+    EVP_ENCODE_CTX_free(decoder);
+    free(der);
+    return list;
+}
+
+/* OpenSSL's own readers pass over what they do not know, and a lost list lets a client in. Here
+ * only text may stand between the lists. False: there is no list, or a damaged one. */
+static bool add_lists(SSL_CTX *context, const uint8_t *at, const uint8_t *end)
 {
     size_t n = 0;
 
-    ERR_clear_error();
-    while (add_list(context, PEM_read_X509_CRL(file, NULL, NULL, NULL)))
-        n++;
-    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-        return false;
-    return n || (!fseek(file, 0, SEEK_SET) && add_list(context, d2i_X509_CRL_fp(file, NULL)));
+    while (at < end) {
+        const uint8_t *behind = at;
+        const bool is_pem =
+            (size_t)(end - at) >= strlen(BEGIN) && !memcmp(at, BEGIN, strlen(BEGIN));
+        X509_CRL *list = is_pem                ? take_pem(&behind, end)
+                         : *at == DER_SEQUENCE ? d2i_X509_CRL(NULL, &behind, end - at)
+                                               : NULL;
+
+        if (list || is_pem) {
+            if (!add_list(context, list))
+                return false;
+            at = behind;
+            n++;
+        } else if (*at < ' ' && !isspace(*at)) {
+            return false;
+        } else {
+            at++;
+        }
+    }
+    return n > 0;
+}
+
+/* 0 or an errno. */
+static int read_file(const char *path, struct buf *out)
+{
+    FILE *file = fopen(path, "re");
+    uint8_t piece[BUFSIZ];
+    int error = file ? 0 : errno;
+
+    while (!error && !feof(file)) {
+        const size_t n = fread(piece, 1, sizeof piece, file);
+
+        error = ferror(file)                ? errno
+                : out->len > FILE_MAX       ? EFBIG
+                : buf_append(out, piece, n) ? ENOMEM
+                                            : 0;
+    }
+    if (file)
+        fclose(file);
+    return error;
 }
 
 bool revoked_read(const char *path, SSL_CTX *context, struct buf *why)
 {
-    FILE *file = fopen(path, "re");
-    bool is_read;
+    struct buf text = {0};
+    const int error = read_file(path, &text);
+    const bool is_read = !error && text.len && add_lists(context, text.data, text.data + text.len);
 
-    if (!file) {
-        buf_printf(why, "cannot use etcd-crl: cannot read \"%s\": %s", path, strerror(errno));
-        return false;
-    }
-    is_read = add_lists(context, file);
-    fclose(file);
+    buf_fini(&text);
     ERR_clear_error();
-    if (!is_read)
+    if (error)
+        buf_printf(why, "cannot use etcd-crl: cannot read \"%s\": %s", path, strerror(error));
+    else if (!is_read)
         buf_printf(why, "cannot use etcd-crl: \"%s\" has no revocation list, or a damaged one",
                    path);
     return is_read;
