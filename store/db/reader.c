@@ -115,11 +115,12 @@ void damage_note(struct store *s, uint64_t generation, enum store_damage damage,
 
     if (!strncmp(what, said, strlen(said)))
         what += strlen(said);
+    if (!*what)
+        what = "a row is missing, or does not fit its checksum";
     pthread_mutex_lock(&s->where);
     if (generation == atomic_load(&s->generation) && atomic_load(&s->damage) < (int)damage) {
         if (!*s->damage_text)
-            snprintf(s->damage_text, sizeof s->damage_text, "%.*s", (int)strcspn(what, "\n"),
-                     *what ? what : "a row is missing");
+            snprintf(s->damage_text, sizeof s->damage_text, "%.*s", (int)strcspn(what, "\n"), what);
         atomic_store(&s->damage, damage);
     }
     pthread_mutex_unlock(&s->where);
