@@ -127,9 +127,12 @@ void answer_ask(struct parts *p, struct visitor *v, int64_t now_ns)
     d.listing.is_whole = is_whole;
     d.listing.is_hurried = newest->is_hurried;
     d.listing.is_removal = newest->is_removal && !is_whole;
-    for (size_t i = 0; i < v->n_views; i++)
+    for (size_t i = 0; i < v->n_views; i++) {
         if (is_whole || v->views[i]->changed_rev > after)
             add_view(&d, v->views[i], after);
+        if (after && v->views[i]->hurried_rev > after)
+            d.listing.is_hurried = true;
+    }
     send_draft(p, v, &d);
     buf_fini(&d.entries);
     buf_fini(&d.removed);

@@ -11,7 +11,7 @@
 #include "replica/net/listen.h"
 #include "replica/parts/caller_internal.h"
 
-enum { SILENCE_MS = 10000, CONNECT_MS = 3000 };
+enum { CONNECT_MS = 3000 };
 
 int caller_fail(struct part_caller *c, int err, const char *text, struct buf *why)
 {
@@ -36,7 +36,7 @@ static int move_on(struct part_caller *c, struct buf *why)
     struct talk *ch = &c->talk;
     const bool sends = talk_unsent(ch) > 0;
     const char *text = "the connection has broken";
-    int err = await(c, ch->fd, sends ? POLLOUT : POLLIN, SILENCE_MS);
+    int err = await(c, ch->fd, sends ? POLLOUT : POLLIN, c->patience_ms);
 
     if (err)
         return caller_fail(c, err, err == QE_INTR ? "interrupted" : "it does not answer", why);
@@ -91,7 +91,8 @@ static int dial_one(const struct part_caller *c, const struct addrinfo *a)
     socklen_t len = sizeof error;
 
     if (error == EINPROGRESS) {
-        const int err = await(c, fd, POLLOUT, CONNECT_MS);
+        const int err =
+            await(c, fd, POLLOUT, c->patience_ms < CONNECT_MS ? c->patience_ms : CONNECT_MS);
 
         if (err || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len))
             error = err == QE_INTR ? EINTR : ETIMEDOUT;
@@ -213,7 +214,7 @@ static int greet(struct part_caller *c, struct part_line *line, struct buf *why)
 }
 
 int part_connect(struct part_line *line, const struct part_member *member,
-                 const struct replica_tls *tls, const char *path, int cancel_fd,
+                 const struct replica_tls *tls, const char *path, struct part_waiting waiting,
                  struct part_caller **out, struct buf *why)
 {
     struct part_caller *c = calloc(1, sizeof *c);
@@ -222,7 +223,8 @@ int part_connect(struct part_line *line, const struct part_member *member,
 
     if (!c)
         return QE_NOMEM;
-    *c = (struct part_caller){.talk.fd = -1, .cancel_fd = cancel_fd};
+    *c = (struct part_caller){
+        .talk.fd = -1, .cancel_fd = waiting.cancel_fd, .patience_ms = waiting.patience_ms};
     err = path && !(c->path = strdup(path)) ? QE_NOMEM : pki_read(tls, &pki, why);
     if (!err)
         err = dial(c, member->address, why);

@@ -33,10 +33,15 @@ struct part_put {
     bool is_first;
 };
 
-/* `path` is what it follows, or NULL. `cancel_fd` may be -1. The line's members become those that
+struct part_waiting {
+    int cancel_fd;   /* may be -1 */
+    int patience_ms; /* how long a member may be silent */
+};
+
+/* `path` is what it follows, or NULL. The line's members become those that
  * the member names. */
 int part_connect(struct part_line *line, const struct part_member *member,
-                 const struct replica_tls *tls, const char *path, int cancel_fd,
+                 const struct replica_tls *tls, const char *path, struct part_waiting waiting,
                  struct part_caller **out, struct buf *why);
 void part_close(struct part_caller *c); /* NULL is fine */
 /* The paths that it follows, and then NULL. */

@@ -14,6 +14,7 @@
 struct part_caller {
     struct talk talk;
     int cancel_fd;
+    int patience_ms;                 /* with a member that says nothing */
     char *path;                      /* owned; that it follows, or NULL */
     char *paths[PART_PATHS_MAX + 1]; /* owned */
     bool has_listing;

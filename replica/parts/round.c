@@ -52,7 +52,8 @@ static void begin_barrier(struct parts *p, int64_t now_ns)
 
 struct reading {
     struct parts *p;
-    int64_t rev; /* of the last event */
+    int64_t rev;  /* of the last event */
+    bool hurries; /* that revision was published with --now */
     size_t n;
 };
 
@@ -60,8 +61,10 @@ static bool note_event(void *data, const struct store_event *e)
 {
     struct reading *r = data;
 
+    if (e->rev != r->rev)
+        r->hurries = e->cause.len && view_is_hurried(r->p->views.reader, e->rev);
     r->rev = e->rev;
-    views_wake(&r->p->views, e);
+    views_wake(&r->p->views, e, r->hurries);
     grants_doubt(r->p, e);
     return ++r->n % EVENTS_AT_ONCE != 0;
 }
@@ -78,7 +81,7 @@ static void read_events(struct parts *p, int64_t rev)
     }
     if (!err)
         return;
-    views_wake(&p->views, NULL);
+    views_wake(&p->views, NULL, false);
     grants_doubt(p, NULL);
 }
 

@@ -75,7 +75,7 @@ static int hang_bells(struct views *vs, struct view *v, const struct buf *keys)
     return v->n_bells == n ? 0 : QE_NOMEM;
 }
 
-static void pull(struct views *vs, uint64_t key, bool by_removal)
+static void pull(struct views *vs, uint64_t key, bool by_removal, bool by_hurry)
 {
     struct view_rope *rope;
 
@@ -83,11 +83,12 @@ static void pull(struct views *vs, uint64_t key, bool by_removal)
     for (struct view_bell *bell = rope ? rope->bells : NULL; bell; bell = bell->next) {
         bell->view->is_woken = true;
         bell->view->woke_by_removal = by_removal;
+        bell->view->woke_by_hurry = bell->view->woke_by_hurry || by_hurry;
     }
 }
 
 /* The failpoints show that the tests need each rule. */
-void views_wake(struct views *vs, const struct store_event *e)
+void views_wake(struct views *vs, const struct store_event *e, bool hurries)
 {
     const bool removes =
         e && !e->cause.len && (e->op == STORE_EV_DELETE || e->op == STORE_EV_RMDIR);
@@ -97,13 +98,13 @@ void views_wake(struct views *vs, const struct store_event *e)
     if (!e)
         return;
     if (!FAILPOINT("parts.wake.inside"))
-        pull(vs, e->parent, removes);
+        pull(vs, e->parent, removes, hurries);
     if (!FAILPOINT("parts.wake.step"))
-        pull(vs, store_name_hash(e->parent, e->name.data, e->name.len), removes);
+        pull(vs, store_name_hash(e->parent, e->name.data, e->name.len), removes, false);
     if (e->op == STORE_EV_RENAME && !FAILPOINT("parts.wake.old_inside"))
-        pull(vs, e->old_parent, false);
+        pull(vs, e->old_parent, false, false);
     if (e->op == STORE_EV_RENAME && !FAILPOINT("parts.wake.old_step"))
-        pull(vs, store_name_hash(e->old_parent, e->old_name.data, e->old_name.len), false);
+        pull(vs, store_name_hash(e->old_parent, e->old_name.data, e->old_name.len), false, false);
 }
 
 /* ---- What differs ---- */
@@ -154,21 +155,29 @@ static int find_differences(struct view *v, struct part_listing *now, int64_t re
     return err;
 }
 
+bool view_is_hurried(struct store_reader *reader, int64_t rev)
+{
+    struct store_revision r;
+
+    return !store_revision_after(reader, rev - 1, &r) && r.rev == rev &&
+           store_is_hurried(r.author.name[STORE_AUTHOR_MESSAGE]);
+}
+
 /* A directory that was published elsewhere, and has come here by a rename, does not count. */
 static bool is_hurried(const struct view *v, const struct scan *s)
 {
-    struct store_revision r;
     struct store_attr then;
 
-    return s->listing.n && !store_revision_after(s->reader, s->last_rev - 1, &r) &&
-           r.rev == s->last_rev && store_is_hurried(r.author.name[STORE_AUTHOR_MESSAGE]) &&
-           !view_find(s->reader, r.rev, v->path, NULL, &then) && then.ino == s->listing.list->ino;
+    return s->listing.n && view_is_hurried(s->reader, s->last_rev) &&
+           !view_find(s->reader, s->last_rev, v->path, NULL, &then) &&
+           then.ino == s->listing.list->ino;
 }
 
 /* If nothing differs, both listings have the same names at the same indexes. */
 static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *differs)
 {
     const bool hurries = is_hurried(v, s);
+    const bool brings_hurry = (hurries || v->woke_by_hurry) && s->last_rev > v->last_rev;
     const struct part_listing old = v->listing;
     struct buf changed = {0};
     bool has_removed = false;
@@ -178,7 +187,9 @@ static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *dif
     v->listing = s->listing;
     v->bytes = s->bytes;
     s->listing = old;
-    *differs = changed.len || has_removed || (hurries && s->last_rev > v->last_rev);
+    *differs = changed.len || has_removed || brings_hurry;
+    v->hurried_rev = brings_hurry ? s->rev : v->hurried_rev;
+    v->woke_by_hurry = false;
     v->last_rev = s->last_rev;
     if (!*differs) {
         buf_fini(&changed);

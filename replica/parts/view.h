@@ -31,14 +31,16 @@ struct view {
         int64_t rev;
     } * removed; /* owned; oldest first */
     size_t n_removed;
-    int64_t whole_rev; /* a follower that is further behind needs all again */
-    int64_t last_rev;  /* of the last event in it, whether or not anything differed */
-    bool is_hurried;   /* that revision was published with --now */
-    bool is_removal;   /* it was a plain removal, and nothing else differed */
+    int64_t whole_rev;   /* a follower that is further behind needs all again */
+    int64_t last_rev;    /* of the last event in it, whether or not anything differed */
+    bool is_hurried;     /* that revision was published with --now */
+    int64_t hurried_rev; /* the last `changed_rev` that has brought such a revision */
+    bool is_removal;     /* it was a plain removal, and nothing else differed */
 
     bool is_woken;
     bool woke_by_removal;
-    int err; /* of the last walk: it is of no use any more. QE_2BIG: it is too large */
+    bool woke_by_hurry; /* a revision with --now has changed a name in it */
+    int err;            /* of the last walk: it is of no use any more. QE_2BIG: it is too large */
     int64_t
         kept_until_ns; /* a view that is too large stays without users, so it is not walked again */
     struct view_bell *bells; /* owned */
@@ -58,10 +60,13 @@ int views_use(struct views *vs, const char *path, int64_t rev, struct view **out
 void views_leave(struct views *vs, struct view *v);
 /* Frees the views without users whose time is over. */
 void views_forget(struct views *vs, int64_t now_ns);
-void views_wake(struct views *vs, const struct store_event *e); /* NULL: all of them */
+/* `e` NULL: all of them. `hurries`: its revision was published with --now. */
+void views_wake(struct views *vs, const struct store_event *e, bool hurries);
 /* Walks a view that is woken. `differs`: its followers have to be told. QE_STALE: `rev` is
  * compacted, and it stays woken. */
 int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs);
+
+bool view_is_hurried(struct store_reader *reader, int64_t rev); /* it was published with --now */
 
 /* Goes name by name from the root, and follows no link. `steps` (may be NULL) gets a number for
  * each step that was tried. */

@@ -94,6 +94,25 @@ change_some() {
     wait_until 60 test ! -e "$M1/$T/up"
 }
 
+@test "an announced file outlives a member that hangs" {
+    local id before keeper
+    invite --write "$T/up"
+    start_stranger announce "$T/up" here --ttl 9s --line line -- tail -f /dev/null
+    wait_until 60 file_is 1 "$T/up" here
+    keeper=$(wait_until 30 pgrep -P "$job" >/dev/null && pgrep -P "$job")
+    id=$(wait_until 60 member_of "$keeper" >/dev/null && member_of "$keeper")
+    before=$(getfattr --only-values -n user.quorum.mod_revision "$M1/$T/up")
+    echo $((id % 3 + 1)) >"$M1/.quorum/leader" # a new leader would restart the TTL
+    kill -STOP "$(cat "$QFS_ROOT/m$id.pid")"
+    # A lease that begins now ends after the announced one would have.
+    mkdir "$QFS_ROOT/m$((id % 3 + 1))/.quorum/leases/$T"
+    echo 11 >"$QFS_ROOT/m$((id % 3 + 1))/.quorum/leases/$T/ttl"
+    wait_until 60 test ! -e "$QFS_ROOT/m$((id % 3 + 1))/.quorum/leases/$T"
+    kill -CONT "$(cat "$QFS_ROOT/m$id.pid")"
+    wait_until 60 file_is 1 "$T/up" here
+    same revision "$(getfattr --only-values -n user.quorum.mod_revision "$M1/$T/up")" "$before"
+}
+
 @test "a line ends at its time, also for a follower that is connected" {
     invite --only "$T/nginx" --for 5s
     start_stranger follow "$T/nginx" live --line line

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # A machine gets only its part of the tree: invite --name, follow --line and announce --line.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -56,6 +56,38 @@ teardown() { leave_parts_test; }
     same copies "$(cat live/nginx/conf late/conf | xargs)" '3 3'
     quorumfs status "$M2" --parts | tee said | grep -E "^  $T +ok +2 +now +read $T/nginx, read"
     grep -E "^  $T-away +ok +0 +never" said
+}
+
+# The pipe "go" holds a follower while the announcement comes.
+@test "an announcement takes neither --now from a change nor --undo from its publisher" {
+    local publisher
+    invite --only "$T/nginx"
+    mkfifo go && chmod 666 go
+    start_stranger follow "$T/nginx" live --line line --delay 1h --reload '! grep -x 2 conf || cat '"$S/go"
+    rollout_says '1 runs it'
+    mkdir src && echo 2 >src/conf
+    quorumfs publish src "$M1/$T/nginx" --now
+    has conf 2
+    echo 3 >src/conf
+    quorumfs publish src "$M1/$T/nginx" --now
+    "$QUORUMFS" announce "$M1/$T/nginx/first" x -- tail -f /dev/null 3>&- &
+    jobs+=("$!")
+    wait_until 60 test -e "$M2/$T/nginx/first"
+    within 60 sh -c 'echo >go'
+    has conf 3
+
+    "$QUORUMFS" follow "$M2/$T/nginx" canary --check "! grep typo conf || { cat $S/go; false; }" 3>&- &
+    jobs+=("$!")
+    wait_until 60 test -e canary/conf
+    echo typo >src/conf
+    "$QUORUMFS" publish src "$M1/$T/nginx" --wait --undo 2>said 3>&- &
+    publisher=$!
+    wait_until 60 grep -q typo "$M1/$T/nginx/conf"
+    mkdir "$M1/.quorum/leases/$T" && echo x >"$M1/.quorum/leases/$T/keys/$T/nginx/second"
+    within 60 sh -c 'echo >go'
+    ! wait "$publisher" || false
+    grep 'has undone it' said
+    rmdir "$M1/.quorum/leases/$T"
 }
 
 @test "clones that share a line count each, and a revoked follower is not waited for" {

@@ -137,6 +137,7 @@ int client_announce_by_line(struct client *c)
     part_close(a.line.caller);
     a.line.caller = NULL;
     a.put.is_first = false;
+    a.line.most_ms = a.put.ttl_ms / 4; /* two tries at a member that hangs leave time for another */
     if (!status)
         status = child_run(c, -1, false, keep, &a);
     line_close(&a.line);

@@ -7,6 +7,12 @@
 #include "store/base/units.h"
 
 static const int64_t REFUSED_NS = 30000 * MS;
+enum { PATIENCE_MS = 10000 };
+
+static uint32_t at_most(const struct line *l, uint32_t ms)
+{
+    return l->most_ms && l->most_ms < ms ? (uint32_t)l->most_ms : ms;
+}
 
 int line_read(struct line *l)
 {
@@ -76,6 +82,7 @@ int line_connect(struct line *l)
 {
     const struct replica_tls tls = {setting("QUORUMFS_TLS_CA"), setting("QUORUMFS_TLS_CERT"),
                                     setting("QUORUMFS_TLS_KEY")};
+    const struct part_waiting waiting = {l->cancel_fd, (int)at_most(l, PATIENCE_MS)};
     struct part_members untried = l->line.members;
     struct buf failures = {0};
     int err = QE_IO, status;
@@ -87,7 +94,7 @@ int line_connect(struct line *l)
 
         *pick = untried.list[--untried.n];
         l->member = member.id;
-        err = part_connect(&l->line, &member, &tls, l->follows, l->cancel_fd, &l->caller, &why);
+        err = part_connect(&l->line, &member, &tls, l->follows, waiting, &l->caller, &why);
         buf_printf(&failures, "%s%s: %s",
                    failures.len ? "; " : "no member serves this line: ", member.address,
                    buf_cstr(&why));
@@ -106,7 +113,7 @@ bool line_is_refused(const struct line *l)
 /* Chance keeps the followers of a member that has died from coming all at once. */
 int64_t line_pause_ns(const struct line *l)
 {
-    const uint32_t most_ms = 250U << (l->failures < 5 ? l->failures : 5);
+    const uint32_t most_ms = at_most(l, 250U << (l->failures < 5 ? l->failures : 5));
 
     if (line_is_refused(l))
         return REFUSED_NS;

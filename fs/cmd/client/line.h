@@ -13,6 +13,7 @@ struct line {
     const char *typed;   /* the path that is followed or announced, for messages */
     const char *follows; /* that path in plain form; NULL: it is announced */
     int cancel_fd;       /* as in caller.h */
+    int64_t most_ms; /* the longest wait for a member, and the longest pause; 0: the usual ones */
     struct part_line line;
     uint64_t file_sum;          /* of the file as it was read last */
     struct part_caller *caller; /* NULL: there is no connection */

@@ -328,19 +328,34 @@ static int check_removals(struct copy *p)
     return ask_before_emptying(p, removed);
 }
 
+/* Files with a lease are left alone, so an announcement is not in the way. */
+static bool would_undo(const struct copy *p, const struct event *e)
+{
+    const struct changes *all = &p->k.changes;
+
+    for (const struct change *x = all->list; x < all->list + all->n; x++)
+        if (!x->same && (place_is_within(x->path, e->path) ||
+                         (e->old_path && place_is_within(x->path, e->old_path))))
+            return true;
+    return false;
+}
+
 /* The transaction has read the path, so the commit fails after any change that this misses. */
 static int check_is_last(struct copy *p)
 {
-    struct events events = {0};
     int64_t after = p->undoes;
     int status = 0;
 
-    while (!status && events.n == 0 && after < p->txn.seen)
+    while (!status && after < p->txn.seen) {
+        struct events events = {0};
+
         status = events_read_some(p->c, p->path, &after, p->txn.seen, &events);
-    if (!status && events.n > 0)
-        status = client_fail(p->c, "revision %" PRId64 " has changed \"%s\" since",
-                             events.list[0].rev, events.list[0].path);
-    events_free(&events);
+        for (size_t i = 0; !status && i < events.n; i++)
+            if (would_undo(p, &events.list[i]))
+                status = client_fail(p->c, "revision %" PRId64 " has changed \"%s\" since",
+                                     events.list[i].rev, events.list[i].path);
+        events_free(&events);
+    }
     return status;
 }
 

@@ -170,6 +170,8 @@ static void judge(struct rollout *r, struct follower_report *f, int64_t rev)
         f->state = f->delay_s && !r->c->option[CLIENT_NOW] ? FOLLOWER_DUE : FOLLOWER_BUSY;
         f->due_in_s = f->delay_s + f->age_s;
         f->why = "";
+    } else if (f->state == FOLLOWER_DUE && r->c->option[CLIENT_NOW]) { /* a later change is due */
+        f->state = f->runs >= rev ? FOLLOWER_RUNS : FOLLOWER_BUSY;
     }
     if (f->age_s > SILENT_AFTER_S && (f->state != FOLLOWER_BUSY || f->seen < rev))
         f->state = FOLLOWER_SILENT;

@@ -40,6 +40,7 @@ struct follower {
     int64_t changed_ns;   /* when that was made, by clock_boottime_ns */
     bool is_removal;      /* as in source_news */
     int64_t hurried;      /* a revision with --now that is still to be tried; 0: none */
+    int64_t equal_rev;    /* the last such revision that the good copy was found to equal */
     int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
     struct buf refusal;   /* of `newest`; empty: none */
     uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
@@ -69,6 +70,7 @@ static bool has_older_hurry(const struct follower *f)
 static void report(struct follower *f, bool withdraws)
 {
     const int64_t second = 1000 * MS, left_ns = due_ns(f) - clock_boottime_ns();
+    const int64_t runs = mirror_revision(&f->mirror);
     const bool is_due = f->delay_ns && left_ns > 0 && !has_older_hurry(f);
     /* After a loss of the source it is not known yet whether an earlier refusal still holds. */
     const bool refuses = f->refusal.len && (!f->refused_sum || f->next_ns == NEVER);
@@ -79,7 +81,7 @@ static void report(struct follower *f, bool withdraws)
                                                                      : FOLLOWER_BUSY,
                                       .path = withdraws ? NULL : f->source->path,
                                       .links = f->source->links,
-                                      .runs = mirror_revision(&f->mirror),
+                                      .runs = runs > f->equal_rev ? runs : f->equal_rev,
                                       .newest = f->newest,
                                       .seen = f->source->seen,
                                       .delay_s = (f->delay_ns + second - 1) / second,
@@ -112,6 +114,7 @@ static int begin(struct follower *f)
         return status;
     source_forget_touched(f->source, true);
     news.has_moved = true;
+    f->equal_rev = 0;
     note_news(f, &news);
     if (!f->refused_sum)
         buf_clear(&f->refusal);
@@ -126,6 +129,10 @@ static int await(struct follower *f, int64_t until_ns, struct source_news *news)
     status = ending ? 0 : f->source->kind->await(f->source, until_ns, news);
     if (status || !news->rev)
         return status;
+    /* A revision with --now that cannot be opened any more is part of the newest one. */
+    if (f->source->opens_only_newest && f->hurried >= f->newest && f->next_ns != NEVER &&
+        !f->refusal.len)
+        news->hurried = news->rev;
     note_news(f, news);
     buf_clear(&f->refusal);
     f->refused_sum = 0;
@@ -285,6 +292,8 @@ static int try_older_hurry(struct follower *f)
         refuse(f, f->hurried, for_good);
         f->next_ns = f->next_ns < due_ns(f) ? f->next_ns : due_ns(f);
     }
+    if (!status)
+        f->equal_rev = f->hurried;
     if (!status || for_good)
         f->hurried = 0;
     return status;
@@ -313,6 +322,8 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     }
     if (!status && k->changes.n > 0)
         status = take(f, k, f->newest, &for_good);
+    if (!status && f->hurried >= f->newest)
+        f->equal_rev = f->hurried;
     f->next_ns = NEVER;
     f->refused_sum = for_good ? survey_sum(k) : 0;
     source_forget_touched(f->source, status != 0);

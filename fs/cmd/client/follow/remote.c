@@ -272,8 +272,12 @@ int source_of_line(struct client *c, const struct mirror *mirror, struct source 
     struct remote *r = client_memory(calloc(1, sizeof *r));
     const char *fault = *c->words[0] ? part_path_take(c->words[0], NULL, &r->path) : "it is empty";
 
-    r->source = (struct source){
-        .kind = &kind, .c = c, .path = buf_cstr(&r->path), .links = "", .touched = {.c = c}};
+    r->source = (struct source){.kind = &kind,
+                                .c = c,
+                                .path = buf_cstr(&r->path),
+                                .links = "",
+                                .touched = {.c = c},
+                                .opens_only_newest = true};
     r->line =
         (struct line){.c = c, .typed = c->words[0], .follows = r->source.path, .cancel_fd = -1};
     r->mirror = mirror;
