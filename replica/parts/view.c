@@ -191,6 +191,7 @@ static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *dif
     v->hurried_rev = brings_hurry ? s->rev : v->hurried_rev;
     v->woke_by_hurry = false;
     v->last_rev = s->last_rev;
+    v->is_hurried = hurries;
     if (!*differs) {
         buf_fini(&changed);
         return err;
@@ -199,7 +200,6 @@ static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *dif
     v->changed = (size_t *)changed.data;
     v->n_changed = changed.len / sizeof *v->changed;
     v->before_rev = v->changed_rev;
-    v->is_hurried = hurries;
     v->is_removal = v->woke_by_removal && v->n_changed == 0;
     return err;
 }

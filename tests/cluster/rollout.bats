@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # The reports of followers, quorumfs rollout and publish --wait. Followers run on members 1 and 2,
 # and on the read-only reader r1.
-# shellcheck disable=SC2153,SC2154
+# shellcheck disable=SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -104,6 +104,31 @@ interrupted() {
     holds "$M1/$T/conf" '2\n'
     same "after a change" "$(counts)" '0 1 0 0 0'
     QFS_NAP=1 becomes "after a minute" '0 0 0 0 1' counts
+}
+
+@test "--wait fails for a change that is replaced, and for a follower that --now does not reach" {
+    mkdir "$S/src/sub" && echo 1 >"$S/src/sub/f" && publish
+    follow 2 --check "! grep slip conf || { echo 1 >$M2/$T/conf; }"
+    becomes followers '1 0 0 0 0' counts
+    echo slip >"$S/src/conf"
+    fails_with 'may not have been tried' publish --wait
+
+    "$QUORUMFS" follow "$M2/$T/sub" "$S/below" --delay 1h 3>&- &
+    jobs+=("$!")
+    becomes followers '2 0 0 0 0' counts
+    echo 1 >"$S/src/conf" && echo 2 >"$S/src/sub/f" && publish
+    becomes followers '1 0 1 0 0' counts
+    fails_with 'was not taken in time' publish --now --wait --timeout 2s
+}
+
+@test "--undo puts back an announced file that it has overwritten, and leaves a later directory" {
+    mkdir "$M1/.quorum/leases/$T" && echo up >"$M1/.quorum/leases/$T/keys/$T/address"
+    follow 2 --check "! grep typo conf || { mkdir -p $M2/$T/later; false; }"
+    becomes followers '1 0 0 0 0' counts
+    echo typo | tee "$S/src/address" >"$S/src/conf"
+    fails_with 'has undone it' publish --wait --undo
+    same files "$(cat "$M1/$T"/{conf,address} | xargs)" '1 up'
+    rmdir "$M1/$T/later" "$M1/.quorum/leases/$T"
 }
 
 @test "a killed follower fails the wait, a stopped one is gone, and a later change is not undone" {

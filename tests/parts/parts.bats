@@ -148,6 +148,22 @@ teardown() { leave_parts_test; }
     absent live/f
 }
 
+@test "an old --now does not hasten a follower that connects again" {
+    invite --only "$T/nginx" --only "$T/hosts"
+    start_stranger follow "$T" other --line line --delay 1h # it keeps the member's views
+    start_stranger follow "$T" live --line line --delay 1h
+    mkdir src && echo 2 >src/conf
+    rollout_says '2 run it'
+    quorumfs publish src "$M1/$T/nginx" --now --wait
+    echo new >"$M1/$T/hosts/f" && touch "$M1/$T/nginx/conf"
+    rollout_says '2 are due'
+    kill "$job"
+    rollout_says '1 is due'
+    start_stranger follow "$T" live --line line --delay 1h
+    rollout_says '2 are due'
+    absent live/hosts/f
+}
+
 @test "a member answers alike for what is outside and what is not there" {
     mkdir "$M1/$T"/{nginx2,hosts/web70,services} && touch "$M1/$T"/{nginx2,hosts/web70}/f
     ln -s ../db "$M1/$T/nginx/link" && ln -s ../db "$M1/$T/services/web7"

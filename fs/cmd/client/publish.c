@@ -38,7 +38,7 @@ struct copy {
     struct client_txn txn;
     int64_t max_delete;        /* -1: no limit */
     size_t leased;             /* files that were left for their lease */
-    int64_t undoes;            /* a revision that has to be the last change of the path; 0: none */
+    const struct copy *undoes; /* of --undo, the command that is taken back; else NULL */
     struct rollout *rollout;   /* of --wait; else NULL */
     struct patience *patience; /* the same */
     int64_t undone_by;         /* the revision of --undo; 0: there is none */
@@ -183,7 +183,8 @@ static int find_changes(struct copy *p, struct side *dest)
     progress_end(&p->progress);
     if (status)
         return status;
-    return spare_changes(&p->k, p->path, p->source_rev ? &p->now : NULL, &p->leased);
+    return spare_changes(&p->k, p->path, p->source_rev ? &p->now : NULL,
+                         p->undoes ? &p->undoes->k.changes : NULL, &p->leased);
 }
 
 /* ---- What an archive cannot do ---- */
@@ -328,35 +329,43 @@ static int check_removals(struct copy *p)
     return ask_before_emptying(p, removed);
 }
 
-/* Files with a lease are left alone, so an announcement is not in the way. */
-static bool would_undo(const struct copy *p, const struct event *e)
+static bool overlaps(const struct changes *all, const struct event *e)
 {
-    const struct changes *all = &p->k.changes;
+    const bool is_attrib = !strcmp(e->what, "attrib");
 
     for (const struct change *x = all->list; x < all->list + all->n; x++)
-        if (!x->same && (place_is_within(x->path, e->path) ||
-                         (e->old_path && place_is_within(x->path, e->old_path))))
+        if (!x->same &&
+            ((is_attrib ? !strcmp(x->path, e->path) : place_is_within(x->path, e->path)) ||
+             (e->old_path && place_is_within(x->path, e->old_path))))
             return true;
     return false;
 }
 
-/* The transaction has read the path, so the commit fails after any change that this misses. */
-static int check_is_last(struct copy *p)
+/* Fails if a revision behind `after` has changed one of the names that `p` changes. Others, such as
+ * announced files, are not in its way. */
+static int check_is_last(const struct copy *p, int64_t after, int64_t last)
 {
-    int64_t after = p->undoes;
     int status = 0;
 
-    while (!status && after < p->txn.seen) {
+    while (!status && after < last) {
         struct events events = {0};
 
-        status = events_read_some(p->c, p->path, &after, p->txn.seen, &events);
+        status = events_read_some(p->c, p->path, &after, last, &events);
         for (size_t i = 0; !status && i < events.n; i++)
-            if (would_undo(p, &events.list[i]))
+            if (overlaps(&p->k.changes, &events.list[i]))
                 status = client_fail(p->c, "revision %" PRId64 " has changed \"%s\" since",
                                      events.list[i].rev, events.list[i].path);
         events_free(&events);
     }
     return status;
+}
+
+/* The transaction has read the path, so the commit fails after any change that this misses. */
+static int check_undo(const struct copy *p)
+{
+    if (changes_differing(&p->k.changes) == 0)
+        return client_fail(p->c, "a later revision has taken it back already");
+    return check_is_last(p, p->undoes->rev, p->txn.seen);
 }
 
 static int transact(struct copy *p)
@@ -371,7 +380,7 @@ static int transact(struct copy *p)
     if (!status && !p->source_rev)
         status = check_removals(p);
     if (!status && p->undoes)
-        status = check_is_last(p);
+        status = check_undo(p);
     if (!status && changes_differing(&p->k.changes) > 0)
         status = stage_and_commit(p);
     changes_sift(&p->k.changes, differs, NULL);
@@ -477,7 +486,7 @@ static void try_undo(struct copy *p, const char *message)
                         .path = p->path,
                         .source = {.root = -1, .top = ""},
                         .source_rev = p->rev - 1,
-                        .undoes = p->rev,
+                        .undoes = p,
                         .patience = p->patience};
     int64_t level = 0;
 
@@ -519,6 +528,21 @@ static void undo(struct copy *p)
     client_explain(c, "%s", failure);
 }
 
+/* Followers report on the newest state. So they say nothing of a change that was replaced. */
+static int check_still_stands(struct copy *p)
+{
+    struct client *c = p->c;
+    const char *why;
+    int64_t head = 0;
+
+    if (p->k.changes.n == 0 ||
+        (patience_await_tree(p->patience, &head) && !check_is_last(p, p->rev, head)))
+        return 0;
+    why = client_format(c, "%s", buf_cstr(c->why));
+    buf_clear(c->why);
+    return client_fail(c, "revision %" PRId64 " may not have been tried (%s)", p->rev, why);
+}
+
 static int await_followers(struct copy *p, struct rollout *rollout, int64_t timeout_ns)
 {
     const bool json = p->c->option[CLIENT_JSON];
@@ -528,6 +552,8 @@ static int await_followers(struct copy *p, struct rollout *rollout, int64_t time
         report(p);
     p->rollout = rollout;
     status = rollout_await(rollout, p->patience, p->rev, p->k.changes.n > 0, timeout_ns);
+    if (!status)
+        status = check_still_stands(p);
     if (status && p->c->option[CLIENT_UNDO])
         undo(p);
     else if (status && p->patience->signal)

@@ -163,15 +163,16 @@ static int64_t oldest_believed(struct client *c, int64_t head)
     return rev < head - RECENT_REVISIONS ? rev : head - RECENT_REVISIONS;
 }
 
-/* Makes the state of a report the state of the change `rev`. */
-static void judge(struct rollout *r, struct follower_report *f, int64_t rev)
+/* Makes the state of a report the state of the change `rev`, which is 0 if the follower has seen
+ * all changes. With --now, `head` is the revision that says so. */
+static void judge(struct rollout *r, struct follower_report *f, int64_t rev, int64_t head)
 {
     if (f->seen < rev) {
         f->state = f->delay_s && !r->c->option[CLIENT_NOW] ? FOLLOWER_DUE : FOLLOWER_BUSY;
         f->due_in_s = f->delay_s + f->age_s;
         f->why = "";
-    } else if (f->state == FOLLOWER_DUE && r->c->option[CLIENT_NOW]) { /* a later change is due */
-        f->state = f->runs >= rev ? FOLLOWER_RUNS : FOLLOWER_BUSY;
+    } else if (f->state == FOLLOWER_DUE && r->c->option[CLIENT_NOW]) {
+        f->state = f->runs >= head ? FOLLOWER_RUNS : FOLLOWER_BUSY;
     }
     if (f->age_s > SILENT_AFTER_S && (f->state != FOLLOWER_BUSY || f->seen < rev))
         f->state = FOLLOWER_SILENT;
@@ -225,7 +226,7 @@ static void judge_all(struct rollout *r, int64_t head, bool only_changed)
         rev = last_change_for(r->c, &all[i], only_changed ? head - 1 : seen, floor, head);
         for (size_t j = i; j < end && (rev || !only_changed); j++) {
             newest = all[j].newest < newest ? all[j].newest : newest;
-            judge(r, &all[j], rev);
+            judge(r, &all[j], rev, head);
             all[kept++] = all[j];
         }
         rev = rev && rev != floor ? rev : newest;

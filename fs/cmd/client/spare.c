@@ -46,8 +46,17 @@ static int touches_lease(struct comparison *k, const struct change *x, struct si
     return status;
 }
 
+static bool is_among(const struct changes *changes, const char *path)
+{
+    for (size_t i = 0; changes && i < changes->n; i++)
+        if (!strcmp(changes->list[i].path, path))
+            return true;
+    return false;
+}
+
 /* The list is read from its end, so a directory comes after what is in it. */
-int spare_changes(struct comparison *k, const char *top, struct side *now, size_t *leased)
+int spare_changes(struct comparison *k, const char *top, struct side *now,
+                  const struct changes *undone, size_t *leased)
 {
     const char *stays = NULL; /* the last name of the old side that was spared */
     const char *added = NULL; /* the last name that is added */
@@ -60,8 +69,11 @@ int spare_changes(struct comparison *k, const char *top, struct side *now, size_
         if (!x->spared && !x->same && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
             strcmp(x->path, top) != 0) {
             status = touches_lease(k, x, now, &x->spared);
+            x->spared = x->spared && !is_among(undone, x->path);
             *leased += x->spared;
         }
+        if (undone && x->kind == CHANGE_REMOVED && x->type == S_IFDIR && !is_among(undone, x->path))
+            x->spared = true;
         if (x->kind == CHANGE_ADDED && !x->spared)
             added = x->path;
         if (x->kind != CHANGE_REMOVED)

@@ -8,8 +8,10 @@
 
 /* Takes them out of k->changes, with the removal of the directories in which they lie. `top` is the
  * path that was compared. `now` is NULL for publish. For a rollback it is the revision that k->old
- * shows, and the new side has leases too. `leased` gets the number of files that were left for
- * their lease. 0 or an exit status. */
-int spare_changes(struct comparison *k, const char *top, struct side *now, size_t *leased);
+ * shows, and the new side has leases too. `undone` has the changes that --undo takes back, or is
+ * NULL: it spares none of these, and no directory that has come since is removed. `leased` gets the
+ * number of files that were left for their lease. 0 or an exit status. */
+int spare_changes(struct comparison *k, const char *top, struct side *now,
+                  const struct changes *undone, size_t *leased);
 
 #endif
