@@ -243,6 +243,24 @@ static void keep_what_happened(struct copy *p)
     events_free(&events);
 }
 
+/* Only its owner can close a directory. */
+static void warn_of_open_directories(struct copy *p)
+{
+    for (size_t i = 0; !p->k.owners && i < p->k.changes.n; i++) {
+        const struct change *x = &p->k.changes.list[i];
+        struct stat wanted, is;
+        struct side_entry e;
+
+        if (x->kind == CHANGE_CHANGED && x->type == S_IFDIR &&
+            !side_stat(&p->source, x->path, &e, &wanted) &&
+            !side_stat(&p->txn.tree, x->path, &e, &is) &&
+            (is.st_mode & ~wanted.st_mode & (S_IXGRP | S_IXOTH)))
+            client_warn(
+                "\"%s\" belongs to another user, so it keeps the mode %04o and does not get %04o",
+                x->path, is.st_mode & 07777, wanted.st_mode & 07777);
+    }
+}
+
 static int stage_and_commit(struct copy *p)
 {
     const bool dry = p->c->option[CLIENT_DRY_RUN];
@@ -259,6 +277,8 @@ static int stage_and_commit(struct copy *p)
         status = client_txn_stage(&p->txn, &rest, p->path);
     if (!status && p->source_rev)
         status = put_back_all(&p->txn, &p->k, &p->now);
+    if (!status)
+        warn_of_open_directories(p);
     if (!status && !dry)
         status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
                              : client_txn_commit(&p->txn, &p->rev);
