@@ -30,6 +30,7 @@ def commands_of(service: services.Service) -> tuple[str, str]:
     assert row or service.name in ("watcher", "traefik"), f"the guide has no row for {service.name}"
     check, reload = row.groups() if row else ("true", "true")
     reload = re.sub(r"systemctl (\S+) \w+", rf"{UNIT} {service.name} \1", reload)
+    reload = reload.replace("curl -sI localhost", "true")  # "healthy" asks at the test's port
     return (
         f"{check} && if grep -q refused {service.file}; then sleep 0.5; exit 1; fi",
         f"{reload} && {UNIT} {service.name} healthy",
