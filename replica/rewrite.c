@@ -14,7 +14,7 @@ enum {
 static const int64_t STEP_NS = SECOND;
 static const int64_t SPARE_BYTES = 2 * (int64_t)MEMBER_SEGMENT_BYTES; /* for the log meanwhile */
 
-/* ---- The log of a wipe ---- */
+/* ---- Dropping the log ---- */
 
 /* Finds the end of the last closed segment that begins at or before `index`; 0: there is none. */
 static int find_segment_end(struct replica *r, uint64_t index, uint64_t *end)
@@ -46,6 +46,18 @@ static bool drop_log(struct replica *r, uint64_t index)
     guard_marker_force(&r->guard, end >= index || marked ? end : 0);
     serve_nudge(r); /* libraft begins a marker only when an entry is applied */
     return false;
+}
+
+/* The database has these entries, and libraft has a sound copy in memory until then. */
+static void drop_damaged_log(struct replica *r, int64_t now_ns)
+{
+    uint64_t index = atomic_load(&r->scrub.bad_log);
+
+    if (!index || now_ns - r->rewrite.dropped_ns < STEP_NS)
+        return;
+    r->rewrite.dropped_ns = now_ns;
+    if (drop_log(r, index) && atomic_compare_exchange_strong(&r->scrub.bad_log, &index, 0))
+        log_info("replica", "the log in \"%s\" is sound again", r->dir.pin.name);
 }
 
 static bool drop_recent(struct replica *r, unsigned step)
@@ -129,6 +141,7 @@ void rewrite_tick(struct replica *r, int64_t now_ns)
     const bool has_reason = wipe || has_other_reason(r);
     struct rewrite *w = &r->rewrite;
 
+    drop_damaged_log(r, now_ns);
     if (wipe != w->wipe) /* it may have forgotten what was damaged */
         atomic_store(&w->met_damage, false);
     if (wipe != w->wipe || !has_reason) {
@@ -175,6 +188,8 @@ const char *rewrite_warning(struct replica *r)
 {
     const bool lacks_room = atomic_load(&r->rewrite.lacks_room);
 
+    if (atomic_load(&r->scrub.bad_log))
+        return "a file of the log is damaged: do not restart this member until it has dropped it";
     if (store_wipe_wanted(r->store) && store_damage(r->store) != STORE_SOUND)
         return "forgotten history may stay in the data directory while the database is damaged";
     if (store_wipe_wanted(r->store))

@@ -29,6 +29,7 @@ struct rewrite {
     unsigned steps;     /* taken since there is a reason */
     unsigned waited;    /* steps for which a member with a lower id has not begun */
     int64_t stepped_ns; /* when the last one was */
+    int64_t dropped_ns; /* the same for a damaged log, which goes as in part 1 */
 
     _Atomic bool lacks_room;
     _Atomic bool met_damage; /* a try has failed by it */

@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 
+#include "replica/dir/segment.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/log.h"
 #include "store/base/units.h"
 
 enum { REST_FACTOR = 100 }; /* it rests at least so many times as long as a pass takes */
@@ -41,6 +43,44 @@ static int64_t rest_after(int64_t pass_ns)
     return pass_ns > REST_NS / REST_FACTOR ? pass_ns * REST_FACTOR : REST_NS;
 }
 
+static bool is_unsound(struct replica *r, const struct segment_file *file, uint64_t *at)
+{
+    struct segment_scan scan;
+
+    if (segment_scan(r->dir.raft, file, NULL, &scan)) /* it may have been removed */
+        return false;
+    *at = scan.used_bytes;
+    if (file->kind == SEGMENT_OPEN)
+        return scan.tail == SEGMENT_DAMAGED;
+    return scan.tail != SEGMENT_WHOLE || scan.n_entries != file->last - file->first + 1;
+}
+
+/* A file that is just being written looks unsound too, but not twice at the same place. */
+static void scrub_log(struct replica *r)
+{
+    struct segment_file *files = NULL;
+    struct buf why = {0};
+    size_t n = 0;
+
+    if (segment_list(r->dir.raft, &files, &n, &why))
+        n = 0;
+    for (size_t i = 0; i < n && files[i].kind != SEGMENT_SNAPSHOT_META && go_on(&r->scrub, true);
+         i++) {
+        uint64_t at = 0, again = 0, upto;
+
+        if (!is_unsound(r, &files[i], &at) || !rest(&r->scrub, SECOND) ||
+            !is_unsound(r, &files[i], &again) || at != again)
+            continue;
+        upto = files[i].kind == SEGMENT_CLOSED ? files[i].last : atomic_load(&r->raft_applied);
+        if (!atomic_exchange(&r->scrub.bad_log, upto))
+            log_error("replica",
+                      "\"%s/raft/%s\" is damaged: this member drops that part of its log",
+                      r->dir.pin.name, files[i].name);
+    }
+    free(files);
+    buf_fini(&why);
+}
+
 static void *scrub_main(void *arg)
 {
     struct replica *r = arg;
@@ -54,6 +94,8 @@ static void *scrub_main(void *arg)
         if (store_damage(r->store) == STORE_UNREADABLE || store_is_blank(r->store))
             continue;
         err = store_scrub(r->store, go_on, &r->scrub);
+        if (!err && !r->id.is_reader)
+            scrub_log(r);
         atomic_fetch_add(&r->scrub.passes, !err);
         if (err != QE_AGAIN)
             rest_ns = rest_after(clock_boottime_ns() - start);

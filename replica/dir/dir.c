@@ -100,12 +100,15 @@ int dir_make(const char *path, struct buf *why)
 
 int64_t dir_free_bytes(const char *path, int64_t *size)
 {
+    enum { INODES_MIN = 16 };
     struct statvfs st;
 
     if (statvfs(path, &st))
         return -1;
     if (size)
         *size = (int64_t)st.f_blocks * (int64_t)st.f_frsize;
+    if (st.f_files && st.f_favail < INODES_MIN) /* no new segment could be made */
+        return 0;
     return (int64_t)st.f_bavail * (int64_t)st.f_frsize;
 }
 

@@ -423,6 +423,17 @@ static int guard_append(struct raft_io *io, struct raft_io_append *req, const st
     return rv;
 }
 
+/* What the database had applied at the start is committed. A leader can lack it only if a voter has
+ * lost entries that it had flushed. This directory may have the last copy of them, so it stays. */
+static bool refuses_to_forget(struct guard *g, raft_index index)
+{
+    if (index > g->store.applied || guard_term_of(g, g->store.applied) != g->store.term)
+        return false;
+    g->failed = true;
+    g->hooks.fail(g->hooks.data, "the leader lacks committed changes that this member has: the disk of another member has lost them. " DIR_REMEDY_SAVE);
+    return true;
+}
+
 /* raft_uv loses a truncation that meets a snapshot under way: the disk would keep what the log
  * in memory no longer has. spare_marker keeps the two apart. Should they meet all the same, to
  * stop is clean, since nothing behind the truncation has been written. */
@@ -431,7 +442,7 @@ static int guard_truncate(struct raft_io *io, raft_index index)
     struct guard *g = guard_of(io);
     int rv;
 
-    if (g->failed)
+    if (g->failed || refuses_to_forget(g, index))
         return RAFT_IOERR;
     if (g->snapshotting && !g->waiting_put && rule(g, GUARD_TRUNCATE))
         return guard_fail(g, "truncating the log during a snapshot", RAFT_BUSY);

@@ -57,6 +57,17 @@ in_one_transaction() {
 }
 
 # bats test_tags=long
+@test "a disk without inodes counts as full, and its member goes on when it has some" {
+    local disk
+    disk=$(disk_of 3)
+    mount -o "remount,nr_inodes=$(($(stat -f -c '%c - %d' "$disk") + 5))" "$disk"
+    may_fail_becomes 0
+    write_on 1 "$T/f" meanwhile
+    mount -o remount,nr_inodes=100000 "$disk"
+    may_fail_becomes 1
+    wait_until 60 file_is 3 "$T/f" meanwhile
+}
+
 @test "what df shows can be published at once, and a larger one leaves nothing behind" {
     local id size
     for id in 1 2 3; do fill_disk $id $((170 << 20)); done

@@ -91,6 +91,22 @@ has_installed() { (($(installs_of "$1") > 0)); }
     done
 }
 
+# bats test_tags=long
+@test "a running member drops a damaged file of its log, and can start again" {
+    local file at
+    member_stop 3
+    QUORUMFS_TEST_SCRUB_MS=500 members_start 3
+    write_on 1 "$T" "entry-of-$T" && write_on 1 "$T.later" more
+    file_is 3 "$T.later" more
+    IFS=: read -r file at _ < <(grep -Habo "entry-of-$T" "$QFS_ROOT"/d3/raft/*)
+    printf '#' | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
+    wait_until 60 grep -q 'is sound again' "$QFS_ROOT/m3.log"
+    member_kill 3
+    members_start 3
+    wait_until 60 is_mended 3 1
+    file_is 3 "$T" "entry-of-$T"
+}
+
 # A directory in the place of the next database puts the fetch off.
 # bats test_tags=long
 @test "a member that fetches a database after the others have wiped wipes too" {
@@ -129,4 +145,26 @@ has_installed() { (($(installs_of "$1") > 0)); }
     same "kept after a start" "$(sort -u "$QFS_ROOT/malone/.quorum/local/kept")" content-of-kept
     member_stop alone
     fails_with damage "$QUORUMFS" check "$QFS_ROOT/dalone"
+}
+
+# It comes last, since it leaves member 1 out of the cluster.
+# bats test_tags=long
+@test "a member keeps the last copy of writes that the disk of another one has lost" {
+    local status=0
+    allow_log 'the leader lacks committed'
+    hand_over 1
+    member_stop 3
+    member_pause 2 && cp -a "$QFS_ROOT/d2" "$QFS_ROOT/before" && member_resume 2
+    write_on 1 "$T" acknowledged
+    member_kill 2
+    member_kill 1
+    rm -r "$QFS_ROOT/d2" && mv "$QFS_ROOT/before" "$QFS_ROOT/d2"
+    members_start 2 3
+    wait_until 30 write_on 2 "$T.later" more
+    within 60 "$QUORUMFS" mount -f "$QFS_ROOT/d1" "$M1" 2>"$QFS_ROOT/said" 3>&- || status=$?
+    same status "$status" 1
+    grep 'the leader lacks committed changes' "$QFS_ROOT/said"
+    umount -l "$M1" 2>/dev/null || true
+    "$QUORUMFS" init "$QFS_ROOT/saved" --from "$QFS_ROOT/d1"
+    grep -q acknowledged "$QFS_ROOT"/saved/state-*.db
 }
