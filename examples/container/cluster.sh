@@ -19,6 +19,7 @@
 set -euo pipefail
 engine=kubectl
 voters=quorumfs mounts=quorumfs-mounts # namespaces
+SUCCESS=211
 
 die() {
     echo "cluster.sh: $*" >&2
@@ -57,12 +58,26 @@ list_members() {
     fi
 }
 
+hide_success() {
+    local line
+    while IFS= read -r line || [ -n "$line" ]; do
+        [ "$line" = "command terminated with exit code $SUCCESS" ] || printf '%s\n' "$line" >&2
+    done
+}
+
+# kubectl exits with 0 if its connection breaks. So a step has another status for its success.
+enter_pod() {
+    local status=0
+    { kubectl exec "$1" -n "${2%/*}" "${2#*/}" -c member -- /member.sh exit_with $SUCCESS "${@:3}" \
+        2>&1 >&7 | hide_success; } 7>&1 || status=$?
+    ((status != SUCCESS)) || return 0
+    ((status == 0)) || return $status
+    echo "cluster.sh: the connection to $2 broke, so the outcome is unknown" >&2
+    return 1
+}
+
 enter() { # enter -i|-i=false MEMBER STEP...: runs a step of member.sh
-    if [ "$engine" = kubectl ]; then
-        kubectl exec "$1" -n "${2%/*}" "${2#*/}" -c member -- /member.sh "${@:3}"
-    else
-        $engine exec "$1" "$2" /member.sh "${@:3}"
-    fi
+    if [ "$engine" = kubectl ]; then enter_pod "$@"; else $engine exec "$1" "$2" /member.sh "${@:3}"; fi
 }
 
 step() { enter -i=false "$@" </dev/null; }

@@ -171,4 +171,12 @@ step_run() {
     cd "$mount" && exec "$@"
 }
 
+# step_exit_with STATUS STEP...: has that status if the step succeeds, and only then.
+step_exit_with() {
+    local status=0
+    "$0" "${@:2}" || status=$?
+    ((status != $1)) || exit 1
+    exit $((status ? status : $1))
+}
+
 [ "${BASH_SOURCE[0]}" != "$0" ] || "step_${1:?STEP is missing}" "${@:2}"

@@ -33,7 +33,8 @@ spec:
           env:
             - {name: ROLE, value: standby}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: QUORUMFS_LISTEN, value: "$(POD):7400"}
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: QUORUMFS_LISTEN, value: "[$(IP)]:7400"} # the name may have IPv4 and IPv6
             - {name: QUORUMFS_ADVERTISE, value: "$(POD).admin.quorumfs-mounts.svc:7400"}
           resources: {requests: {cpu: 50m, memory: 256Mi}}
           readinessProbe:

@@ -9,6 +9,7 @@ spec:
   template:
     metadata: {labels: {app: app}}
     spec:
+      shareProcessNamespace: true # so --reload can signal the application
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000 # of both containers, since the files belong to the sidecar's user

@@ -66,7 +66,8 @@ spec:
           env:
             - {name: ROLE, value: server}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: QUORUMFS_LISTEN, value: "$(POD):7400"}
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: QUORUMFS_LISTEN, value: "[$(IP)]:7400"} # the name may have IPv4 and IPv6
             - {name: QUORUMFS_ADVERTISE, value: "$(POD).members.quorumfs.svc:7400"}
             - {name: QUORUMFS_ETCD_METRICS, value: "http://$(POD):2381"}
           ports: [{name: members, containerPort: 7400}, {name: metrics, containerPort: 2381}]

@@ -99,3 +99,17 @@ lose_volume() {
     ((status == 1))
     absent "$S/entered"
 }
+
+# The stand-in runs the steps of member 1, and like kubectl has status 0 for a broken connection.
+@test "a connection to a pod that breaks is no success" {
+    cat >"$S/bin/kubectl" <<'END'
+#!/bin/bash
+[ "$1" != get ] || exec echo 1
+[[ $* != *"config quota 9M" ]] || exit 0
+podman exec -i 1 "${@:9}" || { status=$? && echo "command terminated with exit code $status" >&2 && exit $status; }
+END
+    chmod +x "$S/bin/kubectl"
+    cluster found --quota 7M
+    same "all that it prints" "$("$SCRIPTS/cluster.sh" config quota 2>&1)" 7M
+    fails_with 'the outcome is unknown' "$SCRIPTS/cluster.sh" config quota 9M
+}
