@@ -240,9 +240,10 @@ static void fail(struct unpacker *u, struct archive *a, bool any)
 /* Reads the next header. The only warning that is no damage is about a name that is not ASCII. */
 static int next_header(struct archive *a, struct archive_entry **e)
 {
+    enum { LINUX_EFTYPE = 134 }; /* libarchive takes it for EILSEQ if it was built with headers that have it */
     const int rc = archive_read_next_header(a, e);
 
-    return rc == ARCHIVE_WARN && archive_errno(a) == EILSEQ ? ARCHIVE_OK : rc;
+    return rc == ARCHIVE_WARN && (archive_errno(a) == EILSEQ || archive_errno(a) == LINUX_EFTYPE) ? ARCHIVE_OK : rc;
 }
 
 void unpack_main(int sock, const void *data)

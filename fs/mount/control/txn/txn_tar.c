@@ -200,21 +200,21 @@ static int write_run(struct fs *fs, struct store_reader *reader, void *data)
     return err;
 }
 
-/* Whether what follows the end of an archive is one more, as when two are written one after the other. Other bytes fill up the last block. */
+/* Whether a header follows the end of an archive: two were written one after the other, or a header has become zeros. Other bytes fill up
+ * the last block. */
 static bool another_follows(const uint8_t *bytes, size_t len, int64_t at)
 {
     enum { BLOCK = 512, MAGIC_AT = 257 };
-    static const uint8_t zeros[BLOCK];
 
     for (size_t i = (size_t)(-at & (BLOCK - 1)); i + BLOCK <= len; i += BLOCK)
-        if (memcmp(bytes + i, zeros, BLOCK) != 0)
-            return !memcmp(bytes + i + MAGIC_AT, "ustar", 5);
+        if (!memcmp(bytes + i + MAGIC_AT, "ustar", 5))
+            return true;
     return false;
 }
 
 static int fail_at_another(struct txn_tar *tar)
 {
-    return fail(tar, QE_INVAL, "one more archive follows: write each to a file tree.tar that was opened for it");
+    return fail(tar, QE_INVAL, "a header is damaged, or one more archive follows: write each to a file tree.tar that was opened for it");
 }
 
 static void write_end(fuse_req_t req, int err, struct tar_write *w)
