@@ -69,6 +69,9 @@ by_mount8() {
 @test "after quorumfs protect, calls fail whenever no tree is mounted" {
     quorumfs protect "$MNT"
     fails_with 'not connected' ls "$MNT"
+    fails_with 'not connected' python3 -c 'import ctypes, os, sys
+c = ctypes.CDLL(None, use_errno=True)
+c.inotify_add_watch(c.inotify_init(), sys.argv[1].encode(), 2) >= 0 or sys.exit(os.strerror(ctypes.get_errno()))' "$MNT"
     quorumfs protect "$MNT/"
     daemon_start -o protect
     quorumfs protect "$MNT"

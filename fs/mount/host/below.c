@@ -135,7 +135,9 @@ int below_cover(const char *mountpoint, struct buf *why)
     char data[96];
     int err;
 
-    snprintf(data, sizeof data, "fd=%d,rootmode=%o,user_id=0,group_id=0,allow_other", fd, S_IFDIR);
+    /* Without default_permissions, inotify would accept a watch that never hears anything. */
+    snprintf(data, sizeof data,
+             "fd=%d,rootmode=%o,user_id=0,group_id=0,allow_other,default_permissions", fd, S_IFDIR);
     err = fd < 0 || mount("quorumfs", mountpoint, MOUNTS_DOWN_TYPE, MS_NOSUID | MS_NODEV, data)
               ? QE_IO
               : 0;
