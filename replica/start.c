@@ -74,6 +74,18 @@ static void hook_fail(void *data, const char *what)
     member_fail(data, "%s", what);
 }
 
+static void note_unfit(struct replica *r, const char *why)
+{
+    if (starts_unfit(&r->starts, &r->dir, why))
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
+}
+
+static void hook_unfit(void *data, const char *why)
+{
+    note_unfit(data, why);
+    hook_fail(data, why);
+}
+
 static void hook_tick(void *data)
 {
     loop_tick(data);
@@ -106,8 +118,8 @@ static bool hook_truncated(void *data, uint64_t index)
             sound = sound && (files[i].kind != SEGMENT_CLOSED || files[i].last < index);
     free(files);
     buf_fini(&why);
-    if (!sound && starts_unfit(&r->starts, &r->dir, "its log could not be truncated"))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
+    if (!sound)
+        note_unfit(r, "its log could not be truncated");
     return sound;
 }
 
@@ -308,7 +320,7 @@ static int raft_error(struct replica *r, int rv, struct buf *why)
 static int start_raft(struct replica *r, struct buf *why)
 {
     const struct guard_hooks hooks = {r, hook_fail, hook_tick, hook_written, hook_install, hook_full, hook_truncated, hook_step,
-                                      hook_heard, hook_appended, hook_committed, hook_counts, network_abstains};
+                                      hook_heard, hook_appended, hook_committed, hook_counts, network_abstains, hook_unfit};
     char address[16], wider[32]; /* "[::]:PORT" */
     int err, rv;
 

@@ -1,5 +1,6 @@
 #include "replica/apply/scrub.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "replica/dir/segment.h"
@@ -46,13 +47,12 @@ static int64_t rest_after(int64_t pass_ns)
 static bool is_unsound(struct replica *r, const struct segment_file *file, uint64_t *at)
 {
     struct segment_scan scan;
+    const int err = segment_scan(r->dir.raft, file, NULL, &scan);
 
-    if (segment_scan(r->dir.raft, file, NULL, &scan)) /* it may have been removed */
-        return false;
     *at = scan.used_bytes;
-    if (file->kind == SEGMENT_OPEN)
-        return scan.tail == SEGMENT_DAMAGED;
-    return scan.tail != SEGMENT_WHOLE || scan.n_entries != file->last - file->first + 1;
+    if (err) /* else it has been removed, or memory is short */
+        return err == QE_IO && errno == EIO;
+    return scan.tail == SEGMENT_DAMAGED || scan.tail == SEGMENT_TORN;
 }
 
 /* A file that is just being written looks unsound too, but not twice at the same place. */

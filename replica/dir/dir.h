@@ -37,7 +37,7 @@
 #define DIR_REMEDY_COPY "if this is a copy that was made while quorumfs ran, take its \"raft\" directory away and make a new cluster of it with init NEWDIR --from; else " \
     DIR_REMEDY
 /* For the database of a cluster of one. */
-#define DIR_REMEDY_SAVE "Get them out with init NEWDIR --from this directory; then remove this member, and let it join anew"
+#define DIR_REMEDY_SAVE "first get them out with init NEWDIR --from this directory"
 #define DIR_REMEDY_BACKUP "see \"Restore a backup\" in quorumfs(7)"
 /* What to do about a full disk. */
 #define DIR_REMEDY_ROOM "make room there and mount again"

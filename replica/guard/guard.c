@@ -427,10 +427,11 @@ static int guard_append(struct raft_io *io, struct raft_io_append *req, const st
  * lost entries that it had flushed. This directory may have the last copy of them, so it stays. */
 static bool refuses_to_forget(struct guard *g, raft_index index)
 {
-    if (index > g->store.applied || guard_term_of(g, g->store.applied) != g->store.term)
+    if (index > g->store.applied || !g->store.term || guard_term_of(g, g->store.applied) != g->store.term)
         return false;
     g->failed = true;
-    g->hooks.fail(g->hooks.data, "the leader lacks committed changes that this member has: the disk of another member has lost them. " DIR_REMEDY_SAVE);
+    (g->hooks.unfit ? g->hooks.unfit : g->hooks.fail)(g->hooks.data, "the leader lacks committed changes that this member has, since another "
+                                                      "member's disk has lost them; " DIR_REMEDY_SAVE);
     return true;
 }
 

@@ -76,6 +76,7 @@ struct guard_hooks { /* how the guard speaks to the member */
     void (*committed)(void *data, uint64_t index);     /* leader: what is committed, before anybody is told */
     uint64_t (*counts)(void *data, raft_id member, uint64_t index); /* leader: that one has stored all up to `index`: how much of it counts */
     bool (*abstains)(void *data);                      /* no vote and no candidacy for now. May be NULL */
+    void (*unfit)(void *data, const char *why);        /* as `fail`, and no later start may serve this directory. NULL: `fail` */
 };
 
 struct guard_write;

@@ -45,6 +45,7 @@ static bool needs_copy(struct replica *r)
 static void has_copy(struct replica *r, uint64_t index)
 {
     r->guard.store.applied = index;
+    r->guard.store.term = 0; /* the copy says nothing of our own log */
 }
 
 /* What we proposed may have been applied in the part of the log that we did not see. Its results

@@ -165,6 +165,8 @@ has_installed() { (($(installs_of "$1") > 0)); }
     same status "$status" 1
     grep 'the leader lacks committed changes' "$QFS_ROOT/said"
     umount -l "$M1" 2>/dev/null || true
+    within 60 "$QUORUMFS" mount -f "$QFS_ROOT/d1" "$M1" 3>&- || status=$?
+    same "the status of each later start" "$status" 3
     "$QUORUMFS" init "$QFS_ROOT/saved" --from "$QFS_ROOT/d1"
     grep -q acknowledged "$QFS_ROOT"/saved/state-*.db
 }
