@@ -11,6 +11,7 @@ add_library(qfs_fs STATIC
     cmd/client/config.c
     cmd/client/diff.c
     cmd/client/events.c
+    cmd/client/exposure.c
     cmd/client/follow/clone.c
     cmd/client/follow/edits.c
     cmd/client/follow/follow.c

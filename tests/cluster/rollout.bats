@@ -108,10 +108,15 @@ interrupted() {
 
 @test "--wait fails for a change that is replaced, and for a follower that --now does not reach" {
     mkdir "$S/src/sub" && echo 1 >"$S/src/sub/f" && publish
-    follow 2 --check "! grep slip conf || { echo 1 >$M2/$T/conf; }"
+    follow 2 --check "! grep slip conf || echo 1 >$M2/$T/conf; while [ -e $S/hold ]; do sleep 0.05; done"
     becomes followers '1 0 0 0 0' counts
     echo slip >"$S/src/conf"
     fails_with 'may not have been tried' publish --wait
+    echo late >"$S/src/conf" && touch "$S/hold" && publish
+    { wait_until 60 test -s "$S/said.out" && echo 1 >"$M2/$T/conf" && rm "$S/hold"; } 3>&- &
+    ! publish --wait >"$S/said.out" 2>"$S/said" || false
+    wait $!
+    grep 'nothing differs' "$S/said.out" && grep 'may not have been tried' "$S/said"
 
     "$QUORUMFS" follow "$M2/$T/sub" "$S/below" --delay 1h 3>&- &
     jobs+=("$!")

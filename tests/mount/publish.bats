@@ -169,12 +169,12 @@ revision $(rev): 1 added, 0 changed, 0 removed"
 @test "a private content does not go into another user's file that all may read" {
     mkdir -m 777 app app/open && echo public >app/key && chmod 666 app/key
     mkdir -m 700 "$S/src/open" && (umask 077 && echo secret >"$S/src/key") && chown -R 1234 "$S/src"
-    as_user publish "$S/src" app 2>"$S/said"
-    same "owner and mode" "$(stat -c '%u %a' app/key)" '1234 600'
-    grep 'open" belongs to another user, so it keeps the mode 0777' "$S/said"
-    rm app/key && echo public >app/key && chmod 666 app/key && chmod +t app
-    fails_with 'nothing was changed' as_user publish "$S/src" app
+    fails_with 'a content of the mode 0600 to more users' as_user publish "$S/src" app
     holds app/key 'public\n'
+    echo public >"$S/src/key"
+    as_user publish "$S/src" app 2>"$S/said"
+    grep 'key" belongs to another user, so it keeps the mode 0666' "$S/said"
+    grep 'open" belongs to another user, so it keeps the mode 0777' "$S/said"
 }
 
 @test "the owner's read-only file keeps its lease and attributes, and is rolled back" {

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/events.h"
+#include "fs/cmd/client/exposure.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/put_back.h"
@@ -70,7 +71,7 @@ static int check_types(struct copy *p, const struct stat *dest)
                            dest ? ": rm removes it" : ": quorumfs log shows when it did");
     if (error)
         return compare_unreadable(&p->k, &p->source, p->path, error);
-    if (!p->source_rev && dest && *p->path)
+    if (!p->source_rev && dest && *p->path && (p->k.owners || dest->st_uid == geteuid()))
         warn_of_closing(p, dest->st_mode, source.st_mode);
     if (p->source_rev || !dest || S_ISDIR(source.st_mode) == S_ISDIR(dest->st_mode))
         return 0;
@@ -243,22 +244,15 @@ static void keep_what_happened(struct copy *p)
     events_free(&events);
 }
 
-/* Only its owner can close a directory. */
-static void warn_of_open_directories(struct copy *p)
+static int check_exposure(struct copy *p)
 {
-    for (size_t i = 0; !p->k.owners && i < p->k.changes.n; i++) {
-        const struct change *x = &p->k.changes.list[i];
-        struct stat wanted, is;
-        struct side_entry e;
+    struct side before = {.root = -1, .top = ""};
+    int status = revision_open(p->c, p->txn.seen, &before.root);
 
-        if (x->kind == CHANGE_CHANGED && x->type == S_IFDIR &&
-            !side_stat(&p->source, x->path, &e, &wanted) &&
-            !side_stat(&p->txn.tree, x->path, &e, &is) &&
-            (is.st_mode & ~wanted.st_mode & (S_IXGRP | S_IXOTH)))
-            client_warn(
-                "\"%s\" belongs to another user, so it keeps the mode %04o and does not get %04o",
-                x->path, is.st_mode & 07777, wanted.st_mode & 07777);
-    }
+    if (!status)
+        status = exposure_check(&p->k, &p->txn.tree, &before);
+    side_close(&before);
+    return status;
 }
 
 static int stage_and_commit(struct copy *p)
@@ -277,8 +271,8 @@ static int stage_and_commit(struct copy *p)
         status = client_txn_stage(&p->txn, &rest, p->path);
     if (!status && p->source_rev)
         status = put_back_all(&p->txn, &p->k, &p->now);
-    if (!status)
-        warn_of_open_directories(p);
+    if (!status && !p->k.owners)
+        status = check_exposure(p);
     if (!status && !dry)
         status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
                              : client_txn_commit(&p->txn, &p->rev);
@@ -349,10 +343,18 @@ static int check_removals(struct copy *p)
     return ask_before_emptying(p, removed);
 }
 
-static bool overlaps(const struct changes *all, const struct event *e)
+static bool overlaps(struct copy *p, const struct event *e)
 {
+    const struct changes *all = &p->k.changes;
     const bool is_attrib = !strcmp(e->what, "attrib");
+    struct side_entry entry;
+    struct stat st;
 
+    if (is_attrib && !*e->cause && !p->undoes) /* a touch replaces nothing */
+        return false;
+    if (all->n == 0) /* an earlier command has made the change, so each name of the source counts */
+        return !is_attrib && (!side_stat(&p->source, e->path, &entry, &st) ||
+                              (e->old_path && !side_stat(&p->source, e->old_path, &entry, &st)));
     for (const struct change *x = all->list; x < all->list + all->n; x++)
         if (!x->same &&
             ((is_attrib ? !strcmp(x->path, e->path) : place_is_within(x->path, e->path)) ||
@@ -363,7 +365,7 @@ static bool overlaps(const struct changes *all, const struct event *e)
 
 /* Fails if a revision behind `after` has changed one of the names that `p` changes. Others, such as
  * announced files, are not in its way. */
-static int check_is_last(const struct copy *p, int64_t after, int64_t last)
+static int check_is_last(struct copy *p, int64_t after, int64_t last)
 {
     int status = 0;
 
@@ -372,7 +374,7 @@ static int check_is_last(const struct copy *p, int64_t after, int64_t last)
 
         status = events_read_some(p->c, p->path, &after, last, &events);
         for (size_t i = 0; !status && i < events.n; i++)
-            if (overlaps(&p->k.changes, &events.list[i]))
+            if (overlaps(p, &events.list[i]))
                 status = client_fail(p->c, "revision %" PRId64 " has changed \"%s\" since",
                                      events.list[i].rev, events.list[i].path);
         events_free(&events);
@@ -381,7 +383,7 @@ static int check_is_last(const struct copy *p, int64_t after, int64_t last)
 }
 
 /* The transaction has read the path, so the commit fails after any change that this misses. */
-static int check_undo(const struct copy *p)
+static int check_undo(struct copy *p)
 {
     if (changes_differing(&p->k.changes) == 0)
         return client_fail(p->c, "a later revision has taken it back already");
@@ -555,8 +557,7 @@ static int check_still_stands(struct copy *p)
     const char *why;
     int64_t head = 0;
 
-    if (p->k.changes.n == 0 ||
-        (patience_await_tree(p->patience, &head) && !check_is_last(p, p->rev, head)))
+    if (patience_await_tree(p->patience, &head) && !check_is_last(p, p->rev, head))
         return 0;
     why = client_format(c, "%s", buf_cstr(c->why));
     buf_clear(c->why);

@@ -258,18 +258,9 @@ static int compare(struct txn_take *k, struct txn *t, uint64_t ino, bool *same, 
     return err;
 }
 
-/* The mode of another user's file stays. So that file cannot take a content that fewer may read. */
-static int may_take(struct txn_take *k, struct txn *t, uint64_t ino, uint32_t mode)
-{
-    struct store_attr a;
-    const int err = txn_attr(t, ino, &a);
-
-    return err ? err : !owns(k, &a) && (a.mode & ~mode & (S_IRGRP | S_IROTH)) ? QE_ACCES : may_change(k, t, ino);
-}
-
 /* Gives a file that is there the new content. With the same one it stays as it is: nobody is told
  * of a change. QE_NOENT: it was removed, and is to be made anew. */
-static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, const char *name, uint64_t ino, uint32_t mode, bool *changed)
+static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, const char *name, uint64_t ino, bool *changed)
 {
     const bool kills_priv = k->w.who->uid != 0;
     bool same = false, anew = false;
@@ -279,7 +270,7 @@ static int replace_content(struct txn_take *k, struct txn *t, uint64_t parent, c
     *changed = !err && !same;
     if (err || same)
         return err;
-    refused = may_take(k, t, ino, mode);
+    refused = may_change(k, t, ino);
     if (anew || refused == QE_ACCES) { /* rsync(1) replaces files, too */
         err = make_way(k, t, parent, name, ino);
         if (refused || (err != QE_ACCES && err != QE_PERM))
@@ -304,7 +295,7 @@ static int place_file(struct txn_take *k, struct txn *t, const struct item *i, u
     if (!err && ino == k->linked) /* tar(1) writes a file that is named twice as a link to itself */
         return 0;
     if (!err)
-        err = replace_content(k, t, parent, name, ino, i->r.mode, &changed);
+        err = replace_content(k, t, parent, name, ino, &changed);
     if (err == QE_NOENT) {
         err = txn_writer_make(&k->w, parent, name, &m, &ino);
         if (!err && k->content.len)
