@@ -375,7 +375,7 @@ struct replica_status {
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
 void replica_status(struct replica *r, struct replica_status *out);        /* any thread */
-uint64_t replica_term(struct replica *r);                                  /* any thread, cheap */
+uint64_t replica_applied_term(struct replica *r);                          /* any thread, cheap */
 /* Appends what is wrong with this member itself, a sentence on each line: the alarm, its
  * certificates, its disk, and what its owner has said. The other members are told the same. 0 or
  * QE_NOMEM. Any thread. */

@@ -237,6 +237,7 @@ static int use_store(struct replica *r, struct buf *why)
     r->guard.may_be_empty = pos->installed_at != 0; /* its log comes from the others */
     atomic_store(&r->applier.applying, pos->applied);
     atomic_store(&r->applier.applied, pos->applied);
+    atomic_store(&r->applier.term, pos->term);
     atomic_store(&r->applier.pushed, pos->applied);
     store_glance(r->store, &g);
     steady_init(&r->steady, g.rev > 1 ? store_time(r->store) : clock_realtime_ns()); /* a new tree has a time that its members share */

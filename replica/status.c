@@ -136,9 +136,9 @@ bool replica_recent(struct replica *r)
     return r->id.is_reader ? bound_holds(r) : replica_fresh(r);
 }
 
-uint64_t replica_term(struct replica *r)
+uint64_t replica_applied_term(struct replica *r)
 {
-    return atomic_load(&r->term);
+    return atomic_load(&r->applier.term);
 }
 
 void replica_status(struct replica *r, struct replica_status *out)

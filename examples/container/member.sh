@@ -27,7 +27,8 @@ step_ready() {
     local served=${TMPDIR:-/tmp}/quorumfs-served
     [ -e "$served" ] || has_turn || return 1
     ask control revision
-    ! has_turn || touch "$served"
+    # A call that has waited may have been answered by the daemon of the other container.
+    if has_turn; then touch "$served"; else [ -e "$served" ]; fi
 }
 
 # A container without a daemon is alive. A daemon that hangs makes the probe time out.

@@ -417,6 +417,7 @@ static int apply_some(struct replica *r, const struct applier_item *items, size_
         return err;
     store_position(r->store, &pos);
     atomic_store(&r->applier.applied, pos.applied);
+    atomic_store(&r->applier.term, pos.term);
     r->applier.last_entry = pos.applied;
     if (pos.applied % APPLIER_STRIDE == 0)
         note_state(r);
@@ -442,7 +443,10 @@ static void apply_batch(struct replica *r, const struct applier_item *items, siz
 void applier_installed(struct replica *r, uint64_t index)
 {
     uint64_t pushed = atomic_load(&r->applier.pushed);
+    struct store_position pos;
 
+    store_position(r->store, &pos);
+    atomic_store(&r->applier.term, pos.term);
     atomic_store(&r->applier.broken, false);
     r->applier.last_entry = index;
     disk_note_database(r);
@@ -490,6 +494,7 @@ static int make_durable(struct replica *r, struct applier_sync *s)
             return err;
         store_position(r->store, &pos);
         atomic_store(&a->applied, pos.applied);
+        atomic_store(&a->term, pos.term);
     }
     if (FAILPOINT("replica.marker"))
         return QE_IO;

@@ -67,6 +67,7 @@ struct applier {
     _Atomic uint64_t pushed;         /* index of the last entry that was pushed */
     _Atomic uint64_t applying;       /* index of the last entry that was handed to the store: readers may see it */
     _Atomic uint64_t applied;        /* index of the last entry that readers can see */
+    _Atomic uint64_t term;           /* of that entry */
 };
 
 int applier_init(struct replica *r);

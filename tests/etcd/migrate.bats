@@ -216,6 +216,17 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same users "$(old user list)" ''
 }
 
+# bats test_tags=long
+@test "a member that hangs is passed over" {
+    python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 23999)); print(flush=True); signal.pause()' >"$S/deaf" 3>&- &
+    PROXY=$!
+    old_start http
+    old put /k v
+    wait_until 20 test -s "$S/deaf"
+    migrate "http://127.0.0.1:23999,$OLD" "$NEW" --once # within less than the minute of a write
+    same value "$(ctl get /k --print-value-only)" v
+}
+
 @test "a name with a NUL is refused, since its beginning could be another name" {
     old_start http
     old user add eve:pw

@@ -6,7 +6,13 @@
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
-enum { ANSWER_MS = 60000, RETRY_FOR_MS = 60000, PAUSE_MS = 200, LOGINS_OF_A_CALL = 3 };
+enum {
+    ANSWER_MS = 60000,
+    READ_ANSWER_MS = 10000,
+    RETRY_FOR_MS = 60000,
+    PAUSE_MS = 200,
+    LOGINS_OF_A_CALL = 3
+};
 
 static int64_t now_ms(void)
 {
@@ -94,13 +100,13 @@ enum channel_event remote_next(struct remote *r, const ProtobufCMessageDescripto
 }
 
 /* NULL: the call has ended. A signal does not end the wait. */
-static void *await(struct remote *r, const ProtobufCMessageDescriptor *type)
+static void *await(struct remote *r, const ProtobufCMessageDescriptor *type, int patience_ms)
 {
     void *response;
 
     for (int64_t since_ms = now_ms();
-         remote_next(r, type, ANSWER_MS, &response) == CHANNEL_QUIET;) {
-        if (now_ms() - since_ms >= ANSWER_MS) {
+         remote_next(r, type, patience_ms, &response) == CHANNEL_QUIET;) {
+        if (now_ms() - since_ms >= patience_ms) {
             r->outcome = (struct outcome){RPC_UNAVAILABLE, "it does not answer"};
             break;
         }
@@ -115,18 +121,30 @@ struct remote_call {
     bool is_stream, is_login;
 };
 
-static void *try_once(struct remote *r, const struct remote_call *call)
+/* A member that hangs may still make a write later. So only reads go on to the next one early. */
+static int patience_for(const struct remote *r, const struct remote_call *call, size_t tries)
+{
+    static const char *const reads[] = {"/Range", "/LeaseLeases", "/LeaseTimeToLive", "/Status",
+                                        "/Authenticate"};
+
+    for (size_t i = 0; tries < r->n_urls && i < sizeof reads / sizeof *reads; i++)
+        if (strstr(call->path, reads[i]))
+            return READ_ANSWER_MS;
+    return ANSWER_MS;
+}
+
+static void *try_once(struct remote *r, const struct remote_call *call, int patience_ms)
 {
     void *response, *more = NULL;
 
     if (!r->channel && !(r->channel = channel_open(&r->urls[r->at], r->tls, &r->outcome)))
         return NULL;
     channel_call(r->channel, call->path, call->is_login ? "" : r->token, call->request);
-    response = await(r, call->type);
+    response = await(r, call->type, patience_ms);
     if (response && call->is_stream)
         return response;
     if (response)
-        more = await(r, call->type);
+        more = await(r, call->type, patience_ms);
     if (more || (!response && r->outcome.code == RPC_OK))
         r->outcome = (struct outcome){RPC_INTERNAL, "its answer has no message, or several"};
     remote_free(more);
@@ -149,7 +167,7 @@ static void *try_endpoints(struct remote *r, const struct remote_call *call)
     const int64_t until_ms = now_ms() + RETRY_FOR_MS;
 
     for (size_t tries = 1;; tries++) {
-        void *response = try_once(r, call);
+        void *response = try_once(r, call, patience_for(r, call, tries));
 
         if (response ||
             (r->outcome.code != RPC_UNAVAILABLE && !remote_said(r, "too many requests"))) {

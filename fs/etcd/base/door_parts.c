@@ -15,7 +15,8 @@ void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHead
     out->cluster_id = door->cluster;
     out->member_id = door->member;
     out->revision = revision;
-    out->raft_term = replica_term(door->replica);
+    out->raft_term =
+        replica_applied_term(door->replica); /* Patroni tells a member that lags by it */
 }
 
 bool door_is_leaderless(struct door *door)
