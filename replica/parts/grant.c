@@ -262,14 +262,14 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
 
 static void refuse(struct parts *p, struct visitor *v, int err, const char *text)
 {
-    const char *name = v->hello->hello->name;
+    const char *name = v->grant ? v->grant->name : v->hello->hello->name;
 
     if (err == QE_2BIG)
         text =
             "a path of the part has more than 100,000 names, or 32M of them, or one of more than "
             "4095 bytes";
     else if (err == QE_NOSPC)
-        text = "its followers have more than 2,000,000 different names";
+        text = "its followers have more than 2,000,000 different names, or 256M of them";
     else if (err != QE_PERM)
         text = qfs_strerror(err);
     if (err == QE_NOENT || err == QE_ACCES)
@@ -283,6 +283,11 @@ static void refuse(struct parts *p, struct visitor *v, int err, const char *text
                    : err == QE_ACCES ? QFP__REFUSAL__CAUSE__OUTSIDE
                                      : QFP__REFUSAL__CAUSE__OTHER,
                    text);
+}
+
+void grant_refuse(struct parts *p, struct visitor *v, int err)
+{
+    refuse(p, v, err == QE_2BIG || err == QE_NOSPC ? err : QE_IO, "");
 }
 
 /* An unknown name and a wrong key get the same answer. */

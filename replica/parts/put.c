@@ -16,7 +16,10 @@ enum {
     DEPTH_MAX = 32,
     LINE_BYTES = 8,
     LEASE_BYTES = 16,
-    LEASES_OF_LINE_MAX = 2000
+    LEASES_OF_LINE_MAX = 2000,
+    DIRECTORIES_MAX = 10000,       /* below a path that a line may write */
+    DIRECTORY_BYTES_MAX = 2 << 20, /* of their paths */
+    DIRECTORIES_UNCOUNTED = 64,
 };
 
 static const int64_t BETWEEN_NS = 900000000; /* two puts, which a follower sends once a second */
@@ -45,6 +48,10 @@ static void finish(struct parts *p, struct put *put, int err)
     else if (v && err == QE_2BIG)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
                        "the line has 2,000 announcements already");
+    else if (v && err == QE_RANGE)
+        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
+                       "earlier announcements have left more than 10,000 directories, or 2M of "
+                       "their paths: remove the empty ones");
     else if (v && err)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER, qfs_strerror(err));
     else if (v)
@@ -192,6 +199,71 @@ static bool count_lease(void *data, const struct store_lease *lease)
            ++census->n < LEASES_OF_LINE_MAX;
 }
 
+struct directory {
+    uint64_t ino;
+    size_t path_len;
+};
+
+struct directories {
+    struct buf list; /* of struct directory; the first one is the top */
+    size_t parent_len, bytes;
+    int err;
+};
+
+static bool note_directory(void *data, const void *name, size_t len, uint64_t ino)
+{
+    struct directories *d = data;
+    const struct directory one = {ino, d->parent_len + 1 + len};
+
+    (void)name;
+    if (store_ino_kind(ino) != STORE_DIR)
+        return true;
+    d->bytes += one.path_len;
+    d->err = d->bytes > DIRECTORY_BYTES_MAX || d->list.len / sizeof one > DIRECTORIES_MAX
+                 ? QE_RANGE
+                 : buf_append(&d->list, &one, sizeof one);
+    return !d->err;
+}
+
+/* QE_RANGE: there are too many below that path. */
+static int count_directories(struct parts *p, const char *top)
+{
+    struct directories d = {0};
+    struct store_attr attr;
+    int err = view_find(p->views.reader, STORE_HEAD, top, NULL, &attr);
+
+    if (err || !S_ISDIR(attr.mode))
+        return err == QE_NOENT ? 0 : err;
+    d.err =
+        buf_append(&d.list, &(struct directory){attr.ino, strlen(top)}, sizeof(struct directory));
+    for (size_t at = 0; !err && !d.err && at < d.list.len; at += sizeof(struct directory)) {
+        struct directory one;
+
+        memcpy(&one, d.list.data + at, sizeof one);
+        d.parent_len = one.path_len;
+        err = store_list(p->views.reader, STORE_HEAD, one.ino, NULL, 0, note_directory, &d);
+    }
+    buf_fini(&d.list);
+    return err ? err : d.err;
+}
+
+/* Directories outlive their announcement. Too many would make the parts of other lines too large.
+ * They are counted only now and then, since most lines make few. */
+static int may_make_directories(struct parts *p, const struct put *put, size_t n)
+{
+    const struct grant *g = put->visitor->grant;
+    size_t *made = tell_directories(p, g->name);
+    int err = made ? 0 : QE_NOMEM;
+
+    if (err || (*made += n) < DIRECTORIES_UNCOUNTED)
+        return err;
+    for (const struct part_rule *x = g->rules.list; !err && x < g->rules.list + g->rules.n; x++)
+        if (x->writes)
+            err = count_directories(p, x->path);
+    *made = err ? DIRECTORIES_UNCOUNTED : 0;
+    return err;
+}
+
 /* No lease is granted for a file that cannot be made, and no line takes all leases. */
 static int may_grant(struct parts *p, const struct put *put)
 {
@@ -201,6 +273,8 @@ static int may_grant(struct parts *p, const struct put *put)
     int err = plan_way(p, put->call->put->path, &c, &file);
 
     memcpy(census.prefix, put->lease, sizeof census.prefix - 1);
+    if (!err && c.cmd.n_ops)
+        err = may_make_directories(p, put, c.cmd.n_ops);
     if (!err)
         err = store_leases(p->views.reader, census.prefix, count_lease, &census);
     return err || census.n < LEASES_OF_LINE_MAX ? err : QE_2BIG;

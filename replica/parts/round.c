@@ -127,12 +127,12 @@ static int advance(struct parts *p)
 
 /* ---- Answering ---- */
 
-static bool has_broken_view(const struct visitor *v)
+static int error_of_views(const struct visitor *v)
 {
     for (size_t i = 0; i < v->n_views; i++)
         if (v->views[i]->err)
-            return true;
-    return false;
+            return v->views[i]->err;
+    return 0;
 }
 
 static int64_t timed_welcome(struct parts *p, struct visitor *v)
@@ -160,9 +160,10 @@ void parts_round(struct parts *p)
     if (err && err != QE_STALE) /* after a compaction the next round does it */
         end_all(p, "the database cannot be read", err);
     for (struct visitor *v = p->visitors; v; v = v->next) {
-        if (now_ns - v->heard_ns > (v->stage == VISITOR_SERVED ? SILENT_NS : STRANGER_NS) ||
-            has_broken_view(v))
+        if (now_ns - v->heard_ns > (v->stage == VISITOR_SERVED ? SILENT_NS : STRANGER_NS))
             visitor_end(p, v);
+        else if (v->stage == VISITOR_SERVED && error_of_views(v))
+            grant_refuse(p, v, error_of_views(v));
         else if (v->stage == VISITOR_WAITS && v->hello && v->barrier <= passed && p->is_whole)
             welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(p, v) : 0;
         else if (v->stage == VISITOR_SERVED)

@@ -116,6 +116,8 @@ void parts_complain(struct parts *p, const char *format, ...) __attribute__((for
 
 /* ---- grant.c ---- */
 
+void grant_refuse(struct parts *p, struct visitor *v,
+                  int err);                             /* by the error of one of its views */
 void grant_welcome(struct parts *p, struct visitor *v); /* or refuses it, or lets it wait on */
 void grant_leave(struct parts *p, struct visitor *v);
 void grants_doubt(struct parts *p, const struct store_event *e); /* NULL: all of them */
@@ -138,7 +140,8 @@ void put_abandon(struct visitor *v);
 
 /* ---- tell.c ---- */
 
-void tell_used(struct parts *p, const char *name); /* under the lock */
+void tell_used(struct parts *p, const char *name);           /* under the lock */
+size_t *tell_directories(struct parts *p, const char *name); /* for put.c; NULL: no memory */
 void tell_save(struct parts *p);
 void tell_fini(struct parts *p);
 

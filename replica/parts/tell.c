@@ -19,7 +19,8 @@ struct use {
     UT_hash_handle hh;
     char name[PART_NAME_MAX + 1];
     int64_t time_s;
-    unsigned n_visitors; /* counted for each roll call */
+    unsigned n_visitors;  /* counted for each roll call */
+    size_t n_directories; /* that its announcements have made since they were last counted */
 };
 
 /* ---- Uses. All is under the lock. ---- */
@@ -73,6 +74,26 @@ void tell_used(struct parts *p, const char *name)
     p->has_new_uses = true;
 }
 
+size_t *tell_directories(struct parts *p, const char *name)
+{
+    struct use *u;
+
+    pthread_mutex_lock(&p->lock);
+    u = use_of(p, name);
+    pthread_mutex_unlock(&p->lock);
+    return u ? &u->n_directories : NULL;
+}
+
+/* An announcer must not hide that the follower of its line has gone, or has not reported yet. */
+static bool counts(const struct visitor *v)
+{
+    bool reads = false;
+
+    for (size_t i = 0; i < v->grant->rules.n; i++)
+        reads = reads || !v->grant->rules.list[i].writes;
+    return v->report || !reads;
+}
+
 static void count_visitors(struct parts *p)
 {
     const int64_t now_s = clock_realtime_ns() / SECOND;
@@ -85,7 +106,7 @@ static void count_visitors(struct parts *p)
 
         if (!u)
             continue;
-        u->n_visitors++;
+        u->n_visitors += counts(v);
         u->time_s = now_s;
         p->has_new_uses = true;
     }

@@ -185,6 +185,7 @@ static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *dif
 
     vs->n_names += s->listing.n - old.n;
     v->listing = s->listing;
+    vs->bytes += s->bytes - v->bytes;
     v->bytes = s->bytes;
     s->listing = old;
     *differs = changed.len || has_removed || brings_hurry;
@@ -210,7 +211,8 @@ int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs)
     int err = scan(&s, v->path);
 
     *differs = false;
-    if (!err && vs->n_names - v->listing.n + s.listing.n > VIEWS_NAMES_MAX)
+    if (!err && (vs->n_names - v->listing.n + s.listing.n > VIEWS_NAMES_MAX ||
+                 vs->bytes - v->bytes + s.bytes > VIEWS_BYTES_MAX))
         err = QE_NOSPC;
     if (!err)
         err = hang_bells(vs, v, &s.keys);
@@ -262,6 +264,8 @@ static void empty(struct views *vs, struct view *v)
 {
     take_bells_down(vs, v);
     vs->n_names -= v->listing.n;
+    vs->bytes -= v->bytes;
+    v->bytes = 0;
     part_listing_fini(&v->listing);
     v->listing = (struct part_listing){0};
     while (v->n_removed)

@@ -14,6 +14,7 @@ enum {
     VIEW_INLINE_BYTES = 64 << 10,  /* of all such files in one change */
     VIEW_BYTES_MAX = 32 << 20,     /* of the paths and links of one view */
     VIEWS_NAMES_MAX = 2 * 1000000, /* of all views */
+    VIEWS_BYTES_MAX = 256 << 20,
 };
 
 struct view {
@@ -52,7 +53,7 @@ struct views {
     struct store_reader *reader;
     struct view *all;
     struct view_rope *ropes;
-    size_t n_names;
+    size_t n_names, bytes;
 };
 
 /* The view of a path, which is walked at `rev` if it is new. */

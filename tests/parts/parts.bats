@@ -136,6 +136,34 @@ teardown() { leave_parts_test; }
     same "leases that are left" "$(ls "$M1/.quorum/leases")" ''
 }
 
+@test "announcements cannot leave directories without end, and hide no follower that has died" {
+    local long way
+    invite --only "$T/nginx" --write "$T/up"
+    start_stranger announce "$T/up/here" x --line line -- tail -f /dev/null
+    wait_until 60 test -e "$M1/$T/up/here"
+    quorumfs rollout "$M1/$T/nginx" | grep '1 machine is away'
+
+    long=$(printf 'n%.0s' {1..250}) way=$(printf 'd/%.0s' {1..25})
+    long=src/$long/$long/$long/$long/$long/$long/$long/$long/$long/$long/$long/$long
+    mkdir -p "$long" && (cd "$long" && mkdir {1..700})
+    quorumfs publish src "$M1/$T/up/old" >/dev/null
+    fails_with 'remove the empty ones' bash -c 'for i in {1..6}; do "$@" announce "$0/$i/'"$way"'f" x --line line -- true || exit; done' \
+        "$T/up" "$QUORUMFS"
+}
+
+# bats test_tags=long
+@test "--wait waits for a follower whose line has just been changed" {
+    invite --only "$T/nginx"
+    start_stranger follow "$T/nginx" live --line line --check '! grep typo conf'
+    "$QUORUMFS" follow "$M1/$T/nginx" other 3>&- &
+    jobs+=("$!")
+    rollout_says '2 run it'
+    mkdir src && echo typo >src/conf
+    echo "read $T/hosts" >>"$M1/.quorum-parts/$T"
+    wait_until 60 grep 'stays as it is for now' out
+    fails_with 'was refused' quorumfs publish src "$M1/$T/nginx" --wait
+}
+
 @test "a directory that was published with --now elsewhere waits for the delay" {
     mkdir src && echo other >src/f
     quorumfs publish src "$M1/$T/new/w" --now

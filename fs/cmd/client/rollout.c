@@ -15,12 +15,13 @@
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
-enum { SILENT_AFTER_S = 60, ASK_AGAIN_MS = 200 };
+enum { SILENT_AFTER_S = 60, ASK_AGAIN_MS = 200, JUST_LEFT_S = 3 };
 
 static const int64_t RECENT_REVISIONS = 20000;
-static const int64_t GRACE_NS =
-    2000000000; /* for the followers of a member that has just started */
+static const int64_t GRACE_NS = 2000000000; /* for the followers of a member that has just started,
+                                               and those that connect anew */
 
 /* A follower with a line has the machine 0, and the line's name as its host. */
 static int by_follower(const void *a, const void *b)
@@ -103,16 +104,19 @@ int rollout_begin(struct client *c, const char *path, struct rollout *r)
     return 0;
 }
 
-/* A line that may read the path and has no connection counts as a machine that is away. */
-static void count_lines_away(struct rollout *r)
+/* Counts the lines that may read the path and have no follower, if they were in use at that time or
+ * later. */
+static size_t lines_away(struct rollout *r, int64_t since_s)
 {
     struct listed_parts all = {0};
+    size_t n = 0;
 
     if (!access(client_format(r->c, "%s/" STORE_PARTS, r->c->mount), F_OK))
         (void)parts_list(r->c, &all); /* after an error the list is empty */
     for (size_t i = 0; i < all.n; i++)
-        r->known.n_away += all.list[i].connections == 0 && !strcmp(all.list[i].state, "ok") &&
-                           parts_concern(r->c, &all.list[i], r->path);
+        n += all.list[i].connections == 0 && all.list[i].used_s >= since_s &&
+             !strcmp(all.list[i].state, "ok") && parts_concern(r->c, &all.list[i], r->path);
+    return n;
 }
 
 /* The last change of a path behind `after`, up to `last`; 0: there is none. If the log cannot tell,
@@ -353,7 +357,7 @@ int client_rollout(struct client *c)
     if (status)
         return status;
     judge_all(&r, head, false);
-    count_lines_away(&r);
+    r.known.n_away += lines_away(&r, 0);
     if (c->option[CLIENT_JSON])
         show_json(rollout_json(&r));
     else
@@ -458,9 +462,14 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
         bool waits;
 
         client_release(r->c, mark);
+        /* A change of its line ends a follower's connection. One that is back by now has its report
+         * below. */
+        waits = clock_boottime_ns() < began_ns + GRACE_NS &&
+                lines_away(r, clock_realtime_ns() / SECOND - JUST_LEFT_S) > 0;
         ask_again(r, &before);
         judge_all(r, rev, is_new);
-        waits = !first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < began_ns + GRACE_NS;
+        waits = waits ||
+                (!first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < began_ns + GRACE_NS);
         for (size_t i = 0; i < r->known.n; i++)
             waits = waits || is_awaited(r, &r->known.list[i]);
         is_over = !waits || first_in(r, FOLLOWER_REFUSED, false) || clock_boottime_ns() >= until_ns;
@@ -474,7 +483,7 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
     if (shows)
         printf("\r\033[K");
     if (is_over) {
-        count_lines_away(r);
+        r->known.n_away += lines_away(r, 0);
         return conclude(r);
     }
     return client_fail(r->c, "revision %" PRId64 " was published before a signal ended the wait",
