@@ -252,6 +252,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
         p->n_strangers--;
         g->n_visitors++;
         g->unsent += v->unsent;
+        v->members_sum = part_hash(members.data, members.len);
         welcome.paths = paths;
         welcome.members = (char *)(uintptr_t)buf_cstr(&members);
         visitor_send(p, v, ANSWER(WELCOME, welcome, &welcome));

@@ -143,6 +143,27 @@ static int64_t timed_welcome(struct parts *p, struct visitor *v)
     return clock_boottime_ns() - began_ns;
 }
 
+/* A follower learns of the members when it connects. So those that know older ones have to connect
+ * anew, a few at a time, while they only wait. */
+static void renew_members(struct parts *p)
+{
+    enum { AT_ONCE = 20 };
+    struct buf members = {0};
+    const int err = replica_members_line(p->r, &members);
+    const uint64_t sum = err ? 0 : part_hash(members.data, members.len);
+    size_t n = 0;
+
+    for (struct visitor *v = p->visitors; !err && v && n < AT_ONCE; v = v->next) {
+        if (v->stage != VISITOR_SERVED || !v->ask_until_ns || v->members_sum == sum)
+            continue;
+        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
+                       "the members have changed, so this follower connects anew");
+        v->ask_until_ns = 0;
+        n++;
+    }
+    buf_fini(&members);
+}
+
 void parts_round(struct parts *p)
 {
     const int64_t now_ns = clock_boottime_ns();
@@ -169,4 +190,5 @@ void parts_round(struct parts *p)
         else if (v->stage == VISITOR_SERVED)
             answer_ask(p, v, now_ns);
     }
+    renew_members(p);
 }

@@ -44,6 +44,7 @@ struct visitor { /* one connection */
     int64_t ask_until_ns; /* 0: it has no Ask open */
     struct put *put;      /* that is open */
     int64_t put_ns;
+    uint64_t members_sum; /* of the members that its welcome has named */
 
     /* Written under the lock. */
     int64_t heard_ns;

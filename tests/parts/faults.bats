@@ -113,6 +113,22 @@ change_some() {
     same revision "$(getfattr --only-values -n user.quorum.mod_revision "$M1/$T/up")" "$before"
 }
 
+@test "a follower that is connected learns of a member's new address" {
+    local id port
+    invite --only "$T/nginx"
+    start_stranger follow "$T/nginx" live --line line
+    has conf 1
+    id=$(wait_until 60 member_of "$job" >/dev/null && member_of "$job")
+    id=$((id == 3 ? 2 : 3)) port=$(free_port)
+    sed -i "s/:$(port_of "$id")\$/:$port/" "$QFS_ROOT/d$id/quorumfs.conf"
+    member_stop "$id"
+    members_start "$id"
+    becomes "its address" "$port" port_of "$id"
+    wait_until 60 grep -rqF "$(quorumfs invite "$M1" --members)" .live.quorumfs
+    echo 2 >"$M1/$T/nginx/conf"
+    has conf 2
+}
+
 @test "a line ends at its time, also for a follower that is connected" {
     invite --only "$T/nginx" --for 5s
     start_stranger follow "$T/nginx" live --line line
