@@ -124,7 +124,7 @@ change_some() {
     member_stop "$id"
     members_start "$id"
     becomes "its address" "$port" port_of "$id"
-    wait_until 60 grep -rqF "$(quorumfs invite "$M1" --members)" .live.quorumfs
+    wait_until 60 grep -rqF "$(quorumfs invite "$M1" --members)" "$S/.live.quorumfs"
     echo 2 >"$M1/$T/nginx/conf"
     has conf 2
 }
