@@ -1,0 +1,77 @@
+#!/usr/bin/env bats
+# The last release is upgraded, downgraded and upgraded again while its mounts stay. On each member a
+# writer works inside the mount, a program keeps a file open, and inotifywait watches.
+# shellcheck disable=SC2016,SC2153,SC2154
+# bats file_tags=long
+load ../lib/harness
+load ../lib/cluster
+load ../lib/linger
+
+setup_file() {
+    OLD=$("$QFS_LIB/release.sh" ff248f68) || return 1
+    export OLD NEW=$QUORUMFS
+    QUORUMFS=$OLD cluster_file 3 && allow_restarts
+    allow_log 'commit: commit of .* failed: (timed out|input/output error)'
+}
+teardown_file() { [ -z "${QFS_ROOT:-}" ] || cluster_file_end; }
+setup() { enter_cluster_test && S=$QFS_ROOT/s && mkdir "$S" "$M1/$T" && started=(); }
+teardown() {
+    touch "$S/stop"
+    kill "${started[@]}" 2>/dev/null || true
+    wait "${started[@]}" || true
+    leave_cluster_test
+}
+
+# A write that a restart meets may fail. It is not acknowledged then.
+write_until_stopped() {
+    local i=0
+    cd "$QFS_ROOT/m$1/$T" && exec 4<kept || return
+    until [ -e "$S/stop" ]; do
+        i=$((i + 1))
+        ! { echo "$i" >"$1-$i" && sync "$1-$i"; } 2>/dev/null || echo "$1-$i" >>"$S/acknowledged$1"
+    done
+    cat <&4 >"$S/read$1"
+}
+
+has_grown() { (($(wc -l <"$S/acknowledged$1") >= $2 + 20)); }
+
+all_write_on() {
+    local id
+    for id in $(members); do wait_until 60 has_grown "$id" "$(wc -l <"$S/acknowledged$id")"; done
+}
+
+@test "members go forward, back and forward to the new level, and their mounts stay" {
+    local id program devices writers=()
+    echo content >"$M1/$T/kept"
+    for id in $(members); do
+        inotifywait -m -e close_write --format %f "$QFS_ROOT/m$id/$T" >"$S/events$id" 2>"$S/ready$id" 3>&- &
+        started+=("$!")
+        wait_until 30 grep -q established "$S/ready$id"
+        : >"$S/acknowledged$id"
+        write_until_stopped "$id" 3>&- &
+        started+=("$!") writers+=("$!")
+    done
+    all_write_on
+    devices=$(stat -c %d "$M1" "$M2" "$M3")
+    for program in "$NEW" "$OLD" "$NEW"; do
+        for id in $(members | shuf); do
+            QUORUMFS=$program on "$id" restart HUP
+            same "the program" "$(readlink "/proc/$(on "$id" daemon_pid)/exe")" "$program"
+            all_write_on
+        done
+    done
+    wait_until 60 sh -c 'echo 7 >"$0/.quorum/config/level"' "$M1"
+    for id in $(members); do becomes checksums yes said_by "$id" checksums; done
+    all_write_on
+    touch "$S/stop" && wait "${writers[@]}"
+
+    same "the mounts" "$(stat -c %d "$M1" "$M2" "$M3")" "$devices"
+    echo last >"$M1/$T/last"
+    for id in $(members); do
+        holds "$S/read$id" 'content\n'
+        wait_until 60 grep -qx last "$S/events$id"
+        same "the right files" "$(cd "$QFS_ROOT/m$id/$T" && cat "$S"/acknowledged? | xargs grep -H '' 2>&1 |
+            grep -cx '[1-3]-\([0-9]*\):\1')" "$(cat "$S"/acknowledged? | wc -l)"
+    done
+    echo "# $(cat "$S"/acknowledged? | wc -l) writes were acknowledged, and none is lost" >&3
+}
