@@ -743,7 +743,6 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     daemon_stop
 }
 
-# bats test_tags=long
 @test "status counts the voters that it lists, also if one has joined between two of its reads" {
     local id control=$S/joined/.quorum
     for id in 1 2 3; do
@@ -755,9 +754,12 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     done
     echo ok >"$control/health"
     echo '{"member": 1, "leader": 1, "revision": 7, "members": 2, "voters": 2, "may_fail": 0}' >"$control/status.json"
-    same "the summary" "$("$QUORUMFS" status "$S/joined" | grep -v 'host[123]:\|MEMBER')" \
-        "$S/joined: healthy, revision 7, 1 more voter may fail"
+    summary() { "$QUORUMFS" status "$S/joined" | grep -v 'host[123]:\|MEMBER'; }
+    # The list does not say whether the new voter has room and a sound database, so it adds no spare one.
+    same "the summary" "$(summary)" "$S/joined: healthy, revision 7, no voter may fail"
     "$QUORUMFS" status "$S/joined" --json | grep -q '"voters": *3'
+    echo '{"member": 1, "leader": 1, "revision": 7, "members": 5, "voters": 5, "may_fail": 2}' >"$control/status.json"
+    same "after two have left" "$(summary)" "$S/joined: healthy, revision 7, 1 more voter may fail"
 }
 
 @test "status of a mount that does not answer, or whose process has died, says so soon" {
