@@ -60,8 +60,10 @@ in_one_transaction() {
 @test "a disk without inodes counts as full, and its member goes on when it has some" {
     local disk
     disk=$(disk_of 3)
+    hand_over 3
     mount -o "remount,nr_inodes=$(($(stat -f -c '%c - %d' "$disk") + 5))" "$disk"
     may_fail_becomes 0
+    wait_until 30 is_led_by_another 3 # a write has to fit on the leader
     write_on 1 "$T/f" meanwhile
     mount -o remount,nr_inodes=100000 "$disk"
     may_fail_becomes 1
