@@ -64,11 +64,9 @@ calls() {
 }
 
 # bats test_tags=long
-@test "the probe of Kubernetes passes on each member of a majority" {
-    local line probe
-    line=$(sed -n 's/.*exec: {command: \[\(.*\)\]}/\1/p' \
-        "$BATS_TEST_DIRNAME/../../examples/kubernetes/quorumfs.yaml" | tr -d ',"')
-    read -ra probe <<<"${line/\/mnt\/quorumfs\/tree/$QFS_ROOT/m1}"
+@test "what the probe of a pod with a mount asks is answered on each member of a majority" {
+    local probe=("$QUORUMFS" control revision --mount "$QFS_ROOT/m1")
+    grep -qx ' *ask control revision' "$BATS_TEST_DIRNAME/../../examples/container/member.sh"
     member_kill 3
     wait_until 30 health_has 1 'member 3 is unreachable'
     wait_until 30 "${probe[@]}"

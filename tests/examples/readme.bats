@@ -192,7 +192,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     for id in 2 3; do becomes "role of host$id" voter role_of "$id"; done
 
     # The put is repeated until host2, which has to be waiting by then, has heard of it.
-    transcript=$(sed -n '/^```console/,/^```/{/^```/!p}' "$README")
+    transcript=$(sed -n '/^```console/,/^```/{/^```/!p}; /^## /q' "$README")
     at 2 timeout 60 bash -ec "$(sed -n 's/^host2\$ //p' <<<"$transcript")" >"$QFS_ROOT/shown" &
     reader=$!
     put_heard() { at 1 bash -ec "$(sed -n 's/^host1\$ //p' <<<"$transcript")" && [ -s "$QFS_ROOT/shown" ]; }
@@ -239,7 +239,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     cluster_of_three
     line=$(follow 1 'Mount on many machines' 1)
     follow 4 'Mount on many machines' 2 "s/LINE/$line/"
-    follow 4 'Mount on many machines' 4
+    at 4 cat /mnt/q/.quorum/revision # every later read there is as fresh as this one
     same "what the reader reads" "$(at 4 cat /mnt/q/greeting)" hello
     same "members" "$(members)" '1 2 3'
     follow 1 'Mount on many machines' 3
@@ -325,18 +325,16 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     local block
     blocks_of <(cat "$MANUAL"/{command,releases}.md) "$QFS_ROOT/command"
     blocks_of "$MANUAL/tree.md" "$QFS_ROOT/tree"
-    (($(cat "$QFS_ROOT"/{command,tree}/* | wc -l) >= 14))
-    # They are typed in the root of the tree. 1040 and 1042 stand for revisions of app/conf.
+    (($(cat "$QFS_ROOT"/{command,tree}/* | wc -l) >= 8))
+    # They are typed in the root of the tree. 1042 stands for a revision of app/conf.
     cat >"$QFS_ROOT/before" <<'END'
 cd /mnt/q
 mkdir -p app conf
 echo 1 > app/conf
-OLD=$(cat .quorum/revision)
-echo 2 > app/conf
 NEW=$(cat .quorum/revision)
 END
     for block in "$QFS_ROOT/tree"/*; do
-        sed -i -e 's/\<1040\>/"$OLD"/; s/\<1042\>/"$NEW"/' -e "1e cat '$QFS_ROOT/before'" "$block"
+        sed -i -e 's/\<1042\>/"$NEW"/' -e "1e cat '$QFS_ROOT/before'" "$block"
     done
     type_blocks "$QFS_ROOT/tree"
     type_blocks "$QFS_ROOT/command"

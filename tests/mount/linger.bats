@@ -260,14 +260,20 @@ while True:
 @test "the first release with linger takes the mount over, and gives it back" {
     local other
     other=$("$QFS_LIB/release.sh" f644c60)
+    daemon_stop
+    "$other" init "$S/other" # that release does not know the level of a new tree
+    DIR=$S/other daemon_start
+    mkdir "$T" && put "$T/f" old
     actor_start A
     A open 3 "$T/f" r
     A read 3 1
-    QFS_TEST_FAILPOINTS='' QUORUMFS=$other restart HUP
+    QFS_TEST_FAILPOINTS='' QUORUMFS=$other DIR=$S/other restart HUP
     A read 3 1
-    restart KILL
+    DIR=$S/other restart KILL
     A read 3 1
     same "the third byte" "$(said)" d
+    A close 3
+    daemon_stop && daemon_start
 }
 
 @test "rollback reads a revision that the kernel knows from before the restart" {
