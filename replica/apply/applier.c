@@ -669,7 +669,8 @@ static void *applier_main(void *arg)
             more = maintain(r, idle ? SLICE_MS : now < rested ? NO_SLICE : SLICE_BUSY_MS, idle);
             dirty = !idle || more;
             rested = rest_until(r, rested, now, idle);
-            measure(r, now, had_more != more || (idle && !more));
+            /* On a short disk, writers need each page that a slice has freed. */
+            measure(r, now, had_more != more || (idle && !more) || (more && is_urgent(r)));
         }
         if (now - a->compact_asked_ns >= (n == 0 ? COMPACT_IDLE_NS : is_urgent(r) ? COMPACT_SHORT_NS : COMPACT_BUSY_NS) ||
             (idle && a->compact_asked_ns < worked))

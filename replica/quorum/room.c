@@ -72,11 +72,22 @@ static void count_budget(struct replica *r, const struct standing_peer *all, uns
     atomic_store(&r->disk.writable, disk_writable(&budget, g.written));
 }
 
+static void recount(struct replica *r)
+{
+    struct standing_peer all[GUARD_MEMBERS_MAX + 1];
+
+    disk_look(r);
+    count_budget(r, all, all_members(r, all));
+}
+
 bool room_admits(struct replica *r, bool internal, size_t len)
 {
     struct disk_room budget;
     struct store_glance g;
 
+    /* Forgetting history frees room between two ticks. */
+    if (!internal && atomic_load(&r->disk.history_must_go))
+        recount(r);
     if (!disk_admits(r, internal)) /* a member that starts needs a session even to delete */
         return internal && !serve_is_ready(r) && disk_lets_start(r);
     if (internal || len <= LARGE_BYTES)
@@ -210,10 +221,7 @@ static void shorten_log(struct replica *r, int64_t now)
 
 void room_open(struct replica *r)
 {
-    struct standing_peer all[GUARD_MEMBERS_MAX + 1];
-
-    disk_look(r);
-    count_budget(r, all, all_members(r, all));
+    recount(r);
 }
 
 void room_tick(struct replica *r)
