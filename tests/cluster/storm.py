@@ -6,6 +6,7 @@ import collections
 import ctypes
 import errno
 import os
+import select
 import sys
 
 a, b, rounds = sys.argv[1], sys.argv[2], int(sys.argv[3])
@@ -67,10 +68,15 @@ def makes(path):
 
 def storm(replaces, calls, allowed):
     failed = collections.Counter()
+    # The child ends between two steps. After a killed writer, the next append to its file has to fail.
+    ended, end = os.pipe()
     pid = os.fork()
     if pid == 0:
-        while True:
+        os.close(end)
+        while not select.select([ended], [], [], 0)[0]:
             replaces()
+        os._exit(0)
+    os.close(ended)
     for _ in range(rounds):
         for name, call in calls.items():
             try:
@@ -78,7 +84,7 @@ def storm(replaces, calls, allowed):
             except OSError as e:
                 if e.errno not in allowed:
                     failed[name, str(e)] += 1
-    os.kill(pid, 9)
+    os.close(end)
     os.wait()
     for (name, error), n in failed.items():
         print(f'{replaces.__name__}: {name} failed {n} times: {error}')
