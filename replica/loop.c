@@ -236,6 +236,7 @@ void loop_tick(struct replica *r)
     dir_look(r);
     if (!atomic_load(&r->dir_removed))
         room_tick(r);
+    submit_release(r);
     mend_tick(r, now);
     blank_tick(r, now);
     steady_look(&r->steady);

@@ -236,8 +236,7 @@ static int use_store(struct replica *r, struct buf *why)
     }
     r->guard.may_be_empty = pos->installed_at != 0; /* its log comes from the others */
     atomic_store(&r->applier.applying, pos->applied);
-    atomic_store(&r->applier.applied, pos->applied);
-    atomic_store(&r->applier.term, pos->term);
+    applier_show(r, pos->applied, pos->term);
     atomic_store(&r->applier.pushed, pos->applied);
     store_glance(r->store, &g);
     steady_init(&r->steady, g.rev > 1 ? store_time(r->store) : clock_realtime_ns()); /* a new tree has a time that its members share */
@@ -353,7 +352,7 @@ static int start_raft(struct replica *r, struct buf *why)
     snprintf(r->change.address, sizeof r->change.address, "%s", member_address(r->opt.listen, r->opt.advertise));
     if (!*r->change.address)
         reach_find(r, r->change.address, sizeof r->change.address);
-    room_open(r);
+    room_count(r);
     blank_note(r);
     err = starts_finish(&r->starts, &r->dir, why);
     if (!err)

@@ -49,6 +49,13 @@ static size_t behind_bytes(void)
     return MEMBER_BEHIND_BYTES;
 }
 
+/* The term comes first, so that nobody sees the new index with an older term. */
+void applier_show(struct replica *r, uint64_t index, uint64_t term)
+{
+    atomic_store(&r->applier.term, term);
+    atomic_store(&r->applier.applied, index);
+}
+
 int applier_init(struct replica *r)
 {
     struct applier *a = &r->applier;
@@ -416,8 +423,7 @@ static int apply_some(struct replica *r, const struct applier_item *items, size_
     if (err)
         return err;
     store_position(r->store, &pos);
-    atomic_store(&r->applier.applied, pos.applied);
-    atomic_store(&r->applier.term, pos.term);
+    applier_show(r, pos.applied, pos.term);
     r->applier.last_entry = pos.applied;
     if (pos.applied % APPLIER_STRIDE == 0)
         note_state(r);
@@ -446,7 +452,6 @@ void applier_installed(struct replica *r, uint64_t index)
     struct store_position pos;
 
     store_position(r->store, &pos);
-    atomic_store(&r->applier.term, pos.term);
     atomic_store(&r->applier.broken, false);
     r->applier.last_entry = index;
     disk_note_database(r);
@@ -454,7 +459,7 @@ void applier_installed(struct replica *r, uint64_t index)
         ;
     fleet_cb(r, 0); /* first: the relay takes the table of readers for as new as `applied` */
     atomic_store(&r->applier.applying, index);
-    atomic_store(&r->applier.applied, index);
+    applier_show(r, index, pos.term);
     members_cb(r);
     if (r->applier.reader)
         r->hooks->lives_anew(r, r->applier.reader);
@@ -493,8 +498,7 @@ static int make_durable(struct replica *r, struct applier_sync *s)
         if (err)
             return err;
         store_position(r->store, &pos);
-        atomic_store(&a->applied, pos.applied);
-        atomic_store(&a->term, pos.term);
+        applier_show(r, pos.applied, pos.term);
     }
     if (FAILPOINT("replica.marker"))
         return QE_IO;
@@ -671,6 +675,7 @@ static void *applier_main(void *arg)
             rested = rest_until(r, rested, now, idle);
             /* On a short disk, writers need each page that a slice has freed. */
             measure(r, now, had_more != more || (idle && !more) || (more && is_urgent(r)));
+            atomic_store(&r->disk.is_freeing, more);
         }
         if (now - a->compact_asked_ns >= (n == 0 ? COMPACT_IDLE_NS : is_urgent(r) ? COMPACT_SHORT_NS : COMPACT_BUSY_NS) ||
             (idle && a->compact_asked_ns < worked))

@@ -72,6 +72,7 @@ struct applier {
 
 int applier_init(struct replica *r);
 int applier_start(struct replica *r);
+void applier_show(struct replica *r, uint64_t index, uint64_t term); /* readers can see that entry now */
 void applier_installed(struct replica *r, uint64_t index); /* store thread: the store is at this index now */
 /* The raft loop, which is told nothing of failures but QE_NOMEM. */
 int applier_push(struct replica *r, const struct applier_item *item);

@@ -40,6 +40,8 @@ static const size_t UNWRITTEN_MAX = 2 << 20;        /* of entries that a followe
 static const int64_t MARKER_BYTES = 256 << 10;      /* free for the files of a marker */
 static const int64_t SMALL_WRITES_BYTES = 1 << 20;  /* a disk that has any room takes so much more */
 static const int64_t TRANSACTION_BYTES = 64 << 20;  /* what a user can send in one */
+static const int64_t TIGHT_BYTES = 4 * SEGMENT;     /* with less of the budget left, large writes wait for history to go, */
+static const int64_t WORTH_WAITING_BYTES = 4 << 20; /* if there is so much of it */
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
 
 static int64_t lesser(int64_t a, int64_t b)
@@ -247,6 +249,17 @@ bool disk_has_long_log(struct replica *r)
 bool disk_has_room(struct replica *r)
 {
     return atomic_load(&r->disk.free) < 0 || (room(r) >= 0 && !atomic_load(&r->disk_paused) && !atomic_load(&r->disk_full));
+}
+
+bool disk_room_is_coming(struct replica *r)
+{
+    const int64_t ceiling = atomic_load(&r->disk.short_ceiling);
+    struct store_glance g;
+
+    if (ceiling == 0)
+        return false;
+    store_glance(r->store, &g);
+    return ceiling - g.written < TIGHT_BYTES && (g.hist_bytes >= WORTH_WAITING_BYTES || atomic_load(&r->disk.is_freeing));
 }
 
 bool disk_low(struct replica *r)

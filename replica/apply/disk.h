@@ -20,7 +20,9 @@ struct disk_use { /* in bytes; any thread reads them */
     _Atomic int64_t writable;      /* what the cluster can take: replica_room */
     _Atomic bool majority_is_full; /* the disks of the others alone refuse writes */
     _Atomic bool history_must_go;  /* this member leads, and the disk of some voter needs that */
+    _Atomic int64_t short_ceiling; /* of the budget, while history makes room; else 0 */
     /* The store thread sets these. */
+    _Atomic bool is_freeing;        /* it has upkeep left, such as forgotten history to delete */
     _Atomic int64_t used, reusable; /* of the database */
     _Atomic int64_t offset;         /* store_glance.written less `used`, both of one moment */
 
@@ -53,8 +55,9 @@ void disk_note_database(struct replica *r); /* the store thread measures it */
 /* Any thread. */
 struct disk_room disk_room(struct replica *r);
 int64_t disk_writable(const struct disk_room *room, int64_t written); /* as replica_room */
-int64_t disk_tree_bytes(struct replica *r); /* a database without history, at most about */
-bool disk_has_room(struct replica *r);      /* would it take writes, as a follower or leader? */
+int64_t disk_tree_bytes(struct replica *r);  /* a database without history, at most about */
+bool disk_has_room(struct replica *r);       /* would it take writes, as a follower or leader? */
+bool disk_room_is_coming(struct replica *r); /* little is left, but history is about to go */
 bool disk_could_hold(struct replica *r, int64_t bytes); /* such a database, in place of its own */
 bool disk_lacks_copy(struct replica *r); /* no copy of the database fits, even without history */
 bool disk_is_wasted(struct replica *r); /* little is free, and the database file is mostly unused */

@@ -4,6 +4,9 @@
 #include <string.h>
 
 #include "store/base/clock.h"
+#include "store/base/units.h"
+
+static const int64_t WAIT_FOR_ROOM_NS = SECOND;
 
 /* ---- Order ---- */
 
@@ -133,16 +136,24 @@ static bool is_abandoned(const struct replica_request *req, int64_t now_ns)
     return request_is_late(req, now_ns) || (how->is_abandoned && how->is_abandoned(req));
 }
 
+static bool has_to_wait(const struct share *s, const struct replica_request *req, int64_t now_ns)
+{
+    if (s->weight > 0 && s->weight + req->priv.command.share.weight > REPLICA_WEIGHT_AT_ONCE)
+        return true;
+    return s->room_is_coming && now_ns - req->priv.submitted_ns < WAIT_FOR_ROOM_NS;
+}
+
 struct replica_request *share_next(struct share *s, bool flushes, struct request_list *gone)
 {
     for (;;) {
         struct replica_request *req = flushes ? first_ordered(s) : least_served(s);
         int64_t now_ns;
 
-        if (!req || (!flushes && s->weight > 0 &&
-                     s->weight + req->priv.command.share.weight > REPLICA_WEIGHT_AT_ONCE))
+        if (!req)
             return NULL;
         now_ns = clock_boottime_ns();
+        if (!flushes && has_to_wait(s, req, now_ns))
+            return NULL;
         share_drop(s, req);
         if (is_abandoned(req, now_ns)) {
             request_push(gone, req);

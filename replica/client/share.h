@@ -9,6 +9,10 @@
  * later one gives up a lock or a lease. Then the held ones go first, at once. etcd's calls have no
  * order while they are under way.
  *
+ * A writer can be faster than history makes room on a nearly full disk. So a heavy command is also
+ * held while room is coming, but only for its first second. The light command that forgets history
+ * passes it.
+ *
  * All functions but share_describe need the lock of struct submit. */
 #ifndef QFS_REPLICA_SHARE_H
 #define QFS_REPLICA_SHARE_H
@@ -20,8 +24,9 @@ enum { SHARE_USERS = 64 }; /* whose time is remembered */
 struct share {
     struct request_list held; /* in order of arrival */
     size_t held_bytes;
-    size_t weight;    /* of the heavy commands that are under way */
-    int64_t floor_ns; /* the time of the user that went last; no user counts less */
+    size_t weight;       /* of the heavy commands that are under way */
+    bool room_is_coming; /* the caller of share_next sets it */
+    int64_t floor_ns;    /* the time of the user that went last; no user counts less */
     struct share_user {
         uint64_t id;
         int64_t served_ns;

@@ -65,12 +65,14 @@ static void enqueue(struct submit *s, struct replica_request *req)
 }
 
 /* Queues the held commands that may go now. Under the lock. Returns whether there were any. */
-static bool release(struct submit *s, bool flushes, struct request_list *gone)
+static bool release(struct replica *r, bool flushes, struct request_list *gone)
 {
+    struct submit *s = &r->submit;
     struct request_list dropped = {0};
     struct replica_request *req;
     bool any = false;
 
+    s->share.room_is_coming = disk_room_is_coming(r);
     for (; (req = share_next(&s->share, flushes, &dropped)) != NULL; any = true)
         enqueue(s, req);
     while ((req = request_pop(&dropped)) != NULL) {
@@ -96,7 +98,7 @@ static void answer(struct replica *r, struct replica_request *req, int err, int6
     if (req->priv.command.began_ns) {
         pthread_mutex_lock(&s->lock);
         share_done(&s->share, req);
-        wake = release(s, false, &gone);
+        wake = release(r, false, &gone);
         pthread_mutex_unlock(&s->lock);
     }
     call_back(r, req, err, rev, ino);
@@ -176,10 +178,10 @@ static int admit(struct replica *r, struct replica_request *req, const struct st
         return err ? err : QE_NOMEM;
     s->n_waiting++;
     if (share_must_flush(&s->share, req, cmd))
-        (void)release(s, true, gone);
+        (void)release(r, true, gone);
     if (is_heavy) {
         share_hold(&s->share, req);
-        (void)release(s, false, gone);
+        (void)release(r, false, gone);
     } else {
         enqueue(s, req);
     }
@@ -474,6 +476,16 @@ void submit_expire(struct replica *r, int64_t now_ns, bool all)
     }
     pthread_mutex_unlock(&s->lock);
     submit_end(r, &late, QE_TIMEDOUT);
+}
+
+void submit_release(struct replica *r)
+{
+    struct request_list gone = {0};
+
+    pthread_mutex_lock(&r->submit.lock);
+    (void)release(r, false, &gone);
+    pthread_mutex_unlock(&r->submit.lock);
+    end_gone(r, &gone);
 }
 
 void submit_refuse(struct replica *r, int err, bool all)

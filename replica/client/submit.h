@@ -91,6 +91,7 @@ void submit_result(struct replica *r, const struct store_result *result); /* sto
 /* Raft loop: answers those whose time is over with QE_TIMEDOUT; `all`: everybody's but the
  * member's own and the patient ones. */
 void submit_expire(struct replica *r, int64_t now_ns, bool all);
+void submit_release(struct replica *r); /* raft loop: queues the commands that need not wait for room any more */
 /* New requests are answered with `err`, but for the end of the session while the member stops
  * (QE_SHUTDOWN). `all`: what waits is, too; what is proposed is answered with QE_TIMEDOUT. */
 void submit_refuse(struct replica *r, int err, bool all);

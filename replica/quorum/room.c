@@ -70,14 +70,25 @@ static void count_budget(struct replica *r, const struct standing_peer *all, uns
             budget = lesser_room(budget, &p->room);
     store_glance(r->store, &g);
     atomic_store(&r->disk.writable, disk_writable(&budget, g.written));
+    room->ceiling = budget.ceiling;
 }
 
-static void recount(struct replica *r)
+/* Returns how many members it has put into `all`. */
+static unsigned recount(struct replica *r, struct standing_peer all[GUARD_MEMBERS_MAX + 1])
+{
+    unsigned n;
+
+    disk_look(r);
+    n = all_members(r, all);
+    count_budget(r, all, n);
+    return n;
+}
+
+void room_count(struct replica *r)
 {
     struct standing_peer all[GUARD_MEMBERS_MAX + 1];
 
-    disk_look(r);
-    count_budget(r, all, all_members(r, all));
+    (void)recount(r, all);
 }
 
 bool room_admits(struct replica *r, bool internal, size_t len)
@@ -87,7 +98,7 @@ bool room_admits(struct replica *r, bool internal, size_t len)
 
     /* Forgetting history frees room between two ticks. */
     if (!internal && atomic_load(&r->disk.history_must_go))
-        recount(r);
+        room_count(r);
     if (!disk_admits(r, internal)) /* a member that starts needs a session even to delete */
         return internal && !serve_is_ready(r) && disk_lets_start(r);
     if (internal || len <= LARGE_BYTES)
@@ -131,6 +142,7 @@ static void look_at_history(struct replica *r, const struct standing_peer *all, 
     for (const struct standing_peer *p = all; p < all + n; p++)
         is_short = is_short || wants_history(r, p);
     store_glance(r->store, &g);
+    atomic_store(&r->disk.short_ceiling, is_short ? r->room.ceiling : 0);
     is_short = is_short && raft_state(&r->raft) == RAFT_LEADER;
     atomic_store(&r->disk.history_must_go, is_short);
     if (is_short && g.hist_bytes >= STORE_COMPACT_HALF_MIN && applier_idle(r))
@@ -219,19 +231,11 @@ static void shorten_log(struct replica *r, int64_t now)
     serve_nudge(r);
 }
 
-void room_open(struct replica *r)
-{
-    recount(r);
-}
-
 void room_tick(struct replica *r)
 {
     struct standing_peer all[GUARD_MEMBERS_MAX + 1];
-    unsigned n;
+    const unsigned n = recount(r, all);
 
-    disk_look(r);
-    n = all_members(r, all);
-    count_budget(r, all, n);
     look_at_history(r, all, n);
     shorten_log(r, clock_boottime_ns());
 }

@@ -19,13 +19,14 @@ struct room {
 
     /* The raft loop sets these. */
     struct disk_room majority; /* `ceiling` and `most` of the voters */
+    int64_t ceiling;           /* the same for the leader and this member too */
     int64_t shortened_ns;      /* when the log was last made shorter */
 };
 
 void room_compact(struct replica *r); /* store thread */
 
 /* Raft loop. */
-void room_open(struct replica *r); /* before the first write */
+void room_count(struct replica *r); /* the budget; a start calls it before the first write */
 void room_tick(struct replica *r);
 bool room_admits(struct replica *r, bool internal, size_t len); /* may that be proposed? */
 /* Encodes the command that the next entry begins with, if the level has one. 0 or QE_NOMEM. */

@@ -156,6 +156,12 @@ void commands_result(struct member *m, const struct store_result *result)
 
 /* ---- What propose.c uses of the rest of a member ---- */
 
+bool disk_room_is_coming(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 int room_allow(struct replica *r, struct buf *out)
 {
     (void)r, (void)out;

@@ -196,6 +196,26 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     within 60 "$QUORUMFS" check "$DIR"
 }
 
+# bats test_tags=long
+@test "writers that are faster than history goes are slowed down, and not refused" {
+    local i=0 w pids=()
+    local rewrite='import shutil, sys; [shutil.copyfile(*sys.argv[1:]) for _ in range(50)]'
+    small_disk 200M
+    daemon_start
+    allow_log 'is filling up: history before|nearly full|gave up the ballast|no room for the ballast|no space left on the disk'
+    head -c 1000000 /dev/urandom >"$S/v"
+    while cp "$S/v" "$MNT/f$i" 2>err; do i=$((i + 1)); done
+    grep -q 'No space left' err
+    rm "$MNT"/f{0..23}
+    wait_until 30 cp "$S/v" "$MNT/again"
+    for w in 1 2 3 4; do
+        python3 -c "$rewrite" "$S/v" "$MNT/again$w" 3>&- &
+        pids+=($!)
+    done
+    for w in "${pids[@]}"; do wait "$w"; done
+    daemon_stop
+}
+
 # ---- Read-only ------------------------------------------------------------------------------------------------------------------
 
 # bats test_tags=long

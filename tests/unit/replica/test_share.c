@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "replica/client/share.h"
+#include "store/base/units.h"
 
 enum { HEAVY = REPLICA_WEIGHT_AT_ONCE, FILE_A = 4, FILE_B = 8 };
 
@@ -118,6 +119,22 @@ static void the_same_file_and_an_unlock_keep_their_order(void **state)
     assert_null(share_next(&share, true, &gone));
 }
 
+static void a_heavy_command_waits_one_second_for_room(void **state)
+{
+    struct replica_request old, new;
+
+    (void)state;
+    share.room_is_coming = true;
+    hold(&old, 1, (struct replica_share){.weight = REPLICA_WEIGHT_LIGHT});
+    hold(&new, 1, (struct replica_share){.weight = REPLICA_WEIGHT_LIGHT});
+    old.priv.submitted_ns -= SECOND;
+    new.priv.submitted_ns += 1000 * SECOND; /* it stays new on a slow machine */
+    assert_ptr_equal(next(), &old);
+    assert_null(next());
+    share.room_is_coming = false;
+    assert_ptr_equal(next(), &new);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -125,6 +142,7 @@ int main(void)
         cmocka_unit_test_setup(several_lighter_ones_are_under_way_together, setup),
         cmocka_unit_test_setup(a_command_whose_caller_has_gone_does_not_go, setup),
         cmocka_unit_test_setup(the_same_file_and_an_unlock_keep_their_order, setup),
+        cmocka_unit_test_setup(a_heavy_command_waits_one_second_for_room, setup),
     };
 
     return cmocka_run_group_tests_name("share", tests, NULL, NULL);
