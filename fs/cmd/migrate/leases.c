@@ -69,7 +69,7 @@ static int for_each_listed(struct move *m, struct remote *side,
 {
     const Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     Etcdserverpb__LeaseLeasesResponse *response =
-        remote_call(side, REMOTE_METHOD("Lease/LeaseLeases", lease_leases), &request);
+        remote_read(side, REMOTE_METHOD("Lease/LeaseLeases", lease_leases), &request);
 
     if (!response)
         return remote_fail(side, "list the leases");
@@ -206,7 +206,7 @@ static int revoke_if_unused(struct move *m, struct lease *lease)
     request.id = lease->id;
     request.keys = true;
     response =
-        remote_call(&m->new, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
+        remote_read(&m->new, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
     status = response ? 0 : fail(&m->new, "look at", lease->id);
     if (response && !response->n_keys) {
         status = end_lease(m, lease->id);
@@ -243,7 +243,7 @@ static int ask_time(struct remote *side, struct lease *lease)
 
     request.id = lease->id;
     response =
-        remote_call(side, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
+        remote_read(side, REMOTE_METHOD("Lease/LeaseTimeToLive", lease_time_to_live), &request);
     lease->ttl_s = 0;
     if (!response)
         return remote_said(side, NOT_FOUND) ? 0 : fail(side, "look at", lease->id);

@@ -10,8 +10,8 @@ int logins_list(struct remote *side, Etcdserverpb__AuthUserListResponse **users,
     const Etcdserverpb__AuthUserListRequest of_users = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
     const Etcdserverpb__AuthRoleListRequest of_roles = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
 
-    *users = remote_call(side, REMOTE_METHOD("Auth/UserList", auth_user_list), &of_users);
-    *roles = *users ? remote_call(side, REMOTE_METHOD("Auth/RoleList", auth_role_list), &of_roles)
+    *users = remote_read(side, REMOTE_METHOD("Auth/UserList", auth_user_list), &of_users);
+    *roles = *users ? remote_read(side, REMOTE_METHOD("Auth/RoleList", auth_role_list), &of_roles)
                     : NULL;
     return *roles ? 0 : remote_fail(side, "list users and roles");
 }
@@ -34,7 +34,7 @@ static Etcdserverpb__AuthStatusResponse *ask_status(struct remote *side)
 {
     const Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
 
-    return remote_call(side, REMOTE_METHOD("Auth/AuthStatus", auth_status), &request);
+    return remote_read(side, REMOTE_METHOD("Auth/AuthStatus", auth_status), &request);
 }
 
 /* Only etcd 3.5 and later can tell. That saves a snapshot while the clients are stopped. */
@@ -71,7 +71,7 @@ static void take_logins(Etcdserverpb__LoginsResponse *all, struct image *out)
 int logins_refresh(struct remote *side, struct image *image, bool is_old)
 {
     const Etcdserverpb__LoginsRequest request = ETCDSERVERPB__LOGINS_REQUEST__INIT;
-    Etcdserverpb__LoginsResponse *all = remote_call(
+    Etcdserverpb__LoginsResponse *all = remote_read(
         side, "/quorumfs.Move/Logins", &etcdserverpb__logins_response__descriptor, &request);
     int status = 0;
 

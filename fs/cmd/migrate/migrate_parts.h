@@ -86,7 +86,7 @@ struct pages { /* all zeros at first, but for these two: */
     size_t depth;
     int64_t limit;
 };
-/* One page, as remote_call gives it. */
+/* One page, as remote_read gives it. */
 Etcdserverpb__RangeResponse *pages_ask(struct remote *side, struct store_range range,
                                        int64_t revision, int64_t limit);
 /* `out` is valid until the next call, and NULL at the end. It may return MOVE_COMPACTED. */

@@ -24,7 +24,7 @@ Etcdserverpb__RangeResponse *pages_ask(struct remote *side, struct store_range r
     request.range_end = (ProtobufCBinaryData){range.end.len, (uint8_t *)(uintptr_t)range.end.data};
     request.revision = revision;
     request.limit = limit;
-    return remote_call(side, REMOTE_METHOD("KV/Range", range), &request);
+    return remote_read(side, REMOTE_METHOD("KV/Range", range), &request);
 }
 
 static int64_t limit_for(size_t record_bytes)
@@ -39,7 +39,7 @@ static int64_t first_limit(struct remote *side)
 {
     const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     Etcdserverpb__StatusResponse *status =
-        remote_call(side, REMOTE_METHOD("Maintenance/Status", status), &request);
+        remote_read(side, REMOTE_METHOD("Maintenance/Status", status), &request);
     const bool is_small = status && status->dbsize < PAGE_BYTES_MAX / 2;
 
     remote_free(status);

@@ -118,19 +118,13 @@ struct remote_call {
     const char *path;
     const ProtobufCMessageDescriptor *type;
     const void *request;
-    bool is_stream, is_login;
+    bool is_stream, is_login, only_reads;
 };
 
 /* A member that hangs may still make a write later. So only reads go on to the next one early. */
 static int patience_for(const struct remote *r, const struct remote_call *call, size_t tries)
 {
-    static const char *const reads[] = {"/Range", "/LeaseLeases", "/LeaseTimeToLive", "/Status",
-                                        "/Authenticate"};
-
-    for (size_t i = 0; tries < r->n_urls && i < sizeof reads / sizeof *reads; i++)
-        if (strstr(call->path, reads[i]))
-            return READ_ANSWER_MS;
-    return ANSWER_MS;
+    return call->only_reads && tries < r->n_urls ? READ_ANSWER_MS : ANSWER_MS;
 }
 
 static void *try_once(struct remote *r, const struct remote_call *call, int patience_ms)
@@ -188,7 +182,7 @@ bool remote_log_in(struct remote *r)
 {
     Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
     const struct remote_call call = {REMOTE_METHOD("Auth/Authenticate", authenticate), &request,
-                                     .is_login = true};
+                                     .is_login = true, .only_reads = true};
 
     for (size_t i = 0; i < REMOTE_LOGINS_MAX; i++) {
         Etcdserverpb__AuthenticateResponse *response;
@@ -225,6 +219,12 @@ void *remote_call(struct remote *r, const char *path, const ProtobufCMessageDesc
                   const void *request)
 {
     return try_logins(r, &(struct remote_call){path, type, request, .is_stream = false});
+}
+
+void *remote_read(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,
+                  const void *request)
+{
+    return try_logins(r, &(struct remote_call){path, type, request, .only_reads = true});
 }
 
 void *remote_stream(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,

@@ -49,8 +49,11 @@ void remote_hang_up(struct remote *r);
 /* Returns the response, which remote_free frees. NULL: r->outcome says why not. */
 void *remote_call(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,
                   const void *request);
-/* The same for a response that nobody needs. `harmless`, unless it is NULL, is the text of an error
- * that counts as success. */
+/* The same for a call that changes nothing. It soon passes over a member that hangs. */
+void *remote_read(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,
+                  const void *request);
+/* The same as remote_call for a response that nobody needs. `harmless`, unless it is NULL, is the
+ * text of an error that counts as success. */
 bool remote_do(struct remote *r, const char *path, const ProtobufCMessageDescriptor *type,
                const void *request, const char *harmless);
 /* The same as remote_call for the first response of a stream. */

@@ -55,7 +55,7 @@ static bool mend_permissions(struct move *m, char *role, Etcdserverpb__Permissio
     bool ok = true;
 
     request.role = role;
-    response = remote_call(&m->new, REMOTE_METHOD("Auth/RoleGet", auth_role_get), &request);
+    response = remote_read(&m->new, REMOTE_METHOD("Auth/RoleGet", auth_role_get), &request);
     if (!response)
         return false;
     n_has = response->n_perm;
@@ -169,7 +169,7 @@ static int mend_roles_of(struct move *m, const Etcdserverpb__StoredUser *user)
     bool ok;
 
     get.name = user->name;
-    has = remote_call(&m->new, REMOTE_METHOD("Auth/UserGet", auth_user_get), &get);
+    has = remote_read(&m->new, REMOTE_METHOD("Auth/UserGet", auth_user_get), &get);
     ok = has != NULL;
     for (size_t i = 0; ok && i < user->n_roles; i++)
         if (!rights_is_among(has->roles, has->n_roles, user->roles[i]))
