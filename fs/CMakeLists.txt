@@ -46,6 +46,7 @@ add_library(qfs_fs STATIC
     cmd/client/served.c
     cmd/client/show.c
     cmd/client/side.c
+    cmd/client/since.c
     cmd/client/spare.c
     cmd/client/status.c
     cmd/client/stop.c

@@ -126,6 +126,33 @@ interrupted() {
     fails_with 'was not taken in time' publish --now --wait --timeout 2s
 }
 
+# wait_through COMMAND...: runs publish --wait, and the command while the follower's check is held.
+wait_through() {
+    local status=0
+    : >"$S/said.out"
+    { wait_until 60 test -s "$S/said.out" && "$@" && rm "$S/hold"; } 3>&- &
+    publish --wait >"$S/said.out" 2>"$S/said" || status=$?
+    wait $!
+    return $status
+}
+
+@test "--wait fails after a chmod, or if a removed name is back, and not after a touch" {
+    local dest=$M2/$T
+    echo 1 >"$S/src/old" && publish
+    follow 2 --check "while [ -e $S/hold ]; do sleep 0.05; done"
+    becomes followers '1 0 0 0 0' counts
+    touch "$S/hold" && echo 2 >"$S/src/conf"
+    wait_through touch "$dest/conf"
+    touch "$S/hold" && chmod 600 "$S/src/conf"
+    ! wait_through chmod 644 "$dest/conf" || false
+    grep 'may not have been tried .*conf" since' "$S/said"
+    touch "$S/hold" && rm "$S/src/old" && publish
+    echo 1 >"$M2/t"
+    ! wait_through mv "$M2/t" "$dest/old" || false
+    grep 'nothing differs' "$S/said.out"
+    grep 'may not have been tried .*old" was made since' "$S/said"
+}
+
 @test "--undo puts back an announced file that it has overwritten, and leaves a later directory" {
     mkdir "$M1/.quorum/leases/$T" && echo up >"$M1/.quorum/leases/$T/keys/$T/address"
     follow 2 --check "! grep typo conf || { mkdir -p $M2/$T/later; false; }"

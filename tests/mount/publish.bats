@@ -175,6 +175,26 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     as_user publish "$S/src" app 2>"$S/said"
     grep 'key" belongs to another user, so it keeps the mode 0666' "$S/said"
     grep 'open" belongs to another user, so it keeps the mode 0777' "$S/said"
+    echo secret >"$S/src/open/k"
+    fails_with 'open/k" to more users than the source' as_user publish "$S/src" app
+    chmod 600 "$S/src/open/k" && chown 1234 "$S/src/open/k"
+    as_user publish "$S/src" app
+    same "the mode that protects it" "$(stat -c %a app/open/k)" 600
+}
+
+@test "a content for one group does not go into another user's file of another group" {
+    local good
+    export GROUPS_OF_USER=2000,3000
+    install -d -m 775 -g 2000 team
+    echo secret >"$S/src/f" && install -m 640 -o 1234 -g 3000 "$S/src/f" team/f
+    good=$(rev)
+    cp -p team/f "$S/src/f" && echo public >team/f && chown 0:2000 team/f && chmod 660 team/f
+    fails_with 'the group 2000, so it would show' as_user publish "$S/src/f" team/f
+    chmod g+s team # now a new file would get that group too, but not one that is rolled back
+    fails_with 'the group 2000, so it would show' as_user rollback team/f "$good"
+    holds team/f 'public\n'
+    as_user publish "$S/src/f" team/f
+    holds team/f 'secret\n'
 }
 
 @test "the owner's read-only file keeps its lease and attributes, and is rolled back" {

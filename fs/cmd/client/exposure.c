@@ -3,61 +3,125 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The owner of a file can always read it, whatever its mode is. */
-static bool is_wider(const struct stat *is, const struct stat *wanted)
-{
-    const mode_t shows = S_ISDIR(is->st_mode) ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH;
+#include "fs/cmd/client/place.h"
 
-    return is->st_uid != geteuid() && ((is->st_mode & ~wanted->st_mode & shows) ||
-                                       (S_ISREG(is->st_mode) && !(wanted->st_mode & shows)));
+struct walk {
+    const struct exposure *e;
+    const char *dir; /* the outermost directory that stays wider, while the walk is in it */
+    mode_t shown;    /* a file in it with one of these bits is shown to more users */
+};
+
+/* A rollback gives a name its old group. A published one gets the group of any new name. */
+static bool has_right_group(const struct exposure *e, const char *path, const struct stat *is,
+                            const struct stat *wanted)
+{
+    const char *slash = strrchr(path, '/');
+    const char *above = client_format(e->k->c, "%.*s", slash ? (int)(slash - path) : 0, path);
+    struct side_entry entry;
+    struct stat dir;
+
+    if (is->st_gid == wanted->st_gid)
+        return true;
+    return !e->is_rollback && !side_stat(e->staged, above, &entry, &dir) &&
+           is->st_gid == (dir.st_mode & S_ISGID ? dir.st_gid : getegid());
 }
 
-static bool has_same_content(struct comparison *k, struct side *before, const char *path)
+/* Returns the bits for reading of those whom a name of another user lets in, and its source does
+ * not. The owner of a file can always read it, whatever its mode is. */
+static mode_t widening(const struct exposure *e, const char *path, const struct stat *is,
+                       const struct stat *wanted)
 {
-    struct side_entry e;
+    const mode_t group = S_ISDIR(is->st_mode) ? S_IXGRP : S_IRGRP;
+    const mode_t other = S_ISDIR(is->st_mode) ? S_IXOTH : S_IROTH;
+    const mode_t more = is->st_mode & ~wanted->st_mode;
+
+    if (is->st_uid == geteuid())
+        return 0;
+    if (more & group || (!(wanted->st_mode & other) &&
+                         (!(wanted->st_mode & group) || !has_right_group(e, path, is, wanted))))
+        return S_IRGRP | S_IROTH;
+    return more & other ? S_IROTH : 0;
+}
+
+static bool has_same_content(const struct exposure *e, const char *path)
+{
+    struct comparison *k = e->k;
+    struct side_entry entry;
     struct stat st;
 
-    return !side_stat(before, path, &e, &st) && !side_content(&e, st.st_mode, &k->old_bytes) &&
-           !side_stat(k->new, path, &e, &st) && !side_content(&e, st.st_mode, &k->new_bytes) &&
+    return !side_stat(e->before, path, &entry, &st) &&
+           !side_content(&entry, st.st_mode, &k->old_bytes) &&
+           !side_stat(k->new, path, &entry, &st) &&
+           !side_content(&entry, st.st_mode, &k->new_bytes) &&
            k->old_bytes.len == k->new_bytes.len &&
            (!k->old_bytes.len || !memcmp(k->old_bytes.data, k->new_bytes.data, k->old_bytes.len));
 }
 
 /* The tree is asked only about names that the source keeps from somebody. */
-static int check_one(struct comparison *k, struct side *staged, struct side *before,
-                     const struct change *x)
+static int check_changed(struct walk *w, const struct change *x)
 {
+    const struct exposure *e = w->e;
     const mode_t open = x->type == S_IFDIR ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH;
     struct stat wanted, is;
-    struct side_entry e;
-    int error = side_stat(k->new, x->path, &e, &wanted);
+    struct side_entry entry;
+    mode_t shown;
+    int error = side_stat(e->k->new, x->path, &entry, &wanted);
 
     if (error || (wanted.st_mode & open) == open)
-        return error ? compare_unreadable(k, k->new, x->path, error) : 0;
-    error = side_stat(staged, x->path, &e, &is);
-    if (error || !is_wider(&is, &wanted))
-        return error ? compare_unreadable(k, staged, x->path, error) : 0;
-    if (x->type == S_IFREG && !has_same_content(k, before, x->path))
-        return client_fail(
-            k->c,
-            "nothing was changed: \"%s\" belongs to another user and has the mode %04o, so "
-            "it would show a content of the mode %04o to more users; remove it first, or widen the "
-            "source's mode",
-            x->path, is.st_mode & 07777, wanted.st_mode & 07777);
-    client_warn("\"%s\" belongs to another user, so it keeps the mode %04o and does not get %04o",
-                x->path, is.st_mode & 07777, wanted.st_mode & 07777);
+        return error ? compare_unreadable(e->k, e->k->new, x->path, error) : 0;
+    error = side_stat(e->staged, x->path, &entry, &is);
+    shown = error ? 0 : widening(e, x->path, &is, &wanted);
+    if (!shown)
+        return error ? compare_unreadable(e->k, e->staged, x->path, error) : 0;
+    if (x->type == S_IFREG && !has_same_content(e, x->path))
+        return client_fail(e->k->c,
+                           "nothing was changed: \"%s\" belongs to another user, with the mode "
+                           "%04o and the group %u, so it would show a content of the mode %04o to "
+                           "more users; remove it first, or widen the source's mode",
+                           x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
+    client_warn("\"%s\" belongs to another user, so it keeps the mode %04o and the group %u, and "
+                "does not get %04o",
+                x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
+    /* A SRC from `mktemp -d` has the mode 0700 without being a secret. */
+    if (x->type == S_IFDIR && (e->is_rollback || strcmp(x->path, e->top) != 0)) {
+        w->dir = w->dir ? w->dir : x->path;
+        w->shown |= shown;
+    }
     return 0;
 }
 
-int exposure_check(struct comparison *k, struct side *staged, struct side *before)
+static int check_in_wider_directory(const struct walk *w, const struct change *x)
 {
+    const struct exposure *e = w->e;
+    struct side_entry entry;
+    struct stat is;
+    const int error = side_stat(e->staged, x->path, &entry, &is);
+
+    if (error)
+        return compare_unreadable(e->k, e->staged, x->path, error);
+    if (!(is.st_mode & w->shown) || (x->kind == CHANGE_CHANGED && has_same_content(e, x->path)))
+        return 0;
+    return client_fail(e->k->c,
+                       "nothing was changed: \"%s\" belongs to another user, and would show \"%s\" "
+                       "to more users than the source's directory does; remove it first, or widen "
+                       "the source's mode",
+                       w->dir, x->path);
+}
+
+int exposure_check(const struct exposure *e)
+{
+    struct walk w = {.e = e};
     int status = 0;
 
-    for (size_t i = 0; !status && i < k->changes.n; i++) {
-        const struct change *x = &k->changes.list[i];
+    for (size_t i = 0; !status && i < e->k->changes.n; i++) {
+        const struct change *x = &e->k->changes.list[i];
 
+        if (w.dir && !place_is_within(x->path, w.dir))
+            w = (struct walk){.e = e};
         if (x->kind == CHANGE_CHANGED && x->type != S_IFLNK)
-            status = check_one(k, staged, before, x);
+            status = check_changed(&w, x);
+        if (!status && w.dir && x->kind != CHANGE_REMOVED && x->type == S_IFREG)
+            status = check_in_wider_directory(&w, x);
     }
     return status;
 }

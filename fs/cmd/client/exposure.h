@@ -5,9 +5,15 @@
 
 #include "fs/cmd/client/compare.h"
 
-/* Looks at the changes of `k` as they are staged in `staged`. `before` is the tree without them.
- * It fails if a file has got a content that it would show to more users. It warns of the other
- * names that stay wider. 0 or an exit status. */
-int exposure_check(struct comparison *k, struct side *staged, struct side *before);
+struct exposure {
+    struct comparison *k; /* the changes; k->new is their source */
+    const char *top;      /* the path that was compared */
+    bool is_rollback;
+    struct side *staged, *before; /* the tree with the changes, and without them */
+};
+
+/* Fails if a file has got a content that it, or a directory above it, would show to more users. It
+ * warns of the other names that stay wider. 0 or an exit status. */
+int exposure_check(const struct exposure *e);
 
 #endif

@@ -24,6 +24,7 @@
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/rollout.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/since.h"
 #include "fs/cmd/client/spare.h"
 #include "fs/cmd/client/txn.h"
 #include "store/base/clock.h"
@@ -250,7 +251,11 @@ static int check_exposure(struct copy *p)
     int status = revision_open(p->c, p->txn.seen, &before.root);
 
     if (!status)
-        status = exposure_check(&p->k, &p->txn.tree, &before);
+        status = exposure_check(&(struct exposure){.k = &p->k,
+                                                   .top = p->path,
+                                                   .is_rollback = p->source_rev != 0,
+                                                   .staged = &p->txn.tree,
+                                                   .before = &before});
     side_close(&before);
     return status;
 }
@@ -343,51 +348,14 @@ static int check_removals(struct copy *p)
     return ask_before_emptying(p, removed);
 }
 
-static bool overlaps(struct copy *p, const struct event *e)
-{
-    const struct changes *all = &p->k.changes;
-    const bool is_attrib = !strcmp(e->what, "attrib");
-    struct side_entry entry;
-    struct stat st;
-
-    if (is_attrib && !*e->cause && !p->undoes) /* a touch replaces nothing */
-        return false;
-    if (all->n == 0) /* an earlier command has made the change, so each name of the source counts */
-        return !is_attrib && (!side_stat(&p->source, e->path, &entry, &st) ||
-                              (e->old_path && !side_stat(&p->source, e->old_path, &entry, &st)));
-    for (const struct change *x = all->list; x < all->list + all->n; x++)
-        if (!x->same &&
-            ((is_attrib ? !strcmp(x->path, e->path) : place_is_within(x->path, e->path)) ||
-             (e->old_path && place_is_within(x->path, e->old_path))))
-            return true;
-    return false;
-}
-
-/* Fails if a revision behind `after` has changed one of the names that `p` changes. Others, such as
- * announced files, are not in its way. */
-static int check_is_last(struct copy *p, int64_t after, int64_t last)
-{
-    int status = 0;
-
-    while (!status && after < last) {
-        struct events events = {0};
-
-        status = events_read_some(p->c, p->path, &after, last, &events);
-        for (size_t i = 0; !status && i < events.n; i++)
-            if (overlaps(p, &events.list[i]))
-                status = client_fail(p->c, "revision %" PRId64 " has changed \"%s\" since",
-                                     events.list[i].rev, events.list[i].path);
-        events_free(&events);
-    }
-    return status;
-}
-
 /* The transaction has read the path, so the commit fails after any change that this misses. */
 static int check_undo(struct copy *p)
 {
     if (changes_differing(&p->k.changes) == 0)
         return client_fail(p->c, "a later revision has taken it back already");
-    return check_is_last(p, p->undoes->rev, p->txn.seen);
+    return since_check(
+        &(struct since){.k = &p->k, .path = p->path, .rev = p->undoes->rev, .counts_touch = true},
+        p->txn.seen);
 }
 
 static int transact(struct copy *p)
@@ -557,7 +525,8 @@ static int check_still_stands(struct copy *p)
     const char *why;
     int64_t head = 0;
 
-    if (patience_await_tree(p->patience, &head) && !check_is_last(p, p->rev, head))
+    if (patience_await_tree(p->patience, &head) &&
+        !since_check(&(struct since){.k = &p->k, .path = p->path, .rev = p->rev}, head))
         return 0;
     why = client_format(c, "%s", buf_cstr(c->why));
     buf_clear(c->why);
