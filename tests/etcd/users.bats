@@ -190,6 +190,13 @@ gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
     head -c -9 "$S/der" | cat "$S/der" - >"$S/cut" && mv "$S/cut" "$PKI/crl"
     wait_until 20 health_has 'has no revocation list'
     same "while the file is damaged" "$(gets_in ann2)" no
+    openssl crl -inform DER -in "$S/der" -out "$S/pem"
+    for damage in /END/d /BEGIN/d '1s/^-//'; do # a list without its last line, its first one, or a dash
+        cp "$S/pem" "$S/cut" && mv "$S/cut" "$PKI/crl"
+        wait_until 20 grep -qx ok "$MNT/.quorum/health"
+        sed "$damage" "$S/pem" | cat - "$S/pem" >"$S/cut" && mv "$S/cut" "$PKI/crl"
+        wait_until 20 health_has 'has no revocation list'
+    done
     revoke
     becomes "with an empty list" yes gets_in ann2
 }

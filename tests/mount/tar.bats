@@ -231,7 +231,10 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
         cat <(tar -c -b 1 -C "$S/in" "$t/one"; tar -c -C "$S/in" "$t/one")
     tar -cf "$S/zeroed" -C "$S/in" "$t/one" "$t/big" "$t/one"
     dd if=/dev/zero of="$S/zeroed" bs=512 seek=2 count=1 conv=notrunc status=none
-    refuses 'a header is damaged, or one more archive follows: write each to a file tree.tar that was opened for it' cat "$S/zeroed"
+    refuses 'the archive is damaged: a header has become zeros' cat "$S/zeroed"
+    tar -cf "$S/zeroed" -C "$S/in" "$t/one" "$t/big" # no other header follows this one
+    dd if=/dev/zero of="$S/zeroed" bs=512 seek=2 count=1 conv=notrunc status=none
+    refuses 'the archive is damaged: a header has become zeros' cat "$S/zeroed"
     truncate -s 3M "$f/large"
     refuses "\"$t/large\": larger than max-value" tar -c -C "$S/in" "$t/large"
     refuses 'nothing was written to it' false # its directory may have been emptied for what should have come

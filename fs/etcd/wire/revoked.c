@@ -10,6 +10,7 @@
 
 enum { FILE_MAX = 64 << 20, DER_SEQUENCE = 0x30 };
 static const char BEGIN[] = "-----BEGIN X509 CRL-----", END[] = "-----END X509 CRL-----";
+static const char LABEL[] = "X509 CRL-"; /* outside a block it is left of a damaged one */
 
 /* Frees the list. */
 static bool add_list(SSL_CTX *context, X509_CRL *list)
@@ -20,12 +21,17 @@ static bool add_list(SSL_CTX *context, X509_CRL *list)
     return added;
 }
 
+static bool begins_with(const uint8_t *at, const uint8_t *end, const char *text)
+{
+    return (size_t)(end - at) >= strlen(text) && !memcmp(at, text, strlen(text));
+}
+
 /* Takes the block that begins at `*at`. Its lines may be indented, and end in any way. */
 static X509_CRL *take_pem(const uint8_t **at, const uint8_t *end)
 {
     const uint8_t *body = *at + strlen(BEGIN);
-    const uint8_t *stop = memmem(body, (size_t)(end - body), END, strlen(END));
-    uint8_t *der = stop ? malloc((size_t)(stop - body) + 1) : NULL;
+    const uint8_t *stop = memchr(body, '-', (size_t)(end - body));
+    uint8_t *der = stop && begins_with(stop, end, END) ? malloc((size_t)(stop - body) + 1) : NULL;
     EVP_ENCODE_CTX *decoder = der ? EVP_ENCODE_CTX_new() : NULL;
     X509_CRL *list = NULL;
     int len = 0, rest = 0;
@@ -50,8 +56,7 @@ static bool add_lists(SSL_CTX *context, const uint8_t *at, const uint8_t *end)
 
     while (at < end) {
         const uint8_t *behind = at;
-        const bool is_pem =
-            (size_t)(end - at) >= strlen(BEGIN) && !memcmp(at, BEGIN, strlen(BEGIN));
+        const bool is_pem = begins_with(at, end, BEGIN);
         X509_CRL *list = is_pem                ? take_pem(&behind, end)
                          : *at == DER_SEQUENCE ? d2i_X509_CRL(NULL, &behind, end - at)
                                                : NULL;
@@ -61,7 +66,7 @@ static bool add_lists(SSL_CTX *context, const uint8_t *at, const uint8_t *end)
                 return false;
             at = behind;
             n++;
-        } else if (*at < ' ' && !isspace(*at)) {
+        } else if ((*at < ' ' && !isspace(*at)) || begins_with(at, end, LABEL)) {
             return false;
         } else {
             at++;

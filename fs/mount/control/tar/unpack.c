@@ -246,6 +246,15 @@ static int next_header(struct archive *a, struct archive_entry **e)
     return rc == ARCHIVE_WARN && (archive_errno(a) == EILSEQ || archive_errno(a) == LINUX_EFTYPE) ? ARCHIVE_OK : rc;
 }
 
+/* An archive ends with two blocks of zeros, but libarchive is content with one. An archive without entries may have a global header before them. */
+static bool ends_well(struct archive *a, bool any)
+{
+    enum { END_BYTES = 1024 };
+    const int64_t len = archive_filter_bytes(a, 0) - archive_read_header_position(a);
+
+    return any ? len == END_BYTES : len >= END_BYTES;
+}
+
 void unpack_main(int sock, const void *data)
 {
     struct unpacker *u = calloc(1, sizeof *u);
@@ -269,7 +278,9 @@ void unpack_main(int sock, const void *data)
         if (rc == ARCHIVE_EOF)
             rc = ARCHIVE_OK;
     }
-    if (rc == ARCHIVE_EOF)
+    if (rc == ARCHIVE_EOF && !ends_well(a, any))
+        out_last(u, UNPACK_FAILED, 0, "the archive is damaged: a header has become zeros");
+    else if (rc == ARCHIVE_EOF)
         out_last(u, UNPACK_END, archive_filter_bytes(a, 0), NULL);
     else
         fail(u, a, any || rc == ARCHIVE_WARN);

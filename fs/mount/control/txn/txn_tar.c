@@ -200,7 +200,7 @@ static int write_run(struct fs *fs, struct store_reader *reader, void *data)
     return err;
 }
 
-/* Whether a header follows the end of an archive: two were written one after the other, or a header has become zeros. Other bytes fill up
+/* Whether a header follows the end of an archive: two were written one after the other, or blocks have become zeros. Other bytes fill up
  * the last block. */
 static bool another_follows(const uint8_t *bytes, size_t len, int64_t at)
 {
