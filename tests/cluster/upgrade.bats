@@ -213,6 +213,10 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     if (($(<"$q/config/level") < 5)); then
         fails_with "then type echo 5 > $q/config/level" "$NEW" invite "$M1" --reader
         fails_with 'not supported' sh -c "env echo $(printf '%064d' 1) 1 1h reader >'$q/invitations'"
+    else
+        within 30 "$NEW" init "$QFS_ROOT/unheard" --join "$("$NEW" invite "$M1" --reader)"
+        wait_until 20 grep -q '^readers_known: 1$' "$q/status"
+        has "$(within 30 "$NEW" status "$M1")" 'some readers are not heard'
     fi
     within 20 sh -c "echo 7 >'$q/config/level'"
     wait_until 20 level_is 7

@@ -47,6 +47,11 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     fails_with 'only root' as_nobody invite "$MNT"
 }
 
+@test "invite asks for an address before it advises to close the cluster" {
+    daemon_start
+    fails_with 'start one with the setting listen' quorumfs invite "$MNT"
+}
+
 @test "quotes around a setting and an IPv6 address without brackets are named" {
     mkdir "$DIR"
     echo 'listen = "host1"' >"$DIR/quorumfs.conf"

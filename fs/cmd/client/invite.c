@@ -78,8 +78,7 @@ static const char *why_refused(int error)
 /* Fails with a sentence if this member cannot give such an invitation. */
 static int may_invite(struct client *c, const struct invite_terms *t)
 {
-    const char *level = place_read(c, c->control, "config/level"),
-               *closed = place_read(c, c->control, "config/closed");
+    const char *level = place_read(c, c->control, "config/level");
     const int needed = *t->writes ? STORE_CONFINE_LEVEL : STORE_FLEET_LEVEL;
 
     if (readers_is_this_one(c))
@@ -90,11 +89,6 @@ static int may_invite(struct client *c, const struct invite_terms *t)
                            "members, then type %s",
                            *t->writes ? "such " : "", needed, level,
                            place_how_to_set(c, "level", client_format(c, "%d", needed)));
-    if (!t->kind && closed && strcmp(closed, "yes") != 0)
-        return client_fail(c,
-                           "the cluster in \"%s\" is open: machines join it with init --join "
-                           "HOST:PORT, where a member listens; or close it first, with %s",
-                           c->mount, place_how_to_set(c, "closed", "yes"));
     return 0;
 }
 
@@ -120,12 +114,18 @@ static int invite(struct client *c, const struct invite_terms *t)
     struct replica_invite hosts[HOSTS_MAX];
     uint8_t id[STORE_KEY_SIZE];
     struct buf line = {0};
+    const char *closed = place_read(c, c->control, "config/closed");
     const size_t n = find_hosts(c, hosts);
     int err;
 
     if (n == 0)
         return client_fail(
             c, "no member has an address that others can reach: start one with the setting listen");
+    if (!t->kind && closed && strcmp(closed, "yes") != 0)
+        return client_fail(c,
+                           "the cluster in \"%s\" is open: machines join it with init --join "
+                           "HOST:PORT, where a member listens; or close it first, with %s",
+                           c->mount, place_how_to_set(c, "closed", "yes"));
     err = t->kind ? replica_invite_readers(hosts, n, &t->carried, id, &line)
                   : replica_invite(hosts, n, id, &line);
     if (err)

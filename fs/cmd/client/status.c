@@ -192,11 +192,14 @@ static void print_notes(struct client *c, const struct report *r)
                voters, voters - 1);
     if (level)
         printf("  note: all members know level %" PRId64 ", and the cluster is at %" PRId64
-               ": %s (quorumfs(8), UPGRADING)\n",
+               ": %s (quorumfs-releases(7), UPGRADING)\n",
                level, number_of(r, "level"),
                place_how_to_set(c, "level", client_format(c, "%" PRId64, level)));
     if (number_of(r, "readers_fed") && number_of(r, "readers_level") < level)
         printf("  note: upgrade the readers first, since some would stop at that level\n");
+    else if (level && number_of(r, "readers_fed") < number_of(r, "readers_known"))
+        printf("  note: some readers are not heard, and those of an older release would stop at "
+               "that level\n");
 }
 
 /* Scripts compare the whole first line, and read the table up to the end of the output. So only a

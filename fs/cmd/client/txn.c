@@ -32,7 +32,7 @@ static int set_message(struct client_txn *t)
         return client_usage(c, "the message has %zu bytes: allowed are %d", strlen(message),
                             STORE_AUTHOR_NAME_MAX - (int)strlen(mark));
     if (error == EOPNOTSUPP)
-        return client_fail(c, "%s needs level %d: see Upgrading in quorumfs(8)",
+        return client_fail(c, "%s needs level %d: see quorumfs-releases(7)",
                            *mark ? "--now" : "a message", STORE_AUTHOR_LEVEL);
     if (error == ENOENT)
         return place_too_old(c);
