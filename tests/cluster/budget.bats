@@ -49,6 +49,7 @@ in_one_transaction() {
     wait_until 30 in_one_transaction 10
 }
 
+# bats test_tags=long
 @test "a leader without room hands over, and writes go on" {
     hand_over 1
     fill_disk 1 $((20 << 20))
@@ -70,6 +71,7 @@ in_one_transaction() {
     wait_until 60 file_is 3 "$T/f" meanwhile
 }
 
+# bats test_tags=long
 @test "what df shows can be published at once, and a larger one leaves nothing behind" {
     local id size
     for id in 1 2 3; do fill_disk $id $((170 << 20)); done

@@ -15,6 +15,7 @@ busy() { within $((${QFS_BUSY_SECONDS:-0} + 120)) python3 -B "$BATS_TEST_DIRNAME
     busy lone
 }
 
+# bats test_tags=long
 @test "a file that is closed again and again gets its second IN_MODIFY when it is quiet" {
     busy hot
 }

@@ -162,6 +162,7 @@ open_files_go_on() {
     becomes "old mounts that have ended" 1 old_mounts_ended
 }
 
+# bats test_tags=long
 @test "a move ends no read: open files go on, and the mount point is never bare" {
     mount --make-shared "$QFS_ROOT"
     open_files_go_on ,fs.beneath.flag=error
@@ -286,6 +287,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
 
 # ---- Forgetting ----
 
+# bats test_tags=long
 @test "bad times are refused, and leaves beyond the members' room get a warning" {
     fails_with 'bad value "1s" for --forget-after' reader_line --forget-after 1s
     fails_with '--forget-after needs --reader' q invite "$M" --forget-after 1h

@@ -127,6 +127,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     ! grep -rl hunter2 "$QFS_ROOT/d3" || false
 }
 
+# bats test_tags=long
 @test "a cluster of one names the page and the way back, and serves the other files" {
     within 60 "$QUORUMFS" init "$QFS_ROOT/dalone" 3>&-
     members_start alone

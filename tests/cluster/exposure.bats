@@ -92,6 +92,7 @@ only_the_invited_join() {
     same settings "$(cat "$QFS_ROOT/d2/quorumfs.conf")" 'reads = local'
 }
 
+# bats test_tags=long
 @test "a copy of a closed cluster makes a closed one on loopback, unless the owner says otherwise" {
     local from list=127.0.0.1:7411,127.0.0.1:7412
     quorumfs_at 1 init DIR --listen 127.0.0.1:7401 --closed yes

@@ -90,6 +90,7 @@ megabytes() {
     all_agree
 }
 
+# bats test_tags=long
 @test "a stopped reader delays no write and no other reader, and its child leaves it" {
     local parent child id name
     pair
@@ -114,6 +115,7 @@ megabytes() {
     all_agree
 }
 
+# bats test_tags=long
 @test "a reader that was away for long gets a copy, and one that was away briefly does not" {
     local copies
     needs_failpoints
@@ -312,6 +314,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     all_agree
 }
 
+# bats test_tags=long
 @test "a read-only reader tells what is left of a lease, and cannot renew it" {
     reader_join r10 "$(reader_line --read-only --leaf)" >/dev/null
     start r10

@@ -89,6 +89,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     for id in $(members); do wait_until 10 eval "! test -d '$(q "$id")/bookmarks/$T'"; done
 }
 
+# bats test_tags=long
 @test "a snapshot of any member begins a new cluster" {
     local id
     write_on 1 "$T" kept
@@ -99,6 +100,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     done
 }
 
+# bats test_tags=long
 @test "most members are lost: the one that is left begins a new cluster" {
     local l f
     write_on 1 "$T" kept

@@ -42,6 +42,7 @@ costs() { # costs MOUNT DIRECTORY JOB MOST
     same "old answers" "$(old_answers a)" ""
 }
 
+# bats test_tags=long
 @test "a file in use costs few requests, on a reader and with reads = cached" {
     needs_linux 5.16 "close without a request"
     local mount deep=$T/a/b/c

@@ -267,6 +267,7 @@ hands_over() {
     actor_end B # A has lost it
 }
 
+# bats test_tags=long
 @test "flock(1): a counter that three mounts count up loses nothing" {
     local id pids=() pid
     mkdir "$M1/$T.d"
@@ -326,6 +327,7 @@ E
     git -C "$M1/$T.g" fsck --strict
 }
 
+# bats test_tags=long
 @test "sqlite3: two members write one database in turn" {
     within 100 python3 - "$M1/$T.db" "$M2/$T.db" <<'E'
 import os, sqlite3, sys

@@ -218,6 +218,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 
 # ---- Roles and the leader -------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "roles are changed and leadership is handed over by writing a file" {
     local l f
     cluster_init; members_start; l=$(wait_leader)

@@ -127,6 +127,7 @@ replace_member() {
     write_on "$new" f two
 }
 
+# bats test_tags=long
 @test "a reader that was away while the members were replaced finds them by its seeds" {
     readers_add "$R"
     readers_end "$R"

@@ -91,6 +91,7 @@ lags() {
         "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
+# bats test_tags=long
 @test "counters in a shared mapping, under a lock of the whole file, lose nothing" {
     needs_shared_mappings
     mkdir "$M1/$T"

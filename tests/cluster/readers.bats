@@ -242,6 +242,7 @@ lone_member() {
     fails_with 'no such reader' q remove 5 --mount "$M1"
 }
 
+# bats test_tags=long
 @test "a line carries reads = local, so files stay when the cluster goes, and sqlite3 is told how to read" {
     local line mount=$QFS_ROOT/mrstays
     allow_log 'takes no locks|serving .* before it has caught up'
@@ -297,6 +298,7 @@ lone_member() {
 
 # ---- Trees of readers ----
 
+# bats test_tags=long
 @test "readers feed readers, also in an open cluster of one, and say when they are cut off" {
     local name
     export QUORUMFS_FEEDS=1
@@ -323,6 +325,7 @@ lone_member() {
     for name in ra rb rc; do becomes "health of $name" ok health_of "$name"; done
 }
 
+# bats test_tags=long
 @test "a removed reader gets nothing that was written after its removal from a parent that stood still" {
     export QUORUMFS_FEEDS=1
     lone_member

@@ -137,6 +137,7 @@ END
     for id in $(members); do reads "$id" "$id" "$T.$id" 5; done
 }
 
+# bats test_tags=long
 @test "a mapping shows what another member wrote" {
     local l f
     l=$(wait_leader)

@@ -106,6 +106,7 @@ interrupted() {
     QFS_NAP=1 becomes "after a minute" '0 0 0 0 1' counts
 }
 
+# bats test_tags=long
 @test "--wait fails for a change that is replaced, and for a follower that --now does not reach" {
     mkdir "$S/src/sub" && echo 1 >"$S/src/sub/f" && publish
     follow 2 --check "! grep slip conf || echo 1 >$M2/$T/conf; while [ -e $S/hold ]; do sleep 0.05; done"
@@ -163,6 +164,7 @@ wait_through() {
     rmdir "$M1/$T/later" "$M1/.quorum/leases/$T"
 }
 
+# bats test_tags=long
 @test "a killed follower fails the wait, a stopped one is gone, and a later change is not undone" {
     follow 2
     becomes followers '1 0 0 0 0' counts

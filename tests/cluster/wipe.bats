@@ -35,6 +35,7 @@ follow_recipe() {
     within 60 bash -ec "$recipe" 3>&-
 }
 
+# bats test_tags=long
 @test "a backup and a new reader get nothing that is compacted, and are as small as the tree" {
     write_secrets
     rm "$M1/app/password"

@@ -40,12 +40,15 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "a canceled watcher gets no more events, and the others of its stream do" { keys cancel; }
 
+# bats test_tags=long
 @test "watchers that resume at different revisions get each event once" {
     crowds resuming "${QFS_SEED:-1}" "$(rounds_of 600 25000)"
 }
 
+# bats test_tags=long
 @test "a long queue hands its lock on in order, while callers leave and join" { crowds long_queue; }
 
+# bats test_tags=long
 @test "the leader of a long queue is the first key that the user may read" {
     chmod 755 .
     crowds hidden_in_long_queue
@@ -70,6 +73,7 @@ entries() { find . -mindepth 1 | wc -l; }
     crowds cost_of_queue
 }
 
+# bats test_tags=long
 @test "a large answer is whole, and one that is too large is refused before it is made" {
     keys large_answers
 }
@@ -154,6 +158,7 @@ entries() { find . -mindepth 1 | wc -l; }
     [ -d 7 ] && [ -d own ]
 }
 
+# bats test_tags=long
 @test "empty directories do not fill a small quota" {
     local quota
     quota=$(cat "$MNT/.quorum/config/quota")

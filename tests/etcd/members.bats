@@ -43,6 +43,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     on 1 daemon_gone 0
 }
 
+# bats test_tags=long
 @test "a member without a majority lives, is not healthy, and has no leader for who asks" {
     all_killed
     on 1 daemon_launch --timeout 100ms
@@ -59,6 +60,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     rude leaderless
 }
 
+# bats test_tags=long
 @test "a member that has restarted still names the URL of one that is down" {
     becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
     wait_until 30 grep -q "^3 " "$QFS_ROOT/d1/urls"

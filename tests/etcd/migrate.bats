@@ -178,6 +178,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     stops_with '"/b" had a value at revision'
 }
 
+# bats test_tags=long
 @test "a lease that ends on the etcd ends on the new side while the move follows" {
     local ends stays
     old_start http
@@ -236,6 +237,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same users "$(ctl user list)" ''
 }
 
+# bats test_tags=long
 @test "a permission without a key is left behind, and said to be" {
     old_start http
     old put /secret v
@@ -248,6 +250,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     fails_with 'permission denied' ctl --user eve:pw get /secret
 }
 
+# bats test_tags=long
 @test "the move fails if the old revisions overtake the bump" {
     serve_stop
     rm -r "$DIR" && "$QUORUMFS" init "$DIR" --bump-revision 5
@@ -308,6 +311,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     serve_start
 }
 
+# bats test_tags=long
 @test "a move that cannot work says why, and claims no success" {
     old_start http
     old put /k v
@@ -390,6 +394,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     stops_at 'was granted'
 }
 
+# bats test_tags=long
 @test "logins that only the new side had are named, and its root loses a password that the old one lacks" {
     old_start http
     old user add root --no-password && old user grant-role root root
@@ -403,6 +408,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     fails_with 'authentication failed' ctl --user root:temp get /k
 }
 
+# bats test_tags=long
 @test "the way back is refused for a user who does not see all keys" {
     old_start http
     old put /k v

@@ -45,6 +45,7 @@ with_own_door() (
 
 @test "a client may cancel thousands of calls" { rude cancel; }
 
+# bats test_tags=long
 @test "unfinished requests take bounded memory, and others are served" {
     needs_failpoints # on a busy machine the first would be given up before the last is sent
     QUORUMFS_TEST_ETCD_PATIENCE_MS=600000 with_own_door rude hoard
@@ -55,6 +56,7 @@ with_own_door() (
     rude deaf
 }
 
+# bats test_tags=long
 @test "a client that stalls is dropped" {
     needs_failpoints
     QUORUMFS_TEST_ETCD_PATIENCE_MS=1000 with_own_door rude stall

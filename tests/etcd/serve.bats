@@ -80,6 +80,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     fails_with 'would be hidden by the mount' quorumfs mount "$DIR" "$MNT" --etcd "unix:$MNT/socket"
 }
 
+# bats test_tags=long
 @test "an address in use is refused, and the socket of a killed daemon is taken over" {
     serve_start --etcd "http://$ETCD,unix://$S/socket"
     fails_with "cannot listen at \"http://$ETCD\": Address already in use" \

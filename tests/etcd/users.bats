@@ -86,6 +86,7 @@ from_afar() {
     serve_stop
 }
 
+# bats test_tags=long
 @test "a client of another machine has no name, unless etcd-user gives it one" {
     local run=(unshare --net bash -c ". $QFS_LIB/harness.bash; . $QFS_LIB/door.bash
         $(declare -f taken_for from_afar); from_afar \"\$@\"" -)
@@ -172,6 +173,7 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
 
 gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
 
+# bats test_tags=long
 @test "a revoked certificate is refused, and a new one of the same name is not" {
     certificate ann2 ann ca
     same "at first" "$(gets_in ann)" yes

@@ -41,6 +41,7 @@ lose_volume() {
     start "$1"
 }
 
+# bats test_tags=long
 @test "no restart founds a tree, and one command mends a lost volume" {
     wait_until 20 grep 'has no data, and waits' "$S/log1"
     fails_with 'no member has data' cluster recover
@@ -101,6 +102,7 @@ lose_volume() {
 }
 
 # The stand-in runs the steps of member 1, and like kubectl has status 0 for a broken connection.
+# bats test_tags=long
 @test "a connection to a pod that breaks is no success" {
     cat >"$S/bin/kubectl" <<'END'
 #!/bin/bash

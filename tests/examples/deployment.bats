@@ -83,6 +83,7 @@ E
     "$QUORUMFS" stop "$S/data"
 }
 
+# bats test_tags=long
 @test "quickstart runs where the examples are installed without the source, and what it says can be typed again and again" {
     local line times
     mkdir -p "$S/bin" "$S/doc"

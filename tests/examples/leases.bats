@@ -78,6 +78,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 
 # ---- work-queue.sh --------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "work-queue.sh: each job is done once, by whichever worker" {
     local i
     mkdir -p queue/todo

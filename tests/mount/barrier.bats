@@ -160,6 +160,7 @@ END
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 8 80)"
 }
 
+# bats test_tags=long
 @test "git works behind barriers" {
     git init -q r 2>/dev/null
     cd r

@@ -52,6 +52,7 @@ is_whole() { # is_whole FILE COMMAND...
     cmp "$S/copy2" <(cat "${copies[1]}")
 }
 
+# bats test_tags=long
 @test "a copy that grows after the stat fails for a program that goes by the size, and no other" {
     local file grow="head -c 900000 /dev/urandom >\$(mktemp $T/d/XXXXXX)"
     for file in "${copies[@]}"; do

@@ -188,6 +188,7 @@ P
     daemon_start
 }
 
+# bats test_tags=long
 @test "what open files show of edits, and lists of directories, count as contents" {
     needs_quorumfs
     needs_failpoints

@@ -152,6 +152,7 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     daemon_start
 }
 
+# bats test_tags=long
 @test "a close whose process cannot be looked at in time fails, and is committed when nobody has the file any more" {
     needs_quorumfs
     needs_failpoints

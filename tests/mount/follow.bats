@@ -263,6 +263,7 @@ follow_large_directory() {
     same reloads "$(xargs <loaded)" '1 3'
 }
 
+# bats test_tags=long
 @test "follow waits for its mount, and outlives it" {
     daemon_end
     follow "${hooks[@]}"

@@ -49,6 +49,7 @@ two_members() {
     save "$MNT.2/f" kept
 }
 
+# bats test_tags=long
 @test "a follower whose database has no room for what it has taken waits for room" {
     local i
     two_members

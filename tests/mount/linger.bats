@@ -112,6 +112,7 @@ what_cannot_go_on_fails() { # SIGNAL
     rmdir "$Q/txn/a" "$Q/txn/b" "$Q/leases/$t"
 }
 
+# bats test_tags=long
 @test "log -f, announce and subscribe.sh go on without a gap" {
     local signal made
     "$QUORUMFS" announce "$T/service" up --ttl 1h -- sleep 1000 3>&- &

@@ -168,6 +168,7 @@ Binary files a/$t/binary and b/$t/binary differ
     quorumfs diff head-1 | grep -qF $'+\e[2J'
 }
 
+# bats test_tags=long
 @test "a revision is a number, or a time as people write it" {
     local now text
     from() { quorumfs diff --json "$1" | json 'j["from_revision"]'; }

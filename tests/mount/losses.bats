@@ -75,6 +75,7 @@ each_call_fails_once() { # HOW ERROR
     each_call_fails_once KILL "Stale file"
 }
 
+# bats test_tags=long
 @test "a mark outlasts restarts, and is not made twice" {
     A open 3 "$T/f" wt
     A write 3 new
@@ -168,6 +169,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     holds "$T/g" old+
 }
 
+# bats test_tags=long
 @test "marks are bounded, and one user's flood ends no mark of another" {
     lose kill "$T/f" wt
     mkdir -m 777 "$T/many"
@@ -219,6 +221,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     expect_log 'qfs-helpers has died: it is started again'
 }
 
+# bats test_tags=long
 @test "every revision of random scripts is one that a writer meant" {
     within 500 python3 -B "$BATS_TEST_DIRNAME/../programs/revisions.py" "$QFS_SEED" \
         "$(rounds_of 12 150)" "$S"

@@ -16,6 +16,7 @@ teardown() {
         "$(rounds_of 20 300)" "$S" "$T"
 }
 
+# bats test_tags=long
 @test "so do random shell scripts without locks, and watchers get the final contents" {
     mount -t tmpfs none "$S"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/scripts.py" "$QFS_SEED" \

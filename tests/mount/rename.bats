@@ -100,6 +100,7 @@ teardown() { leave_test; }
     holds f 'old\n'
 }
 
+# bats test_tags=long
 @test "readers always find the name while it is replaced" {
     x 'echo "<0>" > f'
     x 'for i in $(seq 200); do echo "<$i>" > new && mv new f; done; : > done' &

@@ -68,6 +68,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     same "who" "$(sqlite3 "$S/b.db" "SELECT DISTINCT writer_uid, writer_command FROM history WHERE name = 'f'")" '0|bash'
 }
 
+# bats test_tags=long
 @test "it is one revision while writers run" {
     local i
     echo 0 >a; echo 0 >b
@@ -251,6 +252,7 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
 }
 
 # As after a power cut: SQLite has lost its newest transactions, the log has them. The disk can be read only.
+# bats test_tags=long
 @test "what only the log of a data directory has is in the new cluster, too" {
     local N
     DIR=$S/old MNT=$QFS_ROOT/old daemon_start

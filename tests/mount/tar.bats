@@ -247,6 +247,7 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     becomes status 'failed tree.tar: it was closed before the end of the archive' cat "$X/status"
 }
 
+# bats test_tags=long
 @test "a tar that is killed publishes nothing" {
     local pid i
     mkdir -p "$S/in/$t"; for i in {1..300}; do head -c 9000 /dev/urandom >"$S/in/$t/$i"; done
@@ -331,6 +332,7 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     same "group and mode of a directory on the way" "$(stat -c '%g %a' group/way)" '77 2755'
 }
 
+# bats test_tags=long
 @test "more than a transaction may have is told with its limits" {
     begin a
     python3 -c '

@@ -628,6 +628,7 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     fails_with 'File too large' x "head -c 2000000 /dev/zero > $X/f"
 }
 
+# bats test_tags=long
 @test "more than 64 MiB is E2BIG, and less is committed in parts" {
     begin a
     local i
@@ -641,6 +642,7 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     rm -f f*
 }
 
+# bats test_tags=long
 @test "nothing gets past 64 MiB, however it is written" {
     echo old >f
     begin a

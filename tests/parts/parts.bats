@@ -59,6 +59,7 @@ teardown() { leave_parts_test; }
 }
 
 # The pipe "go" holds a follower while the announcement comes.
+# bats test_tags=long
 @test "an announcement takes neither --now from a change nor --undo from its publisher" {
     local publisher
     invite --only "$T/nginx"
@@ -90,6 +91,7 @@ teardown() { leave_parts_test; }
     rmdir "$M1/.quorum/leases/$T"
 }
 
+# bats test_tags=long
 @test "clones that share a line count each, and a revoked follower is not waited for" {
     invite --only "$T/nginx" --only "$T/typo"
     quorumfs invite "$M1" --members >>line && quorumfs invite "$M1" --members >>line
@@ -136,6 +138,7 @@ teardown() { leave_parts_test; }
     same "leases that are left" "$(ls "$M1/.quorum/leases")" ''
 }
 
+# bats test_tags=long
 @test "announcements cannot leave directories without end, and hide no follower that has died" {
     local long way
     invite --only "$T/nginx" --write "$T/up"
@@ -192,6 +195,7 @@ teardown() { leave_parts_test; }
     absent live/hosts/f
 }
 
+# bats test_tags=long
 @test "a member answers alike for what is outside and what is not there" {
     mkdir "$M1/$T"/{nginx2,hosts/web70,services} && touch "$M1/$T"/{nginx2,hosts/web70}/f
     ln -s ../db "$M1/$T/nginx/link" && ln -s ../db "$M1/$T/services/web7"
@@ -202,6 +206,7 @@ teardown() { leave_parts_test; }
     holds "$M1/$T/db/password" 'hunter2\n'
 }
 
+# bats test_tags=long
 @test "bad input is refused by name, and no rollback of the root brings a revoked line back" {
     local before
     ends_with 2 'a part needs --name' quorumfs invite "$M1" --only x

@@ -387,6 +387,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
+# bats test_tags=long
 @test "names, directories and attributes count against the quota too" {
     daemon_start --quota 1M
     allow_log .
@@ -402,6 +403,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
+# bats test_tags=long
 @test "the largest value is as large as it was set, up to 16 MiB" {
     daemon_start --max-value 16M
     head -c 16M /dev/urandom >"$S/source"
@@ -414,6 +416,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
+# bats test_tags=long
 @test "too many uncommitted bytes of one user wait or fail, and hurt nobody else" {
     daemon_start --max-value 16M
     local i
