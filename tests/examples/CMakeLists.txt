@@ -10,6 +10,7 @@ if(TARGET quorumfs)
     qfs_bats_test(examples/deployment ${CMAKE_CURRENT_SOURCE_DIR}/deployment.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/etcd ${CMAKE_CURRENT_SOURCE_DIR}/etcd.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/readme ${CMAKE_CURRENT_SOURCE_DIR}/readme.bats examples 600 ${QFS_EXAMPLES_ENV})
+    qfs_slow_tests(50 examples/readme)
 endif()
 
 # Examples that look back.

@@ -12,18 +12,15 @@ function(qfs_guest_test name)
     set_tests_properties(guest/${name} PROPERTIES LABELS guest TIMEOUT 3600)
 endfunction()
 
-qfs_guest_test(everyday readme.bats faults.sh)
-qfs_busy_tests(200 guest/everyday)
+qfs_guest_test(everyday readme.bats)
+qfs_busy_tests(100 guest/everyday)
 
 foreach(kernel 5.10 6.1 6.12 sid)
     set(both --kernel ${kernel} readme.bats faults.sh)
     qfs_guest_test(${kernel}-two-processors --cpus 2 ${both})
     qfs_guest_test(${kernel}-user-with-yama --kernel ${kernel} --user --yama 1 readme.bats)
-    qfs_long_tests(guest/${kernel}-two-processors guest/${kernel}-user-with-yama)
-    if(NOT kernel STREQUAL "6.1") # that is the everyday guest
-        qfs_guest_test(${kernel} ${both})
-        qfs_long_tests(guest/${kernel})
-    endif()
+    qfs_guest_test(${kernel} ${both})
+    qfs_long_tests(guest/${kernel} guest/${kernel}-two-processors guest/${kernel}-user-with-yama)
     if(NOT kernel STREQUAL "5.10") # it cannot choose
         qfs_guest_test(${kernel}-preempt-full --preempt full ${both})
         qfs_long_tests(guest/${kernel}-preempt-full)

@@ -7,11 +7,7 @@ splice='a stream does not seem to end for a program that uses sendfile or splice
 
 [ "$(bats --count --filter "^($child|$splice)\$" version.bats copies.bats)" = 2 ]
 bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.bats copies.bats
-if [ -n "${QFS_LONG:-}" ]; then
-    awake='^a caller that is never seen asleep '
-    [ "$(bats --count --filter "$awake" barrier.bats)" = 1 ]
-    bats --print-output-on-failure --timing --filter "$awake" barrier.bats
-fi
-# Failpoints act alike on each kernel, so the everyday guest leaves their tests to the host.
-[ -n "${QFS_LONG:-}" ] || export QFS_FAILPOINTS=0
+awake='^a caller that is never seen asleep '
+[ "$(bats --count --filter "$awake" barrier.bats)" = 1 ]
+bats --print-output-on-failure --timing --filter "$awake" barrier.bats
 ../lib/tier.sh kernel.bats

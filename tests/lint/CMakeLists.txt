@@ -24,3 +24,4 @@ add_test(NAME lint/cross COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cross.sh ${PROJECT_
 set_tests_properties(lint/cross PROPERTIES TIMEOUT 1800)
 qfs_long_tests(lint/headers lint/cross lint/package lint/configure lint/selftest)
 qfs_busy_tests(60 lint/tidy)
+qfs_slow_tests(60 lint/format)

@@ -136,7 +136,9 @@ finds registered.sh 'a file of tests that nobody runs'
 printf '#include <stdlib.h>\nint g(int *p);\nint g(int *p)\n{\n    free(p);\n    return *p;\n}\n' >"$tree/fs/g.c"
 cp "$tree/fs/g.c" "$tree/fs/old.c"
 echo fs/old.c >>"$tree/tests/lint/tidy/old"
-finds tidy.sh 'a use after free in a new file'
+QFS_LONG=1 finds tidy.sh 'a use after free in a new file'
+printf 'void g(int *p);\nvoid g(int *p)\n{\n    if (p);\n        *p = 0;\n}\n' >"$tree/fs/g.c"
+QFS_LONG=0 finds tidy.sh 'a stray semicolon in a new file'
 echo 'int  f;' >"$tree/fs/f.c"
 finds format.sh 'a new file of C that is not formatted'
 printf '#!/bin/bash\nrm $1\n' >"$tree/examples/new.sh"

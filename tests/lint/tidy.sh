@@ -8,14 +8,14 @@ here=$(cd "$(dirname "$0")" && pwd)
 cd "$1"
 shift
 
-# The analyzer's steps for each function. Its default takes ten times as long as the hunt's number,
-# and finds the same. The everyday run has time only for the shorter paths.
-# A third of the time is the start of clang-tidy, so the everyday run gives it several files at once.
-# The check of va_list is wrong for all files but the first.
-steps=4000 files_at_once=16 options=('--checks=-clang-analyzer-valist.*')
-[ "${QFS_LONG:-0}" != 1 ] || steps=20000 files_at_once=1 options=()
+# The everyday run has no time for the analyzer, which follows the paths of each function. The hunt
+# runs it with a tenth of its default steps, which finds the same. It gets one file at a time, since
+# its check of va_list is wrong for all files but the first.
+files_at_once=16 options=('--checks=-clang-analyzer-*')
+if [ "${QFS_LONG:-0}" = 1 ]; then
+    files_at_once=1 options=(--extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
+fi
 options+=(--quiet --config-file="$here/../../.clang-tidy")
-for word in -analyzer-config "max-nodes=$steps"; do options+=(--extra-arg={-Xclang,"$word"}); done
 flags=(-std=c11 -I"$here/tidy" -I. "$@")
 
 # check FILE...: clang-tidy follows calls into headers, whose faults are not the files'.
