@@ -192,8 +192,9 @@ gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
     head -c -9 "$S/der" | cat "$S/der" - >"$S/cut" && mv "$S/cut" "$PKI/crl"
     wait_until 20 health_has 'has no revocation list'
     same "while the file is damaged" "$(gets_in ann2)" no
-    openssl crl -inform DER -in "$S/der" -out "$S/pem"
-    for damage in /END/d /BEGIN/d '1s/^-//'; do # a list without its last line, its first one, or a dash
+    openssl crl -text -inform DER -in "$S/der" -out "$S/pem"
+    # A list lacks its last line, its first one, or a dash, or is there only as text.
+    for damage in /END/d /BEGIN/d 's/^-//' /BEGIN/,/END/d; do
         cp "$S/pem" "$S/cut" && mv "$S/cut" "$PKI/crl"
         wait_until 20 grep -qx ok "$MNT/.quorum/health"
         sed "$damage" "$S/pem" | cat - "$S/pem" >"$S/cut" && mv "$S/cut" "$PKI/crl"

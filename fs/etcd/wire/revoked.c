@@ -11,6 +11,8 @@
 enum { FILE_MAX = 64 << 20, DER_SEQUENCE = 0x30 };
 static const char BEGIN[] = "-----BEGIN X509 CRL-----", END[] = "-----END X509 CRL-----";
 static const char LABEL[] = "X509 CRL-"; /* outside a block it is left of a damaged one */
+static const char TITLE[] =
+    "Certificate Revocation List (CRL):"; /* of a list that is shown as text */
 
 /* Frees the list. */
 static bool add_list(SSL_CTX *context, X509_CRL *list)
@@ -24,6 +26,18 @@ static bool add_list(SSL_CTX *context, X509_CRL *list)
 static bool begins_with(const uint8_t *at, const uint8_t *end, const char *text)
 {
     return (size_t)(end - at) >= strlen(text) && !memcmp(at, text, strlen(text));
+}
+
+/* NULL also if more follows the list. */
+static X509_CRL *only_list(const uint8_t *der, int len)
+{
+    const uint8_t *behind = der;
+    X509_CRL *list = d2i_X509_CRL(NULL, &behind, len);
+
+    if (behind == der + len)
+        return list;
+    X509_CRL_free(list);
+    return NULL;
 }
 
 /* Takes the block that begins at `*at`. Its lines may be indented, and end in any way. */
@@ -40,7 +54,7 @@ static X509_CRL *take_pem(const uint8_t **at, const uint8_t *end)
         EVP_DecodeInit(decoder);
         if (EVP_DecodeUpdate(decoder, der, &len, body, (int)(stop - body)) >= 0 &&
             EVP_DecodeFinal(decoder, der + len, &rest) == 1)
-            list = d2i_X509_CRL(NULL, &(const uint8_t *){der}, len + rest);
+            list = only_list(der, len + rest);
         *at = stop + strlen(END);
     }
     EVP_ENCODE_CTX_free(decoder);
@@ -52,7 +66,7 @@ static X509_CRL *take_pem(const uint8_t **at, const uint8_t *end)
  * only text may stand between the lists. False: there is no list, or a damaged one. */
 static bool add_lists(SSL_CTX *context, const uint8_t *at, const uint8_t *end)
 {
-    size_t n = 0;
+    size_t n = 0, n_titles = 0;
 
     while (at < end) {
         const uint8_t *behind = at;
@@ -69,10 +83,10 @@ static bool add_lists(SSL_CTX *context, const uint8_t *at, const uint8_t *end)
         } else if ((*at < ' ' && !isspace(*at)) || begins_with(at, end, LABEL)) {
             return false;
         } else {
-            at++;
+            n_titles += begins_with(at++, end, TITLE);
         }
     }
-    return n > 0;
+    return n > 0 && n >= n_titles;
 }
 
 /* 0 or an errno. */
