@@ -148,6 +148,8 @@ wait_through() {
     ! wait_through chmod 644 "$dest/conf" || false
     grep 'may not have been tried .*conf" since' "$S/said"
     touch "$S/hold" && rm "$S/src/old" && publish
+    wait_through "$QUORUMFS" announce "$dest/new/up" v -- true
+    touch "$S/hold" && echo 3 >"$S/src/conf" && publish
     echo 1 >"$M2/t"
     ! wait_through mv "$M2/t" "$dest/old" || false
     grep 'nothing differs' "$S/said.out"

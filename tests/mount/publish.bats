@@ -189,12 +189,27 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     echo secret >"$S/src/f" && install -m 640 -o 1234 -g 3000 "$S/src/f" team/f
     good=$(rev)
     cp -p team/f "$S/src/f" && echo public >team/f && chown 0:2000 team/f && chmod 660 team/f
-    fails_with 'the group 2000, so it would show' as_user publish "$S/src/f" team/f
+    fails_with 'the group 2000 and the mode 0660, and so show' as_user publish "$S/src/f" team/f
     chmod g+s team # now a new file would get that group too, but not one that is rolled back
-    fails_with 'the group 2000, so it would show' as_user rollback team/f "$good"
+    fails_with 'the group 2000 and the mode 0660, and so show' as_user rollback team/f "$good"
     holds team/f 'public\n'
-    as_user publish "$S/src/f" team/f
-    holds team/f 'secret\n'
+    mkdir team/sub && chmod 770 team/sub && chmod g-s team/sub && mv team/f team/sub
+    as_user publish "$S/src/f" team/sub/f
+    holds team/sub/f 'secret\n'
+}
+
+@test "a rollback does not give a secret to another group" {
+    local good
+    chmod 777 . && echo secret >"$S/src/f"
+    install -m 640 -o 1234 -g 4000 "$S/src/f" key
+    install -d -m 750 -o 1234 -g 4000 keys && install -m 644 -o 1234 "$S/src/f" keys/k
+    install -D -m 600 -o 1234 -g 4000 "$S/src/f" own/k
+    good=$(rev)
+    rm -r key keys own
+    fails_with 'a content of the mode 0640 to more users' as_user rollback key "$good"
+    fails_with 'keys/k" to more users' as_user rollback keys "$good"
+    as_user rollback own/k "$good"
+    same "what is back" "$(echo *)" own
 }
 
 @test "the owner's read-only file keeps its lease and attributes, and is rolled back" {

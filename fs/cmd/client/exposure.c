@@ -1,5 +1,6 @@
 #include "fs/cmd/client/exposure.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -11,23 +12,36 @@ struct walk {
     mode_t shown;    /* a file in it with one of these bits is shown to more users */
 };
 
-/* A rollback gives a name its old group. A published one gets the group of any new name. */
+/* The nearest directory above the path that has the setgid bit gives the group of a team. One in
+ * between may have lost that bit to the mode of a source. */
+static gid_t group_of_team(const struct exposure *e, const char *path)
+{
+    char *above = client_memory(strdup(path));
+    struct side_entry entry;
+    struct stat dir;
+    bool found = false;
+
+    while (!found && *above) {
+        char *slash = strrchr(above, '/');
+
+        *(slash ? slash : above) = 0;
+        found = !side_stat(e->staged, above, &entry, &dir) && dir.st_mode & S_ISGID;
+    }
+    free(above);
+    return found ? dir.st_gid : getegid();
+}
+
+/* A rollback gives a name its old group. A published one may have the group of any new name. */
 static bool has_right_group(const struct exposure *e, const char *path, const struct stat *is,
                             const struct stat *wanted)
 {
-    const char *slash = strrchr(path, '/');
-    const char *above = client_format(e->k->c, "%.*s", slash ? (int)(slash - path) : 0, path);
-    struct side_entry entry;
-    struct stat dir;
-
-    if (is->st_gid == wanted->st_gid)
-        return true;
-    return !e->is_rollback && !side_stat(e->staged, above, &entry, &dir) &&
-           is->st_gid == (dir.st_mode & S_ISGID ? dir.st_gid : getegid());
+    return is->st_gid == wanted->st_gid ||
+           (!e->is_rollback && is->st_gid == group_of_team(e, path));
 }
 
-/* Returns the bits for reading of those whom a name of another user lets in, and its source does
- * not. The owner of a file can always read it, whatever its mode is. */
+/* Returns the bits for reading of those whom a name lets in, and its source does not. The owner of
+ * a file can always read it, whatever its mode is. One's own name gets the source's mode, but a
+ * rollback cannot give it a group that its user is not in. */
 static mode_t widening(const struct exposure *e, const char *path, const struct stat *is,
                        const struct stat *wanted)
 {
@@ -35,7 +49,8 @@ static mode_t widening(const struct exposure *e, const char *path, const struct 
     const mode_t other = S_ISDIR(is->st_mode) ? S_IXOTH : S_IROTH;
     const mode_t more = is->st_mode & ~wanted->st_mode;
 
-    if (is->st_uid == geteuid())
+    if (is->st_uid == geteuid() &&
+        (!e->is_rollback || is->st_gid == wanted->st_gid || !(is->st_mode & group)))
         return 0;
     if (more & group || (!(wanted->st_mode & other) &&
                          (!(wanted->st_mode & group) || !has_right_group(e, path, is, wanted))))
@@ -57,8 +72,14 @@ static bool has_same_content(const struct exposure *e, const char *path)
            (!k->old_bytes.len || !memcmp(k->old_bytes.data, k->new_bytes.data, k->old_bytes.len));
 }
 
+static const char *remedy(const struct exposure *e)
+{
+    return e->is_rollback ? "let root roll it back"
+                          : "remove it first, or give the source that group and mode";
+}
+
 /* The tree is asked only about names that the source keeps from somebody. */
-static int check_changed(struct walk *w, const struct change *x)
+static int check_name(struct walk *w, const struct change *x)
 {
     const struct exposure *e = w->e;
     const mode_t open = x->type == S_IFDIR ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH;
@@ -74,14 +95,16 @@ static int check_changed(struct walk *w, const struct change *x)
     if (!shown)
         return error ? compare_unreadable(e->k, e->staged, x->path, error) : 0;
     if (x->type == S_IFREG && !has_same_content(e, x->path))
-        return client_fail(e->k->c,
-                           "nothing was changed: \"%s\" belongs to another user, with the mode "
-                           "%04o and the group %u, so it would show a content of the mode %04o to "
-                           "more users; remove it first, or widen the source's mode",
-                           x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
-    client_warn("\"%s\" belongs to another user, so it keeps the mode %04o and the group %u, and "
-                "does not get %04o",
-                x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
+        return client_fail(
+            e->k->c,
+            "nothing was changed: \"%s\" would have the owner %u, the group %u and "
+            "the mode %04o, and so show a content of the mode %04o to more users; %s",
+            x->path, is.st_uid, is.st_gid, is.st_mode & 07777, wanted.st_mode & 07777, remedy(e));
+    if (is.st_uid != geteuid())
+        client_warn(
+            "\"%s\" belongs to another user, so it keeps the mode %04o and the group %u, and "
+            "does not get %04o",
+            x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
     /* A SRC from `mktemp -d` has the mode 0700 without being a secret. */
     if (x->type == S_IFDIR && (e->is_rollback || strcmp(x->path, e->top) != 0)) {
         w->dir = w->dir ? w->dir : x->path;
@@ -102,10 +125,9 @@ static int check_in_wider_directory(const struct walk *w, const struct change *x
     if (!(is.st_mode & w->shown) || (x->kind == CHANGE_CHANGED && has_same_content(e, x->path)))
         return 0;
     return client_fail(e->k->c,
-                       "nothing was changed: \"%s\" belongs to another user, and would show \"%s\" "
-                       "to more users than the source's directory does; remove it first, or widen "
-                       "the source's mode",
-                       w->dir, x->path);
+                       "nothing was changed: \"%s\" would show \"%s\" to more users than the "
+                       "source's directory does; %s",
+                       w->dir, x->path, remedy(e));
 }
 
 int exposure_check(const struct exposure *e)
@@ -118,8 +140,9 @@ int exposure_check(const struct exposure *e)
 
         if (w.dir && !place_is_within(x->path, w.dir))
             w = (struct walk){.e = e};
-        if (x->kind == CHANGE_CHANGED && x->type != S_IFLNK)
-            status = check_changed(&w, x);
+        if (x->type != S_IFLNK &&
+            (x->kind == CHANGE_CHANGED || (x->kind == CHANGE_ADDED && e->is_rollback)))
+            status = check_name(&w, x);
         if (!status && w.dir && x->kind != CHANGE_REMOVED && x->type == S_IFREG)
             status = check_in_wider_directory(&w, x);
     }

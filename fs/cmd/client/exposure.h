@@ -1,5 +1,6 @@
-/* Only its owner can narrow the mode of a name. So what an ordinary user publishes or rolls back
- * could become readable for more users than its source allows. */
+/* Only its owner can narrow the mode of a name, and only root can give it any group. So what an
+ * ordinary user publishes or rolls back could become readable for more users than its source
+ * allows. */
 #ifndef QFS_FS_CLIENT_EXPOSURE_H
 #define QFS_FS_CLIENT_EXPOSURE_H
 

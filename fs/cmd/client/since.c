@@ -57,7 +57,8 @@ static int check_event(const struct since *s, const struct event *e)
     return client_fail(s->k->c, "revision %" PRId64 " has changed \"%s\" since", e->rev, e->path);
 }
 
-/* The earlier command may have removed any name that the source lacks. */
+/* The earlier command may have removed any file that the source lacks. An empty directory does not
+ * count, since an announcement leaves one behind. */
 static int check_none_has_come(const struct since *s, int64_t last)
 {
     struct side now = {.root = -1, .top = ""};
@@ -70,7 +71,7 @@ static int check_none_has_come(const struct since *s, int64_t last)
     if (!status)
         status = spare_changes(&k, s->path, NULL, NULL, &leased);
     for (size_t i = 0; !status && i < k.changes.n; i++)
-        if (k.changes.list[i].kind == CHANGE_REMOVED)
+        if (k.changes.list[i].kind == CHANGE_REMOVED && k.changes.list[i].type != S_IFDIR)
             status = client_fail(k.c, "\"%s\" was made since", k.changes.list[i].path);
     compare_fini(&k);
     side_close(&now);
