@@ -551,6 +551,9 @@ int64_t store_compact_wanted(struct store *s, int64_t time_ns, int64_t *passed);
  * 0 when there is next to none, or what was compacted is still being deleted. It stops at the
  * lowest bookmark, and passes it (`passed`) only if it has come there already. */
 int64_t store_compact_half(struct store *s, int64_t *passed);
+/* With keys on, that leaves the newest revision. STORE_OP_COMPACT with this flag takes a revision
+ * without events, so that `rev` may be the newest one before it. */
+enum { STORE_COMPACT_NEWEST = 4, STORE_COMPACT_NEWEST_LEVEL = 7 };
 /* Room in the database file that what comes next is written to, before the file grows:
  * compaction does not make it smaller. */
 int64_t store_reusable_bytes(struct store *s);

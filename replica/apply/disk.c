@@ -251,7 +251,7 @@ bool disk_has_room(struct replica *r)
     return atomic_load(&r->disk.free) < 0 || (room(r) >= 0 && !atomic_load(&r->disk_paused) && !atomic_load(&r->disk_full));
 }
 
-bool disk_room_is_coming(struct replica *r)
+bool disk_is_tight(struct replica *r)
 {
     const int64_t ceiling = atomic_load(&r->disk.short_ceiling);
     struct store_glance g;
@@ -259,7 +259,17 @@ bool disk_room_is_coming(struct replica *r)
     if (ceiling == 0)
         return false;
     store_glance(r->store, &g);
-    return ceiling - g.written < TIGHT_BYTES && (g.hist_bytes >= WORTH_WAITING_BYTES || atomic_load(&r->disk.is_freeing));
+    return ceiling - g.written < TIGHT_BYTES;
+}
+
+bool disk_room_is_coming(struct replica *r)
+{
+    struct store_glance g;
+
+    if (!disk_is_tight(r))
+        return false;
+    store_glance(r->store, &g);
+    return g.hist_bytes >= WORTH_WAITING_BYTES || atomic_load(&r->disk.is_freeing);
 }
 
 bool disk_low(struct replica *r)

@@ -57,7 +57,8 @@ struct disk_room disk_room(struct replica *r);
 int64_t disk_writable(const struct disk_room *room, int64_t written); /* as replica_room */
 int64_t disk_tree_bytes(struct replica *r);  /* a database without history, at most about */
 bool disk_has_room(struct replica *r);       /* would it take writes, as a follower or leader? */
-bool disk_room_is_coming(struct replica *r); /* little is left, but history is about to go */
+bool disk_is_tight(struct replica *r);       /* little of the budget is left */
+bool disk_room_is_coming(struct replica *r); /* it is tight, but history is about to go */
 bool disk_could_hold(struct replica *r, int64_t bytes); /* such a database, in place of its own */
 bool disk_lacks_copy(struct replica *r); /* no copy of the database fits, even without history */
 bool disk_is_wasted(struct replica *r); /* little is free, and the database file is mostly unused */

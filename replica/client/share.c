@@ -4,9 +4,6 @@
 #include <string.h>
 
 #include "store/base/clock.h"
-#include "store/base/units.h"
-
-static const int64_t WAIT_FOR_ROOM_NS = SECOND;
 
 /* ---- Order ---- */
 
@@ -140,7 +137,7 @@ static bool has_to_wait(const struct share *s, const struct replica_request *req
 {
     if (s->weight > 0 && s->weight + req->priv.command.share.weight > REPLICA_WEIGHT_AT_ONCE)
         return true;
-    return s->room_is_coming && now_ns - req->priv.submitted_ns < WAIT_FOR_ROOM_NS;
+    return s->room_wait_ns > 0 && now_ns - req->priv.submitted_ns < s->room_wait_ns;
 }
 
 struct replica_request *share_next(struct share *s, bool flushes, struct request_list *gone)

@@ -10,7 +10,7 @@
  * order while they are under way.
  *
  * A writer can be faster than history makes room on a nearly full disk. So a heavy command is also
- * held while room is coming, but only for its first second. The light command that forgets history
+ * held while room is coming, but only for a short time. The light command that forgets history
  * passes it.
  *
  * All functions but share_describe need the lock of struct submit. */
@@ -24,9 +24,10 @@ enum { SHARE_USERS = 64 }; /* whose time is remembered */
 struct share {
     struct request_list held; /* in order of arrival */
     size_t held_bytes;
-    size_t weight;       /* of the heavy commands that are under way */
-    bool room_is_coming; /* the caller of share_next sets it */
-    int64_t floor_ns;    /* the time of the user that went last; no user counts less */
+    size_t weight;        /* of the heavy commands that are under way */
+    int64_t room_wait_ns; /* how long a command may wait for room now; the caller of share_next sets
+                             it */
+    int64_t floor_ns;     /* the time of the user that went last; no user counts less */
     struct share_user {
         uint64_t id;
         int64_t served_ns;

@@ -64,6 +64,15 @@ static void enqueue(struct submit *s, struct replica_request *req)
     s->waiting_bytes += bytes->len;
 }
 
+/* Most of `timeout` has to be left for the command itself. */
+static int64_t room_wait_ns(struct replica *r)
+{
+    enum { MOST_MS = 1000, PARTS = 5 };
+    const int64_t part_ms = r->opt.timeout_ms / PARTS;
+
+    return disk_room_is_coming(r) ? (part_ms < MOST_MS ? part_ms : MOST_MS) * 1000000 : 0;
+}
+
 /* Queues the held commands that may go now. Under the lock. Returns whether there were any. */
 static bool release(struct replica *r, bool flushes, struct request_list *gone)
 {
@@ -72,7 +81,7 @@ static bool release(struct replica *r, bool flushes, struct request_list *gone)
     struct replica_request *req;
     bool any = false;
 
-    s->share.room_is_coming = disk_room_is_coming(r);
+    s->share.room_wait_ns = room_wait_ns(r);
     for (; (req = share_next(&s->share, flushes, &dropped)) != NULL; any = true)
         enqueue(s, req);
     while ((req = request_pop(&dropped)) != NULL) {

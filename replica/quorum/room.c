@@ -185,6 +185,18 @@ static int64_t make_room(struct replica *r)
     return rev;
 }
 
+/* With keys on, the history of the newest revision stays until there is another. That may have
+ * deleted all files, while a full disk refuses the next write. Returns that revision, or 0. */
+static int64_t newest_in_the_way(struct replica *r)
+{
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    if (!g.keys || g.level < STORE_COMPACT_NEWEST_LEVEL || g.compacted != g.rev - 1)
+        return 0;
+    return g.hist_bytes >= STORE_COMPACT_HALF_MIN && disk_is_tight(r) ? g.rev : 0;
+}
+
 /* The leader proposes what `retain` asks for; every member then forgets the same. */
 void room_compact(struct replica *r)
 {
@@ -205,6 +217,8 @@ void room_compact(struct replica *r)
                  op.rev, passed);
     if (!op.rev)
         op.rev = make_room(r);
+    if (!op.rev && (op.rev = newest_in_the_way(r)) != 0)
+        op.flags = STORE_COMPACT_NEWEST;
     if (!op.rev)
         return;
     atomic_store(&room->compacting, true);

@@ -28,6 +28,7 @@
  * | | | STORE_COMPACT_WIPE (retain.c). |
  * | | | STORE_LEASE_TTL may say how much of the TTL is left (lease.c). |
  * | 7 | 9 | meta.written, STORE_OP_ALLOWANCE: a command that does not fit on the disks is refused (allowance.c). |
+ * | | | STORE_COMPACT_NEWEST (retain.c). |
  * | | | Column writes of invitation and fleet. No reader changes .quorum-parts (confine.c). |
  * | | | The pages of a database may have checksums, which older releases would not keep up (db/page_sum.h). |
  *

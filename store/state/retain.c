@@ -49,7 +49,8 @@ static int forget_all(struct store *s, struct txn *t)
 
 int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
-    const int64_t rev = at_most(s, op->rev);
+    const bool moves_on = s->st.level >= STORE_COMPACT_NEWEST_LEVEL && op->flags & STORE_COMPACT_NEWEST;
+    const int64_t rev = moves_on ? op->rev : at_most(s, op->rev);
     int64_t base;
     int err;
 
@@ -65,6 +66,7 @@ int op_compact(struct store *s, struct txn *t, const struct store_op *op, uint64
     err = hist_at(s, rev, &base);
     if (err)
         return err;
+    t->takes_rev = moves_on;
     s->st.compacted = rev;
     s->st.hist_base = base;
     return 0;

@@ -39,6 +39,8 @@ fill_disk() { # fill_disk [BYTES LEFT]
     head -c $(($(stat -f -c '%a * %S' "$DISK") - ${1:-0})) /dev/zero >"$DISK/filler" 2>/dev/null || true
 }
 
+history_is_gone() { [ "$(setting_of "$MNT/.quorum/status" history_bytes)" -lt 1000000 ]; }
+
 refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     local texts=() rc=0 text
     while [ "$1" != -- ]; do texts+=("$1"); shift; done
@@ -213,6 +215,23 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
         pids+=($!)
     done
     for w in "${pids[@]}"; do wait "$w"; done
+    daemon_stop
+}
+
+# bats test_tags=long
+@test "with keys on, what the newest revision has deleted makes room too" {
+    local i=0
+    small_disk 200M
+    daemon_start
+    allow_log 'is filling up: history before|nearly full|gave up the ballast|no room for the ballast|no space left on the disk'
+    echo yes >"$MNT/.quorum/config/etcd-keys"
+    head -c 1000000 /dev/urandom >"$S/v"
+    mkdir "$MNT/d" "$S/empty"
+    while cp "$S/v" "$MNT/d/f$i" 2>err; do i=$((i + 1)); done
+    grep -q 'No space left' err
+    wait_until 30 "$QUORUMFS" publish "$S/empty" "$MNT/d"
+    wait_until 30 history_is_gone
+    wait_until 30 cp "$S/v" "$MNT/again"
     daemon_stop
 }
 

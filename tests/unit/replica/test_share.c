@@ -119,19 +119,19 @@ static void the_same_file_and_an_unlock_keep_their_order(void **state)
     assert_null(share_next(&share, true, &gone));
 }
 
-static void a_heavy_command_waits_one_second_for_room(void **state)
+static void a_heavy_command_waits_a_short_time_for_room(void **state)
 {
     struct replica_request old, new;
 
     (void)state;
-    share.room_is_coming = true;
+    share.room_wait_ns = SECOND;
     hold(&old, 1, (struct replica_share){.weight = REPLICA_WEIGHT_LIGHT});
     hold(&new, 1, (struct replica_share){.weight = REPLICA_WEIGHT_LIGHT});
     old.priv.submitted_ns -= SECOND;
     new.priv.submitted_ns += 1000 * SECOND; /* it stays new on a slow machine */
     assert_ptr_equal(next(), &old);
     assert_null(next());
-    share.room_is_coming = false;
+    share.room_wait_ns = 0;
     assert_ptr_equal(next(), &new);
 }
 
@@ -142,7 +142,7 @@ int main(void)
         cmocka_unit_test_setup(several_lighter_ones_are_under_way_together, setup),
         cmocka_unit_test_setup(a_command_whose_caller_has_gone_does_not_go, setup),
         cmocka_unit_test_setup(the_same_file_and_an_unlock_keep_their_order, setup),
-        cmocka_unit_test_setup(a_heavy_command_waits_one_second_for_room, setup),
+        cmocka_unit_test_setup(a_heavy_command_waits_a_short_time_for_room, setup),
     };
 
     return cmocka_run_group_tests_name("share", tests, NULL, NULL);

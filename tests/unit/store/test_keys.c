@@ -572,6 +572,24 @@ static void a_client_compacts_the_tree_only_below_level_6(void **state)
     assert_int_equal(span_of(k).floor, op.rev);
 }
 
+static void the_newest_revision_can_be_compacted_from_level_7_on(void **state)
+{
+    struct kit *k = *state;
+    struct store_op op = {.kind = STORE_OP_COMPACT, .flags = STORE_COMPACT_NEWEST};
+
+    for (int level = 6; level <= 7; level++) {
+        assert_int_equal(raise_to(k, level), 0);
+        put_many(k, 3);
+        op.rev = k->res.rev;
+        assert_int_equal(kit_op(k, &op), 0);
+        kit_reopen(k);
+        assert_int_equal(kit_glance(k).rev, op.rev + (level == 7));
+        assert_int_equal(kit_glance(k).compacted, kit_glance(k).rev - 1);
+    }
+    assert_int_equal(kit_glance(k).hist_bytes, 0);
+    assert_int_equal(kit_op(k, &op), QE_STALE);
+}
+
 static void malformed_steps_change_nothing(void **state)
 {
     struct kit *k = *state;
@@ -780,6 +798,7 @@ int main(void)
         KEYS_TEST_AT_5(deleted_keys_cost_nothing_from_level_6_on),
         KEYS_TEST_AT_5(each_old_version_is_found_in_few_steps),
         KEYS_TEST_AT_5(a_client_compacts_the_tree_only_below_level_6),
+        KEYS_TEST_AT_5(the_newest_revision_can_be_compacted_from_level_7_on),
         KEYS_TEST(malformed_steps_change_nothing),
         KEYS_TEST(a_key_has_16_KiB),
         KEYS_TEST(the_quota_counts_the_keys),
