@@ -155,7 +155,11 @@ def storm(writer: Path, other: Path, files: str, seconds: str) -> None:
             wait_until(lambda: watcher.content == str(last[0]), "the last content was not told")
             print(f"the longest silence was {watcher.longest_silence:.2f} s")
             assert len(watcher.told) == int(files) and watcher.longest_silence < 1
-        assert int(files) < 32 or sum(last) > 5 * entries, "the closes did not commit together"
+        # With a sanitizer the closes come more slowly, so fewer of them wait for one entry.
+        together = 2 if os.environ["QFS_SANITIZE"] else 5
+        assert (
+            int(files) < 32 or sum(last) > together * entries
+        ), "the closes did not commit together"
 
 
 JOBS: tuple[Callable[..., None], ...] = (lone, hot, transactions, storm)
