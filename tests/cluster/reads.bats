@@ -340,3 +340,28 @@ at_once() {
     done
     for id in 2 3; do usual $id; done
 }
+
+# A replay that has begun before the lseek can still give an older size: see "File sizes" in the manual.
+# bats test_tags=long
+@test "a replay does not begin while an lseek waits, so that gets the newest size" {
+    needs_failpoints
+    local f right
+    f=$(slow_follower)
+    right=$(within 120 python3 - "$QFS_ROOT/m$(others "$f" | head -1)/$T" "$QFS_ROOT/m$f/$T" <<'END'
+import os, sys
+from pathlib import Path
+written, read = map(Path, sys.argv[1:])
+right = 0
+for _ in range(20):
+    written.write_text("first")
+    with read.open() as file:
+        file.read()
+        written.write_text("the second one")
+        written.write_text("3rd")
+        right += os.lseek(file.fileno(), 0, os.SEEK_END) == 3
+print(right)
+END
+    )
+    usual "$f"
+    ((right >= 15)) || fail "only $right of 20 sizes were right"
+}

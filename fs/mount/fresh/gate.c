@@ -24,6 +24,7 @@
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/inotify/replay.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/pending.h"
 #include "store/base/clock.h"
@@ -51,6 +52,7 @@ struct read {
     bool strict;       /* a recent state will not do: it prepares a write, or is of a control file */
     int64_t since_ns;  /* when the request began to wait */
     struct drops_wait seek; /* SIZE: noted while it waits */
+    struct pending_hold hold; /* SIZE: no change of the file is told while it waits */
     int owed;          /* an earlier barrier of the same call has failed so; or 0 */
 };
 
@@ -186,6 +188,8 @@ static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
     drops_wait_end(fs, &r->seek);
     if (req && !err)
         answer(req, r);
+    if (r->hold.node[0])
+        replay_let_go(fs, &r->hold);
     free(r);
 }
 
@@ -208,8 +212,10 @@ static void wait_for_barrier(fuse_req_t req, const struct read *want)
         settle(fs, req, r->owed, 0, 0, r);
         return;
     }
-    if (r->kind == READ_SIZE)
+    if (r->kind == READ_SIZE) {
         drops_wait_begin(fs, &r->seek, r->node, DROPS_SEEK);
+        replay_hold_node(fs, &r->hold, r->node);
+    }
     atomic_fetch_add(&fs->n_barriers, 1);
     pending_barrier_late(fs, req, settle, refuse_late, r);
 }

@@ -521,6 +521,13 @@ void replay_hold(struct fs *fs, struct pending_hold *hold, const struct store_co
             replay_queue_hold(&fs->replay->queue, hold->node[i]);
 }
 
+void replay_hold_node(struct fs *fs, struct pending_hold *hold, fuse_ino_t node)
+{
+    assert(!hold->node[0] && !hold->node[1]);
+    hold->node[0] = node;
+    replay_queue_hold(&fs->replay->queue, node);
+}
+
 void replay_let_go(struct fs *fs, struct pending_hold *hold)
 {
     for (int i = 0; i < 2; i++)

@@ -61,6 +61,9 @@ void replay_control(struct fs *fs, const char *row, fuse_ino_t dir, fuse_ino_t n
 /* A local operation submits a command. Its files and directories are locked in the kernel until it
  * is answered, so workers keep away from them until replay_let_go. */
 void replay_hold(struct fs *fs, struct pending_hold *hold, const struct store_command *cmd);
+/* The same for an lseek(2) that waits. The kernel would keep the size that a worker is told meanwhile,
+ * and drop the newer answer for the lseek. */
+void replay_hold_node(struct fs *fs, struct pending_hold *hold, fuse_ino_t node);
 void replay_let_go(struct fs *fs, struct pending_hold *hold);
 /* A close has committed. A worker causes IN_MODIFY, since the kernel's came before the commit. The
  * kernel tells of the close with the release of the open file, which comes at once unless another
