@@ -44,6 +44,7 @@ node_up() {
     launch "node$1" unshare --mount --uts --ipc --pid --net --cgroup --fork --propagation private \
         "$HERE/../lib/apart.sh" "$HERE/node.sh" "$WORLD" "$1"
     pid=$!
+    wait_until 10 grep -qx unshare "/proc/$pid/comm" # before that, its child is the mkdir of in_group
     wait_until 10 pgrep -P "$pid"
     pgrep -P "$pid" >"$WORLD/node$1.pid"
     ip link add "node$1" type veth peer name eth0 netns "$pid"
