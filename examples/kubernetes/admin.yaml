@@ -29,7 +29,7 @@ spec:
       enableServiceLinks: false
       containers:
         - name: member
-          image: registry.example/quorumfs:0.5.0
+          image: registry.example/quorumfs:0.6.0
           env:
             - {name: ROLE, value: standby}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -17,7 +17,7 @@ spec:
       initContainers:
         - name: follow
           restartPolicy: Always # this makes it a sidecar
-          image: registry.example/quorumfs:0.5.0
+          image: registry.example/quorumfs:0.6.0
           command: [quorumfs, follow, conf, /config/live, --line, /etc/quorumfs/line]
           args: [--check, test -s site.conf]
           startupProbe:

@@ -62,7 +62,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: member
-          image: registry.example/quorumfs:0.5.0
+          image: registry.example/quorumfs:0.6.0
           env:
             - {name: ROLE, value: server}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

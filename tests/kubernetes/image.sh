@@ -56,7 +56,7 @@ with() {
     engine copy -q "$container" "$1" /usr/bin/quorumfs
     engine copy -q "$container" "$examples"/{entrypoint,supervise,member}.sh /
     engine config --entrypoint '["/entrypoint.sh"]' "$container"
-    engine commit -q --rm "$container" "docker-archive:$2/image.tar:registry.example/quorumfs:0.5.0"
+    engine commit -q --rm "$container" "docker-archive:$2/image.tar:registry.example/quorumfs:0.6.0"
     cd "$2"
     rm -rf build
 }
