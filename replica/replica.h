@@ -145,6 +145,10 @@ enum replica_dir_state {
 };
 #define REPLICA_JOIN_UNFINISHED "the join in \"%s\" did not finish: repeat quorumfs init --join; to make a new cluster there, remove the directory first"
 enum replica_dir_state replica_dir_state(const char *dir, struct buf *what);
+/* Marks an empty directory while a backup is restored into it, or takes the mark away. Any init
+ * that succeeds takes it away too. Until then no mount may create an empty tree there. */
+int replica_mark_restore(const char *dir, bool on, struct buf *why);
+bool replica_is_restoring(const char *dir);
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
@@ -235,6 +239,7 @@ struct replica_share {
      * disk, or the store has forgotten the result. */
     bool is_patient;
     bool is_unordered; /* any later command may pass it */
+    bool is_local;     /* the FUSE loop submits it: its changes get the same mark */
     /* Whether its caller has gone. Called on any thread, under a lock. May be NULL. A patient command
      * that is dropped for this gets QE_AGAIN. */
     bool (*is_abandoned)(const struct replica_request *req);

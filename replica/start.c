@@ -38,6 +38,7 @@ static void answer_all(struct replica *r)
 
 static const struct member_hooks member_hooks = {
     .result = submit_result,
+    .is_local = submit_is_local,
     .lives = life_news_feed,
     .lives_anew = life_news_feed_anew,
     .state = standing_point,
@@ -57,6 +58,7 @@ static void leave_history(struct replica *r)
 
 static const struct member_hooks reader_hooks = {
     .result = submit_result,
+    .is_local = submit_is_local,
     .lives = life_news_feed,
     .lives_anew = life_news_feed_anew,
     .state = fleet_reader_point,

@@ -219,7 +219,7 @@ struct txn {
     uint64_t term;     /* of it, too */
     int64_t token;     /* the revision that answers, when it is not the current one; else 0 */
     bool stands;       /* what it did stays although its answer is an error: a lock that is waited for */
-    bool unasked;      /* no call of a mount has asked for what it does */
+    bool unasked;      /* its command has not asked for what it does: a lease ends */
     bool by_reader;    /* a reader sent it: fleet_allows decides about each operation */
     bool fenced;       /* it commits under a lock */
     uint64_t touched;  /* a live directory that has this command's times and revision already; 0: none */

@@ -21,7 +21,7 @@ enum {
     STORE_KV_BYTES_MAX = 128 << 20 /* of the keys that a command changes, without their values */
 };
 
-/* The cause of a directory that was made for a key. A command with this cause is `unasked`. */
+/* The cause of a directory that was made for a key. */
 #define STORE_CAUSE_KEY "for a key"
 
 /* Keys from `key` up to, but without, `end`. An empty `end`: `key` alone. "\0": no end. */

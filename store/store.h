@@ -470,7 +470,8 @@ struct store_change {
     uint8_t last_byte;    /* of that content, if `size` is not 0 */
     uint32_t member;
     enum store_made made;
-    bool unasked;         /* of no call that a kernel knows of: a lease ended, or a key was changed */
+    uint64_t session, seq; /* of its command; 0 if no command has asked for it, as when a lease ends */
+    bool is_local;        /* as the sink's `is_local` says. Any other change is foreign to this machine's kernel */
     bool fenced;          /* a commit that took effect only because its lock was held */
 };
 
@@ -512,6 +513,7 @@ struct store_sink {
     void (*locks)(void *data, const struct store_lock_event *e, size_t n); /* after COMMIT, before the results; may be NULL */
     void (*lives)(void *data, const struct store_life_event *e, size_t n); /* likewise */
     void (*fleet)(void *data, uint32_t id); /* after `members`, before the results: once for each reader whose row came or went; may be NULL */
+    bool (*is_local)(void *data, uint64_t session, uint64_t seq); /* before `changed`: the own mount has submitted that command; may be NULL */
     bool may_stop; /* store_apply may leave the last entries out when it has written much, so that a checkpoint can come */
 };
 

@@ -237,6 +237,13 @@ static void result_cb(void *data, const struct store_result *result)
     r->hooks->result(r, result);
 }
 
+static bool is_local_cb(void *data, uint64_t session, uint64_t seq)
+{
+    struct replica *r = data;
+
+    return r->hooks->is_local(r, session, seq);
+}
+
 static void changed_cb(void *data, const struct store_change *changes, size_t n)
 {
     struct replica *r = data;
@@ -366,7 +373,7 @@ static void shorten_wal(struct replica *r)
 static int apply_entries(struct replica *r, const struct store_entry *entries, size_t n)
 {
     struct store_sink sink = {.data = r, .result = result_cb, .changed = changed_cb, .members = members_cb,
-                              .locks = locks_cb, .lives = lives_cb, .fleet = fleet_cb, .may_stop = true};
+                              .locks = locks_cb, .lives = lives_cb, .fleet = fleet_cb, .is_local = is_local_cb, .may_stop = true};
     char doing[48];
     int err;
 

@@ -372,6 +372,22 @@ static struct replica_request *find(struct submit *s, const struct store_result 
     return NULL;
 }
 
+bool submit_is_local(struct replica *r, uint64_t session, uint64_t seq)
+{
+    struct submit *s = &r->submit;
+    const struct replica_request *req;
+    struct request_list *where;
+    bool is_local;
+
+    pthread_mutex_lock(&s->lock);
+    req = find(s, &(struct store_result){.session = session, .seq = seq}, &where);
+    is_local = req && req->priv.command.share.is_local;
+    for (size_t i = 0; !req && session == s->session && i < SUBMIT_EXPIRED_KEPT; i++)
+        is_local = is_local || s->expired[i] == seq;
+    pthread_mutex_unlock(&s->lock);
+    return is_local;
+}
+
 void submit_drop(struct submit *s, struct request_list *list, struct replica_request *req)
 {
     size_t *bytes = list == &s->waiting ? &s->waiting_bytes : &s->proposed_bytes;
@@ -479,6 +495,8 @@ void submit_expire(struct replica *r, int64_t now_ns, bool all)
             next = req->priv.next;
             if (!request_is_late(req, now_ns) && (!all || req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)))
                 continue;
+            if (req->priv.command.share.is_local && lists[i] != &s->share.held)
+                s->expired[s->n_expired++ % SUBMIT_EXPIRED_KEPT] = req->priv.command.seq;
             submit_drop(s, lists[i], req);
             request_push(&late, req);
         }

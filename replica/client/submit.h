@@ -34,6 +34,7 @@
 enum {
     SUBMIT_WINDOW_BYTES = 4 << 20,                /* sent to the leader and unanswered, unless one command alone is larger */
     SUBMIT_COMMAND_BYTES = (17 << 20) - 128,      /* of one command: it and the entry around it go in one frame (FRAME_PAYLOAD_MAX) */
+    SUBMIT_EXPIRED_KEPT = 64,                     /* local commands that timed out; the changes of older ones count as foreign */
     SUBMIT_WINDOW_COMMANDS = STORE_RESULTS_MAX,   /* likewise: what is repeated must still find its kept result */
 };
 
@@ -49,6 +50,7 @@ enum { /* bits of priv.command.flags */
 };
 
 struct submit {
+    uint64_t expired[SUBMIT_EXPIRED_KEPT], n_expired; /* a ring of their numbers; under `lock` */
     pthread_mutex_t lock;
     pthread_cond_t empty;        /* n_waiting has become 0 */
     /* Under `lock`. */
@@ -87,6 +89,7 @@ void submit_number(struct replica *r, uint64_t incarnation, uint64_t run);
 /* As replica_submit, for the member's own commands: they have no timeout, and pass while the
  * disk is nearly full. */
 void submit_internal(struct replica *r, struct replica_request *req, const struct store_command *cmd);
+bool submit_is_local(struct replica *r, uint64_t session, uint64_t seq); /* it was submitted with `is_local`; store thread */
 void submit_result(struct replica *r, const struct store_result *result); /* store thread */
 /* Raft loop: answers those whose time is over with QE_TIMEDOUT; `all`: everybody's but the
  * member's own and the patient ones. */

@@ -14,6 +14,7 @@ struct replica;
 struct member_hooks {
     /* On the store thread. */
     void (*result)(struct replica *r, const struct store_result *result);
+    bool (*is_local)(struct replica *r, uint64_t session, uint64_t seq);
     void (*lives)(struct replica *r, const struct store_life_event *events, size_t n);
     void (*lives_anew)(struct replica *r, struct store_reader *reader); /* after an install */
     void (*state)(struct replica *r, uint64_t index, int64_t rev, uint64_t hash);

@@ -113,7 +113,7 @@ int change_add(struct store *s, struct txn *t, int op, const struct node *n, con
         return err;
     c = &list->list[list->n];
     *c = (struct store_change){.rev = t->rev, .op = op, .ino = n->ino, .parent = n->parent, .member = t->cmd->member,
-                               .unasked = t->unasked, .fenced = t->fenced};
+                               .session = t->unasked ? 0 : t->cmd->session, .seq = t->unasked ? 0 : t->cmd->seq, .fenced = t->fenced};
     if (content && content->len) {
         c->size = (int64_t)content->len;
         c->last_byte = ((const uint8_t *)content->data)[content->len - 1];
@@ -277,8 +277,7 @@ static bool well_formed(const struct store_command *cmd)
 
 static int apply_command(struct store *s, uint64_t index, uint64_t term, const struct store_command *cmd)
 {
-    struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term, .written_before = s->st.written,
-                    .unasked = cmd->cause && !strcmp(cmd->cause, STORE_CAUSE_KEY)};
+    struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term, .written_before = s->st.written};
     struct store_result r;
     uint64_t ino = 0;
     int err = session_admits(s, cmd, &t.by_reader);
@@ -462,11 +461,22 @@ static int apply_all(struct store *s, const struct store_entry *entries, size_t 
     return err;
 }
 
+static void mark_local(struct changes *changes, const struct store_sink *sink)
+{
+    for (size_t i = 0; sink->is_local && i < changes->n; i++) {
+        struct store_change *c = &changes->list[i];
+        const bool same_command = i > 0 && c[-1].session == c->session && c[-1].seq == c->seq;
+
+        c->is_local = same_command ? c[-1].is_local : c->session && sink->is_local(sink->data, c->session, c->seq);
+    }
+}
+
 static void tell(struct store *s, const struct store_sink *sink)
 {
     if (!sink)
         return;
     changes_seal(&s->changes);
+    mark_local(&s->changes, sink);
     if (sink->changed && s->changes.n)
         sink->changed(sink->data, s->changes.list, s->changes.n);
     if (sink->members && s->members_changed)

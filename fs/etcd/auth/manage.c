@@ -140,7 +140,6 @@ static int submit(struct auth_change *c, const struct edit *edit)
     req = task_ask(c->call, c->request, err ? begin_again : applied);
     if (!req)
         return 0;
-    cmd.cause = STORE_CAUSE_KEY; /* so that this member's mount hears of it */
     cmd.ops = command.ops;
     cmd.n_ops = command.n_ops;
     cmd.conditions = command.conditions;

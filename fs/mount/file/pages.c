@@ -148,7 +148,7 @@ void pages_ended(struct fs *fs, const struct inode *in, int64_t end)
  * kernel has the holder's size, which may be newer still (size.h). */
 static bool needs_size(struct fs *fs, fuse_ino_t node, const struct store_change *change)
 {
-    bool needs = change->member != fs->member || change->unasked || drops_has_seek(fs, node);
+    bool needs = !change->is_local || drops_has_seek(fs, node);
     struct mapped *m;
 
     pthread_mutex_lock(&fs->pages->lock);

@@ -19,7 +19,7 @@
 static void forget_sizes(struct fs *fs, const struct store_change *changes, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (changes[i].op == STORE_EV_PUT && changes[i].member == fs->member && !changes[i].unasked && !changes[i].fenced)
+        if (changes[i].op == STORE_EV_PUT && changes[i].is_local && !changes[i].fenced)
             drops_attributes(fs, changes[i].ino);
 }
 

@@ -1,8 +1,8 @@
 /* Changes on their way from the store's thread to the loop.
  *
  * For each batch the store's thread calls replay_changed with all changes, and then replay_answered
- * for each command of this member. Changes of other members go to the loop at once. A change of
- * this member is "open" until its answer tells whether the kernel knows of it, since its caller may
+ * for each command of this mount. All other changes are foreign, and go to the loop at once. One of
+ * this mount is "open" until its answer tells whether the kernel knows of it, since its caller may
  * have been killed or told ETIMEDOUT meanwhile. It holds up the changes behind it for these
  * microseconds. If no answer has come with the next batch, or for OPEN_NS, there is no caller any
  * more. When a lease ends, nobody has asked for the removal of its files: watchers are told as if
@@ -105,7 +105,7 @@ static bool changes_name(const struct store_change *c)
 /* Puts a change into the mail, or notes what is needed to read it from history. With the lock. */
 static void push(struct replay *r, const struct store_change *c, int64_t now_ns)
 {
-    const bool ours = c->member == r->member && !c->unasked;
+    const bool ours = c->is_local;
     struct replay_mail *m = NULL;
 
     /* All changes of a revision are kept, or none. */
@@ -164,7 +164,7 @@ void replay_changed(struct fs *fs, const struct store_change *changes, size_t n)
                 continue;
             if (changes[i].rev > r->seen) /* else the loop has found it by itself */
                 push(r, &changes[i], now);
-            wake = wake || changes[i].member != r->member || changes[i].unasked;
+            wake = wake || !changes[i].is_local;
         }
         if (changes[n - 1].rev > r->changed)
             r->changed = changes[n - 1].rev;

@@ -162,7 +162,7 @@ int revive_all(struct fs *fs, struct notebook *book)
 
 static int drop_pages(struct fs *fs, struct store_reader *reader, void *data)
 {
-    struct store_change change = {.op = STORE_EV_PUT, .ino = *(uint64_t *)data, .unasked = true};
+    struct store_change change = {.op = STORE_EV_PUT, .ino = *(uint64_t *)data};
     struct store_attr attr;
     struct buf content = {0};
 

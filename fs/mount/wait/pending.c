@@ -482,7 +482,7 @@ void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pen
     p->is_given_up = given_up;
     named = with_names(cmd, &names);
     replica_submit_shared(fs->replica, &p->request, &named,
-                          &(struct replica_share){.weight = weight_of(fs, cmd), .is_patient = true, .is_abandoned = is_given_up});
+                          &(struct replica_share){.weight = weight_of(fs, cmd), .is_local = true, .is_patient = true, .is_abandoned = is_given_up});
 }
 
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call)
@@ -507,7 +507,7 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
         fs->pending->hooks->hold(fs, &p->hold, cmd);
     named = with_names(cmd, &names);
     /* What nobody waits for has already happened as its program sees it, so nothing may pass it. */
-    replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = call->req ? weight_of(fs, cmd) : 0});
+    replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = call->req ? weight_of(fs, cmd) : 0, .is_local = true});
 }
 
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)

@@ -209,7 +209,6 @@ int op_kv(struct store *s, struct txn *t, const struct store_op *op, uint64_t *i
         return QE_NOMEM;
     for (size_t i = 0; i < user.n_groups; i++)
         groups[i] = le32_get((const uint8_t *)op->name2.data + 4 * i);
-    t->unasked = true;
     err = run(&x);
     *ino = t->takes_rev;
     free(x.chosen);

@@ -39,7 +39,6 @@ static int setup(void **state)
     if (inode_open_table(&f->fs) || replay_begin(&f->fs))
         return -1;
     f->r = f->fs.replay;
-    f->r->member = KIT_MEMBER;
     f->r->running = f->r->accepting = true;
     f->r->mailed = f->r->changed = f->kit->res.rev;
     *state = f;
@@ -63,7 +62,7 @@ static int teardown(void **state)
 static int64_t changed_by(struct fixture *f, uint32_t member)
 {
     for (size_t i = 0; i < f->kit->n_changes; i++)
-        f->kit->changes[i].member = member;
+        f->kit->changes[i].is_local = member == KIT_MEMBER;
     replay_changed(&f->fs, f->kit->changes, f->kit->n_changes);
     return f->kit->res.rev;
 }

@@ -224,7 +224,7 @@ static void a_file_steps_aside_with_its_inode(void **state)
     ino = k->res.ino;
     give(k, "a", ALICE, STAFF, 0640);
     assert_int_equal(put(k, "/a/b"), 0);
-    assert_true(k->n_changes == 4 && k->changes[0].unasked);
+    assert_true(k->n_changes == 4 && !k->changes[0].is_local);
     assert_int_equal(attr_of(k, "a/.value").ino, ino);
     assert_owned(k, "a", ALICE, 0750);
     assert_owned(k, "a/b", ALICE, 0640);

@@ -264,7 +264,7 @@ static void the_end_deletes_the_files_in_one_revision(void **state)
         assert_int_equal(i ? expire(k, id) : revoke(k, id), 0);
         assert_true(k->res.ino == 0 && k->res.rev == rev + 1);
         lives_are(k, "lease gone %" PRIu64 "; ", id);
-        assert_true(k->n_changes == 3 && k->changes[0].unasked && k->changes[0].op == STORE_EV_DELETE && k->changes[2].rev == rev + 1);
+        assert_true(k->n_changes == 3 && k->changes[0].seq == 0 && k->changes[0].op == STORE_EV_DELETE && k->changes[2].rev == rev + 1);
         snprintf(text, sizeof text, "2 f (%s); 2 g (%s); 2 h (%s); ", why[i], why[i], why[i]);
         events_are(k, rev, text);
         kit_assert_list(k, STORE_HEAD, d, "stays");
