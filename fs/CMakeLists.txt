@@ -195,6 +195,7 @@ add_library(qfs_fs STATIC
     mount/fresh/keys.c
     mount/fresh/lookup.c
     mount/fresh/moves.c
+    mount/fresh/seek.c
     mount/fresh/walk.c
     mount/host/below.c
     mount/host/beneath.c

@@ -14,12 +14,12 @@ teardown() {
     leave_cluster_test
 }
 
-# slow_follower: a follower that applies each entry 40 ms late from now on, and whose barriers a test can switch off; says which.
+# slow_follower [MS]: a follower that applies each entry 40 ms (or MS) late from now on, and whose barriers a test can switch off; says which.
 slow_follower() {
     local f
     f=$(others "$(wait_leader)" | head -1)
     member_stop "$f" || return 1
-    QUORUMFS_FAILPOINTS="store.apply=stall:40,fs.barrier.off=while:$QFS_ROOT/barrier.off" members_start "$f" || return 1
+    QUORUMFS_FAILPOINTS="store.apply=stall:${1:-40},fs.barrier.off=while:$QFS_ROOT/barrier.off" members_start "$f" || return 1
     wait_leader >/dev/null
     echo "$f"
 }
@@ -341,18 +341,22 @@ at_once() {
     for id in 2 3; do usual $id; done
 }
 
-# A replay that has begun before the lseek can still give an older size: see "File sizes" in the manual.
 # bats test_tags=long
-@test "a replay does not begin while an lseek waits, so that gets the newest size" {
+@test "lseek gets the newest size on a member that lags, whenever a replay begins" {
     needs_failpoints
+    local lag
+    for lag in 1 2 5 40; do seeks_with_lag "$lag" $((lag < 40 ? 400 : 20)); done
+}
+
+seeks_with_lag() { # seeks_with_lag MS ROUNDS
     local f right
-    f=$(slow_follower)
-    right=$(within 120 python3 - "$QFS_ROOT/m$(others "$f" | head -1)/$T" "$QFS_ROOT/m$f/$T" <<'END'
+    f=$(slow_follower "$1")
+    right=$(within 120 python3 - "$QFS_ROOT/m$(others "$f" | head -1)/$T" "$QFS_ROOT/m$f/$T" "$2" <<'END'
 import os, sys
 from pathlib import Path
-written, read = map(Path, sys.argv[1:])
+written, read = map(Path, sys.argv[1:3])
 right = 0
-for _ in range(20):
+for _ in range(int(sys.argv[3])):
     written.write_text("first")
     with read.open() as file:
         file.read()
@@ -363,5 +367,5 @@ print(right)
 END
     )
     usual "$f"
-    ((right >= 15)) || fail "only $right of 20 sizes were right"
+    same "right sizes with $1 ms of lag" "$right" "$2"
 }

@@ -64,6 +64,6 @@ int granted_answer(fuse_req_t req, struct handle *h)
         return answer(req, h, ENOMEM);
     *w = (struct waiting){.req = req, .h = h, .doubts = h->in->kernel_size.doubts};
     handle_ref(h);
-    replay_size(h->fs, h->in->node, sized, w);
+    replay_size(h->fs, h->in->node, h->fs->opt->timeout_ms, sized, w);
     return 0;
 }

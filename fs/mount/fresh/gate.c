@@ -20,6 +20,7 @@
 #include "fs/mount/fresh/keys.h"
 #include "fs/mount/fresh/lookup.h"
 #include "fs/mount/fresh/moves.h"
+#include "fs/mount/fresh/seek.h"
 #include "fs/mount/fresh/walk.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
@@ -88,7 +89,7 @@ static void answer(fuse_req_t req, struct read *r)
     case READ_READLINK: name_readlink(req, r->node); break;
     case READ_GETXATTR: xattrs_get(req, r->node, r->name, r->size); break;
     case READ_LISTXATTR: xattrs_list(req, r->node, r->size); break;
-    case READ_SIZE: attr_get_open(req, r->node, &r->fi); break;
+    case READ_SIZE: seek_answer(req, r->node, &r->fi); break;
     case READ_CONTENT: file_read(req, r->node, r->size, r->off, &r->fi); break;
     }
 }

@@ -680,7 +680,7 @@ int replay_tick(struct fs *fs, int wait_ms)
     replay_drain(fs);
     replay__own_tell(r, now);
     end_rest(r, now);
-    replay__size_expire(r, now - (int64_t)fs->opt->timeout_ms * 1000000, ETIMEDOUT);
+    replay__size_expire(r, now, ETIMEDOUT);
     replay__dispatch(r);
     if (atomic_load(&r->behind))
         read_again(r);
@@ -731,7 +731,6 @@ int replay_open(struct fs *fs)
         return 0;
     if (sscanf(fs->dev, "%u:%u", &r->major, &r->minor) != 2)
         return QE_IO;
-    r->member = fs->member;
     r->running = true;
     pthread_mutex_lock(&r->lock);
     replica_glance(fs->replica, &g);

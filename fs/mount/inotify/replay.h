@@ -90,9 +90,11 @@ bool replay_moves_in(struct fs *fs, uint64_t parent); /* whether one moves from 
 /* ---- Sizes ---- */
 
 /* A worker makes the kernel take the size that file/size.h has for the node. `done` is called once,
- * with 0 or an errno: perhaps before this returns, and after `timeout` at the latest. */
+ * with 0 or an errno: perhaps before this returns, and after `wait_ms` at the latest. */
 typedef void (*replay_size_cb)(void *data, int error);
-void replay_size(struct fs *fs, fuse_ino_t node, replay_size_cb done, void *data);
+void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb done, void *data);
+/* Whether a worker that is still at work was told another size than the file has now. */
+bool replay_told_old_size(struct fs *fs, fuse_ino_t node);
 
 /* ---- Requests of the replayer (ops.c) ---- */
 

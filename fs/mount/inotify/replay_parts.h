@@ -35,6 +35,7 @@ struct replay_frame {
     struct buf list;          /* of struct replay_binding */
     struct buf names;
     int64_t planned;          /* the newest revision that was known when it was planned */
+    int64_t least_size, most_size; /* of the sizes of `ino` that the worker was told; INT64_MAX and -1: none */
     bool done;                /* the order's call has been answered, so the kernel tells inotify */
 };
 
@@ -111,8 +112,8 @@ void replay__reported(struct replay *r, struct replay_frame *f, int error);
 
 void replay__size_send(struct replay *r); /* gives waiting orders to idle workers */
 void replay__size_reported(struct replay *r, struct replay_item *item, int error);
-/* Ends the waits that began before that time, with an errno. */
-void replay__size_expire(struct replay *r, int64_t before_ns, int error);
+/* Ends the waits whose time is over, with an errno. */
+void replay__size_expire(struct replay *r, int64_t now_ns, int error);
 
 /* ---- The replay ---- */
 
@@ -174,7 +175,6 @@ struct replay_closing {
 
 struct replay {
     struct fs *fs;
-    uint32_t member;      /* ours */
     unsigned major, minor; /* of our mount */
     bool running;         /* from replay_open to replay_stop */
     bool held;            /* a test lets nothing be told */

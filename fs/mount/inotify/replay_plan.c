@@ -374,6 +374,8 @@ int replay__plan(struct replay *r, struct replay_item *item, struct replay_frame
     f->other = item->other;
     f->n = f->n_own = 0;
     f->done = false;
+    f->least_size = INT64_MAX;
+    f->most_size = -1;
     f->planned = r->taken;
     buf_clear(&f->list);
     buf_clear(&f->names);

@@ -14,6 +14,7 @@ struct replay_size {
     struct replay_item item; /* the first member; `running` while a worker has the order */
     replay_size_cb done;     /* NULL: it has been called */
     void *data;
+    int64_t deadline_ns;
     struct replay_size *prev, *next;
 };
 
@@ -32,7 +33,7 @@ static void end(struct replay *r, struct replay_size *s, int error)
         done(data, error);
 }
 
-void replay_size(struct fs *fs, fuse_ino_t node, replay_size_cb done, void *data)
+void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb done, void *data)
 {
     struct replay *r = fs->replay;
     struct replay_size *s = r->running ? malloc(sizeof *s) : NULL;
@@ -46,6 +47,7 @@ void replay_size(struct fs *fs, fuse_ino_t node, replay_size_cb done, void *data
                                        .ino = node,
                                        .parent = STORE_ROOT_INO,
                                        .name = r->no_name},
+                              .deadline_ns = clock_boottime_ns() + wait_ms * INT64_C(1000000),
                               .done = done,
                               .data = data};
     DL_APPEND(r->sizes, s);
@@ -87,10 +89,11 @@ void replay__size_reported(struct replay *r, struct replay_item *item, int error
         end(r, s, error);
 }
 
-void replay__size_expire(struct replay *r, int64_t before_ns, int error)
+void replay__size_expire(struct replay *r, int64_t now_ns, int error)
 {
-    for (struct replay_size *s = r->sizes, *next; s && s->item.applied_ns < before_ns; s = next) {
+    for (struct replay_size *s = r->sizes, *next; s; s = next) {
         next = s->next;
-        end(r, s, error);
+        if (s->deadline_ns < now_ns)
+            end(r, s, error);
     }
 }

@@ -59,7 +59,7 @@ static uint32_t type_of(uint64_t ino)
 
 /* The attributes of a node. Of a deleted one those that it had last. If nobody knows these any
  * more, only root may use it. */
-static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t ino, struct store_attr *out)
+static void attr_of_node(struct fs *fs, struct replay_frame *f, uint64_t ino, struct store_attr *out)
 {
     struct inode *in = inode_find(fs, ino);
     struct store_attr heir;
@@ -85,6 +85,25 @@ static void attr_of_node(struct fs *fs, const struct replay_frame *f, uint64_t i
         out->size = heir.size; /* the kernel's pages are of that file by now: file/heir.h */
     if (in)
         out->size = size_to_tell(in, out->size, SIZE_FOR_REPLAYER);
+    if (ino == f->ino && out->size < f->least_size)
+        f->least_size = out->size;
+    if (ino == f->ino && out->size > f->most_size)
+        f->most_size = out->size;
+}
+
+bool replay_told_old_size(struct fs *fs, fuse_ino_t node)
+{
+    const struct replay_crew *crew = &fs->replay->crew;
+    struct store_attr now;
+
+    for (size_t i = 0; crew->n_busy && i < CREW_MAX + CREW_LOST_MAX; i++) {
+        const struct replay_frame *f = &crew->workers[i].frame;
+
+        if (f->item && f->ino == node && !store_getattr(fs->reader, STORE_HEAD, node, &now) &&
+            (f->least_size < now.size || f->most_size > now.size))
+            return true;
+    }
+    return false;
 }
 
 /* A worker's answers have not passed the gate. Only a mount that trades freshness for speed lets the
@@ -95,7 +114,7 @@ static double timeout_s(struct fs *fs, const struct replay_frame *f, uint64_t in
 }
 
 /* Makes an entry for a reply, and counts it as a lookup. 0 or an errno. */
-static int entry(struct fs *fs, const struct replay_frame *f, uint64_t ino, struct fuse_entry_param *e)
+static int entry(struct fs *fs, struct replay_frame *f, uint64_t ino, struct fuse_entry_param *e)
 {
     struct inode *in = inode_add(fs, ino);
     struct store_attr attr;
@@ -111,7 +130,7 @@ static int entry(struct fs *fs, const struct replay_frame *f, uint64_t ino, stru
     return 0;
 }
 
-static void reply_entry(fuse_req_t req, const struct replay_frame *f, uint64_t ino)
+static void reply_entry(fuse_req_t req, struct replay_frame *f, uint64_t ino)
 {
     struct fs *fs = fs_of(req);
     struct fuse_entry_param e;
@@ -199,7 +218,7 @@ void replay_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
  * appends or looks for the end would be one byte too far. So nothing is taken. */
 void replay_view_write(fuse_req_t req, fuse_ino_t node, size_t size)
 {
-    const struct replay_frame *f = fs_is_control(node) ? NULL : frame_of(req);
+    struct replay_frame *f = fs_is_control(node) ? NULL : frame_of(req);
     struct store_attr attr;
 
     if (f)
