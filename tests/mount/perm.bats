@@ -112,6 +112,33 @@ by() { # by UID[:GROUP,...] TEXT
     same "mode after chown" "$(stat -c %a f)" 755
 }
 
+@test "suid falls by who writes, also in a new file, and a stranger's chmod does not keep it" {
+    chmod 777 .
+    run python3 -I -S - <<END
+import os, subprocess
+def case(name, opener, *steps, new=False):
+    if not new:
+        with open(name, "w") as file: file.write("old")
+        os.chmod(name, 0o6777)
+    os.seteuid(opener)
+    fd = os.open(name, os.O_WRONLY | os.O_CREAT, 0o6777)
+    for uid, step in steps:
+        os.seteuid(0), os.seteuid(uid), step(fd)
+    os.seteuid(0), os.close(fd)
+    print(name, os.stat(name).st_mode >> 9 & 7, end=", ")
+write = lambda fd: os.write(fd, b"new")
+os.umask(0)
+case("inherited", 0, ($BERT, write), (0, write))
+case("cut", 0, ($BERT, lambda fd: os.ftruncate(fd, 1)))
+case("root", $BERT, (0, write))
+case("new", $BERT, ($BERT, write), new=True)
+case("empty", $BERT, new=True)
+case("own", $BERT, ($BERT, write), ($BERT, lambda fd: os.fchmod(fd, 0o4755)), new=True)
+case("stranger", $BERT, ($BERT, write), (0, lambda fd: subprocess.run(["setsid", "-w", "chmod", "o-w", "stranger"])))
+END
+    same bits "$output" "inherited 0, cut 0, root 6, new 0, empty 6, own 4, stranger 0, "
+}
+
 @test "a file that may not be written can be by who made it so" {
     chmod 777 .
     by $ANNA '(umask 777; echo v > f); ls -l f'

@@ -199,6 +199,8 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid)
     }
     err = draft_truncate(user, 0);
     if (!err)
+        draft_written_by(user, user->uid);
+    if (!err)
         void_for(owner, user);
     return err;
 }

@@ -108,8 +108,19 @@ static void stamp(struct handle *h)
 static void end_edit(struct handle *h, int64_t size)
 {
     h->size = size;
-    h->draft.kills_priv = h->uid != 0;
     h->draft.replaced = false;
+}
+
+void draft_written_by(struct handle *h, uid_t uid)
+{
+    struct creation *c = creation_is_local(h->in) ? h->in->creation : NULL;
+
+    if (uid == 0)
+        return;
+    h->draft.kills_priv = true;
+    h->draft.writer = uid;
+    if (c)
+        c->mode = rights_without_privileges(c->mode);
 }
 
 static enum draft_state state_by_edits(const struct draft *d)
@@ -167,9 +178,11 @@ int draft_open_trunc(struct handle *h, int64_t version)
     const int err = add_truncation(h, 0);
 
     h->draft.found_version = version;
-    if (!err)
-        become(h, DRAFT_TRUNCATED);
-    return err;
+    if (err)
+        return err;
+    draft_written_by(h, h->uid);
+    become(h, DRAFT_TRUNCATED);
+    return 0;
 }
 
 void draft_prime(struct handle *h, bool is_primed)
@@ -232,6 +245,8 @@ int draft_write(struct handle *h, const void *data, size_t size, off_t off, bool
         return err;
     if (!paged || !was_dirty) /* a page was changed before it comes: a later utimens stays */
         stamp(h);
+    if (paged) /* the kernel does not say who has changed a page */
+        draft_written_by(h, h->uid);
     d->has_pages = paged || had_pages;
     d->wrote = true;
     become(h, state_by_edits(d));

@@ -46,7 +46,8 @@ struct draft {
     struct rights rights;
     int64_t mtime_ns;  /* of the last write, by the wall clock; or what utimens has set since */
     int64_t ctime_ns;  /* of the last change, by the wall clock */
-    bool kills_priv;   /* a user other than root has written since the last chmod */
+    bool kills_priv;   /* a user other than root has written since its last chmod */
+    uid_t writer;      /* that user */
     bool wrote;        /* a WRITE has come since the last commit or close */
     bool lent;         /* another process than the opener has written */
     bool replaced;     /* since the last edit, another thread has begun and committed a content */
@@ -109,6 +110,8 @@ int draft_make_file(struct handle *h, bool truncates); /* its open(2) makes a ne
 /* `paged`: from a shared mapping, so at `off` even with O_APPEND. */
 int draft_write(struct handle *h, const void *data, size_t size, off_t off, bool paged);
 int draft_truncate(struct handle *h, int64_t size);
+/* After both: unless the caller is root, the file loses setuid and setgid, whoever has opened it. */
+void draft_written_by(struct handle *h, uid_t uid);
 /* Puts its size and times into `attr`. */
 void draft_attr(const struct handle *h, struct store_attr *attr);
 

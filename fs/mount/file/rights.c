@@ -4,7 +4,7 @@
 
 enum { MODE_BITS = 07777 };
 
-static uint32_t without_privileges(uint32_t mode)
+uint32_t rights_without_privileges(uint32_t mode)
 {
     return mode & ~(uint32_t)(S_ISUID | (mode & S_IXGRP ? S_ISGID : 0));
 }
@@ -18,7 +18,7 @@ static void apply(uint32_t valid, struct rights_values set, struct store_attr *a
     if (valid & STORE_ATTR_GID)
         attr->gid = set.gid;
     if (valid & STORE_ATTR_KILLPRIV)
-        attr->mode = without_privileges(attr->mode);
+        attr->mode = rights_without_privileges(attr->mode);
 }
 
 void rights_set(const struct store_op *set, struct store_attr *attr)
@@ -37,7 +37,7 @@ bool rights_narrow(const struct store_attr *now, const struct store_attr *shown,
     if (want.gid != now->gid) /* the old group becomes a part of the others */
         mode &= ~(uint32_t)S_IRWXG | (want.mode & S_IRWXO) << 3;
     if (want.gid != now->gid || want.uid != now->uid)
-        mode = without_privileges(mode);
+        mode = rights_without_privileges(mode);
     *out = (struct store_op){.kind = STORE_OP_SETATTR, .ino = set->ino, .mode = mode};
     if (mode != (now->mode & MODE_BITS)) {
         out->valid = STORE_ATTR_MODE;
@@ -152,7 +152,7 @@ static struct rights_values wanted_of(const struct creation *c, const struct sto
         v.gid = c->gid;
     v.mode = closed_like(v.mode, v.gid == c->gid ? c->mode : c->mode & ~(uint32_t)S_IRGRP);
     if (v.uid != c->uid || v.gid != c->gid)
-        v.mode = without_privileges(v.mode);
+        v.mode = rights_without_privileges(v.mode);
     return v;
 }
 

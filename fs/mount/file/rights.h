@@ -11,6 +11,9 @@
 
 enum { RIGHTS_VALID = STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID | STORE_ATTR_KILLPRIV };
 
+/* The mode without setuid, and without setgid if the group may execute. */
+uint32_t rights_without_privileges(uint32_t mode);
+
 struct rights {     /* {0}: none are to come */
     uint32_t valid; /* of RIGHTS_VALID */
     struct rights_values {

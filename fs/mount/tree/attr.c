@@ -394,6 +394,8 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     attr_op(in ? in->ino : node, attr, valid, &op);
     if (by_command)
         truncate_to = attr->st_size;
+    else if (!err && (valid & FUSE_SET_ATTR_SIZE))
+        draft_written_by(h, fuse_req_ctx(req)->uid);
     if (!h && in && in->handles)
         h = handle_dirty_of(in, fuse_req_ctx(req)->pid);
     if (!err && h && draft_is_dirty(&h->draft) && (op.valid & STORE_ATTR_MTIME))
@@ -403,7 +405,8 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
         return;
     }
     for (struct handle *o = in && (valid & FUSE_SET_ATTR_MODE) ? in->handles : NULL; o; o = o->next)
-        o->draft.kills_priv = false; /* what was written before this chmod does not undo it */
+        if (o->draft.writer == fuse_req_ctx(req)->uid) /* for other users, the writes come with their commit */
+            o->draft.kills_priv = false; /* what was written before this chmod does not undo it */
     if (creation_is_local(in)) {
         attr_set_creation(in->creation, &op);
         op.valid = 0;

@@ -519,6 +519,8 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
         err = file_refuse_append(h);
     if (!err)
         err = draft_write(h, data, size, off, false);
+    if (!err)
+        draft_written_by(h, fuse_req_ctx(req)->uid);
     if (err) {
         draft_write_failed(h, err);
         if (draft_untold(&h->draft))
