@@ -379,13 +379,18 @@ static int join_or_make(void *data, struct buf *why)
 static int make(struct fs_options *o, const struct member_list *l, struct buf *why)
 {
     bool there = access(o->dir, F_OK) == 0;
+    const bool marks = *o->from && !replica_is_restoring(o->dir);
     int err = preflight_make_dir(o->dir, why);
 
     if (err)
         return err;
     err = preflight_writable(o->dir, why);
+    if (!err && marks)
+        err = replica_mark_restore(o->dir, true, why);
     if (!err)
         err = joined_with_settings(o, join_or_make, &(struct making){o, l}, why);
+    if (err && marks) /* its caller is told, and may go on without the backup */
+        (void)replica_mark_restore(o->dir, false, why);
     if (err && !there)
         (void)rmdir(o->dir);
     return err;

@@ -50,7 +50,13 @@ static int look_at_dir(struct fs_options *o, struct buf *why)
         break;
     case REPLICA_DIR_MISSING:
     case REPLICA_DIR_EMPTY:
-        if (!o->create) {
+        if (replica_is_restoring(o->dir)) {
+            buf_printf(why,
+                       "the restore into \"%s\" did not finish: repeat quorumfs init --from, or "
+                       "create an empty cluster there with quorumfs init",
+                       o->dir);
+            err = QE_NOCLUSTER;
+        } else if (!o->create) {
             buf_printf(
                 why, "\"%s\" %s: make a cluster with quorumfs init, or mount with option create",
                 o->dir, state == REPLICA_DIR_MISSING ? "does not exist" : "holds no cluster");

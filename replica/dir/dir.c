@@ -363,7 +363,8 @@ int dir_lock_readonly(struct dir *d, struct buf *why)
 /* The user's, or kept from one try to the next: neither makes a directory a member's. */
 static bool is_neutral(const char *name)
 {
-    static const char *const neutral[] = {".", "..", "lock", "quorumfs.conf", "invitation.conf", "invitation.conf.tmp", "log", "lost+found"};
+    static const char *const neutral[] = {".", "..", "lock", "quorumfs.conf", "invitation.conf", "invitation.conf.tmp", "log", "lost+found",
+                                          DIR_RESTORE, (DIR_RESTORE ".tmp")};
 
     for (size_t i = 0; i < sizeof neutral / sizeof *neutral; i++)
         if (strcmp(name, neutral[i]) == 0)
@@ -511,6 +512,8 @@ int dir_mark_init(const struct dir *d, bool on, struct buf *why)
         buf_printf(why, "cannot remove \"%s\": %s", path, strerror(errno));
         err = QE_IO;
     }
+    if (!err)
+        dir_remove_file(d->path, DIR_RESTORE);
     free(path);
     return err;
 }

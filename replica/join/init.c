@@ -34,6 +34,22 @@ enum replica_dir_state replica_dir_state(const char *dir, struct buf *what)
     return dir_state(dir, what);
 }
 
+int replica_mark_restore(const char *dir, bool on, struct buf *why)
+{
+    if (!on)
+        dir_remove_file(dir, DIR_RESTORE);
+    return on && dir_state(dir, NULL) == REPLICA_DIR_EMPTY ? dir_write_file(dir, DIR_RESTORE, "", 0, why) : 0;
+}
+
+bool replica_is_restoring(const char *dir)
+{
+    char *path = dir_join(dir, DIR_RESTORE);
+    const bool is_marked = !path || access(path, F_OK) == 0;
+
+    free(path);
+    return is_marked;
+}
+
 int init_random(void *out, size_t len)
 {
     return getrandom(out, len, 0) == (ssize_t)len ? 0 : QE_IO;

@@ -61,3 +61,20 @@ restore() {
     fails_with "cannot open \"$S/none.db\": No such file" \
         quorumfs init "$S/x" --id 1 --cluster 1=127.0.0.1:1,2=127.0.0.1:2 --from "$S/none.db"
 }
+
+@test "a mount after an interrupted restore creates no empty tree, and the restore can be repeated" {
+    needs_failpoints
+    daemon_start
+    save "$MNT/f" precious
+    cp "$MNT/.quorum/snapshot.db" backup.db
+    daemon_stop
+    DIR=$S/new
+    QUORUMFS_FAILPOINTS=replica.init.raft=crash run quorumfs init "$DIR" --from "$S/backup.db"
+    same "status of the restore" "$status" 137
+    fails_with 'No such file' quorumfs init "$DIR" --from typo.db
+    fails_with 'did not finish: repeat quorumfs init --from' quorumfs mount "$DIR" "$MNT"
+    quorumfs init "$DIR" --from "$S/backup.db"
+    daemon_start
+    holds "$MNT/f" 'precious\n'
+    absent "$DIR/restoring"
+}
