@@ -122,3 +122,32 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     DIR=$S/new daemon_start
     cmp value "$MNT/g"
 }
+
+# first_of_watch: what a watch of all keys from revision 1 hears first.
+first_of_watch() {
+    local pid
+    curl -sN "http://$ETCD/v3/watch" >heard 3>&- \
+        -d '{"create_request":{"key":"AA==","range_end":"AA==","start_revision":1}}' &
+    pid=$!
+    wait_until 30 grep -qE '"key"|compact_revision' heard
+    kill "$pid"
+    grep -oE '"key":"[^"]*"|compact_revision' heard | head -1
+}
+
+@test "a watch from revision 1 works in a new cluster, unless files came before the keys" {
+    local options
+    for options in '' '--bump-revision 1000' "--id 1 --cluster 1=127.0.0.1:$(door_port)"; do
+        # shellcheck disable=SC2086 # several words
+        quorumfs init "$DIR" $options
+        serve_start
+        ctl put /k v
+        same "after init $options" "$(first_of_watch)" '"key":"L2s="'
+        serve_stop
+        rm -r "$DIR"
+    done
+    daemon_start
+    echo early >"$MNT/k"
+    daemon_stop
+    serve_start
+    same "with an earlier file" "$(first_of_watch)" compact_revision
+}

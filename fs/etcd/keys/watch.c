@@ -172,12 +172,41 @@ static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
     return sw->hh.tbl ? NULL : rpc_error_of(door, QE_NOMEM).text;
 }
 
+struct early_events {
+    int64_t floor;
+    int budget;
+    bool may_have_key;
+};
+
+static bool look_for_key(void *data, const struct store_event *event)
+{
+    struct early_events *early = data;
+
+    if (event->rev >= early->floor)
+        return false;
+    if (event->op == STORE_EV_PUT || --early->budget == 0)
+        early->may_have_key = true;
+    return !early->may_have_key;
+}
+
+/* Whether no file was ever written before the keys were turned on, as in a new cluster. Then a
+ * watch from revision 1 misses nothing. */
+static bool has_all_events(struct store_reader *reader, const struct store_kv_span *span)
+{
+    struct early_events early = {.floor = span->floor, .budget = 100};
+
+    return span->kept == span->floor && !store_events(reader, 1, look_for_key, &early) &&
+           !early.may_have_key;
+}
+
 static void start(struct stream_watcher *sw, const struct store_kv_span *span)
 {
     struct watcher *w = &sw->watcher;
     int err;
 
     w->next_rev = sw->start ? sw->start : span->rev + 1;
+    if (w->next_rev == 1 && has_all_events(rpc_door(sw->stream->call)->reader, span))
+        w->next_rev = span->floor;
     if (w->next_rev < span->floor)
         err = QE_COMPACTED;
     else
