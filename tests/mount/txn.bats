@@ -31,6 +31,23 @@ committed() { # committed NAME: in one revision, and all agree which
 
 # ---- One transaction ------------------------------------------------------------------------------------------------------------------
 
+@test "a refused content or condition fails its transaction, so the rest is not committed" {
+    echo good >f
+    head -c 2M /dev/zero >"$S/f"
+    begin a
+    echo other >"$X/g"
+    fails_with 'File too large' cp "$S/f" "$X"
+    fails_with 'File too large' commit a
+    grep "^failed $t/f: " "$Q/txn/a/status"
+    begin b
+    echo bad >"$X/f"
+    fails_with 'Invalid argument' x "echo 'absent $T/f' >>$Q/txn/b/require"
+    fails_with 'Invalid argument' commit b
+    grep '^failed require: .*begins with the mount point' "$Q/txn/b/status"
+    holds f 'good\n'
+    absent g
+}
+
 @test "what is written in tree/ is private until it is committed, in one revision" {
     echo old >f
     begin a
@@ -523,6 +540,7 @@ E2
     begin a
     while IFS= read -r line; do
         fails_with 'Invalid argument' requires a "$line"
+        rmdir "$Q/txn/a" && begin a
     done <<'E2'
 version f
 absent ./f
@@ -571,7 +589,9 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     fails_with 'Permission denied' as_nobody cat "$Q/txn/n/tree/$t/private"
     fails_with 'Permission denied' as_nobody bash -c "echo 1 > $Q/txn/n/tree/$t/new"
     fails_with 'Permission denied' as_nobody bash -c "echo 'exists $t/secret/f' > $Q/txn/n/require"
+    rmdir "$Q/txn/n" && as_nobody mkdir "$Q/txn/n"
     fails_with 'Permission denied' as_nobody bash -c "echo 'content $t/private = \"1\"' > $Q/txn/n/require"
+    rmdir "$Q/txn/n" && as_nobody mkdir "$Q/txn/n"
     as_nobody bash -c "echo 'exists $t/private' > $Q/txn/n/require"
     as_nobody rmdir "$Q/txn/n"
 }
@@ -594,6 +614,7 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     begin a
     for ((i = 0; i < 400; i++)); do echo "absent $t/some/path/of-number-$i"; done >"$S/lines"
     ! sed p "$S/lines" >"$Q/txn/a/require" 2>/dev/null || false
+    rmdir "$Q/txn/a" && begin a
     fails_with 'Invalid argument' dd if="$S/lines" of="$Q/txn/a/require" bs=4096 status=none
     while read -r line; do
         grep -qxF "$line" "$S/lines" || fail "nobody required: $line"
@@ -656,22 +677,15 @@ def refused(call, *args):
     except OSError as e:
         assert e.errno == errno.E2BIG, e
         return True
-fds, n = [], 0
-for i in range(70): # whole files, and then bytes until there is room for none
+fds = []
+for i in range(70):
     fds.append(os.open('g%d' % i, os.O_CREAT | os.O_WRONLY))
     if refused(os.write, fds[i], bytes(1000000)):
         break
 else:
     sys.exit('70 MB are not too much')
-size = 1 << 20
-while size:
-    if refused(os.pwrite, fds[-1], bytes(size), n):
-        size //= 2
-    else:
-        n += size
-refused(os.truncate, 'f', 0)
-assert refused(os.pwrite, fds[-1], bytes(100000), n), 'and then everything is allowed'
 P
+    grep "^failed $t/g" "$Q/txn/a/status"
     begin b # pieces cost memory, too: here they have what whole files leave
     within 100 python3 - "$X" <<'P'
 import errno, os, sys

@@ -209,6 +209,6 @@ void handle_check(struct fs *fs, uint64_t node) NEVER
 const struct file_lock *holder_lock_of(const struct handle *h) NEVER
 struct inode *inode_find(struct fs *fs, uint64_t node) NEVER
 bool locked_has_lost(const struct inode *in, pid_t session) NEVER
-void replay_size(struct fs *fs, fuse_ino_t node, replay_size_cb done, void *data) NEVER
+void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb done, void *data) NEVER
 bool size_is_taken(struct inode *in, int64_t committed) NEVER
 void size_taken(struct inode *in, uint64_t doubts) NEVER

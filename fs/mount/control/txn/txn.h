@@ -244,6 +244,10 @@ bool txn_tar_unfinished(const struct txn *t);
 
 /* ---- txn_commit.c ---- */
 
+/* Fails an open transaction because a part of it was refused: the inode, or `name` in that
+ * directory. Scripts commit without checking each step, and must not commit the rest. */
+void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err);
+
 /* Begins to commit for the caller of `req`. txn_finish is called when the result is known, perhaps
  * before this returns. */
 void txn_commit_start(struct txn *t, fuse_req_t req);

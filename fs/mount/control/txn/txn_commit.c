@@ -358,6 +358,18 @@ static void path_of(struct txn *t, uint64_t ino, struct buf *out)
         buf_append(out, "?", 1);
 }
 
+void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err)
+{
+    if (t->state != TXN_OPEN)
+        return;
+    if (name)
+        path_in(t, ino, (struct store_bytes){name, strlen(name)}, &t->reason);
+    else
+        path_of(t, ino, &t->reason);
+    (void)buf_printf(&t->reason, ": %s", qfs_strerror(err));
+    txn_finish(t, TXN_FAILED, err, 0);
+}
+
 static struct cursor first(const struct txn *t)
 {
     return (struct cursor){.read = t->reads, .node = t->nodes};

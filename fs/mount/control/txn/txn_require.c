@@ -400,12 +400,16 @@ static int take_lines(struct txn *t, const struct perm *who, const char *data, s
     return err;
 }
 
-static void require_refused(fuse_req_t req, const struct txn *t, const char *reason)
+static void require_refused(fuse_req_t req, struct txn *t, int err, const char *reason)
 {
     char file[STORE_NAME_MAX + 16];
 
     snprintf(file, sizeof file, "txn/%s/require", t->name);
     control__refused(t->fs, fuse_req_ctx(req)->uid, file, reason);
+    if (t->state != TXN_OPEN)
+        return;
+    (void)buf_printf(&t->reason, "require: %s", reason);
+    txn_finish(t, TXN_FAILED, err, 0); /* else the commit would go ahead without the condition */
 }
 
 void txn_require_write(fuse_req_t req, struct txn *t, const char *data, size_t size)
@@ -426,7 +430,7 @@ void txn_require_write(fuse_req_t req, struct txn *t, const char *data, size_t s
     if (!err)
         err = take_lines(t, &who, data, size, &why);
     if (err)
-        require_refused(req, t, why.len ? buf_cstr(&why) : qfs_strerror(err));
+        require_refused(req, t, err, why.len ? buf_cstr(&why) : qfs_strerror(err));
     if (err)
         fuse_reply_err(req, txn_errno(err));
     else

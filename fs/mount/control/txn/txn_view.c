@@ -58,6 +58,20 @@ static void reply_err(fuse_req_t req, int err)
     fuse_reply_err(req, txn_errno(err));
 }
 
+/* Returns the result of staging a file. One that does not fit fails the transaction. Other errors,
+ * like EEXIST, are answers on which programs act. */
+static int staged(struct txn *t, uint64_t ino, const char *name, int err)
+{
+    if (err == QE_FBIG || err == QE_2BIG || err == QE_NOMEM)
+        txn_fail_at(t, ino, name, err);
+    return err;
+}
+
+static int truncate_file(fuse_req_t req, struct txn *t, uint64_t ino, int64_t size)
+{
+    return staged(t, ino, NULL, txn_truncate(t, ino, size, fuse_req_ctx(req)->uid != 0));
+}
+
 /* ---- Names ---- */
 
 /* For how long the kernel may keep the attributes of an inode. */
@@ -147,7 +161,7 @@ static int make(fuse_req_t req, fuse_ino_t parent, const char *name, struct txn_
     *t = of(req, parent);
     m->uid = ctx->uid;
     m->gid = ctx->gid;
-    return !*t ? QE_STALE : txn_make(*t, fs_number_of(parent), name, m, ino);
+    return !*t ? QE_STALE : staged(*t, fs_number_of(parent), name, txn_make(*t, fs_number_of(parent), name, m, ino));
 }
 
 static void make_and_reply(fuse_req_t req, const struct making *m)
@@ -195,7 +209,7 @@ static void copy_and_reply(fuse_req_t req, const struct making *m)
         return;
     t = of(req, m->parent);
     err = t ? txn_copy(t, fs_number_of(m->source), fs_number_of(m->parent), m->name, &ino) : QE_STALE;
-    reply_entry(req, t, ino, err);
+    reply_entry(req, t, ino, staged(t, fs_number_of(m->parent), m->name, err));
 }
 
 static void tree_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char *name)
@@ -238,7 +252,7 @@ static void tree_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr, int
     (void)fi;
     attr_op(fs_number_of(node), attr, valid, &set);
     if (!err && valid & FUSE_SET_ATTR_SIZE)
-        err = txn_truncate(t, fs_number_of(node), attr->st_size, fuse_req_ctx(req)->uid != 0);
+        err = truncate_file(req, t, fs_number_of(node), attr->st_size);
     if (!err && set.valid)
         err = txn_setattr(t, &set);
     if (err)
@@ -383,7 +397,7 @@ static void tree_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     if (!err && (fi->flags & O_ACCMODE) != O_RDONLY && t->state != TXN_OPEN)
         err = QE_PERM;
     if (!err && fi->flags & O_TRUNC)
-        err = txn_truncate(t, fs_number_of(node), 0, fuse_req_ctx(req)->uid != 0);
+        err = truncate_file(req, t, fs_number_of(node), 0);
     if (!err)
         err = file_new(t, fs_number_of(node), fi->flags, fuse_req_ctx(req)->uid, &f);
     if (err) {
@@ -448,7 +462,7 @@ static void tree_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t
     const struct txn_file *f = (const struct txn_file *)(uintptr_t)fi->fh;
     struct txn *t = of(req, node);
     bool append = f->append && !fi->writepage;
-    int err = t ? txn_write(t, f->ino, data, size, off, append, fuse_req_ctx(req)->uid != 0) : QE_STALE;
+    int err = t ? staged(t, f->ino, NULL, txn_write(t, f->ino, data, size, off, append, fuse_req_ctx(req)->uid != 0)) : QE_STALE;
 
     assert(f->ino == fs_number_of(node) && f->writable);
     if (err)
