@@ -15,7 +15,9 @@ add_library(qfs_replica STATIC
     loop.c
     message.c
     network.c
+    dir_jobs.c
     rewrite.c
+    self_replace.c
     start.c
     status.c
     apply/applier.c
@@ -53,6 +55,7 @@ add_library(qfs_replica STATIC
     dir/salvage.c
     dir/segment.c
     dir/starts.c
+    dir/witness.c
     dir/successor.c
     dir/transport.c
     fleet/blank.c
@@ -105,6 +108,9 @@ add_library(qfs_replica STATIC
     quorum/intake.c
     quorum/known.c
     quorum/mend.c
+    quorum/progress.c
+    quorum/replace.c
+    quorum/stall.c
     quorum/propose.c
     quorum/publish.c
     quorum/raise.c

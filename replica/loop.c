@@ -45,6 +45,7 @@ static void close_handle_cb(uv_handle_t *handle, void *arg)
 static void close_raft(struct replica *r)
 {
     applier_drain(r);
+    dir_jobs_close(r);
     pthread_mutex_lock(&r->loop.lock);
     r->loop.open = r->loop.wakeable = false;
     pthread_mutex_unlock(&r->loop.lock);
@@ -237,6 +238,8 @@ void loop_tick(struct replica *r)
     if (!atomic_load(&r->dir_removed))
         room_tick(r);
     submit_release(r);
+    progress_tick(r, now);
+    dir_jobs_tick(r, now);
     mend_tick(r, now);
     blank_tick(r, now);
     steady_look(&r->steady);

@@ -33,6 +33,7 @@
 #include "replica/dir/dir.h"
 #include "replica/dir/pin.h"
 #include "replica/dir/starts.h"
+#include "replica/dir_jobs.h"
 #include "replica/fleet/fleet.h"
 #include "replica/guard/guard.h"
 #include "replica/join/admit.h"
@@ -44,6 +45,7 @@
 #include "replica/quorum/fresh.h"
 #include "replica/quorum/intake.h"
 #include "replica/quorum/mend.h"
+#include "replica/quorum/progress.h"
 #include "replica/quorum/read_index.h"
 #include "replica/quorum/room.h"
 #include "replica/quorum/rounds.h"
@@ -152,6 +154,8 @@ struct replica {
     struct fleet fleet;           /* the readers that we feed; of a reader also its parent */
     struct change change;         /* of that, and of the roles */
     struct standing standing;     /* how each member is */
+    struct progress_state progress; /* whether each member stores and applies, and its clock */
+    struct dir_jobs dir_jobs;     /* work on the data directory that must not block the loop */
     struct steady steady;         /* the wall clock, as it counts */
     struct admit admit;           /* guests that become members */
     struct copies copies;         /* of our database, for others */
@@ -165,6 +169,7 @@ struct replica {
 
     /* Under `lock`. */
     pthread_mutex_t lock;
+    bool has_started;             /* replica_start returns 0 */
     bool failed;                  /* fail-stop has begun */
     int failure_code;             /* as for `fatal` of replica_options */
     char failure[512];            /* the sentence that says why */
@@ -228,6 +233,8 @@ void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
  * ones do nothing. Any thread, with no lock held. */
 void member_fail(struct replica *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void member_fail_removed(struct replica *r, uint32_t by, const char *said); /* member `by` (0: our store) says that the cluster has removed us */
+void member_fail_outdated(struct replica *r, uint32_t by, const char *said); /* member `by` has seen this one farther */
+void member_note_unfit(struct replica *r, const char *why); /* starts_unfit; raft loop */
 bool member_failed(struct replica *r);
 
 #endif

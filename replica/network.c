@@ -152,6 +152,7 @@ static void hook_up(void *data, uint32_t id)
 {
     struct replica *r = data;
 
+    progress_up(r, id);
     standing_up(r, id);
     guard_member_up(&r->guard, id);
     forward_up(r, id);
@@ -183,13 +184,14 @@ bool network_abstains(void *replica)
     uint32_t ids[GUARD_MEMBERS_MAX];
     struct peer_state p;
 
-    if (!r->network.peers || !is_empty(r))
+    if (!r->network.peers || r->network.has_called_all)
         return false;
     for (size_t n = hook_members(r, ids, GUARD_MEMBERS_MAX); n--;) {
         peer_state(r->network.peers, ids[n], &p);
-        if (!p.up && !*p.said)
+        if (!p.up && (!*p.said || p.refusal == PEER_REFUSED_CONNECTED))
             return true;
     }
+    r->network.has_called_all = true;
     return false;
 }
 
@@ -200,9 +202,17 @@ static void fail_as_lost(struct replica *r, uint32_t by)
 
     snprintf(text, sizeof text, "member %" PRIu32 " knows an earlier member %" PRIu32 ", so this empty one must not take its place (see \"Replace a member\" in quorumfs(7))",
              by, r->id.member_id);
-    if (starts_unfit(&r->starts, &r->dir, text))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
+    member_note_unfit(r, text);
     member_fail_removed(r, 0, text);
+}
+
+static void fail_as_outdated(struct replica *r, uint32_t by, const char *said)
+{
+    char text[STARTS_UNFIT_SIZE];
+
+    snprintf(text, sizeof text, STARTS_OUTDATED "%.160s", said);
+    member_note_unfit(r, text);
+    member_fail_outdated(r, by, said);
 }
 
 /* The others do not listen to such a member any more, and are right: it could only do harm.
@@ -211,16 +221,28 @@ static void hook_refused(void *data, uint32_t id, enum peer_refusal why, const c
 {
     struct replica *r = data;
 
+    if (member_failed(r))
+        return;
     if (is_empty(r) && (why == PEER_REFUSED_INCARNATION || (why == PEER_REFUSED_KEY && !strncmp(text, TRUST_OTHER_KEY, strlen(TRUST_OTHER_KEY))))) {
         fail_as_lost(r, id);
         return;
     }
-    if (why == PEER_REFUSED_INCARNATION && starts_unfit(&r->starts, &r->dir, text))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
-    if (why == PEER_REFUSED_REMOVED)
+    if (why == PEER_REFUSED_CLONE)
+        member_note_unfit(r, text);
+    if (why == PEER_REFUSED_REMOVED || why == PEER_REFUSED_CLONE)
         member_fail_removed(r, id, text);
     else if (why == PEER_REFUSED_INCARNATION)
-        member_fail(data, "member %u says: %s", id, text);
+        fail_as_outdated(r, id, text);
+}
+
+static void hook_position(void *data, Qfs__LogPosition *out)
+{
+    progress_position(data, out);
+}
+
+static bool hook_is_outdated(void *data, uint32_t id, const Qfs__LogPosition *position, char *text, size_t size)
+{
+    return progress_is_outdated(data, id, position, text, size);
 }
 
 static void hook_seen(void *data, uint32_t id, uint64_t *incarnation, uint64_t *run)
@@ -263,6 +285,7 @@ int network_open(struct replica *r, struct buf *why)
     const struct peer_hooks hooks = {.data = r, .address = hook_address, .members = hook_members, .raft = hook_raft, .message = hook_message,
                                      .guest = hook_guest, .guest_gone = hook_guest_gone,
                                      .up = hook_up, .down = hook_down, .gone = hook_gone, .refused = hook_refused, .seen = hook_seen, .saw = hook_saw,
+                                     .position = hook_position, .is_outdated = hook_is_outdated,
                                      .trust = hook_trust, .closed = hook_closed, .level = hook_level, .part = hook_part,
                                      .judge_reader = sockets_judge, .reader = sockets_accept, .tell_kinds = sockets_tell_kinds};
     struct peer_config config = {.member_id = r->id.member_id, .incarnation = r->starts.incarnation, .run = r->starts.run,

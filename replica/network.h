@@ -18,6 +18,7 @@ struct network {
     int (*start)(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb recv); /* raft_uv's */
     void (*close)(struct raft_io *io, raft_io_close_cb cb);                                       /* raft_uv's */
     raft_io_close_cb close_cb; /* the guard's */
+    bool has_called_all;       /* network_abstains has been false */
     bool closed;               /* the cluster is, and what was in the clear has ended */
 };
 
@@ -26,8 +27,8 @@ int network_open(struct replica *r, struct buf *why);    /* after raft_start, be
 void network_members_changed(struct replica *r);         /* raft loop: the table of members changed */
 void network_abandon(struct replica *r);                 /* raft loop, fail-stop or the end of a reader: closes the sockets */
 
-/* A guard hook: a member with an empty log has not yet tried all the others. One of them may know
- * that its id has had a data directory before. */
+/* A guard hook: this member has not yet called all the others since its start. One of them may know
+ * that it is an old copy or a clone. */
 bool network_abstains(void *replica);
 void network_tick(struct replica *r);    /* once the cluster is closed, what is in the clear ends */
 

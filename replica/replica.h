@@ -163,6 +163,7 @@ struct replica_options {
     const char *advertise;   /* HOST:PORT where they reach it; NULL or "": where it listens */
     bool insecure;           /* addresses other than loopback are allowed, although there is no TLS */
     struct replica_tls tls;  /* borrowed for replica_start; read again while it runs */
+    bool auto_replace;       /* the owner calls replica_replace_self after QE_CORRUPT; an outdated member gets that error too */
     bool asks;               /* this member takes no read leases: each read asks the leader */
     int feeds;               /* how many readers this one feeds; 0: 64 on a member, 16 on a reader; REPLICA_FEEDS_NONE */
     const char *seeds;       /* a reader: more places to look for a member, as HOST:PORT,HOST:PORT; borrowed for replica_start. May be NULL */
@@ -215,6 +216,10 @@ struct replica_options {
  * there is one. A member that can write has told the cluster its address and key by then.
  * On failure a sentence in `why`. Waits. Fork before this, never after. */
 int replica_start(const struct replica_options *options, int lock_wait_ms, struct replica **out, struct buf *why);
+/* After replica_start has failed with QE_CORRUPT, and with its sentence in `why`: asks the other members to replace this one, which gets a
+ * new id. 0: start it again. QE_STALE: they will never do that. Else it may work later. `why` then has both reasons. Waits. */
+int replica_replace_self(const struct replica_options *options, struct buf *why);
+bool replica_had_id(const char *dir, uint32_t id); /* the member in DIR has replaced one with that id */
 /* Says that replica_stop will follow. A stop without a quorum takes many seconds: another process
  * that wants DIR waits for it then, and is not refused. Any thread. */
 void replica_leaving(struct replica *r);
@@ -373,6 +378,8 @@ struct replica_status {
     uint32_t read_leases;    /* how many others do, while it leads */
     uint64_t leases_renewed, leases_expired, sessions_lapsed; /* by this member while it led, since its start */
     bool damaged;            /* the database is damaged, or the members' states differ: `alarm` says which */
+    bool stalled;            /* its disk is slow or hangs, and those of a majority are not */
+    int64_t clock_error_ns;  /* how far its clock is ahead of replica_time_ns */
     uint64_t scrubs;         /* how often the whole database was read and found sound, since the start */
     char alarm[REPLICA_ALARM_SIZE];       /* "" or one sentence: what is wrong */
     int64_t certificate_end_s; /* the first end in the chains of tls-cert and of the owner's certificate, in seconds since 1970; 0: there is none */
@@ -380,12 +387,14 @@ struct replica_status {
                                                                   * write, checkpoint, read barrier; entries that waited for a holder of a read lease */
 };
 void replica_status(struct replica *r, struct replica_status *out);        /* any thread */
+/* The time of day: that of this machine, unless the voters' clocks differ from it by a minute. Any thread, cheap. */
+int64_t replica_time_ns(struct replica *r);
 uint64_t replica_applied_term(struct replica *r);                          /* any thread, cheap */
 /* Appends what is wrong with this member itself, a sentence on each line: the alarm, its
  * certificates, its disk, and what its owner has said. The other members are told the same. 0 or
  * QE_NOMEM. Any thread. */
 int replica_warnings(struct replica *r, struct buf *out);
-enum { REPLICA_OWNER_WARNINGS = 6, REPLICA_WARNINGS_SIZE = 1024 };
+enum { REPLICA_OWNER_WARNINGS = 7, REPLICA_WARNINGS_SIZE = 1024 };
 /* Sets the owner's warning number `i`. The sentence has to last. Any thread, cheap. */
 void replica_warn(struct replica *r, unsigned i, const char *sentence);
 /* That certificate counts in replica_warnings and replica_status from now on. Any thread. */
@@ -417,7 +426,8 @@ struct replica_member {
     bool has_key;       /* not before it has told it, at level 2 of the store */
     int can;            /* the highest level of the store that its release knows; 0: it has not said */
     struct replica_about about;
-    bool carries;       /* it could be a part of a majority now: it is reached, is sound, has room, and needs no copy of the database */
+    bool carries;       /* it could be a part of a majority now: it is reached, makes progress, has room, and needs no copy of the database */
+    bool awaits_vote;   /* it is to be a voter, and is none yet */
     bool refused;       /* it answers, and one of the two does not want the other; `why` says why */
     char why[256];      /* why it is unreachable; "" */
     char urls[REPLICA_URLS_SIZE]; /* as it last told them with replica_tell_urls; "" */

@@ -76,15 +76,9 @@ static void hook_fail(void *data, const char *what)
     member_fail(data, "%s", what);
 }
 
-static void note_unfit(struct replica *r, const char *why)
-{
-    if (starts_unfit(&r->starts, &r->dir, why))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
-}
-
 static void hook_unfit(void *data, const char *why)
 {
-    note_unfit(data, why);
+    member_note_unfit(data, why);
     hook_fail(data, why);
 }
 
@@ -121,7 +115,7 @@ static bool hook_truncated(void *data, uint64_t index)
     free(files);
     buf_fini(&why);
     if (!sound)
-        note_unfit(r, "its log could not be truncated");
+        member_note_unfit(r, "its log could not be truncated");
     return sound;
 }
 
@@ -190,6 +184,8 @@ static int number_start(struct replica *r, struct buf *why)
 {
     const int err = starts_begin(&r->starts, &r->dir, why);
 
+    if (err == QE_STALE && r->opt.auto_replace && !strncmp(r->starts.unfit, STARTS_OUTDATED, strlen(STARTS_OUTDATED)))
+        return QE_CORRUPT;
     if (err != QE_DISKFULL)
         return err;
     buf_clear(why);
@@ -349,6 +345,7 @@ static int start_raft(struct replica *r, struct buf *why)
     if (rv)
         return raft_error(r, rv, why);
     guard_started(&r->guard);
+    progress_tick(r, clock_boottime_ns()); /* the own clock must not count before the first tick */
     loop_publish(r);
     reach_name(r, wider, sizeof wider);
     snprintf(r->change.address, sizeof r->change.address, "%s", member_address(r->opt.listen, r->opt.advertise));
@@ -505,10 +502,24 @@ static int begin_serving(struct replica *r, struct buf *why)
     }
     if (err && member_failed(r)) {
         buf_printf(why, "%s", r->failure);
-        return r->failure_code == QE_STALE ? QE_STALE : err;
+        return r->failure_code == QE_IO ? err : r->failure_code;
     }
     if (err)
         buf_printf(why, "cannot begin to serve \"%s\": %s", r->dir.path, qfs_strerror(err));
+    return err;
+}
+
+/* From here on the owner's `fatal` hears of every failure. */
+static int note_started(struct replica *r, struct buf *why)
+{
+    int err;
+
+    pthread_mutex_lock(&r->lock);
+    r->has_started = true;
+    err = r->failure_code == QE_CORRUPT ? QE_CORRUPT : 0;
+    pthread_mutex_unlock(&r->lock);
+    if (err)
+        buf_printf(why, "%s", r->failure);
     return err;
 }
 
@@ -534,6 +545,7 @@ static struct replica *member_new(const struct replica_options *options)
     member_table_init(&r->members);
     change_init(r);
     standing_init(r);
+    progress_init(r);
     if (dir_init(&r->dir, options->dir) == 0 && parts_new(r, &r->parts) == 0 && applier_init(r) == 0)
         return r;
     parts_free(r->parts);
@@ -585,6 +597,7 @@ static void member_close(struct replica *r, bool loop_made)
     own_key_fini(r);
     authority_fini(r);
     standing_fini(r);
+    progress_fini(r);
     install_fini(r);
     inbox_reset(&r->inboxes, 0);
     submit_fini(r);
@@ -611,6 +624,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
     } else if (!err) {
         disk_prepare(r);
         known_read(&r->standing, r->dir.path);
+        dir_jobs_open(r);
     }
     if (!err)
         err = number_start(r, why);
@@ -635,6 +649,8 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         err = loop_start(r, why);
     if (!err)
         err = r->id.is_reader ? begin_reading(r, why) : begin_serving(r, why);
+    if (!err)
+        err = note_started(r, why);
     if (err) {
         if (why->len == 0)
             buf_printf(why, "cannot start: %s", qfs_strerror(err));

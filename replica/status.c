@@ -78,6 +78,23 @@ static int put_install_failure(struct replica *r, struct buf *out)
                       failure == QE_DISKFULL ? "; make room on its disk and the leader's, or write a revision to .quorum/compact" : "");
 }
 
+static int put_clock_error(struct replica *r, struct buf *out)
+{
+    const int64_t error_s = atomic_load(&r->steady.error_ns) / 1000000000;
+    const bool has_median = atomic_load(&r->steady.source) == STEADY_MEDIAN;
+
+    if (!error_s)
+        return 0;
+    return buf_printf(out, "the clock of this machine is %" PRId64 " s %s %s\n", imaxabs(error_s), error_s > 0 ? "ahead of" : "behind",
+                      has_median ? "the other voters' clocks, which count instead: check its NTP service"
+                                 : "another voter's, and no majority of clocks agrees: check their NTP services");
+}
+
+int64_t replica_time_ns(struct replica *r)
+{
+    return steady_checked_ns(&r->steady);
+}
+
 int replica_warnings(struct replica *r, struct buf *out)
 {
     const int64_t free_bytes = atomic_load(&r->disk.free);
@@ -96,6 +113,10 @@ int replica_warnings(struct replica *r, struct buf *out)
     if (!err)
         err = put_line(out, r->fleet.warning);
     pthread_mutex_unlock(&r->fleet.lock);
+    if (!err)
+        err = put_line(out, stall_text(progress_stall(r)));
+    if (!err)
+        err = put_clock_error(r, out);
     if (!err)
         err = put_line(out, rewrite_warning(r));
     if (!err)
@@ -166,6 +187,8 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->sessions_lapsed = atomic_load(&r->tenure.n_lapsed);
     out->damaged = store_damage(r->store) != STORE_SOUND || atomic_load(&r->diverged);
     find_alarm(r, out->alarm, sizeof out->alarm);
+    out->stalled = progress_others_do_better(r);
+    out->clock_error_ns = steady_is_outvoted(&r->steady) && out->leader ? clock_realtime_ns() - replica_time_ns(r) : 0;
     out->scrubs = atomic_load(&r->scrub.passes);
     out->certificate_end_s = first_certificate_end(r);
     hist_copy(&r->commit_time, &out->commit_time);
@@ -209,15 +232,21 @@ static const char *role_of(struct replica *r, const struct member_row *row, cons
 }
 
 /* A connection in one direction only is what a firewall makes. */
-static void say_why(const struct standing_member *m, char *out, size_t size)
+static void say_why(struct replica *r, const struct standing_member *m, char *out, size_t size)
 {
-    if (m->calls && !m->reached && !m->refused && *m->said)
+    if (!is_heard(m) && !m->refused && progress_of(r, m->id).is_stalled)
+        snprintf(out, size, "%s%sits disk was slow or hung when it was last heard", m->said, *m->said ? "; " : "");
+    else if (m->calls && m->reached && m->heard_ns && !is_heard(m))
+        snprintf(out, size, "it is connected, but silent: its process is stopped, or its disk hangs");
+    else if (m->calls && !m->reached && !m->refused && *m->said)
         snprintf(out, size, "%s, although it reaches this member: is its port open?", m->said);
     else if (m->reached && !m->calls && !is_heard(m))
         snprintf(out, size, "it answers, but does not reach this member: is the port open here?");
     else
         snprintf(out, size, "%s", m->said);
 }
+
+#define NO_LEADER "it hears no leader, so writes fail there\n"
 
 /* Members that we do not reach either are left out: we say that ourselves. */
 static void say_warnings(struct replica *r, const struct standing_member *m, char *out, size_t size)
@@ -226,12 +255,33 @@ static void say_warnings(struct replica *r, const struct standing_member *m, cha
     char line[STORE_ADDRESS_MAX + 64];
     struct member_row row;
 
+    if (progress_of(r, m->id).is_leaderless && !atomic_load(&r->submit.leaderless) && len + sizeof NO_LEADER < size)
+        len = (size_t)(stpcpy(out + len, NO_LEADER) - out);
     for (unsigned i = 0; i < m->n_unreached; i++) {
         if (m->unreached[i] == r->id.member_id || !member_table_get(&r->members, m->unreached[i], &row) || !is_connected(r, row.id))
             continue;
         if (len + (size_t)snprintf(line, sizeof line, "it does not reach member %" PRIu32 " at \"%s\"\n", row.id, row.address) < size)
             len = (size_t)(stpcpy(out + len, line) - out);
     }
+}
+
+/* Two voters without a connection between them are no majority when the third one fails. Of such a
+ * pair the one with the higher id does not count. */
+static bool is_cut_from_lower_voter(struct replica *r, const struct standing_member *m, const struct member_row *rows, size_t n_lower)
+{
+    struct standing_member other;
+
+    for (const struct member_row *row = rows; row < rows + n_lower; row++) {
+        if (row->id == r->id.member_id || !is_connected(r, row->id) || !standing_get(r, row->id, &other) || other.role != RAFT_VOTER)
+            continue;
+        for (unsigned i = 0; i < m->n_unreached; i++)
+            if (m->unreached[i] == other.id)
+                return true;
+        for (unsigned i = 0; i < other.n_unreached; i++)
+            if (other.unreached[i] == m->id)
+                return true;
+    }
+    return false;
 }
 
 int replica_members(struct replica *r, struct replica_member **out, size_t *n)
@@ -262,9 +312,10 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         all[i].has_key = rows[i].has_key;
         memcpy(all[i].key, rows[i].key, sizeof all[i].key);
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;
-        say_why(&m, all[i].why, sizeof all[i].why);
+        say_why(r, &m, all[i].why, sizeof all[i].why);
         all[i].state = state_of(r, &rows[i], &m);
-        all[i].carries = is_connected(r, rows[i].id) && !m.installing && !m.unable;
+        all[i].carries = is_connected(r, rows[i].id) && !m.installing && !m.unable && !is_cut_from_lower_voter(r, &m, rows, i);
+        all[i].awaits_vote = rows[i].role == STORE_MEMBER_VOTER && strcmp(all[i].role, "voter") != 0;
         if (is_connected(r, rows[i].id))
             say_warnings(r, &m, all[i].warnings, sizeof all[i].warnings);
     }

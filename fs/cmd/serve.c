@@ -60,7 +60,7 @@ static int start(struct server *server, struct buf *why)
                                       .listen_wider = on_listen_wider};
     int err;
 
-    server->signals = member_signals();
+    server->signals = member_signals(false);
     server->fatal = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (server->signals < 0 || server->fatal < 0)
         return QE_IO;

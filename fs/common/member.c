@@ -11,7 +11,7 @@
 
 enum { LOCK_WAIT_MS = 10000 }; /* for an old process that is about to let go of DIR */
 
-int member_signals(void)
+int member_signals(bool has_children)
 {
     sigset_t set;
 
@@ -20,6 +20,8 @@ int member_signals(void)
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGHUP);
+    if (has_children)
+        sigaddset(&set, SIGCHLD);
     return sigprocmask(SIG_BLOCK, &set, NULL) ? -1 : signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
@@ -79,12 +81,10 @@ static void tell_cut_off(const struct fs_options *opt, struct replica *replica, 
     buf_fini(&text);
 }
 
-int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,
-                 struct buf *why)
+/* A start may change the settings, so they are taken again for each call. */
+static const struct replica_options *with_settings(struct replica_options *options,
+                                                   const struct fs_options *opt)
 {
-    struct replica_status status;
-    int err;
-
     options->dir = opt->dir;
     options->timeout_ms = opt->timeout_ms;
     options->listen = opt->listen;
@@ -96,9 +96,23 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     options->feeds = opt->feeds;
     options->seeds = opt->seeds;
     options->forget_after_s = opt->forget_after_s;
-    err = accounts_start();
+    options->auto_replace = opt->auto_replace;
+    return options;
+}
+
+int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,
+                 struct buf *why)
+{
+    struct replica_status status;
+    int err = accounts_start();
+
     if (!err)
-        err = replica_start(options, LOCK_WAIT_MS, out, why);
+        err = replica_start(with_settings(options, opt), LOCK_WAIT_MS, out, why);
+    if (err == QE_CORRUPT && opt->auto_replace) {
+        err = replica_replace_self(with_settings(options, opt), why);
+        if (!err)
+            err = replica_start(options, LOCK_WAIT_MS, out, why);
+    }
     if (err)
         return err;
     replica_status(*out, &status);
@@ -108,6 +122,8 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
         tell_no_network(opt, *out, status.member);
     else if (status.n_members > 1 && !status.leader)
         tell_majority(opt, *out, status.member);
+    if (opt->id != status.member && replica_had_id(opt->dir, opt->id))
+        opt->id = status.member;
     return opts_settle_id(opt, status.member, why);
 }
 

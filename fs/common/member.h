@@ -7,7 +7,7 @@
 
 /* Blocks the signals that stop a member, and returns a signalfd for them, or -1. Call it before
  * there are threads. */
-int member_signals(void);
+int member_signals(bool has_children); /* then SIGCHLD comes there too */
 /* Starts the member with the settings of `opt`, and with the hooks and data that `options` has.
  * Tells the user if it has no majority or no network. `*out` may be set after an error, too. */
 int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,

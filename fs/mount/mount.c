@@ -219,7 +219,7 @@ static int signals_open(struct fs *fs)
 {
     struct mount *m = mount_of(fs);
 
-    m->signals = member_signals();
+    m->signals = member_signals(true);
     m->fatal = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     m->superseded = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     return m->signals < 0 || m->fatal < 0 || m->superseded < 0 ? QE_IO : 0;
@@ -598,7 +598,13 @@ static void mount_signaled(struct mount *m)
 {
     struct signalfd_siginfo info;
 
-    if (read(m->signals, &info, sizeof info) == sizeof info && (info.ssi_signo != SIGHUP || !linger_leave(&m->fs)))
+    if (read(m->signals, &info, sizeof info) != sizeof info)
+        return;
+    if (info.ssi_signo == SIGCHLD && helpers_are_stopped(&m->helpers))
+        features_lack(&m->fs, LACKS_HELPERS);
+    else if (info.ssi_signo == SIGCHLD)
+        features_lack_ends(&m->fs, LACKS_HELPERS);
+    else if (info.ssi_signo != SIGHUP || !linger_leave(&m->fs))
         mount_begin_end(m);
 }
 

@@ -169,7 +169,7 @@ static int encode(struct replica *r, struct replica_request *req, const struct s
     c.member = r->id.member_id;
     c.author.name[STORE_AUTHOR_HOST] = uname(&machine) ? NULL : machine.nodename;
     c.author.name[STORE_AUTHOR_ROLE] = r->id.is_reader ? "reader" : "member";
-    c.time_ns = cmd->time_ns ? cmd->time_ns : clock_realtime_ns();
+    c.time_ns = cmd->time_ns && !steady_is_outvoted(&r->steady) ? cmd->time_ns : steady_checked_ns(&r->steady);
     err = store_command_encode(&c, bytes);
     if (!err)
         err = buf_reserve(bytes, STORE_NUMBERS_BYTES);

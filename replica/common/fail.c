@@ -18,13 +18,14 @@ bool member_failed(struct replica *r)
 static void fail(struct replica *r, int code, const char *text)
 {
     struct buf shown = {0};
-    bool first;
+    bool first, tells_owner;
 
     if (!buf_printf(&shown, "%s", text))
         pin_translate(&r->dir, &shown);
     pthread_mutex_lock(&r->lock);
     first = !r->failed;
     r->failed = true;
+    tells_owner = r->has_started || code != QE_CORRUPT; /* else it replaces the member, and starts again */
     if (first) {
         r->failure_code = code;
         snprintf(r->failure, sizeof r->failure, "%s", shown.len ? buf_cstr(&shown) : text);
@@ -36,7 +37,7 @@ static void fail(struct replica *r, int code, const char *text)
     log_error("replica", "the member stops: %s", r->failure);
     r->hooks->failed(r);
     loop_wake(r);
-    if (r->opt.fatal)
+    if (r->opt.fatal && tells_owner)
         r->opt.fatal(r->opt.data, code, r->failure);
 }
 
@@ -57,4 +58,18 @@ void member_fail_removed(struct replica *r, uint32_t by, const char *said)
 
     snprintf(text, sizeof text, "member %u says: %s", by, said);
     fail(r, QE_STALE, by ? text : said);
+}
+
+void member_fail_outdated(struct replica *r, uint32_t by, const char *said)
+{
+    char text[sizeof r->failure];
+
+    snprintf(text, sizeof text, "member %u says: %s", by, said);
+    fail(r, r->opt.auto_replace ? QE_CORRUPT : QE_IO, text);
+}
+
+void member_note_unfit(struct replica *r, const char *why)
+{
+    if (starts_unfit(&r->starts, &r->dir, why))
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
 }

@@ -384,13 +384,14 @@ static bool is_of_database(const char *name)
 }
 
 /* What init makes. */
-static bool is_ours(const char *name)
+bool dir_is_own_file(const char *name)
 {
     return is_of_database(name) || !strcmp(name, "raft") || !strcmp(name, DIR_OLD_LOG) || !strcmp(name, "ballast") ||
            !strcmp(name, "ballast.tmp") || !strcmp(name, "init") || !strcmp(name, "init.tmp") || !strcmp(name, DIR_KEYS) || !strcmp(name, DIR_KEYS ".tmp") ||
            !strcmp(name, DIR_RECENT "0") || !strcmp(name, DIR_RECENT "1") || !strcmp(name, DIR_PARENT) || !strcmp(name, DIR_URLS) ||
            !strcmp(name, DIR_URLS ".tmp") || !strcmp(name, DIR_MEMBERS) || !strcmp(name, DIR_MEMBERS ".tmp") ||
-           !strcmp(name, DIR_SEEN) || !strcmp(name, DIR_HOSTS) || !strcmp(name, DIR_HOSTS ".tmp");
+           !strcmp(name, DIR_SEEN) || !strcmp(name, DIR_HOSTS) || !strcmp(name, DIR_HOSTS ".tmp") || !strcmp(name, DIR_WITNESSED) ||
+           !strcmp(name, DIR_FORMER_IDS) || !strcmp(name, DIR_FORMER_IDS ".tmp");
 }
 
 enum replica_dir_state dir_state(const char *path, struct buf *what)
@@ -411,7 +412,7 @@ enum replica_dir_state dir_state(const char *path, struct buf *what)
             init = true;
         else if (!strcmp(e->d_name, DIR_JOIN) || !strcmp(e->d_name, DIR_JOIN ".tmp"))
             join = true;
-        else if (is_ours(e->d_name) || !strcmp(e->d_name, DIR_NEXT_READY) || !strcmp(e->d_name, DIR_NEXT_MOVING))
+        else if (dir_is_own_file(e->d_name) || !strcmp(e->d_name, DIR_NEXT_READY) || !strcmp(e->d_name, DIR_NEXT_MOVING))
             ours = true;
         else if (!is_neutral(e->d_name) && !foreign) {
             foreign = true;
@@ -476,7 +477,7 @@ int dir_wipe(const struct dir *d, struct buf *why)
     if (!err)
         err = dir_remove_log(d->raft, why);
     if (!err)
-        err = remove_files(d->path, is_ours, why);
+        err = remove_files(d->path, dir_is_own_file, why);
     free(old);
     return err;
 }

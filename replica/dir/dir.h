@@ -10,7 +10,10 @@
  *   parent          who has fed a reader last, and whom else it has met (fleet/contacts.h)
  *   members         what a machine knows of them without its database (fleet/blank.c)
  *   seen            when a member has last heard of each reader (fleet/seen.h)
- *   next/           a reader's directory for another cluster (successor.h)
+ *   witnessed       how far the other members were seen to be (witness.h)
+ *   next/           the directory that will take the place of this one (successor.h)
+ *   replaced/       the files of the member that this one has replaced, until this one votes
+ *   former-ids      the ids of the members that this one has replaced
  *   urls            where clients reach the other members (quorum/known.h)
  *   hosts           the names of their machines (likewise)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
@@ -53,6 +56,9 @@
 #define DIR_HOSTS "hosts"
 #define DIR_MEMBERS "members"
 #define DIR_SEEN "seen"
+#define DIR_WITNESSED "witnessed"
+#define DIR_FORMER_IDS "former-ids"
+#define DIR_REPLACED "replaced"
 #define DIR_NEXT "next"
 #define DIR_NEXT_READY "next.ready"
 #define DIR_NEXT_MOVING "next.moving"
@@ -88,6 +94,7 @@ void dir_leaving(const struct dir *d);
 /* What is in DIR; `what` (may be NULL) names the first foreign thing. */
 enum replica_dir_state dir_state(const char *path, struct buf *what);
 
+bool dir_is_own_file(const char *name); /* one that belongs to a member, and goes with it */
 /* Throws away what an interrupted init left: everything that only init makes. */
 int dir_wipe(const struct dir *d, struct buf *why);
 /* After an init that failed, with the lock held, of a directory without a cluster: as it was

@@ -17,6 +17,9 @@
 
 enum { STARTS_MAX = 256 /* members remembered: the oldest of them make room */, STARTS_UNFIT_SIZE = 200 };
 
+/* An `unfit` that begins so lets the member replace itself (../self_replace.c). */
+#define STARTS_OUTDATED "it is outdated: "
+
 struct start_seen {
     uint32_t id;
     uint64_t incarnation, run;

@@ -40,6 +40,57 @@ int successor_seal(const struct dir *d, struct buf *why)
     return move(d, DIR_NEXT, DIR_NEXT_READY, why);
 }
 
+int successor_seal_keeping(const struct dir *d, struct buf *why)
+{
+    char *path = dir_join(d->path, DIR_REPLACED);
+    const int err = path ? dir_make(path, why) : QE_NOMEM;
+
+    free(path);
+    return err ? err : successor_seal(d, why);
+}
+
+bool successor_keeps_old(const struct dir *d)
+{
+    return has(d, DIR_REPLACED "/raft");
+}
+
+/* raft/ goes last, so that an interrupted call is repeated. */
+int successor_drop_old(const struct dir *d, struct buf *why)
+{
+    char *path = dir_join(d->path, DIR_REPLACED);
+    struct dir old = {.lock_fd = -1};
+    int err = path ? dir_init(&old, path) : QE_NOMEM;
+
+    if (!err)
+        err = dir_remove_database(path, why);
+    if (!err)
+        err = dir_wipe(&old, why);
+    if (!err)
+        (void)rmdir(path); /* a user's files stay */
+    dir_fini(&old);
+    free(path);
+    return err;
+}
+
+static int move_aside(const struct dir *d, struct buf *why)
+{
+    DIR *list = opendir(d->path);
+    const struct dirent *e;
+    int err = 0;
+
+    if (!list)
+        return fail(d, ".", why);
+    while (!err && (e = readdir(list)) != NULL) {
+        char to[sizeof DIR_REPLACED + sizeof e->d_name];
+
+        snprintf(to, sizeof to, DIR_REPLACED "/%s", e->d_name);
+        if (dir_is_own_file(e->d_name))
+            err = FAILPOINT("replica.successor.aside") ? QE_IO : move(d, e->d_name, to, why);
+    }
+    closedir(list);
+    return err;
+}
+
 bool successor_waits(const struct dir *d)
 {
     return has(d, DIR_NEXT_READY) || has(d, DIR_NEXT_MOVING);
@@ -82,7 +133,7 @@ int successor_take(const struct dir *d, struct buf *why)
     int err = 0;
 
     if (has(d, DIR_NEXT_READY)) {
-        err = dir_wipe(d, why);
+        err = has(d, DIR_REPLACED) ? move_aside(d, why) : dir_wipe(d, why);
         if (!err)
             err = FAILPOINT("replica.successor.wiped")
                       ? QE_IO

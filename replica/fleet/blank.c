@@ -25,15 +25,6 @@
 static const int64_t AGAIN_NS = 10000000000; /* the disk was full */
 enum { TEXT_MAX = (STORE_MEMBERS_MAX + 1) * (STORE_ADDRESS_MAX + 100) };
 
-struct known {
-    struct buf text; /* the addresses point into it */
-    unsigned kind, level, election_ms, heartbeat_ms;
-    int64_t next;
-    struct store_member members[STORE_MEMBERS_MAX];
-    uint8_t keys[STORE_MEMBERS_MAX][STORE_KEY_SIZE];
-    size_t n;
-};
-
 /* ---- Writing ---- */
 
 static int describe_self(struct replica *r, int64_t next, int64_t level, struct buf *out)
@@ -109,7 +100,7 @@ void blank_tick(struct replica *r, int64_t now_ns)
 
 /* ---- Reading ---- */
 
-static bool take_member(struct known *k, uint32_t id, const char *rest)
+static bool take_member(struct blank_known *k, uint32_t id, const char *rest)
 {
     const bool has_key = strncmp(rest, " - ", 3) != 0;
     const size_t key_len = has_key ? HEX_SIZE(STORE_KEY_SIZE) - 1 : 1;
@@ -124,7 +115,7 @@ static bool take_member(struct known *k, uint32_t id, const char *rest)
     return store_address_ok(k->members[k->n++].address);
 }
 
-static bool take_line(struct known *k, char *line)
+static bool take_line(struct blank_known *k, char *line)
 {
     const char *word = strsep(&line, " ");
     const unsigned long number = line ? strtoul(line, &line, 10) : 0;
@@ -144,12 +135,11 @@ static bool take_line(struct known *k, char *line)
     return strcmp(word, "member") != 0 || take_member(k, (uint32_t)number, line);
 }
 
-/* k->text has to be freed. */
-static bool read_known(const char *dir, struct known *k)
+bool blank_read_known(const char *dir, struct blank_known *k)
 {
     bool sound;
 
-    *k = (struct known){.n = 0};
+    *k = (struct blank_known){.n = 0};
     sound = !dir_read_file(dir, DIR_MEMBERS, TEXT_MAX, &k->text) && !buf_append(&k->text, "", 1);
     for (char *rest = (char *)k->text.data; sound && rest;)
         sound = take_line(k, strsep(&rest, "\n"));
@@ -160,8 +150,8 @@ static bool read_known(const char *dir, struct known *k)
 
 unsigned blank_kind(struct replica *r)
 {
-    struct known k;
-    const unsigned kind = read_known(r->dir.path, &k) ? k.kind : 0;
+    struct blank_known k;
+    const unsigned kind = blank_read_known(r->dir.path, &k) ? k.kind : 0;
 
     buf_fini(&k.text);
     return kind;
@@ -169,16 +159,16 @@ unsigned blank_kind(struct replica *r)
 
 void blank_times(struct replica *r, unsigned *election_ms, unsigned *heartbeat_ms)
 {
-    struct known k;
+    struct blank_known k;
 
-    if (read_known(r->dir.path, &k) && k.election_ms) {
+    if (blank_read_known(r->dir.path, &k) && k.election_ms) {
         *election_ms = k.election_ms;
         *heartbeat_ms = k.heartbeat_ms;
     }
     buf_fini(&k.text);
 }
 
-static struct store_initial initial_of(struct replica *r, const struct known *k)
+static struct store_initial initial_of(struct replica *r, const struct blank_known *k)
 {
     struct store_initial initial = {.epoch = r->id.epoch,
                                     .root_uid = geteuid(),
@@ -196,8 +186,8 @@ static struct store_initial initial_of(struct replica *r, const struct known *k)
 
 int blank_make(struct replica *r, struct buf *why)
 {
-    struct known k;
-    const bool sound = read_known(r->dir.path, &k) && k.kind;
+    struct blank_known k;
+    const bool sound = blank_read_known(r->dir.path, &k) && k.kind;
     const struct store_initial initial = initial_of(r, &k);
     int err = QE_CORRUPT;
 
@@ -218,8 +208,8 @@ int blank_make(struct replica *r, struct buf *why)
 
 int blank_open(struct replica *r, const struct store_options *options, int cause, struct buf *why)
 {
-    struct known k;
-    const bool sound = read_known(r->dir.path, &k) && !k.kind && k.n > 1;
+    struct blank_known k;
+    const bool sound = blank_read_known(r->dir.path, &k) && !k.kind && k.n > 1;
     const struct store_initial initial = initial_of(r, &k);
     char what[STORE_DAMAGE_SIZE];
     int err = cause;

@@ -190,6 +190,15 @@ void reports_fini(struct replica *r);
 void port_open(struct replica *r, unsigned places);
 void port_beat(struct replica *r, int64_t now_ns);
 
+struct blank_known { /* the file DIR/members */
+    struct buf text; /* the addresses point into it */
+    unsigned kind, level, election_ms, heartbeat_ms;
+    int64_t next;
+    struct store_member members[STORE_MEMBERS_MAX];
+    uint8_t keys[STORE_MEMBERS_MAX][STORE_KEY_SIZE];
+    size_t n;
+};
+bool blank_read_known(const char *dir, struct blank_known *k); /* k->text has to be freed */
 void blank_note(struct replica *r); /* writes down what a blank database needs */
 void blank_tick(struct replica *r, int64_t now_ns);
 /* A member opens a blank database beside its own, which has failed with `cause` and `why`. Returns

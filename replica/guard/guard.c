@@ -706,6 +706,15 @@ size_t guard_unwritten_bytes(const struct guard *g)
     return bytes;
 }
 
+uint64_t guard_oldest_write(const struct guard *g)
+{
+    const struct guard_write *w = g->writes;
+
+    while (w && w->next)
+        w = w->next;
+    return w ? w->first : 0;
+}
+
 bool guard_busy(const struct guard *g)
 {
     return g->appends > 0 || g->snapshotting || g->raft->snapshot.pending.term != 0;

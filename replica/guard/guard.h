@@ -100,6 +100,7 @@ struct guard {
     int64_t heard_ns;                  /* when a leader of our term, or of a later one, last sent something */
     int64_t promised_ns;               /* until then a promise counts, or may count that was given before this start */
     struct raft_message stand;         /* a TimeoutNow that came before the promise was over, and waits for that; type 0: none */
+    bool steps_down;                   /* guard_step_down */
     bool failed;                       /* after the first failed write: nothing is passed on */
     unsigned appends;                  /* writes under way */
     struct guard_write *writes;        /* the same as a list */
@@ -115,6 +116,7 @@ struct guard {
         uint64_t commit;               /* the commit index that it was sent */
         uint64_t cut;                  /* its last message ended before this index, although there were more; 0: it did not */
         uint64_t uncounted;            /* it has stored all up to here, of which a part does not count yet; 0: all does */
+        uint64_t acknowledged;         /* it has stored all up to here, whether that counts or not */
         bool heard;                    /* it has answered in this term, */
         raft_time heard_at;            /* at this time the last time */
     } told[GUARD_MEMBERS_MAX];
@@ -168,12 +170,15 @@ bool guard_promise(struct guard *g, raft_id leader, unsigned ms);
 void guard_bind(struct guard *g, int64_t until_ns);              /* as the leader: the same, by ourselves */
 void guard_recount(struct guard *g);                             /* hooks.counts may answer something else for what does not count yet */
 size_t guard_unwritten_bytes(const struct guard *g);             /* of entries that are on their way to the disk */
+uint64_t guard_oldest_write(const struct guard *g);              /* the first index of the oldest write under way; 0: there is none */
+void guard_step_down(struct guard *g);                           /* a leader becomes a follower with its next tick */
 bool guard_busy(const struct guard *g);                          /* closing now would meet work under way */
 bool guard_settled(const struct guard *g);                       /* leader, and an entry of its own term is committed */
 struct guard_server { /* of the newest configuration */
     uint32_t id;
     int role;          /* RAFT_VOTER, RAFT_STANDBY, RAFT_SPARE */
     uint64_t match;    /* leader: our log is stored there up to this index, as far as it has told; of ourselves what is stored here */
+    uint64_t acknowledged; /* leader: as `match` of another member, with what does not count yet */
     uint64_t silent_ms; /* leader: since it has answered us in this term; UINT64_MAX: it never has. 0 of ourselves */
 };
 unsigned guard_configuration(const struct guard *g, struct guard_server out[GUARD_MEMBERS_MAX]);

@@ -173,8 +173,24 @@ void guard_elect_step(struct guard *g)
         g->recv(g->raft->io, &m);
 }
 
+void guard_step_down(struct guard *g)
+{
+    g->steps_down = true;
+}
+
+/* libraft has no call for stepping down. It does so when no majority has answered for a timeout. */
+static void lose_contact(struct raft *r)
+{
+    for (unsigned i = 0; i < r->configuration.n; i++)
+        r->leader_state.progress[i].recent_recv = false;
+    r->election_timer_start = r->io->time(r->io) - r->election_timeout;
+}
+
 void guard_elect_tick(struct guard *g)
 {
+    if (g->steps_down && g->raft->state == RAFT_LEADER)
+        lose_contact(g->raft);
+    g->steps_down = false;
     if (g->raft->state == RAFT_FOLLOWER && must_wait(g))
         g->raft->election_timer_start = g->raft->io->time(g->raft->io);
     else if (g->raft->state == RAFT_FOLLOWER && abstains(g))

@@ -157,6 +157,9 @@ unsigned guard_configuration(const struct guard *g, struct guard_server out[GUAR
             continue;
         to->match = s->id == r->id ? r->last_stored : r->leader_state.progress[i].match_index;
         to->silent_ms = silent_ms(g, s->id);
+        for (unsigned k = 0; g->told_term == r->current_term && k < g->n_told; k++)
+            if (g->told[k].id == s->id)
+                to->acknowledged = g->told[k].acknowledged;
     }
     return n;
 }

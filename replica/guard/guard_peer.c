@@ -355,6 +355,8 @@ static void note_heard(struct guard *g, const struct raft_message *m)
     from = told(g, m->server_id);
     if (!from)
         return;
+    if (m->append_entries_result.rejected == 0 && m->append_entries_result.last_log_index > from->acknowledged)
+        from->acknowledged = m->append_entries_result.last_log_index;
     from->heard = true;
     from->heard_at = g->raft->io->time(g->raft->io);
 }

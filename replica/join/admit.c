@@ -77,7 +77,7 @@ static void find_obstacle(struct replica *r, const Qfs__JoinRequest *m, char *te
 
         if (!*rows[i].address && !(rows[i].id == r->id.member_id && atomic_load(&r->change.moving)))
             snprintf(text, size, "member %" PRIu32 " has no address that others can reach: start it with the setting listen, or advertise, first", rows[i].id);
-        else if (!strcmp(rows[i].address, m->address) && there && rows[i].nonce != m->nonce)
+        else if (!strcmp(rows[i].address, m->address) && there && !m->replaces && rows[i].nonce != m->nonce)
             snprintf(text, size, "member %" PRIu32 " is at the address %.200s; if it is gone, run \"quorumfs remove\" first", rows[i].id, rows[i].address);
     }
     free(rows);
@@ -107,6 +107,24 @@ static void add(struct replica *r, struct admission *a)
     if (a->has_keys)
         op.bytes = (struct store_bytes){a->keys, sizeof a->keys};
     submit_internal(r, &a->req, &cmd);
+}
+
+static void replace(struct replica *r, struct admission *a, const Qfs__Predecessor *old)
+{
+    a->replacement = (struct replacement){.old_id = old->id, .applied = old->applied, .term = old->term, .address = a->address, .nonce = a->nonce,
+                                          .keys = a->has_keys ? a->keys : NULL};
+    replace_begin(r, &a->replacement);
+}
+
+static bool is_done(struct admission *a)
+{
+    if (!a->replacement.old_id)
+        return atomic_load(&a->done);
+    if (!replace_step(&a->replacement))
+        return false;
+    a->err = a->replacement.err;
+    a->id = a->replacement.new_id;
+    return true;
 }
 
 static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinRequest *m)
@@ -143,7 +161,11 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     a->nonce = m->nonce;
     a->forget_after_s = m->forget_after;
     snprintf(a->address, sizeof a->address, "%s", a->is_reader ? m->reader : m->address);
-    add(r, a);
+    a->replacement.old_id = 0;
+    if (m->replaces && m->replaces->id && !a->is_reader && a->has_keys == glance.closed)
+        replace(r, a, m->replaces);
+    else
+        add(r, a);
 }
 
 bool admit_message(struct replica *r, struct peer_guest *g, const Qfs__PeerMessage *m)
@@ -185,6 +207,8 @@ static void welcome(struct replica *r, const struct admission *a)
 
 static const char *why_not(const struct admission *a)
 {
+    if (a->replacement.old_id && a->replacement.reason)
+        return a->replacement.reason;
     if (a->err == QE_PERM && a->has_keys)
         return a->is_reader ? "this is no invitation for readers" : "this is no invitation for members";
     return a->err == QE_STALE ? "the invitation was used, or has ended" : qfs_strerror(a->err);
@@ -195,7 +219,7 @@ void admit_step(struct replica *r)
     for (int i = 0; i < PEER_GUESTS_MAX; i++) {
         struct admission *a = &r->admit.list[i];
 
-        if (!a->busy || !atomic_load(&a->done))
+        if (!a->busy || !is_done(a))
             continue;
         a->busy = false;
         if (!a->err)

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "replica/net/peer.h"
+#include "replica/quorum/replace.h"
 #include "replica/replica.h"
 
 struct admission { /* a guest that waits for its id */
@@ -22,6 +23,7 @@ struct admission { /* a guest that waits for its id */
     uint32_t forget_after_s; /* of a reader */
     uint8_t keys[2 * STORE_KEY_SIZE];
     bool has_keys;
+    struct replacement replacement; /* under way in place of `req`, if its old_id is not 0 */
     _Atomic bool done;           /* answered; err and id may be read */
     int err;
     uint32_t id;

@@ -16,6 +16,7 @@
 #include "replica/apply/fetch.h"
 #include "replica/join/init.h"
 #include "replica/join/invite.h"
+#include "replica/join/join.h"
 #include "replica/join/join_mark.h"
 #include "replica/member.h"
 #include "replica/net/link.h"
@@ -35,6 +36,7 @@ enum { QUEUE_MS = 3600000 /* and for so long, while the members say that others 
 
 struct join {
     const struct replica_join *opt;
+    const struct join_predecessor *old; /* or NULL */
     uv_loop_t uv;
     uv_timer_t timer;
     struct link *link;       /* NULL: closed */
@@ -111,6 +113,8 @@ static void greet(void *data)
     hello.newest = own.newest;
     hello.raft = own.raft;
     hello.can = own.can;
+    if (j->old)
+        hello.cluster_id = (ProtobufCBinaryData){sizeof j->id.cluster_id, (uint8_t *)(uintptr_t)j->old->id.cluster_id};
     err = link_send(j->link, FRAME_HELLO, &hello.base, NULL, 0, LINK_COPY, NULL, NULL);
     if (err)
         end(j, err, "cannot send", qfs_strerror(err));
@@ -122,6 +126,7 @@ static void ask_for_id(struct join *j)
 
     *(j->id.is_reader ? &request.reader : &request.address) = j->address;
     request.nonce = j->nonce;
+    request.replaces = j->old ? (Qfs__Predecessor *)(uintptr_t)&j->old->message : NULL;
     request.forget_after = j->opt->forget_after_s;
     send_message(j, MESSAGE(JOIN_REQUEST, join_request, &request));
 }
@@ -150,10 +155,14 @@ static void ask_for_piece(struct join *j)
 static void take_welcome(struct join *j, const Qfs__Welcome *w)
 {
     j->refusal = w->refusal;
-    if (w->refusal) {
+    if (j->old && w->refusal == PEER_REFUSED_KEY && strstr(w->text, TRUST_NO_INVITATION)) {
+        end(j, QE_STALE, "this member was removed from the cluster, or has got another key", NULL);
+    } else if (w->refusal) {
         end(j, QE_INVAL, "the member refused", w->text);
     } else if (j->id.is_reader && w->can < STORE_FLEET_LEVEL) {
         end(j, QE_INVAL, "its release knows no readers", NULL);
+    } else if (j->old && !w->position) {
+        end(j, QE_INVAL, "its release is older than 0.6.0", NULL);
     } else if (w->cluster_id.len != sizeof j->id.cluster_id) {
         end(j, QE_CORRUPT, "the member did not say which cluster it is of", NULL);
     } else {
@@ -167,6 +176,10 @@ static void take_id(struct join *j, const Qfs__JoinAnswer *m)
 {
     int err = 0;
 
+    if (j->old && m->err < 0) {
+        end(j, m->err == QE_PERM ? QE_STALE : m->err == QE_LOCKED ? QE_LOCKED : QE_AGAIN, m->text, NULL);
+        return;
+    }
     if (m->err || m->id == 0 || m->id > STORE_MEMBER_ID_MAX) {
         end(j, m->err < 0 ? m->err : QE_CORRUPT, "the cluster does not take it in", m->text);
         return;
@@ -309,6 +322,8 @@ static int come_invited(struct join *j)
 
     if (!err)
         err = keys_certify(&invitation, &nobody, NULL);
+    if (!err && !j->keys.key && j->old && EVP_PKEY_up_ref(j->old->key))
+        j->keys.key = j->old->key;
     if (!err && !j->keys.key)
         err = keys_make(&j->keys);
     if (!err)
@@ -347,7 +362,7 @@ static int ask_member(struct join *j, const char *member)
     j->broke = j->broke || err == QE_TIMEDOUT;
     if (err) {
         buf_printf(&what, "cannot join through the member at %s: %s", member, j->why->len ? buf_cstr(j->why) : qfs_strerror(err));
-        if (j->refusal == PEER_REFUSED_KEY && j->invite.n)
+        if (j->refusal == PEER_REFUSED_KEY && j->invite.n && !j->old)
             buf_printf(&what, "; get a new line with \"quorumfs invite\" on a member");
         buf_move(j->why, &what);
     }
@@ -502,6 +517,15 @@ static int find_address(struct join *j)
     return err;
 }
 
+/* The machine invites itself. The member accepts that, because the key stands in its table. */
+static int invite_self(struct join *j)
+{
+    j->invite.n = 1;
+    memcpy(j->invite.members[0].key, j->old->member_key, INVITE_KEY_SIZE);
+    snprintf(j->invite.members[0].address, sizeof j->invite.members[0].address, "%s", j->opt->member);
+    return init_random(j->invite.secret, sizeof j->invite.secret);
+}
+
 static int join_into(struct join *j, struct dir *d)
 {
     struct buf what = {0};
@@ -515,6 +539,8 @@ static int join_into(struct join *j, struct dir *d)
     buf_fini(&what);
     if (!err && replica_is_invitation(j->opt->member))
         err = invite_read(j->opt->member, &j->invite, j->why);
+    if (!err && j->old && j->old->key)
+        err = invite_self(j);
     j->id.is_reader = replica_invites_readers(j->opt->member);
     if (!err)
         err = find_address(j);
@@ -539,14 +565,19 @@ static int join_into(struct join *j, struct dir *d)
 
 int replica_join(const struct replica_join *opt, uint32_t *id, struct buf *why)
 {
-    struct join j = {.opt = opt, .why = why, .fetch.fd = -1};
+    return join_as_successor(opt, NULL, id, why);
+}
+
+int join_as_successor(const struct replica_join *opt, const struct join_predecessor *old, uint32_t *id, struct buf *why)
+{
+    struct join j = {.opt = opt, .old = old, .why = why, .fetch.fd = -1};
     struct dir d = {.lock_fd = -1};
     int err = join_into(&j, &d);
     const char *kind = j.id.is_reader ? "reader" : "member";
 
     if (err && why->len == 0)
         buf_printf(why, "cannot make \"%s\": %s", opt->dir, qfs_strerror(err));
-    if (err && j.id.member_id)
+    if (err && j.id.member_id && !old)
         buf_printf(why, "; the cluster counts it as %s %" PRIu32 ": repeat the same command, or remove that %s", kind, j.id.member_id, kind);
     if (j.fetching)
         fetch_fini(&j.fetch, err == 0);

@@ -18,10 +18,10 @@ static void announce(struct replica *r)
         peer_has_key(r->network.peers, r->own_key.side);
 }
 
-static int read_file(struct replica *r, struct keys *k)
+int own_key_read(const char *dir, struct keys *k)
 {
     struct buf text = {0};
-    int err = dir_read_file(r->dir.path, DIR_KEYS, DIR_KEYS_MAX, &text);
+    int err = dir_read_file(dir, DIR_KEYS, DIR_KEYS_MAX, &text);
 
     if (!err)
         err = keys_read(k, text.data, text.len);
@@ -51,7 +51,7 @@ static int use(struct replica *r)
 int own_key_open(struct replica *r, struct buf *why)
 {
     struct store_glance g;
-    int err = read_file(r, &r->own_key.keys);
+    int err = own_key_read(r->dir.path, &r->own_key.keys);
 
     store_glance(r->store, &g);
     if (err == QE_NOENT && !g.closed && !r->id.is_reader)

@@ -31,6 +31,7 @@ struct own_key {
 int own_key_open(struct replica *r, struct buf *why); /* at the start, before there are connections. QE_CORRUPT, QE_IO with a sentence */
 void own_key_step(struct replica *r, int64_t now_ns);  /* makes it, and tells it */
 int own_key_show(struct replica *r); /* the certificates of `authority` are others: new connections show them. QE_NOMEM: the old ones */
+int own_key_read(const char *dir, struct keys *k); /* DIR/member.pem; any thread */
 void own_key_fini(struct replica *r);
 
 #endif

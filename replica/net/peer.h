@@ -43,6 +43,8 @@ enum peer_refusal { /* on the wire: numbers stay */
     PEER_REFUSED_GUESTS = 9,      /* no guests here */
     PEER_REFUSED_KEY = 10,        /* the cluster is closed, and does not know the key */
     PEER_REFUSED_CLEAR = 11,      /* the cluster is closed: only TLS is spoken */
+    PEER_REFUSED_CONNECTED = 12,  /* another process of that member is still connected, and may have died: try again */
+    PEER_REFUSED_CLONE = 13,      /* that process has spoken since, so the caller is a clone */
 };
 
 enum peer_standing { PEER_UNKNOWN, PEER_MEMBER, PEER_REMOVED };
@@ -77,11 +79,14 @@ struct peer_hooks { /* on the raft loop; none of them may call peer_close */
     void (*gone)(void *data, uint32_t id);
     /* `id` does not want to hear from us. Once for each connection; may be NULL.
      * PEER_REFUSED_REMOVED: this member was removed.
-     * PEER_REFUSED_INCARNATION: it must not go on. */
+     * PEER_REFUSED_INCARNATION, PEER_REFUSED_CLONE: it must not go on. */
     void (*refused)(void *data, uint32_t id, enum peer_refusal why, const char *text);
     /* The newest start of `id` that was ever seen (a member's hello told it). Asked before, told after. */
     void (*seen)(void *data, uint32_t id, uint64_t *incarnation, uint64_t *run);
     int (*saw)(void *data, uint32_t id, uint64_t incarnation, uint64_t run);
+    /* How far our log is, and whether another member's was seen to be farther. Both may be NULL. */
+    void (*position)(void *data, Qfs__LogPosition *out);
+    bool (*is_outdated)(void *data, uint32_t id, const Qfs__LogPosition *position, char *text, size_t size);
     /* Closed clusters: may who has shown these certificates speak with us? */
     enum trust (*trust)(void *data, const struct tls *t, const struct trust_cert *chain, size_t n, char *text, size_t size);
     bool (*closed)(void *data); /* NULL: no */
@@ -138,6 +143,7 @@ void peer_members_changed(struct peers *p);
 struct peer_state { /* of our connection to a member */
     bool up;
     bool heard;             /* it has one to us */
+    bool tells_progress;    /* its release sends Progress */
     int64_t round_trip_ns;  /* of the newest ping; 0: none yet */
     size_t queued_bytes;
     enum peer_refusal refusal; /* the last answer to our hello */

@@ -28,6 +28,15 @@ static struct versions own_versions(const struct peers *p)
     return versions_own(p->hooks.level ? p->hooks.level(p->hooks.data) : 1);
 }
 
+static Qfs__LogPosition *own_position(struct peers *p)
+{
+    if (!p->hooks.position)
+        return NULL;
+    qfs__log_position__init(&p->position);
+    p->hooks.position(p->hooks.data, &p->position);
+    return &p->position;
+}
+
 void peer__hello(struct peers *p, uint32_t to, Qfs__Hello *out, char address[PEER_ADDRESS_SIZE])
 {
     const struct versions v = own_versions(p);
@@ -45,6 +54,7 @@ void peer__hello(struct peers *p, uint32_t to, Qfs__Hello *out, char address[PEE
     out->incarnation = p->config.incarnation;
     out->run = p->config.run;
     out->address = address;
+    out->position = own_position(p);
 }
 
 void peer__welcome(struct peers *p, enum peer_refusal refusal, const char *text, Qfs__Welcome *out)
@@ -61,6 +71,7 @@ void peer__welcome(struct peers *p, enum peer_refusal refusal, const char *text,
     out->level = v.level;
     out->cluster_id = (ProtobufCBinaryData){sizeof p->config.cluster_id, p->config.cluster_id};
     out->member = p->config.member_id;
+    out->position = own_position(p);
     out->incarnation = p->config.incarnation;
     out->run = p->config.run;
 }
@@ -81,7 +92,7 @@ static bool is_outdated(struct peers *p, struct peer *peer, uint64_t incarnation
         return true;
     }
     if (incarnation == peer->incarnation && run != peer->run && peer->run != 0) {
-        snprintf(text, size, "member %" PRIu32 " runs twice: two processes are at its start number %" PRIu64, peer->id, incarnation);
+        snprintf(text, size, "member %" PRIu32 " has had its start number %" PRIu64 " before: its data directory is an old copy, or runs twice", peer->id, incarnation);
         return true;
     }
     if (incarnation > peer->incarnation || peer->run == 0) {
@@ -92,6 +103,40 @@ static bool is_outdated(struct peers *p, struct peer *peer, uint64_t incarnation
             log_warn("peer", "cannot note that member %" PRIu32 " was seen at its start number %" PRIu64, peer->id, incarnation);
     }
     return false;
+}
+
+/* Two processes claim one id. The one that is connected stays. Its connections may also be left
+ * over from a machine that has crashed, so only a later ping shows that it lives. */
+static enum peer_refusal judge_rival(struct peers *p, struct peer *peer, uint64_t run, char *text, size_t size)
+{
+    struct peer_state state;
+
+    peer_state(p, peer->id, &state);
+    if (run == peer->run || (!state.up && !state.heard))
+        return PEER_WELCOME;
+    if (run != peer->rival_run) {
+        peer->rival_run = run;
+        peer->rival_ms = peer__now_ms(p);
+    }
+    if (peer->pinged_ms > peer->rival_ms + PEER_PING_MS) {
+        snprintf(text, size, "member %" PRIu32 " runs twice: the second process has a copy of its data directory", peer->id);
+        return PEER_REFUSED_CLONE;
+    }
+    snprintf(text, size, "an earlier process of member %" PRIu32 " is still connected", peer->id);
+    return PEER_REFUSED_CONNECTED;
+}
+
+/* `position` may be NULL. A process that is refused leaves no trace, so it cannot put the original out. */
+static enum peer_refusal judge_process(struct peer *peer, uint64_t incarnation, uint64_t run, const Qfs__LogPosition *position, char *text, size_t size)
+{
+    struct peers *p = peer->peers;
+    const enum peer_refusal refusal = judge_rival(p, peer, run, text, size);
+
+    if (refusal)
+        return refusal;
+    if (position && p->hooks.is_outdated && p->hooks.is_outdated(p->hooks.data, peer->id, position, text, size))
+        return PEER_REFUSED_INCARNATION;
+    return is_outdated(p, peer, incarnation, run, text, size) ? PEER_REFUSED_INCARNATION : PEER_WELCOME;
 }
 
 bool peer__closed(const struct peers *p)
@@ -150,7 +195,7 @@ enum peer_refusal peer__judge_hello(struct peers *p, const Qfs__Hello *hello, ch
     }
     if (hello->from == p->config.member_id) {
         snprintf(text, size, "member %" PRIu32 " runs twice: it met itself", hello->from);
-        return PEER_REFUSED_INCARNATION;
+        return PEER_REFUSED_CLONE;
     }
     if (p->hooks.address(p->hooks.data, hello->from, address, sizeof address) == PEER_REMOVED) {
         snprintf(text, size, "member %" PRIu32 " was removed from the cluster", hello->from);
@@ -164,7 +209,8 @@ enum peer_refusal peer__judge_hello(struct peers *p, const Qfs__Hello *hello, ch
         return PEER_REFUSED_FULL;
     }
     peer->can = other.can;
-    return is_outdated(p, peer, hello->incarnation, hello->run, text, size) ? PEER_REFUSED_INCARNATION : PEER_WELCOME;
+    peer->tells_progress = hello->position != NULL;
+    return judge_process(peer, hello->incarnation, hello->run, hello->position, text, size);
 }
 
 enum peer_refusal peer__judge_reader(struct peers *p, const struct tls *t, const Qfs__Hello *hello, char *text, size_t size)
@@ -207,5 +253,6 @@ enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, 
         return PEER_REFUSED_MEMBER;
     }
     peer->can = other.can;
-    return is_outdated(p, peer, w->incarnation, w->run, text, size) ? PEER_REFUSED_INCARNATION : PEER_WELCOME;
+    /* A known process may have told of a later position meanwhile, over its own connection. */
+    return judge_process(peer, w->incarnation, w->run, w->run == peer->run ? NULL : w->position, text, size);
 }

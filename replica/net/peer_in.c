@@ -220,6 +220,8 @@ static void on_ping(struct incoming *in, const Qfs__PeerMessage *m)
     struct peer *peer = peer__find(in->peers, in->from);
     Qfs__Ping body = QFS__PING__INIT;
 
+    if (peer)
+        peer->pinged_ms = peer__now_ms(in->peers);
     if (m->ping->answer && peer) {
         peer->round_trip_ns = clock_boottime_ns() - (int64_t)m->ping->sent_ns;
     } else if (!m->ping->answer) {

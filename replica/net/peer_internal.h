@@ -11,6 +11,7 @@ enum {
     PEER_BACKOFF_MIN_MS = 50,     /* before the second attempt; doubled each time */
     PEER_BACKOFF_MAX_MS = 1000,   /* a member that comes back is not waited for longer than that */
     PEER_REFUSED_MS = 5000,       /* when the other side does not want us: nothing will change soon */
+    PEER_CONNECTED_MS = 300,      /* after PEER_REFUSED_CONNECTED */
     PEER_PING_MS = 1000,
     PEER_WAITING_MAX = 16,        /* messages that wait for a connection which is being made */
     PEER_COMPLAINTS_MAX = 20,     /* log lines about strangers at a time */
@@ -39,6 +40,9 @@ struct peer { /* our connection to one member */
     char learned[PEER_ADDRESS_SIZE];  /* what its hello said; "" */
     bool learned_failed;              /* the last attempt there failed: the table's is next */
     uint64_t incarnation, run;        /* the newest that was seen */
+    uint64_t rival_run;               /* of a process that has called while `run` was connected */
+    int64_t rival_ms, pinged_ms;      /* when that one first called; when `run` last sent a ping */
+    bool tells_progress;
     bool was_up;                      /* since it was last found to be gone */
     enum peer_refusal refusal;        /* the last answer to our hello */
     char said[160];                   /* the last complaint that was logged; "" while all is well */
@@ -69,6 +73,7 @@ struct peers {
     char listen[PEER_ADDRESS_SIZE];   /* "": no network */
     char advertise[PEER_ADDRESS_SIZE]; /* "": where it listens */
     struct listener *listener;
+    Qfs__LogPosition position;        /* of the Hello or Welcome that is being sent */
     uv_timer_t timer;                 /* for the nearest of all deadlines */
     struct peer *peers;               /* to members */
     unsigned n_peers;

@@ -106,7 +106,7 @@ static void be_refused(struct peer *peer, enum peer_refusal refusal, const char 
 
     peer->refusal = refusal;
     say(peer, refusal == PEER_REFUSED_CLUSTER ? TRUST_OTHER_CLUSTER : text);
-    pause_ms(peer, PEER_REFUSED_MS);
+    pause_ms(peer, refusal == PEER_REFUSED_CONNECTED ? PEER_CONNECTED_MS : PEER_REFUSED_MS);
     drop(peer);
     peer__arm(p);
     if (by_them && p->hooks.refused)

@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define TRUST_NO_INVITATION "its invitation is not known here"
 #define TRUST_OTHER_KEY "its key is not that of member " /* and the id; older releases say the same */
 
 #include "replica/dir/keys.h"

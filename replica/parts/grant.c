@@ -13,9 +13,9 @@ static const int64_t PKI_NS = INT64_C(10000000000); /* between two reads of tls-
 
 /* ---- Lines in use ---- */
 
-static bool has_ended(const struct grant *g)
+static bool has_ended(const struct parts *p, const struct grant *g)
 {
-    return g->rules.until_s && clock_realtime_ns() / SECOND >= g->rules.until_s;
+    return g->rules.until_s && steady_checked_ns(&p->r->steady) / SECOND >= g->rules.until_s;
 }
 
 static void make_void(struct parts *p, struct grant *g)
@@ -123,7 +123,7 @@ int grants_check(struct parts *p, int64_t rev)
     err = 0;
     for (struct grant *g = p->grants, *next; !err && g; g = next) {
         next = g->hh.next;
-        if (has_ended(g))
+        if (has_ended(p, g))
             make_void(p, g);
         else if (g->is_doubted)
             err = check_one(p, g, rev);
@@ -306,7 +306,7 @@ void grant_welcome(struct parts *p, struct visitor *v)
     if (g)
         g->n_visitors++; /* so that it stays if the visitor goes */
     if (!err)
-        err = g && has_key(v, g) && !has_ended(g) ? admit(p, v, g) : QE_NOENT;
+        err = g && has_key(v, g) && !has_ended(p, g) ? admit(p, v, g) : QE_NOENT;
     if (g)
         g->n_visitors--;
     drop_if_unused(p, g);

@@ -202,7 +202,8 @@ static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
 
 static bool is_unable(struct replica *r)
 {
-    return mend_is_damaged(r) || atomic_load(&r->applier.needs_room) || !disk_has_room(r);
+    return mend_is_damaged(r) || atomic_load(&r->applier.needs_room) || !disk_has_room(r) || progress_stall(r) ||
+           atomic_load(&r->submit.leaderless);
 }
 
 static int64_t within_reason(int64_t bytes)

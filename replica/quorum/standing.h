@@ -56,8 +56,8 @@ struct standing_member {
     uint64_t applied;        /* index up to which its store is, as it said; of ourselves as it is */
     uint64_t lacked;         /* committed entries above `applied` when that was heard */
     bool installing;         /* it needs a copy of the database, or is fetching one */
-    bool unable;             /* its database is damaged, or its disk has no room for writes */
-    bool damaged;            /* the former */
+    bool unable;             /* its database is damaged, its disk is full or stalls, or it hears no leader */
+    bool damaged;            /* the first of these */
     enum standing_rewrite rewrite;
     struct disk_room room;   /* DISK_PLENTY if its release does not say */
     int64_t heard_ns;        /* when it said so; 0: never */

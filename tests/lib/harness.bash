@@ -302,6 +302,7 @@ allow_log() { printf '%s\n' "$1" >>"$QFS_ROOT/allowed"; }
 # allow_busy_machine: these warnings can be true of a sound program that gets no processor for a while.
 allow_busy_machine() {
     allow_log 'replay: replaced a worker that was stuck'
+    allow_log 'replica: the disk of the data directory is slow or hangs'
     allow_log 'peer: (member [0-9]+ at|the connection of member)'
     allow_log 'replica: stopping with requests that were not answered in time'
 }

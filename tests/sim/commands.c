@@ -42,7 +42,8 @@ static void read_letter(struct member *m, void *arg)
         !intake_message(r, in->from, msg, in->payload.data, in->payload.len) &&
         !keepalive_message(r, msg) && !tenure_message(r, in->from, msg) &&
         !rounds_message(r, in->from, msg) && !fresh_message(r, in->from, msg) &&
-        !read_index_message(r, in->from, msg) && !change_message(r, in->from, msg))
+        !read_index_message(r, in->from, msg) && !change_message(r, in->from, msg) &&
+        !progress_message(r, in->from, msg))
         world_fail(m, "simulator: a message that nobody takes");
     qfs__peer_message__free_unpacked(msg, NULL);
     lives_step(m);
@@ -90,6 +91,8 @@ void commands_open(struct member *m)
 
 void commands_link_up(struct member *m, void *to)
 {
+    if (world.opt.progress)
+        progress_up(lives_replica(m), (uint32_t)(uintptr_t)to);
     forward_up(lives_replica(m), (uint32_t)(uintptr_t)to);
     intake_up(lives_replica(m), (uint32_t)(uintptr_t)to);
 }
@@ -182,15 +185,4 @@ bool applier_full(struct replica *r)
 {
     (void)r;
     return false;
-}
-
-void steady_look(struct steady *s)
-{
-    (void)s;
-}
-
-int64_t steady_time_ns(const struct steady *s)
-{
-    (void)s;
-    return (int64_t)world.now;
 }

@@ -83,7 +83,7 @@ static void do_trim(struct disk *d, const struct disk_op *op)
 static uint64_t latency(struct member *m)
 {
     const struct knobs *k = &world.knobs;
-    uint64_t us = world_between(k->disk_min, k->disk_max);
+    uint64_t us = world_between(k->disk_min, k->disk_max) + m->disk.delay;
 
     if (world_chance(10))
         us += world_between(5 * MS, 40 * MS);

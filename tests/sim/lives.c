@@ -618,6 +618,9 @@ void lives_tick(struct member *m)
     if (world.tenant)
         serve_tick(&m->lives->r, clock_boottime_ns());
     forward_tick(&m->lives->r, clock_boottime_ns());
+    if (world.opt.progress)
+        progress_tick(&m->lives->r, clock_boottime_ns());
+    steady_look(&m->lives->r.steady);
     fresh_tick(&m->lives->r);
     rounds_tick(&m->lives->r);
     barrier_tick(&m->lives->r, clock_boottime_ns());
@@ -653,13 +656,15 @@ void lives_open(struct member *m)
     l->r.opt.lapsed = lapsed;
     commands_open(m);
     l->r.heartbeat_ns = 100 * MS * INT64_C(1000);
-    l->r.election_ns = ELECTION_MS * MS * INT64_C(1000);
+    l->r.election_ns = MEMBER_ELECTION_MS * MS * INT64_C(1000);
     l->r.fresh.off = world.opt.fresh_off;
     l->r.network.peers = (struct peers *)m;
     l->r.loop.open = true;
     barrier_init(&l->r);
     transfer_init(&l->r);
     change_init(&l->r);
+    progress_init(&l->r);
+    steady_init(&l->r.steady, store_time(m->fsm.store));
     member_table_init(&l->r.members);
     load_members(m);
     lives_applied(m, m->fsm.applied);
@@ -677,6 +682,8 @@ void lives_start(struct member *m)
     world_after(0, m, ask_for_session, m->lives);
     world_after(world_between(1, 100 * MS), m, users_turn, m->lives);
     reads_start(m);
+    if (world.opt.progress)
+        handshake_start(m);
 }
 
 bool lives_counts_on_promises(struct member *m)

@@ -15,7 +15,7 @@
 enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, SECONDS_MAX = 120 };
 
 static const char usage[] =
-    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-k] [-d] [-D] [-v] [-x]\n"
+    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-k] [-p] [-i] [-d] [-D] [-v] [-x]\n"
     "  -s  the first seed (QFS_SEED, 1)  -n  how many (1)\n"
     "  -m  members at the beginning (0: the seed decides between 3, 5 and 7)\n"
     "  -g  rules of the guard that are switched off (enum guard_rule; -1: all)\n"
@@ -24,6 +24,8 @@ static const char usage[] =
     "  -f  the real store as state machine, in the current directory\n"
     "  -l  likewise, with leases, sessions, locks and reads\n"
     "  -k  likewise, with the mount's side of locks on members and readers\n"
+    "  -p  as -l, and members act on each other's progress\n"
+    "  -i  one sick machine at a time: slow disks, old copies, damaged logs, wrong clocks\n"
     "  -d  clocks differ in rate         -D  each by a twelfth\n"
     "  -v  print a trace                 -x  end at the first seed that fails; succeed if there is one\n";
 
@@ -155,7 +157,7 @@ static bool run_seed(const struct options *opt, uint64_t seed, struct world *sha
         alarm(SECONDS_MAX);
         world.opt = *opt;
         world.opt.seed = seed;
-        history();
+        (opt->sick ? sick_history : history)();
         *shared = world;
         fflush(stdout);
         _exit(0);
@@ -226,7 +228,7 @@ int main(int argc, char **argv)
     bool expect = false;
     int c;
 
-    while ((c = getopt(argc, argv, "s:n:m:g:w:t:flkdDvx")) != -1) {
+    while ((c = getopt(argc, argv, "s:n:m:g:w:t:flkpidDvx")) != -1) {
         switch (c) {
         case 's': opt.seed = strtoull(optarg, NULL, 0); break;
         case 'n': n = strtoull(optarg, NULL, 0); break;
@@ -239,6 +241,8 @@ int main(int argc, char **argv)
         case 'f': opt.store = true; break;
         case 'l': opt.lives = opt.store = true; break;
         case 'k': opt.locks = opt.lives = opt.store = true; break;
+        case 'p': opt.progress = opt.lives = opt.store = true; break;
+        case 'i': opt.sick = opt.progress = opt.lives = opt.store = true; break;
         case 'v': opt.verbose = true; break;
         case 'x': expect = true; break;
         default: fputs(usage, stderr); return 2;

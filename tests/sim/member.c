@@ -6,7 +6,8 @@
 
 #include "sim.h"
 
-enum { HEARTBEAT_MS = 10, INSTALL_MS = 1500 };
+#define HEARTBEAT_MS (MEMBER_ELECTION_MS / 10)
+enum { INSTALL_MS = 1500 };
 
 struct member members[MEMBERS_MAX];
 
@@ -61,6 +62,8 @@ static int io_set_term(struct raft_io *io, raft_term term)
 
     if (d->fail_meta)
         return RAFT_IOERR;
+    if (d->delay) /* libraft waits for this write */
+        member_of(io)->paused_until = world.now + d->delay;
     d->term = term;
     d->vote = 0;
     return 0;
@@ -219,7 +222,7 @@ void member_start(struct member *m)
     rv = raft_init(m->raft, m->io, m->fsm_calls, m->id, m->address);
     if (rv)
         world_fail(m, "raft_init: %s", raft_strerror(rv));
-    guard_configure(m->guard, ELECTION_MS, HEARTBEAT_MS);
+    guard_configure(m->guard, MEMBER_ELECTION_MS, HEARTBEAT_MS);
     raft_set_install_snapshot_timeout(m->raft, INSTALL_MS);
     m->seen_commit = m->disk.snapshot.index;
     rv = raft_start(m->raft);

@@ -12,6 +12,7 @@
 #include "replica/guard/guard.h"
 #include "store/store.h"
 
+#define MEMBER_ELECTION_MS (world.opt.sick ? 1000U : ELECTION_MS)
 enum { ELECTION_MS = 100, HANDOVER_MS = 600 /* for a leader that stops: longer than a promise */ };
 enum { MEMBERS_MAX = 24, INDEX_MAX = 1 << 16, TERM_MAX_SIM = 1 << 14, MS = 1000 /* virtual microseconds */ };
 
@@ -24,6 +25,8 @@ struct options {
     bool store;        /* the real store as state machine */
     bool lives;        /* leases, sessions and locks on it: lives.c */
     bool locks;        /* the mount's side of locks, on members and readers: locks/ */
+    bool progress;     /* members tell their progress, and judge each other at a start */
+    bool sick;         /* one sick machine at a time, with the default timeouts: sick.c */
     bool drift;        /* clocks differ in rate */
     bool slewed;       /* by as much as chrony can make them */
     unsigned fresh_off; /* enum fresh_rule that are switched off */
@@ -108,6 +111,7 @@ struct disk {
     uint64_t start_at, busy_until; /* of the newest write */
     bool failed;                   /* a write has failed */
     /* Trouble. */
+    uint64_t delay;                /* us that each write takes longer */
     bool slow, fail_append, fail_meta;
 };
 
@@ -175,6 +179,9 @@ struct member {
     enum room_left room;     /* what it admits as a leader */
     bool dying;              /* the guard stopped it in this event */
     unsigned life;           /* number of starts */
+    bool is_old_copy;        /* so the others may refuse it */
+    int64_t clock_error_ns;  /* of its wall clock */
+    struct replica *last_life; /* or NULL */
     uint64_t paused_until;
     struct disk disk;
     struct fsm fsm;
@@ -247,6 +254,10 @@ void lives_members(void *m);            /* of a struct store_sink */
 void lives_stop(struct member *m);      /* it hands its leadership over, as a member that is stopped does */
 uint64_t lives_newest(void);            /* index of the newest command that any member has applied */
 void lives_describe(void);              /* on standard output: those that have not */
+
+/* sick.c, handshake.c */
+void sick_history(void);
+void handshake_start(struct member *m); /* with `progress`; a member that is refused crashes */
 
 /* readers.c */
 extern const struct upstream readers_upstream; /* but for `send` */

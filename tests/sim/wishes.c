@@ -152,6 +152,11 @@ struct operator_wish *wishes_ask(struct member *at, enum replica_change_kind kin
     return w;
 }
 
+void wishes_allow_removal(uint32_t id)
+{
+    known[id - 1].maybe |= BIT(STORE_MEMBER_LEAVING);
+}
+
 bool wishes_open_about(uint32_t id)
 {
     const struct operator_wish *w;

@@ -129,9 +129,16 @@ static int64_t world_clock(void *data)
     return (int64_t)world.now * rate + INT64_C(1000000000);
 }
 
+static int64_t wall_clock(void *data)
+{
+    const int64_t begun_ns = world.opt.sick ? INT64_C(1800000000) * 1000000000 : 0;
+
+    return begun_ns + world_clock(data) + (clock_of ? clock_of->clock_error_ns : 0);
+}
+
 void world_set_clock(void)
 {
-    static const struct clock_source source = {world_clock, world_clock, NULL};
+    static const struct clock_source source = {wall_clock, world_clock, NULL};
 
     clock_set(&source);
 }

@@ -36,6 +36,16 @@ static int take_paths(struct client *c, enum client_option option, struct buf *r
     return 0;
 }
 
+/* The members end a token by their common time, also if this machine's clock is wrong. */
+static int64_t cluster_time_s(struct client *c)
+{
+    int64_t error_s = 0;
+
+    if (place_status(c, "clock_error", &error_s))
+        buf_clear(c->why); /* a daemon before 0.6.0 knows only its own clock */
+    return clock_realtime_ns() / SECOND - error_s;
+}
+
 static int take_rules(struct client *c, struct buf *rules)
 {
     char until[PART_UNTIL_SIZE];
@@ -52,10 +62,11 @@ static int take_rules(struct client *c, struct buf *rules)
         status = take_paths(c, CLIENT_ONLY, rules);
     if (!status)
         status = take_paths(c, CLIENT_WRITE, rules);
-    part_until_text(clock_realtime_ns() / SECOND + for_ns / SECOND + 1, until);
-    if (for_ns)
-        buf_printf(rules, "\tuntil %s", until);
-    return status;
+    if (status || !for_ns)
+        return status;
+    part_until_text(cluster_time_s(c) + for_ns / SECOND + 1, until);
+    buf_printf(rules, "\tuntil %s", until);
+    return 0;
 }
 
 int parts_check_options(struct client *c)

@@ -55,6 +55,8 @@ static int members_health(const struct facts *f, struct buf *out)
                        all[i].address, *all[i].why ? ": " : "", all[i].why);
         else if (!strcmp(all[i].state, "installing"))
             buf_printf(out, "member %" PRIu32 " needs a copy of the database\n", all[i].id);
+        else if (all[i].awaits_vote)
+            buf_printf(out, "member %" PRIu32 " does not vote yet\n", all[i].id);
         for (const char *line = all[i].warnings, *end; (end = strchr(line, '\n')); line = end + 1)
             buf_printf(out, "member %" PRIu32 ": %.*s\n", all[i].id, (int)(end - line), line);
     }

@@ -203,6 +203,16 @@ static int show_inotify(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->no_inotify ? "no" : "yes");
 }
 
+static int set_auto_replace(struct fs_options *o, const char *value)
+{
+    return value_yes(value, &o->auto_replace) ? 0 : QE_INVAL;
+}
+
+static int show_auto_replace(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", o->auto_replace ? "yes" : "no");
+}
+
 static int set_insecure(struct fs_options *o, const char *value)
 {
     return value_yes(value, &o->insecure) ? 0 : QE_INVAL;
@@ -341,6 +351,7 @@ static const struct opts_row rows[] = {
     {"linger", "0s", "a time from 0 to 10m, like 30s", "how long the mount waits for the next daemon after SIGHUP or a crash", set_linger, show_linger},
     {"inotify", "yes", "yes or no", "whether inotify reports new contents and attributes from other machines", set_inotify, show_inotify},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, open to everybody", set_insecure, show_insecure},
+    {"auto-replace", "yes", "yes or no", "a member with a damaged or outdated log joins again by itself", set_auto_replace, show_auto_replace},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"tls-ca", "", "the absolute path of a file, or nothing", "certificates of authorities: members without one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},

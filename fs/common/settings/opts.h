@@ -62,6 +62,7 @@ struct fs_options {
     uint32_t forget_after_s; /* forget-after; 0: never */
     char *seeds;        /* as in replica_options */
     bool insecure;
+    bool auto_replace;
     bool links_copy;    /* hard-links = copy */
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */
     char *etcd;         /* the URLs at which etcd's API is served (url.h); "": it is not */

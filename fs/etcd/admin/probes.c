@@ -21,6 +21,8 @@ static const char *illness(struct rpc_call *call, int err)
     replica_status(rpc_door(call)->replica, &member);
     if (member.damaged)
         return "ALARM CORRUPT";
+    if (err && member.stalled)
+        return "the disk of the data directory is slow or hangs";
     return !err ? NULL : member.leader ? qfs_strerror(err) : "RAFT NO LEADER";
 }
 
@@ -47,10 +49,13 @@ static void ready_now(struct rpc_call *call, const ProtobufCMessage *request, in
     rpc_reply_page(call, reason ? 503 : 200, text);
 }
 
-/* A probe has little patience, so a member that knows of no leader says so at once. */
+/* A probe has little patience, so a member that knows of no leader, or stalls, says so at once. */
 static void probe(struct rpc_call *call, task_call_cb answered)
 {
-    if (rpc_door(call)->is_shut || door_is_leaderless(rpc_door(call)))
+    struct replica_status member;
+
+    replica_status(rpc_door(call)->replica, &member);
+    if (member.stalled || rpc_door(call)->is_shut || door_is_leaderless(rpc_door(call)))
         answered(call, NULL, QE_TIMEDOUT);
     else
         task_ask_newest(call, NULL, answered);

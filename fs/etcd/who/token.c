@@ -19,7 +19,6 @@
 
 #include "fs/etcd/who/who_parts.h"
 #include "fs/common/hash.h"
-#include "store/base/clock.h"
 #include "store/base/hex.h"
 #include "store/base/units.h"
 
@@ -31,9 +30,9 @@ struct used_token {
     char text[];
 };
 
-static int64_t now_s(void)
+static int64_t now_s(const struct door *door)
 {
-    return clock_realtime_ns() / SECOND;
+    return replica_time_ns(door->replica) / SECOND;
 }
 
 /* The token up to its signature, with the last dot. */
@@ -68,7 +67,7 @@ int token_make(struct door *door, const struct user *user, struct buf *out)
 {
     uint8_t signature[REPLICA_SIGNATURE_SIZE];
     char hex[HEX_SIZE(sizeof signature)];
-    int err = make_claim(door, user, now_s() + TOKEN_LASTS_S, out);
+    int err = make_claim(door, user, now_s(door) + TOKEN_LASTS_S, out);
 
     if (!err)
         err = replica_sign(door->replica, (struct store_bytes){out->data, out->len}, signature);
@@ -108,7 +107,7 @@ void tokens_forget(struct who *who)
 static bool use_token(struct door *door, const char *token, size_t claim_len, int64_t ends_s)
 {
     struct who *who = door->who;
-    const int64_t now = now_s();
+    const int64_t now = now_s(door);
     const size_t len = strlen(token);
     struct used_token *used;
 

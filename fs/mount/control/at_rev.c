@@ -22,7 +22,7 @@ int at_rev(struct fs *fs, enum at_kind kind, int64_t value, int64_t *rev)
     int err = 0;
 
     assert(kind != AT_NOTHING);
-    if (kind == AT_TIME && value > clock_realtime_ns())
+    if (kind == AT_TIME && value > clock_realtime_ns() && value > replica_time_ns(fs->replica))
         return QE_RANGE;
     if (kind == AT_TIME)
         err = store_rev_at(fs->reader, value, rev);

@@ -8,7 +8,6 @@
 #include "fs/common/hash.h"
 #include "fs/mount/control/tree.h"
 #include "replica/lines.h"
-#include "store/base/clock.h"
 #include "store/base/units.h"
 
 int control__read_members_line(struct fs *fs, const char *child, struct buf *out)
@@ -87,7 +86,7 @@ static int append_listed(struct fs *fs, const struct listed *x, struct buf *out)
     struct store_attr file;
     struct buf why = {0};
     const int unfit = part_rules_load(fs->reader, STORE_HEAD, x->name, &rules, &file, &why);
-    const bool has_ended = rules.until_s && rules.until_s <= clock_realtime_ns() / SECOND;
+    const bool has_ended = rules.until_s && rules.until_s <= replica_time_ns(fs->replica) / SECOND;
     int err = unfit == QE_INVAL ? 0 : unfit;
 
     if (!err)

@@ -115,6 +115,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"old_reads", NULL, (int64_t)f->old_reads},
         {"checksums", g->has_sums ? "yes" : "no", 0},
         {"scrubs", NULL, (int64_t)s->scrubs},
+        {"clock_error", NULL, s->clock_error_ns / 1000000000},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 

@@ -10,7 +10,7 @@ int features_try(struct fs *fs);
 /* The kernel has said hello with this minor version of the FUSE protocol. */
 void features_hello(struct fs *fs, unsigned minor);
 
-enum lack { LACKS_EVENTS, LACKS_NOSYMFOLLOW, LACKS_SPLICE, LACKS_KEEPER, LACKS_N };
+enum lack { LACKS_EVENTS, LACKS_NOSYMFOLLOW, LACKS_SPLICE, LACKS_KEEPER, LACKS_HELPERS, LACKS_N };
 /* Says in the log, once, and from now on in `health`, that a guarantee is gone. */
 void features_lack(struct fs *fs, enum lack lack);
 /* Takes the line out of `health`: the lack concerns no program any more. */

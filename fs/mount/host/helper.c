@@ -269,6 +269,19 @@ static bool replace_supervisor(struct helpers *h)
     return h->supervisor > 0;
 }
 
+bool helpers_are_stopped(struct helpers *h)
+{
+    siginfo_t info = {0};
+    pid_t supervisor;
+
+    if (!h->word) /* none was ever forked */
+        return false;
+    pthread_mutex_lock(&h->mutex);
+    supervisor = h->supervisor;
+    pthread_mutex_unlock(&h->mutex);
+    return supervisor > 0 && !waitid(P_PID, (id_t)supervisor, &info, WSTOPPED | WNOHANG | WNOWAIT) && info.si_pid == supervisor;
+}
+
 int helpers_hire(struct helpers *h, enum helper kind, int *out)
 {
     int err = QE_IO;

@@ -47,6 +47,7 @@ _Noreturn void helpers_supervise(const struct helper_kind kinds[HELPER_N], int c
 int helpers_hire(struct helpers *h, enum helper kind, int *sock);
 /* The same for a thread that waits for the helper: each send and receive fails after `wait_ms`. */
 int helpers_hire_for(struct helpers *h, enum helper kind, int64_t wait_ms, int *sock);
+bool helpers_are_stopped(struct helpers *h); /* a signal has stopped the supervisor. Any thread */
 /* No more helpers are wanted. Any thread. */
 void helpers_stop(struct helpers *h);
 /* The same, and waits until the supervisor has ended. There must be no other thread. */

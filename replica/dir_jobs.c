@@ -1,0 +1,85 @@
+#include "replica/dir_jobs.h"
+
+#include "replica/dir/successor.h"
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/log.h"
+#include "store/base/units.h"
+
+static const int64_t RETRY_NS = 10 * SECOND;
+
+void dir_jobs_open(struct replica *r)
+{
+    witness_load(&r->progress.witness, r->dir.path, r->id.epoch);
+    r->dir_jobs.keeps_old = successor_keeps_old(&r->dir);
+}
+
+static void drop_old(struct replica *r)
+{
+    struct buf why = {0};
+
+    if (successor_drop_old(&r->dir, &why)) {
+        pin_translate(&r->dir, &why);
+        log_warn("replica", "the files of the replaced member stay: %s", buf_cstr(&why));
+    } else {
+        log_info("replica", "the replacement is complete, and the old files are removed");
+    }
+    buf_fini(&why);
+}
+
+static void work_cb(uv_work_t *work)
+{
+    struct replica *r = work->data;
+    struct dir_jobs *jobs = &r->dir_jobs;
+
+    if (jobs->witness.is_unsaved && !witness_save(&jobs->witness, r->dir.path, r->id.epoch))
+        jobs->witness.is_unsaved = false;
+    if (jobs->drops_old)
+        drop_old(r);
+}
+
+static void done_cb(uv_work_t *work, int status)
+{
+    struct replica *r = work->data;
+    struct dir_jobs *jobs = &r->dir_jobs;
+
+    (void)status; /* nothing cancels a job */
+    jobs->is_busy = false;
+    jobs->keeps_old = jobs->keeps_old && !jobs->drops_old;
+    if (jobs->witness.is_unsaved) { /* the disk is full, which health reports */
+        r->progress.witness.is_unsaved = true;
+        jobs->retry_ns = clock_boottime_ns() + RETRY_NS;
+    }
+}
+
+/* This member has its role in a committed configuration. */
+static bool has_taken_over(struct replica *r)
+{
+    const uint64_t index = guard_configuration_index(&r->guard);
+    struct member_row own;
+
+    return member_table_get(&r->members, r->id.member_id, &own) && index > 0 &&
+           guard_commit(&r->guard) >= index &&
+           (guard_votes(&r->guard) || own.role == STORE_MEMBER_STANDBY);
+}
+
+void dir_jobs_tick(struct replica *r, int64_t now_ns)
+{
+    struct dir_jobs *jobs = &r->dir_jobs;
+
+    if (jobs->is_busy || now_ns < jobs->retry_ns)
+        return;
+    jobs->drops_old = jobs->keeps_old && has_taken_over(r);
+    if (!jobs->drops_old && !r->progress.witness.is_unsaved)
+        return;
+    jobs->witness = r->progress.witness;
+    r->progress.witness.is_unsaved = false;
+    jobs->work.data = r;
+    jobs->is_busy = uv_queue_work(&r->loop.uv, &jobs->work, work_cb, done_cb) == 0;
+}
+
+void dir_jobs_close(struct replica *r)
+{
+    if (r->progress.witness.is_unsaved)
+        dir_jobs_tick(r, clock_boottime_ns());
+}

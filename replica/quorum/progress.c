@@ -1,0 +1,236 @@
+#include "replica/quorum/progress.h"
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+#include "store/base/units.h"
+
+void progress_init(struct replica *r)
+{
+    pthread_mutex_init(&r->progress.lock, NULL);
+}
+
+void progress_fini(struct replica *r)
+{
+    pthread_mutex_destroy(&r->progress.lock);
+}
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- What the others have said ---- */
+
+/* Returns p->n_peers if that member has said nothing. */
+static unsigned find(const struct progress_state *p, uint32_t id)
+{
+    unsigned at = 0;
+
+    while (at < p->n_peers && p->peers[at].id != id)
+        at++;
+    return at;
+}
+
+struct progress_peer progress_of(struct replica *r, uint32_t id)
+{
+    struct progress_state *p = &r->progress;
+    struct progress_peer peer = {0};
+    unsigned at;
+
+    pthread_mutex_lock(&p->lock);
+    at = find(p, id);
+    if (at < p->n_peers)
+        peer = p->peers[at];
+    pthread_mutex_unlock(&p->lock);
+    return peer;
+}
+
+/* The loop itself waits for the disk when it writes a new term or a vote. */
+enum stall_kind progress_stall(struct replica *r)
+{
+    const int64_t tick_ns = atomic_load(&r->progress.tick_ns);
+    const enum stall_kind kind = atomic_load(&r->progress.stall_kind);
+    const bool is_blocked = tick_ns && clock_boottime_ns() - tick_ns > r->election_ns + 2 * SECOND;
+
+    return !kind && is_blocked ? STALL_LOOP : kind;
+}
+
+bool progress_others_do_better(struct replica *r)
+{
+    struct progress_state *p = &r->progress;
+    const int64_t since_ns = atomic_load(&p->tick_ns) - STANDING_SILENT_MS * MS;
+    unsigned sound = 0;
+
+    pthread_mutex_lock(&p->lock);
+    for (unsigned i = 0; i < p->n_peers; i++)
+        sound += !p->peers[i].is_stalled && p->peers[i].heard_ns > since_ns;
+    pthread_mutex_unlock(&p->lock);
+    return progress_stall(r) && sound * 2 > atomic_load(&r->n_voters);
+}
+
+static void forget_removed(struct replica *r)
+{
+    struct progress_state *p = &r->progress;
+
+    for (unsigned i = p->witness.n; i-- > 0;)
+        if (member_table_removed(&r->members, p->witness.records[i].id))
+            witness_forget(&p->witness, i);
+    for (unsigned i = p->n_peers; i-- > 0;) {
+        if (!member_table_removed(&r->members, p->peers[i].id))
+            continue;
+        pthread_mutex_lock(&p->lock);
+        p->peers[i] = p->peers[--p->n_peers];
+        pthread_mutex_unlock(&p->lock);
+    }
+}
+
+/* ---- Clocks ---- */
+
+static bool is_of_older_release(struct replica *r, uint32_t id)
+{
+    struct peer_state state = {.heard = false};
+
+    if (r->network.peers)
+        peer_state(r->network.peers, id, &state);
+    return state.heard && !state.tells_progress;
+}
+
+/* A standby's clock does not count, not even for itself. */
+static void compare_clocks(struct replica *r, int64_t now_ns)
+{
+    raft_id voters[GUARD_MEMBERS_MAX];
+    const unsigned n_voters = guard_voters(&r->guard, voters, GUARD_MEMBERS_MAX);
+    int64_t offsets[GUARD_MEMBERS_MAX];
+    bool has_older = false;
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < n_voters; i++) {
+        const struct progress_peer peer = progress_of(r, (uint32_t)voters[i]);
+
+        if (voters[i] == r->id.member_id)
+            offsets[n++] = clock_realtime_ns() - clock_boottime_ns();
+        else if (peer.heard_ns && now_ns - peer.heard_ns <= STANDING_SILENT_MS * MS)
+            offsets[n++] = peer.clock_offset_ns;
+        else
+            has_older = has_older || is_of_older_release(r, (uint32_t)voters[i]);
+    }
+    if (n_voters < 2 || (n < 2 && has_older) || FAILPOINT("replica.clocks.off"))
+        steady_use_own(&r->steady);
+    else
+        steady_compare(&r->steady, offsets, n);
+}
+
+/* ---- Positions ---- */
+
+/* A leader knows more than its followers have told: what they have acknowledged to it. */
+static void note_acknowledged(struct replica *r)
+{
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    const unsigned n = guard_configuration(&r->guard, servers);
+
+    for (const struct guard_server *s = servers; s < servers + n; s++)
+        if (s->acknowledged)
+            witness_note(&r->progress.witness,
+                         &(struct witness_record){s->id, guard_term(&r->guard), s->acknowledged,
+                                                  least(s->acknowledged, guard_commit(&r->guard))});
+}
+
+/* After a crash during an install, only the database may have what the log had. */
+void progress_position(struct replica *r, Qfs__LogPosition *out)
+{
+    const uint64_t last = raft_last_index(&r->raft), applied = atomic_load(&r->applier.applied);
+
+    out->term = guard_term(&r->guard);
+    out->last = last > applied ? last : applied;
+}
+
+bool progress_is_outdated(struct replica *r, uint32_t id, const Qfs__LogPosition *position,
+                          char *text, size_t size)
+{
+    note_acknowledged(r);
+    return witness_is_outdated(&r->progress.witness, id, position->term, position->last, text,
+                               size);
+}
+
+/* ---- The message ---- */
+
+bool progress_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)
+{
+    struct progress_state *p = &r->progress;
+    const Qfs__Progress *said = m->progress;
+    int64_t now_ns, clock_ns;
+    unsigned at;
+
+    if (m->kind_case != QFS__PEER_MESSAGE__KIND_PROGRESS)
+        return false;
+    witness_note(&p->witness, &(struct witness_record){from, said->term, 0, said->committed});
+    at = find(p, from);
+    if (at == GUARD_MEMBERS_MAX)
+        return true;
+    now_ns = clock_boottime_ns();
+    clock_ns = said->clock_ns < 0 ? 0 : (int64_t)least((uint64_t)said->clock_ns, INT64_MAX / 2);
+    pthread_mutex_lock(&p->lock);
+    p->peers[at] = (struct progress_peer){from,          now_ns,        clock_ns - now_ns,
+                                          said->applied, said->stalled, said->leaderless};
+    p->n_peers += at == p->n_peers;
+    pthread_mutex_unlock(&p->lock);
+    compare_clocks(r, now_ns);
+    return true;
+}
+
+static Qfs__Progress own_progress(struct replica *r)
+{
+    Qfs__Progress own = QFS__PROGRESS__INIT;
+
+    own.term = guard_term(&r->guard);
+    own.committed = least(guard_commit(&r->guard), guard_stored(&r->guard));
+    own.applied = atomic_load(&r->applier.applied);
+    own.clock_ns = clock_realtime_ns();
+    own.stalled = r->progress.stall.kind != STALL_NONE;
+    own.leaderless = atomic_load(&r->submit.leaderless);
+    return own;
+}
+
+void progress_up(struct replica *r, uint32_t id)
+{
+    Qfs__Progress own = own_progress(r);
+
+    if (!r->guard.failed) /* else its term may not be on its disk */
+        (void)member_send(r, id, MESSAGE(PROGRESS, progress, &own), NULL, 0); /* it is repeated */
+}
+
+static void tell(struct replica *r, int64_t now_ns)
+{
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    struct progress_state *p = &r->progress;
+    const Qfs__Progress own = own_progress(r);
+
+    if (own.stalled != p->told.stalled || own.leaderless != p->told.leaderless)
+        atomic_store(&r->standing.news, true);
+    else if (own.term == p->told.term && own.committed == p->told.committed &&
+             own.applied == p->told.applied && now_ns - p->told_ns < STANDING_PERIOD_MS * MS)
+        return;
+    p->told = own;
+    p->told_ns = now_ns;
+    for (unsigned i = guard_configuration(&r->guard, servers); i-- > 0;)
+        if (servers[i].id != r->id.member_id)
+            progress_up(r, servers[i].id);
+}
+
+void progress_tick(struct replica *r, int64_t now_ns)
+{
+    struct progress_state *p = &r->progress;
+    uint64_t others_applied = 0;
+
+    forget_removed(r);
+    for (unsigned i = 0; i < p->n_peers; i++)
+        if (p->peers[i].applied > others_applied)
+            others_applied = p->peers[i].applied;
+    note_acknowledged(r);
+    stall_tick(r, others_applied, now_ns);
+    atomic_store(&p->stall_kind, p->stall.kind);
+    atomic_store(&p->tick_ns, now_ns);
+    compare_clocks(r, now_ns);
+    tell(r, now_ns);
+}

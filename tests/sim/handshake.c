@@ -1,0 +1,32 @@
+/* What the handshake of real members does with the positions of their logs. A member that is no old
+ * copy must never be refused, whatever crashes, truncations and installs it has been through. */
+#include "replica/member.h"
+#include "sim.h"
+#include "store/base/clock.h"
+
+void handshake_start(struct member *m)
+{
+    Qfs__LogPosition position = QFS__LOG_POSITION__INIT;
+    const struct member *clock = world_member();
+    struct replica *r = lives_replica(m);
+    char text[160];
+
+    if (m->last_life)
+        r->progress.witness = m->last_life->progress.witness;
+    m->last_life = r;
+    progress_position(r, &position);
+    for (struct member *other = members; other < members + MEMBERS_MAX; other++) {
+        if (other == m || !other->alive ||
+            !progress_is_outdated(lives_replica(other), (uint32_t)m->id, &position, text,
+                                  sizeof text))
+            continue;
+        if (!m->is_old_copy)
+            world_fail(m, "is refused, though it has lost nothing: %s", text);
+        m->dying = true;
+        return;
+    }
+    world_read_clock_of(m);
+    steady_init(&r->steady, store_time(m->fsm.store));
+    progress_tick(r, clock_boottime_ns());
+    world_read_clock_of(clock);
+}
