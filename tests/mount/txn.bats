@@ -567,6 +567,23 @@ E2
 
 as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
 
+@test "tree.tar shows a private file or directory to nobody else, and takes no umask for a secret" {
+    unpack() { # unpack UMASK DIRECTORY_MODE FILE_MODE
+        chmod "$2" "$S/$t" && chmod "$3" "$S/$t/f" && echo "$*" >"$S/$t/f"
+        rmdir "$Q/txn/n" 2>/dev/null || true
+        tar c -C "$S" "$t" | as_nobody bash -c "umask $1; mkdir $Q/txn/n && cat >$Q/txn/n/tree.tar && echo >$Q/txn/n/commit"
+    }
+    mkdir "$S/$t" && touch "$S/$t/f"
+    echo old >f && chown 1234 . f && chmod 777 . && chmod 666 f
+    fails_with 'Permission denied' unpack 022 755 600
+    grep "^failed $t/f: it is private in tree.tar" "$Q/txn/n/status"
+    fails_with 'Permission denied' unpack 022 700 644
+    fails_with 'Permission denied' unpack 027 750 600
+    holds f 'old\n'
+    unpack 027 750 640
+    holds f '027 750 640\n'
+}
+
 @test "it belongs to who made it" {
     begin a
     echo 1 >"$X/f"

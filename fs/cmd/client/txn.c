@@ -155,6 +155,7 @@ struct packing {
     struct comparison *k;
     struct archive *archive;
     struct archive_entry *entry;
+    const char *top;
     int64_t max_value;
     struct buf content, xattrs;
 };
@@ -202,6 +203,18 @@ static int look_at(struct client_txn *t, const char *path)
     return error ? client_txn_fail(t, "look at", path, error) : 0;
 }
 
+/* A SRC from `mktemp -d` has the mode 0700 without being a secret. Another user's DEST keeps its
+ * mode anyway, so the archive gets that one, and tree.tar takes nothing below it for private. */
+static void keep_foreign_mode(struct client_txn *t, const char *path, struct stat *st)
+{
+    struct side_entry e;
+    struct stat dest;
+
+    if (geteuid() != 0 && !side_stat(&t->tree, path, &e, &dest) && S_ISDIR(dest.st_mode) &&
+        dest.st_uid != geteuid())
+        st->st_mode = dest.st_mode;
+}
+
 static int pack_one(struct packing *p, const struct change *x)
 {
     struct side_entry e;
@@ -224,6 +237,8 @@ static int pack_one(struct packing *p, const struct change *x)
         error = side_xattrs(&e, st.st_mode, &p->xattrs);
     if (error)
         return compare_unreadable(p->k, p->k->new, x->path, error);
+    if (S_ISDIR(st.st_mode) && strcmp(x->path, p->top) == 0)
+        keep_foreign_mode(p->t, x->path, &st);
     describe(p, x->path, &st);
     if (archive_write_header(p->archive, p->entry) < ARCHIVE_WARN ||
         (S_ISREG(st.st_mode) && p->content.len > 0 &&
@@ -259,9 +274,9 @@ static int pack_all(struct packing *p, int fd)
     return status;
 }
 
-static int send_archive(struct client_txn *t, struct comparison *k)
+static int send_archive(struct client_txn *t, struct comparison *k, const char *top)
 {
-    struct packing p = {.t = t, .k = k};
+    struct packing p = {.t = t, .k = k, .top = top};
     const char *max_value = place_read(t->c, t->c->control, "config/max-value");
     int fd, status;
 
@@ -374,5 +389,5 @@ int client_txn_stage(struct client_txn *t, struct comparison *k, const char *top
         sends = sends || is_packed(x);
     }
     side_forget(&t->tree);
-    return sends ? send_archive(t, k) : 0;
+    return sends ? send_archive(t, k, top) : 0;
 }

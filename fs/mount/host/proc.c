@@ -59,6 +59,14 @@ pid_t proc_tgid(pid_t tid)
     return (pid_t)tgid;
 }
 
+mode_t proc_umask(pid_t tid)
+{
+    char text[256];
+    uint64_t mask;
+
+    return tid > 0 && proc_read_text(tid, "status", text, sizeof text) > 0 && proc_find_field(text, "\nUmask:", 8, &mask) ? (mode_t)mask : 0;
+}
+
 pid_t proc_parent(pid_t tid)
 {
     char text[PROC_STATUS_MAX];

@@ -24,6 +24,8 @@ pid_t proc_session(pid_t tid);
 pid_t proc_tgid(pid_t tid);
 /* The parent of a thread's process; 0: unknown. */
 pid_t proc_parent(pid_t tid);
+/* The umask of a thread; 0: unknown. */
+mode_t proc_umask(pid_t tid);
 /* Whether the thread belongs to the process `tgid`. */
 bool proc_is_in(pid_t tid, pid_t tgid);
 /* Whether the process of a thread has other threads. */

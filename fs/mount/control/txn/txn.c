@@ -592,6 +592,8 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
     for (size_t i = 0; i < size; i++)
         if (data[i] != '\n' && data[i] != ' ')
             err = QE_INVAL;
+    if (!err && t->exposed)
+        txn_fail_at(t, t->exposed, NULL, QE_ACCES, "it is private in tree.tar, but another user's file or directory would show it to more users");
     if (!err && !is_unfinished(t))
         err = t->err;
     if (!err && t->state == TXN_OPEN)

@@ -131,6 +131,7 @@ struct txn {
     size_t n_ops, cap_ops;
     int spoiled;               /* an error (out of memory) that left a change half done: the commit
                                 * fails with it; 0: none */
+    uint64_t exposed;          /* a file that would show a private content of tree.tar: the commit fails; or 0 */
     size_t n_counted;          /* how many operations the commit will have, at most */
     size_t bytes;              /* staged */
     size_t view_bytes;         /* of the nodes' `view` */
@@ -246,7 +247,7 @@ bool txn_tar_unfinished(const struct txn *t);
 
 /* Fails an open transaction because a part of it was refused: the inode, or `name` in that
  * directory. Scripts commit without checking each step, and must not commit the rest. */
-void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err);
+void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err, const char *why);
 
 /* Begins to commit for the caller of `req`. txn_finish is called when the result is known, perhaps
  * before this returns. */

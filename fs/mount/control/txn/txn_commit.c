@@ -358,7 +358,7 @@ static void path_of(struct txn *t, uint64_t ino, struct buf *out)
         buf_append(out, "?", 1);
 }
 
-void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err)
+void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err, const char *why)
 {
     if (t->state != TXN_OPEN)
         return;
@@ -366,7 +366,7 @@ void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err)
         path_in(t, ino, (struct store_bytes){name, strlen(name)}, &t->reason);
     else
         path_of(t, ino, &t->reason);
-    (void)buf_printf(&t->reason, ": %s", qfs_strerror(err));
+    (void)buf_printf(&t->reason, ": %s", why);
     txn_finish(t, TXN_FAILED, err, 0);
 }
 

@@ -27,6 +27,7 @@ struct item { /* an entry of the archive */
 struct taken_dir { /* its mode and time are set at the end: what is in it changes the one, and may need another */
     uint64_t ino;  /* hash key */
     struct unpack_record r;
+    mode_t opened; /* S_IRGRP, S_IROTH: whom the archive keeps out of it, while the tree lets them in */
     UT_hash_handle hh;
 };
 
@@ -167,8 +168,39 @@ static int find_kind(struct txn_take *k, struct txn *t, uint64_t parent, const c
     return err ? err : QE_NOENT;
 }
 
+/* Another user's name keeps its mode. Returns S_IRGRP and S_IROTH for those who would get at it, although
+ * the archive keeps them out. A mode that the writer's umask gives to every file marks no secret. */
+static mode_t opened_to(const struct txn_take *k, const struct store_attr *a, const struct unpack_record *r)
+{
+    const int shift = S_ISDIR(a->mode) ? 2 : 0; /* from the bits for searching to those for reading */
+    const mode_t closed = (~r->mode & ~k->umask) << shift & (S_IRGRP | S_IROTH);
+
+    if (owns(k, a))
+        return 0;
+    return closed == (S_IRGRP | S_IROTH) ? closed : closed & a->mode << shift; /* the owner can always read */
+}
+
+static mode_t opened_above(struct txn_take *k, uint64_t parent)
+{
+    struct taken_dir *d;
+
+    HASH_FIND(hh, k->dirs, &parent, sizeof parent, d);
+    return d ? d->opened : 0;
+}
+
+/* The file has got a new content. */
+static int note_exposure(struct txn_take *k, struct txn *t, uint64_t parent, uint64_t ino, const struct unpack_record *r)
+{
+    struct store_attr a;
+    const int err = txn_attr_unread(t, ino, &a);
+
+    if (!err && (opened_to(k, &a, r) || (opened_above(k, parent) & a.mode)))
+        t->exposed = ino;
+    return err;
+}
+
 /* Notes a directory for take_end. One that comes again gets the later mode and time. */
-static int note_dir(struct txn_take *k, uint64_t ino, const struct unpack_record *r)
+static int note_dir(struct txn_take *k, uint64_t ino, const struct unpack_record *r, mode_t opened)
 {
     struct taken_dir *d;
 
@@ -181,6 +213,7 @@ static int note_dir(struct txn_take *k, uint64_t ino, const struct unpack_record
     if (!d)
         return QE_NOMEM;
     d->ino = ino;
+    d->opened = opened;
     d->r = *r;
     HASH_ADD(hh, k->dirs, ino, sizeof d->ino, d);
     if (d->hh.tbl)
@@ -192,14 +225,17 @@ static int note_dir(struct txn_take *k, uint64_t ino, const struct unpack_record
 static int place_dir(struct txn_take *k, struct txn *t, const struct item *i, uint64_t parent, const char *name)
 {
     struct txn_make m = {.kind = STORE_OP_MKDIR, .mode = (i->r.mode & 07777) | 0700}; /* until the end: what is in it is still to come */
+    struct store_attr a;
     uint64_t ino = 0;
     int err = find_kind(k, t, parent, name, STORE_DIR, &ino);
 
     if (err == QE_NOENT)
         err = txn_writer_make(&k->w, parent, name, &m, &ino);
     if (!err)
+        err = txn_attr_unread(t, ino, &a);
+    if (!err)
         k->placed = ino;
-    return err ? err : note_dir(k, ino, &i->r);
+    return err ? err : note_dir(k, ino, &i->r, opened_above(k, parent) | opened_to(k, &a, &i->r));
 }
 
 /* A symbolic link that is there with the same target stays, another one is replaced. */
@@ -303,7 +339,9 @@ static int place_file(struct txn_take *k, struct txn *t, const struct item *i, u
     }
     if (!err)
         k->placed = ino;
-    return err ? err : set_attrs(k, t, ino, &i->r, changed);
+    if (!err)
+        err = set_attrs(k, t, ino, &i->r, changed);
+    return err || !changed ? err : note_exposure(k, t, parent, ino, &i->r);
 }
 
 static int take_entry(struct txn_take *k, struct txn *t, const struct item *i)

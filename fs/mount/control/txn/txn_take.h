@@ -5,8 +5,9 @@
 #include "fs/mount/control/tar/unpack.h"
 #include "fs/mount/control/txn/txn_place.h"
 
-struct txn_take { /* an archive under way; zeros at first, but for w.who */
+struct txn_take { /* an archive under way; zeros at first, but for w.who and umask */
     struct txn_writer w;
+    mode_t umask; /* of the writer */
     /* A file whose content is coming: its record, with what follows it, and the content so far. */
     struct buf header, content;
     uint64_t linked;        /* it is a hard link to this file; 0: it is none */

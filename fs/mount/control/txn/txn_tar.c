@@ -26,6 +26,7 @@
 #include "fs/mount/control/txn/txn_take.h"
 #include "fs/mount/host/helper.h"
 #include "fs/mount/host/opened.h"
+#include "fs/mount/host/proc.h"
 #include "fs/mount/wait/numbers.h"
 #include "fs/mount/wait/work.h"
 #include "store/base/clock.h"
@@ -125,6 +126,7 @@ void txn_tar_open(fuse_req_t req, struct txn *t, struct fuse_file_info *fi)
     }
     tar->fs = t->fs;
     tar->take.w.who = &tar->who;
+    tar->take.umask = uid ? proc_umask(fuse_req_ctx(req)->pid) : 0;
     tar->serial = t->serial;
     tar->sock = -1;
     tar->refs = 1;

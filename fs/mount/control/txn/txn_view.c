@@ -63,7 +63,7 @@ static void reply_err(fuse_req_t req, int err)
 static int staged(struct txn *t, uint64_t ino, const char *name, int err)
 {
     if (err == QE_FBIG || err == QE_2BIG || err == QE_NOMEM)
-        txn_fail_at(t, ino, name, err);
+        txn_fail_at(t, ino, name, err, qfs_strerror(err));
     return err;
 }
 
