@@ -89,7 +89,7 @@ static void time_apply(struct replica *r, uint64_t others_applied, int64_t passe
     s->apply_ns = waits ? s->apply_ns + passed_ns : 0;
 }
 
-static void report(struct replica *r, int64_t now_ns)
+static void report(struct replica *r, int64_t passed_ns)
 {
     struct stall *s = &r->progress.stall;
     const enum stall_kind was = s->kind;
@@ -97,8 +97,8 @@ static void report(struct replica *r, int64_t now_ns)
 
     if (is_log || s->apply_ns >= part_ns(r, SLOW_APPLY)) {
         s->kind = is_log ? STALL_LOG : STALL_APPLY;
-        s->reported_until_ns = now_ns + REPORT_NS;
-    } else if (now_ns >= s->reported_until_ns) {
+        s->report_left_ns = REPORT_NS;
+    } else if ((s->report_left_ns -= passed_ns) <= 0) {
         s->kind = STALL_NONE;
     }
     if (s->kind && !was)
@@ -154,7 +154,7 @@ void stall_tick(struct replica *r, uint64_t others_applied, int64_t now_ns)
     s->tick_ns = now_ns;
     time_write(r, passed_ns);
     time_apply(r, others_applied, passed_ns);
-    report(r, now_ns);
+    report(r, passed_ns);
     if (!FAILPOINT("replica.stall.off"))
         resign(r, now_ns);
 }

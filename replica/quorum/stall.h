@@ -22,7 +22,7 @@ struct stall {
     uint64_t applied;     /* at the last tick */
     int64_t apply_ns;     /* for so long that has not grown, while another member was farther */
     enum stall_kind kind; /* as it is reported */
-    int64_t reported_until_ns;
+    int64_t report_left_ns;
     uint64_t resigns_term; /* the term whose leadership this member gives up */
     int64_t resigns_ns;    /* since when */
 };
