@@ -60,6 +60,19 @@ secret() { (umask 077 && echo SECRET >"$1"); }
     rights f '600 7:8'
 }
 
+@test "a writer that gives its file away and drops root can still set the mode" {
+    secret f
+    within 60 python3 -I -S -c '
+import os
+with open("f", "w") as f:
+    os.fchown(f.fileno(), 1234, 1234)
+    os.setuid(1234)
+    os.chmod("f", 0o640)
+    f.write("new")'
+    rights f '640 1234:1234'
+    same history "$(as 1234 sh -c 'cat "$0"/* 2>/dev/null' "$MNT/.quorum/history/${T##*/}/f")" new
+}
+
 @test "of two writers that overlap, each content gets its own rights" {
     secret f
     actor_start A

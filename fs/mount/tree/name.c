@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/mount/commit/commit.h"
+#include "fs/mount/commit/order.h"
 #include "fs/mount/commit/rules.h"
 #include "fs/mount/file/asker.h"
 #include "fs/mount/file/loss.h"
@@ -74,6 +75,7 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name
 {
     struct fs *fs = fs_of(req);
     struct inode *in = inode_add(fs, attr->ino);
+    struct store_attr shown = *attr;
     struct fuse_entry_param e, *late;
 
     if (!in) {
@@ -83,7 +85,11 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name
     in->name_kept = keep.name_s > 0;
     if (in->name_kept)
         in->kept_name = keep.key;
-    entry_for(program_node(fs, in), attr, &e);
+    if (order_has_rights(in)) { /* the kernel checks a chmod against the owner in this answer */
+        order_show_rights(&(struct call){.in = in, .tid = fuse_req_ctx(req)->pid}, &shown);
+        keep.attr_s = 0;
+    }
+    entry_for(program_node(fs, in), &shown, &e);
     asker_found(fs, fuse_req_ctx(req)->pid, e.ino);
     e.entry_timeout = keep.name_s;
     e.attr_timeout = keep.attr_s;
