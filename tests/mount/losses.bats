@@ -26,6 +26,7 @@ append() { x "echo -n '$2' >>'$1'"; }
 
 # lose HOW FILE FLAGS: A writes to the file, and that is lost.
 lose() {
+    [ "$1" != fail ] || needs_failpoints
     A open 3 "$2" "$3"
     A write 3 new
     case $1 in
@@ -61,14 +62,27 @@ each_call_fails_once() { # HOW ERROR
     holds "$T/new" line
 }
 
-@test "after a killed writer, sync, mv, an append and chmod each fail once" {
-    each_call_fails_once kill "$EIO"
-    grep -q 'the rename of .* fails once' "$MNT.log"
+@test "a killed writer fails no later call" {
+    lose kill "$T/new" wct
+    rm -f "$T/new"
+    append "$T/new" line
+    mv "$T/new" "$T/moved"
+    holds "$T/moved" line
+
+    A open 4 "$T/f" wt
+    lose kill "$T/f" wa
+    sync "$T/f"
+    lose kill "$T/f" wt
+    sync "$T/f"
+    chmod 666 "$T/f"
+    append "$T/f" +
+    mv "$T/f" "$T/g"
+    holds "$T/g" old+
 }
 
-@test "so they do after a failed commit" {
-    needs_failpoints
+@test "after a failed commit, sync, mv, an append and chmod each fail once" {
     each_call_fails_once fail "timed out"
+    grep -q 'the rename of .* fails once' "$MNT.log"
 }
 
 @test "and after a crash" {
@@ -118,7 +132,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
 }
 
 @test "a new content ends the mark, and other sessions and users never meet it" {
-    lose kill "$T/f" wt
+    lose fail "$T/f" wt
     chmod 777 "$T"
     setpriv --reuid=1234 --regid=1234 --clear-groups sync "$T/f"
     setsid -w mv "$T/f" "$T/g"
@@ -128,7 +142,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     sync "$T/g"
     mv "$T/g" "$T/f"
 
-    lose kill "$T/f" wt
+    lose fail "$T/f" wt
     mkdir "$S/tree"
     echo -n published >"$S/tree/f"
     "$QUORUMFS" publish "$S/tree" "$T" >/dev/null
@@ -139,7 +153,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
 @test "a content that is written in place ends it too" {
     echo -n SECRET >"$S/source"
     chmod 750 "$S/source"
-    lose kill "$T/f" wt
+    lose fail "$T/f" wt
     rsync -a --inplace "$S/source" "$T/f"
     same mode "$(stat -c %a "$T/f")" 750
 }
@@ -153,7 +167,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
 }
 
 @test "an append to a lost new file fails also if somebody takes the name meanwhile" {
-    lose kill "$T/new" wct
+    lose fail "$T/new" wct
     A open 3 "$T/new" wca
     setsid -w touch "$T/new"
     A fails EIO write 3 footer
@@ -161,21 +175,22 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
 }
 
 @test "lost appends fail only the next sync" {
-    lose kill "$T/f" wa
+    lose fail "$T/f" wa
     append "$T/f" +
     chmod 600 "$T/f"
     mv "$T/f" "$T/g"
-    fails_with "$EIO" sync "$T/g"
+    fails_with "timed out" sync "$T/g"
     holds "$T/g" old+
 }
 
 # bats test_tags=long
 @test "marks are bounded, and one user's flood ends no mark of another" {
-    lose kill "$T/f" wt
+    lose fail "$T/f" wt
     mkdir -m 777 "$T/many"
+    touch "$QFS_ROOT/fail"
     setpriv --reuid=1234 --regid=1234 --clear-groups bash -c '
-        ulimit -n 2000; cd "$0"; for i in {1..1100}; do exec {fd}>"$i"; done; kill -9 $$' \
-        "$T/many" 3>&- || true
+        cd "$0"; for i in {1..1100}; do echo >"$i"; done' "$T/many" 3>&-
+    rm "$QFS_ROOT/fail"
     fails_with "$EIO" mv "$T/f" "$T/g"
     same refused "$(cd "$T/many" && for i in {1..1100}; do echo >>"$i"; done 2>&1 | grep -c error |
         awk '{ print ($1 > 900 && $1 < 1000) }')" 1

@@ -1,7 +1,8 @@
 """One script of revisions.py: it gives the file f a new content, in one of the usual ways.
 
 The script is as careless as a shell. It ignores the results of write and close when it writes a
-new content. It stops after any other call that fails. A stranger uses the name meanwhile.
+new content. It stops after any other call that fails, and when its child is killed. A stranger uses
+the name meanwhile.
 """
 
 from __future__ import annotations
@@ -95,8 +96,6 @@ class Put:
     # ---- Calls ----
 
     def call(self, process: Process, *words: object, careful: bool = True) -> None:
-        if self.is_killed and process is self.writer:
-            return
         wanted, seen = process.reference.call(*words), process.tree.call(*words)
         who = "shell" if process is self.shell else "child"
         self.log.append(f"{who}: {' '.join(map(str, words))}: {seen}")
@@ -110,11 +109,8 @@ class Put:
         self.meddle()
 
     def finish(self) -> None:
-        """The writer means what it has written so far. A killed one means nothing, but it loses
-        nothing either if it has left a temporary file empty."""
-        content = (self.reference / self.name).read_bytes()
-        if not self.is_killed or (self.name != "f" and not content):
-            self.finished.add(content)
+        """The writer means what it has written so far."""
+        self.finished.add((self.reference / self.name).read_bytes())
 
     def sync(self, process: Process, fd: int) -> None:
         wanted = (self.reference / self.name).read_bytes()
@@ -183,11 +179,12 @@ class Put:
         wait_until(lambda: past.read_bytes() == b"x")
 
     def kill(self) -> None:
-        if self.writer is self.shell or not self.is_open or self.is_killed:
+        if self.writer is self.shell or not self.is_open:
             return
         self.log.append("the child is killed")
         self.is_killed = self.may_lose = True
         self.end_writer()
+        raise Stopped
 
     def restart(self) -> None:
         self.log.append("restart")
@@ -234,7 +231,7 @@ class Put:
             self.has_time = False
         self.finish()
         self.is_whole = is_new
-        if self.chance.random() < 0.15 and not self.is_killed:
+        if self.chance.random() < 0.15:
             self.sync(self.writer, 3)
         self.close(3)
         if self.chance.random() < 0.5:

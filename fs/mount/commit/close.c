@@ -26,7 +26,6 @@
 #include "fs/mount/commit/late.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/file/dropped.h"
-#include "fs/mount/file/loss.h"
 #include "fs/mount/file/relation.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
@@ -192,7 +191,6 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && killed) {
         dropped_note(h, "a signal has ended it");
-        loss_note(h, (struct loss_of){QE_IO, .is_new_content = draft_is_new_content(&h->draft)});
         commit_abandon(h);
         due = false;
     }

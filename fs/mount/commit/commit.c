@@ -572,7 +572,7 @@ void commit_abandon(struct handle *h)
 
     if (draft_is_dirty(&h->draft) && !creation_is_gone(in)) {
         holder_pages_lost(h, QE_IO);
-        order_break(h, QE_IO);
+        order_abandon(h);
         draft_refuse(h, QE_IO, false); /* the rest of its writes, put into the old content, would be a mixture */
     }
     draft_drop(h);

@@ -24,11 +24,21 @@ static void join_lines(struct handle *a, struct handle *b)
             o->draft.line = a->draft.line;
 }
 
-void order_break(const struct handle *h, int err)
+static void break_line(const struct handle *h, void (*lose)(struct handle *, int), int err)
 {
     for (struct handle *o = h->draft.line ? handle_first(h->in) : NULL; o; o = handle_next(o))
         if (o != h && o->draft.line == h->draft.line && !draft_is_whole(&o->draft))
-            draft_lose(o, err);
+            lose(o, err);
+}
+
+void order_break(const struct handle *h, int err)
+{
+    break_line(h, draft_lose, err);
+}
+
+void order_abandon(const struct handle *h)
+{
+    break_line(h, draft_abandon, QE_IO);
 }
 
 static void end_line(struct handle *h)

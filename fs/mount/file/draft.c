@@ -330,10 +330,15 @@ void draft_lose(struct handle *h, int err)
 {
     const struct draft *d = &h->draft;
 
-    if (draft_is_dirty(d))
-        dropped_note(h, qfs_strerror(err));
     if (draft_is_dirty(d) || !d->error)
         loss_note(h, (struct loss_of){err, .is_new_content = draft_is_new_content(d)});
+    draft_abandon(h, err);
+}
+
+void draft_abandon(struct handle *h, int err)
+{
+    if (draft_is_dirty(&h->draft))
+        dropped_note(h, qfs_strerror(err));
     holder_pages_lost(h, err);
     draft_refuse(h, err, false);
     draft_drop(h);

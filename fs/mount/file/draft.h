@@ -128,6 +128,7 @@ void draft_void(struct handle *h); /* a later truncation has removed them */
 void draft_refuse(struct handle *h, int err, bool is_told);
 /* They are lost, and the writer does not know yet. That is logged, counted and marked. */
 void draft_lose(struct handle *h, int err);
+void draft_abandon(struct handle *h, int err); /* the same without the mark */
 /* A write has failed. An unfinished new content is lost. Edits of an old content stay. */
 void draft_write_failed(struct handle *h, int err);
 

@@ -1,9 +1,12 @@
-/* Marks on files whose writes were dropped or have failed.
+/* Marks on files whose writes were lost to a failed commit or a restart.
  *
- * A shell ignores the result of close(2), and a killed writer gets none. The script then goes on
- * as if the file had its new content. So the next call that counts on that content fails instead.
- * Each kind of call fails once. A mark ends when the file gets a new content, and it outlasts a
- * restart that keeps the mount. FUSE loop only. */
+ * A shell ignores the result of close(2). The script then goes on as if the file had its new
+ * content. So the next call that counts on that content fails instead. Each kind of call fails
+ * once. A mark ends when the file gets a new content, and it outlasts a restart that keeps the
+ * mount.
+ *
+ * A killed writer leaves no mark. Its parent has the exit status, and the next call is mostly a
+ * second try, which must work. FUSE loop only. */
 #ifndef QFS_FS_LOSS_H
 #define QFS_FS_LOSS_H
 
