@@ -12,6 +12,7 @@ add_library(qfs_fs STATIC
     cmd/client/diff.c
     cmd/client/events.c
     cmd/client/exposure.c
+    cmd/client/follow/built.c
     cmd/client/follow/clone.c
     cmd/client/follow/edits.c
     cmd/client/follow/follow.c
@@ -50,6 +51,7 @@ add_library(qfs_fs STATIC
     cmd/client/spare.c
     cmd/client/status.c
     cmd/client/stop.c
+    cmd/client/trust.c
     cmd/client/txn.c
     cmd/client/verify.c
     cmd/cmdline.c

@@ -34,6 +34,7 @@ _quorumfs_kind() {
         MOUNTPOINT) allowed=$(_quorumfs_mounts) ;;
         DIR | FILE) allowed=$2 ;;
         SUBCOMMAND) allowed=$("$1" __complete) ;;
+        USER) allowed=$(compgen -u | grep -xE '[[:alnum:]._-]+') ;;
         READER) allowed=$(_quorumfs_readers) ;;
         VALUE) allowed=$(_quorumfs_values "$("$1" help settings)" "${3#--}") ;;
         SETTING) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;

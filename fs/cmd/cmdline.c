@@ -111,7 +111,8 @@ static int take_option(struct cmdline *l, const struct command_option *option, c
         return redirect(l, option);
     if (option->id == CLIENT_MOUNT_OPTIONS)
         return member_options_take_list(c, value);
-    if (option->id == CLIENT_EXCLUDE || option->id == CLIENT_ONLY || option->id == CLIENT_WRITE)
+    if (option->id == CLIENT_EXCLUDE || option->id == CLIENT_ONLY || option->id == CLIENT_WRITE ||
+        option->id == CLIENT_TRUST)
         c->repeated[c->n_repeated++] = (struct client_repeated){option->id, value};
     c->option[option->id] = value;
     c->option_name[option->id] = option->name;

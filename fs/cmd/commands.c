@@ -21,6 +21,10 @@
         "runs it"
 #define WAIT_TIMEOUT_OPTION \
     CLIENT_TIMEOUT, 0, "timeout", "TIME", "how long to wait for them; default 1m"
+#define TRUST_OPTION \
+    CLIENT_TRUST, 0, "trust", "USER", \
+        "also waits for this user's followers; default: only for those of root, system " \
+        "accounts, the path's owner and yourself"
 #define LEASED_OPTION \
     CLIENT_LEASED, 0, "leased", NULL, \
         "treats files with a lease like all others; default: leaves them"
@@ -222,6 +226,7 @@ static const struct command commands[] = {
      .options = {{NOW_OPTION},
                  {WAIT_OPTION},
                  {WAIT_TIMEOUT_OPTION},
+                 {TRUST_OPTION},
                  {CLIENT_UNDO, 0, "undo", NULL, "rolls back if the wait fails or is interrupted"},
                  {CLIENT_EXCLUDE, 0, "exclude", "PATTERN",
                   "neither copies nor removes names that match, such as .git or '*~'"},
@@ -308,6 +313,7 @@ static const struct command commands[] = {
      .options = {{NOW_OPTION},
                  {WAIT_OPTION},
                  {WAIT_TIMEOUT_OPTION},
+                 {TRUST_OPTION},
                  {LEASED_OPTION},
                  {MESSAGE_OPTION},
                  {DRY_RUN_OPTION},

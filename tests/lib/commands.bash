@@ -5,7 +5,7 @@ quorumfs() { within 30 "$QUORUMFS" "$@" 3>&-; }
 
 # as_user ARGUMENT...: the program, run by a user who is not root.
 as_user() {
-    [ -e "$QFS_ROOT/program" ] || cp "$QUORUMFS" "$QFS_ROOT/program"
+    [ -e "$QFS_ROOT/program" ] || install "$QUORUMFS" "$QFS_ROOT/program"
     within 30 setpriv --reuid 1234 --regid 1234 --groups "${GROUPS_OF_USER:-1234}" \
         "$QFS_ROOT/program" "$@" 3>&-
 }

@@ -332,17 +332,67 @@ follow_large_directory() {
     fails_with "revision $(($(rev) - 1)) is refused" once --delay 1h "${hooks[@]}"
 }
 
-@test "only followers of root and of the publisher decide a wait" {
+@test "the followers of other users do not decide a wait" {
     report() { setpriv --reuid 1234 sh -c "printf 'n\t$1\t${T#"$MNT/"}\t1\t1\t99999\t0\t0\tno\n' >$MNT/.quorum/followers"; }
     mkdir src && echo 2 >src/conf
     report runs
-    fails_with 'no follower of root has answered), and revision' quorumfs publish src "$T" --wait --undo
+    fails_with 'only other users follow it: add --trust 1234 to count that user), and revision' \
+        quorumfs publish src "$T" --wait --undo
     follow "${hooks[@]}"
     report refused
     wait_until 10 eval "quorumfs rollout '$T' | grep '1 runs it'"
     quorumfs publish src "$T" --wait --undo | grep '1 runs it, 1 refused. .* (uid 1234): no'
     echo typo >src/conf
     fails_with 'has undone it' quorumfs publish src "$T" --wait --undo
+}
+
+@test "followers of system accounts, of DEST's owner and of --trust decide a wait" {
+    report() { # UID [STATE]: without a state, it withdraws the report
+        local rest=${2:+"\t$2\t${T#"$MNT/"}\t1\t1\t99999\t0\t0\tno"}
+        setpriv --reuid "$1" sh -c "printf 'n$rest\n' >$MNT/.quorum/followers"
+    }
+    change() { echo more >>src/4712 && quorumfs publish src "$T" --wait "$@"; }
+    mkdir src
+    report 33 runs
+    change
+    report 4711 refused
+    chown 4711 src
+    fails_with 'was refused' change # by the new owner
+    chown 0 src
+    fails_with 'was refused' change # by the old one
+    change --trust 4712
+    cmp src/4712 "$T/4712" # the value is no pattern of --exclude
+    fails_with 'was refused' quorumfs rollback "$T" head-1 --wait --trust 4711 --trust daemon
+    ends_with 2 'bad value "no such" for --trust' change --trust 'no such'
+    ends_with 2 '--trust needs --wait' quorumfs publish src "$T" --trust 4711
+    report 33 && report 4711
+}
+
+@test "a file at the top that the reload has edited with sed -i stays so at the next start" {
+    once --reload 'sed -i s/^/host/ conf'
+    same "a second round" "$(once --reload 'sed -i s/^/host/ conf' 2>&1)" ''
+    holds "$live/conf" 'host1\n'
+    echo 2 >"$T/conf"
+    once --reload 'sed -i s/^/host/ conf'
+    holds "$live/conf" 'host2\n'
+}
+
+@test "what the reload has built causes no switch, and outlasts one" {
+    build() { once --reload "stat -c %n:%u d/* >$S/found; cp d/f d/f.db; chown 7 d/f; echo + >>d/g"; }
+    mkdir "$T/d" && echo 1 | tee "$T"/d/{f,g}
+    build
+    same "a second round" "$(build)" ''
+    echo 2 >"$T/conf" && build
+    holds found 'd/f:7\nd/f.db:0\nd/g:0\n'
+    holds "$live/d/g" '1\n+\n'
+    echo 2 >"$T/d/f" && build
+    holds "$live/d/f.db" '2\n'
+    echo edited >"$live/d/f" && build
+    holds "$live/d/f" '2\n'
+    rm "$T/d/g" && build # anything beside it may have been built from it
+    holds found 'd/f:7\n'
+    mkdir "$T/d/f.db" && build
+    holds "$live/d/f.db/f" '2\n'
 }
 
 # with_file LINE...: follow with a unit's file that has these lines after FROM and TO.

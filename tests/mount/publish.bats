@@ -182,6 +182,24 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     same "the mode that protects it" "$(stat -c %a app/open/k)" 600
 }
 
+@test "a source that only the umask has closed is published with a warning" {
+    local mask GROUPS_OF_USER=2000,3000
+    install -d -m 775 -g 2000 team team/d && install -m 664 -g 2000 /dev/null team/d/f
+    for mask in 077 027; do
+        rm -rf "$S/src/d" && umask $mask
+        mkdir "$S/src/d" && echo $mask >"$S/src/d/f" && chown -R 1234:1234 "$S/src"
+        as_user publish "$S/src" team 2>"$S/said"
+        grep 'd/f" belongs to another user, so it keeps the mode 0664' "$S/said"
+        holds team/d/f "$mask\n"
+    done
+    echo secret >"$S/src/d/f" && chmod 600 "$S/src/d/f"
+    fails_with 'the mode 0600 to more users' as_user publish "$S/src" team
+    chmod 640 "$S/src/d/f" && chgrp 3000 "$S/src/d/f"
+    fails_with 'the mode 0640 to more users' as_user publish "$S/src" team
+    chgrp 1234 "$S/src/d/f" && chmod 700 "$S/src/d"
+    fails_with 'd/f" to more users than the source' as_user publish "$S/src" team
+}
+
 @test "a content for one group does not go into another user's file of another group" {
     local good
     export GROUPS_OF_USER=2000,3000
@@ -206,6 +224,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     install -D -m 600 -o 1234 -g 4000 "$S/src/f" own/k
     good=$(rev)
     rm -r key keys own
+    umask 027 # an old revision has not got its mode from this
     fails_with 'a content of the mode 0640 to more users' as_user rollback key "$good"
     fails_with 'keys/k" to more users' as_user rollback keys "$good"
     as_user rollback own/k "$good"

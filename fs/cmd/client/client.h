@@ -43,6 +43,7 @@ enum client_option {
     CLIENT_MEMBERS,
     CLIENT_PARTS,
     CLIENT_UNDO,
+    CLIENT_TRUST,
     CLIENT_KEEP_MOUNT,
     CLIENT_ONCE,
     CLIENT_CACERT,
@@ -90,7 +91,7 @@ struct client {
     struct client_repeated {
         enum client_option option;
         const char *value;
-    } * repeated; /* each --exclude, --only and --write; no command takes the first and another */
+    } * repeated; /* each --exclude and --trust, or each --only and --write */
     size_t n_repeated;
     const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
     struct fs_options member;                /* for a command that takes settings */

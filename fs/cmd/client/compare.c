@@ -326,6 +326,8 @@ static bool is_excluded(const struct comparison *k, const char *path, bool is_di
     bool matches = false;
 
     for (size_t i = 0; !matches && i < k->c->n_repeated; i++) {
+        if (k->c->repeated[i].option != CLIENT_EXCLUDE)
+            continue;
         char *pattern = client_memory(strdup(k->c->repeated[i].value));
         const size_t len = strlen(pattern);
         const size_t dot = strncmp(pattern, "./", 2) ? 0 : 1;

@@ -8,6 +8,7 @@
 
 struct walk {
     const struct exposure *e;
+    mode_t umask;
     const char *dir; /* the outermost directory that stays wider, while the walk is in it */
     mode_t shown;    /* a file in it with one of these bits is shown to more users */
 };
@@ -58,6 +59,20 @@ static mode_t widening(const struct exposure *e, const char *path, const struct 
     return more & other ? S_IROTH : 0;
 }
 
+/* Whether a source has only the rights that any new name of this user gets. They do not say that it
+ * is a secret. A stricter mode does, and so does a group that somebody has chosen for it. */
+static bool has_default_rights(const struct walk *w, const struct side_entry *entry,
+                               const struct stat *source, gid_t dest_gid)
+{
+    const mode_t open = S_ISDIR(source->st_mode) ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH;
+    struct stat dir;
+
+    if (w->e->is_rollback || (open & ~w->umask & ~source->st_mode))
+        return false;
+    return !(source->st_mode & open) || source->st_gid == getegid() || source->st_gid == dest_gid ||
+           (!fstat(entry->dir, &dir) && dir.st_mode & S_ISGID && dir.st_gid == source->st_gid);
+}
+
 static bool has_same_content(const struct exposure *e, const char *path)
 {
     struct comparison *k = e->k;
@@ -84,9 +99,10 @@ static int check_name(struct walk *w, const struct change *x)
     const struct exposure *e = w->e;
     const mode_t open = x->type == S_IFDIR ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH;
     struct stat wanted, is;
-    struct side_entry entry;
+    struct side_entry source, entry;
     mode_t shown;
-    int error = side_stat(e->k->new, x->path, &entry, &wanted);
+    bool is_private;
+    int error = side_stat(e->k->new, x->path, &source, &wanted);
 
     if (error || (wanted.st_mode & open) == open)
         return error ? compare_unreadable(e->k, e->k->new, x->path, error) : 0;
@@ -94,7 +110,8 @@ static int check_name(struct walk *w, const struct change *x)
     shown = error ? 0 : widening(e, x->path, &is, &wanted);
     if (!shown)
         return error ? compare_unreadable(e->k, e->staged, x->path, error) : 0;
-    if (x->type == S_IFREG && !has_same_content(e, x->path))
+    is_private = !has_default_rights(w, &source, &wanted, is.st_gid);
+    if (is_private && x->type == S_IFREG && !has_same_content(e, x->path))
         return client_fail(
             e->k->c,
             "nothing was changed: \"%s\" would have the owner %u, the group %u and "
@@ -106,7 +123,7 @@ static int check_name(struct walk *w, const struct change *x)
             "does not get %04o",
             x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
     /* A SRC from `mktemp -d` has the mode 0700 without being a secret. */
-    if (x->type == S_IFDIR && (e->is_rollback || strcmp(x->path, e->top) != 0)) {
+    if (is_private && x->type == S_IFDIR && (e->is_rollback || strcmp(x->path, e->top) != 0)) {
         w->dir = w->dir ? w->dir : x->path;
         w->shown |= shown;
     }
@@ -132,14 +149,15 @@ static int check_in_wider_directory(const struct walk *w, const struct change *x
 
 int exposure_check(const struct exposure *e)
 {
-    struct walk w = {.e = e};
+    struct walk w = {.e = e, .umask = umask(0077)};
     int status = 0;
 
+    umask(w.umask); /* it can be read only by setting it */
     for (size_t i = 0; !status && i < e->k->changes.n; i++) {
         const struct change *x = &e->k->changes.list[i];
 
         if (w.dir && !place_is_within(x->path, w.dir))
-            w = (struct walk){.e = e};
+            w = (struct walk){.e = e, .umask = w.umask};
         if (x->type != S_IFLNK &&
             (x->kind == CHANGE_CHANGED || (x->kind == CHANGE_ADDED && e->is_rollback)))
             status = check_name(&w, x);

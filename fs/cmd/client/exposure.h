@@ -14,7 +14,8 @@ struct exposure {
 };
 
 /* Fails if a file has got a content that it, or a directory above it, would show to more users. It
- * warns of the other names that stay wider. 0 or an exit status. */
+ * warns of the other names that stay wider, and of those whose source is closed only by the
+ * caller's umask. 0 or an exit status. */
 int exposure_check(const struct exposure *e);
 
 #endif

@@ -43,9 +43,10 @@ struct copy {
     const struct copy *undoes; /* of --undo, the command that is taken back; else NULL */
     struct rollout *rollout;   /* of --wait; else NULL */
     struct patience *patience; /* the same */
-    int64_t undone_by;         /* the revision of --undo; 0: there is none */
-    bool existed;              /* the path, before */
-    int64_t rev;               /* of the commit; if nothing was committed, the newest one */
+    struct trust trust;
+    int64_t undone_by; /* the revision of --undo; 0: there is none */
+    bool existed;      /* the path, before */
+    int64_t rev;       /* of the commit; if nothing was committed, the newest one */
 };
 
 /* ---- Comparing ---- */
@@ -81,6 +82,18 @@ static int check_types(struct copy *p, const struct stat *dest)
                            ? "\"%s\" is a file and \"%s\" is a directory: name the file in DEST"
                            : "\"%s\" is a directory and \"%s\" is not: remove that first",
                        p->c->words[0], p->c->words[1]);
+}
+
+/* The owner of DEST can change it anyway, so that user's followers decide --wait. */
+static void trust_owners(struct copy *p, const struct stat *dest)
+{
+    struct side_entry e;
+    struct stat source;
+
+    if (dest)
+        p->trust.old_owner = dest->st_uid;
+    if (p->k.owners && *p->path && !side_stat(&p->source, p->path, &e, &source))
+        p->trust.new_owner = source.st_uid;
 }
 
 /* Adds the directories above the path that are missing. */
@@ -171,6 +184,7 @@ static int find_changes(struct copy *p, struct side *dest)
 
     p->k.old = dest;
     p->existed = side_stat(dest, p->path, &e, &st) == 0;
+    trust_owners(p, p->existed ? &st : NULL);
     status = check_types(p, p->existed ? &st : NULL);
     if (!status)
         status = add_parents(p);
@@ -560,7 +574,7 @@ static int copy_and_wait(struct copy *p, int64_t timeout_ns)
 {
     struct patience patience = {.c = p->c};
     struct rollout rollout;
-    int status = rollout_begin(p->c, p->path, &rollout);
+    int status = rollout_begin(p->c, p->path, &p->trust, &rollout);
 
     p->patience = &patience;
     if (!status)
@@ -579,12 +593,18 @@ static int copy_and_wait(struct copy *p, int64_t timeout_ns)
     return status;
 }
 
-static int take_timeout(struct client *c, int64_t *timeout_ns)
+static int take_wait_options(struct copy *p, int64_t *timeout_ns)
 {
+    static const enum client_option options[] = {CLIENT_UNDO, CLIENT_TIMEOUT, CLIENT_TRUST};
+    struct client *c = p->c;
+    int status;
+
     *timeout_ns = INT64_C(60000000000);
-    if (!c->option[CLIENT_WAIT] && (c->option[CLIENT_UNDO] || c->option[CLIENT_TIMEOUT]))
-        return client_usage(c, "%s needs --wait", c->option[CLIENT_UNDO] ? "--undo" : "--timeout");
-    return client_time(c, CLIENT_TIMEOUT, timeout_ns);
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (c->option[options[i]] && !c->option[CLIENT_WAIT])
+            return client_usage(c, "--%s needs --wait", c->option_name[options[i]]);
+    status = trust_take_options(c, &p->trust);
+    return status ? status : client_time(c, CLIENT_TIMEOUT, timeout_ns);
 }
 
 static int copy_and_report(struct copy *p, int64_t timeout_ns)
@@ -608,7 +628,7 @@ int client_publish(struct client *c)
     int status = client_number(c, CLIENT_MAX_DELETE, INT32_MAX, &p.max_delete);
 
     if (!status)
-        status = take_timeout(c, &timeout_ns);
+        status = take_wait_options(&p, &timeout_ns);
     if (!status)
         status = place_find_path(c, c->words[1], true, &p.path);
     if (status)
@@ -634,7 +654,7 @@ int client_rollback(struct client *c)
 {
     struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
     int64_t timeout_ns;
-    int status = take_timeout(c, &timeout_ns);
+    int status = take_wait_options(&p, &timeout_ns);
 
     if (!status)
         status = place_find_path(c, c->words[0], false, &p.path);

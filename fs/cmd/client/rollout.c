@@ -76,19 +76,18 @@ static int by_path_and_follower(const void *a, const void *b)
     return by_path(a, b) ? by_path(a, b) : by_follower(a, b);
 }
 
-/* Any user can report anything, and may be unable to read what the publisher can. */
-static bool decides(const struct follower_report *f)
+static bool decides(const struct rollout *r, const struct follower_report *f)
 {
-    return f->uid == 0 || f->uid == geteuid();
+    return trust_includes(r->trust, f->uid);
 }
 
-int rollout_begin(struct client *c, const char *path, struct rollout *r)
+int rollout_begin(struct client *c, const char *path, const struct trust *trust, struct rollout *r)
 {
     struct follower_report *all;
     size_t kept = 0;
     int status;
 
-    *r = (struct rollout){.c = c, .path = path};
+    *r = (struct rollout){.c = c, .path = path, .trust = trust};
     status = reports_collect(c, path, &r->known);
     if (status)
         return status;
@@ -260,7 +259,7 @@ static const struct follower_report *first_in(const struct rollout *r, enum foll
     for (size_t i = 0; i < r->known.n; i++) {
         const struct follower_report *f = &r->known.list[i];
 
-        if (f->state == state && decides(f))
+        if (f->state == state && decides(r, f))
             return f;
         other = f->state == state && or_other && !other ? f : other;
     }
@@ -291,7 +290,8 @@ static void print_counts(const struct rollout *r)
 
 static void print_failure(struct client *c, const char *before, const struct follower_report *f)
 {
-    const char *user = decides(f) ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
+    const char *user =
+        f->uid == 0 || f->uid == geteuid() ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
     char *text = client_format(c, "%s%s%s: %s", before, f->host, user,
                                f->state == FOLLOWER_SILENT ? "no answer" : f->why);
 
@@ -343,6 +343,7 @@ struct json_object *rollout_json(const struct rollout *r)
 
 int client_rollout(struct client *c)
 {
+    const struct trust trust = {0};
     struct rollout r;
     const char *path = "";
     int64_t head = 0;
@@ -351,7 +352,7 @@ int client_rollout(struct client *c)
     if (!status)
         status = revision_head(c, &head);
     if (!status)
-        status = rollout_begin(c, path, &r);
+        status = rollout_begin(c, path, &trust, &r);
     if (!status && r.known.n == 0)
         status = revision_knows_path(c, path, head);
     if (status)
@@ -390,7 +391,7 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
     struct follower_report *all;
     size_t n;
 
-    if (rollout_begin(r->c, r->path, r))
+    if (rollout_begin(r->c, r->path, r->trust, r))
         buf_clear(r->c->why); /* the member may be restarting; the time limit still holds */
     n = r->known.n;
     all = client_keep(r->c, calloc(n + before->n + 1, sizeof *all));
@@ -416,19 +417,22 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
 
 static bool is_awaited(const struct rollout *r, const struct follower_report *f)
 {
-    return decides(f) && (f->delay_s == 0 || r->c->option[CLIENT_NOW]) &&
+    return decides(r, f) && (f->delay_s == 0 || r->c->option[CLIENT_NOW]) &&
            (f->state == FOLLOWER_BUSY || f->state == FOLLOWER_SILENT);
 }
 
 static int conclude(struct rollout *r)
 {
     const bool refused = first_in(r, FOLLOWER_REFUSED, false);
+    const struct follower_report *other = NULL;
     size_t late = 0, deciding = 0;
 
     for (size_t i = 0; i < r->known.n; i++) {
         struct follower_report *f = &r->known.list[i];
 
-        deciding += decides(f);
+        deciding += decides(r, f);
+        if (!decides(r, f) && (!other || f->state == FOLLOWER_RUNS))
+            other = f;
         if (refused || !is_awaited(r, f))
             continue;
         late++;
@@ -441,11 +445,14 @@ static int conclude(struct rollout *r)
                            refused ? "was refused" : "was not taken in time");
     if (first_in(r, FOLLOWER_RUNS, false))
         return 0;
+    if (other && (!deciding || other->state == FOLLOWER_RUNS))
+        return client_fail(r->c,
+                           "revision %" PRId64
+                           " is not confirmed (only other users follow it%s: add --trust %" PRId64
+                           " to count that user)",
+                           r->rev, deciding ? " without a delay" : "", other->uid);
     return client_fail(r->c, "revision %" PRId64 " runs nowhere (no follower %s has answered)",
-                       r->rev,
-                       deciding     ? "without a delay"
-                       : r->known.n ? "of root"
-                                    : "of these files");
+                       r->rev, deciding ? "without a delay" : "of these files");
 }
 
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,

@@ -3,7 +3,8 @@
  * and reloads (mirror.h).
  *
  * After a start, a refusal, a local edit or a loss of the source, all of PATH is compared. So
- * nothing depends on what revision numbers meant before. */
+ * nothing depends on what revision numbers meant before. It is also compared while the copy has
+ * something that the reload has built (built.h). */
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -13,6 +14,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/follow/built.h"
 #include "fs/cmd/client/follow/hook.h"
 #include "fs/cmd/client/follow/mirror.h"
 #include "fs/cmd/client/follow/source.h"
@@ -168,6 +170,11 @@ struct attempt {
     struct comparison k;
 };
 
+static bool keeps_built(const struct follower *f)
+{
+    return f->reload.command && built_exists(&f->mirror);
+}
+
 static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
 {
     struct source *s = f->source;
@@ -193,8 +200,12 @@ static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
                            *s->path ? s->path : f->c->words[0]);
     if (error)
         return compare_unreadable(&a->k, &a->new, s->path, error);
-    return source_compares_all(s) ? compare(&a->k, s->path, true)
-                                  : patch_compare(&s->touched, &a->k);
+    if (!source_compares_all(s))
+        return patch_compare(&s->touched, &a->k);
+    status = compare(&a->k, s->path, true);
+    if (!status && keeps_built(f))
+        built_filter(&f->mirror, &a->k);
+    return status;
 }
 
 static void attempt_fini(struct attempt *a)
@@ -250,6 +261,8 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         return status;
     }
     status = hook_run(f->c, &f->reload, m->dir, rev);
+    if (!status && f->reload.command)
+        built_record(m, k);
     if (!status)
         status = mirror_confirm(m);
     if (status) {
@@ -326,7 +339,7 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
         f->equal_rev = f->hurried;
     f->next_ns = NEVER;
     f->refused_sum = for_good ? survey_sum(k) : 0;
-    source_forget_touched(f->source, status != 0);
+    source_forget_touched(f->source, status != 0 || keeps_built(f));
     if (status)
         refuse(f, f->newest, for_good);
     else

@@ -80,7 +80,7 @@ static int refuse_foreign(void *data, int dir, const char *name)
     (void)dir;
     if (is_copy(name) || !strcmp(name, BACK) || !strcmp(name, MIRROR_NEW_LINK) ||
         !strncmp(name, MIRROR_MEMBERS, strlen(MIRROR_MEMBERS)) || !strcmp(name, "lost+found") ||
-        top_links_has(m, name))
+        !strcmp(name, MIRROR_BUILT) || top_links_has(m, name))
         return 0;
     client_explain(m->c, "\"%s\" has \"%s\" in it: follow needs a new or empty directory", m->dir,
                    name);

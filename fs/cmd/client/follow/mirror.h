@@ -1,6 +1,6 @@
 /* The local directory of `quorumfs follow`. It has the layout of a Kubernetes ConfigMap volume:
  *
- *   ..1043.aB3dEf/   the copy in use, of PATH at revision 1043; its contents never change
+ *   ..1043.aB3dEf/   the copy in use, of PATH at revision 1043; only the reload changes it
  *   ..data           a link to it
  *   NAME             a link to ..data/NAME, for each name at the top of that copy
  *
@@ -30,6 +30,7 @@
 #define MIRROR_DATA "..data"
 #define MIRROR_NEW_LINK "..data_tmp" /* any link, before it is renamed into its place */
 #define MIRROR_MEMBERS "..members"   /* remote.c keeps this file on the shelf */
+#define MIRROR_BUILT "..built"       /* and built.c this one */
 
 enum { MIRROR_NAME_SIZE = 32 };
 

@@ -13,29 +13,50 @@ static bool read_new(struct comparison *k, const struct change *x, struct stat *
            (S_ISDIR(st->st_mode) || !side_content(&e, st->st_mode, &k->new_bytes));
 }
 
+struct facts {
+    uint64_t mode, uid, gid, hash;
+};
+
+/* All are 0 if it is removed, or cannot be read. */
+static struct facts facts_of_new(struct comparison *k, const struct change *x)
+{
+    const struct part_entry *listed =
+        k->new->listing ? part_listing_find(k->new->listing, x->path) : NULL;
+    struct stat st;
+
+    if (listed)
+        return (struct facts){listed->mode, listed->uid, listed->gid, listed->hash};
+    if (!read_new(k, x, &st))
+        return (struct facts){0};
+    return (struct facts){st.st_mode, st.st_uid, st.st_gid,
+                          part_hash(k->new_bytes.data, k->new_bytes.len)};
+}
+
+uint64_t survey_hash(struct comparison *k, const struct change *x, const char *name)
+{
+    const struct facts facts = facts_of_new(k, x);
+
+    return XXH3_64bits_withSeed(&facts, sizeof facts, XXH3_64bits(name, strlen(name)));
+}
+
 uint64_t survey_sum(struct comparison *k)
 {
     uint64_t sum = 0;
 
-    for (size_t i = 0; i < k->changes.n; i++) {
-        const struct change *x = &k->changes.list[i];
-        const uint64_t seed = XXH3_64bits(x->path, strlen(x->path));
-        const struct part_entry *listed =
-            k->new->listing ? part_listing_find(k->new->listing, x->path) : NULL;
-        uint64_t facts[4] = {0};
-        struct stat st;
-
-        if (listed)
-            memcpy(facts, (uint64_t[]){listed->mode, listed->uid, listed->gid, listed->hash},
-                   sizeof facts);
-        else if (read_new(k, x, &st))
-            memcpy(facts,
-                   (uint64_t[]){st.st_mode, st.st_uid, st.st_gid,
-                                part_hash(k->new_bytes.data, k->new_bytes.len)},
-                   sizeof facts);
-        sum += XXH3_64bits_withSeed(facts, sizeof facts, seed);
-    }
+    for (size_t i = 0; i < k->changes.n; i++)
+        sum += survey_hash(k, &k->changes.list[i], k->changes.list[i].path);
     return sum | 1;
+}
+
+bool survey_has_same_content(struct comparison *k, const struct change *x)
+{
+    struct side_entry e;
+    struct stat st;
+
+    if (x->type == S_IFDIR)
+        return true;
+    return !side_stat(k->old, x->path, &e, &st) && !side_content(&e, st.st_mode, &k->old_bytes) &&
+           part_hash(k->old_bytes.data, k->old_bytes.len) == facts_of_new(k, x).hash;
 }
 
 /* It goes by the text alone. `below` is the path of the link from the top. */

@@ -35,16 +35,21 @@ bool top_links_are_whole(struct mirror *m)
     return !walk_entries(m->fd, MIRROR_DATA "/.", demand_link, m);
 }
 
+static int put_link(struct mirror *m, const char *name, const char *target)
+{
+    (void)unlinkat(m->shelf.fd, MIRROR_NEW_LINK, 0);
+    if (symlinkat(target, m->shelf.fd, MIRROR_NEW_LINK))
+        return errno;
+    return renameat(m->shelf.fd, MIRROR_NEW_LINK, m->fd, name) ? errno : 0;
+}
+
 /* An editor such as `sed -i` puts a file in the place of the link. That is a local edit like any
  * other. A name that the copy in use does not have was never ours. */
 static bool replace(struct mirror *m, const char *name, const char *target)
 {
     struct stat st;
 
-    (void)unlinkat(m->shelf.fd, MIRROR_NEW_LINK, 0);
-    if (fstatat(m->fd, target, &st, AT_SYMLINK_NOFOLLOW) ||
-        symlinkat(target, m->shelf.fd, MIRROR_NEW_LINK) ||
-        renameat(m->shelf.fd, MIRROR_NEW_LINK, m->fd, name))
+    if (fstatat(m->fd, target, &st, AT_SYMLINK_NOFOLLOW) || put_link(m, name, target))
         return false;
     client_warn("\"%s/%s\" was edited here, and is replaced", m->dir, name);
     return true;
@@ -76,6 +81,25 @@ static int drop_stale_link(void *data, int dir, const char *name)
         !top_links_has(data, name))
         return 0;
     return unlinkat(dir, name, 0) ? errno : 0;
+}
+
+static int adopt_file(void *data, int copy, const char *name)
+{
+    struct mirror *m = data;
+    char target[TARGET_SIZE];
+    struct stat st;
+
+    if (fstatat(m->fd, name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode))
+        return 0;
+    if (linkat(m->fd, name, m->shelf.fd, MIRROR_NEW_LINK, 0) ||
+        renameat(m->shelf.fd, MIRROR_NEW_LINK, copy, name))
+        return errno;
+    return put_link(m, name, target_of(name, target));
+}
+
+int top_links_adopt(struct mirror *m)
+{
+    return walk_entries(m->fd, MIRROR_DATA "/.", adopt_file, m);
 }
 
 int top_links_add(struct mirror *m, int dir, const char *copy)

@@ -11,5 +11,8 @@ bool top_links_are_whole(struct mirror *m); /* each name of the copy in use has 
 int top_links_add(struct mirror *m, int dir, const char *copy);
 /* Makes them fit the copy in use, and flushes the directory. */
 int top_links_set(struct mirror *m);
+/* Moves each file that has taken the place of a link into the copy in use, and puts the link back.
+ * The name leads to that file all the time. */
+int top_links_adopt(struct mirror *m);
 
 #endif
