@@ -1,6 +1,6 @@
 add_subdirectory(lib)
 # A folder for each kind of test, and its name is their label: ctest -L unit.
-foreach(folder unit/store unit/replica unit/fs model golden sim mount cluster etcd linear examples crash power services parts kubernetes guest fault fuzz bench lint)
+foreach(folder unit/store unit/replica unit/fs model golden sim mount cluster etcd linear examples crash power services releases parts kubernetes guest fault fuzz bench lint)
     add_subdirectory(${folder})
     string(REGEX REPLACE "/.*" "" label ${folder})
     get_property(below DIRECTORY ${folder} PROPERTY SUBDIRECTORIES)

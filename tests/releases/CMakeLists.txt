@@ -1,0 +1,4 @@
+# Ordinary scripts on earlier releases and on this program.
+if(TARGET quorumfs)
+    qfs_bats_test(releases/regressions ${CMAKE_CURRENT_SOURCE_DIR}/regressions.bats mount 3600)
+endif()
