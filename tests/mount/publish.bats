@@ -183,8 +183,8 @@ revision $(rev): 1 added, 0 changed, 0 removed"
 }
 
 @test "a source that only the umask has closed is published with a warning" {
-    local mask GROUPS_OF_USER=2000,3000
-    install -d -m 775 -g 2000 team team/d && install -m 664 -g 2000 /dev/null team/d/f
+    local mask
+    install -d -m 775 -g 1234 team team/d && install -m 664 -g 1234 /dev/null team/d/f
     for mask in 077 027; do
         rm -rf "$S/src/d" && umask $mask
         mkdir "$S/src/d" && echo $mask >"$S/src/d/f" && chown -R 1234:1234 "$S/src"
