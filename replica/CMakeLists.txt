@@ -44,11 +44,13 @@ add_library(qfs_replica STATIC
     common/member_table.c
     common/request.c
     common/steady.c
+    dir/aio.c
     dir/check.c
     dir/dir.c
     dir/examine.c
     dir/keys.c
     dir/marker.c
+    dir/openssl.c
     dir/pin.c
     dir/salvage.c
     dir/segment.c
@@ -85,6 +87,7 @@ add_library(qfs_replica STATIC
     join/reach.c
     join/rejoin.c
     net/address.c
+    net/bind.c
     net/frame.c
     net/link.c
     net/listen.c

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/join/reach.h"
 #include "replica/member.h"
 #include "replica/net/peer.h"
 #include "store/base/err.h"
@@ -266,7 +267,8 @@ int network_open(struct replica *r, struct buf *why)
                                      .trust = hook_trust, .closed = hook_closed, .level = hook_level, .part = hook_part,
                                      .judge_reader = sockets_judge, .reader = sockets_accept, .tell_kinds = sockets_tell_kinds};
     struct peer_config config = {.member_id = r->id.member_id, .incarnation = r->starts.incarnation, .run = r->starts.run,
-                                 .listen = r->opt.listen, .advertise = r->opt.advertise, .insecure = r->opt.insecure, .side = r->own_key.side};
+                                 .listen = r->opt.listen, .advertise = r->opt.advertise, .insecure = r->opt.insecure, .side = r->own_key.side,
+                                 .each_address = reach_each_address(r)};
 
     memcpy(config.cluster_id, r->id.cluster_id, sizeof config.cluster_id);
     return peer_open(&r->loop.uv, &config, &hooks, &r->network.peers, why);

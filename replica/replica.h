@@ -31,6 +31,8 @@ struct replica_certificate { /* one that the owner of the member shows to its ow
 /* Reads such files by the same rules for another protocol, into an SSL_CTX of OpenSSL. QE_INVAL with a sentence; QE_NOMEM. Any thread. */
 struct ssl_ctx_st;
 int replica_tls_use(const struct replica_tls *files, struct ssl_ctx_st *context, struct replica_certificate *out, struct buf *why);
+/* After a call of OpenSSL has failed: returns QE_CRYPTO, for which qfs_strerror then gives the cause in this thread. */
+int replica_openssl_error(void);
 
 /* ---- Making a data directory --------------------------------------------------------------------------------------------- */
 
@@ -74,10 +76,11 @@ bool replica_port_is_taken(const char *listen);
 
 /* Whether `listen` is a name, not localhost, that stands for a loopback address on this machine,
  * as Debian's installer writes it to /etc/hosts for the machine's own name: the others know it
- * by another address, and do not reach it. `out` then gets HOST:PORT for all interfaces. Waits
- * for the resolver. */
-bool replica_listen_wider(const char *listen, char *out, size_t size);
+ * by another address, and do not reach it. `out` then gets HOST:PORT for all interfaces: with TLS
+ * in both families, and without in that of the name. Waits for the resolver. */
+bool replica_listen_wider(const char *listen, bool has_tls, char *out, size_t size);
 /* The address from which this machine reaches `other` (HOST:PORT), with the port of `listen`.
+ * If that is *:PORT, it is one of IPv4 where both families lead there, since more machines have that.
  * QE_INVAL with a sentence. Sends nothing; waits for the resolver. */
 int replica_own_address(const char *other, const char *listen, char *out, size_t size, struct buf *why);
 

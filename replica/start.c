@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/dir/aio.h"
 #include "replica/dir/marker.h"
 #include "replica/dir/segment.h"
 #include "replica/dir/transport.h"
@@ -313,7 +314,7 @@ static int raft_error(struct replica *r, int rv, struct buf *why)
     else if (rv == RAFT_CORRUPT || rv == RAFT_MALFORMED)
         buf_printf(why, "the log in \"%s\" is damaged: %s; " DIR_REMEDY, r->dir.raft, detail);
     else
-        buf_printf(why, "cannot open the log in \"%s\": %s", r->dir.raft, *detail ? detail : raft_strerror(rv));
+        buf_printf(why, "cannot open the log in \"%s\": %s%s", r->dir.raft, *detail ? detail : raft_strerror(rv), aio_advice(detail));
     return rv == RAFT_CORRUPT || rv == RAFT_MALFORMED ? QE_CORRUPT : rv == RAFT_NOMEM ? QE_NOMEM : rv == RAFT_NOSPACE ? QE_DISKFULL : QE_IO;
 }
 

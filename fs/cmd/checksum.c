@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/fds.h"
 
@@ -36,6 +37,10 @@ static int copy_and_compare(int in, int out, off_t size)
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     bool ok = context && EVP_DigestInit_ex(context, EVP_sha256(), NULL);
 
+    if (!ok) {
+        EVP_MD_CTX_free(context);
+        return replica_openssl_error();
+    }
     errno = EIO; /* for what fails without one */
     for (off_t left = size; ok && left;) {
         const ssize_t n = read(in, piece, left < PIECE ? (size_t)left : PIECE);
@@ -64,6 +69,8 @@ int checksum_strip(const char *path, const char *dir, int *fd, struct buf *why)
     err = *fd < 0 ? QE_IO : copy_and_compare(in, *fd, st.st_size - SHA256_DIGEST_LENGTH);
     if (err == QE_IO)
         buf_printf(why, "cannot copy \"%s\" to \"%s\": %s", path, dir, strerror(errno));
+    else if (err == QE_CRYPTO)
+        buf_printf(why, "cannot check \"%s\": %s", path, qfs_strerror(err));
     else if (err)
         buf_printf(why, "\"%s\" is damaged: its last 32 bytes are not the SHA-256 of the rest",
                    path);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
 #include "store/base/le.h"
@@ -26,7 +27,7 @@ void keys_fini(struct keys *k)
 int keys_make(struct keys *k)
 {
     *k = (struct keys){.key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519")};
-    return k->key ? 0 : QE_NOMEM;
+    return k->key ? 0 : replica_openssl_error();
 }
 
 /* The key whose seed is the hash of `what`, a number and a secret. */
@@ -42,7 +43,7 @@ static int derive(struct keys *k, const char *what, uint32_t id, const void *sec
         k->key = EVP_PKEY_new_raw_private_key_ex(NULL, "ED25519", NULL, seed, sizeof seed);
     EVP_MD_CTX_free(hash);
     OPENSSL_cleanse(seed, sizeof seed);
-    return k->key ? 0 : QE_NOMEM;
+    return k->key ? 0 : replica_openssl_error();
 }
 
 int keys_of_secret(struct keys *k, const uint8_t secret[KEYS_SECRET_SIZE])
@@ -62,7 +63,7 @@ int keys_print(EVP_PKEY *key, uint8_t out[STORE_KEY_SIZE])
     bool ok = len > 0 && EVP_Digest(der, (size_t)len, out, NULL, EVP_sha256(), NULL) == 1;
 
     OPENSSL_free(der);
-    return ok ? 0 : QE_NOMEM;
+    return ok ? 0 : replica_openssl_error();
 }
 
 /* ---- Certificates -------------------------------------------------------------------------------------------------------- */
@@ -119,7 +120,7 @@ int keys_certify(struct keys *k, const struct keys_name *name, const struct keys
     X509 *own = certificate(name, k->key, by ? by->key : k->key);
 
     if (!own)
-        return QE_NOMEM;
+        return replica_openssl_error();
     drop_chain(k);
     k->chain[k->n++] = own;
     for (unsigned i = 0; by && i < by->n && k->n < KEYS_CHAIN_MAX; i++) {
@@ -140,7 +141,7 @@ X509 *keys_link(const struct keys *k, EVP_PKEY *by)
 static int put_der(X509 *cert, struct buf *out)
 {
     uint8_t *der = NULL;
-    int len = i2d_X509(cert, &der), err = len > 0 ? buf_append(out, der, (size_t)len) : QE_NOMEM;
+    int len = i2d_X509(cert, &der), err = len > 0 ? buf_append(out, der, (size_t)len) : replica_openssl_error();
 
     OPENSSL_free(der);
     return err;
@@ -149,7 +150,7 @@ static int put_der(X509 *cert, struct buf *out)
 int keys_vouch(const struct keys *by, const struct keys_name *name, EVP_PKEY *key, struct buf *out)
 {
     X509 *cert = certificate(name, key, by->key);
-    int err = cert ? put_der(cert, out) : QE_NOMEM;
+    int err = cert ? put_der(cert, out) : replica_openssl_error();
 
     for (unsigned i = 0; !err && i < by->n && i < KEYS_CHAIN_MAX - 1; i++)
         err = put_der(by->chain[i], out);
@@ -177,6 +178,16 @@ int keys_take(struct keys *k, const void *der, size_t len)
 
 /* ---- As text (PEM) -------------------------------------------------------------------------------------------------------- */
 
+/* An OpenSSL without Ed25519 cannot read an intact key either. */
+static int why_unreadable(void)
+{
+    struct keys trial;
+    const int err = keys_make(&trial);
+
+    keys_fini(&trial);
+    return err ? err : QE_CORRUPT;
+}
+
 int keys_read(struct keys *k, const void *text, size_t len)
 {
     BIO *in = BIO_new_mem_buf(text, (int)len);
@@ -184,13 +195,13 @@ int keys_read(struct keys *k, const void *text, size_t len)
 
     *k = (struct keys){.key = NULL};
     if (!in)
-        return QE_NOMEM;
+        return replica_openssl_error();
     k->key = PEM_read_bio_PrivateKey(in, NULL, NULL, NULL);
     while (k->key && k->n < KEYS_CHAIN_MAX && (cert = PEM_read_bio_X509(in, NULL, NULL, NULL)))
         k->chain[k->n++] = cert;
     BIO_free(in);
     ERR_clear_error(); /* the end of the text is one */
-    return k->key && k->n ? 0 : QE_CORRUPT;
+    return k->key && k->n ? 0 : why_unreadable();
 }
 
 int keys_write(const struct keys *k, struct buf *out)
@@ -199,13 +210,12 @@ int keys_write(const struct keys *k, struct buf *out)
     char *text = NULL;
     long len;
     bool ok = to && PEM_write_bio_PrivateKey(to, k->key, NULL, NULL, 0, NULL, NULL);
-    int err = QE_NOMEM;
+    int err;
 
     for (unsigned i = 0; ok && i < k->n; i++)
         ok = PEM_write_bio_X509(to, k->chain[i]);
     len = ok ? BIO_get_mem_data(to, &text) : 0;
-    if (len > 0)
-        err = buf_append(out, text, (size_t)len);
+    err = len > 0 ? buf_append(out, text, (size_t)len) : replica_openssl_error();
     BIO_free(to);
     return err;
 }

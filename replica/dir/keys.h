@@ -25,14 +25,14 @@ struct keys_name { /* what a certificate says */
     uint32_t member; /* 0: no member, or an invitation */
 };
 
-/* All return 0, QE_NOMEM, QE_IO, or QE_CORRUPT for what cannot be read. keys_fini in every case. */
+/* All return 0, QE_NOMEM, QE_CRYPTO, or QE_CORRUPT for what cannot be read. keys_fini in every case. */
 int keys_make(struct keys *k);                                                        /* a new key without a certificate */
 int keys_of_secret(struct keys *k, const uint8_t secret[KEYS_SECRET_SIZE]);           /* the key that an invitation stands for */
 /* The key with which member `id` of a list begins, from the secret that all of the list have. Each makes its own at once, for which this one
  * vouches until it stands in the table. */
 int keys_of_list(struct keys *k, const void *secret, size_t len, uint32_t id);
 int keys_certify(struct keys *k, const struct keys_name *name, const struct keys *by); /* a certificate for the own key. NULL: signed by itself */
-X509 *keys_link(const struct keys *k, EVP_PKEY *by);                                   /* another one for the own key, by a key that is none of quorumfs; NULL: no memory */
+X509 *keys_link(const struct keys *k, EVP_PKEY *by);                                   /* another one for the own key, by a key that is none of quorumfs; NULL: OpenSSL has failed */
 int keys_read(struct keys *k, const void *text, size_t len);                          /* PEM: the key and its chain */
 int keys_write(const struct keys *k, struct buf *out);
 void keys_fini(struct keys *k);

@@ -81,6 +81,7 @@ struct fleet_reports {
 struct fleet_port {
     char listen[PEER_ADDRESS_SIZE];
     char address[PEER_ADDRESS_SIZE]; /* where others find it; "": each connection tells */
+    bool each_address;               /* as in peer_config */
     unsigned number;                 /* at which it listens; 0: none */
     unsigned places;                 /* for children, when it does */
     char trouble[320];               /* why it does not, although it should; "" */

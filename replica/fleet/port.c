@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replica/fleet/fleet.h"
+#include "replica/join/reach.h"
 #include "replica/member.h"
 #include "store/base/log.h"
 
@@ -55,8 +56,10 @@ static int open_port(struct replica *r, struct buf *why)
                                      .judge_reader = sockets_judge,
                                      .reader = sockets_accept};
     struct fleet_port *port = &r->fleet.reader.port;
-    struct peer_config config = {
-        .member_id = r->id.member_id, .listen = port->listen, .side = r->own_key.side};
+    struct peer_config config = {.member_id = r->id.member_id,
+                                 .listen = port->listen,
+                                 .each_address = port->each_address,
+                                 .side = r->own_key.side};
     struct store_position at = {.applied = r->fleet.relay.last, .crc = r->fleet.relay.crc};
     int err;
 
@@ -83,6 +86,7 @@ void port_open(struct replica *r, unsigned places)
     struct buf why = {0};
 
     port->places = places;
+    port->each_address = reach_each_address(r);
     snprintf(port->listen, sizeof port->listen, "%s", r->opt.listen);
     snprintf(port->address, sizeof port->address, "%s",
              member_address(r->opt.listen, r->opt.advertise));
@@ -90,7 +94,7 @@ void port_open(struct replica *r, unsigned places)
         pin_translate(&r->dir, &why);
         snprintf(port->trouble, sizeof port->trouble,
                  "this reader feeds no others: %.170s; it tries again. Correct listen "
-                 "(0.0.0.0 fits any address), or set feeds = 0",
+                 "([::] fits any address), or set feeds = 0",
                  buf_cstr(&why));
         log_warn("relay", "%s", port->trouble);
     }

@@ -337,17 +337,22 @@ struct relay_link *sockets_connect(void *data, const struct relay_peer *to)
     struct replica *r = data;
     struct relay_link *l = may_be_parent(r, to->id) ? calloc(1, sizeof *l) : NULL;
     const struct link_hooks hooks = {l, on_up, on_frame, on_down};
+    int err;
 
     if (!l)
         return NULL;
     l->r = r;
     l->peer = *to;
     l->is_member = to->id == RELAY_ANY_MEMBER || is_member(r, to->id);
-    if (link_connect(&r->loop.uv, to->address, false, r->own_key.side, &hooks, 1u << FRAME_WELCOME,
-                     &l->link)) {
+    err = link_connect(&r->loop.uv, to->address, false, r->own_key.side, &hooks,
+                       1u << FRAME_WELCOME, &l->link);
+    if (err) {
+        note_failure(l, qfs_strerror(err));
         free(l);
         return NULL;
     }
+    /* Others will call this end's address (sockets_address), and `listen` may be 0.0.0.0. */
+    link_prefer_ip4(l->link);
     DL_APPEND(r->fleet.links, l);
     return l;
 }

@@ -101,13 +101,15 @@ static void have_read(uv_work_t *work, int status)
 
     (void)status;
     a->reading = false;
-    doubt(a, a->why.len ? buf_cstr(&a->why) : "");
     if (!a->why.len && !pki_same(a->read, a->pki)) {
         struct pki *old = a->pki;
+        int err;
 
         a->pki = a->read;
         a->read = old;
-        if (own_key_show(r)) { /* without memory for it the old one goes on, and the next look tries again */
+        err = own_key_show(r);
+        if (err) { /* the old one goes on, and the next look tries again */
+            buf_printf(&a->why, "cannot use tls-cert and tls-key: %s", qfs_strerror(err));
             a->read = a->pki;
             a->pki = old;
         } else {
@@ -115,6 +117,7 @@ static void have_read(uv_work_t *work, int status)
             a->judged_ns = 0;
         }
     }
+    doubt(a, a->why.len ? buf_cstr(&a->why) : "");
     pki_free(a->read);
     a->read = NULL;
     buf_clear(&a->why);

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replica/dir/aio.h"
 #include "replica/join/init.h"
 #include "replica/dir/salvage.h"
 #include "replica/dir/transport.h"
@@ -113,7 +114,7 @@ static int bootstrap(const char *raft_dir, uint32_t member_id, const struct stor
     uv_run(&uv, UV_RUN_DEFAULT);
 out_io:
     if (rv)
-        buf_printf(why, "cannot write the log in \"%s\": %s", raft_dir, io.errmsg[0] ? io.errmsg : raft_strerror(rv));
+        buf_printf(why, "cannot write the log in \"%s\": %s%s", raft_dir, io.errmsg[0] ? io.errmsg : raft_strerror(rv), aio_advice(io.errmsg));
     raft_uv_close(&io);
 out_loop:
     if (rv && why->len == 0)

@@ -58,7 +58,9 @@ int own_key_open(struct replica *r, struct buf *why)
         return 0;
     if (!err)
         err = use(r);
-    if (err)
+    if (err == QE_CRYPTO)
+        buf_printf(why, "cannot use the key of this member (Ed25519) for TLS 1.3: %s", qfs_strerror(err));
+    else if (err)
         buf_printf(why, "the key of this member cannot be read from \"%s/" DIR_KEYS "\", and the others let it in by that alone: %s", r->dir.path,
                    err == QE_NOENT ? "the file is missing" : qfs_strerror(err));
     return err;

@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <linux/in6.h> /* behind netinet/in.h */
+
 #include "replica/join/reach.h"
 #include "replica/member.h"
 #include "replica/net/address.h"
@@ -17,6 +19,8 @@
 
 enum { NETWORK_WAIT_S = 60 };
 
+#define EACH_ADDRESS_FILE "each-address"
+
 static socklen_t size_of(const struct sockaddr_storage *sa)
 {
     return sa->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
@@ -24,7 +28,7 @@ static socklen_t size_of(const struct sockaddr_storage *sa)
 
 /* ---- A name that only this machine takes for itself -------------------------------------------------------------------------- */
 
-bool replica_listen_wider(const char *listen, char *out, size_t size)
+bool replica_listen_wider(const char *listen, bool has_tls, char *out, size_t size)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *list = NULL;
@@ -36,7 +40,7 @@ bool replica_listen_wider(const char *listen, char *out, size_t size)
         return false;
     wider = address_is_loopback(list->ai_addr);
     if (wider)
-        snprintf(out, size, "%s:%s", list->ai_family == AF_INET6 ? "[::]" : "0.0.0.0", a.port);
+        snprintf(out, size, "%s:%s", has_tls || list->ai_family == AF_INET6 ? "[::]" : "0.0.0.0", a.port);
     freeaddrinfo(list);
     return wider;
 }
@@ -49,6 +53,8 @@ static int own_end(const struct sockaddr *other, socklen_t len, struct sockaddr_
     int fd = socket(other->sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0), err = 0;
     socklen_t own_len = sizeof *own;
 
+    if (fd >= 0 && other->sa_family == AF_INET6) /* a temporary address would be gone within days */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &(int){IPV6_PREFER_SRC_PUBLIC}, sizeof(int));
     if (fd < 0 || connect(fd, other, len) || getsockname(fd, (struct sockaddr *)own, &own_len))
         err = errno;
     if (fd >= 0)
@@ -56,18 +62,8 @@ static int own_end(const struct sockaddr *other, socklen_t len, struct sockaddr_
     return err;
 }
 
-static void set_port(struct sockaddr_storage *sa, const char *port)
-{
-    in_port_t number = htons((in_port_t)atoi(port));
-
-    if (sa->ss_family == AF_INET6)
-        ((struct sockaddr_in6 *)sa)->sin6_port = number;
-    else
-        ((struct sockaddr_in *)sa)->sin_port = number;
-}
-
 /* 0, or an errno; or -1 if `*rv` has the resolver's error. */
-static int route_to(const struct address *to, const struct addrinfo *hints, struct sockaddr_storage *own, int *rv)
+static int route_to(const struct address *to, const struct addrinfo *hints, bool ip4_first, struct sockaddr_storage *own, int *rv)
 {
     struct addrinfo *list = NULL;
     int err = ENOENT;
@@ -75,8 +71,13 @@ static int route_to(const struct address *to, const struct addrinfo *hints, stru
     *rv = getaddrinfo(to->host, to->port, hints, &list);
     if (*rv)
         return -1;
-    for (struct addrinfo *a = list; err && a; a = a->ai_next)
-        err = own_end(a->ai_addr, a->ai_addrlen, own);
+    for (struct addrinfo *a = list; a && (err || (ip4_first && own->ss_family != AF_INET)); a = a->ai_next)
+        if (err || a->ai_family == AF_INET) {
+            const int now = own_end(a->ai_addr, a->ai_addrlen, own);
+
+            if (!now || (err && err != ENETUNREACH)) /* a route is waited for, whatever the other family lacks */
+                err = now;
+        }
     freeaddrinfo(list);
     return err;
 }
@@ -94,7 +95,7 @@ int replica_own_address(const char *other, const char *listen, char *out, size_t
         return QE_INVAL;
     }
     hints.ai_family = strcmp(at.host, "0.0.0.0") ? AF_UNSPEC : AF_INET; /* nobody gets to it by IPv6 */
-    for (int s = 0; (err = route_to(&to, &hints, &own, &rv)) == ENETUNREACH && s < NETWORK_WAIT_S; s++) {
+    for (int s = 0; (err = route_to(&to, &hints, !strcmp(at.host, "*"), &own, &rv)) == ENETUNREACH && s < NETWORK_WAIT_S; s++) {
         if (s == 0)
             log_warn("join", "this machine has no route to \"%s\": it waits %d s for one", other, NETWORK_WAIT_S);
         sleep(1);
@@ -103,7 +104,7 @@ int replica_own_address(const char *other, const char *listen, char *out, size_t
         buf_printf(why, "cannot find out from which address this machine reaches \"%s\": %s", other, rv ? gai_strerror(rv) : strerror(err));
         return QE_INVAL;
     }
-    set_port(&own, at.port);
+    address_set_port(&own, (unsigned)atoi(at.port));
     address_text((struct sockaddr *)&own, out, size);
     return 0;
 }
@@ -138,10 +139,40 @@ void reach_name(struct replica *r, char *wider, size_t size)
     if (!r->opt.listen || !*r->opt.listen || !(r->opt.insecure || g.closed || closing_is_possible(r)) || !r->opt.listen_wider ||
         (r->opt.advertise && *r->opt.advertise) ||
         !member_table_get(&r->members, r->id.member_id, &row) || !strcmp(row.address, r->opt.listen) ||
-        !replica_listen_wider(r->opt.listen, wider, size) || !r->opt.listen_wider(r->opt.data, r->opt.listen, wider))
+        !replica_listen_wider(r->opt.listen, g.closed || !r->opt.insecure, wider, size) || !r->opt.listen_wider(r->opt.data, r->opt.listen, wider))
         return;
     r->opt.advertise = r->opt.listen;
     r->opt.listen = wider;
+}
+
+static bool is_new_address(struct replica *r)
+{
+    struct member_row row;
+
+    return r->starts.incarnation == 1 || (!(r->opt.advertise && *r->opt.advertise) && member_table_get(&r->members, r->id.member_id, &row) &&
+                                          strcmp(row.address, r->opt.listen) != 0);
+}
+
+bool reach_each_address(struct replica *r)
+{
+    struct buf text = {0}, why = {0};
+    struct sockaddr_storage sa;
+    struct address a;
+    bool each;
+
+    if (!r->opt.listen || address_parse(r->opt.listen, &a) || address_literal(&a, &sa) || !(r->id.is_reader || closing_is_closed(r)))
+        return false;
+    each = !dir_read_file(r->dir.raft, EACH_ADDRESS_FILE, 1, &text);
+    if (!each && is_new_address(r)) {
+        each = true;
+        if (dir_write_file(r->dir.raft, EACH_ADDRESS_FILE, "", 0, &why)) {
+            pin_translate(&r->dir, &why);
+            log_warn("replica", "%s: from the next start on, this member listens only on the first address of \"%s\"", buf_cstr(&why), a.host);
+        }
+    }
+    buf_fini(&text);
+    buf_fini(&why);
+    return each;
 }
 
 void reach_find(struct replica *r, char *out, size_t size)

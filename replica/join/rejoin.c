@@ -223,6 +223,8 @@ int replica_fit(const struct replica_join *join, enum replica_fit *out, struct r
     struct probe p = {.dir.lock_fd = -1, .fit = REPLICA_FIT_UNKNOWN, .why = why};
     const int err = examine(&p, join);
 
+    if (err && !why->len)
+        buf_printf(why, "cannot ask the members about \"%s\": %s", join->dir, qfs_strerror(err));
     *out = p.fit;
     *known = p.known;
     tls_side_free(p.side);

@@ -48,6 +48,8 @@ int replica_sign(struct replica *r, struct store_bytes text, uint8_t out[REPLICA
         EVP_DigestSignInit(context, NULL, NULL, NULL, key) == 1 &&
         EVP_DigestSign(context, out + PROOF_AT, &(size_t){PROOF_SIZE}, whole.data, whole.len) == 1)
         err = 0;
+    else if (key && ERR_peek_error())
+        err = replica_openssl_error();
     buf_fini(&whole);
     EVP_MD_CTX_free(context);
     EVP_PKEY_free(key);

@@ -2,6 +2,7 @@
 #include "replica/net/address.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -78,6 +79,29 @@ bool address_is_any(const struct sockaddr *sa)
     if (as_ip4(sa, &ip))
         return ip == 0;
     return sa->sa_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)sa)->sin6_addr);
+}
+
+bool address_is_link_local(const struct sockaddr *sa)
+{
+    return sa->sa_family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)sa)->sin6_addr);
+}
+
+bool address_error_is_local(int error)
+{
+    return error == ENETUNREACH || error == EADDRNOTAVAIL || error == EAFNOSUPPORT;
+}
+
+unsigned address_port(const struct sockaddr_storage *sa)
+{
+    return ntohs(sa->ss_family == AF_INET6 ? ((const struct sockaddr_in6 *)sa)->sin6_port : ((const struct sockaddr_in *)sa)->sin_port);
+}
+
+void address_set_port(struct sockaddr_storage *sa, unsigned port)
+{
+    if (sa->ss_family == AF_INET6)
+        ((struct sockaddr_in6 *)sa)->sin6_port = htons((in_port_t)port);
+    else
+        ((struct sockaddr_in *)sa)->sin_port = htons((in_port_t)port);
 }
 
 void address_text(const struct sockaddr *sa, char *out, size_t size)

@@ -173,6 +173,11 @@ size_t link_queued(const struct link *l)
     return wire_queued(l->wire);
 }
 
+void link_prefer_ip4(struct link *l)
+{
+    wire_prefer_ip4(l->wire);
+}
+
 bool link_refused(const struct link *l)
 {
     return wire_refused(l->wire);

@@ -32,6 +32,7 @@ int link_send(struct link *l, enum frame_type type, const ProtobufCMessage *head
 size_t link_queued(const struct link *l);
 size_t link_arriving(const struct link *l); /* the bytes that have come of an unfinished payload */
 enum frame_type link_arriving_type(const struct link *l); /* of that frame */
+void link_prefer_ip4(struct link *l);    /* as wire_prefer_ip4 */
 bool link_refused(const struct link *l); /* as wire_refused */
 void link_own_text(const struct link *l, char *out, size_t size);
 const struct tls *link_tls(const struct link *l); /* as wire_tls */

@@ -2,15 +2,16 @@
 #ifndef QFS_REPLICA_LISTEN_H
 #define QFS_REPLICA_LISTEN_H
 
+#include "replica/net/bind.h"
 #include "replica/net/wire.h"
 
 struct listener;
 
 /* Waits for connections: in the clear, and with `side` (which lives longer) in TLS, too, as the
  * other side begins. `accepted` gets each one; it must call wire_begin or wire_close. Waits
- * for the resolver; on failure a sentence in `why`: QE_INVAL, QE_PERM (not loopback, and not
- * `beyond`, which is for a closed or an insecure cluster; a key alone keeps nobody out), QE_BUSY, QE_IO, QE_NOMEM. */
-int listener_open(uv_loop_t *loop, const char *address, bool beyond, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
+ * and fails as bind_open does, or with QE_NOMEM. Only a closed or an insecure cluster may go beyond
+ * BIND_LOOPBACK: a key alone keeps nobody out. */
+int listener_open(uv_loop_t *loop, const char *address, enum bind_scope scope, const struct tls_side *side, void (*accepted)(void *data, struct wire *c), void *data,
                   struct listener **out, struct buf *why);
 /* A machine with a part begins with this byte. `take` gets its socket, behind the byte, and has to close it. */
 enum { LISTEN_PART_BYTE = 'P' };

@@ -167,6 +167,13 @@ void peer_members_changed(struct peers *p)
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
+static enum bind_scope scope_of(struct peers *p)
+{
+    if (peer__closed(p))
+        return p->config.each_address ? BIND_EACH : BIND_FIRST;
+    return p->config.insecure ? BIND_FIRST : BIND_LOOPBACK;
+}
+
 int peer_open(uv_loop_t *loop, const struct peer_config *config, const struct peer_hooks *hooks, struct peers **out, struct buf *why)
 {
     struct peers *p = calloc(1, sizeof *p);
@@ -187,7 +194,7 @@ int peer_open(uv_loop_t *loop, const struct peer_config *config, const struct pe
     p->random = config->run ^ (uint64_t)config->member_id << 32;
     if (config->listen && *config->listen) {
         snprintf(p->listen, sizeof p->listen, "%s", config->listen);
-        err = listener_open(loop, config->listen, config->insecure || peer__closed(p), config->side, peer__accepted, p, &p->listener, why);
+        err = listener_open(loop, config->listen, scope_of(p), config->side, peer__accepted, p, &p->listener, why);
         if (err) {
             peer_close(p, NULL, NULL);
             return err;

@@ -102,6 +102,7 @@ struct peer_config {
     const char *listen;        /* HOST:PORT; borrowed for peer_open. NULL or "": no socket at all, and no connection to anybody */
     const char *advertise;     /* HOST:PORT that the others are told; borrowed likewise. NULL or "": where it listens */
     bool insecure;             /* addresses other than loopback are allowed without TLS */
+    bool each_address;         /* with TLS, a name in `listen` stands for all its addresses, and not only for the first */
     const struct tls_side *side; /* who we are. Borrowed for the life of the peers; NULL: there is no key yet, or never */
 };
 

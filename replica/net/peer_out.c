@@ -220,7 +220,7 @@ static void begin(struct peer *peer)
     }
     err = link_connect(p->loop, peer->address, p->config.insecure, peer__closed(p) || peer->sealed ? p->config.side : NULL, &hooks, 1u << FRAME_WELCOME, &peer->link);
     if (err) {
-        lose(peer, err == QE_INVAL ? "its address is not HOST:PORT" : "out of memory");
+        lose(peer, err == QE_INVAL ? "its address is not HOST:PORT" : qfs_strerror(err));
         return;
     }
     peer->n_links++;

@@ -174,7 +174,10 @@ static int read_key(struct pki *p, const char *path, EVP_MD_CTX *print, struct b
         p->key = PEM_read_bio_PrivateKey(pem, NULL, no_password, &locked);
     else if (!err && text.len)
         p->key = d2i_AutoPrivateKey(NULL, &der, (long)text.len);
-    if (!err && !p->key) {
+    if (!err && !p->key && !locked && !count(&text, "ENCRYPTED") && count(&text, "PRIVATE KEY--")) {
+        buf_printf(why, "\"%s\" has no private key that can be used: %s", path, qfs_strerror(replica_openssl_error()));
+        err = QE_INVAL;
+    } else if (!err && !p->key) {
         buf_printf(why, locked || count(&text, "ENCRYPTED") ? "the key in \"%s\" has a password: a member starts alone, so it needs one without" : "\"%s\" has no private key (PEM or DER)", path);
         err = QE_INVAL;
     }
@@ -255,7 +258,7 @@ static int read_files(const struct replica_tls *files, bool for_members, struct 
         err = QE_NOMEM;
     EVP_MD_CTX_free(print);
     if (err == QE_NOMEM && !why->len)
-        buf_printf(why, "OpenSSL does not work here: %s", openssl_reason());
+        buf_printf(why, "OpenSSL does not work here: %s", qfs_strerror(ERR_peek_error() ? replica_openssl_error() : err));
     if (err || (!p->authorities && !p->n)) {
         pki_free(p);
         p = NULL;

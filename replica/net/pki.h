@@ -30,7 +30,8 @@ void pki_free(struct pki *p); /* NULL is fine */
 bool pki_same(const struct pki *a, const struct pki *b); /* both were read from the same bytes; NULLs are the same */
 bool pki_asks(const struct pki *p); /* others have to show a certificate */
 
-/* What to show behind the certificates of `k`: the link, and the chain. Owned by the caller; *n is 0 if there is nothing. QE_NOMEM. */
+/* What to show behind the certificates of `k`: the link, and the chain. Owned by the caller; *n is 0 if there is nothing.
+ * After a failure, OpenSSL's queue has the cause. */
 int pki_shown(const struct pki *p, const struct keys *k, X509 *out[1 + PKI_CHAIN_MAX], size_t *n);
 
 /* Whether what the other side shows is good, for `host` unless that is NULL. `text` gets a sentence about the other side if not. */

@@ -35,6 +35,22 @@ static int take_any(X509_STORE_CTX *ctx, void *data)
     return 1;
 }
 
+union policy { /* OpenSSL keeps only a pointer to data for us */
+    int (*allows)(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid, void *other, void *data);
+    void *data;
+};
+
+/* The groups are those of this machine's configuration, but for the finite fields (RFC 7919): with
+ * one of these, each handshake of a stranger would keep the raft loop for many milliseconds. */
+static int allows(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid, void *other, void *data)
+{
+    const uint8_t *group = other; /* its number in TLS; theirs are 0x0100 to 0x01ff */
+
+    if (((unsigned)op & SSL_SECOP_OTHER_TYPE) == SSL_SECOP_OTHER_CURVE && group[0] == 1)
+        return 0;
+    return (union policy){.data = data}.allows(ssl, ctx, op, bits, nid, other, NULL);
+}
+
 int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **out)
 {
     struct tls_side *s = calloc(1, sizeof *s);
@@ -44,8 +60,9 @@ int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **ou
 
     if (!s)
         return QE_NOMEM;
+    ERR_clear_error();
     s->ctx = SSL_CTX_new(TLS_method());
-    ok = s->ctx && !pki_shown(p, k, more, &n) && SSL_CTX_set_min_proto_version(s->ctx, TLS1_3_VERSION) && SSL_CTX_set1_groups_list(s->ctx, "X25519") &&
+    ok = s->ctx && !pki_shown(p, k, more, &n) && SSL_CTX_set_min_proto_version(s->ctx, TLS1_3_VERSION) &&
          SSL_CTX_use_certificate(s->ctx, k->chain[0]) && SSL_CTX_use_PrivateKey(s->ctx, k->key);
     for (unsigned i = 1; ok && i < k->n; i++)
         ok = SSL_CTX_add1_chain_cert(s->ctx, k->chain[i]);
@@ -55,8 +72,10 @@ int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **ou
     }
     if (!ok) {
         tls_side_free(s);
-        return QE_NOMEM;
+        return replica_openssl_error();
     }
+    SSL_CTX_set0_security_ex_data(s->ctx, (union policy){.allows = SSL_CTX_get_security_callback(s->ctx)}.data);
+    SSL_CTX_set_security_callback(s->ctx, allows);
     SSL_CTX_set_mode(s->ctx, SSL_MODE_NO_AUTO_CHAIN | SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_verify(s->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(s->ctx, take_any, NULL);
@@ -83,7 +102,6 @@ void tls_side_free(struct tls_side *s)
 /* OpenSSL takes an error that is left in this thread's queue, by whatever, for one of the call that is asked about. */
 static int step(struct tls *t, const char **why)
 {
-    const char *reason;
     int rv, err;
 
     ERR_clear_error();
@@ -92,9 +110,7 @@ static int step(struct tls *t, const char **why)
     if (err == SSL_ERROR_WANT_READ)
         return 0;
     if (err) {
-        reason = ERR_reason_error_string(ERR_peek_last_error());
-        *why = reason ? reason : "the handshake failed";
-        ERR_clear_error();
+        *why = ERR_peek_error() ? qfs_strerror(replica_openssl_error()) : "the handshake failed";
         return QE_CORRUPT;
     }
     t->up = true;
@@ -119,14 +135,17 @@ int tls_new(const struct tls_side *s, bool server, struct tls **out)
             SSL_free(t->ssl);
         }
         free(t);
-        return QE_NOMEM;
+        return ERR_peek_error() ? replica_openssl_error() : QE_NOMEM;
     }
     SSL_set_bio(t->ssl, t->in, t->out);
     if (server) {
         SSL_set_accept_state(t->ssl);
     } else {
         SSL_set_connect_state(t->ssl);
-        (void)step(t, &why); /* the first message */
+        if (step(t, &why)) { /* the first message: the configuration leaves nothing to offer */
+            tls_free(t);
+            return QE_CRYPTO;
+        }
     }
     *out = t;
     return 0;
@@ -184,8 +203,7 @@ int tls_write(struct tls *t, const void *data, size_t len)
     }
     if (SSL_write_ex(t->ssl, data, len, &n) && n == len)
         return 0;
-    ERR_clear_error();
-    return QE_NOMEM;
+    return replica_openssl_error();
 }
 
 /* A memory BIO never shrinks, and a reset clears all that it ever held. So one that has grown is

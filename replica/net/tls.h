@@ -12,7 +12,7 @@
 struct tls_side; /* who we are: a key with its chain */
 struct tls;      /* one connection */
 
-int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **out); /* 0 or QE_NOMEM; copies. `p` may be NULL */
+int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **out); /* 0, QE_NOMEM or QE_CRYPTO; copies. `p` may be NULL */
 void tls_side_free(struct tls_side *s);                        /* connections live on; NULL is fine */
 
 int tls_new(const struct tls_side *s, bool server, struct tls **out);
@@ -24,7 +24,7 @@ int tls_feed(struct tls *t, const void *data, size_t len, const char **why);
 bool tls_is_up(const struct tls *t); /* the handshake is over */
 /* What the other side has said: how much was written to `at`; 0: no more now. Negative: QE_CORRUPT. */
 long tls_read(struct tls *t, void *at, size_t len);
-int tls_write(struct tls *t, const void *data, size_t len); /* 0, QE_NOMEM */
+int tls_write(struct tls *t, const void *data, size_t len); /* 0, QE_CRYPTO */
 int tls_take(struct tls *t, struct buf *out);               /* appends what is to be sent */
 
 /* The certificates of the other side, checked against each other: how many. */

@@ -20,6 +20,7 @@
 enum {
     KEEPALIVE_S = 5,          /* idle before the first probe: notices a machine that is gone where nothing is sent */
     USER_TIMEOUT_MS = 5000,   /* what was sent and not acknowledged for that long breaks the connection */
+    ATTEMPT_MS = 900,         /* for a silent address while others wait; the kernel looks after a second */
     ADDRESSES_MAX = 8,        /* of one name: more are not tried */
     SEALED_BYTES = 64 << 10,  /* read at a time, and then opened */
 };
@@ -32,15 +33,17 @@ struct wire {
     uv_getaddrinfo_t lookup;
     bool looking;                  /* `lookup` is under way */
     uv_connect_t connecting;
-    struct sockaddr_storage addresses[ADDRESSES_MAX];
+    struct sockaddr_storage addresses[ADDRESSES_MAX + 1]; /* the first silent one comes again at the end */
     unsigned n_addresses, next;    /* of these; the next to try */
+    bool met_silence;              /* one of them has not answered within ATTEMPT_MS */
+    bool ip4_first;
     bool insecure;
     struct tls *tls;               /* owned; NULL: in the clear */
     uint8_t *sealed;               /* owned, SEALED_BYTES: what came and is not opened yet */
     bool heard;                    /* something came that was sealed */
     bool is_up, is_down;           /* hooks called */
     bool closing;                  /* wire_close was called */
-    char error[128];               /* of the last attempt */
+    char error[128];               /* of the last attempt that had a route */
     bool was_made;                 /* TCP has connected */
     bool refused;                  /* it was refused */
     void (*closed)(void *data);    /* wire_close's */
@@ -136,17 +139,21 @@ static int open_tcp(struct wire *c)
     return 0;
 }
 
+static void set_timeout(struct wire *c, unsigned ms)
+{
+    uv_os_fd_t fd;
+
+    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0)
+        setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+}
+
 /* Small frames must not wait for others, and a machine that went away without a word must be
  * noticed. Where an option cannot be set the connection is as good, only slower or more patient. */
 static void tune(struct wire *c)
 {
-    unsigned timeout = USER_TIMEOUT_MS;
-    uv_os_fd_t fd;
-
     uv_tcp_nodelay(&c->tcp, 1);
     uv_tcp_keepalive(&c->tcp, 1, KEEPALIVE_S);
-    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0)
-        setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof timeout);
+    set_timeout(c, USER_TIMEOUT_MS);
 }
 
 int wire_accept(uv_stream_t *server, struct wire **out)
@@ -359,7 +366,7 @@ bool wire_was_made(const struct wire *c)
 
 bool wire_refused(const struct wire *c)
 {
-    return c->refused && !c->is_up;
+    return c->refused && !c->met_silence && !c->was_made;
 }
 
 void wire_peer_text(const struct wire *c, char *out, size_t size)
@@ -391,6 +398,20 @@ const struct tls *wire_tls(const struct wire *c)
 
 /* ---- Connecting ---------------------------------------------------------------------------------------------------------- */
 
+/* Goes on to the next address. A family that this machine lacks says nothing about the other side. */
+static void attempt_failed(struct wire *c, int status)
+{
+    if (!c->error[0] || !address_error_is_local(-status)) {
+        snprintf(c->error, sizeof c->error, "%s", uv_strerror(status));
+        c->refused = status == UV_ECONNREFUSED;
+    }
+    if (status == UV_ETIMEDOUT && !c->met_silence && c->next < c->n_addresses) { /* only one packet may have been lost */
+        c->addresses[c->n_addresses++] = c->addresses[c->next - 1];
+        c->met_silence = true;
+    }
+    uv_close((uv_handle_t *)&c->tcp, tcp_closed_cb);
+}
+
 static void connect_cb(uv_connect_t *req, int status)
 {
     struct wire *c = req->data;
@@ -398,9 +419,7 @@ static void connect_cb(uv_connect_t *req, int status)
     if (status == UV_ECANCELED || c->closing)
         return; /* the handle is being closed */
     if (status) {
-        snprintf(c->error, sizeof c->error, "%s", uv_strerror(status));
-        c->refused = status == UV_ECONNREFUSED;
-        uv_close((uv_handle_t *)&c->tcp, tcp_closed_cb); /* and then the next address */
+        attempt_failed(c, status);
         return;
     }
     tune(c);
@@ -433,13 +452,34 @@ static void try_next(struct wire *c)
             break;
         }
         rv = uv_tcp_connect(&c->connecting, &c->tcp, sa, connect_cb);
-        if (rv == 0)
-            return;
-        snprintf(c->error, sizeof c->error, "%s", uv_strerror(rv));
-        uv_close((uv_handle_t *)&c->tcp, tcp_closed_cb);
+        if (rv)
+            attempt_failed(c, rv);
+        else if (c->next < c->n_addresses)
+            set_timeout(c, ATTEMPT_MS);
         return;
     }
     go_down(c, c->error[0] ? c->error : "it has no address");
+}
+
+/* The families take turns (RFC 8305), since a firewall often drops all of one. */
+static void take_addresses(struct wire *c, const struct addrinfo *list)
+{
+    const struct addrinfo *rest[2] = {list, list}; /* where to look for IPv6, and for IPv4 */
+
+    for (bool ip4 = c->ip4_first || (list && list->ai_family == AF_INET); (rest[0] || rest[1]) && c->n_addresses < ADDRESSES_MAX; ip4 = !ip4) {
+        const struct addrinfo *a = rest[ip4];
+
+        while (a && (a->ai_family == AF_INET) != ip4)
+            a = a->ai_next;
+        if (a)
+            memcpy(&c->addresses[c->n_addresses++], a->ai_addr, a->ai_addrlen);
+        rest[ip4] = a ? a->ai_next : NULL;
+    }
+}
+
+void wire_prefer_ip4(struct wire *c)
+{
+    c->ip4_first = true;
 }
 
 static void lookup_cb(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
@@ -447,9 +487,7 @@ static void lookup_cb(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
     struct wire *c = req->data;
 
     c->looking = false;
-    for (const struct addrinfo *a = list; a && c->n_addresses < ADDRESSES_MAX; a = a->ai_next)
-        if (a->ai_addrlen <= sizeof c->addresses[0])
-            memcpy(&c->addresses[c->n_addresses++], a->ai_addr, a->ai_addrlen);
+    take_addresses(c, list);
     uv_freeaddrinfo(list);
     if (c->closing) {
         finish(c);
@@ -485,9 +523,10 @@ int wire_connect(uv_loop_t *loop, const char *address, bool insecure, const stru
         return QE_NOMEM;
     c->hooks = *hooks;
     c->insecure = insecure;
-    if (side && wire_seal(c, side, false)) {
+    err = side ? wire_seal(c, side, false) : 0;
+    if (err) {
         wire_free(c);
-        return QE_NOMEM;
+        return err;
     }
     if (address_literal(&a, &c->addresses[0]))
         err = begin_literal(c);

@@ -119,7 +119,8 @@ static int dial(struct part_caller *c, const char *address, struct buf *why)
         return caller_fail(c, QE_IO, gai_strerror(rv), why);
     for (const struct addrinfo *x = list; x && c->talk.fd < 0 && error != EINTR; x = x->ai_next) {
         c->talk.fd = dial_one(c, x);
-        error = errno;
+        if (!error || !address_error_is_local(errno))
+            error = errno;
     }
     freeaddrinfo(list);
     return error ? caller_fail(c, error == EINTR ? QE_INTR : QE_IO, strerror(error), why) : 0;

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "replica/replica.h"
 #include "store/base/hex.h"
 
 #define BLANKS " \t\r"
@@ -88,12 +89,14 @@ const char *part_grant_take(const char *text, const char *name, struct buf *out)
 int part_key_of(const char *name, const uint8_t print[STORE_KEY_SIZE], uint8_t out[STORE_KEY_SIZE])
 {
     struct buf both = {0};
-    const bool is_made = !buf_append(&both, name, strlen(name) + 1) &&
-                         !buf_append(&both, print, STORE_KEY_SIZE) &&
-                         EVP_Digest(both.data, both.len, out, NULL, EVP_sha256(), NULL);
+    int err = buf_append(&both, name, strlen(name) + 1);
 
+    if (!err)
+        err = buf_append(&both, print, STORE_KEY_SIZE);
+    if (!err && !EVP_Digest(both.data, both.len, out, NULL, EVP_sha256(), NULL))
+        err = replica_openssl_error();
     buf_fini(&both);
-    return is_made ? 0 : QE_NOMEM;
+    return err;
 }
 
 void part_until_text(int64_t time_s, char out[PART_UNTIL_SIZE])

@@ -1,6 +1,7 @@
 /* Error codes as text, and the end of a process that finds a mistake of its own. */
 #include "store/base/err.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "store/base/log.h"
@@ -9,6 +10,14 @@ void invariant_failed(const char *condition, const char *function)
 {
     log_error("bug", "this must be true in %s: %s", function, condition);
     abort();
+}
+
+static _Thread_local char crypto_cause[QFS_CRYPTO_TEXT];
+
+int qfs_crypto_error(const char *cause)
+{
+    snprintf(crypto_cause, sizeof crypto_cause, "%s", cause);
+    return QE_CRYPTO;
 }
 
 const char *qfs_strerror(int err)
@@ -55,6 +64,7 @@ const char *qfs_strerror(int err)
     case QE_LOCKED: return "another process uses the data directory";
     case QE_MFILE: return "too many uncommitted open files of this user";
     case QE_ROFS: return "this reader may only read";
+    case QE_CRYPTO: return *crypto_cause ? crypto_cause : "OpenSSL has failed";
     default: return "unknown error";
     }
 }

@@ -52,6 +52,7 @@ enum qfs_err {
     QE_LOCKED = -74,      /* another process has DIR */
     QE_MFILE = -75,       /* too many uncommitted open files of one user */
     QE_ROFS = -76,        /* this reader may only read */
+    QE_CRYPTO = -77,      /* OpenSSL has failed, or its configuration forbids what is needed */
 };
 
 /* As assert, but in a release build, too: for what must be true lest this member's state become
@@ -62,5 +63,9 @@ _Noreturn void invariant_failed(const char *condition, const char *function);
 
 /* A short lower-case text for a code, never NULL. Any thread. */
 const char *qfs_strerror(int err);
+
+/* Returns QE_CRYPTO. Until its next call in this thread, qfs_strerror gives `cause` for that code there. */
+enum { QFS_CRYPTO_TEXT = 200 };
+int qfs_crypto_error(const char *cause);
 
 #endif

@@ -154,11 +154,14 @@ static int invite(struct client *c, struct part_line *line)
     char hex[HEX_SIZE(STORE_KEY_SIZE)];
     uint8_t key[STORE_KEY_SIZE];
     struct buf rules = {0}, text = {0};
-    int status = take_rules(c, &rules);
+    int status = take_rules(c, &rules), err;
 
     snprintf(line->name, sizeof line->name, "%s", c->option[CLIENT_NAME]);
-    if (!status && (part_line_make_secret(line, key) || part_line_put(line, &text)))
-        status = client_fail(c, "cannot make a secret");
+    err = status ? 0 : part_line_make_secret(line, key);
+    if (!status && !err)
+        err = part_line_put(line, &text);
+    if (err)
+        status = client_fail(c, "cannot make a secret: %s", qfs_strerror(err));
     if (!status && place_write(c, c->control, "parts", "begin"))
         status = write_parts(c, "begin"); /* another command may just have made the directory */
     if (!status)

@@ -12,6 +12,7 @@
 
 #include "fs/etcd/wire/unpack.h"
 #include "fs/cmd/migrate/bolt.h"
+#include "replica/replica.h"
 #include "store/base/text.h"
 #include "store/keys.h"
 
@@ -157,14 +158,19 @@ static int read_keys(const struct bolt *bolt, struct image *image)
 /* ---- The file ---- */
 
 /* A snapshot has its SHA-256 behind the last page. The database of a member has none. */
-static bool fits_its_hash(struct store_bytes file)
+static int check_hash(struct store_bytes file)
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
 
     if (file.len % 512 == 0)
-        return true;
-    return file.len % 512 == sizeof hash && SHA256(file.data, file.len - sizeof hash, hash) &&
-           !memcmp(hash, (const uint8_t *)file.data + file.len - sizeof hash, sizeof hash);
+        return 0;
+    if (file.len % 512 != sizeof hash)
+        return QE_CORRUPT;
+    if (!SHA256(file.data, file.len - sizeof hash, hash))
+        return replica_openssl_error();
+    return memcmp(hash, (const uint8_t *)file.data + file.len - sizeof hash, sizeof hash)
+               ? QE_CORRUPT
+               : 0;
 }
 
 static int read_file(struct client *c, int fd, const char *name, bool with_keys,
@@ -183,7 +189,9 @@ static int read_file(struct client *c, int fd, const char *name, bool with_keys,
     image->file = (struct store_bytes){bytes, (size_t)st.st_size};
     err = bolt_open(image->file, &bolt);
     if (!err)
-        err = fits_its_hash(image->file) ? read_users(&bolt, image) : QE_CORRUPT;
+        err = check_hash(image->file);
+    if (!err)
+        err = read_users(&bolt, image);
     if (!err && with_keys)
         err = read_keys(&bolt, image);
     if (!err && with_keys)
@@ -196,6 +204,8 @@ static int read_file(struct client *c, int fd, const char *name, bool with_keys,
                            name, buf_cstr(&image->cut_name));
     if (err == QE_CORRUPT)
         return client_fail(c, "%s is damaged, or cut off", name);
+    if (err == QE_CRYPTO)
+        return client_fail(c, "cannot check %s: %s", name, qfs_strerror(err));
     return err ? client_fail(c, "%s is no snapshot of etcd 3", name) : 0;
 }
 

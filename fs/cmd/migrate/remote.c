@@ -27,7 +27,10 @@ static int make_tls(struct remote *r, const struct replica_tls *files)
     struct buf why = {0};
     int status = 0;
 
-    r->tls = client_memory(SSL_CTX_new(TLS_client_method()));
+    r->tls = SSL_CTX_new(TLS_client_method());
+    if (!r->tls)
+        return client_fail(r->c, "cannot use TLS for %s: %s", r->side,
+                           qfs_strerror(replica_openssl_error()));
     SSL_CTX_set_min_proto_version(r->tls, TLS1_2_VERSION);
     if (!files->ca)
         SSL_CTX_set_default_verify_paths(r->tls);

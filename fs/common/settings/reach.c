@@ -3,7 +3,7 @@
  * loopback address, where nobody else can reach it. If the cluster has TLS, or insecure = yes, such
  * a member listens on all interfaces instead, and quorumfs.conf says so:
  *
- *     listen = 0.0.0.0:7400
+ *     listen = [::]:7400        (without TLS: 0.0.0.0:7400)
  *     advertise = host1:7400
  *
  * These lines are written when the owner names the address: by init, or by the first mount with a
@@ -23,8 +23,8 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
-#define PORT_ANY "0.0.0.0:7400" /* for a member without `listen`: only the port counts */
-#define PORT_ANY_6 "[::]:7400"
+#define PORT_ANY "*:7400" /* for a member without `listen`: either family will do */
+#define ALL_INTERFACES "[::]:7400"
 
 /* Replaces a setting as if this value had been typed. */
 static int settle(struct fs_options *o, char **field, const char *name, const char *value, const char *where)
@@ -58,14 +58,19 @@ bool reach_is_closed(const struct fs_options *o)
         return closed;
     if (o->insecure || !*o->listen || *o->cluster_list || *o->join)
         return false;
-    closed = replica_may_listen(o->listen, false, &why) == QE_PERM || replica_listen_wider(o->listen, wider, sizeof wider);
+    closed = replica_may_listen(o->listen, false, &why) == QE_PERM || replica_listen_wider(o->listen, true, wider, sizeof wider);
     buf_fini(&why);
     return closed;
 }
 
+static bool has_tls(const struct fs_options *o)
+{
+    return *o->key || replica_is_invitation(o->join) || reach_is_closed(o);
+}
+
 bool reach_goes_out(const struct fs_options *o)
 {
-    return o->insecure || *o->key || replica_is_invitation(o->join) || reach_is_closed(o);
+    return o->insecure || has_tls(o);
 }
 
 /* A newcomer without `listen` listens on the interface that leads to the cluster. A reader listens on
@@ -83,7 +88,7 @@ static int settle_newcomer(struct fs_options *o, struct buf *why)
     if (!err)
         err = replica_own_address(member, PORT_ANY, own, sizeof own, why);
     if (!err && reader && replica_may_listen(own, false, &beyond) == QE_PERM)
-        snprintf(own, sizeof own, "%s", *own == '[' ? PORT_ANY_6 : PORT_ANY);
+        snprintf(own, sizeof own, ALL_INTERFACES);
     buf_fini(&beyond);
     if (err || (reader && replica_port_is_taken(own)))
         return err;
@@ -102,7 +107,7 @@ int reach_settle(struct fs_options *o, const char *address, struct buf *why)
     /* The list says where the others reach this member, wherever it listens. */
     else if (*address && !*o->advertise && strcmp(o->listen, address) != 0)
         err = settle(o, &o->advertise, "advertise", address, "--cluster");
-    if (err || !*o->listen || !reach_goes_out(o) || !replica_listen_wider(o->listen, wider, sizeof wider))
+    if (err || !*o->listen || !reach_goes_out(o) || !replica_listen_wider(o->listen, has_tls(o), wider, sizeof wider))
         return err;
     if (!*o->advertise)
         err = settle(o, &o->advertise, "advertise", o->listen, "--listen");

@@ -142,7 +142,7 @@ static void snapshot_now(struct rpc_call *call, const ProtobufCMessage *request,
     s->fd = -1;
     s->digest = EVP_MD_CTX_new();
     if (!s->digest || !EVP_DigestInit_ex(s->digest, EVP_sha256(), NULL)) {
-        snapshot_end(s, QE_NOMEM);
+        snapshot_end(s, replica_openssl_error());
         return;
     }
     s->working = true;

@@ -60,7 +60,7 @@ static int hash_keys(struct task *task, struct store_reader *reader)
     EVP_MD_CTX *sha = EVP_MD_CTX_new();
     uint8_t digest[EVP_MAX_MD_SIZE];
     struct buf from = {0};
-    int err = sha && EVP_DigestInit_ex(sha, EVP_sha256(), NULL) ? 0 : QE_NOMEM;
+    int err = sha && EVP_DigestInit_ex(sha, EVP_sha256(), NULL) ? 0 : replica_openssl_error();
 
     c->reader = reader;
     while (!err) {

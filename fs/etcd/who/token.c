@@ -56,7 +56,7 @@ static int make_claim(const struct door *door, const struct user *user, int64_t 
         err = buf_printf(&facts, " since %" PRId64, rules_enabled_at(&door->who->rules));
     if (!err &&
         !HMAC(EVP_sha256(), user->hash, (int)strlen(user->hash), facts.data, facts.len, mac, NULL))
-        err = QE_NOMEM;
+        err = replica_openssl_error();
     buf_fini(&facts);
     if (err)
         return err;

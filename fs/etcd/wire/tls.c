@@ -75,8 +75,10 @@ static SSL_CTX *make_context(const struct fs_options *opt, struct replica_certif
     struct buf fault = {0};
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
 
-    if (!context)
+    if (!context) {
+        buf_printf(why, "cannot serve https: %s", qfs_strerror(replica_openssl_error()));
         return NULL;
+    }
     ERR_clear_error();
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     /* Without resumed sessions each connection shows its certificate. */
