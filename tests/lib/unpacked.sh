@@ -1,0 +1,26 @@
+#!/bin/bash
+# unpacked.sh NAME...: prints a folder for each NAME, with the files of some packages of Debian.
+# They are fetched once, into the cache of the guests, and nothing is installed. Tests have no
+# network, so the hunt runs this before them.
+set -euo pipefail
+# shellcheck source=tests/guest/cache.bash
+. "$(dirname "$0")/../guest/cache.bash"
+# shellcheck source=fs/package/fetch.bash
+. "$source_tree/fs/package/fetch.bash"
+
+declare -A recipes=( # the suite, and the packages
+    [fips]='trixie openssl-provider-fips openssl libssl3t64 libc6'
+    [myhostname]='bookworm libnss-myhostname'
+)
+apt_architecture=$(dpkg --print-architecture)
+
+fill() { # fill FOLDER
+    open_suite "${recipe[0]}"
+    unpack "${recipe[@]:1}"
+    mv files/* "$1"
+}
+
+for name; do
+    read -ra recipe <<<"${recipes[$name]}"
+    cached "$name" "${recipe[*]}" fill
+done
