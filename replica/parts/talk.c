@@ -44,8 +44,12 @@ int talk_receive(struct talk *ch, const char **why)
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return 0;
     *why = n < 0 ? strerror(errno) : "the other side closed the connection";
-    if (n <= 0 || tls_feed(ch->tls, bytes, (size_t)n, why))
+    if (n <= 0)
         return QE_IO;
+    if (tls_feed(ch->tls, bytes, (size_t)n, why)) {
+        (void)talk_flush(ch); /* the alert tells the other side why */
+        return QE_IO;
+    }
     while (tls_is_up(ch->tls) && (n = tls_read(ch->tls, bytes, sizeof bytes)) > 0)
         if (buf_append(&ch->in, bytes, (size_t)n))
             return QE_NOMEM;

@@ -37,7 +37,7 @@ resolves() { # resolves N NAME [ADDRESS...]: what /etc/hosts of machine N says o
 
 listens_at() { at "$1" ss -Hltn | awk '{ print $4 }' | sort | paste -sd' '; }
 restart() { machine_stop 1 && on 1 mount DIR MNT "$@"; }
-has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 scope link -tentative)" ]; }
+has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)" ]; }
 
 # ---- The five commands, a follower and a reader ----
 
@@ -52,7 +52,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 scope link -tentativ
         at "$id" mount --bind "$QFS_ROOT/nsswitch.conf" /etc/nsswitch.conf
         resolves "$id" "host$id"
     done
-    wait_until 10 has_settled 1
+    wait_until 10 has_settled 1 scope link
     [[ $(at 1 getent ahosts host1) == fe80:* ]]
     whole_cluster
 }
@@ -168,6 +168,18 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 scope link -tentativ
         same "the sockets of host$id" "$(listens_at "$id")" "${before[id]}"
     done
     grep -q '"host1" has 2 addresses, and this member listens only on 10.77.0.1' "$QFS_ROOT/d1/log"
+}
+
+# bats test_tags=long
+@test "a newcomer does not take a temporary address of IPv6" {
+    families 6 4
+    at 2 sysctl -q net.ipv6.conf.eth0.use_tempaddr=2
+    at 2 ip address add fd77::2/64 dev eth0 nodad mngtmpaddr
+    wait_until 10 has_settled 2 temporary
+    [[ $(at 2 ip route get fd77::1) != *'src fd77::2 '* ]]
+    first_member
+    on 2 init DIR --join "$(on 1 invite MNT)"
+    same "its address" "$(reads 1 .quorum/members/2/address)" '[fd77::2]:7400'
 }
 
 # ---- Calling ----

@@ -47,6 +47,7 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
 @test "members, a follower, a reader and etcd's API work in FIPS mode" {
     local PKI ETCD=https://127.0.0.1:2379 AS
     machines_file 4
+    # shellcheck disable=SC2034 # ctl reads AS
     PKI=$QFS_ROOT AS="nsenter --net=/run/netns/$(netns_name 1)"
     certificate ca ca
     certificate server server ca
@@ -68,6 +69,16 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     machines_file 4
     fips 1 3
     whole_cluster
+}
+
+# bats test_tags=long
+@test "a follower that shares no group with the member hears that the handshake has failed" {
+    machines_file 2
+    policy 1 'Groups = P-256'
+    first_member
+    follows 2
+    policy 2 'Groups = X25519'
+    fails_with 'handshake failure' on 2 follow for2 DIR.again --line DIR.line --once
 }
 
 # bats test_tags=long
