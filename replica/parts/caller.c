@@ -279,7 +279,7 @@ int part_send_report(struct part_caller *c, const struct part_report *r, struct 
 int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)
 {
     Qfp__Put wish = QFP__PUT__INIT;
-    Qfp__Answer *answer;
+    Qfp__Answer *answer = NULL;
     int err;
 
     wish.path = (char *)(uintptr_t)put->path;
@@ -290,6 +290,7 @@ int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)
     err = caller_exchange(c, CALL(PUT, put, &wish), &answer, why);
     if (err)
         return err;
+    invariant(answer);
     if (answer->kind_case != QFP__ANSWER__KIND_DONE)
         err = caller_fail(c, QE_IO, "its answer makes no sense", why);
     qfp__answer__free_unpacked(answer, NULL);
