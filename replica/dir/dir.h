@@ -10,13 +10,17 @@
  *   parent          who has fed a reader last, and whom else it has met (fleet/contacts.h)
  *   members         what a machine knows of them without its database (fleet/blank.c)
  *   seen            when a member has last heard of each reader (fleet/seen.h)
- *   next/           a reader's directory for another cluster (successor.h)
+ *   witnessed       how far the other members were seen to be (witness.h)
+ *   next/           the directory that will take the place of this one (successor.h)
+ *   replaced/       the files of the member that this one has replaced, until this one votes
+ *   former-ids      the ids of the members that this one has replaced
  *   urls            where clients reach the other members (quorum/known.h)
  *   hosts           the names of their machines (likewise)
  *   ballast         bytes held back so that a full disk still lets the member stop cleanly
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
  *   join            from the first try to join a cluster until one has succeeded (join_mark.h)
+ *   restoring       while init --from runs, and after it was interrupted
  *   control         the socket of quorumfs serve (fs's)
  *   quorumfs.conf   member settings, log: the log (both fs's)
  *
@@ -45,12 +49,16 @@
 #define DIR_OLD_LOG "raft.old"
 #define DIR_KEYS "member.pem"
 #define DIR_JOIN "join"
+#define DIR_RESTORE "restoring"
 #define DIR_RECENT "recent."
 #define DIR_PARENT "parent"
 #define DIR_URLS "urls"
 #define DIR_HOSTS "hosts"
 #define DIR_MEMBERS "members"
 #define DIR_SEEN "seen"
+#define DIR_WITNESSED "witnessed"
+#define DIR_FORMER_IDS "former-ids"
+#define DIR_REPLACED "replaced"
 #define DIR_NEXT "next"
 #define DIR_NEXT_READY "next.ready"
 #define DIR_NEXT_MOVING "next.moving"
@@ -86,6 +94,7 @@ void dir_leaving(const struct dir *d);
 /* What is in DIR; `what` (may be NULL) names the first foreign thing. */
 enum replica_dir_state dir_state(const char *path, struct buf *what);
 
+bool dir_is_own_file(const char *name); /* one that belongs to a member, and goes with it */
 /* Throws away what an interrupted init left: everything that only init makes. */
 int dir_wipe(const struct dir *d, struct buf *why);
 /* After an init that failed, with the lock held, of a directory without a cluster: as it was
