@@ -119,7 +119,8 @@ static int dial(struct part_caller *c, const char *address, struct buf *why)
         return caller_fail(c, QE_IO, gai_strerror(rv), why);
     for (const struct addrinfo *x = list; x && c->talk.fd < 0 && error != EINTR; x = x->ai_next) {
         c->talk.fd = dial_one(c, x);
-        error = errno;
+        if (!error || !address_error_is_local(errno))
+            error = errno;
     }
     freeaddrinfo(list);
     return error ? caller_fail(c, error == EINTR ? QE_INTR : QE_IO, strerror(error), why) : 0;
@@ -278,7 +279,7 @@ int part_send_report(struct part_caller *c, const struct part_report *r, struct 
 int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)
 {
     Qfp__Put wish = QFP__PUT__INIT;
-    Qfp__Answer *answer;
+    Qfp__Answer *answer = NULL;
     int err;
 
     wish.path = (char *)(uintptr_t)put->path;
@@ -289,6 +290,7 @@ int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)
     err = caller_exchange(c, CALL(PUT, put, &wish), &answer, why);
     if (err)
         return err;
+    invariant(answer);
     if (answer->kind_case != QFP__ANSWER__KIND_DONE)
         err = caller_fail(c, QE_IO, "its answer makes no sense", why);
     qfp__answer__free_unpacked(answer, NULL);
