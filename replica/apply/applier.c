@@ -52,6 +52,7 @@ static size_t behind_bytes(void)
 /* The term comes first, so that nobody sees the new index with an older term. */
 void applier_show(struct replica *r, uint64_t index, uint64_t term)
 {
+    atomic_store(&r->steady.newest_ns, store_time(r->store));
     atomic_store(&r->applier.term, term);
     atomic_store(&r->applier.applied, index);
 }

@@ -19,7 +19,7 @@ static bool far_apart(int64_t a_ns, int64_t b_ns, int64_t limit_ms)
 
 static void begin_at(struct steady *s, int64_t offset_ns)
 {
-    bool wild = far_apart(clock_boottime_ns() + offset_ns, s->newest_ns, STEADY_STOPPED_MS);
+    bool wild = far_apart(clock_boottime_ns() + offset_ns, atomic_load(&s->newest_ns), STEADY_STOPPED_MS);
 
     s->other_ns = s->since_ns = 0;
     atomic_store(&s->offset_ns, offset_ns);
@@ -39,11 +39,11 @@ static void note_error(struct steady *s, int64_t error_ns)
     atomic_store(&s->error_ns, clock_boottime_ns() - s->right_ns < STEADY_REPORT_MS * MS ? 0 : error_ns);
 }
 
-void steady_use_own(struct steady *s)
+void steady_use_own(struct steady *s, bool votes)
 {
     if (atomic_exchange(&s->source, STEADY_OWN) != STEADY_OWN && !s->had_median)
         begin_at(s, difference());
-    s->was_alone = true;
+    s->was_alone = votes;
     note_error(s, 0);
 }
 
@@ -55,7 +55,7 @@ static int ascending(const void *a, const void *b)
 /* One clock alone may be the wrong one. */
 static int64_t earliest_plausible(const struct steady *s, const int64_t *sorted, unsigned n)
 {
-    const int64_t stored = s->newest_ns - clock_boottime_ns();
+    const int64_t stored = atomic_load(&s->newest_ns) - clock_boottime_ns();
 
     for (unsigned i = 0; n > 1 && i < n; i++)
         if (sorted[i] > stored - STEADY_AGREE_MS * MS)
@@ -72,7 +72,7 @@ void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n)
     for (unsigned i = 0; i < n; i++)
         agreeing += !far_apart(offsets_ns[i], offsets_ns[n / 2], STEADY_AGREE_MS);
     if (agreeing < 2 || agreeing * 2 <= n) {
-        if (!s->had_median && (n > 1 || !s->was_alone))
+        if (!s->had_median && !s->was_alone)
             atomic_store(&s->offset_ns, earliest_plausible(s, offsets_ns, n));
         atomic_store(&s->source, STEADY_NO_MEDIAN);
         note_error(s, n < 2 ? 0 : own - offsets_ns[far_apart(own, offsets_ns[0], STEADY_AGREE_MS) ? 0 : n - 1]);

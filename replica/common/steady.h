@@ -27,9 +27,8 @@ enum steady_source { STEADY_OWN, STEADY_MEDIAN, STEADY_NO_MEDIAN };
 
 struct steady {
     /* Raft loop. */
-    int64_t newest_ns;         /* of steady_init */
     int64_t median_ns;         /* STEADY_MEDIAN: less the boot time */
-    bool had_median, was_alone; /* since the start: there was a median; the own clock was the only one */
+    bool had_median, was_alone; /* since the start: there was a median; the own clock was the cluster's */
     int64_t right_ns;          /* when the own clock was last not found to be off */
     int64_t other_ns;          /* where a jump has led: the wall clock less the boot time */
     int64_t since_ns;          /* when it was first seen there; 0: there is no jump */
@@ -37,13 +36,14 @@ struct steady {
     /* Any thread may read. */
     _Atomic int64_t offset_ns; /* the same difference, as it counts */
     _Atomic enum steady_source source;
+    _Atomic int64_t newest_ns; /* the time of the store; the store thread keeps it up to date */
     _Atomic int64_t error_ns;  /* how far the own clock is ahead of the median, or of a clock that disagrees; 0: by less than a minute */
     _Atomic int64_t wild_ns;   /* when the clock jumped last; INT64_MIN: never */
 };
 
 /* `newest_ns`: the newest time that the store knows. */
 void steady_init(struct steady *s, int64_t newest_ns);
-void steady_use_own(struct steady *s);          /* raft loop: there is no other clock to compare with */
+void steady_use_own(struct steady *s, bool votes); /* raft loop: there is no other clock to compare with */
 void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n); /* raft loop: the voters' clocks less the boot time; sorts them */
 /* Any thread: the own clock, unless the other voters do not confirm it. */
 int64_t steady_checked_ns(const struct steady *s);

@@ -17,6 +17,7 @@ bookmarks 1777 directory
 compact 644 file
 config 555 directory
 config/advertise 444 file
+config/auto-replace 444 file
 config/closed 644 file
 config/election-timeout 644 file
 config/etcd 444 file

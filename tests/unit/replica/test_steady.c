@@ -115,6 +115,58 @@ static void after_a_long_stop_nothing_is_deleted_at_once(void **state)
     assert_true(steady_is_calm(&s));
 }
 
+/* This voter hears the others, whose clocks are so far ahead of its own. */
+static void compare(unsigned others, int64_t first, int64_t second)
+{
+    const int64_t own = now.wall - now.boot;
+
+    steady_compare(&s, (int64_t[]){own, own + first, own + second}, 1 + others);
+}
+
+static void one_clock_of_three_is_outvoted_however_long_it_lasts(void **state)
+{
+    (void)state;
+    compare(2, 0, 0);
+    now.wall += 400 * DAY;
+    for (int minute = 0; minute < 120; minute++) {
+        compare(2, -400 * DAY, -400 * DAY);
+        pass(60);
+        assert_true(steady_time_ns(&s) == now.wall - 400 * DAY);
+        assert_true(steady_checked_ns(&s) == now.wall - 400 * DAY);
+        assert_true(steady_is_calm(&s));
+    }
+}
+
+static void two_clocks_that_disagree_change_no_time_and_delete_nothing(void **state)
+{
+    (void)state;
+    compare(2, 0, 0);
+    now.wall += DAY;
+    compare(1, -DAY, 0);
+    pass(7200);
+    assert_true(steady_time_ns(&s) == now.wall - DAY);
+    assert_false(steady_is_calm(&s));
+}
+
+static void after_a_start_the_earlier_of_two_clocks_counts_unless_it_precedes_the_last_write(void **state)
+{
+    (void)state;
+    steady_init(&s, now.wall - 2 * DAY);
+    compare(1, -DAY, 0);
+    assert_true(steady_time_ns(&s) == now.wall - DAY);
+    compare(1, -3 * DAY, 0);
+    assert_true(steady_time_ns(&s) == now.wall);
+}
+
+static void a_sole_voter_keeps_its_time_when_a_wrong_clock_joins(void **state)
+{
+    (void)state;
+    steady_init(&s, now.wall - DAY / 2);
+    steady_use_own(&s, true);
+    compare(1, -DAY / 4, 0);
+    assert_true(steady_time_ns(&s) == now.wall);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -125,6 +177,10 @@ int main(int argc, char **argv)
         TEST(a_jump_that_lasts_counts),
         TEST(a_clock_that_jumps_on_is_not_believed),
         TEST(after_a_long_stop_nothing_is_deleted_at_once),
+        TEST(one_clock_of_three_is_outvoted_however_long_it_lasts),
+        TEST(two_clocks_that_disagree_change_no_time_and_delete_nothing),
+        TEST(after_a_start_the_earlier_of_two_clocks_counts_unless_it_precedes_the_last_write),
+        TEST(a_sole_voter_keeps_its_time_when_a_wrong_clock_joins),
     };
 
     if (argc > 1)
