@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The last release is upgraded, downgraded and upgraded again while its mounts stay. On each member a
 # writer works inside the mount, a program keeps a file open, and inotifywait watches.
+# QFS_RELEASE names an earlier release instead.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=long
 load ../lib/harness
@@ -8,7 +9,7 @@ load ../lib/cluster
 load ../lib/linger
 
 setup_file() {
-    OLD=$("$QFS_LIB/release.sh" ff248f68) || return 1
+    OLD=$("$QFS_LIB/release.sh" "${QFS_RELEASE:-c1222c0e}") || return 1
     export OLD NEW=$QUORUMFS
     QUORUMFS=$OLD cluster_file 3 && allow_restarts
     allow_log 'commit: commit of .* failed: (timed out|input/output error)'

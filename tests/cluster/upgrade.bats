@@ -206,6 +206,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 @test "the newest level is reached from that of any release while programs write" {
     local id q=$M1/.quorum
     [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
+    (($(<"$q/config/level") < 7)) || skip "that release has the newest level"
     load_begins
     for id in $(members); do replace "$id" "$NEW"; done
     wait_until 20 grep -q '^next_level: 7$' "$q/status"
@@ -228,7 +229,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 # The old release makes a cluster of its own here, so that all of the directory is as it wrote it.
 @test "users with passwords of an earlier release log in, and get roles beside them" {
     local DIR=$QFS_ROOT/alone MNT=$QFS_ROOT/alone-mount token expected='invalid auth token'
-    [[ $RELEASE = 0150585 || $RELEASE = ff3bf84 || $RELEASE = f644c60 || $RELEASE = ff248f68 ]] || skip "no earlier release has passwords"
+    [[ $RELEASE = 0150585 || $RELEASE = ff3bf84 || $RELEASE = f644c60 || $RELEASE = ff248f68 || $RELEASE = c1222c0e ]] || skip "no earlier release has passwords"
     allow_log 'etcd: refused'
     ETCD=127.0.0.1:$(door_port)
     QUORUMFS=$OLD QUORUMFS_ETCD=http://$ETCD daemon_start
@@ -245,9 +246,9 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     same "its owner" "$(stat -c %u "$MNT/app/conf")" 1234
     fails_with 'permission denied' ctl --user ann:pw get /secret
     fails_with 'invalid user ID or password' ctl --user ann:top get /app/conf
-    [[ $RELEASE != f644c60 && $RELEASE != ff248f68 ]] || expected='"revision"' # it signs tokens as this release does; after the others, clients log in again
+    [[ $RELEASE != f644c60 && $RELEASE != ff248f68 && $RELEASE != c1222c0e ]] || expected='"revision"' # it signs tokens as this release does; after the others, clients log in again
     has "$(post kv/range '{"key":"AA=="}' -H "Authorization: $token")" "$expected"
-    (($(<"$MNT/.quorum/config/level") == 6)) ||
+    (($(<"$MNT/.quorum/config/level") >= 6)) ||
         fails_with 'a move needs level 6' within 60 "$NEW" migrate "http://$ETCD" "http://$ETCD"
     ctl --user root:top user add bob:pw && ctl --user root:top user grant-role bob root
     ctl --user root:top auth enable
