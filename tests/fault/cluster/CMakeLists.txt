@@ -1,0 +1,10 @@
+# The faults of one machine among three, with real daemons.
+qfs_test_program(qfs_test_slowdisk slowdisk.c)
+set_target_properties(qfs_test_slowdisk PROPERTIES OUTPUT_NAME slowdisk)
+target_link_libraries(qfs_test_slowdisk PRIVATE PkgConfig::FUSE3)
+
+if(TARGET quorumfs)
+    foreach(subject gray copies clocks files)
+        qfs_bats_test(fault/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats fault 1800)
+    endforeach()
+endif()
