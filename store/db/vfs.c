@@ -1,5 +1,7 @@
 #include "store/db/vfs.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -220,6 +222,26 @@ static int keep_path(sqlite3_vfs *vfs, const char *path, int size, char *out)
     return snprintf(out, (size_t)size, "%s", path) < size ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
+static int (*system_open)(const char *path, int flags, int mode);
+
+/* A read that updates the access time waits for the journal of the file system. While the disk
+ * hangs, that would block even reads of cached pages, and the member could not tell its health.
+ * Only the owner of a file may set the flag; others read as usual. */
+static int open_without_atime(const char *path, int flags, int mode)
+{
+    const int fd = system_open(path, flags | O_NOATIME, mode);
+
+    return fd < 0 && errno == EPERM ? system_open(path, flags, mode) : fd;
+}
+
+/* All of SQLite's own VFSs share one table of system calls. */
+static void avoid_atime(sqlite3_vfs *real)
+{
+    system_open = (int (*)(const char *, int, int))real->xGetSystemCall(real, "open");
+    if (system_open)
+        (void)real->xSetSystemCall(real, "open", (sqlite3_syscall_ptr)open_without_atime);
+}
+
 enum { EXCLUSIVE, EXCLUSIVE_BY_FD, UNLOCKED, KINDS };
 static const char *const names[KINDS] = {"quorumfs", "quorumfs-by-fd", "quorumfs-unlocked"};
 
@@ -237,6 +259,8 @@ static void set_up(void)
 
         if (!real)
             continue;
+        if (kind == EXCLUSIVE)
+            avoid_atime(real);
         all[kind] = *real;
         all[kind].zName = names[kind];
         all[kind].szOsFile += (int)sizeof(struct file);
