@@ -330,6 +330,7 @@ static int start_raft(struct replica *r, struct buf *why)
         return raft_error(r, rv, why);
     r->io_inited = true;
     raft_uv_set_auto_recovery(&r->io, false); /* else a damaged segment is put aside, with the acknowledged writes in it */
+    _Static_assert((int)MEMBER_SEGMENT_BYTES == SEGMENT_ALLOCATED_BYTES, "examine.c takes a shorter file for truncated");
     raft_uv_set_segment_size(&r->io, MEMBER_SEGMENT_BYTES);
     raft_uv_set_snapshot_compression(&r->io, false); /* a marker is tiny, and has a checksum of its own */
     r->guard.marker_bytes = fsm_marker_bytes();
@@ -617,10 +618,10 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         barrier_init(r);
         err = keepalive_open(r);
     }
-    if (!err && !r->id.is_reader)
-        err = segment_examine(r->dir.raft, r->id.cluster_id, why);
     if (!err)
         err = r->id.is_reader ? open_reader_store(r, why) : open_member_store(r, why);
+    if (!err && !r->id.is_reader)
+        err = segment_examine(r->dir.raft, r->id.cluster_id, &r->guard.store, why);
     if (!err) {
         err = loop_init(r, why);
         loop_made = err == 0;

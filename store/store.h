@@ -785,7 +785,7 @@ int store_shown_hash(struct store_reader *r, int64_t *rev, uint64_t *hash);
 /* Verifies every invariant of the database that CURRENT names; `say` gets a line for each thing
  * found wrong and, last, a summary of what is there. 0: sound; QE_CORRUPT: damage was reported;
  * else it could not be looked at (one line says why). */
-struct store_summary { int64_t rev, compacted, n_files, n_dirs, n_symlinks, live_bytes, versions; struct store_position position; uint64_t hash; };
+struct store_summary { int64_t rev, compacted, n_files, n_dirs, n_symlinks, live_bytes, versions; struct store_position position; uint64_t hash; bool closed; };
 typedef void (*store_say_cb)(void *data, const char *line);
 int store_check(const char *dir, store_say_cb say, void *data, struct store_summary *out);
 /* Where that database is in the log; it is not looked at any further. */

@@ -50,8 +50,8 @@ static bool is_unsound(struct replica *r, const struct segment_file *file, uint6
     const int err = segment_scan(r->dir.raft, file, NULL, &scan);
 
     *at = scan.used_bytes;
-    if (err) /* else it has been removed, or memory is short */
-        return err == QE_IO && errno == EIO;
+    if (err) /* it has been removed, or memory is short */
+        return false;
     return scan.tail == SEGMENT_DAMAGED || scan.tail == SEGMENT_TORN;
 }
 

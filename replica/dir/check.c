@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "replica/dir/dir.h"
+#include "replica/dir/keys.h"
 #include "replica/dir/marker.h"
 #include "replica/dir/segment.h"
+#include "replica/dir/starts.h"
 #include "replica/replica.h"
 #include "store/base/hex.h"
 
@@ -21,21 +23,17 @@ struct report {
     bool damaged;                 /* something was found */
     bool other_version;           /* something is of a format that this program does not know */
     int unreadable;               /* 0, or the error of something that could not be looked at */
-    uint64_t log_first, log_last; /* indexes in the log's closed and open segments; 0: none */
+    uint64_t log_last;            /* the last index in the log's closed and open segments; 0: none */
     uint64_t log_term;            /* of log_last */
     uint64_t snapshot_index;      /* of the newest marker, 0: none */
     uint64_t meta_term;           /* of the metadata that counts */
-    struct store_position pos;    /* of the database; all 0: not known */
-    uint64_t at;                  /* index of the next entry of the segment that is read */
-    bool differs;                 /* at the index that the database has applied last the log has another entry, */
-    uint64_t other_term;          /* of this term, */
-    uint32_t other_crc;           /* and for a command with this checksum */
+    bool log_is_refused;          /* a start would not take it */
 };
 
 static void say(struct report *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static void say(struct report *r, const char *fmt, ...)
 {
-    char line[512];
+    char line[1024];
     va_list ap;
 
     va_start(ap, fmt);
@@ -91,31 +89,12 @@ static uint64_t first_of(const struct report *r, const struct segment_file *f)
     return f->kind == SEGMENT_CLOSED ? f->first : r->log_last ? r->log_last + 1 : r->snapshot_index + 1;
 }
 
-static int meet_entry(void *data, const struct segment_entry *e)
-{
-    struct report *r = data;
-
-    if (!e || r->at++ != r->pos.applied)
-        return 0;
-    r->differs = !store_position_is(&r->pos, e->term, e->command ? e->data.data : NULL, e->data.len, &r->other_crc);
-    r->other_term = e->term;
-    return 0;
-}
-
 static void add_segment(struct report *r, const struct segment_file *f, const struct segment_scan *s)
 {
     uint64_t first = first_of(r, f);
 
     if (s->n_entries == 0)
         return;
-    if (r->log_last && first != r->log_last + 1 && first <= r->snapshot_index + 1)
-        r->log_first = r->log_last = 0; /* what came before is older than the marker and has a gap: not used */
-    if (r->log_last && first != r->log_last + 1) {
-        say(r, "\"raft/%s\" does not follow index %" PRIu64, f->name, r->log_last);
-        r->damaged = true;
-    }
-    if (!r->log_first)
-        r->log_first = first;
     r->log_last = first + s->n_entries - 1;
     r->log_term = s->last_term;
 }
@@ -127,8 +106,7 @@ static void check_segment(struct report *r, const struct segment_file *f)
     uint64_t first;
     int err;
 
-    r->at = first_of(r, f);
-    err = segment_read(r->dir.raft, f, r->id_known ? r->id.cluster_id : NULL, meet_entry, r, &s);
+    err = segment_scan(r->dir.raft, f, r->id_known ? r->id.cluster_id : NULL, &s);
     if (err) {
         r->unreadable = err;
         say(r, "cannot read \"raft/%s\": %s", f->name, qfs_strerror(err));
@@ -178,14 +156,45 @@ static void check_log(struct report *r, struct buf *why)
         if (files[i].kind != SEGMENT_SNAPSHOT_META)
             check_segment(r, &files[i]);
     free(files);
-    if (r->log_first > r->snapshot_index + 1) {
-        say(r, "the log begins at index %" PRIu64 ", but nothing vouches for what is before it", r->log_first);
-        r->damaged = true;
-    }
     if (r->log_term > r->meta_term) {
         say(r, "the log has term %" PRIu64 ", but raft/metadata1 and raft/metadata2 know only %" PRIu64, r->log_term, r->meta_term);
         r->damaged = true;
     }
+}
+
+/* The verdict of a start on the log. */
+static void check_start(struct report *r, struct buf *why)
+{
+    struct store_position pos;
+    const bool has_database = store_check_position(r->dir.path, &pos) == 0; /* store_check says why not */
+    const int err = segment_verify(r->dir.raft, r->id_known ? r->id.cluster_id : NULL, has_database ? &pos : NULL, why);
+
+    r->log_is_refused = err != 0;
+    found(r, err, why);
+}
+
+static void check_starts(struct report *r, struct buf *why)
+{
+    struct starts starts;
+    const int err = starts_read(&starts, &r->dir, why);
+
+    found(r, err == QE_STALE ? QE_CORRUPT : err, why);
+}
+
+static void check_key(struct report *r, bool is_needed, struct buf *why)
+{
+    struct buf text = {0};
+    struct keys keys = {0};
+    int err = dir_read_file(r->dir.path, DIR_KEYS, DIR_KEYS_MAX, &text);
+
+    if (!err)
+        err = text.len ? keys_read(&keys, text.data, text.len) : QE_CORRUPT;
+    keys_fini(&keys);
+    buf_fini(&text);
+    if (!err || (err == QE_NOENT && !is_needed))
+        return;
+    buf_printf(why, "\"" DIR_KEYS "\" %s; " DIR_REMEDY, err == QE_NOENT ? "is missing" : err == QE_CORRUPT ? "is damaged" : "cannot be read");
+    found(r, err == QE_NOENT ? QE_CORRUPT : err, why);
 }
 
 static uint64_t last_index(const struct report *r)
@@ -197,7 +206,7 @@ static void check_fit(struct report *r, const struct store_summary *s)
 {
     const struct store_position *p = &s->position;
     uint64_t last = last_index(r);
-    bool fits = true;
+    bool fits = !r->log_is_refused;
 
     if (r->id_known && (memcmp(p->cluster_id, r->id.cluster_id, sizeof p->cluster_id) != 0 || p->epoch != r->id.epoch)) {
         say(r, "the database and raft/epoch do not belong together");
@@ -209,15 +218,6 @@ static void check_fit(struct report *r, const struct store_summary *s)
     }
     if (p->applied < r->snapshot_index) {
         say(r, "the database is at index %" PRIu64 ", but the log was cut at %" PRIu64, p->applied, r->snapshot_index);
-        fits = false;
-    }
-    if (last < p->applied && p->installed_at != p->applied) {
-        say(r, "the database is at index %" PRIu64 ", but the log ends at %" PRIu64, p->applied, last);
-        fits = false;
-    }
-    if (r->differs && p->applied > 0 && p->installed_at != p->applied) {
-        say(r, "entry %" PRIu64 " of the log (term %" PRIu64 ", crc %08" PRIx32 ") is not the one that the database has applied (term %" PRIu64
-            ", crc %08" PRIx32 ")", p->applied, r->other_term, r->other_crc, p->term, p->crc);
         fits = false;
     }
     if (p->term > r->meta_term) {
@@ -239,9 +239,10 @@ static int check_all(struct report *r)
     check_identity(r, &why);
     if (!r->id.is_reader) { /* a reader has no log */
         check_metadata(r, &why);
-        (void)store_check_position(r->dir.path, &r->pos); /* why not, if not, is said below */
         check_log(r, &why);
+        check_start(r, &why);
     }
+    check_starts(r, &why);
     err = store_check(r->dir.path, r->say, r->data, &summary);
     if (err == QE_CORRUPT)
         r->damaged = true;
@@ -251,6 +252,7 @@ static int check_all(struct report *r)
         r->unreadable = err;
     else
         check_fit(r, &summary);
+    check_key(r, summary.closed || r->id.is_reader, &why);
     buf_fini(&why);
     if (r->other_version) /* what looks like damage may be what this program does not know */
         return QE_FORMAT;

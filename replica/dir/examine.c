@@ -1,6 +1,7 @@
-/* examine: looks at DIR/raft before libraft opens it. Repairs three things that libraft cannot
- * come back from, although nothing is lost, and refuses what it would drop or misread without a
- * word. */
+/* examine: looks at DIR/raft before libraft opens it. It first plans what to do with each file: it
+ * repairs what a crash has left, and drops damaged files that the log does not need. Only if the
+ * result is a whole log does it change anything. So libraft never meets damage, which it would
+ * drop without a word, misread, or crash at. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -15,202 +16,429 @@
 #include "store/base/err.h"
 #include "store/base/log.h"
 
+enum { PREAMBLE_BYTES = 16 }; /* libraft reads so much of a batch, even where there is none */
+
+enum action { KEEP, CUT /* behind its sound entries */, CLOSE, REMOVE };
+
+struct item {
+    struct segment_file file; /* after CLOSE it has the new kind and indexes, and the old name */
+    struct segment_scan scan;
+    enum action action;
+    const char *reason; /* for a warning; NULL: any crash may leave this */
+};
+
+struct plan {
+    const char *dir;
+    struct item *items, *open, *markers, *end; /* closed segments, open ones, and markers */
+    uint64_t marker; /* the index of the newest one: the log may lack what is at or below it */
+    struct buf *why;
+};
+
+static void decide(struct item *it, enum action action, const char *reason)
+{
+    it->action = action;
+    it->reason = reason;
+}
+
+/* Moves the first open segment among the closed ones. */
+static void close_first_open(struct plan *p, uint64_t first, const char *reason)
+{
+    struct item closed = *p->open, *at = p->open++;
+
+    closed.file.kind = SEGMENT_CLOSED;
+    closed.file.first = first;
+    closed.file.last = first + closed.scan.n_entries - 1;
+    decide(&closed, CLOSE, reason);
+    for (; at > p->items && at[-1].file.first > first; at--)
+        *at = at[-1];
+    *at = closed;
+}
+
+/* The closed segment behind the newest gap, or the first one; NULL if there is none. libraft uses
+ * none before it. `before` gets the one on the other side of the gap, or NULL. */
+static struct item *first_used(const struct plan *p, struct item **before)
+{
+    struct item *first = NULL, *previous = NULL;
+
+    *before = NULL;
+    for (struct item *it = p->items; it < p->open; it++) {
+        if (it->action == REMOVE)
+            continue;
+        if (!previous || it->file.first != previous->file.last + 1) {
+            *before = previous;
+            first = it;
+        }
+        previous = it;
+    }
+    return first;
+}
+
+/* ---- Reading ---- */
+
+static int read_segments(struct plan *p, const uint8_t *cluster_id)
+{
+    struct segment_file *files = NULL;
+    size_t n = 0;
+    int err = segment_list(p->dir, &files, &n, p->why);
+
+    p->items = p->open = p->markers = p->end = calloc(n + 1, sizeof *p->items);
+    if (!err && !p->items)
+        err = QE_NOMEM;
+    for (size_t i = 0; !err && i < n; i++) {
+        struct item *it = p->end++;
+
+        it->file = files[i];
+        if (it->file.kind == SEGMENT_SNAPSHOT_META)
+            continue;
+        p->open += it->file.kind == SEGMENT_CLOSED;
+        p->markers++;
+        err = segment_scan(p->dir, &it->file, cluster_id, &it->scan);
+        if (err)
+            buf_printf(p->why, "cannot read \"%s/%s\": %s", p->dir, it->file.name,
+                       qfs_strerror(err));
+    }
+    free(files);
+    return err;
+}
+
+/* libraft uses only the newest marker that has both files. */
+static int read_markers(struct plan *p)
+{
+    for (struct item *it = p->end; it > p->markers;) {
+        struct marker m;
+        const int err = segment_snapshot(p->dir, &(--it)->file, &m, p->why);
+
+        if (!p->marker && err && err != QE_NOENT)
+            return err;
+        if (!p->marker && !err)
+            p->marker = m.index;
+        if (err == QE_CORRUPT)
+            decide(it, REMOVE, "it is damaged, and there is a newer marker");
+        buf_clear(p->why);
+    }
+    return 0;
+}
+
+/* ---- What a crash leaves ---- */
+
 /* A truncation writes the shortened segment before it removes the long one, so a crash between
  * leaves both. Without the shorter one everything is as before the truncation; nothing that came
  * after it can have been acknowledged. */
-static int repair_truncation(const char *raft_dir, struct segment_file *files, size_t n, struct buf *why)
+static void plan_truncation(struct plan *p)
 {
-    struct segment_scan scan;
-    char *path;
-    int err = 0;
-
-    for (size_t i = 0; !err && i + 1 < n; i++) {
-        const struct segment_file *shorter = &files[i], *longer = &files[i + 1];
-
-        if (shorter->kind != SEGMENT_CLOSED || longer->kind != SEGMENT_CLOSED || shorter->first != longer->first)
-            continue;
-        err = segment_scan(raft_dir, longer, NULL, &scan);
-        if (err || scan.tail == SEGMENT_DAMAGED)
-            continue; /* not sure enough: libraft refuses it */
-        path = dir_join(raft_dir, shorter->name);
-        if (!path || unlink(path) || dir_sync(raft_dir)) {
-            buf_printf(why, "cannot remove \"%s/%s\", left by a truncation: %s", raft_dir, shorter->name, strerror(errno));
-            err = path ? QE_IO : QE_NOMEM;
-        } else {
-            log_warn("replica", "removed \"%s\", left by an interrupted truncation of \"%s\"", shorter->name, longer->name);
-        }
-        free(path);
-    }
-    return err;
-}
-
-/* Finishes what libraft does to close a segment. */
-static int close_segment(const char *raft_dir, const struct segment_file *open_file, uint64_t used, uint64_t first, uint64_t last,
-                         struct buf *why)
-{
-    char name[48], *from = dir_join(raft_dir, open_file->name), *to;
-    int fd = from ? open(from, O_WRONLY | O_CLOEXEC) : -1, err = QE_IO;
-
-    snprintf(name, sizeof name, "%016" PRIu64 "-%016" PRIu64, first, last);
-    to = dir_join(raft_dir, name);
-    if (fd >= 0 && to && ftruncate(fd, (off_t)used) == 0 && fsync(fd) == 0 && rename(from, to) == 0 && dir_sync(raft_dir) == 0) {
-        log_warn("replica", "closed \"%s\" as \"%s\", which had failed before", open_file->name, name);
-        err = 0;
-    } else {
-        buf_printf(why, "cannot close \"%s/%s\" as \"%s\": %s", raft_dir, open_file->name, name, strerror(errno));
-    }
-    if (fd >= 0)
-        close(fd);
-    free(from);
-    free(to);
-    return err;
-}
-
-/* The newest marker that libraft will use: what is at or below it need not be in the log. 0: none. */
-static uint64_t vouched(const char *raft_dir, const struct segment_file *files, size_t n)
-{
-    struct buf ignored = {0};
-    struct marker m = {0};
-    int err = QE_NOENT;
-
-    while (err == QE_NOENT && n > 0 && files[n - 1].kind == SEGMENT_SNAPSHOT_META)
-        err = segment_snapshot(raft_dir, &files[--n], &m, &ignored);
-    buf_fini(&ignored);
-    return err ? 0 : m.index;
+    for (struct item *it = p->items; it + 1 < p->open; it++)
+        if (it->file.first == it[1].file.first && it[1].scan.tail != SEGMENT_DAMAGED)
+            decide(it, REMOVE, "it was left by an interrupted truncation");
 }
 
 /* A snapshot from the leader takes the place of the log: when it is written the segments go. A
  * crash before that leaves segments that end below it. libraft refuses those when there are open
  * ones as well, which it always has at hand, allocated and not used: it hopes that they go on
  * where the others end. The marker vouches for all that these segments hold. */
-static int repair_install(const char *raft_dir, const struct segment_file *files, size_t n, bool *repaired, struct buf *why)
+static void plan_install(struct plan *p)
 {
-    uint64_t marker = vouched(raft_dir, files, n);
-    size_t n_closed = 0;
-    struct segment_scan scan;
-
-    for (; n_closed < n && files[n_closed].kind == SEGMENT_CLOSED; n_closed++)
-        if (files[n_closed].last >= marker)
-            return 0;
-    for (size_t i = n_closed; i < n && files[i].kind == SEGMENT_OPEN; i++)
-        if (segment_scan(raft_dir, &files[i], NULL, &scan) || scan.tail != SEGMENT_ZEROS || scan.n_entries > 0)
-            return 0; /* this does not come from an install */
-    for (size_t i = 0; i < n_closed; i++) {
-        char *path = dir_join(raft_dir, files[i].name);
-
-        if (!path || (unlink(path) && errno != ENOENT)) {
-            buf_printf(why, "cannot remove \"%s/%s\", which a snapshot has replaced: %s", raft_dir, files[i].name, strerror(errno));
-            free(path);
-            return QE_IO;
-        }
-        log_info("replica", "removed \"%s\", which the snapshot at index %" PRIu64 " has replaced", files[i].name, marker);
-        free(path);
-        *repaired = true;
-    }
-    return n_closed && dir_sync(raft_dir) ? QE_IO : 0;
+    for (const struct item *it = p->items; it < p->markers; it++)
+        if (it < p->open ? it->file.last >= p->marker
+                         : it->scan.n_entries > 0 || it->scan.tail == SEGMENT_DAMAGED)
+            return;
+    for (struct item *it = p->items; it < p->open; it++)
+        decide(it, REMOVE, NULL);
 }
 
 /* libraft says nothing when it cannot close a segment, and goes on. When a later one is closed,
  * the entries of the first are missing between the closed ones, which nothing else can cause
  * above the newest marker. They are in the open segment with the lowest number, whole, because
  * later ones were begun after it. */
-static int repair_unclosed(const char *raft_dir, const struct segment_file *files, size_t n, const uint8_t *cluster_id, bool *repaired,
-                           struct buf *why)
+static void plan_unclosed(struct plan *p)
 {
-    const struct segment_file *open_file = NULL, *before = NULL, *after = NULL;
-    struct segment_scan gap, prev = {0}, next;
-    uint64_t first, marker;
-    int err;
+    struct item *before, *after = first_used(p, &before);
+    const struct segment_scan *gap = &p->open->scan;
+    uint64_t first;
 
-    for (size_t i = 0; i < n && !open_file; i++)
-        if (files[i].kind == SEGMENT_OPEN)
-            open_file = &files[i];
-    for (size_t i = 0; i < n && files[i].kind == SEGMENT_CLOSED; i++) { /* the newest gap; what is before an older one is not used */
-        if (i > 0 ? files[i].first > files[i - 1].last + 1 : files[i].first > 1) {
-            before = i > 0 ? &files[i - 1] : NULL;
-            after = &files[i];
-        }
-    }
-    marker = vouched(raft_dir, files, n);
-    if (!open_file || !after || after->first <= marker + 1)
-        return 0; /* there is no gap, or libraft does not use what is before it */
-    err = segment_scan(raft_dir, open_file, cluster_id, &gap);
-    if (!err)
-        err = segment_scan(raft_dir, after, cluster_id, &next);
-    if (!err && before)
-        err = segment_scan(raft_dir, before, cluster_id, &prev);
-    if (err || (gap.tail != SEGMENT_WHOLE && gap.tail != SEGMENT_ZEROS) || gap.n_entries == 0 || gap.n_entries >= after->first)
-        return err;
-    first = after->first - gap.n_entries;
-    if ((before ? first != before->last + 1 : first > marker + 1) || gap.first_term < prev.last_term || gap.last_term > next.first_term)
-        return 0; /* it does not fit: libraft refuses the gap */
-    *repaired = true;
-    return close_segment(raft_dir, open_file, gap.used_bytes, first, after->first - 1, why);
+    if (p->open == p->markers || !after || after->file.first <= p->marker + 1)
+        return;
+    if ((gap->tail != SEGMENT_WHOLE && gap->tail != SEGMENT_ZEROS) || gap->n_entries == 0 ||
+        gap->n_entries >= after->file.first || gap->last_term > after->scan.first_term)
+        return;
+    first = after->file.first - gap->n_entries;
+    if (before ? first == before->file.last + 1 && gap->first_term >= before->scan.last_term
+               : first <= p->marker + 1)
+        close_first_open(p, first, "that had failed before");
 }
 
-/* An open segment is written only after the one before it is complete. */
-static int examine_open(const char *raft_dir, const struct segment_file *files, size_t n, const uint8_t *cluster_id, struct buf *why)
+static void plan_crash_repairs(struct plan *p)
 {
-    const struct segment_file *torn = NULL;
-    struct segment_scan scan;
+    plan_truncation(p);
+    plan_install(p);
+    plan_unclosed(p);
+}
 
-    for (size_t i = 0; i < n; i++) {
-        int err;
+/* ---- Damage ---- */
 
-        if (files[i].kind != SEGMENT_OPEN)
-            continue;
-        err = segment_scan(raft_dir, &files[i], cluster_id, &scan);
-        if (err) {
-            buf_printf(why, "cannot read \"%s/%s\": %s", raft_dir, files[i].name, qfs_strerror(err));
-            return err;
-        }
-        if (torn && scan.n_entries > 0) {
-            buf_printf(why, "\"%s/%s\" is damaged: its last entries are cut, but \"%s\" goes on after them", raft_dir, torn->name,
-                       files[i].name);
-            return QE_CORRUPT;
-        }
-        if (scan.tail == SEGMENT_DAMAGED) {
-            buf_printf(why, "\"%s/%s\" is damaged: %s", raft_dir, files[i].name, scan.detail);
-            return QE_CORRUPT;
-        }
-        if (scan.tail == SEGMENT_TORN)
-            torn = &files[i];
+static int refuse_file(const struct plan *p, const struct item *it, const char *detail)
+{
+    buf_printf(p->why, "\"%s/%s\" is damaged: %s", p->dir, it->file.name, detail);
+    return QE_CORRUPT;
+}
+
+/* An open segment is written only after the one before it is complete. libraft frees memory twice
+ * if it reads beyond the end of one, so it gets none with a torn or very short tail. */
+static int plan_open(struct plan *p)
+{
+    const struct item *torn = NULL;
+
+    for (struct item *it = p->open; it < p->markers; it++) {
+        const struct segment_scan *s = &it->scan;
+
+        if (torn && s->n_entries > 0)
+            return refuse_file(p, torn, "its last entries are cut, but a later segment goes on");
+        if (s->tail == SEGMENT_DAMAGED)
+            return refuse_file(p, it, s->detail);
+        if (s->ends_in_batch && s->file_bytes < SEGMENT_ALLOCATED_BYTES)
+            return refuse_file(p, it, "the file is truncated");
+        if (s->tail == SEGMENT_TORN)
+            torn = it;
+        if (torn == it && s->used_bytes == 0)
+            decide(it, REMOVE, "it is damaged, and holds no entries");
+        else if (torn == it || s->file_bytes - s->used_bytes < PREAMBLE_BYTES)
+            decide(it, s->n_entries ? CUT : REMOVE, NULL);
     }
     return 0;
 }
 
-int segment_repair(const char *raft_dir, const uint8_t *cluster_id, struct buf *why)
+/* An open segment does not say where it begins. So it is closed before the last closed one goes. */
+static void keep_indexes(struct plan *p, uint64_t next)
 {
-    struct segment_file *files = NULL;
-    bool repaired = false;
-    size_t n = 0;
-    int err = segment_list(raft_dir, &files, &n, why);
+    struct item *used = p->open, first;
 
-    if (!err)
-        err = repair_truncation(raft_dir, files, n, why);
-    if (!err)
-        err = repair_install(raft_dir, files, n, &repaired, why);
-    if (!err && !repaired)
-        err = repair_unclosed(raft_dir, files, n, cluster_id, &repaired, why);
-    free(files);
+    while (used < p->markers && used->scan.n_entries == 0)
+        used++;
+    if (used == p->markers)
+        return;
+    first = *p->open;
+    *p->open = *used;
+    *used = first;
+    close_first_open(p, next, NULL);
+}
+
+/* The database has all that the marker covers. The log must have no gap, so older segments go too.
+ */
+static int plan_closed(struct plan *p)
+{
+    struct item *newest = NULL;
+
+    for (struct item *it = p->items; it < p->open; it++) {
+        if (it->action == REMOVE || it->scan.tail != SEGMENT_DAMAGED)
+            continue;
+        if (it->file.last > p->marker)
+            return refuse_file(p, it, it->scan.detail);
+        decide(it, REMOVE, "it is damaged, and the database has all of its entries");
+        newest = it;
+    }
+    for (struct item *it = p->items; newest && it < newest; it++)
+        it->action = REMOVE;
+    if (newest && newest + 1 == p->open)
+        keep_indexes(p, newest->file.last + 1);
+    return 0;
+}
+
+/* ---- The log that is left ---- */
+
+struct extent {
+    uint64_t last;             /* index */
+    const struct item *holder; /* of the entry that was asked for, or NULL */
+    uint64_t holder_first;
+};
+
+static int measure(const struct plan *p, uint64_t wanted, struct extent *out)
+{
+    struct item *before, *first = first_used(p, &before);
+
+    *out = (struct extent){.last = first ? first->file.first - 1 : p->marker};
+    if (first && out->last > p->marker) {
+        buf_printf(p->why, "the log in \"%s\" is damaged: entries before \"%s\" are missing",
+                   p->dir, first->file.name);
+        return QE_CORRUPT;
+    }
+    for (const struct item *it = first ? first : p->open; it < p->markers; it++) {
+        if (it->action == REMOVE)
+            continue;
+        if (wanted > out->last && wanted <= out->last + it->scan.n_entries) {
+            out->holder = it;
+            out->holder_first = out->last + 1;
+        }
+        out->last += it->scan.n_entries;
+    }
+    if (out->last >= p->marker)
+        return 0;
+    buf_printf(p->why,
+               "the log in \"%s\" is damaged: it ends at index %" PRIu64
+               ", before its marker at %" PRIu64,
+               p->dir, out->last, p->marker);
+    return QE_CORRUPT;
+}
+
+struct comparison {
+    const struct store_position *position;
+    uint64_t index; /* of the next entry */
+};
+
+static int compare_entry(void *data, const struct segment_entry *e)
+{
+    struct comparison *c = data;
+    uint32_t crc;
+
+    if (!e || c->index++ != c->position->applied ||
+        store_position_is(c->position, e->term, e->command ? e->data.data : NULL, e->data.len,
+                          &crc))
+        return 0;
+    return QE_CORRUPT;
+}
+
+/* After the loss of a file, libraft would close the open segments under wrong indexes. */
+static int compare(const struct plan *p, const struct extent *log, const struct store_position *pos)
+{
+    struct comparison c = {pos, log->holder_first};
+    struct segment_scan scan;
+    int err = 0;
+
+    if (pos->installed_at != 0 && pos->installed_at == pos->applied)
+        return 0; /* this database came from another member, ahead of the log */
+    if (log->last < pos->applied || (log->last == 0 && pos->installed_at == 0)) {
+        buf_printf(p->why,
+                   "the log in \"%s\" ends at index %" PRIu64
+                   ", but the database has applied %" PRIu64
+                   ": the end of the log is lost; " DIR_REMEDY_COPY,
+                   p->dir, log->last, pos->applied);
+        return QE_CORRUPT;
+    }
+    if (log->holder)
+        err = segment_read(p->dir, &log->holder->file, NULL, compare_entry, &c, &scan);
+    if (err == QE_CORRUPT)
+        buf_printf(p->why,
+                   "entry %" PRIu64 " of the log in \"%s\" is not the one that the database has "
+                   "applied: they do not belong together; " DIR_REMEDY_COPY,
+                   pos->applied, p->dir);
     return err;
 }
 
-int segment_examine(const char *raft_dir, const uint8_t *cluster_id, struct buf *why)
+static int plan_start(struct plan *p, const uint8_t *cluster_id, const struct store_position *pos)
 {
-    struct segment_file *files = NULL;
-    struct segment_metadata m[2];
-    size_t n = 0;
-    int err = segment_metadata(raft_dir, m, why);
+    struct segment_metadata metadata[2];
+    struct extent log;
+    int err = segment_metadata(p->dir, metadata, p->why);
 
     if (!err)
-        err = segment_repair(raft_dir, cluster_id, why);
+        err = read_segments(p, cluster_id);
     if (!err)
-        err = segment_list(raft_dir, &files, &n, why);
+        err = read_markers(p);
+    if (!err) {
+        plan_crash_repairs(p);
+        err = plan_open(p);
+    }
     if (!err)
-        err = examine_open(raft_dir, files, n, cluster_id, why);
+        err = plan_closed(p);
+    if (!err)
+        err = measure(p, pos ? pos->applied : 0, &log);
     if (err == QE_CORRUPT)
-        buf_printf(why, "; " DIR_REMEDY);
-    free(files);
+        buf_printf(p->why, "; " DIR_REMEDY);
+    return err || !pos ? err : compare(p, &log, pos);
+}
+
+/* ---- Changing the files ---- */
+
+static bool cut_file(int dir_fd, const struct item *it)
+{
+    const int fd = openat(dir_fd, it->file.name, O_WRONLY | O_CLOEXEC);
+    const bool is_cut = fd >= 0 && !ftruncate(fd, (off_t)it->scan.used_bytes) && !fsync(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return is_cut;
+}
+
+/* False with errno. */
+static bool change_file(int dir_fd, const struct item *it)
+{
+    const struct segment_file *f = &it->file;
+    char name[sizeof f->name];
+
+    if (it->action != REMOVE) {
+        snprintf(name, sizeof name, "%016" PRIu64 "-%016" PRIu64, f->first, f->last);
+        return cut_file(dir_fd, it) &&
+               (it->action == CUT || !renameat(dir_fd, f->name, dir_fd, name));
+    }
+    if (f->kind == SEGMENT_SNAPSHOT_META) {
+        snprintf(name, sizeof name, "%.*s", (int)(strlen(f->name) - strlen(".meta")), f->name);
+        if (unlinkat(dir_fd, name, 0) && errno != ENOENT)
+            return false;
+    }
+    return !unlinkat(dir_fd, f->name, 0);
+}
+
+static int change(const struct plan *p, const struct item *it)
+{
+    const char *done = it->action == REMOVE ? "removed" : it->action == CLOSE ? "closed" : "cut";
+    const int dir_fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_done = dir_fd >= 0 && change_file(dir_fd, it) && !fsync(dir_fd);
+
+    if (!is_done)
+        buf_printf(p->why, "\"%s/%s\" cannot be %s: %s", p->dir, it->file.name, done,
+                   strerror(errno));
+    else if (it->reason)
+        log_warn("replica", "%s \"%s\": %s", done, it->file.name, it->reason);
+    else
+        log_info("replica", "%s \"%s\" of the log", done, it->file.name);
+    if (dir_fd >= 0)
+        close(dir_fd);
+    return is_done ? 0 : QE_IO;
+}
+
+/* Removals come last and from the oldest on, so that a crash between two steps loses no index. */
+static int carry_out(const struct plan *p)
+{
+    int err = 0;
+
+    for (enum action action = CUT; action <= REMOVE; action++)
+        for (const struct item *it = p->items; !err && it < p->end; it++)
+            if (it->action == action)
+                err = change(p, it);
+    return err;
+}
+
+int segment_repair(const char *raft_dir, const uint8_t *cluster_id, struct buf *why)
+{
+    struct plan p = {.dir = raft_dir, .why = why};
+    int err = read_segments(&p, cluster_id);
+
+    if (!err) {
+        if (read_markers(&p)) /* the caller may do without one */
+            buf_clear(why);
+        plan_crash_repairs(&p);
+        err = carry_out(&p);
+    }
+    free(p.items);
+    return err;
+}
+
+int segment_verify(const char *raft_dir, const uint8_t *cluster_id,
+                   const struct store_position *position, struct buf *why)
+{
+    struct plan p = {.dir = raft_dir, .why = why};
+    const int err = plan_start(&p, cluster_id, position);
+
+    free(p.items);
+    return err;
+}
+
+int segment_examine(const char *raft_dir, const uint8_t *cluster_id,
+                    const struct store_position *position, struct buf *why)
+{
+    struct plan p = {.dir = raft_dir, .why = why};
+    int err = plan_start(&p, cluster_id, position);
+
+    if (!err)
+        err = carry_out(&p);
+    free(p.items);
     return err;
 }

@@ -181,6 +181,7 @@ int keys_read(struct keys *k, const void *text, size_t len)
 {
     BIO *in = BIO_new_mem_buf(text, (int)len);
     X509 *cert;
+    bool is_whole;
 
     *k = (struct keys){.key = NULL};
     if (!in)
@@ -189,8 +190,9 @@ int keys_read(struct keys *k, const void *text, size_t len)
     while (k->key && k->n < KEYS_CHAIN_MAX && (cert = PEM_read_bio_X509(in, NULL, NULL, NULL)))
         k->chain[k->n++] = cert;
     BIO_free(in);
+    is_whole = k->key && k->n && X509_check_private_key(k->chain[0], k->key) == 1;
     ERR_clear_error(); /* the end of the text is one */
-    return k->key && k->n ? 0 : QE_CORRUPT;
+    return is_whole ? 0 : QE_CORRUPT;
 }
 
 int keys_write(const struct keys *k, struct buf *out)

@@ -23,6 +23,7 @@ enum {
     BLOCK = 4096,          /* libraft writes whole blocks, padded with zero bytes */
     ENTRIES_MAX = 1 << 18, /* in a batch; more can only be damage */
     METADATA_SIZE = 32,
+    TERM_BITS = 62,        /* a higher term can only be damage */
     TYPE_COMMAND = 1,      /* entry types of libraft */
     TYPE_CHANGE = 3,
     FILE_BYTES_MAX = 256 << 20, /* no file of libraft's comes near it */
@@ -137,6 +138,16 @@ int segment_list(const char *raft_dir, struct segment_file **out, size_t *n, str
 
 /* ---- One segment --------------------------------------------------------------------------------------------------------- */
 
+/* QE_CORRUPT: it is too long, or the disk cannot read it. File systems with checksums have errnos of their own for that. */
+static int read_file(const char *raft_dir, const char *name, size_t max, struct buf *out)
+{
+    int err;
+
+    errno = 0;
+    err = dir_read_file(raft_dir, name, max, out);
+    return err == QE_RANGE || (err == QE_IO && (errno == EIO || errno == EBADMSG || errno == EUCLEAN)) ? QE_CORRUPT : err;
+}
+
 static bool all_zero(const uint8_t *p, size_t len)
 {
     return len == 0 || (p[0] == 0 && memcmp(p, p + 1, len - 1) == 0);
@@ -194,6 +205,7 @@ static void judge_tail(const uint8_t *data, size_t len, size_t at, enum batch_st
 
     out->bad_at = at;
     out->tail = SEGMENT_TORN;
+    out->ends_in_batch = at + (state == BATCH_BAD_DATA ? bad->size : 32) > len;
     if (state == BATCH_BAD_DATA && at + bad->size <= len) {
         size_t end = (at + bad->size + BLOCK - 1) / BLOCK * BLOCK;
 
@@ -254,6 +266,10 @@ static void scan_content(const struct segment_file *file, const uint8_t *data, s
         return;
     }
     if (len < HEAD || le64_get(data) != FORMAT) {
+        if (file->kind == SEGMENT_OPEN) /* without any sound batch it was unused, or its first write tore */
+            judge_tail(data, len, 0, BATCH_BAD, NULL, NULL, out);
+        if (out->tail == SEGMENT_TORN)
+            return;
         out->tail = SEGMENT_DAMAGED;
         snprintf(out->detail, sizeof out->detail, "its format number is wrong");
         return;
@@ -301,10 +317,14 @@ int segment_read(const char *raft_dir, const struct segment_file *file, const ui
                  struct segment_scan *out)
 {
     struct buf content = {0};
-    int err = dir_read_file(raft_dir, file->name, FILE_BYTES_MAX, &content);
+    int err = read_file(raft_dir, file->name, FILE_BYTES_MAX, &content);
 
     memset(out, 0, sizeof *out);
-    if (!err) {
+    if (err == QE_CORRUPT) {
+        out->tail = SEGMENT_DAMAGED;
+        snprintf(out->detail, sizeof out->detail, "it cannot be read");
+        err = 0;
+    } else if (!err) {
         scan_content(file, content.data, content.len, cluster_id, out);
         if (file->kind == SEGMENT_CLOSED && out->tail != SEGMENT_DAMAGED)
             judge_closed(file, out);
@@ -326,19 +346,19 @@ int segment_scan(const char *raft_dir, const struct segment_file *file, const ui
 static int read_metadata(const char *raft_dir, const char *name, struct segment_metadata *m, struct buf *why)
 {
     struct buf text = {0};
-    int err = dir_read_file(raft_dir, name, METADATA_SIZE, &text);
+    int err = read_file(raft_dir, name, METADATA_SIZE, &text);
 
     memset(m, 0, sizeof *m);
     if (err == QE_NOENT || (!err && text.len < METADATA_SIZE)) { /* short: a crash while it was first made */
         buf_fini(&text);
         return 0;
     }
-    if (!err && le64_get(text.data) == FORMAT && le64_get(text.data + 8) != 0) {
+    if (!err && le64_get(text.data) == FORMAT && le64_get(text.data + 8) != 0 && le64_get(text.data + 16) >> TERM_BITS == 0) {
         m->present = true;
         m->version = le64_get(text.data + 8);
         m->term = le64_get(text.data + 16);
         m->vote = le64_get(text.data + 24);
-    } else if (!err || err == QE_RANGE) {
+    } else if (!err || err == QE_CORRUPT) {
         buf_printf(why, "\"%s/%s\" is damaged", raft_dir, name);
         err = QE_CORRUPT;
     } else {
@@ -379,7 +399,7 @@ int segment_snapshot(const char *raft_dir, const struct segment_file *meta, stru
 {
     struct buf head = {0}, data = {0};
     char name[sizeof meta->name];
-    int err = dir_read_file(raft_dir, meta->name, 1 << 20, &head);
+    int err = read_file(raft_dir, meta->name, 1 << 20, &head);
     size_t conf;
 
     if (!err) {
@@ -393,7 +413,7 @@ int segment_snapshot(const char *raft_dir, const struct segment_file *meta, stru
     snprintf(name, sizeof name, "%s", meta->name);
     name[strlen(name) - strlen(".meta")] = 0;
     if (!err)
-        err = dir_read_file(raft_dir, name, 1 << 20, &data);
+        err = read_file(raft_dir, name, 1 << 20, &data);
     if (err == QE_NOENT)
         goto out;
     if (!err && (marker_decode(data.data, data.len, out) || out->index != meta->first || out->term != meta->term)) {

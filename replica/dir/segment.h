@@ -22,6 +22,8 @@
 #include "store/base/buf.h"
 #include "store/store.h"
 
+enum { SEGMENT_ALLOCATED_BYTES = 8 << 20 }; /* an open segment has that size before its first write */
+
 uint32_t segment_crc32(const void *data, size_t len, uint32_t start);
 
 enum segment_kind { SEGMENT_CLOSED, SEGMENT_OPEN, SEGMENT_SNAPSHOT_META };
@@ -50,10 +52,11 @@ struct segment_scan {
     uint64_t used_bytes, file_bytes; /* up to the end of the last sound batch; in all */
     enum segment_tail tail;
     uint64_t bad_at;              /* TORN, DAMAGED: where the first unsound byte range begins */
+    bool ends_in_batch;           /* TORN: the file ends before that write does */
     char detail[96];              /* DAMAGED: what was seen */
 };
-/* Reads one segment. Entries must carry cluster_id (NULL: any). 0 also for a damaged one; QE_IO,
- * QE_NOMEM when it cannot be read. */
+/* Reads one segment. Entries must carry cluster_id (NULL: any). 0 also for a damaged one, or one
+ * with a bad sector; QE_IO, QE_NOMEM when it cannot be read for another reason. */
 int segment_scan(const char *raft_dir, const struct segment_file *file, const uint8_t *cluster_id, struct segment_scan *out);
 
 struct segment_entry {
@@ -80,11 +83,13 @@ int segment_metadata(const char *raft_dir, struct segment_metadata m[2], struct 
 struct marker;
 int segment_snapshot(const char *raft_dir, const struct segment_file *meta, struct marker *out, struct buf *why);
 
-/* examine.c. Before libraft opens the directory: repairs what a crash in the middle of a
- * truncation leaves, and refuses, with a sentence, what libraft would drop or misread without a
- * word. */
-int segment_examine(const char *raft_dir, const uint8_t *cluster_id, struct buf *why);
-/* The repairs alone. */
+/* examine.c. Before libraft opens the directory: repairs what a crash has left, and removes damaged
+ * files that the log does not need. `position` is that of the database, or NULL. QE_CORRUPT with a
+ * sentence: the log is damaged or does not fit the database, and no file was changed. */
+int segment_examine(const char *raft_dir, const uint8_t *cluster_id, const struct store_position *position, struct buf *why);
+/* The same verdict, without any change. */
+int segment_verify(const char *raft_dir, const uint8_t *cluster_id, const struct store_position *position, struct buf *why);
+/* Only the repairs of what a crash has left. */
 int segment_repair(const char *raft_dir, const uint8_t *cluster_id, struct buf *why);
 
 #endif

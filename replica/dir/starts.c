@@ -69,7 +69,7 @@ static int parse(struct starts *s, const char *text)
     return 0;
 }
 
-int starts_begin(struct starts *s, const struct dir *d, struct buf *why)
+int starts_read(struct starts *s, const struct dir *d, struct buf *why)
 {
     struct buf text = {0};
     int err = dir_read_file(d->raft, "starts", FILE_MAX, &text);
@@ -90,6 +90,15 @@ int starts_begin(struct starts *s, const struct dir *d, struct buf *why)
                    s->unfit);
         return QE_STALE;
     }
+    return 0;
+}
+
+int starts_begin(struct starts *s, const struct dir *d, struct buf *why)
+{
+    const int err = starts_read(s, d, why);
+
+    if (err)
+        return err;
     s->incarnation++;
     if (getrandom(&s->run, sizeof s->run, 0) != sizeof s->run || s->run == 0)
         s->run = 1;

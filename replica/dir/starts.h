@@ -33,6 +33,7 @@ struct starts {
 /* Reads the file, raises our own number, writes it. A missing file begins at 1. QE_STALE unfit,
  * QE_CORRUPT, QE_DISKFULL, QE_IO with a sentence. */
 int starts_begin(struct starts *s, const struct dir *d, struct buf *why);
+int starts_read(struct starts *s, const struct dir *d, struct buf *why); /* only the reading */
 /* Writes the file if starts_begin could not. Until then nobody may hear of this start. */
 int starts_finish(struct starts *s, const struct dir *d, struct buf *why);
 /* No start from now on: `why` is told each time. Blocks for the time of a write. */

@@ -59,7 +59,7 @@ int own_key_open(struct replica *r, struct buf *why)
     if (!err)
         err = use(r);
     if (err)
-        buf_printf(why, "the key of this member cannot be read from \"%s/" DIR_KEYS "\", and the others let it in by that alone: %s", r->dir.path,
+        buf_printf(why, "the key of this member cannot be read from \"%s/" DIR_KEYS "\", and the others let it in by that alone: %s; " DIR_REMEDY, r->dir.path,
                    err == QE_NOENT ? "the file is missing" : qfs_strerror(err));
     return err;
 }

@@ -38,9 +38,12 @@ static uint32_t number_at(const struct file *f, sqlite3_int64 offset)
     return is_wal(f) ? 0 : (uint32_t)(offset / PAGE + 1);
 }
 
+/* SQLite has a code for a bad sector, but takes it for damage only within a statement. */
 static int read_as_is(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
 {
-    return real_of(file)->pMethods->xRead(real_of(file), to, len, offset);
+    const int rc = real_of(file)->pMethods->xRead(real_of(file), to, len, offset);
+
+    return rc == SQLITE_IOERR_CORRUPTFS ? SQLITE_CORRUPT : rc;
 }
 
 static int read_page(struct file *f, uint8_t *page, sqlite3_int64 offset)

@@ -311,7 +311,8 @@ static void summarize(struct check *k, struct store_summary *out)
 {
     const struct state *st = &k->s->st;
     struct store_summary sum = {.rev = st->rev, .compacted = st->compacted, .n_files = st->n_files, .n_dirs = st->n_dirs,
-                                .n_symlinks = st->n_symlinks, .live_bytes = st->live_bytes, .versions = k->n_versions, .hash = hash_shown(st)};
+                                .n_symlinks = st->n_symlinks, .live_bytes = st->live_bytes, .versions = k->n_versions, .hash = hash_shown(st),
+                                .closed = st->closed};
     char line[400];
 
     store_position(k->s, &sum.position);

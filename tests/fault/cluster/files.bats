@@ -16,7 +16,7 @@ restart_third() { member_stop 3 && machines_start 3; } # which closes its open s
 tree_of() { (set -o pipefail && within 30 env -C "$QFS_ROOT/m$1" grep -r --include 'f[0-9]*' --exclude-dir '.quorum*' '' | sort | cksum); }
 
 # prepare current|lagging: saves three killed members. The third has two markers, closed segments
-# below, around and above the newer one, a used open segment, and unused ones.
+# below and above the newer one, a used open segment, and unused ones.
 prepare() {
     local n
     export QUORUMFS_TEST_MARKER_BYTES=100000
@@ -42,6 +42,7 @@ prepare() {
     machines_kill 1 2 3
     for n in 1 2 3; do cp -a --sparse=always "$QFS_ROOT/d$n" "$SAVED/$n"; done
     "$QUORUMFS" check "$SAVED/3" >"$SAVED/report"
+    cat "$SAVED/report"
     export QUORUMFS_TIMEOUT=2s
 }
 
@@ -158,7 +159,7 @@ matrix() {
     prepare "$1"
     mapfile -t files < <(find "$SAVED/3" -type f ! -name quorumfs.conf -printf '%P\n' | sort)
     same "kinds of segments and markers" \
-        "$(for file in "${files[@]}"; do kind_of "$file"; done | sort -u | grep -cE 'segment|marker')" 9
+        "$(for file in "${files[@]}"; do kind_of "$file"; done | sort -u | grep -cE '(covered|closed|open|unused)-|marker')" 8
     : >"$SAVED/rows"
     for file in "${files[@]}"; do
         for how in deleted truncated zeroed flipped outdated; do run_row "$1" "$file" $how; done
@@ -168,5 +169,30 @@ matrix() {
     same "wrong outcomes" "$WRONG" 0
 }
 
+# unreadable PATTERN: the first sector of that file goes bad while member 3 is stopped.
+unreadable() {
+    local file
+    slow_disks
+    sick_cluster
+    write_many 3
+    TREE=$(tree_of 3)
+    member_stop 3
+    file=$(compgen -G "$QFS_ROOT/d3/$1" | sort | tail -1)
+    unmount "$QFS_ROOT/disk3"
+    disk_is 3 "bad$(debugfs -R "bmap data/${file#*/d3/} 0" "$QFS_ROOT/image3")"
+    disk_mount 3
+    fails_with 'Input/output error' cksum "$file"
+    fails_with damaged "$QUORUMFS" check "$QFS_ROOT/d3"
+    machine_launch 3
+    recovers 3
+    wait_until 30 has_tree 3
+}
+
+@test "an unreadable first sector of the database is fetched" {
+    unreadable 'state-*.db'
+    same "its id" "$(said_by 3 member)" 3
+}
+
+@test "an unreadable sector of the log has the member replaced" { unreadable 'raft/0*'; }
 @test "a damaged file, while the others are current" { matrix current; }
 @test "a damaged file, and at first only a lagging member" { matrix lagging; }

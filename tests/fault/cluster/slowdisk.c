@@ -2,7 +2,8 @@
  *
  * STATE is a symbolic link, which may be replaced at any time. Its target is the milliseconds that
  * a flush takes, or "hang" (no request is answered), or "eio" (each request fails). Since the fault
- * is below the file system, it meets fsync, O_DSYNC and asynchronous writes alike. */
+ * is below the file system, it meets fsync, O_DSYNC and asynchronous writes alike.
+ * With "badN", block N of 4 KiB cannot be read until it is written again. */
 #define FUSE_USE_VERSION 31
 #include <errno.h>
 #include <fuse.h>
@@ -13,10 +14,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { STEP_MS = 10 };
+enum { STEP_MS = 10, BLOCK = 4096 };
 static const off_t SIZE = (off_t)2 << 30;
 static const char *state_path;
 static char *bytes;
+static _Atomic bool is_rewritten; /* the bad block */
 
 /* Reads the state again and again, so that a request ends as soon as the fault does. */
 static int delay(bool is_flush)
@@ -30,6 +32,18 @@ static int delay(bool is_flush)
             return 0;
         usleep(STEP_MS * 1000);
     }
+}
+
+static bool meets_bad_block(size_t len, off_t at)
+{
+    char state[16] = "";
+    off_t bad;
+
+    if (is_rewritten || readlink(state_path, state, sizeof state - 1) < 0 ||
+        strncmp(state, "bad", 3) != 0)
+        return false;
+    bad = (off_t)strtol(state + 3, NULL, 10) * BLOCK;
+    return at <= bad && bad < at + (off_t)len;
 }
 
 static size_t clamp(size_t len, off_t at)
@@ -49,7 +63,7 @@ static int disk_getattr(const char *path, struct stat *st, struct fuse_file_info
 
 static int disk_read(const char *path, char *to, size_t len, off_t at, struct fuse_file_info *file)
 {
-    const int err = delay(false);
+    const int err = meets_bad_block(len, at) ? -EIO : delay(false);
 
     (void)path;
     (void)file;
@@ -68,6 +82,8 @@ static int disk_write(const char *path, const char *from, size_t len, off_t at,
     (void)file;
     if (err)
         return err;
+    if (meets_bad_block(len, at))
+        is_rewritten = true;
     memcpy(bytes + at, from, clamp(len, at));
     return (int)clamp(len, at);
 }

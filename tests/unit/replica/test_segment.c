@@ -122,7 +122,7 @@ static struct buf open_segment(int batches, size_t len, size_t at[])
 static int examine(struct buf *why)
 {
     buf_clear(why);
-    return segment_examine(dir, cluster_id, why);
+    return segment_examine(dir, cluster_id, NULL, why);
 }
 
 static struct segment_scan scan(const char *name, enum segment_kind kind, uint64_t first, uint64_t last)
@@ -186,6 +186,8 @@ static void torn_last_write_is_no_damage(void **state)
     buf_fini(&why);
 }
 
+static void write_closed(const char *name, int entries);
+
 /* 5-5 beside 5-7: the truncation is undone, nothing is lost. */
 static void interrupted_truncation_is_repaired(void **state)
 {
@@ -194,6 +196,7 @@ static void interrupted_truncation_is_repaired(void **state)
 
     (void)state;
     write_metadata(1, 1, 3);
+    write_closed("0000000000000001-0000000000000004", 4);
     put(&longer, 1, 8);
     for (int i = 0; i < 3; i++)
         add_batch(&longer, 3, 50);
@@ -265,7 +268,7 @@ static void open_segment_that_fits_no_gap_is_kept(void **state)
     assert_int_equal(examine(&why), 0);
     assert_true(exists("open-3"));
     write_closed("0000000000000009-0000000000000010", 2); /* the gap is 7-8, the open one has three */
-    assert_int_equal(examine(&why), 0);
+    assert_int_equal(examine(&why), QE_CORRUPT);
     assert_true(exists("open-3"));
     buf_fini(&b);
     buf_fini(&why);
@@ -303,7 +306,7 @@ static int load(raft_index *start, size_t *n)
         struct raft_entry *entries;
         struct raft_io io;
         uv_loop_t uv;
-    } all[2], *l;
+    } all[8], *l;
     static size_t n_loaded;
     raft_term term;
     raft_id vote;
@@ -337,7 +340,7 @@ static void segments_that_a_snapshot_has_replaced_are_removed(void **state)
     write_file("open-3", &zeros);
     used = open_segment(2, 50, at);
     write_file("open-4", &used);
-    assert_int_equal(examine(&why), 0);
+    assert_int_equal(examine(&why), QE_CORRUPT);
     assert_true(exists("0000000000000005-0000000000000008")); /* entries in an open one: that is something else */
     write_file("open-4", &zeros);
     assert_int_equal(examine(&why), 0);
@@ -367,6 +370,76 @@ static void log_cut_by_a_marker_has_no_gap(void **state)
     assert_true(exists("open-4"));
     buf_fini(&b);
     buf_fini(&why);
+}
+
+static void assert_loads(raft_index first, size_t entries)
+{
+    struct buf why = {0};
+    raft_index start = 0;
+    size_t n = 0;
+
+    if (examine(&why))
+        fail_msg("%s", buf_cstr(&why));
+    buf_fini(&why);
+    assert_int_equal(load(&start, &n), 0);
+    assert_int_equal(start, first);
+    assert_int_equal(n, entries);
+}
+
+/* Only the name of the damaged segment says that the open one begins at 39. */
+static void damage_below_the_marker_is_dropped(void **state)
+{
+    size_t at[5];
+    struct buf b = open_segment(4, 50, at);
+
+    (void)state;
+    write_metadata(1, 1, 3);
+    write_marker();
+    write_closed("snapshot-3-20-1.meta", 1);
+    write_closed("snapshot-3-20-1", 1);
+    write_closed("0000000000000030-0000000000000033", 4);
+    write_closed("0000000000000034-0000000000000038", 2);
+    write_file("open-4", &b);
+    assert_loads(39, 4);
+    assert_false(exists("snapshot-3-20-1"));
+    assert_false(exists("0000000000000030-0000000000000033"));
+    buf_fini(&b);
+}
+
+static void damaged_unused_segments_are_dropped(void **state)
+{
+    size_t at[3];
+    struct buf b = open_segment(2, 50, at);
+
+    (void)state;
+    write_metadata(1, 1, 3);
+    write_file("open-1", &b);
+    memset(b.data, 0, b.len);
+    b.data[5000] = 1;
+    write_file("open-2", &b);
+    b.len = 3;
+    write_file("open-3", &b);
+    assert_loads(1, 2);
+    buf_fini(&b);
+}
+
+/* libraft would read beyond the end of both: one is full but for 8 bytes, and the other one was
+ * growing for a large entry. */
+static void tails_at_the_end_of_the_file_are_cut(void **state)
+{
+    size_t at[3];
+    struct buf b = open_segment(2, 50, at);
+
+    (void)state;
+    write_metadata(1, 1, 3);
+    b.len = at[2] + 8;
+    write_file("open-1", &b);
+    b.len = at[2];
+    add_batch(&b, 3, SEGMENT_ALLOCATED_BYTES);
+    b.len = SEGMENT_ALLOCATED_BYTES;
+    write_file("open-2", &b);
+    assert_loads(1, 4);
+    buf_fini(&b);
 }
 
 static void marker_survives_encoding(void **state)
@@ -426,6 +499,42 @@ static void cut_segment_before_a_used_one_is_refused(void **state)
     buf_fini(&why);
 }
 
+static void truncated_open_segment_is_refused(void **state)
+{
+    size_t at[4];
+    struct buf b = open_segment(3, 100, at), why = {0};
+
+    (void)state;
+    write_metadata(1, 1, 3);
+    for (b.len = at[2] + 4; b.len < at[3]; b.len += 7) {
+        write_file("open-1", &b);
+        assert_int_equal(examine(&why), QE_CORRUPT);
+        assert_says(&why, "truncated");
+    }
+    buf_fini(&b);
+    buf_fini(&why);
+}
+
+static void refusal_changes_no_file(void **state)
+{
+    struct buf why = {0};
+
+    (void)state;
+    write_metadata(1, 1, 3);
+    write_marker();
+    write_closed("0000000000000030-0000000000000038", 2);
+    write_closed("0000000000000039-0000000000000041", 2);
+    assert_int_equal(examine(&why), QE_CORRUPT);
+    assert_says(&why, "0000000000000039-0000000000000041");
+    assert_says(&why, "init --join");
+    write_closed("0000000000000039-0000000000000041", 3);
+    for (uint64_t applied = 41; applied <= 42; applied++) /* another entry, and a lost one */
+        assert_int_equal(segment_examine(dir, cluster_id, &(struct store_position){.applied = applied, .term = 2}, &why), QE_CORRUPT);
+    assert_int_equal(segment_verify(dir, cluster_id, NULL, &why), 0);
+    assert_true(exists("0000000000000030-0000000000000038"));
+    buf_fini(&why);
+}
+
 static void foreign_entry_is_refused(void **state)
 {
     size_t at[2];
@@ -435,7 +544,7 @@ static void foreign_entry_is_refused(void **state)
     (void)state;
     write_metadata(1, 1, 3);
     write_file("open-1", &b);
-    assert_int_equal(segment_examine(dir, other, &why), QE_CORRUPT);
+    assert_int_equal(segment_examine(dir, other, NULL, &why), QE_CORRUPT);
     buf_fini(&b);
     buf_fini(&why);
 }
@@ -476,6 +585,11 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(open_segment_that_fits_no_gap_is_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(segments_that_a_snapshot_has_replaced_are_removed, setup, teardown),
         cmocka_unit_test_setup_teardown(log_cut_by_a_marker_has_no_gap, setup, teardown),
+        cmocka_unit_test_setup_teardown(damage_below_the_marker_is_dropped, setup, teardown),
+        cmocka_unit_test_setup_teardown(damaged_unused_segments_are_dropped, setup, teardown),
+        cmocka_unit_test_setup_teardown(tails_at_the_end_of_the_file_are_cut, setup, teardown),
+        cmocka_unit_test_setup_teardown(truncated_open_segment_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(refusal_changes_no_file, setup, teardown),
         cmocka_unit_test(marker_survives_encoding),
         cmocka_unit_test_setup_teardown(flipped_byte_before_the_last_batch_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(cut_segment_before_a_used_one_is_refused, setup, teardown),
