@@ -163,7 +163,7 @@ void rewrite_tick(struct replica *r, int64_t now_ns)
 
 int rewrite_database(struct replica *r, uint64_t wipe)
 {
-    const int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+    const int64_t free_bytes = disk_free_bytes(r, NULL);
     const int64_t room = free_bytes < 0 ? INT64_MAX : free_bytes - SPARE_BYTES;
     const bool was_damaged = store_damage(r->store) != STORE_SOUND;
     int err;

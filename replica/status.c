@@ -105,6 +105,8 @@ int replica_warnings(struct replica *r, struct buf *out)
     if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)
         err = buf_printf(out, "the disk of the data directory is low: %" PRId64 "%c are free\n", free_bytes >> (free_bytes < 1 << 20 ? 10 : 20),
                          free_bytes < 1 << 20 ? 'K' : 'M');
+    if (!err && !r->id.is_reader && disk_threatens_history(r))
+        err = put_line(out, "the disk of the data directory has little room for more history: free space there, or lower `retain`");
     if (!err && !r->id.is_reader && disk_lacks_copy(r) && disk_has_room(r))
         err = buf_printf(out, "the disk of the data directory has no room for a copy of the tree: backups fail here; free %" PRId64 "M there, or wipe the history\n",
                          ((disk_tree_bytes(r) + COPY_SPARE_BYTES - free_bytes) >> 20) + 1);

@@ -17,7 +17,10 @@
  * a majority. If the entries that it has taken do not fit into the database, the store thread waits (pause.h). */
 #include "replica/apply/disk.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "replica/member.h"
 #include "store/base/clock.h"
@@ -32,7 +35,7 @@ static const int64_t REUSABLE_MAX = 4 * SEGMENT;    /* of the database file's fr
 static const int64_t NEXT_BYTES = 2 * SEGMENT;      /* free at any moment, or the ballast goes: libraft allocates two segments ahead */
 static const int64_t START_BYTES = 1 << 20;         /* free for a session and the first inode numbers, for which the segments that a start has made have room */
 static const int64_t LOOK_CLOSELY_BYTES = 32 * SEGMENT; /* with more free, what the member itself takes does not matter */
-static const int64_t SHORT_BYTES = 4 * SEGMENT;     /* free; more than that by SHORT_MARGIN_MAX, and history begins to go */
+static const int64_t SHORT_BYTES = 4 * SEGMENT;     /* free; more than that by SHORT_MARGIN_MAX, and no log is kept for others */
 static const int64_t SHORT_MARGIN_MAX = INT64_C(256) << 20; /* of a small disk a quarter */
 static const int64_t LOW_BYTES = SHORT_BYTES + 8 * SEGMENT; /* free, or the log has to be short */
 static const int64_t NEW_BYTES = 14 * SEGMENT;      /* free for a new member: one segment for what it will hold */
@@ -40,8 +43,12 @@ static const size_t UNWRITTEN_MAX = 2 << 20;        /* of entries that a followe
 static const int64_t MARKER_BYTES = 256 << 10;      /* free for the files of a marker */
 static const int64_t SMALL_WRITES_BYTES = 1 << 20;  /* a disk that has any room takes so much more */
 static const int64_t TRANSACTION_BYTES = 64 << 20;  /* what a user can send in one */
-static const int64_t TIGHT_BYTES = 4 * SEGMENT;     /* with less of the budget left, large writes wait for history to go, */
+static const int64_t TIGHT_BYTES = 4 * SEGMENT;     /* the most that is left of the budget when history goes. Large writes wait for that, */
 static const int64_t WORTH_WAITING_BYTES = 4 << 20; /* if there is so much of it */
+static const int64_t COPY_BAND_BYTES = 8 * SEGMENT; /* history goes so long before the database takes the room for a copy, if there is so much of it */
+static const int64_t WARN_BYTES = 16 * SEGMENT;     /* health warns so much earlier */
+static const int64_t PROBE_BYTES = 4 * SEGMENT;     /* a quota that has less left is used up */
+static const int64_t PROBE_EVERY_NS = INT64_C(5000000000);
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
 
 static int64_t lesser(int64_t a, int64_t b)
@@ -61,10 +68,62 @@ static int64_t room(struct replica *r)
     return spare(r) + lesser(atomic_load(&r->disk.reusable), REUSABLE_MAX) / 2;
 }
 
+/* ---- A quota that statvfs does not show ---- */
+
+static int64_t taken_bytes(struct replica *r)
+{
+    return dir_database_bytes(r->dir.path) + dir_passing_bytes(r->dir.path); /* the WAL twice, since a checkpoint copies it */
+}
+
+int64_t disk_free_bytes(struct replica *r, int64_t *size)
+{
+    const int64_t free_bytes = dir_free_bytes(r->dir.path, size), quota = atomic_load(&r->disk.quota);
+    const int64_t left = quota ? quota - lesser(quota, taken_bytes(r)) : free_bytes;
+
+    return free_bytes < 0 ? left : lesser(free_bytes, left);
+}
+
+/* Such a quota is found only by trying. */
+static bool exceeds_quota(struct replica *r, int64_t bytes)
+{
+    int fd;
+    const bool exceeds = (fds_unnamed(r->dir.path, &fd) || fallocate(fd, 0, 0, bytes)) && errno == EDQUOT;
+
+    if (fd >= 0)
+        close(fd);
+    return exceeds;
+}
+
+static void find_quota(struct replica *r)
+{
+    const int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+
+    if ((free_bytes >= 0 && free_bytes < 2 * PROBE_BYTES) || !exceeds_quota(r, PROBE_BYTES))
+        return;
+    if (!atomic_exchange(&r->disk.quota, taken_bytes(r)))
+        log_warn("replica", "a quota of the file system leaves no room in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
+}
+
+/* Looks for a quota while the database cannot be written, and for its end while there is one. */
+static void look_at_quota(struct replica *r, int64_t now)
+{
+    if (now - r->disk.probed_ns < PROBE_EVERY_NS)
+        return;
+    r->disk.probed_ns = now;
+    if (atomic_load(&r->applier.needs_room)) {
+        find_quota(r);
+    } else if (atomic_load(&r->disk.quota) && !exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
+        atomic_store(&r->disk.quota, 0);
+        log_info("replica", "the quota of the file system leaves room in \"%s\" again", r->dir.pin.name);
+    }
+}
+
+/* ---- Free space ---- */
+
 static void look(struct replica *r, int64_t now)
 {
     int64_t size = 0, passed = atomic_exchange(&r->disk.passed, 0), file = r->store ? store_file_bytes(r->store) : 0;
-    const int64_t free_bytes = dir_free_bytes(r->dir.path, &size); /* after the file, so that its growth never counts as room */
+    const int64_t free_bytes = disk_free_bytes(r, &size); /* after the file, so that its growth never counts as room */
 
     r->disk.looked_ns = now;
     atomic_store(&r->disk.size, size);
@@ -87,11 +146,15 @@ static bool next_fits(struct replica *r)
 /* A start needs room for its segments and for what the database has to catch up with. */
 void disk_prepare(struct replica *r)
 {
+    const int ballast_err = dir_ballast_make(&r->dir);
+
+    find_quota(r);
+    r->disk.probed_ns = clock_boottime_ns();
     look(r, clock_boottime_ns());
-    if (atomic_load(&r->disk.free) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
+    if (atomic_load(&r->disk.free) >= 0 && atomic_load(&r->disk.free) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
         log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.pin.name);
         look(r, clock_boottime_ns());
-    } else if (dir_ballast_make(&r->dir)) {
+    } else if (ballast_err) {
         log_warn("replica", "no room for the ballast in \"%s\"", r->dir.pin.name);
     }
 }
@@ -147,13 +210,14 @@ void disk_look(struct replica *r)
     int64_t now = clock_boottime_ns();
 
     if (now - r->disk.looked_ns >= LOOK_EVERY_NS * 10 || !atomic_load(&r->disk.file)) {
+        look_at_quota(r, now);
         look(r, now);
-        if (atomic_load(&r->disk.free) >= 0 && next_fits(r))
+        if (atomic_load(&r->disk.free) >= 0 && next_fits(r) && !(atomic_load(&r->disk.quota) && disk_low(r)))
             dir_ballast_make(&r->dir);
     }
     if (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room))
         (void)disk_follows(r, 0);
-    if (!atomic_load(&r->disk_full) || room(r) < 0 || !next_fits(r))
+    if (!atomic_load(&r->disk_full) || (atomic_load(&r->disk.free) >= 0 && (room(r) < 0 || !next_fits(r))))
         return;
     atomic_store(&r->disk_full, false);
     log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
@@ -170,7 +234,6 @@ void disk_note_database(struct replica *r)
     atomic_store(&r->disk.offset, g.written - used);
 }
 
-/* What is free before history has to go. */
 static int64_t above_short(struct replica *r)
 {
     return atomic_load(&r->disk.free) + atomic_load(&r->disk.passing) - SHORT_BYTES - lesser(atomic_load(&r->disk.size) / 4, SHORT_MARGIN_MAX);
@@ -179,6 +242,59 @@ static int64_t above_short(struct replica *r)
 bool disk_short(struct replica *r)
 {
     return atomic_load(&r->disk.free) >= 0 && above_short(r) < 0;
+}
+
+/* Free pages count only in part. All of them count once the database is written anew (disk_is_wasted). */
+static bool takes_writes_without_history(struct replica *r, int64_t left, const struct store_glance *g)
+{
+    const int64_t used = atomic_load(&r->disk.used), history = lesser(g->hist_bytes, used);
+    const int64_t unused = atomic_load(&r->disk.reusable) + history;
+
+    if (left + lesser(unused, REUSABLE_MAX) / 2 >= 0)
+        return true;
+    return unused > REUSABLE_MAX && left + unused >= 0 && atomic_load(&r->disk.free) >= used - history + NEXT_BYTES;
+}
+
+/* Of `spare`, which leaves NEXT_BYTES free. */
+static int64_t copy_bytes(struct replica *r)
+{
+    return disk_tree_bytes(r) + COPY_SPARE_BYTES - NEXT_BYTES;
+}
+
+/* The database file does not shrink. So history can keep the room for a copy free, but cannot bring it
+ * back. Files that come and go cost no history. */
+static int64_t comfort(struct replica *r)
+{
+    const int64_t passing = atomic_load(&r->disk.passing), left = spare(r) + passing, capacity = left + atomic_load(&r->disk.file);
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    if (!takes_writes_without_history(r, left, &g))
+        return 0;
+    if (room(r) + passing < 0 || capacity < 1)
+        return 1;
+    if (left >= copy_bytes(r) && g.hist_bytes >= COPY_BAND_BYTES)
+        return capacity - copy_bytes(r) - (COPY_BAND_BYTES - TIGHT_BYTES);
+    return capacity;
+}
+
+/* Forgetting takes a moment, in which writers go on. A short history gains little, so it stays until
+ * the next large puts would be refused. */
+int64_t disk_history_margin(struct replica *r)
+{
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    return lesser(g.hist_bytes > 4 * g.max_value ? g.hist_bytes : 4 * g.max_value, TIGHT_BYTES);
+}
+
+bool disk_threatens_history(struct replica *r)
+{
+    const int64_t left = spare(r) + atomic_load(&r->disk.passing) + atomic_load(&r->disk.reusable);
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    return atomic_load(&r->disk.free) >= 0 && g.hist_bytes >= COPY_BAND_BYTES / 2 && left < copy_bytes(r) + COPY_BAND_BYTES + WARN_BYTES;
 }
 
 struct disk_room disk_room(struct replica *r)
@@ -190,7 +306,7 @@ struct disk_room disk_room(struct replica *r)
     if (atomic_load(&r->disk.free) < 0)
         return out;
     out.capacity = left + file;
-    out.comfort = above_short(r) + file;
+    out.comfort = comfort(r);
     out.ceiling = atomic_load(&r->disk.offset) + out.capacity + SMALL_WRITES_BYTES;
     out.most = !disk_has_room(r) ? 0 : (left > 0 ? left : 0) + SEGMENT;
     return out;
@@ -259,7 +375,7 @@ bool disk_is_tight(struct replica *r)
     if (ceiling == 0)
         return false;
     store_glance(r->store, &g);
-    return ceiling - g.written < TIGHT_BYTES;
+    return ceiling - g.written < disk_history_margin(r);
 }
 
 bool disk_room_is_coming(struct replica *r)
@@ -281,7 +397,7 @@ bool disk_low(struct replica *r)
 
 bool disk_takes_marker(struct replica *r)
 {
-    int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+    int64_t free_bytes = disk_free_bytes(r, NULL);
 
     return free_bytes < 0 || free_bytes >= MARKER_BYTES;
 }
@@ -293,7 +409,7 @@ int64_t replica_room(struct replica *r)
 
 int replica_may_take(struct replica *r, int64_t bytes)
 {
-    int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+    int64_t free_bytes = disk_free_bytes(r, NULL);
 
     return free_bytes >= 0 && free_bytes - bytes < OWN_BYTES ? QE_DISKFULL : 0;
 }

@@ -13,14 +13,15 @@ struct replica;
 
 struct disk_use { /* in bytes; any thread reads them */
     /* The loop sets these. */
-    int64_t looked_ns;
+    int64_t looked_ns, probed_ns;
+    _Atomic int64_t quota; /* what DIR may take by a quota that statvfs hides; 0: none was met */
     _Atomic int64_t size, free;    /* of the disk; free is -1 if it is not known */
     _Atomic int64_t own;           /* the log, SQLite's WAL and the ballast; 0 while much is free */
     _Atomic int64_t file;          /* the database file */
     _Atomic int64_t writable;      /* what the cluster can take: replica_room */
     _Atomic bool majority_is_full; /* the disks of the others alone refuse writes */
-    _Atomic bool history_must_go;  /* this member leads, and the disk of some voter needs that */
-    _Atomic int64_t short_ceiling; /* of the budget, while history makes room; else 0 */
+    _Atomic bool history_must_go;  /* this member leads, and the disks of a majority need that */
+    _Atomic int64_t short_ceiling; /* of the budget, while history can make room; else 0 */
     /* The store thread sets these. */
     _Atomic bool is_freeing;        /* it has upkeep left, such as forgotten history to delete */
     _Atomic int64_t used, reusable; /* of the database */
@@ -37,9 +38,9 @@ struct disk_use { /* in bytes; any thread reads them */
 struct disk_room {         /* what a member tells the others, in bytes */
     int64_t ceiling, most; /* as in store_allowance. `most` is 0 if it has no room at all */
     int64_t capacity;      /* the largest database that it can write to */
-    int64_t comfort;       /* a larger database should lose history */
-    int64_t used;          /* its database; 0: it has not said */
-    bool copy_waits;       /* until history has made room for it */
+    int64_t comfort; /* a larger database should lose history; not positive: that is no help */
+    int64_t used;    /* its database; 0: it has not said */
+    bool copy_waits; /* until history has made room for it */
 };
 
 /* The loop. */
@@ -53,6 +54,9 @@ void disk_look(struct replica *r);                      /* notices room that cam
 void disk_note_database(struct replica *r); /* the store thread measures it */
 
 /* Any thread. */
+int64_t disk_free_bytes(struct replica *r, int64_t *size); /* as dir_free_bytes, within the quota */
+int64_t disk_history_margin(struct replica *r); /* history goes when less of the budget is left */
+bool disk_threatens_history(struct replica *r); /* on such disks it would soon have to go */
 struct disk_room disk_room(struct replica *r);
 int64_t disk_writable(const struct disk_room *room, int64_t written); /* as replica_room */
 int64_t disk_tree_bytes(struct replica *r);  /* a database without history, at most about */

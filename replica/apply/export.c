@@ -8,6 +8,7 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/fds.h"
 
 enum { PAUSE_MS = 10, TRIES = 3 };
 static const int64_t BEGIN_NS = INT64_C(10) * 1000000000; /* a reader or an older copy is waited for */
@@ -45,9 +46,9 @@ static int make_room(int fd, const struct store_export *x)
 
     if (fstatvfs(fd, &fs) || fs.f_blocks == 0)
         return 0; /* the write itself will tell */
-    if ((int64_t)(fs.f_bavail * fs.f_frsize) < x->bytes * (x->compacts ? 2 : 1) + COPY_SPARE_BYTES)
+    if ((double)fs.f_bavail * (double)fs.f_frsize < (double)(x->bytes * (x->compacts ? 2 : 1) + COPY_SPARE_BYTES))
         return QE_DISKFULL;
-    if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, x->bytes) && errno == ENOSPC)
+    if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, x->bytes) && fds_is_full(errno))
         return QE_DISKFULL;
     return 0;
 }
@@ -60,10 +61,12 @@ static void end(struct replica *r, const struct store_export *x)
     (void)applier_push(r, &item); /* a checkpoint may be due; without this it comes with the next write */
 }
 
-/* Whether a copy of this size fits, and leaves the room that writes need. */
+/* Whether a copy of this size fits, even if the log takes another segment before it begins. */
 static bool fits_well(struct replica *r, const struct store_export *x)
 {
-    return !replica_may_take(r, x->bytes * (x->compacts ? 2 : 1));
+    const int64_t free_bytes = disk_free_bytes(r, NULL);
+
+    return free_bytes < 0 || free_bytes >= x->bytes * (x->compacts ? 2 : 1) + COPY_SPARE_BYTES + MEMBER_SEGMENT_BYTES;
 }
 
 /* History must not go in vain, nor for the sake of other copies, which end by themselves. */

@@ -12,6 +12,7 @@
 #include "replica/dir/dir.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "store/base/fds.h"
 
 enum { PIECE_FIRST = 8 << 10, PIECE_MIN = 1 << 10, QUICK_MS = 800, SLOW_MS = 2500 };
 
@@ -33,7 +34,7 @@ int fetch_init(struct fetch *f, const char *dir, const uint8_t cluster_id[STORE_
         return QE_NOMEM;
     f->fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     free(path);
-    return f->fd >= 0 ? 0 : errno == ENOSPC ? QE_DISKFULL : QE_IO;
+    return f->fd >= 0 ? 0 : fds_is_full(errno) ? QE_DISKFULL : QE_IO;
 }
 
 void fetch_fini(struct fetch *f, bool keep)
@@ -109,7 +110,7 @@ int fetch_info(struct fetch *f, const Qfs__CopyInfo *m)
     f->what.rev = m->rev;
     f->what.hash = m->hash;
     rv = posix_fallocate(f->fd, 0, (off_t)m->bytes);
-    return rv == 0 || rv == EOPNOTSUPP || rv == EINVAL ? 0 : rv == ENOSPC ? QE_DISKFULL : QE_IO;
+    return rv == 0 || rv == EOPNOTSUPP || rv == EINVAL ? 0 : fds_is_full(rv) ? QE_DISKFULL : QE_IO;
 }
 
 int fetch_piece(struct fetch *f, const Qfs__CopyPiece *m, const void *data, size_t len)
@@ -129,7 +130,7 @@ int fetch_piece(struct fetch *f, const Qfs__CopyPiece *m, const void *data, size
         if (n < 0 && errno == EINTR)
             continue;
         if (n <= 0)
-            return errno == ENOSPC ? QE_DISKFULL : QE_IO;
+            return fds_is_full(errno) ? QE_DISKFULL : QE_IO;
         p += n;
         len -= (size_t)n;
         f->have += (uint64_t)n;
@@ -146,7 +147,7 @@ int fetch_verify(struct fetch *f, uint64_t epoch, struct buf *why)
 {
     if (fsync(f->fd)) {
         buf_printf(why, "cannot write \"%s/%s\": %s", f->dir, f->name, strerror(errno));
-        return errno == ENOSPC ? QE_DISKFULL : QE_IO;
+        return fds_is_full(errno) ? QE_DISKFULL : QE_IO;
     }
     close(f->fd);
     f->fd = -1;

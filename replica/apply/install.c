@@ -276,7 +276,7 @@ static void make_room(struct replica *r, int64_t bytes)
 {
     const int64_t own = dir_database_bytes(r->dir.path);
 
-    if (r->id.is_reader || own == 0 || dir_free_bytes(r->dir.path, NULL) + own < bytes + INSTALL_SPARE_BYTES)
+    if (r->id.is_reader || own == 0 || disk_free_bytes(r, NULL) + own < bytes + INSTALL_SPARE_BYTES)
         return;
     log_warn("replica", "the copy does not fit beside the database in \"%s\": that one is removed first", r->dir.pin.name);
     atomic_store(&r->applier.discards, true);
@@ -286,7 +286,7 @@ static void make_room(struct replica *r, int64_t bytes)
 /* The log of a member must not run out of room. */
 static bool leaves_room(struct replica *r)
 {
-    const int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+    const int64_t free_bytes = disk_free_bytes(r, NULL);
 
     return r->id.is_reader || free_bytes < 0 || free_bytes >= INSTALL_SPARE_BYTES;
 }

@@ -81,7 +81,7 @@ int dir_make(const char *path, struct buf *why)
 
     if (mkdir(path, 0700) && errno != EEXIST) {
         buf_printf(why, "cannot make \"%s\": %s", path, strerror(errno));
-        return errno == EACCES || errno == EPERM || errno == EROFS ? QE_ACCES : errno == ENOSPC ? QE_DISKFULL :
+        return errno == EACCES || errno == EPERM || errno == EROFS ? QE_ACCES : fds_is_full(errno) ? QE_DISKFULL :
                errno == ENOENT || errno == ENOTDIR ? QE_NOENT : QE_IO;
     }
     err = buf_printf(&parent, "%s", path);
@@ -98,18 +98,26 @@ int dir_make(const char *path, struct buf *why)
     return err;
 }
 
+/* Some file systems report 8 EiB. With at most a pebibyte, sums of sizes cannot overflow. */
+static int64_t bytes_of(uint64_t blocks, uint64_t block_size)
+{
+    const uint64_t most = UINT64_C(1) << 50;
+
+    return (int64_t)(blocks > most / block_size ? most : blocks * block_size);
+}
+
 int64_t dir_free_bytes(const char *path, int64_t *size)
 {
     enum { INODES_MIN = 16 };
     struct statvfs st;
 
-    if (statvfs(path, &st))
+    if (statvfs(path, &st) || st.f_blocks == 0 || st.f_frsize == 0)
         return -1;
     if (size)
-        *size = (int64_t)st.f_blocks * (int64_t)st.f_frsize;
+        *size = bytes_of(st.f_blocks, st.f_frsize);
     if (st.f_files && st.f_favail < INODES_MIN) /* no new segment could be made */
         return 0;
-    return (int64_t)st.f_bavail * (int64_t)st.f_frsize;
+    return bytes_of(st.f_bavail, st.f_frsize);
 }
 
 /* What the files of a directory whose names end in `end` take. */
@@ -168,7 +176,7 @@ int dir_write_file(const char *dir, const char *name, const void *data, size_t l
 out:
     if (err) {
         buf_printf(why, "cannot write \"%s/%s\": %s", dir, name, err == QE_NOMEM ? "out of memory" : strerror(errno));
-        err = err == QE_IO && (errno == ENOSPC || errno == EDQUOT) ? QE_DISKFULL : err;
+        err = err == QE_IO && fds_is_full(errno) ? QE_DISKFULL : err;
     }
     if (fd >= 0)
         close(fd);
@@ -307,7 +315,7 @@ static int take_lock(struct dir *d, const char *path, int64_t until, int *err, s
         fd = open_lock(path, &d->lock_made);
         if (fd < 0) {
             buf_printf(why, "cannot open \"%s\": %s", path, strerror(errno));
-            *err = errno == ENOENT ? QE_NOENT : errno == EACCES || errno == EROFS ? QE_ACCES : errno == ENOSPC ? QE_DISKFULL : QE_IO;
+            *err = errno == ENOENT ? QE_NOENT : errno == EACCES || errno == EROFS ? QE_ACCES : fds_is_full(errno) ? QE_DISKFULL : QE_IO;
             return -1;
         }
         *err = wait_for_lock(fd, until);
@@ -596,7 +604,7 @@ int dir_ballast_make(const struct dir *d)
     rv = posix_fallocate(fd, 0, DIR_BALLAST_BYTES);
     if (rv == 0 && fsync(fd) == 0 && rename(tmp, path) == 0)
         err = 0;
-    else if (rv == ENOSPC)
+    else if (fds_is_full(rv))
         err = QE_DISKFULL;
 out:
     if (fd >= 0)

@@ -15,6 +15,7 @@
  */
 #include "replica/guard/guard.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -42,6 +43,15 @@ static struct guard *guard_of(struct raft_io *io)
     return raft->data;
 }
 
+/* libraft knows only ENOSPC, and libuv has no name for EDQUOT. */
+static bool is_disk_full(const struct guard *g, int status)
+{
+    char quota[32];
+
+    snprintf(quota, sizeof quota, "system error %d", -EDQUOT);
+    return status == RAFT_NOSPACE || strstr(g->raft->io->errmsg, quota);
+}
+
 /* After a failed write nobody knows what the disk holds: libraft would go on with a log in
  * memory that differs from it, and may give one (index, term) to two entries. So nothing passes
  * any more, in either direction. */
@@ -51,7 +61,7 @@ static int guard_fail(struct guard *g, const char *what, int status)
 
     if (!g->failed && rule(g, GUARD_FAIL_STOP)) {
         g->failed = true;
-        snprintf(text, sizeof text, "%s failed: %s%s%s", what, status == RAFT_NOSPACE ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status),
+        snprintf(text, sizeof text, "%s failed: %s%s%s", what, is_disk_full(g, status) ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status),
                  g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
         g->hooks.fail(g->hooks.data, text);
     }

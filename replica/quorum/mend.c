@@ -56,9 +56,11 @@ static uint32_t better_leader(struct replica *r, bool needs_majority)
 static bool hand_over(struct replica *r, int64_t now_ns)
 {
     const bool is_stuck = mend_is_damaged(r) || atomic_load(&r->applier.needs_room);
+    const bool lacks_room =
+        room_wants_other_leader(r, now_ns) || now_ns - r->mend.room_ns >= NO_ROOM_NS;
     uint32_t to;
 
-    if (raft_state(&r->raft) != RAFT_LEADER || (!is_stuck && now_ns - r->mend.room_ns < NO_ROOM_NS))
+    if (raft_state(&r->raft) != RAFT_LEADER || (!is_stuck && !lacks_room))
         return false;
     to = better_leader(r, !is_stuck);
     if (to && !guard_transferring(&r->guard) && guard_settled(&r->guard) && transfer_try(r, to))

@@ -8,7 +8,8 @@
 #include "store/base/log.h"
 #include "store/base/units.h"
 
-static const int64_t SHORT_LOG_NS = INT64_C(60000000000); /* between two lines about a short disk */
+static const int64_t IDLE_NS = 10 * SECOND;  /* without a write for so long, no history goes */
+static const int64_t SCARCE_NS = SECOND / 2; /* the others tell their room a little later */
 static const int64_t SHORTEN_EVERY_NS = SECOND;
 enum { LARGE_BYTES = 64 << 10 }; /* a longer command has to fit before it enters the log */
 
@@ -47,7 +48,7 @@ static struct disk_room lesser_room(struct disk_room a, const struct disk_room *
     return a;
 }
 
-/* `all` has this member too. A write also has to fit on the leader, and here. */
+/* `all` ends with this member. A write also has to fit on the leader, and here. */
 static void count_budget(struct replica *r, const struct standing_peer *all, unsigned n)
 {
     int64_t ceilings[GUARD_MEMBERS_MAX + 1], mosts[GUARD_MEMBERS_MAX + 1];
@@ -66,11 +67,12 @@ static void count_budget(struct replica *r, const struct standing_peer *all, uns
     atomic_store(&r->disk.majority_is_full, room->majority.most == 0 && disk_has_room(r));
     budget = room->majority;
     for (const struct standing_peer *p = all; p < all + n; p++)
-        if (p->id == atomic_load(&r->leader) || p->id == r->id.member_id)
+        if (p->id == atomic_load(&r->leader))
             budget = lesser_room(budget, &p->room);
+    room->ceiling = budget.ceiling;
+    budget = lesser_room(budget, &all[n - 1].room);
     store_glance(r->store, &g);
     atomic_store(&r->disk.writable, disk_writable(&budget, g.written));
-    room->ceiling = budget.ceiling;
 }
 
 /* Returns how many members it has put into `all`. */
@@ -96,6 +98,8 @@ bool room_admits(struct replica *r, bool internal, size_t len)
     struct disk_room budget;
     struct store_glance g;
 
+    if (!internal)
+        atomic_store(&r->room.wanted_ns, clock_boottime_ns());
     /* Forgetting history frees room between two ticks. */
     if (!internal && atomic_load(&r->disk.history_must_go))
         room_count(r);
@@ -121,29 +125,71 @@ int room_allow(struct replica *r, struct buf *out)
 
 /* ---- History ---- */
 
-/* A disk keeps room for a copy of the tree, if it is large enough for that. History does not go for
- * a follower that could not even hold the tree. */
-static bool wants_history(struct replica *r, const struct standing_peer *p)
+static int64_t comfort_of_majority(struct replica *r, const struct standing_peer *all, unsigned n)
 {
-    const int64_t tree = disk_tree_bytes(r), comfort = p->room.comfort;
+    int64_t comforts[GUARD_MEMBERS_MAX + 1];
+    unsigned n_voters = 0;
 
-    if (p->room.copy_waits)
-        return true;
-    if (p->id != r->id.member_id && (!p->votes || p->room.capacity < tree))
-        return false;
-    return atomic_load(&r->disk.used) > (comfort >= 2 * tree ? comfort - tree : comfort);
+    for (const struct standing_peer *p = all; p < all + n; p++)
+        if (p->votes)
+            comforts[n_voters++] = p->room.comfort;
+    return of_majority(r, comforts, n_voters);
+}
+
+/* Why history has to go, or NULL. It does not come back, so it stays while a majority has room,
+ * while nobody writes, and where writes would be refused without it too. */
+static const char *reason_to_forget(struct replica *r, const struct standing_peer *all, unsigned n)
+{
+    const int64_t comfort = comfort_of_majority(r, all, n);
+    const int64_t wanted_ns = atomic_load(&r->room.wanted_ns);
+    struct store_glance g;
+
+    for (const struct standing_peer *p = all; p < all + n; p++)
+        if (p->room.copy_waits)
+            return "a copy of the database";
+    if (comfort <= 0 || !wanted_ns || clock_boottime_ns() - wanted_ns > IDLE_NS)
+        return NULL;
+    store_glance(r->store, &g);
+    return g.written - atomic_load(&r->disk.offset) + disk_history_margin(r) > comfort ? "writes"
+                                                                                       : NULL;
+}
+
+/* While the disks are known to be full, writes are refused before room_admits sees them. So that
+ * state counts as a wish to write, unless the return of a voter may end it. */
+static void note_writes(struct replica *r, const struct standing_peer *all, unsigned n, int64_t rev)
+{
+    unsigned n_voters = 0;
+
+    for (const struct standing_peer *p = all; p < all + n; p++)
+        n_voters += p->votes;
+    if ((r->room.rev && rev != r->room.rev) || atomic_load(&r->disk_full) ||
+        (atomic_load(&r->disk.majority_is_full) && n_voters == atomic_load(&r->n_voters)))
+        atomic_store(&r->room.wanted_ns, clock_boottime_ns());
+    r->room.rev = rev;
+}
+
+/* No history goes for the leader's disk alone. */
+bool room_wants_other_leader(struct replica *r, int64_t now_ns)
+{
+    const int64_t ceiling = disk_room(r).ceiling, margin = disk_history_margin(r);
+    struct store_glance g;
+
+    store_glance(r->store, &g);
+    if (!disk_has_room(r) || ceiling - g.written >= margin ||
+        r->room.majority.ceiling - g.written < margin)
+        r->room.ample_ns = now_ns;
+    return now_ns - r->room.ample_ns >= SCARCE_NS;
 }
 
 static void look_at_history(struct replica *r, const struct standing_peer *all, unsigned n)
 {
-    bool is_short = false;
     struct store_glance g;
+    bool is_short;
 
-    for (const struct standing_peer *p = all; p < all + n; p++)
-        is_short = is_short || wants_history(r, p);
     store_glance(r->store, &g);
-    atomic_store(&r->disk.short_ceiling, is_short ? r->room.ceiling : 0);
-    is_short = is_short && raft_state(&r->raft) == RAFT_LEADER;
+    note_writes(r, all, n, g.rev);
+    atomic_store(&r->disk.short_ceiling, comfort_of_majority(r, all, n) > 0 ? r->room.ceiling : 0);
+    is_short = raft_state(&r->raft) == RAFT_LEADER && reason_to_forget(r, all, n);
     atomic_store(&r->disk.history_must_go, is_short);
     if (is_short && g.hist_bytes >= STORE_COMPACT_HALF_MIN && applier_idle(r))
         (void)applier_push(r, &(struct applier_item){.kind = APPLIER_UPKEEP});
@@ -161,30 +207,6 @@ static void compacted_cb(struct replica_request *req, int err, int64_t rev, uint
     atomic_store(&r->room.compacting, false);
 }
 
-/* History that goes because a disk fills up, or has no room for a copy; 0: none. Our own database
- * has just been measured, and the loop may not have seen that yet. */
-static int64_t make_room(struct replica *r)
-{
-    struct standing_peer all[GUARD_MEMBERS_MAX + 1];
-    const unsigned n = all_members(r, all);
-    struct room *room = &r->room;
-    int64_t passed = 0, rev;
-    unsigned i = 0;
-
-    while (i < n && !wants_history(r, &all[i]))
-        i++;
-    rev = i < n ? store_compact_half(r->store, &passed) : 0;
-    if (rev && (!room->short_logged_ns ||
-                r->applier.compact_asked_ns - room->short_logged_ns > SHORT_LOG_NS)) {
-        room->short_logged_ns = r->applier.compact_asked_ns;
-        log_warn("replica",
-                 "the disk of member %" PRIu32 " is filling up: history before revision %" PRId64
-                 " makes room bookmarks_passed=%" PRId64,
-                 all[i].id, rev, passed);
-    }
-    return rev;
-}
-
 /* With keys on, the history of the newest revision stays until there is another. That may have
  * deleted all files, while a full disk refuses the next write. Returns that revision, or 0. */
 static int64_t newest_in_the_way(struct replica *r)
@@ -194,7 +216,61 @@ static int64_t newest_in_the_way(struct replica *r)
     store_glance(r->store, &g);
     if (!g.keys || g.level < STORE_COMPACT_NEWEST_LEVEL || g.compacted != g.rev - 1)
         return 0;
-    return g.hist_bytes >= STORE_COMPACT_HALF_MIN && disk_is_tight(r) ? g.rev : 0;
+    return g.hist_bytes >= STORE_COMPACT_HALF_MIN && (disk_is_tight(r) || !disk_has_room(r)) ? g.rev
+                                                                                             : 0;
+}
+
+struct compaction {
+    int64_t from, to;
+    const char *reason;
+};
+
+static bool log_if_passed(void *data, const struct store_bookmark *b)
+{
+    const struct compaction *c = data;
+
+    if (b->rev >= c->from && b->rev < c->to)
+        log_warn("replica",
+                 "compaction up to revision %" PRId64 " passes the bookmark \"%s\" at %" PRId64
+                 ": %s",
+                 c->to, b->name, b->rev, c->reason);
+    return true;
+}
+
+static void log_passed_bookmarks(struct replica *r, int64_t to, const char *reason)
+{
+    struct store_reader *reader = NULL;
+    struct store_glance g;
+    int err = store_reader_open(r->store, &reader);
+
+    store_glance(r->store, &g);
+    if (!err)
+        err = store_bookmarks(reader, log_if_passed, &(struct compaction){g.compacted, to, reason});
+    if (err)
+        log_warn("replica", "compaction may pass bookmarks, which cannot be read: %s",
+                 qfs_strerror(err));
+    store_reader_close(reader);
+}
+
+/* Sets `op` if history has to make room. Our own database has just been measured, and the loop may
+ * not have seen that yet. */
+static void make_room(struct replica *r, struct store_op *op)
+{
+    struct standing_peer all[GUARD_MEMBERS_MAX + 1];
+    const char *reason = reason_to_forget(r, all, all_members(r, all));
+    int64_t passed = 0;
+
+    if (!reason)
+        return;
+    op->rev = store_compact_half(r->store, &passed);
+    if (!op->rev && (op->rev = newest_in_the_way(r)) != 0)
+        op->flags = STORE_COMPACT_NEWEST;
+    if (op->rev)
+        log_warn("replica",
+                 "a disk is filling up: history before revision %" PRId64 " makes room for %s",
+                 op->rev, reason);
+    if (passed || op->flags)
+        log_passed_bookmarks(r, op->rev, "a disk is filling up");
 }
 
 /* The leader proposes what `retain` asks for; every member then forgets the same. */
@@ -211,14 +287,9 @@ void room_compact(struct replica *r)
     op.rev = store_compact_wanted(
         r->store, steady_is_calm(&r->steady) ? steady_time_ns(&r->steady) : 0, &passed);
     if (op.rev && passed)
-        log_warn("replica",
-                 "compaction up to revision %" PRId64 " passes %" PRId64
-                 " bookmarks: twice what `retain` keeps is enough",
-                 op.rev, passed);
+        log_passed_bookmarks(r, op.rev, "it is behind twice what `retain` keeps");
     if (!op.rev)
-        op.rev = make_room(r);
-    if (!op.rev && (op.rev = newest_in_the_way(r)) != 0)
-        op.flags = STORE_COMPACT_NEWEST;
+        make_room(r, &op);
     if (!op.rev)
         return;
     atomic_store(&room->compacting, true);

@@ -48,6 +48,11 @@ static int open_and_unlink(const char *dir)
     return fd;
 }
 
+bool fds_is_full(int error)
+{
+    return error == ENOSPC || error == EDQUOT;
+}
+
 int fds_unnamed(const char *dir, int *fd)
 {
     const bool no_tmpfile = FAILPOINT("replica.passing.named");
@@ -55,7 +60,7 @@ int fds_unnamed(const char *dir, int *fd)
     *fd = no_tmpfile ? -1 : open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (*fd < 0 && (no_tmpfile || errno == EOPNOTSUPP || errno == EISDIR))
         *fd = open_and_unlink(dir);
-    return *fd >= 0 ? 0 : errno == ENOSPC ? QE_DISKFULL : QE_IO;
+    return *fd >= 0 ? 0 : fds_is_full(errno) ? QE_DISKFULL : QE_IO;
 }
 
 int fds_write_all(int fd, const void *data, size_t len)

@@ -2,6 +2,7 @@
 #ifndef QFS_BASE_FDS_H
 #define QFS_BASE_FDS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* With the number of a descriptor behind it: a path that leads to what is open, wherever that has
@@ -17,5 +18,7 @@ int fds_unnamed(const char *dir, int *fd);
 
 /* Writes all of it. 0 or an errno, which is also left in errno. */
 int fds_write_all(int fd, const void *data, size_t len);
+
+bool fds_is_full(int error); /* whether that errno means a full disk; a used-up quota is one */
 
 #endif

@@ -92,6 +92,18 @@ static bool is_wal_header(int len, sqlite3_int64 offset)
            (offset - WAL_HEADER_BYTES) % (FRAME_HEADER_BYTES + PAGE) == 0;
 }
 
+/* SQLite itself takes only ENOSPC for a full disk. */
+static int write_as_is(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
+{
+    sqlite3_file *real = real_of(file);
+    const int rc = real->pMethods->xWrite(real, from, len, offset);
+    int error = 0;
+
+    if (rc == SQLITE_IOERR_WRITE)
+        (void)real->pMethods->xFileControl(real, SQLITE_FCNTL_LAST_ERRNO, &error);
+    return fds_is_full(error) ? SQLITE_FULL : rc;
+}
+
 /* A write that cannot get a right checksum fails, so that it does not look like damage later. */
 static int file_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
 {
@@ -109,7 +121,7 @@ static int file_write(sqlite3_file *file, const void *from, int len, sqlite3_int
             return SQLITE_IOERR_WRITE;
         page_sum_put(page, number_at(f, offset));
     }
-    return real_of(file)->pMethods->xWrite(real_of(file), from, len, offset);
+    return write_as_is(file, from, len, offset);
 }
 
 /* A mapping would pass the checks. Without one SQLite reads. */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "store/base/failpoint.h"
+#include "store/base/fds.h"
 #include "store/disk/check.h"
 #include "store/disk/checkpoint.h"
 
@@ -111,7 +112,7 @@ static int adopt(struct store *s, const char *path, const struct store_copy *exp
 static int make_durable(const char *dir, const char *path)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const int err = fd < 0 || fsync(fd) ? errno == ENOSPC ? QE_DISKFULL : QE_IO : dir_sync_of(dir);
+    const int err = fd < 0 || fsync(fd) ? fds_is_full(errno) ? QE_DISKFULL : QE_IO : dir_sync_of(dir);
 
     if (fd >= 0)
         close(fd);

@@ -83,7 +83,7 @@ static int copy(const char *from, int in, int out, bool single, struct buf *why)
         if (off == 0 && single)
             err = check_header(from, piece, n, st.st_size, why);
         if (!err && fds_write_all(out, piece, (size_t)n))
-            err = why_set(why, errno == ENOSPC ? QE_DISKFULL : QE_IO, "cannot copy \"%s\": %s", from, strerror(errno));
+            err = why_set(why, fds_is_full(errno) ? QE_DISKFULL : QE_IO, "cannot copy \"%s\": %s", from, strerror(errno));
     }
     if (!err && n < 0)
         err = why_set(why, QE_IO, "cannot read \"%s\": %s", from, strerror(errno));

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "store/base/failpoint.h"
+#include "store/base/fds.h"
 #include "store/db/vfs.h"
 #include "store/internal.h"
 
@@ -22,7 +23,7 @@ static int write_copy(struct store *s, const char *name)
     char *path = path_join(s->dir, name);
     const int fd = path ? open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
     struct store_export x;
-    int err = fd >= 0 ? 0 : !path ? QE_NOMEM : errno == ENOSPC ? QE_DISKFULL : QE_IO;
+    int err = fd >= 0 ? 0 : !path ? QE_NOMEM : fds_is_full(errno) ? QE_DISKFULL : QE_IO;
 
     free(path);
     if (!err)

@@ -6,7 +6,7 @@ load ../lib/alone
 
 teardown() { end_members && umount -l "$S/disk"; }
 
-small_disk() { mkdir disk && mount -t tmpfs -o size=200m none disk; }
+small_disk() { mkdir disk && mount -t tmpfs -o "${1:-size=200m}" none disk; }
 
 fill_disk() { # fill_disk BYTES-LEFT
     fallocate -l $(($(stat -f -c '%a * %S' "$S/disk") - $1)) "$(mktemp "$S"/disk/filler.XXXXXX)"
@@ -30,6 +30,72 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
     fails_with 'No space left' mkdir "$MNT/d"
     rm "$S"/disk/filler.*
     wait_until 30 mkdir "$MNT/d"
+}
+
+start_on_disk() { mkdir disk/data && ln -s disk/data "$DIR" && daemon_start "$@"; }
+put_large() { dd if=/dev/urandom of="$MNT/$1" bs=1M count=1 conv=fsync status=none; }
+has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
+
+@test "a file system that reports no size works" {
+    small_disk size=0
+    start_on_disk
+    save "$MNT/f" kept
+    quorumfs backup "$MNT" "$S/backup.db"
+    holds "$MNT/.quorum/health" 'ok\n'
+    [ -s "$DIR/ballast" ]
+}
+
+# bats test_tags=long
+@test "a file system of 8 EiB takes writes after history was forgotten" {
+    small_disk nr_blocks=2251799813685247
+    start_on_disk --retain bytes:8M
+    for _ in {1..250}; do put_large f; done
+    quorumfs backup "$MNT" "$S/backup.db"
+    holds "$MNT/.quorum/health" 'ok\n'
+}
+
+# bats test_tags=long
+@test "health warns before history goes, each passed bookmark is logged, and a backup still fits" {
+    local second warned=0
+    small_disk size=400m
+    start_on_disk
+    allow_log 'is filling up'
+    mkdir "$MNT/.quorum/bookmarks/first"
+    put_large f
+    mkdir "$MNT/.quorum/bookmarks/second"
+    second=$(rev)
+    until has_forgotten "$second"; do
+        if ! has_forgotten 0 && health_has 'little room for more history'; then warned=$((warned + 1)); fi
+        put_large f
+    done
+    ((warned >= 64)) || fail "health has warned only $warned MiB before"
+    expect_log 'passes the bookmark "first"'
+    expect_log 'passes the bookmark "second"'
+    for _ in {1..200}; do put_large f; done
+    quorumfs backup "$MNT" "$S/backup.db"
+}
+
+# statvfs does not show the quota of a subvolume. If the log meets it first, the member stops.
+# bats test_tags=long
+@test "a used-up quota is a full disk: the member starts, refuses writes, and goes on with a larger one" {
+    local n=0
+    truncate -s 2G image && mkfs.btrfs -q image && mkdir disk && mount -o loop image disk
+    btrfs quota enable disk && btrfs qgroup limit 220M disk
+    start_on_disk
+    allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
+    while put_large "f$n"; do n=$((n + 1)); done
+    expect_log 'no space left|disk.* full'
+    force_unmount "$MNT"
+    wait_until 30 test -s "$MNT.exit"
+    daemon_start
+    expect_log 'a quota of the file system leaves no room'
+    same "the last acknowledged file" "$(wc -c <"$MNT/f$((n - 1))")" 1048576
+    fails_with 'No space left' put_large more
+    health_has 'disk'
+    wait_until 30 rm "$MNT/f0"
+    btrfs qgroup limit 1G disk
+    wait_until 30 put_large more
+    wait_until 30 health_has '^ok$'
 }
 
 # Member 2 is a standby with a small disk.
