@@ -153,11 +153,11 @@ run_row() {
     log_check || WRONG=$((WRONG + 1))
 }
 
-# quorumfs.conf is left out, since the administrator writes it.
+# Of each kind the newest file is taken. quorumfs.conf is left out, since the administrator writes it.
 matrix() {
     local file files how WRONG=0
     prepare "$1"
-    mapfile -t files < <(find "$SAVED/3" -type f ! -name quorumfs.conf -printf '%P\n' | sort)
+    mapfile -t files < <(find "$SAVED/3" -type f ! -name quorumfs.conf -printf '%P\n' | sort -r)
     same "kinds of segments and markers" \
         "$(for file in "${files[@]}"; do kind_of "$file"; done | sort -u | grep -cE '(covered|closed|open|unused)-|marker')" 8
     : >"$SAVED/rows"
@@ -181,7 +181,7 @@ unreadable() {
     unmount "$QFS_ROOT/disk3"
     disk_is 3 "bad$(debugfs -R "bmap data/${file#*/d3/} 0" "$QFS_ROOT/image3")"
     disk_mount 3
-    fails_with 'Input/output error' cksum "$file"
+    fails_with 'Input/output error' head -c1 "$file"
     fails_with damaged "$QUORUMFS" check "$QFS_ROOT/d3"
     machine_launch 3
     recovers 3
