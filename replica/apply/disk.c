@@ -107,12 +107,14 @@ static void find_quota(struct replica *r)
 /* Looks for a quota while the database cannot be written, and for its end while there is one. */
 static void look_at_quota(struct replica *r, int64_t now)
 {
-    if (now - r->disk.probed_ns < PROBE_EVERY_NS)
+    const bool needs_room = atomic_load(&r->applier.needs_room);
+
+    if (atomic_load(&r->disk.quota) ? now - r->disk.probed_ns < PROBE_EVERY_NS : !needs_room)
         return;
     r->disk.probed_ns = now;
-    if (atomic_load(&r->applier.needs_room)) {
+    if (needs_room) {
         find_quota(r);
-    } else if (atomic_load(&r->disk.quota) && !exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
+    } else if (!exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
         atomic_store(&r->disk.quota, 0);
         log_info("replica", "the quota of the file system leaves room in \"%s\" again", r->dir.pin.name);
     }

@@ -79,12 +79,12 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
 # bats test_tags=long
 @test "a used-up quota is a full disk: the member starts, refuses writes, and goes on with a larger one" {
     local n=0
-    truncate -s 2G image && mkfs.btrfs -q image && mkdir disk && mount -o loop image disk
-    btrfs quota enable disk && btrfs qgroup limit 220M disk
+    truncate -s 2G image && mkfs.btrfs -q image >/dev/null && mkdir disk && mount -o loop image disk
+    btrfs quota enable disk && btrfs qgroup limit 180M disk
     start_on_disk
     allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
-    while put_large "f$n"; do n=$((n + 1)); done
-    expect_log 'no space left|disk.* full'
+    while put_large "f$n" 2>"$S/err"; do n=$((n + 1)); done
+    grep -i 'no space left' "$S/err" "$MNT.log"
     force_unmount "$MNT"
     wait_until 30 test -s "$MNT.exit"
     daemon_start
