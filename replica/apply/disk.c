@@ -56,6 +56,11 @@ static int64_t lesser(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
+static int64_t greater(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
 /* What is free beyond what the member itself needs. */
 static int64_t spare(struct replica *r)
 {
@@ -98,7 +103,7 @@ static void find_quota(struct replica *r)
 {
     const int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
 
-    if ((free_bytes >= 0 && free_bytes < 2 * PROBE_BYTES) || !exceeds_quota(r, PROBE_BYTES))
+    if ((free_bytes >= 0 && free_bytes < 3 * PROBE_BYTES) || !exceeds_quota(r, PROBE_BYTES))
         return;
     if (!atomic_exchange(&r->disk.quota, taken_bytes(r)))
         log_warn("replica", "a quota of the file system leaves no room in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
@@ -214,8 +219,9 @@ void disk_look(struct replica *r)
     if (now - r->disk.looked_ns >= LOOK_EVERY_NS * 10 || !atomic_load(&r->disk.file)) {
         look_at_quota(r, now);
         look(r, now);
-        if (atomic_load(&r->disk.free) >= 0 && next_fits(r) && !(atomic_load(&r->disk.quota) && disk_low(r)))
-            dir_ballast_make(&r->dir);
+        if (atomic_load(&r->disk.free) >= 0 && next_fits(r) && !(atomic_load(&r->disk.quota) && disk_low(r)) &&
+            dir_ballast_make(&r->dir) == QE_DISKFULL)
+            find_quota(r);
     }
     if (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room))
         (void)disk_follows(r, 0);
@@ -223,6 +229,19 @@ void disk_look(struct replica *r)
         return;
     atomic_store(&r->disk_full, false);
     log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
+}
+
+/* Of `spare`, which leaves NEXT_BYTES free. */
+static int64_t copy_bytes(struct replica *r)
+{
+    return disk_tree_bytes(r) + COPY_SPARE_BYTES - NEXT_BYTES;
+}
+
+static bool nears_room_for_copy(struct replica *r)
+{
+    const int64_t beyond = spare(r) + atomic_load(&r->disk.passing) - copy_bytes(r);
+
+    return beyond >= 0 && beyond + atomic_load(&r->disk.reusable) < COPY_BAND_BYTES;
 }
 
 void disk_note_database(struct replica *r)
@@ -234,6 +253,8 @@ void disk_note_database(struct replica *r)
     atomic_store(&r->disk.reusable, store_reusable_bytes(r->store));
     atomic_store(&r->disk.used, used);
     atomic_store(&r->disk.offset, g.written - used);
+    if (!nears_room_for_copy(r) || !atomic_load(&r->disk.used_before))
+        atomic_store(&r->disk.used_before, used);
 }
 
 static int64_t above_short(struct replica *r)
@@ -257,14 +278,8 @@ static bool takes_writes_without_history(struct replica *r, int64_t left, const 
     return unused > REUSABLE_MAX && left + unused >= 0 && atomic_load(&r->disk.free) >= used - history + NEXT_BYTES;
 }
 
-/* Of `spare`, which leaves NEXT_BYTES free. */
-static int64_t copy_bytes(struct replica *r)
-{
-    return disk_tree_bytes(r) + COPY_SPARE_BYTES - NEXT_BYTES;
-}
-
 /* The database file does not shrink. So history can keep the room for a copy free, but cannot bring it
- * back. Files that come and go cost no history. */
+ * back. It goes for that only if the database itself grows towards that room. Files that come and go cost no history. */
 static int64_t comfort(struct replica *r)
 {
     const int64_t passing = atomic_load(&r->disk.passing), left = spare(r) + passing, capacity = left + atomic_load(&r->disk.file);
@@ -276,7 +291,7 @@ static int64_t comfort(struct replica *r)
     if (room(r) + passing < 0 || capacity < 1)
         return 1;
     if (left >= copy_bytes(r) && g.hist_bytes >= COPY_BAND_BYTES)
-        return capacity - copy_bytes(r) - (COPY_BAND_BYTES - TIGHT_BYTES);
+        return TIGHT_BYTES + greater(capacity - copy_bytes(r) - COPY_BAND_BYTES, atomic_load(&r->disk.used_before) + SEGMENT);
     return capacity;
 }
 
@@ -287,7 +302,7 @@ int64_t disk_history_margin(struct replica *r)
     struct store_glance g;
 
     store_glance(r->store, &g);
-    return lesser(g.hist_bytes > 4 * g.max_value ? g.hist_bytes : 4 * g.max_value, TIGHT_BYTES);
+    return lesser(greater(g.hist_bytes, 4 * g.max_value), TIGHT_BYTES);
 }
 
 bool disk_threatens_history(struct replica *r)

@@ -25,6 +25,7 @@ struct disk_use { /* in bytes; any thread reads them */
     /* The store thread sets these. */
     _Atomic bool is_freeing;        /* it has upkeep left, such as forgotten history to delete */
     _Atomic int64_t used, reusable; /* of the database */
+    _Atomic int64_t used_before;    /* `used` when the room for a copy was last not in danger */
     _Atomic int64_t offset;         /* store_glance.written less `used`, both of one moment */
 
     _Atomic int64_t passing;    /* of files that come and go: replica_passing, */

@@ -15,7 +15,6 @@
  */
 #include "replica/guard/guard.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -27,6 +26,7 @@
 #include "replica/guard/guard_peer.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/fds.h"
 
 enum {
     TRAILING_MIN = 16,        /* entries kept below a marker, unless it is forced; never 0, which means "install" to raft_uv */
@@ -43,13 +43,12 @@ static struct guard *guard_of(struct raft_io *io)
     return raft->data;
 }
 
-/* libraft knows only ENOSPC, and libuv has no name for EDQUOT. */
+/* libraft knows only ENOSPC of an allocation. Other messages end with the negative errno. */
 static bool is_disk_full(const struct guard *g, int status)
 {
-    char quota[32];
+    const char *number = strrchr(g->raft->io->errmsg, ' ');
 
-    snprintf(quota, sizeof quota, "system error %d", -EDQUOT);
-    return status == RAFT_NOSPACE || strstr(g->raft->io->errmsg, quota);
+    return status == RAFT_NOSPACE || (number && fds_is_full((int)-strtol(number, NULL, 10)));
 }
 
 /* After a failed write nobody knows what the disk holds: libraft would go on with a log in

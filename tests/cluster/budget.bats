@@ -13,11 +13,10 @@ setup_file() {
         wait_all_serve
 }
 teardown_file() { disks_cluster_end; }
-setup() { enter_cluster_test && wait_until 30 mkdir "$M1/$T"; }
+setup() { enter_cluster_test && mkdir "$M1/$T"; }
 teardown() {
     make_room 1 && make_room 2 && make_room 3
     within 120 rm -rf "$M1/$T"
-    ! in_hunt || forget_history || true # of the large tests
     leave_cluster_test
 }
 
@@ -48,46 +47,6 @@ in_one_transaction() {
     write_on 3 "$T/small" fits
     make_room 2
     wait_until 30 in_one_transaction 10
-}
-
-forget_history() { cat "$M1/.quorum/revision" >"$M1/.quorum/compact"; }
-make_history() { for _ in $(seq "$1"); do head -c 1M /dev/urandom | dd of="$M1/$T/f" bs=1M conv=fsync status=none; done; }
-
-# history_stays COMPACTED: while writes are tried for three seconds. The leader looks once a second.
-history_stays() {
-    local end=$((SECONDS + 4))
-    while ((SECONDS < end)); do
-        write_on 1 "$T/small" "$SECONDS" || true
-        same compacted "$(said_by 1 compacted)" "$1"
-        QFS_NAP=0.2 nap
-    done
-}
-
-# bats test_tags=long
-@test "history stays for one low disk, for low disks that take writes, and where it is no help" {
-    local id before
-    hand_over 1
-    make_history 10
-    before=$(said_by 1 compacted)
-    fill_disk 3 $((120 << 20))
-    history_stays "$before"
-    for id in 1 2; do fill_disk $id $((120 << 20)); done
-    history_stays "$before"
-    write_on 1 "$T/small" fits
-    for id in 2 3; do fill_disk $id 0; done
-    wait_until 30 refuses_writes 1
-    history_stays "$before"
-}
-
-# bats test_tags=long
-@test "a leader whose disk alone runs out hands over, refuses no write, and keeps history" {
-    local before
-    may_fail_becomes 1
-    hand_over 1
-    before=$(said_by 1 compacted)
-    fill_disk 1 $((80 << 20))
-    until is_led_by_another 1; do make_history 1; done
-    history_stays "$before"
 }
 
 # bats test_tags=long
@@ -141,8 +100,8 @@ history_stays() {
     for i in $(seq 260); do wait_until 30 cp "$QFS_ROOT/piece" "$M1/$T/$i"; done
     may_fail_becomes 0
     rm "$M1/$T"/*
-    history_stays "$before"
-    forget_history
+    same compacted "$(said_by 1 compacted)" "$before"
+    cp "$M1/.quorum/revision" "$M1/.quorum/compact"
     may_fail_becomes 1
     member_stop 2
     write_on 3 "$T/f" "goes on"

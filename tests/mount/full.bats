@@ -84,7 +84,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     start_on_disk
     allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
     while put_large "f$n" 2>"$S/err"; do n=$((n + 1)); done
-    grep -i 'no space left' "$S/err" "$MNT.log"
+    grep -i 'no space left' "$S/err" "$MNT.log" || fail "$(cat "$S/err" "$MNT.log")"
     force_unmount "$MNT"
     wait_until 30 test -s "$MNT.exit"
     daemon_start
