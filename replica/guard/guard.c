@@ -26,6 +26,7 @@
 #include "replica/guard/guard_peer.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/fds.h"
 
 enum {
     TRAILING_MIN = 16,        /* entries kept below a marker, unless it is forced; never 0, which means "install" to raft_uv */
@@ -42,6 +43,14 @@ static struct guard *guard_of(struct raft_io *io)
     return raft->data;
 }
 
+/* libraft knows only ENOSPC of an allocation. Other messages end with the negative errno. */
+static bool is_disk_full(const struct guard *g, int status)
+{
+    const char *number = strrchr(g->raft->io->errmsg, ' ');
+
+    return status == RAFT_NOSPACE || (number && fds_is_full((int)-strtol(number, NULL, 10)));
+}
+
 /* After a failed write nobody knows what the disk holds: libraft would go on with a log in
  * memory that differs from it, and may give one (index, term) to two entries. So nothing passes
  * any more, in either direction. */
@@ -51,7 +60,7 @@ static int guard_fail(struct guard *g, const char *what, int status)
 
     if (!g->failed && rule(g, GUARD_FAIL_STOP)) {
         g->failed = true;
-        snprintf(text, sizeof text, "%s failed: %s%s%s", what, status == RAFT_NOSPACE ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status),
+        snprintf(text, sizeof text, "%s failed: %s%s%s", what, is_disk_full(g, status) ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status),
                  g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
         g->hooks.fail(g->hooks.data, text);
     }

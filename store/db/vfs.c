@@ -1,5 +1,7 @@
 #include "store/db/vfs.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -36,9 +38,12 @@ static uint32_t number_at(const struct file *f, sqlite3_int64 offset)
     return is_wal(f) ? 0 : (uint32_t)(offset / PAGE + 1);
 }
 
+/* SQLite has a code for a bad sector, but takes it for damage only within a statement. */
 static int read_as_is(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
 {
-    return real_of(file)->pMethods->xRead(real_of(file), to, len, offset);
+    const int rc = real_of(file)->pMethods->xRead(real_of(file), to, len, offset);
+
+    return rc == SQLITE_IOERR_CORRUPTFS ? SQLITE_CORRUPT : rc;
 }
 
 static int read_page(struct file *f, uint8_t *page, sqlite3_int64 offset)
@@ -87,6 +92,18 @@ static bool is_wal_header(int len, sqlite3_int64 offset)
            (offset - WAL_HEADER_BYTES) % (FRAME_HEADER_BYTES + PAGE) == 0;
 }
 
+/* SQLite itself takes only ENOSPC for a full disk. */
+static int write_as_is(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
+{
+    sqlite3_file *real = real_of(file);
+    const int rc = real->pMethods->xWrite(real, from, len, offset);
+    int error = 0;
+
+    if (rc == SQLITE_IOERR_WRITE)
+        (void)real->pMethods->xFileControl(real, SQLITE_FCNTL_LAST_ERRNO, &error);
+    return fds_is_full(error) ? SQLITE_FULL : rc;
+}
+
 /* A write that cannot get a right checksum fails, so that it does not look like damage later. */
 static int file_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
 {
@@ -104,7 +121,7 @@ static int file_write(sqlite3_file *file, const void *from, int len, sqlite3_int
             return SQLITE_IOERR_WRITE;
         page_sum_put(page, number_at(f, offset));
     }
-    return real_of(file)->pMethods->xWrite(real_of(file), from, len, offset);
+    return write_as_is(file, from, len, offset);
 }
 
 /* A mapping would pass the checks. Without one SQLite reads. */
@@ -220,6 +237,26 @@ static int keep_path(sqlite3_vfs *vfs, const char *path, int size, char *out)
     return snprintf(out, (size_t)size, "%s", path) < size ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
+static int (*system_open)(const char *path, int flags, int mode);
+
+/* A read that updates the access time waits for the journal of the file system. While the disk
+ * hangs, that would block even reads of cached pages, and the member could not tell its health.
+ * Only the owner of a file may set the flag; others read as usual. */
+static int open_without_atime(const char *path, int flags, int mode)
+{
+    const int fd = system_open(path, flags | O_NOATIME, mode);
+
+    return fd < 0 && errno == EPERM ? system_open(path, flags, mode) : fd;
+}
+
+/* All of SQLite's own VFSs share one table of system calls. */
+static void avoid_atime(sqlite3_vfs *real)
+{
+    system_open = (int (*)(const char *, int, int))real->xGetSystemCall(real, "open");
+    if (system_open)
+        (void)real->xSetSystemCall(real, "open", (sqlite3_syscall_ptr)open_without_atime);
+}
+
 enum { EXCLUSIVE, EXCLUSIVE_BY_FD, UNLOCKED, KINDS };
 static const char *const names[KINDS] = {"quorumfs", "quorumfs-by-fd", "quorumfs-unlocked"};
 
@@ -237,6 +274,8 @@ static void set_up(void)
 
         if (!real)
             continue;
+        if (kind == EXCLUSIVE)
+            avoid_atime(real);
         all[kind] = *real;
         all[kind].zName = names[kind];
         all[kind].szOsFile += (int)sizeof(struct file);

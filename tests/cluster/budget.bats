@@ -91,14 +91,17 @@ in_one_transaction() {
 }
 
 # bats test_tags=long
-@test "a voter that the tree has outgrown comes back by itself when the tree has shrunk" {
-    local i
+@test "a voter that the tree has outgrown costs no history, and comes back when the database has shrunk" {
+    local i before
     hand_over 1
+    before=$(said_by 1 compacted)
     fill_disk 3 $((110 << 20))
     head -c 1M /dev/urandom >"$QFS_ROOT/piece"
     for i in $(seq 260); do wait_until 30 cp "$QFS_ROOT/piece" "$M1/$T/$i"; done
     may_fail_becomes 0
     rm "$M1/$T"/*
+    same compacted "$(said_by 1 compacted)" "$before"
+    cp "$M1/.quorum/revision" "$M1/.quorum/compact"
     may_fail_becomes 1
     member_stop 2
     write_on 3 "$T/f" "goes on"
@@ -110,12 +113,10 @@ in_one_transaction() {
     local i
     hand_over 1
     for i in $(seq 150); do head -c 1M /dev/urandom >"$M1/$T/f"; done
-    echo standby >"$M1/.quorum/members/3/role" # or history would go before the backup asks
     fill_disk 3 $((160 << 20))
     within 120 "$QUORUMFS" backup "$M3" "$QFS_ROOT/backup.db" >/dev/null
     (($(stat -c %s "$QFS_ROOT/backup.db") < 100 << 20))
     rm "$QFS_ROOT/backup.db"
-    echo voter >"$M1/.quorum/members/3/role"
 }
 
 # bats test_tags=long
