@@ -1,11 +1,11 @@
 # What can be seen without running the program: layers, sizes, documents, what is installed.
 function(qfs_lint name)
     add_test(NAME lint/${name} COMMAND ${QFS_ALONE} ${ARGN})
-    set_tests_properties(lint/${name} PROPERTIES LABELS lint TIMEOUT 600)
+    set_tests_properties(lint/${name} PROPERTIES LABELS lint TIMEOUT 600 SKIP_RETURN_CODE 77)
 endfunction()
 
 qfs_lint(selftest ${CMAKE_CURRENT_SOURCE_DIR}/selftest.sh)
-foreach(check layers state functions hygiene scripts registered configure format version)
+foreach(check layers state functions hygiene scripts registered configure format version syscalls)
     qfs_lint(${check} ${CMAKE_CURRENT_SOURCE_DIR}/${check}.sh ${PROJECT_SOURCE_DIR})
 endforeach()
 set(flags -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${PROJECT_BINARY_DIR} -I${PROJECT_BINARY_DIR}/store ${FUSE3_CFLAGS} ${RAFT_CFLAGS})
@@ -13,6 +13,7 @@ qfs_lint(headers ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${PROJECT_SOURCE_DIR} ${
 qfs_lint(tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy.sh ${PROJECT_SOURCE_DIR} ${flags} -DQFS_FAILPOINTS -DQFS_VERSION="0")
 qfs_lint(man ${CMAKE_CURRENT_SOURCE_DIR}/man.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/fs/manual $<TARGET_FILE:quorumfs>)
 qfs_lint(symbols ${CMAKE_CURRENT_SOURCE_DIR}/symbols.py ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
+qfs_lint(portable ${CMAKE_CURRENT_SOURCE_DIR}/portable.sh ${PROJECT_SOURCE_DIR} $<TARGET_OBJECTS:quorumfs> ${PROJECT_BINARY_DIR})
 qfs_lint(install ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${PROJECT_BINARY_DIR})
 qfs_lint(completion ${CMAKE_CURRENT_SOURCE_DIR}/completion.sh ${PROJECT_SOURCE_DIR} $<TARGET_FILE:quorumfs>)
 qfs_lint(package ${CMAKE_CURRENT_SOURCE_DIR}/package.sh ${PROJECT_BINARY_DIR})

@@ -88,7 +88,7 @@ int line_connect(struct line *l)
     int err = QE_IO, status;
 
     while (untried.n > 0 && err && err != QE_NOENT && err != QE_ACCES && err != QE_INTR) {
-        struct part_member *pick = &untried.list[arc4random_uniform(untried.n)];
+        struct part_member *pick = &untried.list[arc4random() % untried.n];
         const struct part_member member = *pick;
         struct buf why = {0};
 
@@ -117,7 +117,7 @@ int64_t line_pause_ns(const struct line *l)
 
     if (line_is_refused(l))
         return REFUSED_NS;
-    return (most_ms / 8 + arc4random_uniform(most_ms - most_ms / 8)) * MS;
+    return (most_ms / 8 + arc4random() % (most_ms - most_ms / 8)) * MS;
 }
 
 void line_close(struct line *l)

@@ -53,8 +53,6 @@ static enum proc_call old_call_kind(long nr, const unsigned long args[6])
         return PROC_CALL_CHANGE;
     case SYS_rename:
         return PROC_CALL_RENAME;
-    case SYS_fstat:
-        return PROC_CALL_DESCRIPTOR;
 #endif
     default:
         (void)args;
@@ -91,6 +89,7 @@ static enum proc_call call_kind(long nr, const unsigned long args[6])
 #endif
     case SYS_renameat2:
         return PROC_CALL_RENAME;
+    case SYS_fstat:
     case SYS_fgetxattr:
     case SYS_flistxattr:
     case SYS_fsetxattr:
