@@ -9,17 +9,18 @@
 #   BUILD_DIR       where to build          (default: build/ in the source tree)
 #   QUICKSTART_DIR  where data and mount are (default: /var/lib/quorumfs-quickstart as root, else in ~/.local/state)
 #   QUORUMFS        an installed program, which then is not built
+#   QFS_MIRROR      a mirror of Debian, for libraft 0.15 where the system has another release (default: the one that apt uses)
 set -euo pipefail
 export LC_ALL=C
 umask 022
 unset CDPATH
 
-packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-dev libuv1-dev libsqlite3-dev libssl-dev libprotobuf-c-dev
-    protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libarchive-dev libnghttp2-dev libhttp-parser-dev libcrypt-dev lowdown)
+packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 liblz4-dev libuv1-dev libsqlite3-dev libssl-dev libprotobuf-c-dev
+    protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libarchive-dev libnghttp2-dev libcrypt-dev lowdown)
 
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(dirname "$here")
-build=${BUILD_DIR:-$root/build}
+build=$(realpath -m "${BUILD_DIR:-$root/build}")
 has_source() { [ -z "${QUORUMFS:-}" ] && [ -e "$root/CMakeLists.txt" ]; }
 if has_source; then quorumfs=$build/release/fs/quorumfs; else quorumfs=${QUORUMFS:-quorumfs}; fi
 if [ "$(id -u)" = 0 ]; then
@@ -35,48 +36,43 @@ die() {
     exit 1
 }
 
-install_packages() {
-    local missing=() p
-    command -v dpkg-query >/dev/null || return 0 # not a Debian system: configuring will name what is missing
-    for p in "${packages[@]}"; do
-        [ "$(dpkg-query -W -f '${db:Status-Status}' "$p" 2>/dev/null)" = installed ] || missing+=("$p")
-    done
-    [ ${#missing[@]} -gt 0 ] || return 0
-    [ "$(id -u)" = 0 ] || die "packages are missing, run as root: apt-get install ${missing[*]}"
-    export DEBIAN_FRONTEND=noninteractive
-    apt-get -q update
-    [[ " ${missing[*]} " != *' libraft-dev '* ]] || offer_raft
-    apt-get -q install -y --no-install-recommends "${missing[@]}"
+is_installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
+offered_version() { apt-cache policy "$1" | sed -n 's/^  Candidate: \([0-9]\)/\1/p'; }
+system_has_raft() { grep -qx VERSION_CODENAME=bookworm /etc/os-release; } # only Debian 12 has libraft 0.15
+
+missing_packages() {
+    local p parser=libllhttp-dev raft=libraft-dev
+    is_installed $parser || [ -n "$(offered_version $parser)" ] || parser=libhttp-parser-dev
+    system_has_raft || raft=debian-archive-keyring # it verifies what libraft.sh fetches
+    for p in "${packages[@]}" $parser $raft; do is_installed "$p" || echo "$p"; done
 }
 
-# quorumfs is built on libraft 0.15, which Debian 12 has. Where a later Debian has another release, apt is told to take that package from Debian 12, by the
-# mirror that this machine uses.
-offer_raft() {
-    local offered mirror
-    offered=$(apt-cache policy libraft-dev | sed -n 's/^  Candidate: //p')
-    [[ $offered != 0.15* ]] || return 0
-    if ! grep -q '^ID=debian$' /etc/os-release; then
-        die "quorumfs needs libraft 0.15, and this distribution has ${offered:-none}: install libraft2 and libraft-dev 0.15.0-1 of Debian 12, which need only libuv and liblz4"
-    fi
-    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' | awk '$1 !~ /-/ { print $2; exit }')
-    cat >/etc/apt/sources.list.d/quorumfs-libraft.sources <<END
-Types: deb
-URIs: $mirror
-Suites: bookworm
-Components: main
-Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
-END
-    cat >/etc/apt/preferences.d/quorumfs-libraft <<END
-Package: *
-Pin: release n=bookworm
-Pin-Priority: 50
+# Up to 0.5.0 this script added Debian 12 to apt's sources, which can make each `apt-get update` fail.
+remove_old_source() {
+    local file
+    for file in /etc/apt/sources.list.d/quorumfs-libraft.sources /etc/apt/preferences.d/quorumfs-libraft; do
+        [ -e "$file" ] || continue
+        if [ "$(id -u)" = 0 ]; then
+            rm "$file"
+            echo "quickstart: removed $file, which an earlier release had added"
+        else
+            echo "quickstart: an earlier release has added $file; let root remove it" >&2
+        fi
+    done
+}
 
-Package: libraft2 libraft-dev
-Pin: release n=bookworm
-Pin-Priority: 1001
-END
-    echo "quickstart: libraft 0.15 comes from Debian 12 by $mirror: see /etc/apt/sources.list.d/quorumfs-libraft.sources"
-    apt-get -q update
+install_packages() {
+    local missing
+    command -v dpkg-query >/dev/null || return 0 # not a Debian system: configuring will name what is missing
+    remove_old_source
+    mapfile -t missing < <(missing_packages)
+    if [ ${#missing[@]} -gt 0 ]; then
+        [ "$(id -u)" = 0 ] || die "packages are missing, run as root: apt-get install ${missing[*]}"
+        apt-get -q update
+        mapfile -t missing < <(missing_packages) # only now does apt know what is offered
+        DEBIAN_FRONTEND=noninteractive apt-get -q install -y --no-install-recommends "${missing[@]}"
+    fi
+    system_has_raft || [ ! -e "$root/CMakeLists.txt" ] || "$root/fs/package/libraft.sh" "$build/libraft"
 }
 
 need_fuse() {
@@ -101,7 +97,7 @@ build_it() {
     fi
     install_packages
     cd "$root"
-    cmake --preset release -B "$build/release" >/dev/null
+    BUILD_DIR=$build cmake --preset release -B "$build/release" >/dev/null
     cmake --build "$build/release" --target quorumfs
 }
 

@@ -1,33 +1,36 @@
 #!/bin/bash
-# Runs the tests, as root on Debian 12. It installs the packages that are missing.
+# Runs the tests, as root on Debian 12 or 13. It installs the packages that are missing.
 #
 #   tests/run.sh                the everyday run, as CI does it
 #   tests/run.sh long [HOURS]   the hunt: all tests in all builds, with new seeds (default: 1 hour)
 #
 # BUILD_DIR names the directory for the builds (default: build/ in the source tree). JOBS says how
 # many tests run at once (default: three for each processor, since most tests wait a lot).
+# TESTS is a regular expression that chooses among the everyday tests (default: all). The hunt needs
+# Debian 12.
 set -euo pipefail
 export LC_ALL=C.UTF-8 TZ=UTC
 umask 022
 unset CDPATH QFS_LONG QFS_SEED
 PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager puts before them
 
-packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libraft-dev libuv1-dev
-    libsqlite3-dev libssl-dev libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev
-    libinih-dev libjson-c-dev libarchive-dev libnghttp2-dev libhttp-parser-dev libcrypt-dev lowdown
+# examples/quickstart.sh installs what the program needs. Earlier releases need http-parser.
+packages=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
     libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl
     clang-format clang-tidy shellcheck black mypy pyflakes3 man-db groff-base bash-completion
     bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-lmdb python3-yaml systemd
     sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
+grep -qx VERSION_CODENAME=bookworm /etc/os-release || packages+=(binutils-gold)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
     gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx
     apache2 bind9 bind9-utils dnsmasq-base haproxy mmdebstrap buildah podman podman-compose
-    netavark aardvark-dns iptables containerd runc containernetworking-plugins)
+    netavark aardvark-dns iptables containerd runc containernetworking-plugins faketime)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
+export PKG_CONFIG_PATH=$build/libraft${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH} # for earlier releases
 jobs=${JOBS:-$((3 * $(nproc)))}
 
 die() {
@@ -38,6 +41,7 @@ die() {
 install_packages() {
     local missing=() p
     command -v dpkg-query >/dev/null || return 0 # not Debian: configuring names what is missing
+    BUILD_DIR=$build examples/quickstart.sh packages
     for p; do
         [ "$(dpkg-query -W -f '${db:Status-Status}' "$p" 2>/dev/null)" = installed ] ||
             missing+=("$p")
@@ -81,7 +85,7 @@ choose_tmpdir() {
 
 build() { # build PRESET: it stops at the first warning
     echo "== build $1"
-    cmake --preset "$1" -B "$build/$1" >/dev/null
+    BUILD_DIR=$build cmake --preset "$1" -B "$build/$1" >/dev/null
     cmake --build "$build/$1" -j "$(nproc)"
 }
 
@@ -99,8 +103,8 @@ everyday() {
     { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
     build asan
     echo "== test"
-    ctest --test-dir "$build/asan" -LE long -j "$jobs" --output-on-failure --no-tests=error ||
-        { say_failures; exit 1; }
+    ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" --output-on-failure \
+        --no-tests=error || { say_failures; exit 1; }
     echo "== passed in $SECONDS s"
 }
 

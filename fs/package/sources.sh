@@ -21,11 +21,13 @@ git -C "$here/../.." diff --quiet HEAD || die "the source must be a git checkout
 git -C "$here/../.." archive --prefix "quorumfs-$version/" \
     -o "$stage/$name/quorumfs-$version.tar.gz" HEAD
 
-open_suite "$machine_suite" deb-src
+open_suite bookworm deb-src
+add_security_updates bookworm deb-src
 # shellcheck disable=SC2016 # dpkg expands these
 for source in $(dpkg-query -W -f '${source:Package}=${source:Version}\n' "$@"); do
     apt_here source --download-only --only-source "$source" ||
-        die "the mirror has no source $source: upgrade that package, and build the program again"
+        die "the mirror does not give the source $source. If that version is outdated, upgrade it and" \
+            "build again. Otherwise set QFS_MIRROR to a mirror with all sources."
 done
 mv ./*.dsc ./*.tar.* "$name/"
 
@@ -34,7 +36,7 @@ These are the sources of quorumfs $version and of the libraries under the LGPL t
 program contains. To link it with a changed library, on Debian 12:
 
 1. Unpack the library with "dpkg-source -x NAME.dsc", change it, and run "dpkg-buildpackage -b".
-2. Unpack quorumfs, run "examples/quickstart.sh packages", and install liblz4-dev.
+2. Unpack quorumfs, and run "examples/quickstart.sh packages".
 3. Install the packages that step 1 has made.
 4. Run "cmake --preset portable && cmake --build --preset portable".
 END

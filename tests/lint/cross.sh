@@ -14,9 +14,10 @@ die() {
 fetch_libraries() {
     local wanted needed link
     apt_architecture=arm64
-    open_suite "$machine_suite"
+    open_suite bookworm
     mapfile -t wanted < <(sed -n '/^packages=(/,/)/p' "$root/examples/quickstart.sh" |
         grep -oE '[a-z0-9-]+-dev')
+    wanted+=(libraft-dev libhttp-parser-dev)
     mapfile -t needed < <(apt_here install -s --no-install-recommends "${wanted[@]}" |
         awk '$1 == "Inst" { print $2 }')
     unpack "${needed[@]}"

@@ -5,6 +5,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/lint/new_files.bash
 . "$here/new_files.bash"
+needs_debian_12
 cd "$1"
 bad=0
 

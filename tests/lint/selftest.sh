@@ -15,7 +15,7 @@ good_tree() {
     printf '#include <raft.h>\n#include "store/store.h"\nint c;\n' >"$tree/replica/c.c"
     printf '#include <fuse_lowlevel.h>\n#include "replica/replica.h"\nint d(void);\n' >"$tree/fs/d.c"
     for h in store/store store/base/err replica/replica fs/fs; do printf 'struct x;\n' >"$tree/$h.h"; done
-    printf '#!/bin/bash\npackages=(a b)\n' | tee "$tree/tests/run.sh" "$tree/examples/quickstart.sh" >"$tree/.ci/run"
+    printf '#!/bin/bash\n' | tee "$tree/tests/run.sh" "$tree/examples/quickstart.sh" >"$tree/.ci/run"
     touch "$tree/tests/one.bats"
     mkdir "$tree/fs/package"
     echo 'project(quorumfs VERSION 0.2.0 LANGUAGES C)' >"$tree/CMakeLists.txt"
@@ -123,8 +123,6 @@ echo 'if then' >>"$tree/tests/run.sh"
 finds scripts.sh 'a syntax error'
 chmod -x "$tree/.ci/run"
 finds scripts.sh 'a script that cannot be executed'
-echo 'packages=(a b c)' >"$tree/examples/quickstart.sh"
-finds scripts.sh 'a package that is missing'
 printf '@test "t" {\n    ! true\n    true\n}\n' >"$tree/tests/one.bats"
 finds scripts.sh 'a test that cannot fail'
 sed -i 's/= 2/= 3/' "$tree/store/constants.h"

@@ -5,6 +5,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/new_files.bash"
+needs_debian_12
 cd "$1"
 shift
 

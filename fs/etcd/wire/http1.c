@@ -1,26 +1,30 @@
-/* HTTP/1.1, by libhttp-parser. A connection has one call at a time. The parser pauses behind a
- * request until its response is written. */
+/* HTTP/1.1, by llhttp or http-parser. A connection has one call at a time. The parser pauses behind
+ * a request until its response is written. */
 #include <ctype.h>
-#include <http_parser.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "fs/etcd/wire/http1_parser.h"
 #include "fs/etcd/wire/wire_parts.h"
 
 enum {
     NAME_MAX_LEN = 32,        /* no header that we know has a longer name */
     PIPELINED_MAX = 16 << 10, /* of later requests; beyond it the client has to send them again */
+    FRAMING_MAX = 80 << 10,   /* http-parser has this limit itself, and llhttp has none */
 };
 
 struct http1 {
-    http_parser parser;
+    http1_parser parser;
     struct request_head head;
     /* The header that is being read. What is too long is cut. */
     char name[NAME_MAX_LEN], value[WIRE_TOKEN_MAX + 1];
     size_t name_len, value_len;
     bool in_value;
+    bool in_body;
+    bool after_cr;      /* the last byte that the parser got was a CR */
+    size_t framing_len; /* what it got since the last body or end of a head */
 
     struct rpc_call *call; /* NULL between requests, and when the response is written */
     bool expects_continue;
@@ -31,7 +35,7 @@ struct http1 {
     struct buf later;  /* what came behind the request */
 };
 
-static struct http1 *state_of(const http_parser *parser)
+static struct http1 *state_of(const http1_parser *parser)
 {
     return ((struct wire_conn *)parser->data)->state;
 }
@@ -60,7 +64,7 @@ static void end_header(struct http1 *h1)
     h1->in_value = false;
 }
 
-static int on_begin(http_parser *parser)
+static int on_begin(http1_parser *parser)
 {
     struct http1 *h1 = state_of(parser);
 
@@ -72,7 +76,7 @@ static int on_begin(http_parser *parser)
     return 0;
 }
 
-static int on_name(http_parser *parser, const char *text, size_t len)
+static int on_name(http1_parser *parser, const char *text, size_t len)
 {
     struct http1 *h1 = state_of(parser);
 
@@ -81,7 +85,7 @@ static int on_name(http_parser *parser, const char *text, size_t len)
     return 0;
 }
 
-static int on_value(http_parser *parser, const char *text, size_t len)
+static int on_value(http1_parser *parser, const char *text, size_t len)
 {
     struct http1 *h1 = state_of(parser);
 
@@ -90,7 +94,7 @@ static int on_value(http_parser *parser, const char *text, size_t len)
     return 0;
 }
 
-static int on_head_end(http_parser *parser)
+static int on_head_end(http1_parser *parser)
 {
     struct wire_conn *conn = parser->data;
     struct http1 *h1 = conn->state;
@@ -99,13 +103,15 @@ static int on_head_end(http_parser *parser)
 
     end_header(h1);
     conn_await_head(conn, false);
+    h1->in_body = true;
+    h1->framing_len = 0;
     parser->upgrade = 0; /* the offer of another protocol is ignored */
     h1->head.verb = parser->method == HTTP_POST                                    ? VERB_POST
                     : parser->method == HTTP_GET || parser->method == HTTP_OPTIONS ? VERB_GET
                                                                                    : VERB_OTHER;
     h1->head.grpc = false;
     h1->no_body = parser->method == HTTP_HEAD;
-    h1->last = old || !http_should_keep_alive(parser);
+    h1->last = old || !http1_parser_keeps_alive(parser);
     call = h1->call = call_new(conn);
     if (!call)
         return -1;
@@ -118,51 +124,75 @@ static int on_head_end(http_parser *parser)
     return 0;
 }
 
-static int on_body(http_parser *parser, const char *data, size_t len)
+static int on_body(http1_parser *parser, const char *data, size_t len)
 {
     struct http1 *h1 = state_of(parser);
 
+    h1->framing_len = 0;
     if (h1->call)
         call_received(h1->call, (const uint8_t *)data, len);
     return 0;
 }
 
-static int on_end(http_parser *parser)
+static int on_end(http1_parser *parser)
 {
     struct http1 *h1 = state_of(parser);
 
-    h1->expects_continue = false;
+    h1->expects_continue = h1->in_body = false;
+    h1->framing_len = 0;
     if (!h1->call) { /* it was answered before its end */
         conn_await_head(parser->data, false);
         return 0;
     }
     h1->complete = true;
-    http_parser_pause(parser, 1);
     call_input_ends(h1->call);
-    return 0;
+    return http1_parser_pause(parser);
+}
+
+static const http1_parser_settings CALLBACKS = {
+    .on_message_begin = on_begin,
+    .on_url = on_value,
+    .on_header_field = on_name,
+    .on_header_value = on_value,
+    .on_headers_complete = on_head_end,
+    .on_body = on_body,
+    .on_message_complete = on_end,
+};
+
+/* Gives the parser a body, the text of one line of a head, or the end of that line. Returns how
+ * many bytes are taken. A missing CR is added: etcd and http-parser need none, and checks by
+ * `printf | nc` rely on that. The lenient mode of llhttp 9.2 would wait for ever for the end of
+ * such a head. */
+static size_t parse_piece(struct http1 *h1, const char *data, size_t len)
+{
+    const char *lf = h1->in_body ? NULL : memchr(data, '\n', len);
+
+    if (lf)
+        len = lf == data ? 1 : (size_t)(lf - data);
+    if (lf == data && !h1->after_cr)
+        http1_parser_feed(&h1->parser, &CALLBACKS, "\r", 1);
+    h1->after_cr = !h1->in_body && data[len - 1] == '\r';
+    h1->framing_len += len;
+    len = http1_parser_feed(&h1->parser, &CALLBACKS, data, len);
+    if (h1->complete)
+        return len;
+    h1->fault = h1->framing_len > FRAMING_MAX ? "its headers are too long"
+                                              : http1_parser_fault(&h1->parser);
+    return len;
 }
 
 static void parse(struct wire_conn *conn, const uint8_t *data, size_t len)
 {
-    static const http_parser_settings settings = {
-        .on_message_begin = on_begin,
-        .on_url = on_value,
-        .on_header_field = on_name,
-        .on_header_value = on_value,
-        .on_headers_complete = on_head_end,
-        .on_body = on_body,
-        .on_message_complete = on_end,
-    };
     struct http1 *h1 = conn->state;
-    const size_t n =
-        h1->complete ? 0 : http_parser_execute(&h1->parser, &settings, (const char *)data, len);
+    size_t n = 0;
 
+    while (n < len && !h1->complete && !h1->fault)
+        n += parse_piece(h1, (const char *)data + n, len - n);
     if (h1->complete) {
         if (!h1->last &&
             (h1->later.len + len - n > PIPELINED_MAX || buf_append(&h1->later, data + n, len - n)))
             h1->last = true;
-    } else if (HTTP_PARSER_ERRNO(&h1->parser) != HPE_OK) {
-        h1->fault = http_errno_description(HTTP_PARSER_ERRNO(&h1->parser));
+    } else if (h1->fault) {
         conn->wire->stats.refused_total++;
         conn_touch(conn);
     }
@@ -190,6 +220,30 @@ static void http1_wants_input(struct rpc_call *call)
 
 /* ---- Sending ---- */
 
+/* llhttp has only names like NOT_FOUND. HTTP allows an empty phrase. */
+static const char *reason_phrase(int status)
+{
+    static const struct {
+        int status;
+        const char *phrase;
+    } known[] = {
+        {200, "OK"},
+        {400, "Bad Request"},
+        {401, "Unauthorized"},
+        {403, "Forbidden"},
+        {404, "Not Found"},
+        {429, "Too Many Requests"},
+        {500, "Internal Server Error"},
+        {501, "Not Implemented"},
+        {503, "Service Unavailable"},
+    };
+
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+        if (known[i].status == status)
+            return known[i].phrase;
+    return "";
+}
+
 static int put_head(struct http1 *h1, struct rpc_call *call, struct buf *out)
 {
     const bool stream = !call->ended || call->chunked;
@@ -200,7 +254,7 @@ static int put_head(struct http1 *h1, struct rpc_call *call, struct buf *out)
     h1->last |= stream && !call->chunked; /* only the end of the connection can end this body */
     call->responded = true;
     return buf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s\r\n", call->http_status,
-                      http_status_str((enum http_status)call->http_status), call_content_type(call),
+                      reason_phrase(call->http_status), call_content_type(call),
                       call->chunked ? "Transfer-Encoding: chunked\r\n" : length,
                       h1->last ? "Connection: close\r\n" : "");
 }
@@ -237,7 +291,7 @@ static void next_request(struct wire_conn *conn)
     }
     h1->complete = false;
     h1->later = (struct buf){0};
-    http_parser_pause(&h1->parser, 0);
+    http1_parser_resume(&h1->parser);
     if (later.len)
         parse(conn, later.data, later.len);
     buf_fini(&later);
@@ -289,7 +343,7 @@ static bool http1_open(struct wire_conn *conn)
 
     if (!h1)
         return false;
-    http_parser_init(&h1->parser, HTTP_REQUEST);
+    http1_parser_init(&h1->parser, &CALLBACKS);
     h1->parser.data = conn;
     return true;
 }
