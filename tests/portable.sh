@@ -2,37 +2,30 @@
 # portable.sh TARBALL QUORUMFS SUITE...: unpacks the file of the preset `portable` in a bare chroot of
 # each Debian release (bookworm, trixie), from which the libraries of quorumfs are deleted. There root
 # and an ordinary user each join a cluster whose first member is the program QUORUMFS of this machine.
-# Not a part of tests/run.sh: it fetches some 50 MB for each.
-#
-# As root, with the packages debootstrap and fuse3. Environment: BUILD_DIR, where the chroots are
-# kept for the next time (default: build/ in the source tree).
+# fs/package/release.sh runs this. It needs root, and the packages mmdebstrap and fuse3.
 set -euo pipefail
 [ $# -gt 2 ] || { echo "usage: $0 TARBALL QUORUMFS SUITE..." >&2; exit 2; }
-# Mounts, ports and processes end with these namespaces.
-[ $$ = 1 ] || exec unshare --mount --net --pid --fork --mount-proc --kill-child -- \
-    env OUTER_NET="/proc/self/fd/9" "$0" "$@" 9</proc/self/ns/net
-build=${BUILD_DIR:-$(cd "$(dirname "$0")/.." && pwd)/build}/bare
-tarball=$1 quorumfs=$2 port=7400
+# shellcheck source=tests/guest/chroot.bash
+. "$(dirname "$0")/guest/chroot.bash"
+if [ $$ != 1 ]; then
+    for suite in "${@:3}"; do bare_archive "$suite" >/dev/null; done # while there is a network
+    # Mounts, ports and processes end with these namespaces.
+    exec unshare --mount --net --pid --fork --mount-proc --kill-child -- \
+        "$source_tree/tests/lib/apart.sh" "$0" "$@"
+fi
+build=$cache/portable tarball=$1 quorumfs=$2 port=7400
 shift 2
 
 make_chroot() { # make_chroot SUITE
-    local mirror
-    # shellcheck disable=SC2016
-    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
-        awk '$1 !~ /-/ && !n++ { print $2 }')
-    rm -rf "$root"
-    mkdir -p "$root"
-    nsenter --net="$OUTER_NET" debootstrap --variant=minbase "$1" "$root" "$mirror" >"$root.log"
+    chroot_make "$root" "$1"
     # The coreutils of Debian 13 need libcrypto for checksums only.
     rm -f "$root"/usr/lib/*/lib{fuse3,raft,lz4,uv,sqlite3,ssl,crypto,protobuf-c,xxhash,inih}.so*
     rm -f "$root"/usr/lib/*/lib{json-c,archive,nghttp2,http_parser}.so*
-    touch "$root/made"
 }
 
 prepare_chroot() {
     tar -C "$root/usr/local" --strip-components=1 -xzf "$tarball"
     install -m 4755 "$(command -v fusermount3)" "$root/usr/bin"
-    echo "127.0.0.1 localhost" >"$root/etc/hosts"
     mount --bind "$root" "$root"
     mount -t proc proc "$root/proc"
     mount -t tmpfs tmpfs "$root/tmp"
@@ -62,15 +55,16 @@ join_as() {
 
 ip link set lo up
 first=$build/first
-mkdir -p "$first"
-mount -t tmpfs tmpfs "$first"
+mkdir -p "$build"
+mount -t tmpfs tmpfs "$build"
+mkdir "$first"
 "$quorumfs" init "$first/data" --listen "127.0.0.1:$port" --closed yes
 "$quorumfs" mount "$first/data" "$first/mnt"
 mkdir -m 1777 "$first/mnt/shared"
 echo hello >"$first/mnt/shared/greeting"
 for suite; do
     root=$build/$suite
-    [ -e "$root/made" ] || make_chroot "$suite"
+    make_chroot "$suite"
     prepare_chroot
     join_as 0
     join_as 65534

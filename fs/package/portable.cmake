@@ -42,7 +42,7 @@ set(QFS_LINKED_IN libfuse3-3 libraft2 liblz4-1 libuv1 libsqlite3-0 libssl3 libpr
     libnghttp2-14 libhttp-parser2.9 libcrypt1)
 
 add_custom_target(tarball
-    COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${QFS_LINKED_IN}
+    COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${CMAKE_SYSTEM_PROCESSOR} ${QFS_LINKED_IN}
     DEPENDS quorumfs VERBATIM)
 
 # What the LGPL asks to be offered beside the tarball.

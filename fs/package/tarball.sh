@@ -1,10 +1,10 @@
 #!/bin/bash
-# tarball.sh BUILD VERSION PACKAGE...: packs what a build of the preset `portable` installs below
+# tarball.sh BUILD VERSION PROCESSOR PACKAGE...: packs what the preset `portable` installs below
 # /usr/local, with the licences of the Debian packages that are linked in. Fails if the program
 # needs more than the README promises.
 set -euo pipefail
-build=$1 name=quorumfs-$2-linux-$(uname -m)
-shift 2
+build=$1 name=quorumfs-$2-linux-$3
+shift 3
 glibc=2.34
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
@@ -36,7 +36,7 @@ mkdir "$licences"
     echo "The sources of the others are at https://snapshot.debian.org/package/NAME/VERSION/."
     echo
     # shellcheck disable=SC2016
-    dpkg-query -W -f '${source:Package} ${source:Version}\n' "$@"
+    dpkg-query -W -f '${source:Package} ${source:Version}\n' "$@" | sort -u
 } >"$licences/README"
 for package; do
     cp "/usr/share/doc/$package/copyright" "$licences/$package"

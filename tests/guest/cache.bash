@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # The cache of kernels and root images. QFS_GUEST_CACHE names its folder. Several runs may share it.
 
+shopt -s inherit_errexit # an entry whose making has failed must not be kept
 PATH=/usr/sbin:/usr/bin:$PATH
 source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 cache=$(realpath -m "${QFS_GUEST_CACHE:-$source_tree/build/guest}")

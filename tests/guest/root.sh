@@ -4,6 +4,8 @@
 set -euo pipefail
 # shellcheck source=tests/guest/cache.bash
 . "$(dirname "$0")/cache.bash"
+# shellcheck source=tests/guest/root.bash
+. "$(dirname "$0")/root.bash"
 
 # What the program and the tests use. What these packages depend on comes with them.
 wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname debianutils
@@ -11,7 +13,7 @@ wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname 
     inotify-tools git make patch rsync vim strace perl openssl curl sqlite3 cpio libarchive-tools
     systemd python3 python3-yaml python3-etcd3 python3-hpack python3-lmdb etcd-client etcd-server
     libraft2 libuv1 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libhttp-parser2.9 libcmocka0
-    libasan8 libubsan1 gcc libc6-dev)
+    libuv1t64 libllhttp9.2 liblz4-1 base-files libasan8 libubsan1 gcc libc6-dev)
 
 # Prints name and version of each installed package that is wanted or that one of them needs.
 packages() {
@@ -36,37 +38,13 @@ files() {
     find /usr/lib/python3* -name '*.pyc'
 }
 
-write_settings() { # write_settings ROOT
-    cp /usr/share/base-passwd/passwd.master "$1/etc/passwd"
-    cp /usr/share/base-passwd/group.master "$1/etc/group"
-    echo 'user:x:1000:1000::/tmp:/bin/bash' >>"$1/etc/passwd"
-    echo 'user:x:1000:' >>"$1/etc/group"
-    printf '127.0.0.1 localhost guest\n::1 localhost\n' >"$1/etc/hosts"
-    echo 'hosts: files' >"$1/etc/nsswitch.conf"
-    cp -L /etc/os-release "$1/etc/"
-    touch "$1/etc/fstab"
-    # The settings of this machine may include files that no package has.
-    ln -sf /etc/ssl/openssl.cnf "$1/usr/lib/ssl/openssl.cnf"
-    printf '%s\n' '[req]' 'distinguished_name = name' 'x509_extensions = authority' '[name]' \
-        '[authority]' 'basicConstraints = critical,CA:true' >"$1/etc/ssl/openssl.cnf"
-    ln -s /proc/mounts "$1/etc/mtab"
-    ln -s mawk "$1/usr/bin/awk"
-    ln -s vim.basic "$1/usr/bin/vim"
-    ln -s gcc "$1/usr/bin/cc"
-    ln -sf which.debianutils "$1/usr/bin/which"
-    ldconfig -r "$1"
-}
-
 make_root() { # make_root FOLDER
-    local name
-    umask 022
-    mkdir -p root/{usr/{bin,sbin,lib,lib64},etc,dev,proc,sys,run,root,job,mnt,var/{lib,log,backups}}
-    mkdir -m 1777 root/tmp root/var/tmp
-    for name in bin sbin lib lib64; do ln -s "usr/$name" "root/$name"; done
+    make_folders root
     files | sort -u | cut -c 2- |
         tar c -C / --no-recursion --ignore-failed-read --warning=no-failed-read -T - | tar x -C root
     write_settings root
+    ldconfig -r root
     mkfs.ext4 -q -L root -b 4096 -N 100000 -E lazy_itable_init=0 -d root "$1/root.img" 4G >/dev/null
 }
 
-cached root "$(<"$0") $(packages)" make_root
+cached root "$(<"$0") $(declare -f) $(packages)" make_root

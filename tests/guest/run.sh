@@ -13,6 +13,8 @@
 #   -y, --yama SCOPE       kernel.yama.ptrace_scope (default: 0; Ubuntu has 1)
 #   -u, --user             run the tests, and so the members, as an ordinary user
 #   -t, --timeout SECONDS  for each TEST, by the guest's clock (default: 1200)
+#       --arm64 FOLDER     emulate arm64, with the root disk that arm64_root.sh has made there
+#       --copy FILE        give the guest this file, in /job/files; may be repeated
 #
 #   tests/guest/run.sh -k 5.10 -f append tests/mount/commit.bats
 #   tests/guest/run.sh --user --yama 1 my-script.sh
@@ -31,6 +33,9 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/cache.bash"
 
 kernel=6.1 build=$source_tree/build/dev filter='' cpus=1 preempt='' yama=0 user=0 limit=1200
+architecture=amd64 root_folder='' copies=()
+declare -A qemu_of=([amd64]=qemu-system-x86_64 [arm64]=qemu-system-aarch64)
+declare -A package_of=([amd64]=qemu-system-x86 [arm64]=qemu-system-arm)
 
 usage() { sed -n '2,/^set /s/^# \?//p' "$0"; }
 
@@ -39,7 +44,7 @@ expect() { # expect OPTION VALUE PATTERN WORDS
 }
 
 read_options() {
-    local words long=kernel:,build:,filter:,cpus:,preempt:,yama:,user,timeout:,help
+    local words long=kernel:,build:,filter:,cpus:,preempt:,yama:,user,timeout:,arm64:,copy:,help
     words=$(getopt -n "$0" -o k:b:f:c:p:y:ut:h -l "$long" -- "$@") || exit 2
     eval "set -- $words"
     while [ "$1" != -- ]; do
@@ -52,6 +57,8 @@ read_options() {
             preempt=$2 ;;
         -y | --yama) expect "$1" "$2" '[0-3]' '0 to 3' && yama=$2 ;;
         -t | --timeout) expect "$1" "$2" '[1-9][0-9]{0,5}' 'a number of seconds' && limit=$2 ;;
+        --arm64) architecture=arm64 root_folder=$2 ;;
+        --copy) copies+=("$2") ;;
         -u | --user) user=1000 && shift && continue ;;
         -h | --help) usage && exit ;;
         esac
@@ -61,7 +68,8 @@ read_options() {
     [ ${#tests[@]} -gt 0 ] || die "name a test; --help says how"
     [ -x "$build/fs/quorumfs" ] || die "$build has no program fs/quorumfs: build it, or use --build"
     [[ $kernel != 5.10 || ! $preempt ]] || die "Linux 5.10 cannot choose its preemption at boot"
-    command -v qemu-system-x86_64 >/dev/null || die "there is no qemu: install qemu-system-x86"
+    command -v "${qemu_of[$architecture]}" >/dev/null ||
+        die "there is no qemu: install ${package_of[$architecture]}"
 }
 
 # ---- The job: a disk with all that differs from run to run ----
@@ -121,7 +129,8 @@ programs() {
 
 make_job() {
     local i script megabytes
-    mkdir -p "$job"/{source,build,outside,tests} "$build/testbin"
+    mkdir -p "$job"/{source,build,outside,tests,files} "$build/testbin"
+    [ ${#copies[@]} = 0 ] || cp -- "${copies[@]}" "$job/files"
     tar c -C "$source_tree" --exclude=./.git --exclude='./build*' . | tar x -C "$job/source"
     for i in "${!tests[@]}"; do
         script=$(printf '%s/tests/%04d.sh' "$job" "$i")
@@ -147,22 +156,39 @@ add_disk() { # add_disk NAME FILE
         -device "nvdimm,memdev=$1")
 }
 
-# Emulation translates code again at each new address, so norandmaps makes programs start faster.
-boot() {
-    local line='console=ttyS0 quiet panic=-1 norandmaps nokaslr mitigations=off cryptomgr.notests'
-    line+=' no_timer_check tsc=reliable init_on_alloc=0 random.trust_cpu=on nowatchdog audit=0'
-    machine=(-machine 'pc,nvdimm=on' -accel tcg -cpu 'Westmere,+rdrand' -smp "$cpus"
-        -m '2G,slots=2,maxmem=16G' -nodefaults -display none -nic none -no-reboot)
-    [ "$cpus" != 1 ] || machine+=(-icount 'shift=1,sleep=off')
+describe_amd64() {
+    line+=' console=ttyS0 no_timer_check tsc=reliable random.trust_cpu=on'
+    machine+=(-machine 'pc,nvdimm=on' -cpu 'Westmere,+rdrand' -m '2G,slots=2,maxmem=16G'
+        -serial stdio)
     add_disk root "$root_folder/root.img"
     add_disk job "$job.img"
+}
+
+# Without firmware this board has no NVDIMM, so the initrd copies its disks into memory.
+describe_arm64() {
+    local disk
+    line+=' console=ttyAMA0 random.trust_bootloader=on'
+    machine+=(-machine virt -cpu cortex-a72 -m 4G -chardev 'null,id=unused' -chardev 'stdio,id=out'
+        -device 'pci-serial-2x,chardev1=unused,chardev2=out')
+    for disk in "$root_folder/root.img" "$job.img"; do
+        machine+=(-drive "if=virtio,format=raw,readonly=on,file=${disk//,/,,}")
+    done
+}
+
+# Emulation translates code again at each new address, so norandmaps makes programs start faster.
+boot() {
+    local line='quiet panic=-1 norandmaps nokaslr mitigations=off cryptomgr.notests'
+    line+=' init_on_alloc=0 nowatchdog audit=0'
+    machine=(-accel tcg -smp "$cpus" -nodefaults -display none -nic none -no-reboot
+        -serial "file:$work/console")
+    [ "$cpus" != 1 ] || machine+=(-icount 'shift=1,sleep=off')
+    "describe_$architecture"
     mkfifo "$work/serial"
     tee "$work/output" <"$work/serial" &
     # This limit only ends a guest whose kernel hangs.
-    timeout --foreground -s KILL $((600 + 20 * limit * ${#tests[@]})) qemu-system-x86_64 \
+    timeout --foreground -s KILL $((600 + 20 * limit * ${#tests[@]})) "${qemu_of[$architecture]}" \
         "${machine[@]}" -kernel "$kernel_folder/vmlinuz" -initrd "$kernel_folder/initrd" \
-        -append "$line${preempt:+ preempt=$preempt}" -serial "file:$work/console" -serial stdio \
-        </dev/null >"$work/serial" &
+        -append "$line${preempt:+ preempt=$preempt}" </dev/null >"$work/serial" &
     qemu=$!
     wait
     qemu=
@@ -174,8 +200,8 @@ clean_up() {
 }
 
 read_options "$@"
-kernel_folder=$("$here/kernel.sh" "$kernel")
-root_folder=$("$here/root.sh")
+kernel_folder=$("$here/kernel.sh" "$kernel" "$architecture")
+[ -n "$root_folder" ] || root_folder=$("$here/root.sh")
 work=$(mktemp -d --tmpdir quorumfs-guest.XXXXXX)
 job=$work/job qemu=
 trap clean_up EXIT

@@ -4,31 +4,27 @@
 #   image.sh base                  Debian 12, made of its packages
 #   image.sh pause                 what Kubernetes runs in each pod, on that base
 #   image.sh with PROGRAM FOLDER   the Containerfile's image, with a program that is built already
-#   image.sh prepare               fills the guests' cache, so that those three need no network
+#   image.sh of PACKAGE FOLDER     the Containerfile's image, with the program of that .deb
+#   image.sh prepare               fills the guests' cache, so that the first three need no network
 #   image.sh whole                 a test: builds the Containerfile, runs it, and prints its size
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/guest/cache.bash
-. "$here/../guest/cache.bash"
+# shellcheck source=tests/guest/chroot.bash
+. "$here/../guest/chroot.bash"
 examples=$source_tree/examples/container
 
 engine() { buildah --root "$PWD/storage" --runroot "$PWD/run" --storage-driver vfs "$@"; }
 
-# The documents are left out, as in debian:12-slim.
 make_base() {
-    local mirror container
-    # shellcheck disable=SC2016 # apt expands these
-    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' |
-        awk '$1 == "bookworm" && !found++ { print $2 }')
-    mmdebstrap --variant=minbase --dpkgopt=path-exclude=/usr/share/{doc,man,info,locale}'/*' \
-        --dpkgopt='path-include=/usr/share/doc/*/copyright' bookworm root.tar "$mirror"
+    local archive container
+    archive=$(bare_archive bookworm)
     container=$(engine from scratch)
-    engine add "$container" root.tar /
+    engine add "$container" "$archive" /
     engine config --env PATH=/usr/sbin:/usr/bin "$container"
     engine commit --rm "$container" "docker-archive:$1/image.tar:docker.io/library/debian:12"
 }
 
-base() { echo "$(cached base "$(declare -f make_base)" make_base)/image.tar"; }
+base() { echo "$(cached base "$(declare -f make_base make_bare)" make_base)/image.tar"; }
 
 make_pause() {
     local container
@@ -37,12 +33,14 @@ make_pause() {
     engine commit -q --rm "$container" "docker-archive:$1/image.tar:localhost/pause:1"
 }
 
-pause() { echo "$(cached pause "$(declare -f make_pause make_base)" make_pause)/image.tar"; }
+pause() {
+    echo "$(cached pause "$(declare -f make_pause make_base make_bare)" make_pause)/image.tar"
+}
 
 build() { # build FOLDER [OPTION...]
     engine bud --isolation chroot --format docker --build-arg "BASE=docker-archive:$(base)" \
-        -f "$examples/Containerfile" -t "docker-archive:$1/image.tar:localhost/quorumfs" "${@:2}" \
-        "$source_tree"
+        -f "$examples/Containerfile" -t "docker-archive:$1/image.tar:localhost/quorumfs:${tag:-latest}" \
+        "${@:2}" "$source_tree"
 }
 
 make_libraries() { build "$1" --target libraries; }
@@ -57,6 +55,17 @@ with() {
     engine copy -q "$container" "$examples"/{entrypoint,supervise,member}.sh /
     engine config --entrypoint '["/entrypoint.sh"]' "$container"
     engine commit -q --rm "$container" "docker-archive:$2/image.tar:registry.example/quorumfs:0.6.0"
+    cd "$2"
+    rm -rf build
+}
+
+# The package's files take the place of the stage that compiles.
+of() {
+    local tag
+    tag=$(dpkg-deb -f "$1" Version)
+    mkdir "$2/build" && cd "$2/build"
+    dpkg-deb -x "$1" files
+    build "$2" --build-context "build=$PWD/files"
     cd "$2"
     rm -rf build
 }
@@ -79,6 +88,9 @@ case ${1:-} in
     base | pause) "$1" ;;
     prepare) pause && libraries ;;
     whole) whole ;;
-    with) with "$2" "$3" >&2 && echo "$3/image.tar" ;;
-    *) die "usage: image.sh base | pause | prepare | whole | with PROGRAM FOLDER" ;;
+    with | of)
+        "$1" "$2" "$3" >&2
+        echo "$3/image.tar"
+        ;;
+    *) die "usage: image.sh base | pause | prepare | whole | with PROGRAM FOLDER | of PACKAGE FOLDER" ;;
 esac
