@@ -15,7 +15,9 @@ add_library(qfs_replica STATIC
     loop.c
     message.c
     network.c
+    dir_jobs.c
     rewrite.c
+    self_replace.c
     start.c
     status.c
     apply/applier.c
@@ -44,15 +46,18 @@ add_library(qfs_replica STATIC
     common/member_table.c
     common/request.c
     common/steady.c
+    dir/aio.c
     dir/check.c
     dir/dir.c
     dir/examine.c
     dir/keys.c
     dir/marker.c
+    dir/openssl.c
     dir/pin.c
     dir/salvage.c
     dir/segment.c
     dir/starts.c
+    dir/witness.c
     dir/successor.c
     dir/transport.c
     fleet/blank.c
@@ -85,6 +90,7 @@ add_library(qfs_replica STATIC
     join/reach.c
     join/rejoin.c
     net/address.c
+    net/bind.c
     net/frame.c
     net/link.c
     net/listen.c
@@ -105,6 +111,9 @@ add_library(qfs_replica STATIC
     quorum/intake.c
     quorum/known.c
     quorum/mend.c
+    quorum/progress.c
+    quorum/replace.c
+    quorum/stall.c
     quorum/propose.c
     quorum/publish.c
     quorum/raise.c

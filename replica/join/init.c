@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replica/dir/aio.h"
 #include "replica/join/init.h"
 #include "replica/dir/salvage.h"
 #include "replica/dir/transport.h"
@@ -32,6 +33,22 @@ static const int64_t BEGINNING_NS = INT64_C(1767225600) * 1000000000;
 enum replica_dir_state replica_dir_state(const char *dir, struct buf *what)
 {
     return dir_state(dir, what);
+}
+
+int replica_mark_restore(const char *dir, bool on, struct buf *why)
+{
+    if (!on)
+        dir_remove_file(dir, DIR_RESTORE);
+    return on && dir_state(dir, NULL) == REPLICA_DIR_EMPTY ? dir_write_file(dir, DIR_RESTORE, "", 0, why) : 0;
+}
+
+bool replica_is_restoring(const char *dir)
+{
+    char *path = dir_join(dir, DIR_RESTORE);
+    const bool is_marked = !path || access(path, F_OK) == 0;
+
+    free(path);
+    return is_marked;
 }
 
 int init_random(void *out, size_t len)
@@ -113,7 +130,7 @@ static int bootstrap(const char *raft_dir, uint32_t member_id, const struct stor
     uv_run(&uv, UV_RUN_DEFAULT);
 out_io:
     if (rv)
-        buf_printf(why, "cannot write the log in \"%s\": %s", raft_dir, io.errmsg[0] ? io.errmsg : raft_strerror(rv));
+        buf_printf(why, "cannot write the log in \"%s\": %s%s", raft_dir, io.errmsg[0] ? io.errmsg : raft_strerror(rv), aio_advice(io.errmsg));
     raft_uv_close(&io);
 out_loop:
     if (rv && why->len == 0)

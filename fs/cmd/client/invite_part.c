@@ -36,6 +36,16 @@ static int take_paths(struct client *c, enum client_option option, struct buf *r
     return 0;
 }
 
+/* The members end a token by their common time, also if this machine's clock is wrong. */
+static int64_t cluster_time_s(struct client *c)
+{
+    int64_t error_s = 0;
+
+    if (place_status(c, "clock_error", &error_s))
+        buf_clear(c->why); /* a daemon before 0.6.0 knows only its own clock */
+    return clock_realtime_ns() / SECOND - error_s;
+}
+
 static int take_rules(struct client *c, struct buf *rules)
 {
     char until[PART_UNTIL_SIZE];
@@ -52,10 +62,11 @@ static int take_rules(struct client *c, struct buf *rules)
         status = take_paths(c, CLIENT_ONLY, rules);
     if (!status)
         status = take_paths(c, CLIENT_WRITE, rules);
-    part_until_text(clock_realtime_ns() / SECOND + for_ns / SECOND + 1, until);
-    if (for_ns)
-        buf_printf(rules, "\tuntil %s", until);
-    return status;
+    if (status || !for_ns)
+        return status;
+    part_until_text(cluster_time_s(c) + for_ns / SECOND + 1, until);
+    buf_printf(rules, "\tuntil %s", until);
+    return 0;
 }
 
 int parts_check_options(struct client *c)
@@ -154,11 +165,14 @@ static int invite(struct client *c, struct part_line *line)
     char hex[HEX_SIZE(STORE_KEY_SIZE)];
     uint8_t key[STORE_KEY_SIZE];
     struct buf rules = {0}, text = {0};
-    int status = take_rules(c, &rules);
+    int status = take_rules(c, &rules), err;
 
     snprintf(line->name, sizeof line->name, "%s", c->option[CLIENT_NAME]);
-    if (!status && (part_line_make_secret(line, key) || part_line_put(line, &text)))
-        status = client_fail(c, "cannot make a secret");
+    err = status ? 0 : part_line_make_secret(line, key);
+    if (!status && !err)
+        err = part_line_put(line, &text);
+    if (err)
+        status = client_fail(c, "cannot make a secret: %s", qfs_strerror(err));
     if (!status && place_write(c, c->control, "parts", "begin"))
         status = write_parts(c, "begin"); /* another command may just have made the directory */
     if (!status)
