@@ -114,8 +114,9 @@ hunt() {
     install_packages "${packages[@]}" "${packages_of_hunt[@]}"
     choose_tmpdir
     for preset in $(tests/hunt.py presets); do build "$preset"; done
-    tests/etcd/newer.sh # the tests have no network, so these two fill the cache
+    tests/etcd/newer.sh # the tests have no network, so these fill the cache
     tests/kubernetes/image.sh prepare
+    tests/lib/unpacked.sh fips myhostname >/dev/null
     exec tests/hunt.py run "$build" "$1" "$jobs"
 }
 

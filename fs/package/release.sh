@@ -114,7 +114,7 @@ step_test_arm64() {
         tar -xOzf "$(tarball_for aarch64)" --wildcards '*/bin/quorumfs'
         git -C "$source_tree" rev-parse HEAD:tests/{mount,lib,programs}
     } | sha256sum | cut -c 1-12).log
-    for name in $arm64_tests programs; do
+    for name in programs $arm64_tests; do
         [ "$name" = programs ] && name=platform/arm64_programs.sh || name=mount/$name.bats
         grep -as "^guest: passed .*/$name in " "$record" || files+=("$tests/$name")
     done
