@@ -10,12 +10,13 @@
 #include "replica/dir/successor.h"
 #include "replica/join/join.h"
 #include "replica/member.h"
+#include "replica/net/bind.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 #include "store/base/log.h"
 #include "store/base/units.h"
 
-enum { FORMER_IDS_MAX = 1 << 20, PAUSE_MS = 500 };
+enum { FORMER_IDS_MAX = 1 << 20, PAUSE_MS = 500, CALL_MS = 2000 };
 /* Enough for an election, and for the connections of a crashed machine to end. */
 static const int64_t PATIENCE_NS = 12 * SECOND;
 
@@ -114,6 +115,10 @@ static int ask_each(struct attempt *a, struct buf *why)
                                 .tls = o->tls};
     int err = QE_IO;
 
+    /* The others call a missing member every second. A clone elsewhere only claims its address. */
+    if (!a->old.message.is_reached)
+        a->old.message.is_reached =
+            bind_await_call(o->listen, a->old.key ? BIND_EACH : BIND_FIRST, CALL_MS);
     for (const struct store_member *m = a->known.members; m < a->known.members + a->known.n; m++) {
         struct buf said = {0};
         uint32_t id;

@@ -112,7 +112,7 @@ static void add(struct replica *r, struct admission *a)
 static void replace(struct replica *r, struct admission *a, const Qfs__Predecessor *old)
 {
     a->replacement = (struct replacement){.old_id = old->id, .applied = old->applied, .term = old->term, .address = a->address, .nonce = a->nonce,
-                                          .keys = a->has_keys ? a->keys : NULL};
+                                          .keys = a->has_keys ? a->keys : NULL, .is_reached = old->is_reached};
     replace_begin(r, &a->replacement);
 }
 

@@ -11,6 +11,7 @@
 
 #include <linux/in6.h> /* behind netinet/in.h */
 
+#include "replica/dir/successor.h"
 #include "replica/join/reach.h"
 #include "replica/member.h"
 #include "replica/net/address.h"
@@ -163,7 +164,8 @@ bool reach_each_address(struct replica *r)
     if (!r->opt.listen || address_parse(r->opt.listen, &a) || address_literal(&a, &sa) || !(r->id.is_reader || closing_is_closed(r)))
         return false;
     each = !dir_read_file(r->dir.raft, EACH_ADDRESS_FILE, 1, &text);
-    if (!each && is_new_address(r)) {
+    /* A member that has replaced itself listens as it did before. */
+    if (!each && (successor_keeps_old(&r->dir) ? !dir_read_file(r->dir.path, DIR_REPLACED "/raft/" EACH_ADDRESS_FILE, 1, &text) : is_new_address(r))) {
         each = true;
         if (dir_write_file(r->dir.raft, EACH_ADDRESS_FILE, "", 0, &why)) {
             pin_translate(&r->dir, &why);

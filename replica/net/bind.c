@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 #include <uv.h>
@@ -193,6 +194,21 @@ int bind_failure(const char *listen, int error, struct buf *why)
 }
 
 /* ---- Checks before a start ---- */
+
+bool bind_await_call(const char *address, enum bind_scope scope, int ms)
+{
+    struct bind_sockets sockets = {.n = 0};
+    struct pollfd fds[BIND_MAX];
+    struct buf ignored = {0};
+    bool is_called = !bind_open(address, scope, &sockets, &ignored);
+
+    for (size_t i = 0; i < sockets.n; i++)
+        fds[i] = (struct pollfd){listen(sockets.fds[i], 1) ? -1 : sockets.fds[i], POLLIN, 0};
+    is_called = is_called && poll(fds, sockets.n, ms) > 0;
+    close_all(&sockets);
+    buf_fini(&ignored);
+    return is_called;
+}
 
 int replica_may_listen(const char *listen, bool insecure, struct buf *why)
 {

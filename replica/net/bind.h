@@ -2,6 +2,7 @@
 #ifndef QFS_REPLICA_BIND_H
 #define QFS_REPLICA_BIND_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "store/base/buf.h"
@@ -23,6 +24,8 @@ struct bind_sockets {
 /* Waits for the resolver, and warns of addresses at which the name will not be reached. Fails with
  * a sentence: QE_INVAL, QE_PERM (not loopback), QE_BUSY (the port is taken), QE_IO. */
 int bind_open(const char *listen, enum bind_scope scope, struct bind_sockets *out, struct buf *why);
+/* Listens for at most `ms`, and says whether anybody has called. It accepts no connection. */
+bool bind_await_call(const char *address, enum bind_scope scope, int ms);
 /* The same sentence and code for an errno of listen(2). */
 int bind_failure(const char *listen, int error, struct buf *why);
 

@@ -184,7 +184,7 @@ static void on_hello(struct incoming *in, const struct frame *f)
         snprintf(text, sizeof text, "it speaks in the clear, and this cluster is closed: machines join it by the line that \"quorumfs invite\" prints");
         refusal = PEER_REFUSED_CLEAR;
     } else if (trust < TRUST_GUEST) {
-        refusal = trust == TRUST_REMOVED ? PEER_REFUSED_REMOVED : PEER_REFUSED_KEY;
+        refusal = trust == TRUST_REMOVED ? PEER_REFUSED_REMOVED : trust == TRUST_REPLACED ? PEER_REFUSED_INCARNATION : PEER_REFUSED_KEY;
     } else {
         refusal = peer__judge_hello(in->peers, hello, text, sizeof text);
     }

@@ -11,7 +11,7 @@ enum {
     PEER_BACKOFF_MIN_MS = 50,     /* before the second attempt; doubled each time */
     PEER_BACKOFF_MAX_MS = 1000,   /* a member that comes back is not waited for longer than that */
     PEER_REFUSED_MS = 5000,       /* when the other side does not want us: nothing will change soon */
-    PEER_CONNECTED_MS = 300,      /* after PEER_REFUSED_CONNECTED */
+    PEER_SOON_MS = 300,           /* after a refusal that concerns only one process */
     PEER_PING_MS = 1000,
     PEER_WAITING_MAX = 16,        /* messages that wait for a connection which is being made */
     PEER_COMPLAINTS_MAX = 20,     /* log lines about strangers at a time */

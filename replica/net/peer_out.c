@@ -89,6 +89,8 @@ static void lose(struct peer *peer, const char *why)
 {
     bool gone = peer->phase == PEER_CONNECTING && link_refused(peer->link);
 
+    if (peer->refusal == PEER_REFUSED_CONNECTED) /* we would abstain from votes until that member is back */
+        peer->refusal = PEER_WELCOME;
     say(peer, why);
     if (gone)
         peer__gone(peer);
@@ -106,7 +108,7 @@ static void be_refused(struct peer *peer, enum peer_refusal refusal, const char 
 
     peer->refusal = refusal;
     say(peer, refusal == PEER_REFUSED_CLUSTER ? TRUST_OTHER_CLUSTER : text);
-    pause_ms(peer, refusal == PEER_REFUSED_CONNECTED ? PEER_CONNECTED_MS : PEER_REFUSED_MS);
+    pause_ms(peer, refusal == PEER_REFUSED_CONNECTED || refusal == PEER_REFUSED_INCARNATION ? PEER_SOON_MS : PEER_REFUSED_MS);
     drop(peer);
     peer__arm(p);
     if (by_them && p->hooks.refused)

@@ -39,11 +39,18 @@ static bool same(const uint8_t a[STORE_KEY_SIZE], const uint8_t b[STORE_KEY_SIZE
     return memcmp(a, b, STORE_KEY_SIZE) == 0;
 }
 
-static enum trust judge_guest(const struct trust_table *t, const struct trust_cert *c, size_t n, char *text, size_t size)
+static const struct trust_row *row_with_key(const struct trust_table *t, const uint8_t key[STORE_KEY_SIZE])
 {
     for (size_t i = 0; i < t->n_rows; i++)
-        if (same(t->rows[i].key, c->key))
-            return TRUST_GUEST;
+        if (same(t->rows[i].key, key))
+            return &t->rows[i];
+    return NULL;
+}
+
+static enum trust judge_guest(const struct trust_table *t, const struct trust_cert *c, size_t n, char *text, size_t size)
+{
+    if (row_with_key(t, c->key))
+        return TRUST_GUEST;
     for (size_t i = 0; n > 1 && c->by_next && i < t->n_invitations; i++)
         if (same(t->invitations[i], c[1].key))
             return TRUST_GUEST;
@@ -53,7 +60,7 @@ static enum trust judge_guest(const struct trust_table *t, const struct trust_ce
 
 static enum trust judge_member(const struct trust_table *t, const struct trust_cert *c, size_t n, char *text, size_t size)
 {
-    const struct trust_row *row = row_of(t, c->name.member);
+    const struct trust_row *row = row_of(t, c->name.member), *successor = row_with_key(t, c->key);
 
     if (memcmp(c->name.cluster, t->cluster, sizeof t->cluster) != 0) {
         snprintf(text, size, "%s", TRUST_OTHER_CLUSTER);
@@ -63,6 +70,10 @@ static enum trust judge_member(const struct trust_table *t, const struct trust_c
         return TRUST_MEMBER;
     if (row && n > 1 && c->by_next && c[1].name.member == c->name.member && judge_member(t, c + 1, n - 1, text, size) == TRUST_MEMBER)
         return TRUST_MEMBER;
+    if (!row && successor && successor->id > c->name.member) {
+        snprintf(text, size, "member %" PRIu32 " was replaced by member %" PRIu32 ": its data directory is an old copy", c->name.member, successor->id);
+        return TRUST_REPLACED;
+    }
     if (row || c->name.member < t->next) {
         snprintf(text, size, row ? TRUST_OTHER_KEY "%" PRIu32 : "member %" PRIu32 " was removed from the cluster", c->name.member);
         return row ? TRUST_NONE : TRUST_REMOVED;

@@ -49,7 +49,7 @@ struct trust_table { /* borrowed */
 #define TRUST_OTHER_CLUSTER \
     "it belongs to another cluster: after a restore, join anew; with --cluster, the list, token, settings, key file and user must be alike on all members"
 
-enum trust { TRUST_NONE, TRUST_REMOVED /* it was a member once */, TRUST_GUEST, TRUST_MEMBER };
+enum trust { TRUST_NONE, TRUST_REMOVED /* it was a member once */, TRUST_REPLACED /* and a newer member has its key */, TRUST_GUEST, TRUST_MEMBER };
 /* `text` gets a sentence about the other side for those that are not let in. */
 enum trust trust_judge(const struct trust_table *t, const struct trust_cert *chain, size_t n, char *text, size_t size);
 

@@ -99,6 +99,10 @@ static int check(struct replacement *x, const struct member_row *old,
     if (old->id && has_lost_writes(x))
         return refuse(x, QE_PERM,
                       "this member has committed changes that the others lack; " DIR_REMEDY_SAVE);
+    if (!added->id && !x->is_reached)
+        return refuse(x, QE_AGAIN,
+                      "calls to this member's address do not arrive at this machine, which may be "
+                      "a clone");
     return 0;
 }
 

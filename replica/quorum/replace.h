@@ -22,6 +22,7 @@ struct replacement {
     uint32_t old_id;
     uint64_t applied, term; /* of the last entry in its database */
     const char *address;
+    bool is_reached; /* at that address; a clone on another machine is not */
     uint64_t nonce;
     const uint8_t *keys; /* its key and the id of the invitation; NULL without TLS */
 

@@ -52,6 +52,34 @@ copy_running_member() {
     is_replaced 3
 }
 
+# bats test_tags=long
+@test "the same copy can be put back a second time" {
+    local id
+    copy_running_member
+    write_on 3 "$T" new
+    for _ in 1 2; do
+        id=$(said_by 3 member)
+        member_stop 3
+        rm -r "$D3" && cp -a --sparse=always "$QFS_ROOT/$T" "$D3"
+        members_start 3
+        is_replaced "$id"
+    done
+}
+
+# bats test_tags=long
+@test "an old clone that only claims the address does not replace the stopped original" {
+    local id
+    id=$(said_by 3 member)
+    copy_running_member
+    write_on 3 "$T" new
+    member_stop 3
+    fails_with 'may be a clone' quorumfs serve "$QFS_ROOT/$T" --listen "127.0.0.1:$(next_ports)" \
+        --advertise "$(<"$M1/.quorum/members/$id/address")"
+    members_start 3
+    quorumfs status "$M3" --wait
+    same "id of the original" "$(said_by 3 member)" "$id"
+}
+
 @test "a clone stops for good, and the original goes on" {
     local id
     id=$(said_by 3 member)

@@ -113,6 +113,7 @@ static int ask_replacement(struct member *sponsor, const struct member *old, con
                               .applied = old->fsm.applied + more,
                               .term = check_term_of(old->fsm.applied),
                               .address = address,
+                              .is_reached = true,
                               .nonce = old->id};
     replace_begin(lives_replica(sponsor), x);
     WITHIN(SETTLE_MS, sponsor->life != life || replace_step(x));
