@@ -47,7 +47,7 @@ static const int64_t TIGHT_BYTES = 4 * SEGMENT;     /* the most that is left of 
 static const int64_t WORTH_WAITING_BYTES = 4 << 20; /* if there is so much of it */
 static const int64_t COPY_BAND_BYTES = 8 * SEGMENT; /* history goes so long before the database takes the room for a copy, if there is so much of it */
 static const int64_t WARN_BYTES = 16 * SEGMENT;     /* health warns so much earlier */
-static const int64_t PROBE_BYTES = 4 * SEGMENT;     /* a quota that has less left is used up */
+static const int64_t PROBE_BYTES = 6 * SEGMENT;     /* a quota is found if it has less left, as it has just after the ballast went */
 static const int64_t PROBE_EVERY_NS = INT64_C(5000000000);
 static const int64_t LOOK_EVERY_NS = 100000000; /* how old the knowledge of free space may be */
 
@@ -88,11 +88,11 @@ int64_t disk_free_bytes(struct replica *r, int64_t *size)
     return free_bytes < 0 ? left : lesser(free_bytes, left);
 }
 
-/* Such a quota is found only by trying. */
+/* Such a quota is found only by trying. btrfs may also say ENOSPC for it. */
 static bool exceeds_quota(struct replica *r, int64_t bytes)
 {
     int fd;
-    const bool exceeds = (fds_unnamed(r->dir.path, &fd) || fallocate(fd, 0, 0, bytes)) && errno == EDQUOT;
+    const bool exceeds = (fds_unnamed(r->dir.path, &fd) || fallocate(fd, 0, 0, bytes)) && fds_is_full(errno);
 
     if (fd >= 0)
         close(fd);
@@ -102,22 +102,26 @@ static bool exceeds_quota(struct replica *r, int64_t bytes)
 static void find_quota(struct replica *r)
 {
     const int64_t free_bytes = dir_free_bytes(r->dir.path, NULL);
+    int64_t left = PROBE_BYTES;
 
-    if ((free_bytes >= 0 && free_bytes < 3 * PROBE_BYTES) || !exceeds_quota(r, PROBE_BYTES))
+    if (free_bytes >= 0 && free_bytes < OWN_BYTES) /* the disk itself is the limit */
         return;
-    if (!atomic_exchange(&r->disk.quota, taken_bytes(r)))
+    while (left > 0 && exceeds_quota(r, left))
+        left -= SEGMENT;
+    if (left < PROBE_BYTES && !atomic_exchange(&r->disk.quota, taken_bytes(r) + left))
         log_warn("replica", "a quota of the file system leaves no room in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
 }
 
-/* Looks for a quota while the database cannot be written, and for its end while there is one. */
+/* Looks for a quota when the database could not be written, and for its end while there is one. */
 static void look_at_quota(struct replica *r, int64_t now)
 {
-    const bool needs_room = atomic_load(&r->applier.needs_room);
+    const bool is_known = atomic_load(&r->disk.quota) != 0;
 
-    if (atomic_load(&r->disk.quota) ? now - r->disk.probed_ns < PROBE_EVERY_NS : !needs_room)
+    if (now - r->disk.probed_ns < PROBE_EVERY_NS || !(is_known || atomic_load(&r->applier.needs_room) || atomic_load(&r->disk_full)))
         return;
     r->disk.probed_ns = now;
-    if (needs_room) {
+    r->disk.looked_ns = 0;
+    if (!is_known) {
         find_quota(r);
     } else if (!exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
         atomic_store(&r->disk.quota, 0);
@@ -156,7 +160,6 @@ void disk_prepare(struct replica *r)
     const int ballast_err = dir_ballast_make(&r->dir);
 
     find_quota(r);
-    r->disk.probed_ns = clock_boottime_ns();
     look(r, clock_boottime_ns());
     if (atomic_load(&r->disk.free) >= 0 && atomic_load(&r->disk.free) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
         log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.pin.name);
@@ -216,12 +219,11 @@ void disk_look(struct replica *r)
 {
     int64_t now = clock_boottime_ns();
 
+    look_at_quota(r, now);
     if (now - r->disk.looked_ns >= LOOK_EVERY_NS * 10 || !atomic_load(&r->disk.file)) {
-        look_at_quota(r, now);
         look(r, now);
-        if (atomic_load(&r->disk.free) >= 0 && next_fits(r) && !(atomic_load(&r->disk.quota) && disk_low(r)) &&
-            dir_ballast_make(&r->dir) == QE_DISKFULL)
-            find_quota(r);
+        if (atomic_load(&r->disk.free) >= 0 && next_fits(r) && !(atomic_load(&r->disk.quota) && disk_low(r)))
+            dir_ballast_make(&r->dir);
     }
     if (atomic_load(&r->disk_paused) || atomic_load(&r->applier.needs_room))
         (void)disk_follows(r, 0);

@@ -58,7 +58,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 # bats test_tags=long
 @test "a full disk: ENOSPC or a clean stop, nothing acknowledged is lost, and with space it works again" {
-    small_disk 128M
+    small_disk 176M
     daemon_start
     allow_log .
     ackwriter write "$MNT" "$S/state" 1 4 1 >writer 2>&1 3>&- &
