@@ -84,7 +84,7 @@ damage() {
         printf '%b' "\\x$(printf %x $((${byte:-0} ^ 1)))" | dd of="$file" bs=1 seek=$at conv=notrunc status=none
         ;;
     esac
-    ! cmp -s "$file" "$SAVED/3/$1"
+    ! cmp -s "$file" "$SAVED/3/$1" || false
 }
 
 has_crashed() {
