@@ -99,8 +99,11 @@ leads_and_keeps_time() {
     leads_and_keeps_time
 }
 
-# tokens_for DURATION: a join token and an access token, both made by member 3.
+# tokens_for DURATION: a join token and an access token, both made on machine 3, where the
+# command has the same clock as the daemon.
 tokens_for() {
+    local -x QFS_PROGRAM=$QUORUMFS FAKETIME_TIMESTAMP_FILE=$QFS_ROOT/clock3
+    local QUORUMFS=$SICK_LIB/faketime.sh
     mkdir "$M3/conf" && write_on 3 conf/f content
     JOIN=$(INVITER=3 reader_line --for "$1")
     quorumfs invite "$M3" --name web --only conf --for "$1" >"$QFS_ROOT/token"
@@ -123,6 +126,7 @@ follow_once() { quorumfs follow conf "$QFS_ROOT/live" --line "$QFS_ROOT/token" -
 }
 
 @test "tokens: a leader that is 5 years ahead ends none" {
+    clock_is 3 +0
     sick_cluster
     tokens_for 1d
     starts_with_clock +5y
