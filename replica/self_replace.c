@@ -173,6 +173,17 @@ static int replace(struct attempt *a, struct buf *why)
     return err ? err : successor_seal_keeping(&a->dir, why);
 }
 
+static const char *advice(int err)
+{
+    if (err == QE_STALE)
+        return "see \"Replace a member\" in quorumfs(7)";
+    if (err == QE_DISKFULL)
+        return "make room on the disk, and start it again";
+    return "start it again when a majority of intact members runs and reaches it; if there is "
+           "none, "
+           "see \"Recover from a lost majority\" in quorumfs(7)";
+}
+
 int replica_replace_self(const struct replica_options *options, struct buf *why)
 {
     struct attempt a = {
@@ -188,10 +199,8 @@ int replica_replace_self(const struct replica_options *options, struct buf *why)
                  a.old.id.member_id, buf_cstr(why));
         err = replace(&a, &reason);
         if (err)
-            buf_printf(why,
-                       "; it cannot replace itself: %s; %ssee \"Replace a member\" in quorumfs(7)",
-                       reason.len ? buf_cstr(&reason) : qfs_strerror(err),
-                       err == QE_STALE ? "" : "start it again when the other members are up, or ");
+            buf_printf(why, "; it cannot replace itself: %s; %s",
+                       reason.len ? buf_cstr(&reason) : qfs_strerror(err), advice(err));
         else
             buf_clear(why);
     }

@@ -236,7 +236,9 @@ static const char *role_of(struct replica *r, const struct member_row *row, cons
 /* A connection in one direction only is what a firewall makes. */
 static void say_why(struct replica *r, const struct standing_member *m, char *out, size_t size)
 {
-    if (!is_heard(m) && !m->refused && progress_of(r, m->id).is_stalled)
+    if (!is_heard(m) && progress_stall(r) == STALL_LOOP)
+        snprintf(out, size, "this member is blocked itself, so it hears nobody");
+    else if (!is_heard(m) && !m->refused && progress_of(r, m->id).is_stalled)
         snprintf(out, size, "%s%sits disk was slow or hung when it was last heard", m->said, *m->said ? "; " : "");
     else if (m->calls && m->reached && m->heard_ns && !is_heard(m))
         snprintf(out, size, "it is connected, but silent: its process is stopped, or its disk hangs");

@@ -11,15 +11,22 @@
 
 enum { LOCK_WAIT_MS = 10000 }; /* for an old process that is about to let go of DIR */
 
-int member_signals(bool has_children)
+static sigset_t stop_signals(void)
 {
     sigset_t set;
 
-    signal(SIGPIPE, SIG_IGN);
     sigemptyset(&set);
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGHUP);
+    return set;
+}
+
+int member_signals(bool has_children)
+{
+    sigset_t set = stop_signals();
+
+    signal(SIGPIPE, SIG_IGN);
     if (has_children)
         sigaddset(&set, SIGCHLD);
     return sigprocmask(SIG_BLOCK, &set, NULL) ? -1 : signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -100,6 +107,19 @@ static const struct replica_options *with_settings(struct replica_options *optio
     return options;
 }
 
+/* The download may take minutes. A signal may end it at any point, since the next start goes on. */
+static int replace_self(const struct replica_options *options, struct buf *why)
+{
+    const sigset_t set = stop_signals();
+    sigset_t before;
+    int err;
+
+    sigprocmask(SIG_UNBLOCK, &set, &before);
+    err = replica_replace_self(options, why);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return err;
+}
+
 int member_start(struct fs_options *opt, struct replica_options *options, struct replica **out,
                  struct buf *why)
 {
@@ -109,7 +129,7 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     if (!err)
         err = replica_start(with_settings(options, opt), LOCK_WAIT_MS, out, why);
     if (err == QE_CORRUPT && opt->auto_replace) {
-        err = replica_replace_self(with_settings(options, opt), why);
+        err = replace_self(with_settings(options, opt), why);
         if (!err)
             err = replica_start(options, LOCK_WAIT_MS, out, why);
     }

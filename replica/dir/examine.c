@@ -166,8 +166,45 @@ static void plan_unclosed(struct plan *p)
         close_first_open(p, first, "that had failed before");
 }
 
+static int find_command(void *data, const struct segment_entry *e)
+{
+    (void)data;
+    return e && e->command ? QE_EXIST : 0;
+}
+
+/* A command has a session and a time. Other entries may be equal by chance. */
+static bool repeats(const struct plan *p, const struct item *open, const struct item *closed)
+{
+    const size_t len = open->scan.used_bytes;
+    struct buf a = {0}, b = {0};
+    struct segment_scan scan;
+    const bool is_prefix = open->scan.first_term == closed->scan.first_term &&
+                           len <= closed->scan.used_bytes &&
+                           !dir_read_file(p->dir, open->file.name, open->scan.file_bytes, &a) &&
+                           !dir_read_file(p->dir, closed->file.name, closed->scan.file_bytes, &b) &&
+                           a.len >= len && b.len >= len && memcmp(a.data, b.data, len) == 0;
+
+    buf_fini(&a);
+    buf_fini(&b);
+    return is_prefix &&
+           segment_read(p->dir, &open->file, NULL, find_command, NULL, &scan) == QE_EXIST;
+}
+
+/* A segment is renamed when it is closed, so a second rsync without --delete leaves it under both
+ * names. libraft would append its entries to the log once more. */
+static void plan_leftovers(struct plan *p)
+{
+    for (struct item *it = p->open; it < p->markers; it++)
+        for (const struct item *closed = p->items; it->scan.n_entries && closed < p->open; closed++)
+            if (repeats(p, it, closed)) {
+                it->scan = (struct segment_scan){.tail = SEGMENT_ZEROS};
+                decide(it, REMOVE, "it is an earlier copy of a closed segment");
+            }
+}
+
 static void plan_crash_repairs(struct plan *p)
 {
+    plan_leftovers(p);
     plan_truncation(p);
     plan_install(p);
     plan_unclosed(p);
@@ -190,6 +227,10 @@ static int plan_open(struct plan *p)
     for (struct item *it = p->open; it < p->markers; it++) {
         const struct segment_scan *s = &it->scan;
 
+        if (it->action == REMOVE)
+            continue;
+        if (s->n_entries && p->open > p->items && s->first_term < p->open[-1].scan.last_term)
+            return refuse_file(p, it, "it is older than the closed segments");
         if (torn && s->n_entries > 0)
             return refuse_file(p, torn, "its last entries are cut, but a later segment goes on");
         if (s->tail == SEGMENT_DAMAGED)

@@ -71,7 +71,8 @@ copy_running_member() {
     local id
     id=$(said_by 3 member)
     copy_running_member
-    write_on 3 "$T" new
+    member_stop 3 && members_start 3
+    wait_until 60 all_healthy # both others have seen the original since the copy
     member_stop 3
     fails_with 'may be a clone' quorumfs serve "$QFS_ROOT/$T" --listen "127.0.0.1:$(next_ports)" \
         --advertise "$(<"$M1/.quorum/members/$id/address")"
@@ -127,6 +128,22 @@ copy_running_member() {
     hand_over 1
     members_start 3
     is_replaced "$id"
+}
+
+@test "a directory that was copied before and after a stop has each entry of its log once" {
+    local id
+    allow_log 'earlier copy of a closed segment'
+    id=$(said_by 3 member)
+    copy_running_member
+    write_on 3 "$T" new
+    member_stop 3
+    cp -a --sparse=always "$D3/." "$QFS_ROOT/$T"
+    rm -r "$D3" && mv "$QFS_ROOT/$T" "$D3"
+    members_start 3
+    grep 'removed "open-.*earlier copy' "$M3.log"
+    quorumfs status "$M3" --wait
+    file_is 3 "$T" new
+    same id "$(said_by 3 member)" "$id"
 }
 
 @test "each member's health shows a stopped helper process" {
