@@ -331,16 +331,20 @@ bool standing_agreed(struct replica *r, struct standing_point *out)
 static uint64_t compare(struct replica *r)
 {
     struct standing *s = &r->standing;
-    uint64_t undecided = 0;
+    uint64_t undecided = 0, agreed = 0;
 
     for (unsigned i = 0; i < s->own.n; i++) {
         enum verdict v = judge(r, &s->own.list[i]);
 
         if (v == WE_ARE_ODD)
             return s->own.list[i].index;
-        if (v == UNDECIDED)
+        if (v == UNDECIDED && s->own.list[i].index > undecided)
             undecided = s->own.list[i].index;
+        if (s->own.list[i].index > agreed && has_majority(r, &s->own.list[i]))
+            agreed = s->own.list[i].index;
     }
+    if (agreed > undecided) /* a member that was away never tells its hash of that index */
+        undecided = 0;
     if (undecided && !s->diverged[0]) {
         snprintf(s->diverged, sizeof s->diverged, "the members have different states at log index %" PRIu64 " and no majority has one: "
                  "nobody knows which is right", undecided);
@@ -359,9 +363,11 @@ static void give_up_as_odd(struct replica *r, uint64_t index)
 {
     char what[STORE_DAMAGE_SIZE];
 
-    if (r->standing.was_odd) {
-        member_fail(r, "the state of this member differs from that of the majority at log index %" PRIu64 ": it must not serve; remove this member "
-                    "and join it anew", index);
+    if (r->standing.was_odd) { /* also with another's database, so its log is suspect */
+        if (r->opt.auto_replace)
+            member_note_unfit(r, STARTS_OUTDATED "its state has differed twice from that of the majority");
+        member_fail(r, "the state of this member differs from that of the majority at log index %" PRIu64 ": it must not serve; %s", index,
+                    r->opt.auto_replace ? "it replaces itself at its next start" : "remove this member and join it anew");
         return;
     }
     r->standing.was_odd = true;

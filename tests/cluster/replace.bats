@@ -146,6 +146,39 @@ copy_running_member() {
     same id "$(said_by 3 member)" "$id"
 }
 
+# bats test_tags=long
+@test "a mount that lingers outlasts the replacement, with its open files" {
+    local id fd
+    id=$(said_by 3 member)
+    member_stop 3
+    QUORUMFS_LINGER=10m members_start 3
+    write_on 3 "$T" new
+    mkfifo "$QFS_ROOT/go" && exec {fd}<>"$QFS_ROOT/go"
+    (exec <"$M3/$T" && echo open && read -ru "$fd" && cat) >"$QFS_ROOT/$T" 3>&- &
+    wait_until 30 grep -q open "$QFS_ROOT/$T"
+    kill -HUP "$(on 3 daemon_pid)" && on 3 daemon_gone 0
+    damage_log
+    on 3 daemon_launch --linger 10m
+    echo >&"$fd"
+    wait_until 60 grep -qx new "$QFS_ROOT/$T"
+    is_replaced "$id"
+}
+
+# bats test_tags=long
+@test "a member whose state differs again with a new database replaces itself" {
+    needs_failpoints
+    local id
+    allow_log 'differs|damaged|different states'
+    id=$(said_by 3 member)
+    write_on 3 "$T" new
+    member_stop 3
+    QUORUMFS_FAILPOINTS=store.diverge=error on 3 daemon_launch
+    wait_until 90 sh -c "date +%N >'$M1/$T.more'; test -s '$M3.exit'"
+    force_unmount "$M3"
+    members_start 3
+    is_replaced "$id"
+}
+
 @test "each member's health shows a stopped helper process" {
     local helpers
     allow_log 'qfs-helpers is stopped'

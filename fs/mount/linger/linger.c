@@ -101,7 +101,7 @@ static const char *misfit(struct fs *fs, const struct notebook *book)
     if (strcmp(own.dev, book->mount.dev))
         return "it is not on this mount point";
     if (memcmp(own.cluster, book->mount.cluster, sizeof own.cluster) ||
-        own.member != book->mount.member)
+        (own.member != book->mount.member && !replica_had_id(fs->opt->dir, book->mount.member)))
         return "it was that of another cluster or member";
     if (own.options != book->mount.options || own.uid != book->mount.uid)
         return "it has other mount options";
