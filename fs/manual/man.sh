@@ -38,7 +38,9 @@ date=$(date -u +%F -d "$(sed -n '/^ -- /{s/.*>  //p;q}' "$here/../package/change
 .SH NAME
 $name \\- $summary
 END
+    # A link becomes bold text here, since lowdown 2 writes macros for it, which a table cannot hold.
     sed -E -e 1d -e "$links" -e '/^## /s/.*/\U&/' "$source" |
+        sed -zE 's/\[([^][]+)\]\([^)]+\)/__\1__/g' |
         "$lowdown" -tman --out-no-smarty --nroff-nolinks --parse-no-metadata --parse-no-autolink \
             --parse-no-super --parse-no-intraemph --parse-no-deflists -Mshiftheadinglevelby=-1 |
         awk -f "$here/layout.awk"

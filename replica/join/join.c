@@ -162,7 +162,7 @@ static void take_welcome(struct join *j, const Qfs__Welcome *w)
     } else if (j->id.is_reader && w->can < STORE_FLEET_LEVEL) {
         end(j, QE_INVAL, "its release knows no readers", NULL);
     } else if (j->old && !w->position) {
-        end(j, QE_INVAL, "its release is older than 0.6.0", NULL);
+        end(j, QE_INVAL, "it has to be upgraded to 0.6.0 first", NULL);
     } else if (w->cluster_id.len != sizeof j->id.cluster_id) {
         end(j, QE_CORRUPT, "the member did not say which cluster it is of", NULL);
     } else {

@@ -260,14 +260,14 @@ bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
 
 /* ---- Comparing ----------------------------------------------------------------------------------------------------------- */
 
-enum verdict { AGREED, WE_ARE_ODD, UNDECIDED };
+enum verdict { AGREED, AWAITED, WE_ARE_ODD, UNDECIDED };
 
 /* Whether a majority of the voters has one hash at an index, and if it is ours. */
 static enum verdict judge(const struct replica *r, const struct standing_point *own)
 {
     const struct standing *s = &r->standing;
     const struct standing_point *said[GUARD_MEMBERS_MAX];
-    unsigned voters = 0, n = 0, most = 0;
+    unsigned voters = 0, n = 0, most = 0, awaited = 0;
     const struct standing_point *right = NULL;
     bool differ = false;
 
@@ -281,6 +281,8 @@ static enum verdict judge(const struct replica *r, const struct standing_point *
         voters++;
         if (p)
             said[n++] = p;
+        else if (m->reached && !m->installing && !m->unable && !m->damaged && clock_boottime_ns() - m->heard_ns <= STANDING_SILENT_MS * MS)
+            awaited++;
     }
     if (!differ)
         return AGREED;
@@ -294,8 +296,8 @@ static enum verdict judge(const struct replica *r, const struct standing_point *
             right = said[i];
         }
     }
-    if (!right || most * 2 <= voters)
-        return UNDECIDED;
+    if (!right || most * 2 <= voters) /* the odd one may just have been the first to tell */
+        return (most + awaited) * 2 > voters ? AWAITED : UNDECIDED;
     return right->hash == own->hash && right->rev == own->rev ? AGREED : WE_ARE_ODD;
 }
 

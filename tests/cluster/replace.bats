@@ -34,6 +34,12 @@ is_replaced() {
     wait_until 30 test ! -e "$D3/replaced"
 }
 
+writes_end_member_3() {
+    local i
+    for i in {1..200}; do echo "$i" >"$M1/$T.more"; done
+    test -s "$M3.exit"
+}
+
 copy_running_member() {
     write_on 3 "$T" old
     member_pause 3
@@ -168,12 +174,12 @@ copy_running_member() {
 @test "a member whose state differs again with a new database replaces itself" {
     needs_failpoints
     local id
-    allow_log 'differs|damaged|different states'
+    allow_log 'differs|damaged|watchers were not told'
     id=$(said_by 3 member)
     write_on 3 "$T" new
     member_stop 3
     QUORUMFS_FAILPOINTS=store.diverge=error on 3 daemon_launch
-    wait_until 90 sh -c "date +%N >'$M1/$T.more'; test -s '$M3.exit'"
+    wait_until 90 writes_end_member_3
     force_unmount "$M3"
     members_start 3
     is_replaced "$id"

@@ -282,6 +282,13 @@ def pipeline() -> None:
     )
     said = rest_of(sock)
     expect("answers", (said[:12], said.count(b"200 OK"), said[-3:]), (b"HTTP/1.1 501", 51, b"ok\n"))
+    sock = connect()  # llhttp and http-parser differ in these by default
+    sock.sendall(
+        b"GET /livez HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nEmpty:\r\n\r\n"
+        b"GET /livez HTTP/1.1\nHost: x\n\n"
+        b"GET /livez HTTP/1.0\n\n"
+    )
+    expect("an upgrade, and lines without CR", rest_of(sock).count(b"200 OK"), 3)
 
 
 def cancel() -> None:

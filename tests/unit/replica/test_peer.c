@@ -421,6 +421,24 @@ static void a_second_process_with_one_identity_is_refused(void **state)
     run_until(log_lines("runs twice") > 0);
 }
 
+/* The refused process does not vote while that refusal stands. */
+static void a_refusal_for_an_earlier_process_ends_with_the_member_that_gave_it(void **state)
+{
+    struct peers *earlier;
+    struct peer_state p;
+
+    (void)state;
+    nodes_open(2);
+    earlier = nodes[2].peers;
+    nodes[2].address[0] = 0;
+    node_open(2);
+    run_until(nodes[2].n_refused > 0);
+    assert_int_equal(nodes[2].refused, PEER_REFUSED_CONNECTED);
+    node_close(1);
+    peer_close(earlier, NULL, NULL);
+    run_until((peer_state(nodes[2].peers, 1, &p), p.refusal == PEER_WELCOME));
+}
+
 static void a_removed_member_is_told(void **state)
 {
     (void)state;
@@ -518,6 +536,7 @@ int main(int argc, char **argv)
         TEST(another_cluster_is_refused),
         TEST(an_older_start_is_refused),
         TEST(a_second_process_with_one_identity_is_refused),
+        TEST(a_refusal_for_an_earlier_process_ends_with_the_member_that_gave_it),
         TEST(a_removed_member_is_told),
         TEST(another_member_at_the_address_is_refused),
         TEST(the_open_network_needs_insecure),
