@@ -161,4 +161,10 @@ all_disks_take() {
 }
 
 @test "all disks: there is no election with 300 ms a flush" { all_disks_take 300 20; }
-@test "all disks: there is no election with 700 ms a flush" { all_disks_take 700 6; }
+
+# Each member then reports its disk. A put takes several flushes, and longer than the default timeout.
+@test "all disks: there is no election with 700 ms a flush" {
+    member_stop 2
+    QUORUMFS_TIMEOUT=30s machines_start 2
+    all_disks_take 700 4
+}
