@@ -26,7 +26,8 @@ static void fail(struct replica *r, int code, const char *text)
     pthread_mutex_lock(&r->lock);
     first = !r->failed;
     r->failed = true;
-    tells_owner = r->has_started || code != QE_CORRUPT; /* else it replaces the member, and starts again */
+    /* Otherwise the owner replaces the member, and starts again. */
+    tells_owner = r->has_started || code != QE_CORRUPT;
     if (first) {
         r->failure_code = code;
         snprintf(r->failure, sizeof r->failure, "%s", shown.len ? buf_cstr(&shown) : text);
@@ -72,5 +73,6 @@ void member_fail_outdated(struct replica *r, uint32_t by, const char *said)
 void member_note_unfit(struct replica *r, const char *why)
 {
     if (starts_unfit(&r->starts, &r->dir, why))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more", r->dir.pin.name);
+        log_warn("replica", "cannot note in \"%s\" that it must not be started any more",
+                 r->dir.pin.name);
 }

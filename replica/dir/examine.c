@@ -172,7 +172,7 @@ static int find_command(void *data, const struct segment_entry *e)
     return e && e->command ? QE_EXIST : 0;
 }
 
-/* A command has a session and a time. Other entries may be equal by chance. */
+/* A command has the leader's time in nanoseconds. Other entries may be equal by chance. */
 static bool repeats(const struct plan *p, const struct item *open, const struct item *closed)
 {
     const size_t len = open->scan.used_bytes;

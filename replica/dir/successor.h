@@ -12,9 +12,9 @@
 
 #include "replica/dir/dir.h"
 
-int successor_seal(const struct dir *d, struct buf *why); /* DIR/next is whole */
-int successor_seal_keeping(const struct dir *d, struct buf *why); /* and the old files are to stay */
-bool successor_keeps_old(const struct dir *d); /* they are in DIR/replaced */
+int successor_seal(const struct dir *d, struct buf *why);         /* DIR/next is whole */
+int successor_seal_keeping(const struct dir *d, struct buf *why); /* the old files stay */
+bool successor_keeps_old(const struct dir *d);                    /* they are in DIR/replaced */
 int successor_drop_old(const struct dir *d, struct buf *why);
 bool successor_waits(const struct dir *d);
 /* With the lock of DIR. It does nothing unless a successor waits. */

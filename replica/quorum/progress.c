@@ -218,6 +218,37 @@ static void tell(struct replica *r, int64_t now_ns)
             progress_up(r, servers[i].id);
 }
 
+static bool is_connected_but_silent(struct replica *r, const struct guard_server *s)
+{
+    struct peer_state state = {.up = false};
+
+    if (r->network.peers && s->id != r->id.member_id)
+        peer_state(r->network.peers, s->id, &state);
+    return state.up && s->silent_ms > (uint64_t)(4 * r->heartbeat_ns / MS);
+}
+
+/* A leader with a wrong MTU loses large packets. That blocks the connection of a member that
+ * writes, while small heartbeats keep the others from electing. So it sends large packets to all
+ * when one member falls silent. If those are lost too, the others elect another leader. */
+static void test_large_packets(struct replica *r, int64_t now_ns)
+{
+    static uint8_t padding[9000]; /* a jumbo frame */
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    const unsigned n = guard_configuration(&r->guard, servers);
+    Qfs__Progress own = own_progress(r);
+    bool is_needed = false;
+
+    for (unsigned i = 0; i < n; i++)
+        is_needed = is_needed || is_connected_but_silent(r, &servers[i]);
+    if (!is_needed || r->guard.failed || now_ns - r->progress.padded_ns < SECOND)
+        return;
+    r->progress.padded_ns = now_ns;
+    own.padding = (ProtobufCBinaryData){sizeof padding, padding};
+    for (unsigned i = 0; i < n; i++)
+        if (servers[i].id != r->id.member_id)
+            (void)member_send(r, servers[i].id, MESSAGE(PROGRESS, progress, &own), NULL, 0);
+}
+
 void progress_tick(struct replica *r, int64_t now_ns)
 {
     struct progress_state *p = &r->progress;
@@ -233,4 +264,6 @@ void progress_tick(struct replica *r, int64_t now_ns)
     atomic_store(&p->tick_ns, now_ns);
     compare_clocks(r, now_ns);
     tell(r, now_ns);
+    if (raft_state(&r->raft) == RAFT_LEADER)
+        test_large_packets(r, now_ns);
 }

@@ -29,7 +29,7 @@ struct progress_state {
     struct stall stall;
     struct witness witness;
     Qfs__Progress told;
-    int64_t told_ns;
+    int64_t told_ns, padded_ns;
 
     pthread_mutex_t lock; /* the loop holds it to change `peers`, and other threads to read them */
     struct progress_peer peers[GUARD_MEMBERS_MAX];
@@ -52,7 +52,6 @@ bool progress_is_outdated(struct replica *r, uint32_t id, const Qfs__LogPosition
 /* Any thread. */
 struct progress_peer progress_of(struct replica *r, uint32_t id); /* zeros if it has said nothing */
 enum stall_kind progress_stall(struct replica *r);                /* of this member */
-bool progress_others_do_better(
-    struct replica *r); /* this member stalls, and a majority does not */
+bool progress_others_do_better(struct replica *r); /* it stalls, and a majority does not */
 
 #endif

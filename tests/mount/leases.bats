@@ -552,8 +552,10 @@ P
     mkdir "$Q/txn/t1"
     x "echo 'lease $t/f = a' > $Q/txn/t1/require"
     allow_log 'a write was refused'
-    fails_with 'Invalid' x "env printf 'lease $t/f = a/b\n' > $Q/txn/t1/require"
-    fails_with 'Invalid' x "env printf 'lease $t/f\n' > $Q/txn/t1/require"
+    mkdir "$Q"/txn/bad{1,2} # a refused condition fails its transaction
+    fails_with 'Invalid' x "env printf 'lease $t/f = a/b\n' > $Q/txn/bad1/require"
+    fails_with 'Invalid' x "env printf 'lease $t/f\n' > $Q/txn/bad2/require"
+    rmdir "$Q"/txn/bad{1,2}
     echo 2 >"$Q/txn/t1/tree/$t/new"
     setfattr -n user.quorum.lease -v b "$Q/txn/t1/tree/$t/new"
     setfattr -n user.quorum.lease -v b "$Q/txn/t1/tree/$t/g"

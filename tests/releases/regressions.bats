@@ -11,7 +11,7 @@ setup_file() {
 }
 setup() { mapfile -t releases <"$BATS_FILE_TMPDIR/releases"; }
 
-compare() { python3 -B "$BATS_TEST_DIRNAME/compare.py" "$@" 3>&-; }
+compare() { python3 -B "$BATS_TEST_DIRNAME/regressions.py" "$@" 3>&-; }
 
 @test "each script that an earlier release ran right still runs right" {
     compare "${releases[@]}" "$QUORUMFS"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# scripts.sh FUNCTION ARGUMENT...: one case of compare.py. The status is 0 if each command has
+# scripts.sh FUNCTION ARGUMENT...: one case of regressions.py. The status is 0 if each command has
 # succeeded and the result is right. $T is an empty directory at the top of a tree. $S is an empty
 # local one, and the working directory.
 # shellcheck disable=SC2016 # the inner shells expand it

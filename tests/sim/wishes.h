@@ -28,8 +28,8 @@ struct operator_wish *wishes_ask(struct member *at, enum replica_change_kind kin
 void wishes_add(struct member *at, enum store_member_role role);
 
 void wishes_allow_removal(uint32_t id); /* a member may ask for that by itself */
-bool wishes_open_about(uint32_t id); /* a wish for that member's row has no answer yet */
-int wishes_row(uint32_t id);         /* its role in the newest table; 0: it has no row */
+bool wishes_open_about(uint32_t id);    /* a wish for that member's row has no answer yet */
+int wishes_row(uint32_t id);            /* its role in the newest table; 0: it has no row */
 bool wishes_removed(const struct member *m);
 
 void wishes_look(struct member *m);          /* after each of its events */

@@ -110,7 +110,7 @@ int draft_make_file(struct handle *h, bool truncates); /* its open(2) makes a ne
 /* `paged`: from a shared mapping, so at `off` even with O_APPEND. */
 int draft_write(struct handle *h, const void *data, size_t size, off_t off, bool paged);
 int draft_truncate(struct handle *h, int64_t size);
-/* After both: unless the caller is root, the file loses setuid and setgid, whoever has opened it. */
+/* After both: unless the caller is root, the file loses setuid and setgid, whoever opened it. */
 void draft_written_by(struct handle *h, uid_t uid);
 /* Puts its size and times into `attr`. */
 void draft_attr(const struct handle *h, struct store_attr *attr);

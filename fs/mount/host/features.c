@@ -26,7 +26,8 @@ void features_lack(struct fs *fs, enum lack lack)
         [LACKS_SPLICE] = "a stream that is read by sendfile or splice may block its pipe until "
                          "the first event: Linux is older than 6.6, and the reader cannot be seen",
         [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone",
-        [LACKS_HELPERS] = "the helper process qfs-helpers is stopped, so inotify may be silent and archives are not unpacked: send it SIGCONT",
+        [LACKS_HELPERS] = "the helper process qfs-helpers is stopped, so inotify may be silent and "
+                          "archives are not unpacked: send it SIGCONT",
     };
 
     if (!(fs->features.lacks >> lack & 1))

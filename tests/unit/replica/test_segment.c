@@ -48,6 +48,7 @@ static void put(struct buf *b, uint64_t v, int bytes)
 /* A command of `len` bytes or so, as an entry's payload. */
 static void make_payload(struct buf *out, size_t len, const uint8_t *id)
 {
+    static int64_t time_ns = INT64_C(1) << 60; /* no two entries of a log are equal */
     struct store_edit edit = {.kind = STORE_EDIT_WRITE, .bytes = {calloc(1, len), len}};
     struct store_op op = {.kind = STORE_OP_COMMIT, .ino = 4, .edits = &edit, .n_edits = 1};
     struct store_command cmd = {.session = 1, .seq = 1, .comm = "test", .ops = &op, .n_ops = 1};
@@ -55,7 +56,7 @@ static void make_payload(struct buf *out, size_t len, const uint8_t *id)
 
     memset((void *)edit.bytes.data, 'x', len);
     assert_int_equal(store_command_encode(&cmd, &encoded), 0);
-    assert_int_equal(store_entry_build(id, 1, 0, &(struct store_bytes){encoded.data, encoded.len}, 1, out), 0);
+    assert_int_equal(store_entry_build(id, 1, ++time_ns, &(struct store_bytes){encoded.data, encoded.len}, 1, out), 0);
     assert_int_equal(out->len % 8, 0);
     buf_fini(&encoded);
     free((void *)edit.bytes.data);

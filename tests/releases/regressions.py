@@ -1,6 +1,6 @@
 """Runs ordinary scripts on earlier releases and on a newer program.
 
-    compare.py [--only PATTERN]... EARLIER... PROGRAM
+    regressions.py [--only PATTERN]... EARLIER... PROGRAM
 
 A case is a function of scripts.sh with its arguments. It checks its own result. A case that passes
 on any earlier release has to pass on PROGRAM, unless CORRECTIONS says why its result was wrong.
