@@ -169,7 +169,7 @@ static size_t parse_piece(struct http1 *h1, const char *data, size_t len)
 
     if (lf)
         len = lf == data ? 1 : (size_t)(lf - data);
-    if (lf == data && !h1->after_cr)
+    if (lf && lf == data && !h1->after_cr)
         http1_parser_feed(&h1->parser, &CALLBACKS, "\r", 1);
     h1->after_cr = !h1->in_body && data[len - 1] == '\r';
     h1->framing_len += len;
