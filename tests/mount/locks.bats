@@ -460,6 +460,7 @@ store() {
     allow_log 'a write was refused'
     for line in "lock $N" "lock $N =" "lock $N = x" "lock $N != 3" "lock $N < 3" 'lock .x = 3' 'lock a/b = 3' 'lock = 3' "lock $N = 3 4"; do
         fails_with 'Invalid argument' x "echo '$line' >> $Q/txn/r/require"
+        rmdir "$Q/txn/r" && mkdir "$Q/txn/r" # a refused condition fails its transaction
     done
     x "echo 'lock \"with blank\" = 3' >> $Q/txn/r/require"
     fails_with 'Operation canceled' x "echo > $Q/txn/r/commit"

@@ -281,7 +281,7 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
         ! tar -c -C "$S/in2" "$f/f" | $as bash -c "cat >$X/tree.tar" 2>/dev/null || fail "$f was taken"
     done
     holds shut/f '0\n'
-    mkdir -p "$S/in3/$t/open"; echo hers >"$S/in3/$t/open/his"; chmod 600 "$S/in3/$t/open/his"
+    mkdir -p "$S/in3/$t/open"; echo hers >"$S/in3/$t/open/his"; chmod 644 "$S/in3/$t/open/his" # txn.bats has a private one
     $as rmdir "$X"; $as mkdir "$X"
     tar -c -C "$S/in3" "$t/open/his" | $as bash -c "cat >$X/tree.tar"
     $as bash -c "/bin/echo >$X/commit"
