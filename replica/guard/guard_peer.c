@@ -617,6 +617,18 @@ static int send_answer(struct guard *g, struct raft_io_send *req, const struct r
     return 0;
 }
 
+/* A leader that demotes the only other voter stores that entry before it sends it. Otherwise a crash
+ * could leave it in need of the vote of a member that has a longer log, and never stands itself. */
+static bool sends_change_too_early(const struct guard *g, const struct raft_append_entries *ae)
+{
+    raft_id voters[GUARD_MEMBERS_MAX];
+
+    for (unsigned i = ae->n_entries; i > 0 && ae->prev_log_index + i > g->raft->last_stored; i--)
+        if (ae->entries[i - 1].type == RAFT_CHANGE)
+            return guard_voters(g, voters, GUARD_MEMBERS_MAX) == 1;
+    return false;
+}
+
 int guard_peer_send(struct guard *g, struct raft_io_send *req, const struct raft_message *message, raft_io_send_cb cb)
 {
     struct raft_message m = *message;
@@ -625,7 +637,7 @@ int guard_peer_send(struct guard *g, struct raft_io_send *req, const struct raft
     case RAFT_IO_APPEND_ENTRIES:
         if (g->failed)
             return RAFT_IOERR;
-        return leaves_gap(g, &m) ? RAFT_NOCONNECTION : send_entries(g, req, &m, cb);
+        return leaves_gap(g, &m) || sends_change_too_early(g, &m.append_entries) ? RAFT_NOCONNECTION : send_entries(g, req, &m, cb);
     case RAFT_IO_APPEND_ENTRIES_RESULT:
         clamp_acknowledgement(g, &m.append_entries_result);
         return send_answer(g, req, &m, cb);
