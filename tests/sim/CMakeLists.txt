@@ -63,7 +63,6 @@ qfs_sim_test(lost_frames -l -s 60004 -n 1 -t 4000)
 qfs_sim_test(slewed -l -D -s 60079 -n 1 -t 12000)
 # Standbys are far behind a lone voter that proposes several entries in a row.
 qfs_sim_test(lease_given_back -l -d -s 80287 -n 1 -t 12000)
-qfs_sim_test(last_voter_demoted -p -d -s 291370507 -n 1 -t 12000)
 qfs_sim_test(catch_up -m 1 -s 998825783 -n 1)
 
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.

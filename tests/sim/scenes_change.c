@@ -28,6 +28,26 @@ static void a_leader_that_is_removed_hands_over_first(void)
     play_writer_end(w, play_other(leader, 1));
 }
 
+/* The leader crashes as soon as the other has stored the new configuration. A member without a
+ * vote gets that entry only in return for an answer. */
+static void a_crash_while_one_of_two_voters_is_demoted_leaves_a_leader(void)
+{
+    struct member *leader = play_begin(2), *m = play_other(leader, 0);
+
+    leader->disk.delay = 30 * MS;
+    world.knobs.net_min = world.knobs.net_max = 9 * MS; /* an answer is on its way */
+    (void)wishes_ask(leader, REPLICA_CHANGE_ROLE, (uint32_t)m->id, STORE_MEMBER_STANDBY);
+    for (int i = 0; i < 500 && play_voters() == 2; i++) {
+        (void)play_append(leader, "file", "x", 1);
+        play_run(2 * MS);
+    }
+    WITHIN(2000, !guard_votes(m->guard) && m->guard->appends == 0);
+    leader->disk.failed = true; /* so the crash keeps no write that is under way */
+    member_crash(leader, "scene");
+    member_start(leader);
+    WITHIN(10000, member_leader() == leader);
+}
+
 /* Neither can be waited for. As long as the first one votes, a third failure is the end. */
 static void two_dead_of_five_are_removed_one_after_the_other(void)
 {
@@ -123,6 +143,7 @@ static void a_leader_that_stops_hands_over_to_one_that_is_there(void)
 const struct scene scenes_change[] = {
     SCENE(a_voter_becomes_a_standby_and_votes_again),
     SCENE(a_leader_that_is_removed_hands_over_first),
+    SCENE(a_crash_while_one_of_two_voters_is_demoted_leaves_a_leader),
     SCENE(two_dead_of_five_are_removed_one_after_the_other),
     SCENE(what_would_leave_no_healthy_majority_is_busy),
     SCENE(without_a_leader_a_wish_times_out),
