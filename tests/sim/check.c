@@ -30,7 +30,7 @@ static void check_leader(struct member *m)
         world_fail(m, "simulator: too many terms");
     m->led_term = term;
     world.count.elections++;
-    world.led_at = world.now;
+    world.counts_from = world.now;
     world_log(m, "LEADER of term %" PRIu64 ", last index %llu, commit %" PRIu64, term, raft_last_index(m->raft), guard_commit(m->guard));
     if (leaders[term] && leaders[term] != m->id)
         world_fail(m, "two leaders in term %" PRIu64 ": m%" PRIu64 " and this", term, leaders[term]);

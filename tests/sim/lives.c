@@ -476,6 +476,8 @@ void lives_told(void *data, const struct store_life_event *e, size_t n)
     bool news = raft_last_applied(m->raft) + 1 > news_index;
 
     for (size_t i = 0; i < n && news; i++) {
+        if (e[i].kind == STORE_LIFE_LEASE && e[i].renewed)
+            world.counts_from = world.now;
         if (e[i].kind == STORE_LIFE_LEASE)
             lease_is_there(&e[i]);
         else if (e[i].kind == STORE_LIFE_LEASE_GONE)

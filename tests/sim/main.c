@@ -94,10 +94,10 @@ static bool all_followed(char *who, size_t size)
     return !world.opt.lives || wishes_settled(leader, who, size);
 }
 
-/* Each new leader counts from the beginning; a late message can depose one even now. */
+/* Each new leader counts from the beginning; a late message can depose one even now, and a late command can set a TTL. */
 static void leases_go(void)
 {
-    while (!lives_over() && world.now < (world.led_at > healed_at ? world.led_at : healed_at) + lives_patience())
+    while (!lives_over() && world.now < (world.counts_from > healed_at ? world.counts_from : healed_at) + lives_patience())
         world_run(20 * MS);
     if (lives_over())
         return;

@@ -70,7 +70,7 @@ struct world {
     uint64_t now;            /* us */
     uint64_t steps;          /* events run */
     bool healed;             /* the time of trouble is over */
-    uint64_t led_at;         /* when the newest leader was elected */
+    uint64_t counts_from;    /* the last election, grant or new TTL: each starts the count of a lease again */
     struct { uint64_t commands, acked, elections, crashes, markers, installs, changes, transfers, lost, stops, renewals, attached, ends, lapses, grants, reads, asked, wishes, fulfilled, refused, restarts, repairs, unadmitted; } count;
 };
 extern struct world world;
