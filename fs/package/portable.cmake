@@ -45,7 +45,7 @@ add_custom_target(tarball
     COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${CMAKE_SYSTEM_PROCESSOR} ${QFS_LINKED_IN}
     DEPENDS quorumfs VERBATIM)
 
-# What the LGPL asks to be offered beside the tarball.
+# What the LGPL asks to be offered beside the tarball. libraft's linking exception asks for no source.
 add_custom_target(sources
-    COMMAND ${CMAKE_CURRENT_LIST_DIR}/sources.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} libfuse3-dev libraft-dev libcrypt-dev
+    COMMAND ${CMAKE_CURRENT_LIST_DIR}/sources.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} libfuse3-dev libcrypt-dev
     VERBATIM)

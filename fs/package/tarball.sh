@@ -30,9 +30,10 @@ licences=$top/share/doc/quorumfs/licences
 mkdir "$licences"
 {
     echo "These libraries are a part of the program, unchanged, as Debian has built them."
-    echo "libfuse, libraft and libxcrypt are under the LGPL. Their sources and that of quorumfs are in"
+    echo "libfuse and libxcrypt are under the LGPL. Their sources and that of quorumfs are in"
     echo "${name%-linux-*}-sources.tar, which is offered in the same place as this file."
     echo "Its README says how to link the program with changed libraries."
+    echo "libraft is under the LGPL with a linking exception: see libraft-dev in this directory."
     echo "The sources of the others are at https://snapshot.debian.org/package/NAME/VERSION/."
     echo
     # shellcheck disable=SC2016
