@@ -756,22 +756,22 @@ P
     cd "$T"
     begin a
     within 30 python3 - "$X" <<'P'
-import errno, os, sys
+import os, sys
 os.chdir(sys.argv[1])
 for i in range(39):
     os.mkdir('d%d' % i)
 with open('f', 'w') as f:
     f.write('a')
-try:
-    os.mkdir('more')
-    sys.exit('one more was taken')
-except OSError as e:
-    assert e.errno == errno.E2BIG, e
 with open('f', 'a') as f:
     f.write('b') # is a part of what is there
 P
     committed a
     holds f ab
+    begin b
+    mkdir "$X"/e{1..40}
+    fails_with 'Argument list too long' mkdir "$X/more"
+    fails_with 'Argument list too long' commit b
+    absent e1
     daemon_stop
     daemon_start
 }
