@@ -298,13 +298,13 @@ static int64_t comfort(struct replica *r)
 }
 
 /* Forgetting takes a moment, in which writers go on. A short history gains little, so it stays until
- * the next large puts would be refused. */
+ * the next large puts would be refused. Several are under way at once, and each counts twice. */
 int64_t disk_history_margin(struct replica *r)
 {
     struct store_glance g;
 
     store_glance(r->store, &g);
-    return lesser(greater(g.hist_bytes, 4 * g.max_value), TIGHT_BYTES);
+    return lesser(greater(g.hist_bytes, 16 * g.max_value), TIGHT_BYTES);
 }
 
 bool disk_threatens_history(struct replica *r)
