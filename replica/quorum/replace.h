@@ -5,7 +5,8 @@
  * Any member does this when the machine asks as a guest (../self_replace.c):
  *
  *   1. A read barrier shows that a majority works without the old member.
- *   2. The request is checked: same address, same key, not connected, no write that only it has.
+ *   2. The request is checked: same key, reached at the same address, not connected, and no write
+ *      that only it has.
  *   3. The new member is added, with TLS by an invitation that is made for it.
  *   4. The old member is removed.
  *

@@ -156,7 +156,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     hand_over 1
     member_stop 3
     member_pause 2 && cp -a "$QFS_ROOT/d2" "$QFS_ROOT/before" && member_resume 2
-    write_on 1 "$T" acknowledged
+    wait_until 30 write_on 1 "$T" acknowledged # a long pause has cost the majority
     member_kill 2
     member_kill 1
     rm -r "$QFS_ROOT/d2" && mv "$QFS_ROOT/before" "$QFS_ROOT/d2"
