@@ -126,6 +126,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
 # first_of_watch: what a watch of all keys from revision 1 hears first.
 first_of_watch() {
     local pid
+    : >heard # curl's shell empties it only later
     curl -sN "http://$ETCD/v3/watch" >heard 3>&- \
         -d '{"create_request":{"key":"AA==","range_end":"AA==","start_revision":1}}' &
     pid=$!
