@@ -424,7 +424,7 @@ static void without_a_majority_all_refuse_to_write(void **state)
     cluster_up(&c);
     cluster_leader(&c);
     member_down(&c.m[2]);
-    serve(2, "store.diverge=error@3");
+    serve(2, "store.diverge=error@980"); /* just before hashes are compared, or the first scrub would mend it */
     wait_until((write_some(), replica_writable(c.m[1].r) == QE_IO));
     replica_status(c.m[1].r, &s);
     if (!strstr(s.alarm, "different states"))
