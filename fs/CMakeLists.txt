@@ -98,6 +98,33 @@ add_library(qfs_fs STATIC
     common/settings/reach.c
     common/settings/url.c
     common/settings/value.c
+    service/errmap.c
+    service/names.c
+    service/perm.c
+    service/txn/edits.c
+    service/txn/staging.c
+    service/txn/txn_parts.c
+    service/txn/txn_place.c
+    service/txn/txn_take.c
+    service/txn/txn_tree.c
+    service/txn/txn_xattr.c
+    service/log/at_name.c
+    service/log/feed_block.c
+    service/log/log.c
+    service/control/config.c
+    service/control/etcd_keys.c
+    service/control/holders.c
+    service/control/invitations.c
+    service/control/level.c
+    service/control/lines.c
+    service/control/members.c
+    service/control/parts.c
+    service/control/readers.c
+    service/control/status.c
+    service/request/files.c
+    service/request/request.c
+    service/request/socket.c
+    service/request/wait.c
     mount/commit/close.c
     mount/commit/commit.c
     mount/commit/flock.c
@@ -114,23 +141,17 @@ add_library(qfs_fs STATIC
     mount/commit/reread.c
     mount/commit/rules.c
     mount/control/at.c
-    mount/control/at_name.c
     mount/control/at_rev.c
     mount/control/bookmarks.c
     mount/control/claim.c
-    mount/control/config.c
     mount/control/control.c
     mount/control/copy.c
-    mount/control/etcd_keys.c
     mount/control/followers.c
-    mount/control/parts.c
     mount/control/holders.c
-    mount/control/invitations.c
     mount/control/lease/leases.c
     mount/control/lease/leases_alive.c
     mount/control/lease/leases_keys.c
     mount/control/lease/leases_tree.c
-    mount/control/level.c
     mount/control/listing.c
     mount/control/local.c
     mount/control/locks.c
@@ -143,9 +164,8 @@ add_library(qfs_fs STATIC
     mount/control/readme.c
     mount/control/reply.c
     mount/control/rows.c
+    mount/control/services.c
     mount/control/snapshot.c
-    mount/control/socket.c
-    mount/control/status.c
     mount/control/sweep.c
     mount/control/table.c
     mount/control/tar/owner.c
@@ -159,13 +179,9 @@ add_library(qfs_fs STATIC
     mount/control/txn/txn_commit.c
     mount/control/txn/txn_copy.c
     mount/control/txn/txn_noted.c
-    mount/control/txn/txn_place.c
     mount/control/txn/txn_require.c
-    mount/control/txn/txn_take.c
     mount/control/txn/txn_tar.c
-    mount/control/txn/txn_tree.c
     mount/control/txn/txn_view.c
-    mount/control/txn/txn_xattr.c
     mount/control/watch.c
     mount/control/why.c
     mount/control/write.c
@@ -176,7 +192,6 @@ add_library(qfs_fs STATIC
     mount/file/dirty.c
     mount/file/draft.c
     mount/file/dropped.c
-    mount/file/edits.c
     mount/file/handle.c
     mount/file/heir.c
     mount/file/holder.c
@@ -203,7 +218,6 @@ add_library(qfs_fs STATIC
     mount/host/beneath.c
     mount/host/device.c
     mount/host/drops.c
-    mount/host/errmap.c
     mount/host/features.c
     mount/host/handover.c
     mount/host/helper.c
@@ -244,7 +258,6 @@ add_library(qfs_fs STATIC
     mount/ops.c
     mount/stream/fair_lock.c
     mount/stream/feed.c
-    mount/stream/feed_block.c
     mount/stream/feed_limit.c
     mount/stream/feed_read.c
     mount/supervisor.c

@@ -10,7 +10,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "fs/mount/control/socket.h"
+#include "fs/service/request/socket.h"
 #include "fs/etcd/door.h"
 #include "fs/common/member.h"
 #include "fs/common/settings/reach.h"

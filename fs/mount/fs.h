@@ -12,6 +12,8 @@
 #include <stdint.h>
 
 #include "fs/common/settings/opts.h"
+#include "fs/service/service.h"
+#include "fs/service/txn/staging.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
@@ -112,6 +114,8 @@ struct fs {
     struct feed *_Atomic feed;       /* made with the first stream */
     atomic_int n_telling;            /* kernel.c: notifications that may wait for the loop; -1: no more may begin */
 
+    struct staging_queue staging; /* any thread */
+
     /* Any thread: for metrics. */
     _Atomic uint64_t failed_commits; /* commits whose failure close could not tell, or told */
     _Atomic uint64_t dropped_writes; /* open files whose edits were never sent: file/dropped.h */
@@ -119,9 +123,6 @@ struct fs {
     _Atomic uint64_t n_requests, n_commits, n_barriers, n_fresh, n_open, n_dirty;
     _Atomic int64_t dirty_bytes;     /* edits kept in memory */
 };
-
-/* errmap.c: the errno (positive) for a code of err.h. Any thread. */
-int fs_errno(int err);
 
 /* The mount that a request came to. */
 static inline struct fs *fs_of(fuse_req_t req) { return fuse_req_userdata(req); }

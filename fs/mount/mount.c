@@ -425,6 +425,7 @@ static int mount_open(struct fs_options *opt, struct buf *why, struct mount **ou
     m->why = why;
     m->signals = m->fatal = m->superseded = -1;
     m->fs.opt = opt;
+    m->fs.staging = STAGING_QUEUE_INIT;
     m->fs.owner_uid = geteuid();
     m->fs.owner_gid = getegid();
     m->fs.started_ns = clock_boottime_ns();

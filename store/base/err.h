@@ -2,7 +2,7 @@
  *
  * Functions that can fail return int: 0 or one of these negative codes. The codes are part of
  * kept command results and so of the state hash: a number, once released, never changes its
- * meaning. fs/mount/host/errmap.c alone maps them to errno. */
+ * meaning. fs/service/errmap.c alone maps them to errno. */
 #ifndef QFS_BASE_ERR_H
 #define QFS_BASE_ERR_H
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/mount/control/at_name.h"
+#include "fs/service/log/at_name.h"
 #include "fs/mount/control/tree.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -67,17 +67,17 @@ uint64_t __wrap_replica_new_ino(struct replica *r, enum store_kind kind)
     return 8;
 }
 
-static int bookmark_line(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why)
+static int bookmark_line(const struct service *sv, const char *line, struct control_command *cmd, struct buf *why)
 {
     static char name[] = "bookmark";
 
-    return control__bookmark_line(fs, name, line, cmd, why);
+    return control__bookmark_line(sv, name, line, cmd, why);
 }
 
-static int ttl_line(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why)
+static int ttl_line(const struct service *sv, const char *line, struct control_command *cmd, struct buf *why)
 {
     uint64_t id = 7;
-    int err = control__ttl_line(fs, &id, line, cmd, why);
+    int err = control__ttl_line(sv, &id, line, cmd, why);
 
     if (!err && (cmd->op.rev < 1000000000 || cmd->op.ino != id))
         abort();
@@ -86,13 +86,13 @@ static int ttl_line(struct fs *fs, const char *line, struct control_command *cmd
 
 /* A line for a row, or for a file of a view. */
 static void check(const struct control_row *row, const char *child, const char *text,
-                  int (*other)(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why))
+                  int (*other)(const struct service *sv, const char *line, struct control_command *cmd, struct buf *why))
 {
-    static struct fs fs;
+    static const struct service sv;
     struct control_command cmd = {0};
     struct buf why = {0}, encoded = {0};
     struct store_command command = {.comm = "fuzz", .ops = &cmd.op, .n_ops = 1};
-    int err = row ? row->command(&fs, child, text, &cmd, &why) : other(&fs, text, &cmd, &why);
+    int err = row ? row->command(&sv, child, text, &cmd, &why) : other(&sv, text, &cmd, &why);
 
     if (err && !why.len)
         abort();

@@ -6,7 +6,9 @@
 #include <sys/stat.h>
 
 #include "fs/mount/control/state.h"
-#include "fs/mount/control/txn/txn_take.h"
+#include "fs/mount/control/tar/unpack.h"
+#include "fs/mount/control/txn/txn.h"
+#include "fs/service/txn/txn_take.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { MAX_VALUE = 1 << 20 };

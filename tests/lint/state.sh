@@ -26,7 +26,7 @@ fs/mount/inotify/replayer.c: static int kept_root =
 fs/mount/inotify/replayer_root.c: static struct {
 fs/mount/inotify/replayer.c: static char message[REPLAYER_ORDER_MAX];
 a number that no block has had
-fs/mount/stream/feed_block.c: static atomic_uint_fast64_t blocks;
+fs/service/log/feed_block.c: static atomic_uint_fast64_t blocks;
 '
 
 # Looks at declarations up to their value. A variable is constant if `const` stands behind the last `*`

@@ -118,7 +118,7 @@ static void lookup_link(fuse_req_t req, enum at_kind kind, int64_t value)
     struct fs *fs = fs_of(req);
     struct fuse_entry_param e;
     int64_t rev;
-    int err = at_rev(fs, kind, value, &rev);
+    int err = at_rev(SERVICE_OF(fs), kind, value, &rev);
 
     if (err) {
         fuse_reply_err(req, fs_errno(err));
@@ -198,7 +198,7 @@ static void at_getattr(fuse_req_t req, fuse_ino_t node)
         if (!err)
             view_stat(&a, node, &st);
     } else {
-        err = at_rev(fs, (enum at_kind)key.ino, key.value, &rev);
+        err = at_rev(SERVICE_OF(fs), (enum at_kind)key.ino, key.value, &rev);
         control__entry_of(fs, node, S_IFLNK | 0777, &e);
         e.attr.st_size = err ? 0 : snprintf(NULL, 0, "%" PRId64, rev);
         st = e.attr;
@@ -213,7 +213,7 @@ static void readlink_link(fuse_req_t req, enum at_kind kind, int64_t value)
 {
     char target[24];
     int64_t rev;
-    int err = at_rev(fs_of(req), kind, value, &rev);
+    int err = at_rev(SERVICE_OF(fs_of(req)), kind, value, &rev);
 
     if (err) {
         fuse_reply_err(req, fs_errno(err));

@@ -241,13 +241,13 @@ static void bookmarks_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
 }
 
 /* Takes a revision. If a write has several lines, the last one counts. */
-int control__bookmark_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
+int control__bookmark_line(const struct service *sv, void *data, const char *line, struct control_command *cmd, struct buf *why)
 {
     const char *name = data;
     char *end;
     long long rev;
 
-    (void)fs;
+    (void)sv;
     errno = 0;
     rev = strtoll(line, &end, 10);
     if (!isdigit((unsigned char)*line) || *end || errno) {

@@ -8,12 +8,12 @@
 
 enum { SILENT_AFTER_S = 60 };
 
-int control__command_followers(struct fs *fs, const char *child, const char *line,
+int control__command_followers(const struct service *sv, const char *child, const char *line,
                                struct control_command *cmd, struct buf *why)
 {
     const size_t len = strlen(line);
 
-    (void)fs, (void)child;
+    (void)sv, (void)child;
     if (cmd->is_report) {
         buf_printf(why, "one write is one report: write each line by itself");
         return QE_INVAL;

@@ -5,13 +5,7 @@
 #define QFS_FS_CONTROL_LOG_H
 
 #include "fs/mount/fs.h"
-
-struct log_range {
-    int64_t after, last;
-};
-
-/* False: the name is not FROM..TO, or TO is before FROM. */
-bool log_range_parse(const char *name, struct log_range *out);
+#include "fs/service/log/log.h"
 
 /* Replies to OPEN, and frees `path`. Errors: ERANGE: this member does not have TO yet; ESTALE: the
  * changes behind FROM have been compacted. */

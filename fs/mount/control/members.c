@@ -1,4 +1,4 @@
-/* The directory .quorum/members, and the file .quorum/leader.
+/* The directory .quorum/members.
  *
  * members/ID has files with what this member knows of member ID. A write to its file `role` changes
  * the member's role. rmdir removes the member from the cluster, even one that has died.
@@ -15,20 +15,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/common/served_socket.h"
 #include "fs/mount/control/listing.h"
 #include "fs/mount/control/state.h"
 #include "fs/mount/control/text.h"
 #include "fs/mount/control/tree.h"
 #include "fs/mount/wait/pending.h"
-#include "store/base/hex.h"
+#include "fs/service/control/members.h"
 
-enum { FILE_BITS = 4, FILE_DIR = 0, FILE_ADDRESS, FILE_ROLE, FILE_STATE, FILE_APPLIED, FILE_LAG, FILE_KEY, FILE_HOST, FILE_RELEASE, N_FILES };
-static const struct { const char *name; mode_t mode; } files[N_FILES] = {
-    [FILE_DIR] = {"", S_IFDIR | 0555}, [FILE_ADDRESS] = {"address", S_IFREG | 0444}, [FILE_ROLE] = {"role", S_IFREG | 0644},
-    [FILE_STATE] = {"state", S_IFREG | 0444}, [FILE_APPLIED] = {"applied", S_IFREG | 0444}, [FILE_LAG] = {"lag", S_IFREG | 0444},
-    [FILE_KEY] = {"key", S_IFREG | 0644}, [FILE_HOST] = {"host", S_IFREG | 0444}, [FILE_RELEASE] = {"release", S_IFREG | 0444},
-};
+enum { FILE_BITS = 4 };
 
 static fuse_ino_t member_node(uint32_t id, int file)
 {
@@ -51,59 +45,6 @@ static bool is_root(fuse_ino_t node)
     return fs_number_of(node) == VIEW_ROOT;
 }
 
-/* Parses the id of a member, without leading zeros. 0: it is none. */
-static uint32_t parse_id(const char *name)
-{
-    char *end;
-    unsigned long id;
-
-    errno = 0;
-    id = strtoul(name, &end, 10);
-    return isdigit((unsigned char)*name) && *name != '0' && !*end && !errno && id <= STORE_MEMBER_ID_MAX ? (uint32_t)id : 0;
-}
-
-static int member_find(struct fs *fs, uint32_t id, struct replica_member *out)
-{
-    struct replica_member *all;
-    size_t n;
-    int err = replica_members(fs->replica, &all, &n);
-
-    if (err)
-        return err;
-    err = QE_NOENT;
-    for (size_t i = 0; i < n && err; i++)
-        if (all[i].id == id) {
-            *out = all[i];
-            err = 0;
-        }
-    free(all);
-    return err;
-}
-
-/* Appends the content of a member's file. */
-static int member_read(struct fs *fs, fuse_ino_t node, struct buf *out)
-{
-    char key[HEX_SIZE(STORE_KEY_SIZE)];
-    struct replica_member m;
-    int err = member_find(fs, id_of(node), &m);
-
-    if (err)
-        return err;
-    switch (file_of(node)) {
-    case FILE_ADDRESS: return buf_printf(out, "%s\n", m.address);
-    case FILE_ROLE: return buf_printf(out, "%s\n", m.role);
-    case FILE_STATE: return buf_printf(out, "%s\n", m.state);
-    case FILE_APPLIED: return buf_printf(out, "%" PRIu64 "\n", m.applied);
-    case FILE_LAG: return buf_printf(out, "%" PRIu64 "\n", m.lag);
-    case FILE_HOST: return buf_printf(out, "%s\n", m.about.host);
-    case FILE_RELEASE: return buf_printf(out, "%s\n", m.about.release);
-    case FILE_KEY:
-        hex_put(m.key, m.has_key ? sizeof m.key : 0, key);
-        return buf_printf(out, "%s\n", key);
-    default: return QE_ISDIR;
-    }
-}
-
 /* ---- Attributes and names ---- */
 
 static int member_stat(struct fs *fs, fuse_ino_t node, struct fuse_entry_param *e)
@@ -118,9 +59,9 @@ static int member_stat(struct fs *fs, fuse_ino_t node, struct fuse_entry_param *
     }
     if (file_of(node) >= N_FILES)
         return QE_NOENT;
-    err = file_of(node) == FILE_DIR ? member_find(fs, id_of(node), &m) : member_read(fs, node, &content);
+    err = file_of(node) == FILE_DIR ? member_look_up(SERVICE_OF(fs), id_of(node), &m) : member_read_file(SERVICE_OF(fs), id_of(node), file_of(node), &content);
     if (!err) {
-        control__entry_of(fs, node, files[file_of(node)].mode, e);
+        control__entry_of(fs, node, member_files[file_of(node)].mode, e);
         e->entry_timeout = e->attr_timeout = 0; /* all of it may change at any time */
         text_set_size(fs, e, content.len);
     }
@@ -141,7 +82,7 @@ static void reply_entry(fuse_req_t req, fuse_ino_t node)
 
 static void members_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-    uint32_t id = name && is_root(parent) ? parse_id(name) : 0;
+    uint32_t id = name && is_root(parent) ? member_parse_id(name) : 0;
 
     if (!name) {
         reply_entry(req, parent);
@@ -152,7 +93,7 @@ static void members_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         return;
     }
     for (int i = FILE_DIR + 1; i < N_FILES && !is_root(parent) && file_of(parent) == FILE_DIR; i++)
-        if (!strcmp(files[i].name, name)) {
+        if (!strcmp(member_files[i].name, name)) {
             reply_entry(req, member_node(id_of(parent), i));
             return;
         }
@@ -172,7 +113,7 @@ static void members_getattr(fuse_req_t req, fuse_ino_t node)
 
 static bool is_writable(fuse_ino_t node)
 {
-    return !is_root(node) && file_of(node) < N_FILES && files[file_of(node)].mode & 0200 && file_of(node) != FILE_DIR;
+    return !is_root(node) && file_of(node) < N_FILES && member_files[file_of(node)].mode & 0200 && file_of(node) != FILE_DIR;
 }
 
 /* Setting the size of `role`, as a shell's `>` does, succeeds and does nothing. */
@@ -209,10 +150,10 @@ static int list_members(struct fs *fs, struct listing *l)
 static int list_files(struct fs *fs, uint32_t id, struct listing *l)
 {
     struct replica_member m;
-    int err = member_find(fs, id, &m);
+    int err = member_look_up(SERVICE_OF(fs), id, &m);
 
     for (int i = FILE_DIR + 1; i < N_FILES && !err; i++)
-        err = listing_add(l, files[i].name, strlen(files[i].name), member_node(id, i), S_IFREG);
+        err = listing_add(l, member_files[i].name, strlen(member_files[i].name), member_node(id, i), S_IFREG);
     return err;
 }
 
@@ -242,7 +183,7 @@ static void members_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info 
         return;
     }
     if (access_mode != O_WRONLY)
-        err = member_read(fs_of(req), node, &content);
+        err = member_read_file(SERVICE_OF(fs_of(req)), id_of(node), file_of(node), &content);
     if (!err) {
         control__reply_text(req, node, fi, &content);
         return;
@@ -251,50 +192,15 @@ static void members_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info 
     fuse_reply_err(req, fs_errno(err));
 }
 
-/* Takes a role. If a write has several lines, the last one counts. */
-static int role_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
-{
-    const fuse_ino_t *node = data;
-
-    if (control__members_only(fs, why))
-        return QE_PERM;
-    if (strcmp(line, "voter") && strcmp(line, "standby")) {
-        buf_printf(why, "bad role \"%.40s\": allowed are voter and standby", line);
-        return QE_INVAL;
-    }
-    cmd->change = REPLICA_CHANGE_ROLE;
-    cmd->member = id_of(*node);
-    cmd->to = *line == 'v' ? STORE_MEMBER_VOTER : STORE_MEMBER_STANDBY;
-    return 0;
-}
-
-/* Takes `new`: this member replaces its key. */
-static int key_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
-{
-    const fuse_ino_t *node = data;
-
-    (void)cmd;
-    if (control__members_only(fs, why))
-        return QE_PERM;
-    if (strcmp(line, "new") || id_of(*node) != fs->member) {
-        buf_printf(why, "bad line \"%.40s\": allowed is new, on member %" PRIu32 " itself", line, id_of(*node));
-        return QE_INVAL;
-    }
-    if (replica_new_key(fs->replica)) {
-        buf_printf(why, "member %" PRIu32 " has had many keys that not all members have heard of: start those that are away, or remove them", fs->member);
-        return QE_BUSY;
-    }
-    return 0;
-}
-
 static void members_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct control_file *f = (const struct control_file *)(uintptr_t)fi->fh;
     char file[40];
-    struct control_lines to = {.file = file, .data = &node, .line = file_of(node) == FILE_KEY ? key_line : role_line};
+    const char *below = file + strlen("members/");
+    struct control_lines to = {.file = file, .data = &below, .line = control__members_path_line};
 
     (void)off; /* each write stands for itself */
-    snprintf(file, sizeof file, "members/%" PRIu32 "/%s", id_of(node), files[file_of(node)].name);
+    snprintf(file, sizeof file, "members/%" PRIu32 "/%s", id_of(node), member_files[file_of(node)].name);
     if (!f->writable)
         fuse_reply_err(req, EBADF);
     else
@@ -329,18 +235,18 @@ static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
     struct fs *fs = fs_of(req);
-    uint32_t id = is_root(parent) ? parse_id(name) : 0;
+    uint32_t id = is_root(parent) ? member_parse_id(name) : 0;
     struct pending_call call = {.req = req, .settle = removed_settle, .data = (void *)(uintptr_t)ctx->uid};
     struct replica_member m;
     struct buf why = {0};
-    int err = id ? member_find(fs, id, &m) : QE_NOENT;
+    int err = id ? member_look_up(SERVICE_OF(fs), id, &m) : QE_NOENT;
 
     if (err)
         fuse_reply_err(req, !id && !is_root(parent) ? EPERM : fs_errno(err));
     else if (proc_is_same(fs->control->clearing, proc_identify(ctx->pid))) {
         control__refused(fs, ctx->uid, "members", "a program that removes all it finds takes no member out of the cluster: rmdir alone does");
         fuse_reply_err(req, ENOTEMPTY);
-    } else if (control__members_only(fs, &why)) {
+    } else if (control__members_only(SERVICE_OF(fs), &why)) {
         control__refused(fs, ctx->uid, "members", buf_cstr(&why));
         fuse_reply_err(req, EPERM);
     } else
@@ -361,76 +267,6 @@ const struct control_view control__members_view = {
     .rmdir = members_rmdir,
     .unlink = members_unlink,
 };
-
-/* ---- By paths, without a mount ---- */
-
-/* 0: there is no such node. */
-static fuse_ino_t node_of_path(const char *path)
-{
-    const size_t len = strcspn(path, "/");
-    char name[16];
-
-    snprintf(name, sizeof name, "%.*s", len < sizeof name ? (int)len : 0, path);
-    for (int i = FILE_DIR; i < N_FILES && parse_id(name); i++)
-        if (!strcmp(files[i].name, path + len + (path[len] == '/')))
-            return member_node(parse_id(name), i);
-    return 0;
-}
-
-int control__read_members_path(struct fs *fs, const char *path, struct buf *out)
-{
-    struct replica_member *all;
-    size_t n;
-    int err;
-
-    if (*path)
-        return node_of_path(path) ? member_read(fs, node_of_path(path), out) : QE_NOENT;
-    err = replica_members(fs->replica, &all, &n);
-    if (err)
-        return err;
-    for (size_t i = 0; i < n && !err; i++)
-        err = buf_printf(out, "%" PRIu32 "\n", all[i].id);
-    free(all);
-    return err;
-}
-
-int control__members_path_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
-{
-    fuse_ino_t node = node_of_path(*(const char **)data);
-
-    if (!node)
-        return QE_NOENT;
-    if (is_writable(node))
-        return (file_of(node) == FILE_KEY ? key_line : role_line)(fs, &node, line, cmd, why);
-    if (file_of(node) != FILE_DIR || strcmp(line, SERVED_REMOVE))
-        return QE_ACCES;
-    cmd->change = REPLICA_CHANGE_REMOVE;
-    cmd->member = id_of(node);
-    cmd->to = STORE_MEMBER_LEAVING;
-    return control__members_only(fs, why);
-}
-
-/* ---- leader ---- */
-
-int control__read_leader(struct fs *fs, const char *child, struct buf *out)
-{
-    struct replica_status s;
-
-    (void)child;
-    replica_status(fs->replica, &s);
-    return buf_printf(out, "%" PRIu32 "\n", s.leader);
-}
-
-/* Takes the id of the member that is to lead. */
-int control__command_leader(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
-{
-    (void)fs, (void)child;
-    cmd->change = REPLICA_CHANGE_LEADER;
-    cmd->member = parse_id(line);
-    if (!cmd->member)
-        buf_printf(why, "bad member \"%.40s\": allowed is the id of a voter", line);
-    return cmd->member ? 0 : QE_INVAL;
-}
 
 /* ---- Asking for a change ---- */
 

@@ -51,13 +51,13 @@ static void metrics_replay(struct fs *fs, struct buf *out)
     series_histogram(out, "quorumfs_replay_lag_seconds", "From applying a change to having told watchers of it.", &s.lag);
 }
 
-int control__read_metrics(struct fs *fs, const char *child, struct buf *out)
+int control__read_metrics(const struct service *sv, const char *child, struct buf *out)
 {
+    struct fs *fs = sv->mount;
     struct control_facts f;
 
     (void)child;
-    control_warn(fs);
-    control__facts(fs, &f);
+    control__facts(sv, &f);
     series_of_member(fs->replica, fs->opt, out);
     metrics_mount(fs, &f, out);
     metrics_replay(fs, out);

@@ -29,8 +29,9 @@ static const char text[] =
     "A write is one or more whole lines, each a command, and write(2) says whether it took effect; why: the reason if yours was refused.\n"
     "About a file:  getfattr --only-values -n user.quorum FILE\n";
 
-int control__read_readme(struct fs *fs, const char *child, struct buf *out)
+int control__read_readme(const struct service *sv, const char *child, struct buf *out)
 {
-    (void)fs, (void)child;
+    (void)sv, (void)child;
     return buf_append(out, text, strlen(text));
 }
+

@@ -17,7 +17,7 @@ static int read_ref(fuse_req_t req, const struct control_ref *ref, struct buf *o
 {
     if (ref->row && ref->row->read_own)
         return ref->row->read_own(fs_of(req), fuse_req_ctx(req)->uid, out);
-    return ref->row && ref->row->read ? ref->row->read(fs_of(req), ref->child, out) : 0;
+    return ref->row && ref->row->read ? ref->row->read(SERVICE_OF(fs_of(req)), ref->child, out) : 0;
 }
 
 /* The entry of a node of the table. Makes the file's content to know its size. */

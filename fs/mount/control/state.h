@@ -87,7 +87,6 @@ struct control {
     struct copies snapshots;     /* snapshot.c */
     struct tars tars;
     struct txns txns;
-    struct txn_commit *staging;  /* txn_commit.c: the commit being staged, then waiting ones */
 };
 
 /* For control_end. */

@@ -1,11 +1,6 @@
 /* Today's permissions for the callers of the mount. */
 #include "fs/mount/control/today.h"
 
-struct store_today today_of(const struct perm *who)
-{
-    return (struct store_today){.user = {who->uid, who->gid, who->groups, who->n_groups}};
-}
-
 int today_allows_caller(fuse_req_t req, uint64_t ino, unsigned want)
 {
     struct fs *fs = fs_of(req);

@@ -5,8 +5,6 @@
 #include "fs/mount/host/perm.h"
 #include "store/keys.h"
 
-/* The result borrows the groups of `who`. Any thread. */
-struct store_today today_of(const struct perm *who);
 /* store_today_allows for the caller of a request. It allows everything on a mount whose kernel
  * checks no permissions, as the tree does. FUSE loop. */
 int today_allows_caller(fuse_req_t req, uint64_t ino, unsigned want);

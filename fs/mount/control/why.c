@@ -20,27 +20,6 @@ static void forget(struct control *c, struct refusal *r)
     free(r);
 }
 
-/* How many bytes at `p` are a control character: one of ASCII, or two of UTF-8. */
-static size_t control_bytes(const unsigned char *p)
-{
-    if (p[0] < 0x20 || p[0] == 0x7f)
-        return 1;
-    return p[0] == 0xc2 && p[1] >= 0x80 && p[1] < 0xa0 ? 2 : 0;
-}
-
-int control__append_line(struct buf *out, const char *head, const char *text)
-{
-    int err = buf_printf(out, "%s", head);
-    size_t coded = 0;
-
-    for (const unsigned char *p = (const unsigned char *)text; !err && *p; p++) {
-        coded = coded ? coded : control_bytes(p);
-        err = coded ? buf_printf(out, "\\x%02x", *p) : buf_append(out, p, 1);
-        coded -= coded > 0;
-    }
-    return err ? err : buf_append(out, "\n", 1);
-}
-
 void control__refused(struct fs *fs, uid_t uid, const char *file, const char *reason)
 {
     log_warn("control", "a write was refused file=\"%s\" uid=%u: %s", file, (unsigned)uid, reason);

@@ -10,32 +10,6 @@
 #include "fs/mount/control/tree.h"
 #include "fs/mount/wait/pending.h"
 
-enum { WRITE_BYTES_MAX = 64 * 1024 };
-
-int control__take_lines(struct fs *fs, const struct control_lines *to, const char *data, size_t size, struct control_command *cmd, struct buf *why)
-{
-    char *text, *rest, *line;
-    int err = 0;
-
-    if (size > WRITE_BYTES_MAX || memchr(data, 0, size))
-        return QE_INVAL;
-    text = strndup(data, size);
-    if (!text)
-        return QE_NOMEM;
-    if (size && text[size - 1] == '\n')
-        text[size - 1] = 0;
-    rest = text;
-    while (!err && (line = strsep(&rest, "\n"))) {
-        size_t len = strlen(line);
-
-        if (len && line[len - 1] == '\r') /* Windows ends lines with "\r\n" */
-            line[len - 1] = 0;
-        err = to->line(fs, to->data, line, cmd, why);
-    }
-    free(text);
-    return err;
-}
-
 struct written { /* a write that waits for the cluster */
     uid_t uid;
     size_t size;
@@ -88,7 +62,7 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     struct buf why = {0};
     struct store_command cmd = {.ops = &taken.op, .n_ops = 1, .conditions = &taken.condition};
     struct pending_call call = {.req = req, .settle = written_settle};
-    int err = to->line ? control__take_lines(fs, to, data, size, &taken, &why) : QE_ACCES;
+    int err = to->line ? control__take_lines(SERVICE_OF(fs), to, data, size, &taken, &why) : QE_ACCES;
 
     assert(!taken.change || !taken.op.kind); /* a file's function makes one or the other */
     if (!err && taken.is_report)
@@ -112,12 +86,12 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
     buf_fini(&why);
 }
 
-int control__row_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
+int control__row_line(const struct service *sv, void *data, const char *line, struct control_command *cmd, struct buf *why)
 {
     const struct control_ref *ref = data;
-    const int err = ref->row->members_only ? control__members_only(fs, why) : 0;
+    const int err = ref->row->members_only ? control__members_only(sv, why) : 0;
 
-    return err ? err : ref->row->command(fs, ref->child, line, cmd, why);
+    return err ? err : ref->row->command(sv, ref->child, line, cmd, why);
 }
 
 void control__write(fuse_req_t req, const struct control_ref *ref, const char *data, size_t size)

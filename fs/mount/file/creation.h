@@ -21,7 +21,7 @@
 #ifndef QFS_FS_CREATION_H
 #define QFS_FS_CREATION_H
 
-#include "fs/mount/file/edits.h"
+#include "fs/service/txn/edits.h"
 #include "fs/mount/fs.h"
 #include "fs/mount/host/perm.h"
 

@@ -5,7 +5,7 @@
 #ifndef QFS_FS_DRAFT_H
 #define QFS_FS_DRAFT_H
 
-#include "fs/mount/file/edits.h"
+#include "fs/service/txn/edits.h"
 #include "fs/mount/file/rights.h"
 
 struct handle;

@@ -108,7 +108,7 @@ static void block_unref(struct feed_block *b)
 {
     assert(!b || b->refs > 0);
     if (b && --b->refs == 0)
-        feed_block_free(b);
+        feed_block_drop(b);
 }
 
 static void ring_push(struct feed *f, struct feed_block *b)
@@ -477,7 +477,7 @@ static void read_tail_unlocking(struct feed *f, struct store_reader *reader)
         feed_cache_clear(&f->tail_cache);
     fair_lock_take(&f->lock);
     if (f->restart || f->tail_rev != after) { /* the tail has begun anew elsewhere */
-        feed_block_free(b);
+        feed_block_drop(b);
     } else if (err == QE_STALE) {
         compact_tail(f);
     } else if (err) {
@@ -544,7 +544,7 @@ static void read_behind_unlocking(struct feed *f, struct store_reader *reader)
     if (s->state == FEED_CLOSED) {
         if (!s->queued) /* else feed_tell frees it */
             stream_free(s);
-        feed_block_free(b);
+        feed_block_drop(b);
         return;
     }
     if (!err && i < b->n_events && !feed_block_charge(b, &f->users, s->filter.who.uid))
@@ -556,7 +556,7 @@ static void read_behind_unlocking(struct feed *f, struct store_reader *reader)
             stream_fail(f, s, err);
         else
             stream_continue(f, s, b->last);
-        feed_block_free(b);
+        feed_block_drop(b);
     }
     if (s->state == FEED_READING || s->state == FEED_FAILED)
         stream_wake(f, s);

@@ -44,9 +44,11 @@ bool feed_block_charge(struct feed_block *b, struct usage **users, uid_t uid)
     return true;
 }
 
-void feed_block_discharge(struct feed_block *b)
+void feed_block_drop(struct feed_block *b)
 {
-    if (b->users)
+    if (b && b->users) {
         usage_drop(b->users, b->uid, b->charged);
-    b->users = NULL;
+        b->users = NULL;
+    }
+    feed_block_free(b);
 }

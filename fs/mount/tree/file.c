@@ -302,7 +302,7 @@ int file_create_pending(fuse_req_t req, struct inode *in, const struct store_op 
 int file_create_check(struct fs *fs, const struct fuse_ctx *ctx, fuse_ino_t parent, const char *name)
 {
     struct store_glance g;
-    int err = name_refused(parent, name);
+    int err = name_refused(ctx->uid, parent, name);
 
     if (!err)
         err = dirty_admit(fs, ctx->uid);

@@ -95,7 +95,7 @@ static void copy(fuse_req_t req, const struct making *m)
     struct fs *fs = fs_of(req);
     const uint64_t source = inode_ino(fs, m->source);
     struct copying c = {.req = req, .err = QE_NOENT};
-    int err = name_refused(m->parent, m->name);
+    int err = name_refused(fuse_req_ctx(req)->uid, m->parent, m->name);
 
     c.op.parent = inode_ino(fs, m->parent);
     c.op.name = (struct store_bytes){m->name, strlen(m->name)};

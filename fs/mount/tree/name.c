@@ -21,15 +21,6 @@
 #include "fs/mount/wait/work.h"
 #include "store/base/failpoint.h"
 
-int name_refused(fuse_ino_t parent, const char *name)
-{
-    if (strlen(name) > STORE_NAME_MAX)
-        return QE_NAMETOOLONG;
-    if (parent == STORE_ROOT_INO && !strcmp(name, ".quorum"))
-        return QE_PERM;
-    return 0;
-}
-
 /* Fills in an entry for the node `in`, and counts it as a lookup. */
 static void entry_for(struct inode *in, const struct store_attr *attr, struct fuse_entry_param *e)
 {
@@ -165,7 +156,7 @@ static void name_make(fuse_req_t req, const struct making *m)
     struct store_op op = {.kind = (enum store_op_kind)m->kind, .parent = inode_ino(fs, m->parent), .name = {m->name, strlen(m->name)}, .mode = m->mode & 07777};
     struct store_command cmd = {.ops = &op, .n_ops = 1};
     struct pending_call call = {.req = req, .settle = name_settle_entry};
-    int err = name_refused(m->parent, m->name);
+    int err = name_refused(fuse_req_ctx(req)->uid, m->parent, m->name);
 
     if (m->target)
         op.bytes = (struct store_bytes){m->target, strlen(m->target)};
@@ -257,7 +248,9 @@ void name_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct fs *fs = fs_of(req);
     struct store_op op = {.kind = STORE_OP_RMDIR, .parent = inode_ino(fs, parent), .name = {name, strlen(name)}};
 
-    if (name_holds_pending(req, op.parent, name))
+    if (name_refused(fuse_req_ctx(req)->uid, op.parent, name) == QE_PERM)
+        fuse_reply_err(req, EPERM);
+    else if (name_holds_pending(req, op.parent, name))
         fuse_reply_err(req, ENOTEMPTY);
     else
         pending_submit_op(req, &op);
@@ -375,7 +368,7 @@ static void name_moves(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static int name_rename_refused(fuse_req_t req, fuse_ino_t parent2, const char *name2, unsigned flags, const struct creation *target)
 {
-    int err = name_refused(parent2, name2);
+    int err = name_refused(fuse_req_ctx(req)->uid, parent2, name2);
 
     if (!err && (flags & ~(unsigned)(RENAME_NOREPLACE | RENAME_EXCHANGE)))
         err = QE_INVAL;
@@ -390,7 +383,8 @@ void name_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t
 {
     struct fs *fs = fs_of(req);
     struct creation *c = name_pending(req, parent, name), *target = name_pending(req, parent2, name2);
-    int err = strlen(name) > STORE_NAME_MAX ? QE_NAMETOOLONG : name_rename_refused(req, parent2, name2, flags, target);
+    const int refused = name_refused(fuse_req_ctx(req)->uid, parent, name);
+    int err = refused ? refused : name_rename_refused(req, parent2, name2, flags, target);
     struct renaming *r = err ? NULL : calloc(1, sizeof *r);
 
     if (!r) {

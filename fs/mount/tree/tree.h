@@ -8,6 +8,7 @@
 
 #include "fs/mount/file/inode.h"
 #include "fs/mount/fs.h"
+#include "fs/service/names.h"
 
 /* ---- name.c: names ---- */
 
@@ -33,8 +34,6 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name
 /* pending_settle_cb of a command that makes `ino`: replies with its entry. */
 void name_settle_entry(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data);
 
-/* 0, or why nothing can have this name. */
-int name_refused(fuse_ino_t parent, const char *name);
 /* Fills in the reply that tells the kernel of a node, and counts the lookup. 0 or QE_NOMEM. */
 int name_entry(struct fs *fs, const struct store_attr *attr, struct fuse_entry_param *e);
 /* Sets the owner of a new entry in `op`. Below a directory with the setgid bit it gets that one's
@@ -134,8 +133,6 @@ void xattrs_list_at(fuse_req_t req, int64_t at, uint64_t ino, size_t size);
 void xattrs_reply(fuse_req_t req, const struct buf *value, size_t size, int err);
 
 int xattrs_readable(const char *name);  /* 0, or why no file can have such an attribute */
-int xattrs_check(const char *name);     /* 0, or why it cannot be set */
-bool xattrs_is_fact(const char *name);  /* user.quorum and what begins with user.quorum. : the store tells it */
 bool xattrs_is_lease(const char *name); /* user.quorum.lease, the one fact that can be set */
 uint32_t xattrs_flags(int flags);       /* STORE_XATTR_* for the flags of setxattr(2) */
 

@@ -9,13 +9,7 @@
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/pending.h"
 
-#define FACTS "user.quorum"
-#define LEASE FACTS ".lease"
-
-bool xattrs_is_fact(const char *name)
-{
-    return !strncmp(name, FACTS, strlen(FACTS)) && (name[strlen(FACTS)] == 0 || name[strlen(FACTS)] == '.');
-}
+#define LEASE XATTRS_FACTS ".lease"
 
 bool xattrs_is_lease(const char *name)
 {
@@ -92,15 +86,6 @@ static int fact_get(struct fs *fs, int64_t at, uint64_t ino, const char *fact, s
     return err;
 }
 
-int xattrs_check(const char *name)
-{
-    if (xattrs_is_fact(name))
-        return QE_PERM;
-    if (strncmp(name, "user.", 5) || !name[5])
-        return QE_NOTSUP;
-    return strlen(name) > STORE_NAME_MAX ? QE_RANGE : 0;
-}
-
 /* ---- Operations ---- */
 
 /* The kernel asks for security.capability before each first write. ENOSYS would make it never ask
@@ -115,7 +100,7 @@ int xattrs_readable(const char *name)
 static int xattrs_load(struct fs *fs, int64_t at, uint64_t ino, const char *name, struct buf *value)
 {
     if (xattrs_is_fact(name))
-        return fact_get(fs, at, ino, name + strlen(FACTS), value);
+        return fact_get(fs, at, ino, name + strlen(XATTRS_FACTS), value);
     return store_getxattr(fs->reader, at, ino, name, strlen(name), value);
 }
 

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "fs/mount/control/at_name.h"
+#include "fs/service/log/at_name.h"
 #include "fs/mount/control/tree.h"
 #include "fs/mount/wait/pending.h"
 

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "fs/mount/file/edits.h"
+#include "fs/service/txn/edits.h"
 
 /* ---- Fixture ---- */
 

@@ -513,12 +513,12 @@ static void leases_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *
 }
 
 /* Takes a TTL. If a write has several lines, the last one counts. */
-int control__ttl_line(struct fs *fs, void *data, const char *line, struct control_command *cmd, struct buf *why)
+int control__ttl_line(const struct service *sv, void *data, const char *line, struct control_command *cmd, struct buf *why)
 {
     const uint64_t *id = data;
     int64_t ttl_ns;
 
-    (void)fs;
+    (void)sv;
     if (!value_time(line, &ttl_ns) || ttl_ns < NS || ttl_ns / NS >= TTL_MAX_S) {
         buf_printf(why, "bad TTL \"%.40s\": allowed is a time from 1s, like 10, 2.5s or 5m; a plain number counts seconds", line);
         return QE_INVAL;

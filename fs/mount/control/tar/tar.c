@@ -108,7 +108,7 @@ static int take_next(struct tar_key *key, const char *name, size_t len)
 static int look(struct fs *fs, const struct tar_key *key, struct store_attr *out)
 {
     int64_t rev;
-    int err = at_rev(fs, (enum at_kind)key->kind, key->value, &rev);
+    int err = at_rev(SERVICE_OF(fs), (enum at_kind)key->kind, key->value, &rev);
 
     return err ? err : perm_find(NULL, fs->reader, rev, key->path, strlen(key->path), out);
 }
@@ -283,7 +283,7 @@ static void measure(fuse_req_t req, fuse_ino_t node, bool wanted)
     m->order.pid = fuse_req_ctx(req)->pid;
     err = perm_of(req, &m->order.who);
     if (!err)
-        err = at_rev(fs, (enum at_kind)m->key.kind, m->key.value, &m->order.rev);
+        err = at_rev(SERVICE_OF(fs), (enum at_kind)m->key.kind, m->key.value, &m->order.rev);
     if (err)
         on_measured(fs, req, err, 0, 0, m);
     else
@@ -344,7 +344,7 @@ static void on_newest(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint6
     struct tar_open *o = data;
 
     if (!err)
-        err = at_rev(fs, (enum at_kind)o->key.kind, o->key.value, &o->order.rev);
+        err = at_rev(SERVICE_OF(fs), (enum at_kind)o->key.kind, o->key.value, &o->order.rev);
     if (!err && replica_writable(fs->replica) == QE_DISKFULL)
         err = QE_DISKFULL; /* the little room that is left is for changes */
     if (err || !req)

@@ -7,32 +7,11 @@
 #ifndef QFS_FS_CONTROL_UNPACK_H
 #define QFS_FS_CONTROL_UNPACK_H
 
+#include "fs/service/txn/record.h"
 #include <stdint.h>
 
-enum { UNPACK_SEND_MAX = 64 << 10, UNPACK_ANSWER_MAX = 160 << 10, UNPACK_OWNER_SIZE = 64 };
-#define UNPACK_NO_ID UINT32_MAX /* as for chown(2): the owner, or the group, stays */
+enum { UNPACK_SEND_MAX = 64 << 10, UNPACK_ANSWER_MAX = 160 << 10 };
 #define UNPACK_NO_TAR "this is not a tar archive; one that is compressed has to be unpacked on its way, as by: zcat conf.tgz > tree.tar"
-
-enum unpack_kind {
-    UNPACK_ENTRY = 1, /* the next entry; the path, the target of a link, and xattrs follow.
-                       * Each xattr: two uint32_t with the lengths of name and value, then these */
-    UNPACK_DATA,      /* bytes of its content */
-    UNPACK_DONE,      /* the content is complete */
-    UNPACK_MORE,      /* the next bytes of the archive are wanted */
-    UNPACK_END,       /* the archive is complete; `size` of its bytes were part of it */
-    UNPACK_FAILED,    /* a sentence follows */
-};
-
-struct unpack_record {
-    uint32_t kind;     /* enum unpack_kind */
-    uint32_t mode;     /* with the S_IFMT bits; 0: a hard link */
-    uint32_t uid, gid;
-    int64_t mtime_ns;
-    int64_t size;      /* of the content; DATA: where the bytes belong */
-    uint32_t path_len, target_len;
-    uint32_t len;      /* of all that follows */
-    char user[UNPACK_OWNER_SIZE], group[UNPACK_OWNER_SIZE]; /* names for uid and gid; "": none */
-};
 
 /* helper_kind.main */
 void unpack_main(int sock, const void *data);

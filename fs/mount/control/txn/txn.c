@@ -384,6 +384,19 @@ static void txn_view_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_i
 
 /* ---- Beginning and ending ---- */
 
+static bool has_room(const struct txn *t, size_t bytes)
+{
+    size_t of_user = bytes, of_all = bytes;
+
+    for (const struct txn *o = t->fs->control->txns.all; o; o = o->next) {
+        size_t kept = is_unfinished(o) ? o->bytes + o->view_bytes + HASH_COUNT(o->reads) * TXN_READ_COST : 0;
+
+        of_all += kept;
+        of_user += o->uid == t->uid ? kept : 0;
+    }
+    return (t->uid == 0 || of_user <= TXN_USER_BYTES_MAX) && of_all <= TXN_MEMBER_BYTES_MAX;
+}
+
 static int name_check(const char *name)
 {
     size_t len = strlen(name);
@@ -429,6 +442,9 @@ static void begin(fuse_req_t req, const char *name)
     }
     replica_glance(fs->replica, &g);
     t->fs = fs;
+    t->replica = fs->replica;
+    t->reader = fs->reader;
+    t->has_room = has_room;
     strcpy(t->name, name);
     t->serial = notebook_first_number(fs) + ++txns->last_serial;
     t->view = view;
@@ -533,19 +549,6 @@ static void txn_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     }
     buf_fini(&content);
     fuse_reply_err(req, fs_errno(err));
-}
-
-bool txn_has_room(const struct txn *t, size_t bytes)
-{
-    size_t of_user = bytes, of_all = bytes;
-
-    for (const struct txn *o = t->fs->control->txns.all; o; o = o->next) {
-        size_t kept = is_unfinished(o) ? o->bytes + o->view_bytes + HASH_COUNT(o->reads) * TXN_READ_COST : 0;
-
-        of_all += kept;
-        of_user += o->uid == t->uid ? kept : 0;
-    }
-    return (t->uid == 0 || of_user <= TXN_USER_BYTES_MAX) && of_all <= TXN_MEMBER_BYTES_MAX;
 }
 
 /* Answers a write to `commit`. Any thread. */

@@ -22,8 +22,10 @@
 
 #include "fs/mount/control/state.h"
 #include "fs/mount/control/tar/owner.h"
+#include "fs/mount/control/tar/unpack.h"
 #include "fs/mount/control/tree.h"
-#include "fs/mount/control/txn/txn_take.h"
+#include "fs/mount/control/txn/txn.h"
+#include "fs/service/txn/txn_take.h"
 #include "fs/mount/host/helper.h"
 #include "fs/mount/host/opened.h"
 #include "fs/mount/host/proc.h"

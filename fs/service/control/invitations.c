@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/control/tree.h"
+#include "fs/service/control/files.h"
 #include "fs/common/settings/kind.h"
 #include "fs/common/settings/value.h"
 #include "store/base/hex.h"
@@ -28,10 +28,10 @@ static void put_line(void *data, const struct store_invitation *i)
                             i->kind ? kind_text(i->kind) : "");
 }
 
-int control__read_invitations(struct fs *fs, const char *child, struct buf *out)
+int control__read_invitations(const struct service *sv, const char *child, struct buf *out)
 {
     struct list l = {out, 0};
-    int err = store_invitations(fs->reader, put_line, &l);
+    int err = store_invitations(sv->reader, put_line, &l);
 
     (void)child;
     return err ? err : l.err;
@@ -90,7 +90,7 @@ static bool take_revocation(const char *line, struct control_command *cmd)
     return true;
 }
 
-int control__command_invitations(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
+int control__command_invitations(const struct service *sv, const char *child, const char *line, struct control_command *cmd, struct buf *why)
 {
     struct store_glance g;
 
@@ -100,7 +100,7 @@ int control__command_invitations(struct fs *fs, const char *child, const char *l
         return QE_INVAL;
     }
     /* Below that level the store would ignore the kind, and invite members. */
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     if (cmd->op.flags && g.level < STORE_FLEET_LEVEL) {
         buf_printf(why, "readers need level %d: upgrade all members, then write %d to .quorum/config/level", STORE_FLEET_LEVEL, STORE_FLEET_LEVEL);
         return QE_NOTSUP;
@@ -110,20 +110,20 @@ int control__command_invitations(struct fs *fs, const char *child, const char *l
 
 /* ---- config/closed ---- */
 
-int control__read_closed(struct fs *fs, struct buf *out)
+int control__read_closed(const struct service *sv, struct buf *out)
 {
     struct store_glance g;
 
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     return buf_printf(out, "%s", g.closed ? "yes" : "no");
 }
 
 /* Appends a sentence for the first member without a key. */
-static int who_has_none(struct fs *fs, struct buf *why)
+static int who_has_none(const struct service *sv, struct buf *why)
 {
     struct replica_member *all;
     size_t n;
-    int err = replica_members(fs->replica, &all, &n);
+    int err = replica_members(sv->replica, &all, &n);
 
     if (err)
         return err;
@@ -136,12 +136,12 @@ static int who_has_none(struct fs *fs, struct buf *why)
     return err;
 }
 
-int control__command_closed(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why)
+int control__command_closed(const struct service *sv, const char *line, struct control_command *cmd, struct buf *why)
 {
     struct store_glance g;
     bool yes;
 
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     if (!value_yes(line, &yes) || (!yes && g.closed)) {
         buf_printf(why, "bad value \"%.40s\" for closed: %s", line, g.closed ? "a closed cluster stays so" : "allowed is yes");
         return QE_INVAL;
@@ -149,5 +149,5 @@ int control__command_closed(struct fs *fs, const char *line, struct control_comm
     if (yes == (g.closed != 0))
         return 0;
     cmd->op = (struct store_op){.kind = STORE_OP_MEMBER, .flags = STORE_MEMBER_CLOSE};
-    return who_has_none(fs, why);
+    return who_has_none(sv, why);
 }

@@ -6,7 +6,8 @@
  * link becomes a copy.
  *
  * An entry can pause (txn_place.h), and is then taken again from its beginning. */
-#include "fs/mount/control/txn/txn_take.h"
+#include "fs/service/txn/txn_take.h"
+#include "fs/service/names.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,9 +15,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/mount/file/program.h"
-#include "fs/mount/stream/feed.h"
-#include "fs/mount/tree/tree.h"
 
 struct item { /* an entry of the archive */
     struct unpack_record r;
@@ -149,7 +147,7 @@ static int make_way(struct txn_take *k, struct txn *t, uint64_t parent, const ch
     if (!err)
         err = txn_attr(t, ino, &a);
     if (!err)
-        err = replica_has_ino(t->fs->replica) ? perm_to_remove(k->w.who, &dir, &a) : TAKE_WAIT;
+        err = replica_has_ino(t->replica) ? perm_to_remove(k->w.who, &dir, &a) : TAKE_WAIT;
     if (store_ino_kind(ino) != STORE_FILE) {
         txn_place_forget(&k->place);
         txn_place_forget(&k->source);
@@ -272,7 +270,7 @@ static bool may_be_mapped(const struct buf *content)
 {
     enum { PAGE_BYTES = 4096 };
 
-    if (program_is_elf(content) || (content->len >= 4 && !memcmp(content->data, "PK\3\4", 4)))
+    if (content->len >= 4 && (!memcmp(content->data, "\177ELF", 4) || !memcmp(content->data, "PK\3\4", 4)))
         return true;
     return content->len > PAGE_BYTES && memchr(content->data, 0, content->len);
 }
@@ -506,7 +504,7 @@ static int note_file(struct txn_take *k, struct txn *t, const struct unpack_reco
 {
     struct store_glance g;
 
-    replica_glance(t->fs->replica, &g);
+    replica_glance(t->replica, &g);
     if (r->size < 0 || r->size > g.max_value)
         return QE_FBIG;
     return buf_append(&k->header, r, sizeof *r) || buf_append(&k->header, bytes, r->len) ? QE_NOMEM : 0;

@@ -1,21 +1,21 @@
 /* The file .quorum/config/etcd-keys: whether the store keeps the tree as etcd's keys, too. */
 #include <string.h>
 
-#include "fs/mount/control/tree.h"
+#include "fs/service/control/files.h"
 #include "fs/common/report/health.h"
 #include "fs/common/settings/value.h"
 #include "store/keys.h"
 
-int control__read_etcd_keys(struct fs *fs, struct buf *out)
+int control__read_etcd_keys(const struct service *sv, struct buf *out)
 {
     struct store_glance g;
 
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     return buf_printf(out, "%s", g.keys ? "on" : "off");
 }
 
-int control__command_etcd_keys(struct fs *fs, const char *line, struct control_command *cmd,
-                               struct buf *why)
+int control__command_etcd_keys(const struct service *sv, const char *line,
+                               struct control_command *cmd, struct buf *why)
 {
     struct store_glance g;
     bool on = !strcmp(line, "on");
@@ -24,7 +24,7 @@ int control__command_etcd_keys(struct fs *fs, const char *line, struct control_c
         buf_printf(why, "bad value \"%.40s\": allowed is on or off", line);
         return QE_INVAL;
     }
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     if (g.level >= STORE_KEYS_LEVEL) {
         cmd->op = (struct store_op){.kind = STORE_OP_KEYS, .flags = on};
     } else if (on) {

@@ -1,4 +1,4 @@
-#include "fs/mount/control/txn/txn_place.h"
+#include "fs/service/txn/txn_place.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -31,7 +31,7 @@ int txn_writer_make(const struct txn_writer *w, uint64_t dir, const char *name, 
 {
     int err = txn_writer_may(w, dir, PERM_WRITE | PERM_SEARCH);
 
-    if (!err && !replica_has_ino(w->t->fs->replica))
+    if (!err && !replica_has_ino(w->t->replica))
         err = TAKE_WAIT;
     m->uid = w->who->uid;
     m->gid = w->who->gid;

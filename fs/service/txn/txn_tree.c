@@ -13,10 +13,15 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/mount/control/txn/txn.h"
-#include "fs/mount/tree/tree.h"
+#include "fs/service/txn/txn.h"
+#include "fs/service/names.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+
+static bool txn_has_room(const struct txn *t, size_t bytes)
+{
+    return !t->has_room || t->has_room(t, bytes);
+}
 
 /* ---- What was read ---- */
 
@@ -87,7 +92,7 @@ int txn_node_get(struct txn *t, uint64_t ino, struct txn_node **out)
     n = calloc(1, sizeof *n);
     if (!n)
         return QE_NOMEM;
-    err = store_getattr(t->fs->reader, t->rev, ino, &n->attr);
+    err = store_getattr(t->reader, t->rev, ino, &n->attr);
     if (err) {
         free(n);
         return err;
@@ -174,7 +179,7 @@ int txn_lookup(struct txn *t, uint64_t parent, const char *name, uint64_t *ino)
     }
     if (dir && dir->fresh)
         return QE_NOENT;
-    found = store_lookup(t->fs->reader, t->rev, parent, name, strlen(name), &a);
+    found = store_lookup(t->reader, t->rev, parent, name, strlen(name), &a);
     if (found && found != QE_NOENT)
         return found;
     err = record(t, STORE_IF_BOUND, parent, name, found ? 0 : a.ino);
@@ -191,7 +196,7 @@ int txn_attr_unread(struct txn *t, uint64_t ino, struct store_attr *out)
     if (n)
         *out = n->attr;
     else
-        err = store_getattr(t->fs->reader, t->rev, ino, out);
+        err = store_getattr(t->reader, t->rev, ino, out);
     if (!n)
         out->nlink = 1;
     if (!err && n && n->dead)
@@ -215,7 +220,7 @@ static int content_now(struct txn *t, uint64_t ino, struct txn_node *n, struct b
     if (n && n->has_view)
         return buf_append(out, n->view.data, n->view.len);
     if (!n || !n->fresh)
-        err = store_content(t->fs->reader, t->rev, ino, out, NULL);
+        err = store_content(t->reader, t->rev, ino, out, NULL);
     return err || !n ? err : edits_apply(&n->edits, out);
 }
 
@@ -353,7 +358,7 @@ static int node_make(struct txn *t, const struct txn_node *dir, const struct txn
 
     if (!n)
         return QE_NOMEM;
-    n->ino = replica_new_ino(t->fs->replica, kind);
+    n->ino = replica_new_ino(t->replica, kind);
     if (!n->ino || (m->target && buf_append(&n->view, m->target, strlen(m->target)))) {
         int err = n->ino ? QE_NOMEM : QE_TIMEDOUT;
 
@@ -382,7 +387,7 @@ int txn_make(struct txn *t, uint64_t parent, const char *name, const struct txn_
     int err = txn_admit(t, strlen(name) + TXN_OP_COST + (m->target ? strlen(m->target) : 0), 1);
 
     if (!err)
-        err = name_refused(parent, name);
+        err = name_refused(t->uid, parent, name);
     if (!err)
         err = dir_get(t, parent, &dir);
     if (!err) {
@@ -430,7 +435,7 @@ static int dir_is_empty(struct txn *t, uint64_t ino, bool *empty)
         HASH_ITER(hh, e.dir->entries, entry, tmp)
             e.found = e.found || entry->ino;
     if (!e.found && (!e.dir || !e.dir->fresh)) {
-        err = store_list(t->fs->reader, t->rev, ino, NULL, 0, one_entry, &e);
+        err = store_list(t->reader, t->rev, ino, NULL, 0, one_entry, &e);
         if (!err && e.found) /* the caller is told ENOTEMPTY: that depends on the list */
             err = txn_read_list(t, ino);
     }
@@ -477,6 +482,8 @@ int txn_remove(struct txn *t, uint64_t parent, const char *name, bool dir)
     uint64_t ino;
     int err = txn_admit(t, strlen(name) + TXN_OP_COST, 1);
 
+    if (!err)
+        err = name_refused(t->uid, parent, name);
     if (!err)
         err = dir_get(t, parent, &d);
     if (!err)
@@ -537,7 +544,9 @@ int txn_rename(struct txn *t, uint64_t parent, const char *name, uint64_t parent
     int err = txn_admit(t, strlen(name) + strlen(name2) + TXN_OP_COST, 1);
 
     if (!err)
-        err = name_refused(parent2, name2);
+        err = name_refused(t->uid, parent2, name2);
+    if (!err)
+        err = name_refused(t->uid, parent, name);
     if (!err)
         err = dir_get(t, parent, &from);
     if (!err)
@@ -610,7 +619,7 @@ int txn_write(struct txn *t, uint64_t ino, const void *data, size_t size, off_t 
 
     if (err)
         return err;
-    replica_glance(t->fs->replica, &g);
+    replica_glance(t->replica, &g);
     if (append)
         off = n->attr.size;
     end = off + (int64_t)size;
@@ -639,7 +648,7 @@ int txn_truncate(struct txn *t, uint64_t ino, int64_t size, bool kills_priv)
 
     if (err)
         return err;
-    replica_glance(t->fs->replica, &g);
+    replica_glance(t->replica, &g);
     if (size > g.max_value && size > n->attr.size)
         return QE_FBIG;
     before = edits_cost(&n->edits);

@@ -1,7 +1,7 @@
 /* The only place where errors of the store and of replica become errno. */
 #include <errno.h>
 
-#include "fs/mount/fs.h"
+#include "fs/service/service.h"
 
 int fs_errno(int err)
 {

@@ -6,14 +6,15 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/mount/control/tree.h"
+#include "fs/service/control/files.h"
 #include "fs/common/settings/value.h"
+#include "store/base/log.h"
 
 /* No settings: each is changed by a command of its own. */
 static const struct state_file {
     const char *name;
-    int (*read)(struct fs *fs, struct buf *out);
-    int (*command)(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why);
+    int (*read)(const struct service *sv, struct buf *out);
+    int (*command)(const struct service *sv, const char *line, struct control_command *cmd, struct buf *why);
 } state_files[] = {
     {"closed", control__read_closed, control__command_closed},
     {"level", control__read_level, control__command_level},
@@ -45,22 +46,22 @@ const char *control__config_child(size_t i, mode_t *mode)
     return i < n ? defs[i].name : i - n < N_STATE_FILES ? state_files[i - n].name : NULL;
 }
 
-int control__read_config(struct fs *fs, const char *child, struct buf *out)
+int control__read_config(const struct service *sv, const char *child, struct buf *out)
 {
     int err = QE_NOENT;
 
     if (!child)
         return QE_ISDIR;
     if (state_file(child))
-        err = state_file(child)->read(fs, out);
+        err = state_file(child)->read(sv, out);
     else
-        err = opts_is_cluster(child) ? store_setting(fs->reader, child, out) : fs_options_show(fs->opt, child, out);
+        err = opts_is_cluster(child) ? store_setting(sv->reader, child, out) : fs_options_show(sv->opt, child, out);
     return err ? err : buf_append(out, "\n", 1);
 }
 
 /* Checks heartbeat and election-timeout against each other. The heartbeat must be below the
  * election timeout, or no member could start any more. */
-static int check_together(struct fs *fs, const char *child, const char *value, struct buf *why)
+static int check_together(const struct service *sv, const char *child, const char *value, struct buf *why)
 {
     bool beat = !strcmp(child, "heartbeat");
     struct buf other = {0};
@@ -68,7 +69,7 @@ static int check_together(struct fs *fs, const char *child, const char *value, s
 
     if (!beat && strcmp(child, "election-timeout"))
         return 0;
-    err = store_setting(fs->reader, beat ? "election-timeout" : "heartbeat", &other);
+    err = store_setting(sv->reader, beat ? "election-timeout" : "heartbeat", &other);
     if (!err)
         err = store_setting_agree(beat ? value : buf_cstr(&other), beat ? buf_cstr(&other) : value, why);
     buf_fini(&other);
@@ -76,15 +77,15 @@ static int check_together(struct fs *fs, const char *child, const char *value, s
 }
 
 /* If a write has several lines, the last one counts, but each has to be valid. */
-int control__command_config(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
+int control__command_config(const struct service *sv, const char *child, const char *line, struct control_command *cmd, struct buf *why)
 {
     const struct state_file *state = state_file(child);
-    int err = state && state->command == control__command_etcd_keys ? 0 : control__members_only(fs, why);
+    int err = state && state->command == control__command_etcd_keys ? 0 : control__members_only(sv, why);
 
     if (err)
         return err;
     if (state)
-        return state->command(fs, line, cmd, why);
+        return state->command(sv, line, cmd, why);
     if (!child || !opts_is_cluster(child)) {
         buf_printf(why, "a setting of the member is changed in quorumfs.conf");
         return QE_ACCES;
@@ -92,7 +93,7 @@ int control__command_config(struct fs *fs, const char *child, const char *line, 
     buf_clear(&cmd->hold);
     err = value_setting(child, line, &cmd->hold, why);
     if (!err)
-        err = check_together(fs, child, buf_cstr(&cmd->hold), why);
+        err = check_together(sv, child, buf_cstr(&cmd->hold), why);
     if (err)
         return err == QE_NOENT ? QE_INVAL : err;
     if (opts_quota_is_large(child, buf_cstr(&cmd->hold)))
@@ -101,12 +102,12 @@ int control__command_config(struct fs *fs, const char *child, const char *line, 
     return 0;
 }
 
-int control__read_compact(struct fs *fs, const char *child, struct buf *out)
+int control__read_compact(const struct service *sv, const char *child, struct buf *out)
 {
     struct store_glance g;
 
     (void)child;
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     return buf_printf(out, "%lld\n", (long long)g.compacted);
 }
 
@@ -122,14 +123,14 @@ static int command_wipe(const struct store_glance *g, struct control_command *cm
 
 /* If a write has several lines, the latest revision counts. If it is compacted already, there is
  * nothing to do. */
-int control__command_compact(struct fs *fs, const char *child, const char *line, struct control_command *cmd, struct buf *why)
+int control__command_compact(const struct service *sv, const char *child, const char *line, struct control_command *cmd, struct buf *why)
 {
     struct store_glance g;
     char *end;
     long long rev;
 
     (void)child;
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     if (!strcmp(line, "wipe"))
         return command_wipe(&g, cmd, why);
     errno = 0;

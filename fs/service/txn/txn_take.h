@@ -1,9 +1,9 @@
-/* Takes what the unpacker tells of an archive into a transaction. Private to fs/mount/control/txn. */
+/* Takes what the unpacker tells of an archive into a transaction. */
 #ifndef QFS_FS_CONTROL_TXN_TAKE_H
 #define QFS_FS_CONTROL_TXN_TAKE_H
 
-#include "fs/mount/control/tar/unpack.h"
-#include "fs/mount/control/txn/txn_place.h"
+#include "fs/service/txn/record.h"
+#include "fs/service/txn/txn_place.h"
 
 struct txn_take { /* an archive under way; zeros at first, but for w.who and umask */
     struct txn_writer w;

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/control/txn/txn.h"
+#include "fs/service/txn/txn.h"
 #include "store/base/clock.h"
 
 /* NULL: the transaction has neither set nor removed it. */
@@ -25,7 +25,7 @@ static int xattr_now(struct txn *t, uint64_t ino, const char *name, struct buf *
 
     if (x)
         return x->removed ? QE_NODATA : buf_append(out, x->value.data, x->value.len);
-    return n && n->fresh ? QE_NODATA : store_getxattr(t->fs->reader, t->rev, ino, name, strlen(name), out);
+    return n && n->fresh ? QE_NODATA : store_getxattr(t->reader, t->rev, ino, name, strlen(name), out);
 }
 
 int txn_getxattr(struct txn *t, uint64_t ino, const char *name, struct buf *out)
@@ -43,7 +43,7 @@ int txn_listxattr(struct txn *t, uint64_t ino, struct buf *out)
     int err = n && n->fresh ? 0 : txn_read_inode(t, ino);
 
     if (!err && (!n || !n->fresh))
-        err = store_listxattr(t->fs->reader, t->rev, ino, &base);
+        err = store_listxattr(t->reader, t->rev, ino, &base);
     for (size_t at = 0; !err && at < base.len;) {
         const char *name = (const char *)base.data + at;
 
@@ -74,7 +74,7 @@ static int know_size(struct txn *t, struct txn_node *n)
     if (n->xattrs || n->fresh)
         return 0;
     n->xattr_bytes = 0;
-    return store_whole(t->fs->reader, t->rev, n->ino, count_xattrs, n);
+    return store_whole(t->reader, t->rev, n->ino, count_xattrs, n);
 }
 
 /* `value` NULL: removes the xattr. `old`: its value before; NULL: it was not set. */

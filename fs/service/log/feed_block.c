@@ -5,10 +5,11 @@
  * the store is asked for each one once; the events themselves tell when one has changed. feed_sees
  * then decides from the block alone, on any thread. */
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/stream/feed.h"
+#include "fs/service/log/feed_block.h"
 
 enum {
     CACHE_MAX = 16384, /* directories; one event may add all those above it */
@@ -60,7 +61,7 @@ void feed_block_free(struct feed_block *b)
 {
     if (!b)
         return;
-    feed_block_discharge(b);
+    assert(!b->users);
     free(b->events);
     free(b->dirs);
     buf_fini(&b->text);
@@ -369,24 +370,6 @@ enum feed_seen feed_sees(const struct feed_filter *f, const struct feed_block *b
     if (moved && visible(f, b, &e->was, sight))
         seen |= FEED_OLD;
     return (enum feed_seen)seen;
-}
-
-int feed_append_name(const char *p, size_t len, struct buf *out)
-{
-    const char *end = p + len;
-    int err = 0;
-
-    while (!err && p < end) {
-        const char *stop = p;
-
-        while (stop < end && *stop != '\\' && *stop != '\t' && *stop != '\n')
-            stop++;
-        err = buf_append(out, p, (size_t)(stop - p));
-        if (!err && stop < end)
-            err = buf_append(out, *stop == '\\' ? "\\\\" : *stop == '\t' ? "\\t" : "\\n", 2);
-        p = stop < end ? stop + 1 : end;
-    }
-    return err;
 }
 
 /* Appends a column of a line. The path of the root is a dot. */

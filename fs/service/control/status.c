@@ -8,10 +8,7 @@
 #include <unistd.h>
 
 #include "fs/common/mounts.h"
-#include "fs/mount/commit/close.h"
-#include "fs/mount/commit/locks.h"
-#include "fs/mount/control/control.h"
-#include "fs/mount/control/tree.h"
+#include "fs/service/control/files.h"
 #include "fs/common/report/health.h"
 #include "fs/common/settings/kind.h"
 #include "store/base/clock.h"
@@ -25,40 +22,37 @@ struct status_field {
     int64_t number;
 };
 
-static const char *how_reads_go(struct fs *fs, const struct control_facts *f)
+static const char *how_reads_go(const struct service *sv, const struct control_facts *f)
 {
-    if (fs->opt->reads_local || !replica_barrier_needed(fs->replica))
+    if (sv->opt->reads_local || !replica_barrier_needed(sv->replica))
         return "local";
-    if (!fs->opt->reads_leased || (f->is_reader && !fs->opt->behind_ms))
+    if (!sv->opt->reads_leased || (f->is_reader && !sv->opt->behind_ms))
         return "asked";
     return f->is_reader ? "recent" : f->status.read_lease ? "leased" : "idle";
 }
 
-static int64_t history_since_s(struct fs *fs, int64_t compacted)
+static int64_t history_since_s(const struct service *sv, int64_t compacted)
 {
     struct store_revision oldest;
 
-    return store_revision_after(fs->reader, compacted, &oldest) ? 0 : oldest.time_ns / 1000000000;
+    return store_revision_after(sv->reader, compacted, &oldest) ? 0 : oldest.time_ns / 1000000000;
 }
 
-void control__facts(struct fs *fs, struct control_facts *out)
+void control__facts(const struct service *sv, struct control_facts *out)
 {
-    out->is_reader = replica_is_reader(fs->replica);
-    out->has_session = replica_session(fs->replica) != 0;
-    replica_fleet(fs->replica, &out->fleet);
-    replica_status(fs->replica, &out->status);
-    replica_glance(fs->replica, &out->glance);
+    *out = (struct control_facts){.is_reader = replica_is_reader(sv->replica)};
+    out->has_session = replica_session(sv->replica) != 0;
+    replica_fleet(sv->replica, &out->fleet);
+    replica_status(sv->replica, &out->status);
+    replica_glance(sv->replica, &out->glance);
     hex_put(out->status.cluster_id, STORE_CLUSTER_ID_SIZE, out->cluster);
-    out->uptime_s = (clock_boottime_ns() - fs->started_ns) / 1000000000;
-    out->failed_commits = atomic_load(&fs->failed_commits);
-    out->old_reads = atomic_load(&fs->old_reads);
-    out->dropped_writes = atomic_load(&fs->dropped_writes);
-    out->lock_repairs = locks_repairs(fs);
-    out->history_since_s = history_since_s(fs, out->glance.compacted);
-    out->keeper = fs->keeper;
-    out->may_fail = health_may_fail(fs->replica);
-    out->next_level = out->is_reader ? 0 : control__higher_level(fs);
-    out->reads = how_reads_go(fs, out);
+    out->uptime_s = (clock_boottime_ns() - sv->started_ns) / 1000000000;
+    if (sv->mount)
+        sv->describe_mount(sv->mount, out);
+    out->history_since_s = history_since_s(sv, out->glance.compacted);
+    out->may_fail = health_may_fail(sv->replica);
+    out->next_level = out->is_reader ? 0 : control__higher_level(sv);
+    out->reads = how_reads_go(sv, out);
 }
 
 /* The fields of `status`. Programs rely on their names and order, so new ones come last. */
@@ -123,7 +117,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
     return sizeof fields / sizeof *fields;
 }
 
-int control__read_status(struct fs *fs, const char *child, struct buf *out)
+int control__read_status(const struct service *sv, const char *child, struct buf *out)
 {
     struct control_facts facts;
     struct status_field fields[FIELDS_MAX];
@@ -131,7 +125,7 @@ int control__read_status(struct fs *fs, const char *child, struct buf *out)
     int err = 0;
 
     (void)child;
-    control__facts(fs, &facts);
+    control__facts(sv, &facts);
     n = status_fields(&facts, fields);
     for (size_t i = 0; i < n && !err; i++) {
         if (fields[i].text)
@@ -142,7 +136,7 @@ int control__read_status(struct fs *fs, const char *child, struct buf *out)
     return err;
 }
 
-int control__read_status_json(struct fs *fs, const char *child, struct buf *out)
+int control__read_status_json(const struct service *sv, const char *child, struct buf *out)
 {
     struct control_facts facts;
     struct status_field fields[FIELDS_MAX];
@@ -151,7 +145,7 @@ int control__read_status_json(struct fs *fs, const char *child, struct buf *out)
     int err = all ? 0 : QE_NOMEM;
 
     (void)child;
-    control__facts(fs, &facts);
+    control__facts(sv, &facts);
     n = status_fields(&facts, fields);
     for (size_t i = 0; i < n && !err; i++) {
         value = fields[i].text ? json_object_new_string(fields[i].text) : json_object_new_int64(fields[i].number);
@@ -167,38 +161,29 @@ int control__read_status_json(struct fs *fs, const char *child, struct buf *out)
     return err;
 }
 
-int control__read_revision(struct fs *fs, const char *child, struct buf *out)
+int control__read_revision(const struct service *sv, const char *child, struct buf *out)
 {
     struct store_glance g;
 
     (void)child;
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     return buf_printf(out, "%" PRId64 "\n", g.rev);
 }
 
-int control__read_hash(struct fs *fs, const char *child, struct buf *out)
+int control__read_hash(const struct service *sv, const char *child, struct buf *out)
 {
     int64_t rev;
     uint64_t hash;
-    int err = store_shown_hash(fs->reader, &rev, &hash);
+    int err = store_shown_hash(sv->reader, &rev, &hash);
 
     (void)child;
     return err ? err : buf_printf(out, "%" PRId64 " %016" PRIx64 "\n", rev, hash);
 }
 
-void control_warn(struct fs *fs)
-{
-    if (fs->unseen[CLOSE_FOREIGN])
-        replica_warn(fs->replica, CLOSE_FOREIGN, "programs outside of this daemon's pid namespace write here, and their closes do not wait for the commit: "
-                     "start the container with pid: host (--pid=host)");
-    if (fs->unseen[CLOSE_FORBIDDEN])
-        replica_warn(fs->replica, CLOSE_FORBIDDEN, "this daemon may not look into programs that write here, and their closes do not wait for the commit: "
-                     "it lacks the capability SYS_PTRACE");
-}
-
-int control__read_health(struct fs *fs, const char *child, struct buf *out)
+int control__read_health(const struct service *sv, const char *child, struct buf *out)
 {
     (void)child;
-    control_warn(fs);
-    return health_text(fs->replica, fs->opt, out);
+    if (sv->mount) /* that renews its warnings */
+        sv->describe_mount(sv->mount, &(struct control_facts){0});
+    return health_text(sv->replica, sv->opt, out);
 }

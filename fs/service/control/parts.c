@@ -6,21 +6,21 @@
 #include <sys/stat.h>
 
 #include "fs/common/hash.h"
-#include "fs/mount/control/tree.h"
+#include "fs/service/control/files.h"
 #include "replica/lines.h"
 #include "store/base/units.h"
 
-int control__read_members_line(struct fs *fs, const char *child, struct buf *out)
+int control__read_members_line(const struct service *sv, const char *child, struct buf *out)
 {
-    const int err = replica_members_line(fs->replica, out);
+    const int err = replica_members_line(sv->replica, out);
 
     (void)child;
     return err == QE_NODATA ? 0 : err ? err : buf_append(out, "\n", 1);
 }
 
-static int find_directory(struct fs *fs, struct store_attr *out)
+static int find_directory(const struct service *sv, struct store_attr *out)
 {
-    return store_lookup(fs->reader, STORE_HEAD, STORE_ROOT_INO, STORE_PARTS, strlen(STORE_PARTS),
+    return store_lookup(sv->reader, STORE_HEAD, STORE_ROOT_INO, STORE_PARTS, strlen(STORE_PARTS),
                         out);
 }
 
@@ -80,13 +80,13 @@ static int append_rule(const struct part_rule *rule, struct buf *out)
     return err;
 }
 
-static int append_listed(struct fs *fs, const struct listed *x, struct buf *out)
+static int append_listed(const struct service *sv, const struct listed *x, struct buf *out)
 {
     struct part_rules rules;
     struct store_attr file;
     struct buf why = {0};
-    const int unfit = part_rules_load(fs->reader, STORE_HEAD, x->name, &rules, &file, &why);
-    const bool has_ended = rules.until_s && rules.until_s <= replica_time_ns(fs->replica) / SECOND;
+    const int unfit = part_rules_load(sv->reader, STORE_HEAD, x->name, &rules, &file, &why);
+    const bool has_ended = rules.until_s && rules.until_s <= replica_time_ns(sv->replica) / SECOND;
     int err = unfit == QE_INVAL ? 0 : unfit;
 
     if (!err)
@@ -103,23 +103,23 @@ static int append_listed(struct fs *fs, const struct listed *x, struct buf *out)
     return err == QE_NOENT ? 0 : err ? err : buf_append(out, "\n", 1);
 }
 
-int control__print_parts(struct fs *fs, struct replica_roll *roll, struct buf *out)
+int control__print_parts(const struct service *sv, struct replica_roll *roll, struct buf *out)
 {
     struct listing l = {0};
     struct store_attr dir;
     struct listed *x;
-    int err = find_directory(fs, &dir);
+    int err = find_directory(sv, &dir);
 
     if (err || !S_ISDIR(dir.mode))
         return err == QE_NOENT ? 0 : err;
-    err = store_list(fs->reader, STORE_HEAD, dir.ino, NULL, 0, note_name, &l);
+    err = store_list(sv->reader, STORE_HEAD, dir.ino, NULL, 0, note_name, &l);
     err = err ? err : l.err;
     add_uses(l.all, &roll->uses);
     x = l.all;
     HASH_CLEAR(hh, l.all);
     for (struct listed *next; x; x = next) {
         next = x->hh.next;
-        err = err ? err : append_listed(fs, x, out);
+        err = err ? err : append_listed(sv, x, out);
         free(x);
     }
     return err;
@@ -127,26 +127,27 @@ int control__print_parts(struct fs *fs, struct replica_roll *roll, struct buf *o
 
 /* ---- Writing ---- */
 
-static int make_directory(struct fs *fs, struct control_command *cmd)
+static int make_directory(const struct service *sv, struct control_command *cmd)
 {
     struct store_attr dir;
-    const int err = find_directory(fs, &dir);
+    const int err = find_directory(sv, &dir);
 
     if (err != QE_NOENT)
         return err;
     cmd->op = (struct store_op){.kind = STORE_OP_MKDIR,
                                 .parent = STORE_ROOT_INO,
                                 .name = {STORE_PARTS, strlen(STORE_PARTS)},
-                                .new_ino = replica_new_ino(fs->replica, STORE_DIR),
+                                .new_ino = replica_new_ino(sv->replica, STORE_DIR),
                                 .mode = 0700};
     return cmd->op.new_ino ? 0 : QE_AGAIN;
 }
 
 /* Appends the lines of the present file, but for those that say `but`. */
-static int keep_lines(struct fs *fs, uint64_t ino, const char *but, struct buf *out, bool *has_it)
+static int keep_lines(const struct service *sv, uint64_t ino, const char *but, struct buf *out,
+                      bool *has_it)
 {
     struct buf text = {0};
-    int err = store_content(fs->reader, STORE_HEAD, ino, &text, NULL);
+    int err = store_content(sv->reader, STORE_HEAD, ino, &text, NULL);
     char *rest = *buf_cstr(&text) ? (char *)text.data : NULL;
 
     for (char *line; !err && (line = strsep(&rest, "\n")) && (*line || rest);) {
@@ -158,11 +159,11 @@ static int keep_lines(struct fs *fs, uint64_t ino, const char *but, struct buf *
     return err;
 }
 
-static int write_content(struct fs *fs, const char *verb, const struct store_attr *file, char *rest,
-                         struct buf *out, struct buf *why)
+static int write_content(const struct service *sv, const char *verb, const struct store_attr *file,
+                         char *rest, struct buf *out, struct buf *why)
 {
     bool has_it = false;
-    int err = file->ino ? keep_lines(fs, file->ino, rest, out, &has_it) : 0;
+    int err = file->ino ? keep_lines(sv, file->ino, rest, out, &has_it) : 0;
 
     if (!err && !strcmp(verb, "drop") && !has_it) {
         buf_printf(why, "the file has no line \"%.100s\"", rest);
@@ -175,15 +176,15 @@ static int write_content(struct fs *fs, const char *verb, const struct store_att
 
 /* The file has to be as it was read, or absent. Without `rest` it is removed. cmd->hold has its
  * path, and then its content. */
-static int change_file(struct fs *fs, const char *verb, const struct store_attr *file, char *rest,
-                       struct control_command *cmd, struct buf *why)
+static int change_file(const struct service *sv, const char *verb, const struct store_attr *file,
+                       char *rest, struct control_command *cmd, struct buf *why)
 {
     const size_t len = cmd->hold.len, dir_len = strlen(STORE_PARTS "/");
     struct part_rules rules = {0};
     int err = buf_append(&cmd->hold, "", 1);
 
     if (!err && rest)
-        err = write_content(fs, verb, file, rest, &cmd->hold, why);
+        err = write_content(sv, verb, file, rest, &cmd->hold, why);
     if (err)
         return err;
     cmd->op.name = (struct store_bytes){cmd->hold.data + dir_len, len - dir_len};
@@ -199,22 +200,22 @@ static int change_file(struct fs *fs, const char *verb, const struct store_attr 
     cmd->op.edits = cmd->edits;
     cmd->op.n_edits = 2;
     cmd->op.mode = 0600;
-    cmd->op.new_ino = replica_new_ino(fs->replica, STORE_FILE);
+    cmd->op.new_ino = replica_new_ino(sv->replica, STORE_FILE);
     err = part_rules_parse(cmd->op.name.data, cmd->edits[1].bytes, &rules, why);
     part_rules_fini(&rules);
     return err ? err : cmd->op.new_ino ? 0 : QE_AGAIN;
 }
 
-static int take_change(struct fs *fs, const char *verb, const char *name, char *rest,
+static int take_change(const struct service *sv, const char *verb, const char *name, char *rest,
                        struct control_command *cmd, struct buf *why)
 {
     const bool is_new = !strcmp(verb, "new");
     struct store_attr dir, file;
-    int err = find_directory(fs, &dir);
+    int err = find_directory(sv, &dir);
 
     if (!err) {
         cmd->op.parent = dir.ino;
-        err = store_lookup(fs->reader, STORE_HEAD, dir.ino, name, strlen(name), &file);
+        err = store_lookup(sv->reader, STORE_HEAD, dir.ino, name, strlen(name), &file);
     }
     if (err == QE_NOENT && is_new && cmd->op.parent) {
         file.ino = 0;
@@ -223,10 +224,10 @@ static int take_change(struct fs *fs, const char *verb, const char *name, char *
         return err ? err : QE_EXIST;
     }
     err = buf_printf(&cmd->hold, STORE_PARTS "/%s", name);
-    return err ? err : change_file(fs, verb, &file, rest, cmd, why);
+    return err ? err : change_file(sv, verb, &file, rest, cmd, why);
 }
 
-int control__command_parts(struct fs *fs, const char *child, const char *line,
+int control__command_parts(const struct service *sv, const char *child, const char *line,
                            struct control_command *cmd, struct buf *why)
 {
     char *copy = strdup(line), *rest = copy;
@@ -239,11 +240,11 @@ int control__command_parts(struct fs *fs, const char *child, const char *line,
     if (cmd->op.kind)
         buf_printf(why, "one write is one change: write each line by itself");
     else if (!strcmp(line, "begin"))
-        err = make_directory(fs, cmd);
+        err = make_directory(sv, cmd);
     else if (name && part_name_ok(name) &&
              (rest ? !strcmp(verb, "new") || !strcmp(verb, "add") || !strcmp(verb, "drop")
                    : !strcmp(verb, "remove")))
-        err = take_change(fs, verb, name, rest, cmd, why);
+        err = take_change(sv, verb, name, rest, cmd, why);
     else
         buf_printf(why,
                    "bad line \"%.40s\": allowed are add NAME RULE, drop NAME RULE and remove NAME",

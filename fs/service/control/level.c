@@ -5,22 +5,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/control/tree.h"
+#include "fs/service/control/files.h"
 
-int control__read_level(struct fs *fs, struct buf *out)
+int control__read_level(const struct service *sv, struct buf *out)
 {
     struct store_glance g;
 
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     return buf_printf(out, "%" PRId64, g.level);
 }
 
 /* Appends a sentence for the first member that cannot come along. */
-static int who_lacks(struct fs *fs, int level, struct buf *why)
+static int who_lacks(const struct service *sv, int level, struct buf *why)
 {
     struct replica_member *all;
     size_t n;
-    int err = replica_members(fs->replica, &all, &n);
+    int err = replica_members(sv->replica, &all, &n);
 
     if (err)
         return err;
@@ -37,7 +37,7 @@ static int who_lacks(struct fs *fs, int level, struct buf *why)
     return err;
 }
 
-int control__command_level(struct fs *fs, const char *line, struct control_command *cmd, struct buf *why)
+int control__command_level(const struct service *sv, const char *line, struct control_command *cmd, struct buf *why)
 {
     struct store_glance g;
     char *end;
@@ -45,7 +45,7 @@ int control__command_level(struct fs *fs, const char *line, struct control_comma
 
     errno = 0;
     level = strtol(line, &end, 10);
-    replica_glance(fs->replica, &g);
+    replica_glance(sv->replica, &g);
     if (end == line || *end || errno || level < 1 || level > STORE_LEVEL) {
         buf_printf(why, "bad level \"%.40s\": this release knows 1 to %d", line, STORE_LEVEL);
         return QE_INVAL;
@@ -56,17 +56,17 @@ int control__command_level(struct fs *fs, const char *line, struct control_comma
     }
     cmd->change = REPLICA_CHANGE_LEVEL;
     cmd->to = (int)level;
-    return who_lacks(fs, (int)level, why);
+    return who_lacks(sv, (int)level, why);
 }
 
-int control__higher_level(struct fs *fs)
+int control__higher_level(const struct service *sv)
 {
     struct buf why = {0};
     struct store_glance g;
     int level = 0;
 
-    replica_glance(fs->replica, &g);
-    if (g.level < STORE_LEVEL && !who_lacks(fs, STORE_LEVEL, &why))
+    replica_glance(sv->replica, &g);
+    if (g.level < STORE_LEVEL && !who_lacks(sv, STORE_LEVEL, &why))
         level = STORE_LEVEL;
     buf_fini(&why);
     return level;

@@ -2,6 +2,7 @@
 #ifndef QFS_FS_CONTROL_AT_NAME_H
 #define QFS_FS_CONTROL_AT_NAME_H
 
+#include "fs/service/service.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -16,5 +17,9 @@ enum at_kind {
  * as 2026-11-22T10:00:00Z. The seconds may have a fraction, or be left out; a day alone means its
  * begin. */
 enum at_kind at_name_parse(const char *name, int64_t *value);
+
+/* The revision that the name means now. QE_NOENT: there was no tree yet; QE_STALE: it is compacted;
+ * QE_RANGE: it is to come. */
+int at_rev(const struct service *sv, enum at_kind kind, int64_t value, int64_t *rev);
 
 #endif

@@ -1,5 +1,7 @@
-#include "fs/mount/control/at_name.h"
+#include "fs/service/log/at_name.h"
+#include "store/base/clock.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,4 +108,24 @@ enum at_kind at_name_parse(const char *name, int64_t *value)
     if (!strncmp(name, "head-", 5))
         return parse_number(name + 5, value) ? AT_HEAD : AT_NOTHING;
     return parse_time(name, value) ? AT_TIME : AT_NOTHING;
+}
+
+int at_rev(const struct service *sv, enum at_kind kind, int64_t value, int64_t *rev)
+{
+    struct store_glance g;
+    int err = 0;
+
+    assert(kind != AT_NOTHING);
+    if (kind == AT_TIME && value > clock_realtime_ns() && value > replica_time_ns(sv->replica))
+        return QE_RANGE;
+    if (kind == AT_TIME)
+        err = store_rev_at(sv->reader, value, rev);
+    replica_glance(sv->replica, &g);
+    if (kind == AT_HEAD)
+        err = store_rev_back(sv->reader, g.rev, value, rev);
+    if (kind == AT_REVISION) {
+        *rev = value;
+        err = store_rev_exists(sv->reader, value);
+    }
+    return err ? err : *rev < 1 ? QE_NOENT : *rev < g.compacted ? QE_STALE : *rev > g.rev ? QE_RANGE : 0;
 }

@@ -1,4 +1,4 @@
-#include "fs/mount/file/edits.h"
+#include "fs/service/txn/edits.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,12 +1,11 @@
-/* Finds where the entries of an archive belong in tree/ of a transaction. Private to
- * fs/mount/control/txn.
+/* Finds where the entries of an archive belong in tree/ of a transaction.
  *
  * The kernel does not see the names in an archive, so paths are walked and permissions are checked
  * here. A path can have thousands of names, so a walk can pause and go on. */
 #ifndef QFS_FS_CONTROL_TXN_PLACE_H
 #define QFS_FS_CONTROL_TXN_PLACE_H
 
-#include "fs/mount/control/txn/txn.h"
+#include "fs/service/txn/txn.h"
 
 /* Results that are no QE_*. After both, the same call is to be made again. */
 enum {

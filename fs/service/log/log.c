@@ -1,0 +1,181 @@
+#include "fs/service/log/log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/base/units.h"
+
+enum {
+    EVENTS_MAX = 4096,   /* that one read looks at, and then the rest of the block */
+    BYTES_MAX = 1 << 20, /* likewise, of lines */
+    REV_DIGITS_MAX = 18,
+};
+
+struct log_job {
+    const struct log_query *query;
+    struct feed_sight sight;
+    struct store_today today;
+    struct store_reader *reader;
+    struct store_revision revision; /* the one that was looked at last */
+    struct buf *lines;
+};
+
+static const char *take_revision(const char *text, int64_t *out)
+{
+    size_t len = strspn(text, "0123456789");
+
+    if (len == 0 || len > REV_DIGITS_MAX)
+        return NULL;
+    *out = strtoll(text, NULL, 10);
+    return text + len;
+}
+
+bool log_range_parse(const char *name, struct log_range *out)
+{
+    const char *rest = take_revision(name, &out->after);
+
+    if (!rest || strncmp(rest, "..", 2) != 0)
+        return false;
+    rest = take_revision(rest + 2, &out->last);
+    return rest && !*rest && out->after <= out->last;
+}
+
+/* As with user.quorum.writer, the reader needs the permission to read the file. */
+static bool find_writer(struct log_job *job, const struct feed_event *e, struct store_writer *out)
+{
+    const bool removed = e->op == STORE_EV_DELETE || e->op == STORE_EV_RMDIR;
+    struct store_attr a;
+
+    if (job->query->filter.who.uid != 0 &&
+        (store_getattr(job->reader, e->rev - removed, e->ino, &a) ||
+         !perm_allows(&job->query->filter.who, a.mode, a.uid, a.gid, PERM_READ) ||
+         store_today_allows(job->reader, &job->today, e->ino, PERM_READ)))
+        return false;
+    return store_actor(job->reader, e->rev, e->sub, e->op, out) == 0;
+}
+
+/* `w` is NULL if the writer is not shown. */
+static int append_writer(const struct store_writer *w, struct buf *out)
+{
+    int err;
+
+    if (!w)
+        return buf_printf(out, "\t\t\t\t");
+    err = buf_printf(out, "\t%" PRIu32 "\t%" PRIu32 "\t%" PRId32 "\t", w->member, w->uid, w->pid);
+    return err ? err : feed_append_name(w->comm, strnlen(w->comm, sizeof w->comm), out);
+}
+
+/* `author` is NULL if the writer is not shown. */
+static int append_author(const struct store_author *author, struct buf *out)
+{
+    int err = 0;
+
+    for (int i = 0; !err && i < STORE_AUTHOR_NAMES; i++) {
+        err = buf_append(out, "\t", 1);
+        if (!err && author)
+            err = feed_append_name(author->name[i], strlen(author->name[i]), out);
+    }
+    return err;
+}
+
+static int append_line(struct log_job *job, const struct feed_block *b, size_t i,
+                       enum feed_seen seen)
+{
+    const struct feed_event *e = &b->events[i];
+    struct store_revision *r = &job->revision;
+    struct buf *out = job->lines;
+    struct store_writer w;
+    const bool shown = find_writer(job, e, &w);
+    int err = r->rev == e->rev ? 0 : store_revision_after(job->reader, e->rev - 1, r);
+
+    if (!err)
+        err = buf_printf(out, "%" PRId64 "\t", e->rev);
+    if (!err && r->time_ns > 0)
+        err = buf_printf(out, "%" PRId64 ".%09" PRId64, r->time_ns / SECOND, r->time_ns % SECOND);
+    if (!err)
+        err = buf_printf(out, "\t%s", feed_word(b, i, seen));
+    if (!err)
+        err = feed_append_path(b, seen & FEED_NEW ? &e->now : &e->was, out);
+    if (!err)
+        err = seen == FEED_BOTH ? feed_append_path(b, &e->was, out) : buf_printf(out, "\t");
+    if (!err)
+        err = append_writer(shown ? &w : NULL, out);
+    if (!err)
+        err = buf_printf(out, "\t%.*s", (int)e->cause_len, (const char *)b->text.data + e->cause);
+    if (!err)
+        err = append_author(shown ? &r->author : NULL, out);
+    return err ? err : buf_append(out, "\n", 1);
+}
+
+/* Takes from the block's directories the rights that the user lacks today. feed_sees then hides
+ * the names in them. */
+static int narrow_to_today(struct log_job *job, struct feed_block *b)
+{
+    static const unsigned rights[] = {PERM_READ, PERM_SEARCH};
+
+    for (size_t i = 0; i < b->n_dirs; i++) {
+        for (size_t k = 0; k < sizeof rights / sizeof *rights; k++) {
+            const int err = store_today_allows(job->reader, &job->today, b->dirs[i].ino, rights[k]);
+
+            if (err == QE_ACCES)
+                b->dirs[i].mode &= ~(rights[k] * 0111);
+            else if (err)
+                return err;
+        }
+    }
+    return 0;
+}
+
+/* One transaction for many lines is quicker than one for each question. A revision may be large,
+ * and a transaction has to be short. */
+static int append_block(struct log_job *job, const struct feed_block *b)
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < b->n_events && b->events[i].rev <= job->query->range.last;) {
+        const size_t end = i + FEED_PAGE < b->n_events ? i + FEED_PAGE : b->n_events;
+
+        err = store_read_begin(job->reader, NULL);
+        if (err)
+            break;
+        for (; !err && i < end && b->events[i].rev <= job->query->range.last; i++) {
+            enum feed_seen seen = feed_sees(&job->query->filter, b, i, &job->sight);
+
+            err = seen ? append_line(job, b, i, seen) : 0;
+        }
+        store_read_end(job->reader);
+    }
+    return err;
+}
+
+int log_read(struct store_reader *reader, const struct log_query *query, struct buf *out)
+{
+    struct log_job *job = &(struct log_job){.query = query, .lines = out};
+    struct feed_cache cache = {0};
+    int64_t at = job->query->range.after;
+    size_t looked_at = 0;
+    int err = 0;
+
+    job->reader = reader;
+    job->today = today_of(&job->query->filter.who);
+    while (!err && at < job->query->range.last && looked_at < EVENTS_MAX &&
+           job->lines->len < BYTES_MAX) {
+        struct feed_block *b = NULL;
+
+        err = query->cancel.is_cancelled(query->cancel.data)
+                  ? QE_SHUTDOWN
+                  : feed_block_read(reader, at, &cache, &b);
+        if (err)
+            break;
+        err = b->last > at ? narrow_to_today(job, b) : QE_RANGE;
+        if (!err)
+            err = append_block(job, b);
+        at = b->last < job->query->range.last ? b->last : job->query->range.last;
+        looked_at += b->n_events;
+        feed_block_free(b);
+    }
+    feed_cache_clear(&cache);
+    feed_sight_clear(&job->sight);
+    return err ? err : buf_printf(job->lines, "end\t%" PRId64 "\n", at);
+}

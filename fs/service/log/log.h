@@ -1,0 +1,31 @@
+/* The changes of a path between two revisions, as a stream would show them. A line has
+ * these columns, with tabs between them; a column that is not known is empty:
+ *
+ *     revision, time, event, path, old path, member, uid, pid, command, cause,
+ *     and the names of the author, in the order of enum store_author_name
+ *
+ * One read looks at a bounded number of events. So the last line is "end" and the revision up to
+ * which the file is complete. */
+#ifndef QFS_FS_SERVICE_LOG_LOG_H
+#define QFS_FS_SERVICE_LOG_LOG_H
+
+#include "fs/service/log/feed_block.h"
+#include "fs/service/service.h"
+
+struct log_range {
+    int64_t after, last;
+};
+
+/* False: the name is not FROM..TO, or TO is before FROM. */
+bool log_range_parse(const char *name, struct log_range *out);
+
+struct log_query {
+    struct log_range range;
+    struct feed_filter filter;
+    struct cancel cancel;
+};
+
+/* Appends the lines. QE_STALE: the changes have been compacted. */
+int log_read(struct store_reader *reader, const struct log_query *query, struct buf *out);
+
+#endif

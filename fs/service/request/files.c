@@ -1,0 +1,213 @@
+/* The control files that a member serves without a mount. */
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/service/control/files.h"
+#include "fs/service/request/request.h"
+#include "fs/service/request/wait.h"
+
+struct row { /* the functions are as in the mount's table */
+    const char *name;
+    int (*read)(const struct service *sv, const char *child, struct buf *out);
+    int (*command)(const struct service *sv, const char *child, const char *line,
+                   struct control_command *cmd, struct buf *why);
+    const char *(*child)(size_t i, mode_t *mode);
+    int (*read_slowly)(struct request *r); /* in the place of `read` */
+    bool newest, members_only;
+};
+
+struct file {
+    const struct row *row;
+    const char *child;
+};
+
+static int call_roll(struct request *r, enum roll_file file)
+{
+    struct answer answer;
+    struct replica_roll roll = {.wants_reports = file != ROLL_READERS};
+    int err = control__members_only(&r->sv, &r->why);
+
+    if (err)
+        return err;
+    roll.req = answer_expect(&answer);
+    replica_roll_call(r->sv.replica, &roll);
+    err = answer_wait(&answer);
+    if (!err)
+        err = control__print_roll(&r->sv, file, &roll, &r->content);
+    control__free_roll(&roll);
+    return err;
+}
+
+static int read_readers(struct request *r)
+{
+    return call_roll(r, ROLL_READERS);
+}
+
+static int read_followers(struct request *r)
+{
+    return call_roll(r, ROLL_FOLLOWERS);
+}
+
+static int read_parts(struct request *r)
+{
+    return call_roll(r, ROLL_PARTS);
+}
+
+static int read_holders(struct request *r)
+{
+    return control__read_holders(r->sv.replica, r->sv.reader, &(struct perm){0}, r->cancel,
+                                 &r->content);
+}
+
+static bool client_waits(void *data)
+{
+    const struct request *r = data;
+
+    return !r->cancel.is_cancelled(r->cancel.data);
+}
+
+/* The copy is whole before its first byte is sent, so a slow client holds no writer back. */
+static int read_snapshot(struct request *r)
+{
+    struct store_export copy = {0};
+    int err = replica_passing_file(r->sv.replica, &r->file);
+
+    if (err)
+        return err;
+    err = replica_export(r->sv.replica, r->file, client_waits, r, &copy);
+    r->file_bytes = copy.bytes;
+    if (err)
+        close(r->file);
+    return err;
+}
+
+static const struct row rows[] = {
+    {"compact", control__read_compact, .command = control__command_compact},
+    {"config", control__read_config, control__command_config, .child = control__config_child},
+    {"followers", .read_slowly = read_followers},
+    {"hash", .read = control__read_hash},
+    {"health", .read = control__read_health},
+    {"holders", .read_slowly = read_holders},
+    {"invitations", control__read_invitations, control__command_invitations, .members_only = true},
+    {"leader", control__read_leader, control__command_leader, .members_only = true},
+    {"members-line", control__read_members_line, .newest = true},
+    {"parts", .command = control__command_parts, .read_slowly = read_parts, .members_only = true},
+    {"readers", .command = control__command_readers, .read_slowly = read_readers,
+     .members_only = true},
+    {"readers-seen", .read = control__read_readers_seen},
+    {"revision", control__read_revision, .newest = true},
+    {"snapshot.db", .read_slowly = read_snapshot},
+    {"status", .read = control__read_status},
+    {"status.json", .read = control__read_status_json},
+};
+
+/* What stands behind "members/". NULL: the path is another one. */
+static const char *below_members(const char *path)
+{
+    static const char name[] = "members";
+    const size_t len = strlen(name);
+
+    if (strncmp(path, name, len) != 0 || (path[len] && path[len] != '/'))
+        return NULL;
+    return path + len + (path[len] == '/');
+}
+
+static int find_file(struct request *r, const char *path, struct file *out)
+{
+    const size_t len = strcspn(path, "/");
+    mode_t mode;
+
+    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+        if (strlen(row->name) != len || strncmp(row->name, path, len) != 0)
+            continue;
+        *out = (struct file){.row = row};
+        for (size_t i = 0; path[len] && row->child && (out->child = row->child(i, &mode)); i++)
+            if (!strcmp(out->child, path + len + 1))
+                return 0;
+        return path[len] ? QE_NOENT : 0;
+    }
+    buf_printf(&r->why, "there is no such file, or this file needs a mount");
+    return QE_NOENT;
+}
+
+static int list_children(const struct row *row, struct buf *out)
+{
+    const char *name;
+    mode_t mode;
+    int err = 0;
+
+    for (size_t i = 0; !err && (name = row->child(i, &mode)); i++)
+        err = buf_printf(out, "%s\n", name);
+    return err;
+}
+
+int request_read_file(struct request *r, const char *path)
+{
+    struct file file;
+    int err;
+
+    if (below_members(path))
+        return control__read_members_path(&r->sv, below_members(path), &r->content);
+    err = find_file(r, path, &file);
+    if (!err && file.row->newest)
+        err = wait_for_newest(r->sv.replica);
+    if (err)
+        return err;
+    if (file.row->read_slowly)
+        return file.row->read_slowly(r);
+    if (file.row->child && !file.child)
+        return list_children(file.row, &r->content);
+    return file.row->read(&r->sv, file.child, &r->content);
+}
+
+/* Who reaches the socket owns the data directory, so the command is made as root. */
+static int carry_out(struct replica *replica, const struct control_command *taken)
+{
+    const struct store_command cmd = {.comm = "quorumfs",
+                                      .ops = &taken->op,
+                                      .n_ops = 1,
+                                      .conditions = &taken->condition,
+                                      .n_conditions = taken->condition.kind != 0};
+    const int err = taken->op.kind ? replica_accepts(replica, &taken->op) : 0;
+    struct replica_request request;
+    struct answer answer;
+
+    if (err || (!taken->change && !taken->op.kind))
+        return err;
+    request = answer_expect(&answer);
+    if (taken->change)
+        replica_change(replica, &request, taken->change, taken->member, taken->to);
+    else
+        replica_submit(replica, &request, &cmd);
+    return answer_wait(&answer);
+}
+
+static int take_line(const struct service *sv, void *data, const char *line,
+                     struct control_command *cmd, struct buf *why)
+{
+    const struct file *file = data;
+    const int err = file->row->members_only ? control__members_only(sv, why) : 0;
+
+    return err ? err : file->row->command(sv, file->child, line, cmd, why);
+}
+
+int request_write_file(struct request *r, const char *path, const char *text, size_t len)
+{
+    const char *member = below_members(path);
+    struct file file;
+    struct control_lines to = {.data = &file, .line = take_line};
+    struct control_command taken = {0};
+    int err = member ? 0 : find_file(r, path, &file);
+
+    if (member)
+        to = (struct control_lines){.data = &member, .line = control__members_path_line};
+    else if (!err && (!file.row->command || (file.row->child && !file.child)))
+        err = QE_ACCES;
+    if (!err)
+        err = r->sv.opt->read_only ? QE_ROFS
+                                   : control__take_lines(&r->sv, &to, text, len, &taken, &r->why);
+    if (!err)
+        err = carry_out(r->sv.replica, &taken);
+    buf_fini(&taken.hold);
+    return err;
+}
