@@ -4,6 +4,7 @@ add_library(qfs_fs STATIC
     cmd/client/announce.c
     cmd/client/announce_line.c
     cmd/client/backup.c
+    cmd/client/change.c
     cmd/client/child.c
     cmd/client/cleanup.c
     cmd/client/client.c
@@ -25,10 +26,13 @@ add_library(qfs_fs STATIC
     cmd/client/follow/top_links.c
     cmd/client/follow/unit_file.c
     cmd/client/follow/walk.c
+    cmd/client/get.c
     cmd/client/holders.c
     cmd/client/invite.c
-    cmd/client/invite_part.c
+    cmd/client/last_change.c
     cmd/client/line.c
+    cmd/client/listed.c
+    cmd/client/owner.c
     cmd/client/parts.c
     cmd/client/lock.c
     cmd/client/log.c
@@ -38,12 +42,14 @@ add_library(qfs_fs STATIC
     cmd/client/place.c
     cmd/client/preload.c
     cmd/client/publish.c
+    cmd/client/put.c
     cmd/client/put_back.c
     cmd/client/readers.c
     cmd/client/reports.c
     cmd/client/revision.c
     cmd/client/rollout.c
     cmd/client/scratch.c
+    cmd/client/secret_file.c
     cmd/client/served.c
     cmd/client/show.c
     cmd/client/side.c
@@ -51,9 +57,13 @@ add_library(qfs_fs STATIC
     cmd/client/spare.c
     cmd/client/status.c
     cmd/client/stop.c
+    cmd/client/token.c
+    cmd/client/token_list.c
+    cmd/client/token_rules.c
     cmd/client/trust.c
     cmd/client/txn.c
     cmd/client/verify.c
+    cmd/client/watch.c
     cmd/cmdline.c
     cmd/commands.c
     cmd/daemon.c
@@ -121,7 +131,13 @@ add_library(qfs_fs STATIC
     service/control/parts.c
     service/control/readers.c
     service/control/status.c
+    service/control/token_file.c
+    service/request/change.c
+    service/request/commit.c
     service/request/files.c
+    service/request/filter.c
+    service/request/list.c
+    service/request/permit.c
     service/request/request.c
     service/request/socket.c
     service/request/wait.c
@@ -276,6 +292,17 @@ add_library(qfs_fs STATIC
     mount/wait/work.c)
 target_link_libraries(qfs_fs PUBLIC qfs_replica PkgConfig::FUSE3 PRIVATE PkgConfig::INIH PkgConfig::JSONC PkgConfig::ARCHIVE)
 add_subdirectory(etcd)
+
+# Generated: the codec of requests without a mount.
+set(generated ${CMAKE_CURRENT_BINARY_DIR}/common)
+file(MAKE_DIRECTORY ${generated})
+add_custom_command(OUTPUT ${generated}/request.pb-c.c ${generated}/request.pb-c.h
+    COMMAND ${PROTOC_C} --c_out=${generated} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/common request.proto
+    DEPENDS common/request.proto VERBATIM)
+add_library(qfs_request_codec STATIC ${generated}/request.pb-c.c ${generated}/request.pb-c.h)
+target_compile_options(qfs_request_codec PRIVATE -w)
+target_link_libraries(qfs_request_codec PUBLIC qfs_flags PkgConfig::PROTOBUFC)
+target_link_libraries(qfs_fs PUBLIC qfs_request_codec)
 
 add_executable(quorumfs main.c)
 target_link_libraries(quorumfs PRIVATE qfs_fs)

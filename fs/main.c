@@ -17,6 +17,9 @@ static int run(struct client *c, const struct command *command)
         clearerr(stdout); /* a member has not failed because its greeting was lost */
     if (fflush(stdout) || ferror(stdout))
         return client_fail(c, "cannot write the output: %s", strerror(errno));
+    if (status == OPTS_EXIT_FAILED && c->outage &&
+        (c->outage == CLIENT_EXIT_TOKEN || command->flags & COMMAND_TELLS_OUTAGE))
+        return c->outage;
     return status;
 }
 

@@ -134,21 +134,25 @@ add_library(qfs_replica STATIC
     relay/stream.c
     join/base32.c
     parts/answer.c
+    parts/audit.c
     parts/caller.c
     parts/copy.c
     parts/grant.c
+    parts/job.c
     parts/line.c
     parts/listing.c
     parts/members.c
     parts/put.c
     parts/round.c
     parts/rules.c
+    parts/rules_file.c
     parts/scan.c
     parts/talk.c
     parts/tell.c
     parts/thread.c
     parts/view.c
     parts/visitor.c
+    parts/workers.c
     ${PARTS_GEN}/parts.pb-c.c
     ${PARTS_GEN}/parts.pb-c.h
     ${REPLICA_GEN}/peer.pb-c.c

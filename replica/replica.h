@@ -159,6 +159,18 @@ enum { REPLICA_FEEDS_NONE = -1, REPLICA_FEEDS_MAX = 256, REPLICA_SEEDS_SIZE = 10
 enum { REPLICA_FEEDS_OF_MEMBER = 64, REPLICA_FEEDS_SPARE = 64 /* more, for readers that find no other place */ };
 enum { REPLICA_FORGET_MIN_S = 2, REPLICA_FORGET_MAX_S = 366 * 86400 };
 
+struct replica_token_request { /* what a machine with an access token asks of this member's owner */
+    struct replica *replica;
+    struct store_reader *reader; /* the worker's */
+    const char *token;           /* its name */
+    int64_t token_rev;           /* the mod_rev of the file whose secret it has shown */
+    struct buf text;             /* a NUL follows it */
+    _Atomic bool is_cancelled;   /* the machine has gone, or the member stops */
+    struct buf reply;            /* empty: the connection ends */
+    int file;                    /* of replica_passing_file; it follows the reply, unless file_bytes is 0 */
+    int64_t file_bytes;
+};
+
 struct replica_options {
     const char *dir;
     int timeout_ms;          /* member setting `timeout`: how long a request waits for a quorum */
@@ -205,6 +217,8 @@ struct replica_options {
     /* replica_replace has made another directory for this reader, which the next start takes. The
      * reader goes on until it is stopped. Raft loop; called each second. NULL: that is fatal. */
     void (*superseded)(void *data);
+    /* On one of a few workers, which may wait for the cluster. NULL: such requests are refused. */
+    void (*token_request)(void *data, struct replica_token_request *req);
     /* The member must stop (fail-stop): all waiting requests have been answered. Any thread;
      * called once; must not call back. `err` is QE_STALE if the cluster has removed this member,
      * else QE_IO. */
@@ -525,6 +539,9 @@ void replica_roll_call(struct replica *r, struct replica_roll *roll);
 
 /* Appends today's members as a line qfm1 (parts/line.h). QE_NODATA: none has a key and an address. Any thread. */
 int replica_members_line(struct replica *r, struct buf *out);
+
+/* Appends a line if files of access tokens are invalid. It follows a change within about a second. Any thread, cheap. */
+int replica_token_warning(struct replica *r, struct buf *out);
 
 enum { REPLICA_REPORT_MAX = 1024 };
 /* Keeps the report of a follower: its name, a tab, and any text. It replaces this user's report of that name; the name

@@ -661,6 +661,8 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         member_close(r, loop_made);
         return err;
     }
+    if (!r->id.is_reader && options->listen && *options->listen)
+        parts_start(r->parts);
     log_info("replica", "serving \"%s\" %s=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.pin.name, r->id.is_reader ? "reader" : "member",
              r->id.member_id, atomic_load(&r->term), atomic_load(&r->applier.applied));
     *out = r;

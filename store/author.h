@@ -29,6 +29,9 @@ enum {
     STORE_AUTHOR_BYTES = STORE_AUTHOR_NAMES * (STORE_AUTHOR_NAME_MAX + 1),
 };
 
+/* The name of the user if an access token has made the change. The login is its name then. */
+#define STORE_AUTHOR_TOKEN "(token)"
+
 /* A message begins with this if followers are to take the revision without their delay. */
 #define STORE_HURRIED "[--now]"
 

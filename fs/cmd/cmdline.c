@@ -60,6 +60,11 @@ static const struct command_option *find_letter(const struct cmdline *l, char le
     return option;
 }
 
+static bool is_recent(const struct command_option *option)
+{
+    return option->id > CLIENT_QUESTION;
+}
+
 /* A unique beginning of a name is enough, unless it could be meant as a setting. */
 static const struct command_option *find_name(const struct cmdline *l, const char *name)
 {
@@ -71,8 +76,10 @@ static const struct command_option *find_name(const struct cmdline *l, const cha
             continue;
         if (!strcmp(option->name, name))
             return option;
+        if (longer && is_recent(option) && !is_recent(longer))
+            continue;
+        n_longer = longer && is_recent(option) == is_recent(longer) ? n_longer + 1 : 1;
         longer = option;
-        n_longer++;
     }
     return n_longer == 1 && !has_flag(l, COMMAND_SETTINGS) ? longer : NULL;
 }
@@ -112,7 +119,7 @@ static int take_option(struct cmdline *l, const struct command_option *option, c
     if (option->id == CLIENT_MOUNT_OPTIONS)
         return member_options_take_list(c, value);
     if (option->id == CLIENT_EXCLUDE || option->id == CLIENT_ONLY || option->id == CLIENT_WRITE ||
-        option->id == CLIENT_TRUST)
+        option->id == CLIENT_TRUST || option->id == CLIENT_HISTORY || option->id == CLIENT_PUBLISH)
         c->repeated[c->n_repeated++] = (struct client_repeated){option->id, value};
     c->option[option->id] = value;
     c->option_name[option->id] = option->name;
@@ -227,6 +234,8 @@ static int finish(struct cmdline *l)
         return client_missing(c, l->command->needed[c->n_words]);
     if (has_flag(l, COMMAND_RUNS) && (!c->run || !c->run[0]))
         return client_missing(c, "COMMAND");
+    if (c->option[CLIENT_TOKEN_FILE])
+        c->option[CLIENT_LINE] = c->option[CLIENT_TOKEN_FILE];
     if (has_flag(l, COMMAND_MOUNT_WORD) && c->n_words == l->command->max_words)
         return shift_mount(c);
     return has_flag(l, COMMAND_SETTINGS) ? member_options_finish(c) : 0;

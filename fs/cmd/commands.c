@@ -12,8 +12,7 @@
     CLIENT_DRY_RUN, 'n', "dry-run", NULL, "says what would be done, and changes nothing"
 #define MESSAGE_OPTION \
     CLIENT_MESSAGE, 'm', "message", "WHY", "is kept with the revision, and quorumfs log shows it"
-#define LINE_OPTION \
-    CLIENT_LINE, 0, "line", "FILE", "has a line of invite --name; no mount is needed then"
+#define LINE_OPTION CLIENT_LINE, 0, "line", "FILE", "is the same as --token-file"
 #define NOW_OPTION CLIENT_NOW, 0, "now", NULL, "followers take it without their delay"
 #define WAIT_OPTION \
     CLIENT_WAIT, 0, "wait", NULL, \
@@ -29,6 +28,17 @@
     CLIENT_LEASED, 0, "leased", NULL, \
         "treats files with a lease like all others; default: leaves them"
 
+#define OUTPUT_OPTION \
+    CLIENT_OUTPUT, 'o', "output", "FILE", \
+        "gets the token, with the mode 0600; default: standard output"
+#define KEY_FLAGS (COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN | COMMAND_TELLS_OUTAGE)
+#define AT_OPTION CLIENT_AT, 0, "at", "REV", "as it was at that revision"
+#define IF_REVISION_OPTION \
+    CLIENT_IF_REVISION, 0, "if-revision", "N", \
+        "only if revision N has changed it last, as get --json shows; 0: only if it is absent"
+#define KEY_NOTE \
+    "Exit status 3: the token is not known; 4: PATH is missing; 5: the condition has\nfailed; 6: " \
+    "the cluster cannot be reached.\n"
 #define DIR_NOTE "For a member of quorumfs serve, give its data directory as MOUNTPOINT.\n"
 #define PATH_NOTE \
     "Outside of a mount, a relative path in the tree begins at the root of the tree.\n"
@@ -170,9 +180,104 @@ static const struct command commands[] = {
                   "TIME", "the members remove the reader when it has been away for so long"},
                  {CLIENT_FOR, 0, "for",
                   "TIME", "how long it can be used; default 1h, and for ever with --name"},
-                 {CLIENT_USES, 0, "uses", "N", "by how many machines; default 1"}},
+                 {CLIENT_USES, 0, "uses", "N", "by how many machines; default 1"},
+                 {OUTPUT_OPTION}},
      .notes = DIR_NOTE},
 
+    {.name = "token",
+     .run = client_token,
+     .task = TASK_CLUSTER,
+     .flags = COMMAND_USES_MOUNT,
+     .max_words = 2,
+     .needed = {"create, list, update, rotate or revoke"},
+     .usage = "create NAME RIGHT... [--for TIME] [--via HOST:PORT] [-o FILE]\n"
+              "list [--json]\n"
+              "update NAME [RIGHT]... [--for TIME]\n"
+              "rotate NAME [--grace TIME] [--for TIME] [-o FILE]\n"
+              "revoke NAME",
+     .summary = "Manages access tokens, with which commands need neither a mount nor root.",
+     .text = "update replaces the rights, and keeps the secret. rotate does the opposite.\n"
+             "In a PATH, %h stands for NAME. Each right with a PATH may be repeated.\n",
+     .options = {{CLIENT_ONLY, 0, "read", "PATH",
+                  "allows follow, get, ls and watch, for the present state"},
+                 {CLIENT_WRITE, 0, "announce", "PATH", "allows announce"},
+                 {CLIENT_HISTORY, 0, "history", "PATH",
+                  "allows what --read does, and log, diff, rollout and --at"},
+                 {CLIENT_PUBLISH, 0, "publish", "PATH",
+                  "allows what --history does, and publish, rollback, put and rm"},
+                 {CLIENT_BACKUP, 0, "backup", NULL,
+                  "allows backup, and so shows every secret in the tree"},
+                 {CLIENT_SINCE, 0, "since", "REV",
+                  "the oldest revision that it may see; default: the present one"},
+                 {CLIENT_FOR, 0, "for",
+                  "TIME", "until it expires, or forever, which is the default"},
+                 {CLIENT_VIA, 0, "via", "HOST:PORT",
+                  "a lasting address of the members, such as a load balancer"},
+                 {CLIENT_GRACE, 0, "grace",
+                  "TIME", "how long the old secret still works; default 1h"},
+                 {OUTPUT_OPTION},
+                 {JSON_OPTION}},
+     .notes = DIR_NOTE},
+    {.name = "get",
+     .run = client_get,
+     .task = TASK_KEYS,
+     .flags = KEY_FLAGS,
+     .max_words = 1,
+     .needed = {"PATH"},
+     .usage = "PATH [--at REV] [--json]",
+     .summary = "Prints the content of a file.",
+     .options = {{AT_OPTION}, {JSON_OPTION}},
+     .notes = KEY_NOTE REV_NOTE PATH_NOTE},
+    {.name = "ls",
+     .run = client_ls,
+     .task = TASK_KEYS,
+     .flags = KEY_FLAGS,
+     .max_words = 1,
+     .usage = "[-r] [PATH] [--at REV] [--json]",
+     .summary = "Lists the paths in a directory.",
+     .options = {{CLIENT_RECURSIVE, 'r', "recursive", NULL, "and in all directories below it"},
+                 {AT_OPTION},
+                 {JSON_OPTION}},
+     .notes = KEY_NOTE REV_NOTE PATH_NOTE},
+    {.name = "put",
+     .run = client_put,
+     .task = TASK_KEYS,
+     .flags = KEY_FLAGS,
+     .max_words = 2,
+     .needed = {"PATH"},
+     .usage = "PATH [VALUE] [--ttl TIME] [--if-revision N] [-m WHY] [--json]",
+     .summary = "Writes a file, and makes the missing directories above it.",
+     .text = "Without VALUE it reads standard input. It adds no newline.\n",
+     .options = {{CLIENT_TTL, 0, "ttl", "TIME",
+                  "the file is removed after that time, unless it is put again"},
+                 {IF_REVISION_OPTION},
+                 {MESSAGE_OPTION},
+                 {JSON_OPTION}},
+     .notes = KEY_NOTE PATH_NOTE},
+    {.name = "rm",
+     .run = client_rm,
+     .task = TASK_KEYS,
+     .flags = KEY_FLAGS,
+     .max_words = 1,
+     .needed = {"PATH"},
+     .usage = "[-r] PATH [--if-revision N] [-m WHY] [--json]",
+     .summary = "Removes a file or a directory, in one revision.",
+     .options = {{CLIENT_RECURSIVE, 'r', "recursive", NULL, "is needed for a directory"},
+                 {IF_REVISION_OPTION},
+                 {MESSAGE_OPTION},
+                 {JSON_OPTION}},
+     .notes = KEY_NOTE PATH_NOTE},
+    {.name = "watch",
+     .run = client_watch,
+     .task = TASK_KEYS,
+     .flags = KEY_FLAGS,
+     .max_words = 1,
+     .needed = {"PATH"},
+     .usage = "PATH [--since REV] [--json]",
+     .summary = "Prints a line for each change at or below PATH, until it is stopped.",
+     .options = {{CLIENT_SINCE, 0, "since", "REV", "begins with what came after REV"},
+                 {CLIENT_JSON, 0, "json", NULL, "prints a line of JSON for each change"}},
+     .notes = KEY_NOTE REV_NOTE PATH_NOTE},
     {.name = "check",
      .run = check_run,
      .task = TASK_DATA,
@@ -216,7 +321,7 @@ static const struct command commands[] = {
     {.name = "publish",
      .run = client_publish,
      .task = TASK_FILES,
-     .flags = COMMAND_USES_MOUNT,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN,
      .max_words = 2,
      .needed = {"SRC", "DEST"},
      .usage = "SRC DEST [-m WHY] [--exclude PATTERN]... [--now] [--wait [--undo]] [-n] [--json]",
@@ -230,6 +335,9 @@ static const struct command commands[] = {
                  {CLIENT_UNDO, 0, "undo", NULL, "rolls back if the wait fails or is interrupted"},
                  {CLIENT_EXCLUDE, 0, "exclude", "PATTERN",
                   "neither copies nor removes names that match, such as .git or '*~'"},
+                 {CLIENT_FILE_OWNER, 0, "owner", "USER:GROUP",
+                  "of all names, or keep: the owners in DEST stay. Default: those of SRC for root "
+                  "on a mount, and else keep"},
                  {CLIENT_MAX_DELETE, 0, "max-delete", "N",
                   "changes nothing if more than N names would be removed"},
                  {LEASED_OPTION},
@@ -241,11 +349,10 @@ static const struct command commands[] = {
     {.name = "follow",
      .run = client_follow,
      .task = TASK_FLEET,
-     .flags = COMMAND_USES_MOUNT,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN,
      .max_words = 2,
-     .usage =
-         "PATH DIR [--line FILE] [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]\n"
-         "--file FILE",
+     .usage = "PATH DIR [--check COMMAND] [--reload COMMAND] [--delay TIME] [--once]\n"
+              "--file FILE",
      .summary = "Keeps the local directory DIR a copy of PATH, and switches only to what works.",
      .text = "If the check or the reload fails, the last good revision stays or comes back.\n",
      .options = {{CLIENT_CHECK, 0, "check", "COMMAND", "runs in the new copy, before the switch"},
@@ -263,19 +370,19 @@ static const struct command commands[] = {
     {.name = "rollout",
      .run = client_rollout,
      .task = TASK_FLEET,
-     .flags = COMMAND_USES_MOUNT,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN,
      .max_words = 1,
      .needed = {"PATH"},
      .usage = "PATH [--json]",
      .summary = "Shows how many followers run the newest revision of PATH, and who has refused it.",
-     .text = "For root, on a member. Exit status 1 if one has refused, or does not answer.\n",
+     .text = "On a mount it is for root. Exit status 1 if one has refused, or does not answer.\n",
      .options = {{JSON_OPTION}},
      .notes = PATH_NOTE},
 
     {.name = "log",
      .run = client_log,
      .task = TASK_FILES,
-     .flags = COMMAND_USES_MOUNT,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN,
      .max_words = 1,
      .usage = "[PATH] [-f] [-p] [--last N] [--since REV] [--json]",
      .summary = "Shows who changed what and when, newest first.",
@@ -291,7 +398,7 @@ static const struct command commands[] = {
     {.name = "diff",
      .run = client_diff,
      .task = TASK_FILES,
-     .flags = COMMAND_USES_MOUNT,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN,
      .max_words = 2,
      .needed = {"REV"},
      .usage = "REV[..REV] [PATH] [--json]",
@@ -303,12 +410,12 @@ static const struct command commands[] = {
     {.name = "rollback",
      .run = client_rollback,
      .task = TASK_FILES,
-     .flags = COMMAND_USES_MOUNT,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN,
      .max_words = 2,
-     .needed = {"PATH", "REV"},
-     .usage = "PATH REV [-m WHY] [--now] [--wait] [-n] [--json]",
+     .needed = {"PATH"},
+     .usage = "PATH [REV] [-m WHY] [--now] [--wait] [-n] [--json]",
      .summary = "Puts a file or directory back as it was at REV, in one revision.",
-     .text = "PATH may have been removed since.\n"
+     .text = "Without REV it undoes the last change of PATH. PATH may have been removed since.\n"
              "A rollback is a new revision, so it can be undone.\n",
      .options = {{NOW_OPTION},
                  {WAIT_OPTION},
@@ -343,21 +450,21 @@ static const struct command commands[] = {
     {.name = "announce",
      .run = client_announce,
      .task = TASK_JOBS,
-     .flags = COMMAND_USES_MOUNT | COMMAND_RUNS,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN | COMMAND_RUNS,
      .max_words = 2,
      .needed = {"PATH", "VALUE"},
-     .usage = "PATH VALUE [--ttl TIME] [--line FILE] -- COMMAND...",
+     .usage = "PATH VALUE [--ttl TIME] -- COMMAND...",
      .summary = "Runs COMMAND, and keeps a file with the line VALUE in the tree while it runs.",
      .text = "The exit status is that of COMMAND. Missing directories of PATH are made.\n",
      .options = {{CLIENT_TTL, 0, "ttl", "TIME",
-                  "how long the file stays when this machine dies; default 10s, with --line 30s"},
+                  "how long the file stays when this machine dies; default 10s, with a token 30s"},
                  {LINE_OPTION}},
      .notes = PATH_NOTE},
 
     {.name = "backup",
      .run = client_backup,
      .task = TASK_DATA,
-     .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
+     .flags = COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN | COMMAND_MOUNT_WORD,
      .max_words = 2,
      .needed = {"FILE"},
      .usage = "[MOUNTPOINT] FILE [--json]",
@@ -492,13 +599,21 @@ const struct command_option *commands_option(const struct command *command, size
         "default: the mount of the working directory, or the only one"};
     static const struct command_option mount_word = {CLIENT_MOUNT, 0, "mount", "MOUNTPOINT",
                                                      "is another way to give MOUNTPOINT"};
+    static const struct command_option of_token[] = {
+        {CLIENT_TOKEN_FILE, 0, "token-file", "FILE",
+         "has an access token, so no mount is needed; default: $QUORUMFS_TOKEN_FILE"},
+        {CLIENT_VIA, 0, "via", "HOST:PORT",
+         "uses the token at this address alone; default: $QUORUMFS_VIA"}};
+    const size_t n_of_token = command->flags & COMMAND_TAKES_TOKEN ? 2 : 0;
     size_t n = 0;
 
     while (n < COMMAND_OPTIONS_MAX && command->options[n].help)
         n++;
     if (i < n)
         return &command->options[i];
-    if (i > n || !(command->flags & COMMAND_USES_MOUNT))
+    if (i < n + n_of_token)
+        return &of_token[i - n];
+    if (i > n + n_of_token || !(command->flags & COMMAND_USES_MOUNT))
         return NULL;
     return command->flags & COMMAND_MOUNT_WORD ? &mount_word : &mount;
 }

@@ -5,18 +5,21 @@
 #include "fs/cmd/client/client.h"
 
 enum command_flag {
-    COMMAND_USES_MOUNT = 1 << 0, /* it takes --mount MOUNTPOINT */
-    COMMAND_MOUNT_WORD = 1 << 1, /* if all words are given, the first one stands for --mount */
-    COMMAND_SETTINGS = 1 << 2,   /* it takes --NAME VALUE, and gets c->member filled in */
-    COMMAND_RUNS = 1 << 3,       /* a COMMAND follows the words */
-    COMMAND_HELP_FIRST = 1 << 4, /* --help and --version count even as the value of an option */
-    COMMAND_ANY_WORDS = 1 << 5,  /* each argument is a word, and surplus ones are ignored */
-    COMMAND_HIDDEN = 1 << 6,     /* only programs call it, so it is in no list */
+    COMMAND_USES_MOUNT = 1 << 0,   /* it takes --mount MOUNTPOINT */
+    COMMAND_MOUNT_WORD = 1 << 1,   /* if all words are given, the first one stands for --mount */
+    COMMAND_SETTINGS = 1 << 2,     /* it takes --NAME VALUE, and gets c->member filled in */
+    COMMAND_RUNS = 1 << 3,         /* a COMMAND follows the words */
+    COMMAND_HELP_FIRST = 1 << 4,   /* --help and --version count even as the value of an option */
+    COMMAND_ANY_WORDS = 1 << 5,    /* each argument is a word, and surplus ones are ignored */
+    COMMAND_HIDDEN = 1 << 6,       /* only programs call it, so it is in no list */
+    COMMAND_TAKES_TOKEN = 1 << 7,  /* it takes --token-file and --via */
+    COMMAND_TELLS_OUTAGE = 1 << 8, /* by CLIENT_EXIT_UNREACHABLE */
 };
 
 enum command_task { /* under which `quorumfs help` lists a command */
                     TASK_RUN,
                     TASK_CLUSTER,
+                    TASK_KEYS,
                     TASK_FILES,
                     TASK_FLEET,
                     TASK_JOBS,
@@ -25,7 +28,7 @@ enum command_task { /* under which `quorumfs help` lists a command */
                     COMMAND_TASKS
 };
 
-enum { COMMAND_OPTIONS_MAX = 14 };
+enum { COMMAND_OPTIONS_MAX = 16 };
 
 struct command_option {
     enum client_option id;

@@ -10,9 +10,13 @@
 enum { WIDTH = 100, MARGIN = 20 /* columns before what is said of an option or a setting */ };
 
 static const char *const task_names[COMMAND_TASKS] = {
-    [TASK_RUN] = "Run a machine:",          [TASK_CLUSTER] = "Look after the cluster:",
-    [TASK_FILES] = "Change and undo:",      [TASK_FLEET] = "Roll out:",
-    [TASK_JOBS] = "Run jobs and services:", [TASK_DATA] = "Back up, move from etcd:",
+    [TASK_RUN] = "Run a machine:",
+    [TASK_CLUSTER] = "Look after the cluster:",
+    [TASK_KEYS] = "Read and write keys:",
+    [TASK_FILES] = "Change and undo:",
+    [TASK_FLEET] = "Roll out:",
+    [TASK_JOBS] = "Run jobs and services:",
+    [TASK_DATA] = "Back up, move from etcd:",
     [TASK_LEARN] = "Learn more:",
 };
 

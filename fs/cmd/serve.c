@@ -10,6 +10,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/service/request/request.h"
 #include "fs/service/request/socket.h"
 #include "fs/etcd/door.h"
 #include "fs/common/member.h"
@@ -20,6 +21,7 @@ struct server {
     struct fs_options *opt;
     struct replica *replica;
     struct door *door;
+    struct staging_queue staging;
     struct control_socket *control;
     int signals;         /* signalfd */
     int fatal;           /* eventfd: the member has to stop */
@@ -51,12 +53,20 @@ static bool on_listen_wider(void *data, const char *listen, const char *wider)
     return reach_widen(((struct server *)data)->opt, listen, wider);
 }
 
+static void on_token_request(void *data, struct replica_token_request *req)
+{
+    struct server *server = data;
+
+    request_answer_token(server->opt, &server->staging, req);
+}
+
 static int start(struct server *server, struct buf *why)
 {
     struct replica_options options = {.data = server,
                                       .changed = on_changed,
                                       .installed = on_installed,
                                       .fatal = on_fatal,
+                                      .token_request = on_token_request,
                                       .listen_wider = on_listen_wider};
     int err;
 
@@ -68,7 +78,8 @@ static int start(struct server *server, struct buf *why)
     if (!err)
         err = member_start(server->opt, &options, &server->replica, why);
     if (!err)
-        err = control_socket_open(server->opt, server->replica, &server->control, why);
+        err = control_socket_open(server->opt, server->replica, &server->staging, &server->control,
+                                  why);
     return err ? err : door_start(server->door, server->replica, why);
 }
 
@@ -102,7 +113,7 @@ static void wait_for_end(struct server *server)
 
 int serve_run(struct fs_options *opt, void (*ready)(void *data), void *data, struct buf *why)
 {
-    struct server server = {.opt = opt};
+    struct server server = {.opt = opt, .staging = STAGING_QUEUE_INIT};
     const int err = start(&server, why);
 
     if (!err) {

@@ -3,7 +3,10 @@
  * A connection has one request. The client sends "read PATH\n" or "write PATH\nTEXT", and ends its
  * side. PATH is as below .quorum. The answer is "ERRNO REASON\n", where 0 means success and the
  * reason may be empty. Behind that comes the content of a file, or the names in a directory, a line
- * for each. Writing SERVED_REMOVE to a member's directory stands for its rmdir. */
+ * for each. Writing SERVED_REMOVE to a member's directory stands for its rmdir.
+ *
+ * SERVED_CALL is followed by a Request of request.proto, and the content of its answer is a Reply.
+ * A command with an access token sends the same bytes over TLS. */
 #ifndef QFS_FS_SERVED_SOCKET_H
 #define QFS_FS_SERVED_SOCKET_H
 
@@ -11,6 +14,8 @@
 
 #define SERVED_SOCKET "control"
 #define SERVED_REMOVE "remove"
+#define SERVED_CALL "call 1\n"
+#define SERVED_TTL_LEASE "ttl-" /* how the leases of `put --ttl` begin */
 
 /* The address of the socket in an open directory. It is short, however long the path is. */
 struct sockaddr_un served_address(int dir_fd);

@@ -51,6 +51,7 @@
 #include "fs/mount/wait/look.h"
 #include "fs/mount/wait/pending.h"
 #include "fs/mount/wait/work.h"
+#include "fs/service/request/request.h"
 #include "store/base/clock.h"
 
 #define SPIN_NS INT64_C(50000)
@@ -205,6 +206,13 @@ static const struct pending_hooks pending_hooks = {
     .timed_out = replay_timed_out,
 };
 
+static void mount_on_token_request(void *data, struct replica_token_request *req)
+{
+    struct mount *m = data;
+
+    request_answer_token(m->fs.opt, &m->fs.staging, req);
+}
+
 /* Before the member listens; nobody else uses the options yet. */
 static bool mount_on_listen_wider(void *data, const char *listen, const char *wider)
 {
@@ -289,7 +297,7 @@ static int member_open(struct fs *fs)
 {
     struct mount *m = mount_of(fs);
     struct replica_options options = {
-        .listen_wider = mount_on_listen_wider, .data = m,
+        .listen_wider = mount_on_listen_wider, .token_request = mount_on_token_request, .data = m,
         .changed = mount_on_changed, .installed = mount_on_installed, .membership = mount_on_membership,
         .leases_gone = mount_on_leases_gone, .locks = mount_on_locks, .lapsed = mount_on_lapsed,
         .heard = mount_on_heard, .switching = mount_on_switching, .superseded = mount_on_superseded, .fatal = mount_on_fatal};

@@ -261,3 +261,10 @@ EVP_PKEY *tls_peer_key(const struct tls *t)
 
     return cert ? X509_get0_pubkey(cert) : NULL;
 }
+
+bool tls_binding(const struct tls *t, uint8_t *out, size_t len)
+{
+    static const char label[] = "EXPORTER-Channel-Binding";
+
+    return SSL_export_keying_material(t->ssl, out, len, label, strlen(label), NULL, 0, 0) == 1;
+}

@@ -31,5 +31,7 @@ int tls_take(struct tls *t, struct buf *out);               /* appends what is t
 size_t tls_chain(const struct tls *t, struct trust_cert out[KEYS_CHAIN_MAX]);
 size_t tls_shown(const struct tls *t, X509 *out[PKI_SHOWN_MAX]); /* the same as they are, and those of an authority; borrowed */
 EVP_PKEY *tls_peer_key(const struct tls *t); /* borrowed; NULL: there is none */
+/* Bytes that both ends of this connection know, and no others (RFC 9266). */
+bool tls_binding(const struct tls *t, uint8_t *out, size_t len);
 
 #endif

@@ -1,5 +1,6 @@
 #include <errno.h>
 #include <netdb.h>
+#include <openssl/crypto.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "replica/net/address.h"
 #include "replica/net/listen.h"
 #include "replica/parts/caller_internal.h"
+#include "store/base/fds.h"
 
 enum { CONNECT_MS = 3000 };
 
@@ -60,7 +62,7 @@ int caller_exchange(struct part_caller *c, const Qfp__Call *call, Qfp__Answer **
 {
     ProtobufCMessage *message = NULL;
     const Qfp__Refusal *refusal;
-    int err = send_call(c, call, why);
+    int err = call ? send_call(c, call, why) : 0;
 
     while (!err && !message) {
         if (talk_take(&c->talk, &qfp__answer__descriptor, PART_ANSWER_MAX, &message))
@@ -106,10 +108,12 @@ static int dial_one(const struct part_caller *c, const struct addrinfo *a)
     return error ? -1 : fd;
 }
 
-static int dial(struct part_caller *c, const char *address, struct buf *why)
+static int dial(struct part_caller *c, const char *address, bool is_lasting, struct buf *why)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *list = NULL;
+    const struct addrinfo *x;
+    uint32_t n = 0;
     struct address a;
     const int rv =
         address_parse(address, &a) ? EAI_NONAME : getaddrinfo(a.host, a.port, &hints, &list);
@@ -117,7 +121,13 @@ static int dial(struct part_caller *c, const char *address, struct buf *why)
 
     if (rv)
         return caller_fail(c, QE_IO, gai_strerror(rv), why);
-    for (const struct addrinfo *x = list; x && c->talk.fd < 0 && error != EINTR; x = x->ai_next) {
+    for (x = list; x; x = x->ai_next)
+        n++;
+    /* A lasting name may stand for all members, and its first address for one that hangs. */
+    x = list;
+    for (uint32_t skip = is_lasting && n ? arc4random() % n : 0; x && skip > 0; skip--)
+        x = x->ai_next;
+    for (; x && n-- > 0 && c->talk.fd < 0 && error != EINTR; x = x->ai_next ? x->ai_next : list) {
         c->talk.fd = dial_one(c, x);
         if (!error || !address_error_is_local(errno))
             error = errno;
@@ -154,7 +164,7 @@ static int begin_tls(struct part_caller *c, const struct part_line *line, const 
 }
 
 static int judge_member(struct part_caller *c, const struct part_members *m, const struct pki *pki,
-                        const char *address, struct buf *why)
+                        const struct part_member *member, struct buf *why)
 {
     struct trust_row rows[STORE_MEMBERS_MAX];
     struct trust_table table = {.rows = rows, .n_rows = m->n, .next = m->next};
@@ -167,13 +177,14 @@ static int judge_member(struct part_caller *c, const struct part_members *m, con
         rows[i].id = m->list[i].id;
         memcpy(rows[i].key, m->list[i].key, sizeof rows[i].key);
     }
-    if (n > 0 && memcmp(chain->name.cluster, m->cluster, sizeof m->cluster) != 0)
+    c->needs_proof = trust_judge(&table, chain, n, text, sizeof text) != TRUST_MEMBER;
+    if (member->id && n > 0 && memcmp(chain->name.cluster, m->cluster, sizeof m->cluster) != 0)
         return caller_fail(c, QE_PERM,
                            "it belongs to another cluster: after a restore, add the line that "
                            "\"quorumfs invite --members\" prints",
                            why);
-    if (trust_judge(&table, chain, n, text, sizeof text) != TRUST_MEMBER ||
-        !authority_accepts(pki, c->talk.tls, address, text, sizeof text))
+    if ((member->id && c->needs_proof) ||
+        !authority_accepts(pki, c->talk.tls, member->id ? member->address : "", text, sizeof text))
         return caller_fail(c, QE_PERM, text, why);
     return 0;
 }
@@ -191,7 +202,19 @@ static bool take_welcome(struct part_caller *c, const Qfp__Answer *answer, struc
             !(c->paths[i] = strdup(w->paths[i])))
             return false;
     line->members = members;
+    c->features = w->features;
     return true;
+}
+
+static bool has_proof(const struct part_caller *c, const Qfp__Answer *answer,
+                      const struct part_line *line)
+{
+    uint8_t proof[STORE_KEY_SIZE], expected[STORE_KEY_SIZE];
+
+    return answer->kind_case == QFP__ANSWER__KIND_WELCOME &&
+           answer->welcome->proof.len == sizeof expected && !part_proof_of(line, proof) &&
+           !talk_prove(&c->talk, proof, expected) &&
+           !CRYPTO_memcmp(answer->welcome->proof.data, expected, sizeof expected);
 }
 
 static int greet(struct part_caller *c, struct part_line *line, struct buf *why)
@@ -205,10 +228,18 @@ static int greet(struct part_caller *c, struct part_line *line, struct buf *why)
     hello.follows = c->path != NULL;
     hello.path = c->path ? c->path : hello.path;
     err = caller_exchange(c, CALL(HELLO, hello, &hello), &answer, why);
+    if (err == QE_NOENT && c->needs_proof)
+        return caller_fail(c, QE_PERM,
+                           "it does not know this token: that was revoked or has expired, or this "
+                           "is another cluster",
+                           why);
     if (err)
         return err;
     invariant(answer);
-    if (!take_welcome(c, answer, line))
+    if (c->needs_proof && !has_proof(c, answer, line))
+        err = caller_fail(c, QE_PERM,
+                          "it cannot prove that it belongs to the cluster of this token", why);
+    else if (!take_welcome(c, answer, line))
         err = caller_fail(c, QE_IO, "its welcome makes no sense", why);
     qfp__answer__free_unpacked(answer, NULL);
     return err;
@@ -228,11 +259,11 @@ int part_connect(struct part_line *line, const struct part_member *member,
         .talk.fd = -1, .cancel_fd = waiting.cancel_fd, .patience_ms = waiting.patience_ms};
     err = path && !(c->path = strdup(path)) ? QE_NOMEM : pki_read(tls, &pki, why);
     if (!err)
-        err = dial(c, member->address, why);
+        err = dial(c, member->address, !member->id, why);
     if (!err)
         err = begin_tls(c, line, pki, why);
     if (!err)
-        err = judge_member(c, &line->members, pki, member->address, why);
+        err = judge_member(c, &line->members, pki, member, why);
     if (!err)
         err = greet(c, line, why);
     pki_free(pki);
@@ -294,5 +325,75 @@ int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)
     if (answer->kind_case != QFP__ANSWER__KIND_DONE)
         err = caller_fail(c, QE_IO, "its answer makes no sense", why);
     qfp__answer__free_unpacked(answer, NULL);
+    return err;
+}
+
+/* ---- Requests ---- */
+
+static int reserve_upload(struct part_caller *c, const Qfp__Call *call, struct buf *why)
+{
+    Qfp__Answer *answer = NULL;
+    int err = caller_exchange(c, call, &answer, why);
+
+    if (err)
+        return err;
+    invariant(answer);
+    if (answer->kind_case != QFP__ANSWER__KIND_DONE)
+        err = caller_fail(c, QE_BUSY, "it is busy with other uploads", why);
+    qfp__answer__free_unpacked(answer, NULL);
+    return err;
+}
+
+static int upload(struct part_caller *c, struct store_bytes all, struct buf *why)
+{
+    Qfp__Request request = QFP__REQUEST__INIT;
+    const Qfp__Call *call = CALL(REQUEST, request, &request);
+    int err = 0;
+
+    request.size = all.len;
+    if (all.len > PART_UPLOAD_PIECE) {
+        err = reserve_upload(c, call, why);
+        request.size = 0;
+    }
+    for (size_t at = 0; !err && at < all.len; at += request.piece.len) {
+        request.piece.data = (uint8_t *)(uintptr_t)all.data + at;
+        request.piece.len = all.len - at < PART_UPLOAD_PIECE ? all.len - at : PART_UPLOAD_PIECE;
+        err = send_call(c, call, why);
+    }
+    return err;
+}
+
+static int take_piece(struct part_caller *c, ProtobufCBinaryData piece, struct buf *head, int fd,
+                      struct buf *why)
+{
+    const uint8_t *end = head->len || !piece.len ? NULL : memchr(piece.data, '\n', piece.len);
+    const size_t skip = end ? (size_t)(end + 1 - piece.data) : 0;
+    int error;
+
+    if (!piece.len || buf_append(head, piece.data, skip) || !head->len)
+        return caller_fail(c, QE_IO, "its answer makes no sense", why);
+    error = fds_write_all(fd, piece.data + skip, piece.len - skip);
+    return error ? caller_fail(c, QE_NOSPC, strerror(error), why) : 0;
+}
+
+int part_request(struct part_caller *c, struct store_bytes request, struct buf *head, int fd,
+                 struct buf *why)
+{
+    int err = c->features ? upload(c, request, why)
+                          : caller_fail(c, QE_NOTSUP, "it runs a release before 0.6.0", why);
+
+    for (bool has_more = true; !err && has_more;) {
+        Qfp__Answer *answer = NULL;
+
+        err = caller_exchange(c, NULL, &answer, why);
+        if (err)
+            break;
+        invariant(answer);
+        if (answer->kind_case == QFP__ANSWER__KIND_REPLY) {
+            has_more = answer->reply->has_more;
+            err = take_piece(c, answer->reply->piece, head, fd, why);
+        }
+        qfp__answer__free_unpacked(answer, NULL);
+    }
     return err;
 }

@@ -39,7 +39,8 @@ struct part_waiting {
 };
 
 /* `path` is what it follows, or NULL. The line's members become those that
- * the member names. */
+ * the member names. A `member` with the id 0 is a lasting address: there an unknown member is
+ * accepted if it proves that it has the token's file. */
 int part_connect(struct part_line *line, const struct part_member *member,
                  const struct replica_tls *tls, const char *path, struct part_waiting waiting,
                  struct part_caller **out, struct buf *why);
@@ -58,5 +59,11 @@ int part_get(struct part_caller *c, struct part_listing *listing, size_t first, 
              struct buf *why);
 int part_send_report(struct part_caller *c, const struct part_report *r, struct buf *why);
 int part_put(struct part_caller *c, const struct part_put *put, struct buf *why);
+
+/* Sends a request, and writes the reply to `fd`, but for its first line, which `head` gets.
+ * QE_BUSY: the member has no memory for it now. QE_NOTSUP: its release takes none. QE_NOSPC: `fd`
+ * cannot be written. */
+int part_request(struct part_caller *c, struct store_bytes request, struct buf *head, int fd,
+                 struct buf *why);
 
 #endif

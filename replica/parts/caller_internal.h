@@ -18,9 +18,12 @@ struct part_caller {
     char *path;                      /* owned; that it follows, or NULL */
     char *paths[PART_PATHS_MAX + 1]; /* owned */
     bool has_listing;
+    bool needs_proof; /* the member is not known by its key */
+    uint32_t features;
 };
 
-/* Sends a call, and waits for an answer that is no refusal. The caller frees that. */
+/* Sends a call, unless that is NULL, and waits for an answer that is no refusal. The caller frees
+ * that. */
 int caller_exchange(struct part_caller *c, const Qfp__Call *call, Qfp__Answer **out,
                     struct buf *why);
 /* Closes the connection, and says why. Returns `err`. */

@@ -13,9 +13,9 @@ static const int64_t PKI_NS = INT64_C(10000000000); /* between two reads of tls-
 
 /* ---- Lines in use ---- */
 
-static bool has_ended(const struct parts *p, const struct grant *g)
+bool grant_has_expired(const struct parts *p, int64_t until_s)
 {
-    return g->rules.until_s && steady_checked_ns(&p->r->steady) / SECOND >= g->rules.until_s;
+    return until_s && steady_checked_ns(&p->r->steady) / SECOND >= until_s;
 }
 
 static void make_void(struct parts *p, struct grant *g)
@@ -123,12 +123,18 @@ int grants_check(struct parts *p, int64_t rev)
     err = 0;
     for (struct grant *g = p->grants, *next; !err && g; g = next) {
         next = g->hh.next;
-        if (has_ended(p, g))
+        if (grant_has_expired(p, g->rules.until_s))
             make_void(p, g);
         else if (g->is_doubted)
             err = check_one(p, g, rev);
     }
     return err;
+}
+
+void grant_release(struct parts *p, struct grant *g)
+{
+    g->n_visitors--;
+    drop_if_unused(p, g);
 }
 
 void grant_leave(struct parts *p, struct visitor *v)
@@ -148,21 +154,26 @@ void grant_leave(struct parts *p, struct visitor *v)
         views_leave(&p->views, views[i]);
     free(views);
     if (g) {
-        g->n_visitors--;
         g->unsent -= v->unsent;
+        grant_release(p, g);
     }
-    drop_if_unused(p, g);
 }
 
 /* ---- The welcome ---- */
 
-static bool has_key(const struct visitor *v, const struct grant *g)
+static const struct part_secret *find_secret(const struct parts *p, const struct visitor *v,
+                                             const struct grant *g)
 {
     EVP_PKEY *key = tls_peer_key(v->talk.tls);
     uint8_t print[STORE_KEY_SIZE], shown[STORE_KEY_SIZE];
 
-    return key && !keys_print(key, print) && !part_key_of(g->name, print, shown) &&
-           !CRYPTO_memcmp(shown, g->rules.key, sizeof shown);
+    if (!key || keys_print(key, print) || part_key_of(g->name, print, shown))
+        return NULL;
+    for (const struct part_secret *s = g->rules.secrets; s < g->rules.secrets + g->rules.n_secrets;
+         s++)
+        if (!CRYPTO_memcmp(shown, s->key, sizeof shown) && !grant_has_expired(p, s->until_s))
+            return s;
+    return NULL;
 }
 
 /* The raft loop has the authority for itself, so this thread reads the files too. */
@@ -191,15 +202,16 @@ static size_t followed_paths(const struct grant *g, char *wanted, char *out[PART
     const struct part_rule *list = g->rules.list;
     size_t n = 0;
 
+    if (part_allows(&g->rules, PART_READ, wanted)) {
+        out[0] = wanted;
+        return 1;
+    }
     for (size_t i = 0; i < g->rules.n; i++) {
-        bool is_covered = list[i].writes;
+        bool is_covered = !part_rule_gives(&list[i], PART_READ);
 
-        if (!is_covered && part_is_within(wanted, list[i].path)) {
-            out[0] = wanted;
-            return 1;
-        }
         for (size_t j = 0; !is_covered && j < g->rules.n; j++)
-            is_covered = !list[j].writes && part_is_within(list[i].path, list[j].path) &&
+            is_covered = part_rule_gives(&list[j], PART_READ) &&
+                         part_is_within(list[i].path, list[j].path) &&
                          (j < i || strcmp(list[i].path, list[j].path) != 0);
         if (!is_covered && part_is_within(list[i].path, wanted))
             out[n++] = list[i].path;
@@ -234,6 +246,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
     Qfp__Welcome welcome = QFP__WELCOME__INIT;
     char *paths[PART_PATHS_MAX];
     struct buf members = {0};
+    uint8_t proof[STORE_KEY_SIZE];
     int err;
 
     if (hello->follows && (!*hello->path || part_path_is_plain(hello->path)))
@@ -241,6 +254,10 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
     if (hello->follows && welcome.n_paths == 0)
         return QE_ACCES;
     err = replica_members_line(p->r, &members);
+    if (!err && v->secret->has_proof) {
+        err = talk_prove(&v->talk, v->secret->proof, proof);
+        welcome.proof = (ProtobufCBinaryData){sizeof proof, proof};
+    }
     if (!err)
         err = use_views(p, v, paths, welcome.n_paths);
     if (!err) {
@@ -254,6 +271,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
         g->unsent += v->unsent;
         v->members_sum = part_hash(members.data, members.len);
         welcome.paths = paths;
+        welcome.features = PART_FEATURES;
         welcome.members = (char *)(uintptr_t)buf_cstr(&members);
         visitor_send(p, v, ANSWER(WELCOME, welcome, &welcome));
     }
@@ -306,10 +324,11 @@ void grant_welcome(struct parts *p, struct visitor *v)
     if (g)
         g->n_visitors++; /* so that it stays if the visitor goes */
     if (!err)
-        err = g && has_key(v, g) && !has_ended(p, g) ? admit(p, v, g) : QE_NOENT;
+        err = g && (v->secret = find_secret(p, v, g)) && !grant_has_expired(p, g->rules.until_s)
+                  ? admit(p, v, g)
+                  : QE_NOENT;
     if (g)
-        g->n_visitors--;
-    drop_if_unused(p, g);
+        grant_release(p, g);
     if (err == QE_STALE)
         return;
     if (err)

@@ -12,6 +12,7 @@
 
 #define LINE "qfp1"
 #define MEMBERS "qfm1"
+#define VIA "qfv1"
 
 enum {
     PREFIX_LEN = 4,
@@ -75,12 +76,16 @@ int part_line_put(const struct part_line *line, struct buf *out)
 {
     const size_t len = strlen(line->name);
     struct bytes b = {.len = 0};
+    int err;
 
     memcpy(extend(&b, sizeof line->secret), line->secret, sizeof line->secret);
     *extend(&b, 1) = (uint8_t)len;
     memcpy(extend(&b, len), line->name, len);
     put_members(&b, &line->members);
-    return put_text(LINE, &b, out);
+    err = put_text(LINE, &b, out);
+    b.len = 0;
+    memcpy(extend(&b, strlen(line->via)), line->via, strlen(line->via));
+    return err || !b.len ? err : put_text(VIA, &b, out);
 }
 
 /* ---- Reading ---- */
@@ -154,9 +159,19 @@ static bool take_line(const char *text, struct part_line *out)
     return is_whole;
 }
 
-/* Sorts the letters and digits of a file into its two texts. The digit 1 is only in a prefix.
+static bool take_via(const char *text, struct part_line *out)
+{
+    struct bytes b;
+
+    *out->via = 0;
+    return !*text ||
+           (take_text(text + PREFIX_LEN, &b) &&
+            take_string(&b, out->via, b.len, STORE_ADDRESS_MAX) && store_address_ok(out->via));
+}
+
+/* Sorts the letters and digits of a file into its texts. The digit 1 is only in a prefix.
  * Of several lists of members the last counts. False: there is something else, or a second line. */
-static bool sort_out(const char *file, struct buf *line, struct buf *members)
+static bool sort_out(const char *file, struct buf *line, struct buf *members, struct buf *via)
 {
     struct buf *to = NULL;
 
@@ -172,6 +187,8 @@ static bool sort_out(const char *file, struct buf *line, struct buf *members)
         } else if (!strncmp(p, MEMBERS, PREFIX_LEN)) {
             to = members;
             buf_clear(members);
+        } else if (!strncmp(p, VIA, PREFIX_LEN)) {
+            to = via;
         }
         if (isalnum((unsigned char)*p) && (!to || buf_append(to, p, 1)))
             return false;
@@ -181,15 +198,15 @@ static bool sort_out(const char *file, struct buf *line, struct buf *members)
 
 int part_line_take(const char *file, struct part_line *out, struct buf *why)
 {
-    struct buf line = {0}, members = {0};
+    struct buf line = {0}, members = {0}, via = {0};
     const char *fault = NULL;
 
     if (buf_reserve(&line, strlen(file) + 1)) /* so that growing leaves no copy of the secret */
         return QE_NOMEM;
-    if (!sort_out(file, &line, &members))
+    if (!sort_out(file, &line, &members, &via))
         fault = "allowed are one line qfp1..., lines qfm1..., and comments behind #";
-    else if (!line.len || !take_line(buf_cstr(&line), out))
-        fault = "copy all of the line that \"quorumfs invite --name\" has printed, from qfp1 on";
+    else if (!line.len || !take_line(buf_cstr(&line), out) || !take_via(buf_cstr(&via), out))
+        fault = "copy all of the token, from qfp1 on";
     else if (members.len && !part_members_take(buf_cstr(&members), &out->members))
         fault = "copy all of the line that \"quorumfs invite --members\" has printed, from qfm1 on";
     if (fault)
@@ -197,6 +214,7 @@ int part_line_take(const char *file, struct part_line *out, struct buf *why)
     OPENSSL_cleanse(line.data, line.len);
     buf_fini(&line);
     buf_fini(&members);
+    buf_fini(&via);
     return fault ? QE_INVAL : 0;
 }
 
@@ -214,6 +232,17 @@ int part_line_make_secret(struct part_line *line, uint8_t key[STORE_KEY_SIZE])
         err = keys_print(k.key, print);
     keys_fini(&k);
     return err ? err : part_key_of(line->name, print, key);
+}
+
+int part_proof_of(const struct part_line *line, uint8_t out[STORE_KEY_SIZE])
+{
+    uint8_t secret[STORE_KEY_SIZE] = {0};
+    int err;
+
+    memcpy(secret, line->secret, sizeof line->secret);
+    err = part_key_of("/proof", secret, out);
+    OPENSSL_cleanse(secret, sizeof secret);
+    return err;
 }
 
 void part_line_forget(struct part_line *line)

@@ -1,10 +1,12 @@
-/* The two texts that a machine with a part has in its file. Both are base32, with a CRC-32C at the
+/* The texts that a machine with a part has in its file. Both are base32, with a CRC-32C at the
  * end. Numbers are little-endian.
  *
  *   qfm1  the members: the cluster's id (16 bytes) and the next id of a member (4). Then for each
  *         member its id (4), the SHA-256 of its key (32), the length of its address (2), the
  * address. qfp1  the line: its secret (16), the length of its name (1), the name, and then the
  * members.
+ *
+ *   qfv1  the lasting address of a token. It follows qfp1 without a break.
  *
  * Any thread. */
 #ifndef QFS_REPLICA_PARTS_LINE_H
@@ -28,6 +30,7 @@ struct part_line {
     char name[PART_NAME_MAX + 1];
     uint8_t secret[PART_SECRET_SIZE];
     struct part_members members;
+    char via[STORE_ADDRESS_MAX + 1]; /* "": it has none */
 };
 
 /* These append a text. 0 or QE_NOMEM. */
@@ -41,6 +44,8 @@ int part_line_take(const char *file, struct part_line *out, struct buf *why);
 
 /* Gives the line a secret by chance. `key` gets what its file in the tree has to say. */
 int part_line_make_secret(struct part_line *line, uint8_t key[STORE_KEY_SIZE]);
+/* What members need to show that they are of its cluster. It does not give the secret away. */
+int part_proof_of(const struct part_line *line, uint8_t out[STORE_KEY_SIZE]);
 void part_line_forget(struct part_line *line);
 
 #endif

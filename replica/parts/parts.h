@@ -13,6 +13,8 @@ int parts_new(struct replica *r, struct parts **out); /* 0 or QE_NOMEM. The thre
 /* Ends the thread, after the member has answered all requests. NULL is fine. */
 void parts_free(struct parts *p);
 
+void parts_start(struct parts *p); /* unless a connection has done that. Any thread */
+
 /* Raft loop. */
 void parts_take(struct replica *r, int fd); /* a socket whose first byte was LISTEN_PART_BYTE */
 /* Appends lines for a roll call: README.md. 0 or QE_NOMEM. */

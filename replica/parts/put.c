@@ -82,6 +82,7 @@ static int submit(struct parts *p, struct put *put, struct store_command *cmd)
     const int err = replica_accepts(p->r, cmd->ops);
 
     cmd->comm = "announce";
+    cmd->author.name[STORE_AUTHOR_USER] = STORE_AUTHOR_TOKEN;
     cmd->author.name[STORE_AUTHOR_LOGIN] = put->visitor->grant->name;
     if (!err)
         replica_submit(p->r, parts_expect(p, &put->req, step), cmd);
@@ -258,7 +259,7 @@ static int may_make_directories(struct parts *p, const struct put *put, size_t n
     if (err || (*made += n) < DIRECTORIES_UNCOUNTED)
         return err;
     for (const struct part_rule *x = g->rules.list; !err && x < g->rules.list + g->rules.n; x++)
-        if (x->writes)
+        if (x->right == PART_WRITE)
             err = count_directories(p, x->path);
     *made = err ? DIRECTORIES_UNCOUNTED : 0;
     return err;
@@ -333,14 +334,9 @@ static void step(struct parts_request *req)
 
 static int judge(const struct visitor *v, const Qfp__Put *wish)
 {
-    const struct part_rules *rules = &v->grant->rules;
-    bool is_granted = false;
     size_t depth = 1;
 
-    for (size_t i = 0; i < rules->n; i++)
-        is_granted = is_granted ||
-                     (rules->list[i].writes && part_is_within(wish->path, rules->list[i].path));
-    if (!is_granted || !part_path_is_plain(wish->path))
+    if (!part_allows(&v->grant->rules, PART_WRITE, wish->path))
         return QE_ACCES;
     for (const char *p = wish->path; *p; p++)
         depth += *p == '/';

@@ -30,6 +30,7 @@ static void barrier_done(struct parts_request *req)
     struct parts *p = req->parts;
 
     p->barriers_passed = p->barriers_begun;
+    p->wants_round = p->n_strangers > 0;
     if (req->err)
         end_all(p, "this member cannot learn the newest state", req->err);
 }
@@ -113,7 +114,7 @@ static int advance(struct parts *p)
     if (!err)
         err = grants_check(p, g.rev);
     for (struct visitor *v = p->visitors; v; v = v->next)
-        if (v->grant && v->grant->is_void)
+        if (v->grant && (v->grant->is_void || grant_has_expired(p, v->secret->until_s)))
             visitor_end(p, v);
     if (!err)
         err = walk_views(p, g.rev);
@@ -171,6 +172,7 @@ void parts_round(struct parts *p)
     uint64_t passed;
     int err;
 
+    p->wants_round = false;
     if (p->n_visitors == 0)
         return;
     views_forget(&p->views, now_ns);
@@ -187,6 +189,8 @@ void parts_round(struct parts *p)
             grant_refuse(p, v, error_of_views(v));
         else if (v->stage == VISITOR_WAITS && v->hello && v->barrier <= passed && p->is_whole)
             welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(p, v) : 0;
+        else if (v->job)
+            job_tick(p, v, now_ns);
         else if (v->stage == VISITOR_SERVED)
             answer_ask(p, v, now_ns);
     }

@@ -13,18 +13,44 @@ enum {
     PART_VALUE_MAX = 4096, /* of an announced file */
     PART_TTL_MIN_MS = 3000,
     PART_TTL_MAX_MS = 86400 * 1000,
+    PART_SECRETS_MAX = 8,        /* the present one, and those that are in their grace period */
+    PART_REQUEST_MAX = 80 << 20, /* 64 MiB of changes, and the names that were compared */
     PART_UNTIL_SIZE = sizeof "2026-12-31T23:59:59Z",
 };
 
+enum part_right { PART_READ, PART_WRITE, PART_HISTORY, PART_PUBLISH, PART_BACKUP, PART_RIGHTS };
+
+#define PART_BACKUP_PATH "all"
+/* 0.5.0 takes a line that begins so for a comment. So a follower's token works there too. */
+#define PART_EXTENSION "#!"
+
+struct part_secret {
+    uint8_t key[STORE_KEY_SIZE];   /* part_key_of */
+    uint8_t proof[STORE_KEY_SIZE]; /* part_proof_of */
+    bool has_proof;
+    int64_t until_s; /* of an earlier one */
+};
+
 struct part_rules {
-    uint8_t key[STORE_KEY_SIZE]; /* part_key_of */
-    int64_t until_s;             /* 0: the line does not end */
+    struct part_secret secrets[PART_SECRETS_MAX]; /* the present one comes first */
+    size_t n_secrets;
+    int64_t until_s;   /* 0: the line does not end */
+    int64_t since;     /* no older revision is shown */
+    bool has_syntax_2; /* a path may have quotes, and a line a comment; else all is a name */
+    char via[STORE_ADDRESS_MAX + 1]; /* for the next rotation; "" */
     size_t n;
     struct part_rule {
-        bool writes;
+        enum part_right right;
         char *path; /* owned */
     } * list;       /* owned */
 };
+
+/* The one check of rights. It goes by the text alone. */
+bool part_allows(const struct part_rules *rules, enum part_right right, const char *path);
+/* Whether it has the right for the path, or for something below it. */
+bool part_concerns(const struct part_rules *rules, enum part_right right, const char *path);
+bool part_rule_gives(const struct part_rule *rule, enum part_right right);
+const char *part_right_word(enum part_right right); /* in the file */
 
 bool part_name_ok(const char *name);
 /* Whether it is "a/b", without an empty name, "." or "..". */
@@ -39,6 +65,10 @@ const char *part_grant_take(const char *text, const char *name, struct buf *out)
 /* What the file has in place of the SHA-256 of a public key. A copy of the file is of no use under
  * another name. 0 or QE_NOMEM. */
 int part_key_of(const char *name, const uint8_t print[STORE_KEY_SIZE], uint8_t out[STORE_KEY_SIZE]);
+/* The SHA-256 of a proof and of the secret of one connection. 0 or an error of OpenSSL. */
+int part_prove(const uint8_t proof[STORE_KEY_SIZE], const uint8_t binding[STORE_KEY_SIZE],
+               uint8_t out[STORE_KEY_SIZE]);
+
 void part_until_text(int64_t time_s, char out[PART_UNTIL_SIZE]);
 
 /* QE_INVAL with a sentence, or QE_NOMEM. part_rules_fini in every case. */

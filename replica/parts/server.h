@@ -17,6 +17,8 @@
                     .kind_case = QFP__ANSWER__KIND_##KIND, \
                     .field = (body)})
 
+enum { PARTS_WORKERS = 4 };
+
 struct grant { /* a line that has connections */
     UT_hash_handle hh;
     char name[PART_NAME_MAX + 1];
@@ -24,7 +26,9 @@ struct grant { /* a line that has connections */
     uint64_t ino; /* of its file */
     int64_t mod_rev;
     unsigned n_visitors;
-    size_t unsent;   /* of all of them */
+    size_t unsent;           /* of all of them */
+    size_t uploads, replies; /* bytes of their jobs */
+    bool has_worker;
     bool is_doubted; /* an event may have changed the file */
     bool is_void;    /* its connections have to end; it is out of the table */
 };
@@ -44,7 +48,9 @@ struct visitor { /* one connection */
     int64_t ask_until_ns; /* 0: it has no Ask open */
     struct put *put;      /* that is open */
     int64_t put_ns;
-    uint64_t members_sum; /* of the members that its welcome has named */
+    struct job *job;                  /* its Request that is open */
+    const struct part_secret *secret; /* of its grant; the one that it has shown */
+    uint64_t members_sum;             /* of the members that its welcome has named */
 
     /* Written under the lock. */
     int64_t heard_ns;
@@ -63,6 +69,25 @@ struct parts_request { /* to the member; any thread answers it */
     struct parts_request *next;
 };
 
+struct job { /* a Request, from its first byte to the last one of its reply */
+    struct parts_request done;
+    struct replica_token_request request;
+    enum { JOB_UPLOADS, JOB_WAITS, JOB_RUNS, JOB_REPLIES } stage;
+    struct visitor *visitor; /* NULL: it has gone */
+    struct grant *grant;     /* it counts as one of its visitors */
+    size_t size, reserved;
+    int64_t sent, told_ns;
+    struct job *prev, *next; /* in parts.waiting, or in workers.jobs */
+};
+
+struct pool {
+    pthread_t threads[PARTS_WORKERS];
+    size_t n_threads, n_busy;
+    pthread_cond_t has_work;
+    struct job *jobs; /* under the lock of parts, as the next one is */
+    bool stop;
+};
+
 struct parts {
     struct replica *r;
     pthread_t thread;
@@ -78,6 +103,7 @@ struct parts {
     int64_t rev;              /* all views and grants are as of this revision */
     struct use *uses;
     bool has_uses, has_new_uses;
+    char warning[320]; /* of invalid files; "" */
 
     bool is_whole; /* the last round has come to its end, so answers may be given */
     size_t n_visitors, n_strangers, max_visitors, unsent;
@@ -89,6 +115,12 @@ struct parts {
     struct parts_request barrier;
     uint64_t barriers_begun, barriers_passed;
     bool wants_barrier;
+    bool wants_round; /* somebody waits for a welcome */
+    struct pool workers;
+    struct job *waiting;
+    size_t uploads, replies; /* bytes of all jobs */
+    int64_t audited_rev, audit_ns;
+
     int64_t barrier_ns, complained_ns, saved_ns;
     struct pki *pki; /* owned */
     int64_t pki_ns;
@@ -120,6 +152,8 @@ void parts_complain(struct parts *p, const char *format, ...) __attribute__((for
 void grant_refuse(struct parts *p, struct visitor *v,
                   int err);                             /* by the error of one of its views */
 void grant_welcome(struct parts *p, struct visitor *v); /* or refuses it, or lets it wait on */
+bool grant_has_expired(const struct parts *p, int64_t until_s);
+void grant_release(struct parts *p, struct grant *g); /* it has one visitor less */
 void grant_leave(struct parts *p, struct visitor *v);
 void grants_doubt(struct parts *p, const struct store_event *e); /* NULL: all of them */
 /* Voids those that have changed or ended. QE_STALE: `rev` is compacted. */
@@ -138,6 +172,24 @@ void answer_get(struct parts *p, struct visitor *v, const Qfp__Get *get);
 
 void put_begin(struct parts *p, struct visitor *v, Qfp__Call *call); /* takes the call */
 void put_abandon(struct visitor *v);
+
+/* ---- job.c ---- */
+
+void job_take(struct parts *p, struct visitor *v, const Qfp__Request *m);
+void job_send_more(struct parts *p, struct visitor *v); /* if its socket has taken all */
+void job_tick(struct parts *p, struct visitor *v, int64_t now_ns);
+void job_abandon(struct parts *p, struct visitor *v);
+void jobs_dispatch(struct parts *p);
+
+/* ---- workers.c ---- */
+
+bool pool_have_room(struct parts *p);            /* it starts a thread if it has to */
+void pool_run(struct parts *p, struct job *job); /* job->done is answered afterwards */
+void pool_stop(struct parts *p);
+
+/* ---- audit.c ---- */
+
+void audit_tokens(struct parts *p); /* if it is time */
 
 /* ---- tell.c ---- */
 

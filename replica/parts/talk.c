@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "replica/parts/rules.h"
 #include "store/base/le.h"
 
 enum { READ_BYTES = 16 << 10, LENGTH_BYTES = 4 };
@@ -104,4 +105,11 @@ int talk_flush(struct talk *ch)
     buf_fini(&ch->out);
     ch->sent = 0;
     return err;
+}
+
+int talk_prove(const struct talk *ch, const uint8_t *proof, uint8_t *out)
+{
+    uint8_t binding[STORE_KEY_SIZE];
+
+    return tls_binding(ch->tls, binding, sizeof binding) ? part_prove(proof, binding, out) : QE_IO;
 }

@@ -8,7 +8,9 @@
 
 enum {
     PART_VERSION = 1,
+    PART_FEATURES = 1, /* 0: a member of 0.5.0, which takes no Request */
     PART_CALL_MAX = 64 << 10,
+    PART_UPLOAD_PIECE = 60 << 10,
     PART_HELLO_MAX = 8 << 10,
     PART_ANSWER_MAX = 256 << 20,
     PART_PIECES_BYTES = 256 << 10, /* in one Contents */
@@ -35,6 +37,8 @@ int talk_receive(struct talk *ch, const char **why);
 int talk_take(struct talk *ch, const ProtobufCMessageDescriptor *type, size_t max,
               ProtobufCMessage **out);
 int talk_send(struct talk *ch, const ProtobufCMessage *m);
+/* part_prove for this connection. Nobody in the middle can pass it on to another one. */
+int talk_prove(const struct talk *ch, const uint8_t *proof, uint8_t *out);
 int talk_flush(struct talk *ch); /* as far as the socket takes it */
 
 static inline size_t talk_unsent(const struct talk *ch)

@@ -90,7 +90,7 @@ static bool counts(const struct visitor *v)
     bool reads = false;
 
     for (size_t i = 0; i < v->grant->rules.n; i++)
-        reads = reads || !v->grant->rules.list[i].writes;
+        reads = reads || v->grant->rules.list[i].right == PART_READ;
     return v->report || !reads;
 }
 

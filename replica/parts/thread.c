@@ -9,6 +9,7 @@
 #include "replica/member.h"
 #include "replica/parts/server.h"
 #include "store/base/clock.h"
+#include "store/base/log.h"
 #include "store/base/units.h"
 
 enum {
@@ -20,6 +21,7 @@ enum {
 
 static const int64_t ROUND_NS = 100 * MS;
 static const int64_t SHAKE_NS = 10 * MS; /* for handshakes, however little the others have taken */
+static const int64_t IDLE_NS = SECOND;
 static const int64_t SAVE_NS = 60000 * MS;
 
 static void wake(struct parts *p)
@@ -124,33 +126,41 @@ static void end_all(struct parts *p)
     for (struct visitor *v = p->visitors; v; v = v->next)
         visitor_end(p, v);
     visitors_sweep(p);
+    pool_stop(p);
+    (void)take_mail(p);
     tell_save(p);
     store_reader_close(p->views.reader);
     p->views.reader = NULL;
 }
 
-/* A round pauses for as long as it has taken, so rounds get at most half of the time. */
+/* A round pauses for as long as it has taken, so rounds get at most half of the time. A command
+ * would notice the usual pause, so a welcome may shorten it. */
 static void *run(void *data)
 {
+    enum { SHORT_PAUSE = 3 }; /* times as long as the round */
     struct parts *p = data;
-    int64_t round_ns = 0;
+    int64_t ended_ns = 0, took_ns = 0;
 
     for (bool goes_on = true; goes_on;) {
         const int64_t now_ns = clock_boottime_ns();
-        int64_t left_ns = round_ns - now_ns;
+        int64_t pause_ns = !p->visitors ? IDLE_NS : took_ns > ROUND_NS ? took_ns : ROUND_NS;
 
-        if (left_ns <= 0) {
+        if (p->wants_round && SHORT_PAUSE * took_ns < pause_ns)
+            pause_ns = SHORT_PAUSE * took_ns;
+        if (now_ns >= ended_ns + pause_ns) {
             parts_round(p);
             visitors_sweep(p);
-            left_ns = clock_boottime_ns() - now_ns;
-            left_ns = left_ns > ROUND_NS ? left_ns : ROUND_NS;
-            round_ns = clock_boottime_ns() + left_ns;
+            ended_ns = clock_boottime_ns();
+            took_ns = ended_ns - now_ns;
+            audit_tokens(p);
+            pause_ns = 0;
         }
         if (now_ns - p->saved_ns > SAVE_NS) {
             p->saved_ns = now_ns;
             tell_save(p);
         }
-        goes_on = serve(p, (int)((p->visitors ? left_ns : SAVE_NS) / MS) + 1);
+        jobs_dispatch(p);
+        goes_on = serve(p, pause_ns ? (int)((ended_ns + pause_ns - now_ns) / MS) + 1 : 0);
     }
     end_all(p);
     return NULL;
@@ -167,6 +177,7 @@ int parts_new(struct replica *r, struct parts **out)
     p->r = r;
     p->poll_fd = p->shake_fd = p->wake_fd = -1;
     pthread_mutex_init(&p->lock, NULL);
+    cond_init(&p->workers.has_work);
     *out = p;
     return 0;
 }
@@ -188,7 +199,7 @@ static bool watch(struct parts *p, int *fd)
                                   &(struct epoll_event){.events = EPOLLIN, .data.ptr = fd});
 }
 
-/* Most members never see a line, so they have no such thread. Under the lock. */
+/* Under the lock. */
 static bool start(struct parts *p)
 {
     struct rlimit files = {0};
@@ -203,6 +214,15 @@ static bool start(struct parts *p)
     if (!p->is_started)
         close_descriptors(p);
     return p->is_started;
+}
+
+void parts_start(struct parts *p)
+{
+    pthread_mutex_lock(&p->lock);
+    if (!p->is_started && !start(p))
+        log_warn("parts",
+                 "cannot start the thread for access tokens; the first connection tries again");
+    pthread_mutex_unlock(&p->lock);
 }
 
 void parts_take(struct replica *r, int fd)
@@ -262,6 +282,7 @@ void parts_free(struct parts *p)
     tell_fini(p);
     pki_free(p->pki);
     buf_fini(&p->content);
+    pthread_cond_destroy(&p->workers.has_work);
     pthread_mutex_destroy(&p->lock);
     free(p);
 }

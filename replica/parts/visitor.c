@@ -61,6 +61,7 @@ void visitor_end(struct parts *p, struct visitor *v)
     p->has_gone = true;
     v->stage = VISITOR_GONE;
     put_abandon(v);
+    job_abandon(p, v);
     grant_leave(p, v);
     talk_close(&v->talk);
 }
@@ -123,7 +124,7 @@ void visitor_arrive(struct parts *p, struct visitor *v)
 static void note_unsent(struct parts *p, struct visitor *v, int err)
 {
     const size_t unsent = talk_unsent(&v->talk);
-    const uint32_t events = unsent ? EPOLLOUT : EPOLLIN;
+    const uint32_t events = unsent || (v->job && v->job->stage == JOB_REPLIES) ? EPOLLOUT : EPOLLIN;
 
     p->unsent += unsent - v->unsent;
     if (v->grant)
@@ -164,7 +165,7 @@ static void take_hello(struct parts *p, struct visitor *v, Qfp__Call *call)
     } else {
         v->stage = VISITOR_WAITS;
         v->barrier = p->barriers_begun + 1;
-        p->wants_barrier = true;
+        p->wants_barrier = p->wants_round = true;
     }
 }
 
@@ -222,7 +223,11 @@ static void take_calls(struct parts *p, struct visitor *v)
         } else if (!err && v->stage == VISITOR_SERVED &&
                    call->kind_case == QFP__CALL__KIND_REPORT) {
             take_report(p, v, call);
-        } else if (!err && v->stage == VISITOR_SERVED && !has_asked) {
+        } else if (!err && v->stage == VISITOR_SERVED && !has_asked &&
+                   call->kind_case == QFP__CALL__KIND_REQUEST) {
+            job_take(p, v, call->request);
+            free_call(call);
+        } else if (!err && v->stage == VISITOR_SERVED && !has_asked && !v->job) {
             has_asked = true;
             take_request(p, v, call);
         } else {
@@ -261,4 +266,5 @@ void visitor_serve(struct parts *p, struct visitor *v, uint32_t events)
     }
     if (v->stage != VISITOR_SHAKES)
         take_calls(p, v);
+    job_send_more(p, v);
 }

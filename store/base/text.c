@@ -1,6 +1,7 @@
 #include "store/base/text.h"
 
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 
 static bool may_stay(unsigned char c, enum text_kind kind)
@@ -34,4 +35,20 @@ int text_escape(struct buf *out, const void *bytes, size_t len, enum text_kind k
                   ? buf_append(out, &from[i], 1)
                   : buf_printf(out, "%%%02X", from[i]);
     return err;
+}
+
+char *text_unescape(char *text)
+{
+    char *to = text;
+
+    for (const char *p = text; *p; p++) {
+        if (*p == '%' && strspn(p + 1, "0123456789ABCDEF") >= 2) {
+            *to++ = (char)strtol((char[]){p[1], p[2], 0}, NULL, 16);
+            p += 2;
+        } else {
+            *to++ = *p;
+        }
+    }
+    *to = 0;
+    return text;
 }

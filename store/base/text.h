@@ -22,4 +22,6 @@ char *text_mask_string(char *text, enum text_kind kind);
 int text_escape(struct buf *out, const void *bytes, size_t len, enum text_kind kind,
                 const char *also);
 
+char *text_unescape(char *text); /* turns each %HH into its byte, in place */
+
 #endif

@@ -30,7 +30,8 @@ forbid fs 'replica/.*' 'fs sees replica/replica.h and replica/lines.h only' 'rep
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'
 forbid replica 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|fuse.*' 'sqlite3 is for store, fuse is for fs, and of protobuf replica has its own messages' \
     'replica/net/peer\.pb-c\.h|replica/parts/parts\.pb-c\.h'
-forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica' 'fs/etcd/etcd\.pb-c\.h'
+forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica' 'fs/(etcd/etcd|common/request)\.pb-c\.h'
+[ ! -d fs/service ] || forbid fs/service 'fs/mount/.*|fuse.*' 'the services of a member know nothing of the mount'
 [ ! -d fs/etcd ] || forbid fs/etcd 'fs/mount/.*|fuse.*' 'the door to etcd clients knows nothing of the mount'
 
 # A header that ends in _parts.h or _internal.h is for its own folder and those inside it.

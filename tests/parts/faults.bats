@@ -73,7 +73,7 @@ change_some() {
     touch "hold$id"
     rm "$QFS_ROOT/m$other/.quorum-parts/$T" && write_on "$other" "$T/nginx/conf" secret
     rm "hold$id"
-    wait_until 90 grep 'the members do not know this line' out
+    wait_until 90 grep 'the members do not know this token' out
     holds live/conf '1\n'
 }
 
@@ -132,7 +132,7 @@ change_some() {
 @test "a line ends at its time, also for a follower that is connected" {
     invite --only "$T/nginx" --for 5s
     start_stranger follow "$T/nginx" live --line line
-    wait_until 60 grep 'it was revoked, or has ended' out
+    wait_until 60 grep 'it was revoked, has expired' out
     quorumfs status "$M1" --parts | grep -E "^  $T +ended +0"
 }
 
@@ -156,7 +156,7 @@ change_some() {
     fails_with 'begins with a dot' quorumfs control parts "add $T read .x" --mount "$data"
     quorumfs status "$data" --parts --json | json "[p['last_used'] > 0 for p in j['parts'] if p['name'] == '$T']" | grep True
     quorumfs control parts "remove $T" --mount "$data"
-    ends_with 3 'do not know this line' stranger follow "$T" live --line line --once
+    ends_with 3 'do not know this token' stranger follow "$T" live --line line --once
     quorumfs invite "$data" --name new --only "$T/nginx" >line
     stranger follow "$T/nginx" new --line line --once
 }

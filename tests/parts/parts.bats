@@ -32,9 +32,9 @@ teardown() { leave_parts_test; }
     sed -i '/hosts/d' "$file"
     becomes names 'db db/password nginx nginx/conf nginx/link' names
     rm "$file" && echo 3 >"$M1/$T/nginx/conf"
-    wait_until 60 grep 'the members do not know this line' out
+    wait_until 60 grep 'the members do not know this token' out
     holds live/nginx/conf '2\n'
-    ends_with 3 'it was revoked, or has ended' stranger follow . other --line line --once
+    ends_with 3 'it was revoked, has expired' stranger follow . other --line line --once
     ! grep -F "$(head -c 30 line | tail -c 24)" out "$M1.log" "$M2.log" || false
 }
 
@@ -130,7 +130,7 @@ teardown() { leave_parts_test; }
     quorumfs log "$M1/$T/services" | grep -w "$T" | grep announce
     kill "$job"
     wait_until 60 test ! -e "$M1/$T/services/$T"
-    ends_with 1 "\"$T/db/password\" is not in the part of $T" \
+    ends_with 1 "\"$T/db/password\" is outside the paths of the token $T" \
         stranger announce "$T/db/password" x --line line -- true
     ends_with 1 'is not in the part' stranger follow "$T/services" live --line line --once
     mkdir "$M1/$T/services/$T"
@@ -222,7 +222,7 @@ teardown() { leave_parts_test; }
     ends_with 2 'so --once cannot have it' stranger follow . live --line line --once --delay 1m
     before=$(cat "$M1/.quorum/revision")
     echo 'reed x' >>"$M1/.quorum-parts/$T"
-    ends_with 3 'do not know this line' stranger follow . live --line line --once
+    ends_with 3 'do not know this token' stranger follow . live --line line --once
     quorumfs status "$M1" --parts | grep -E "^  $T +void .* its line 4 is wrong"
     rm "$M1/.quorum-parts/$T"
     quorumfs rollback "$M1/." "$before"

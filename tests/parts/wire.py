@@ -10,8 +10,9 @@ import tempfile
 from pathlib import Path
 
 Fields = list[tuple[int, int | bytes]]
-HELLO, ASK, REPORT, GET, PUT = range(1, 6)
-WELCOME, REFUSAL, LISTING, SAME, CONTENTS, DONE = range(1, 7)
+HELLO, ASK, REPORT, GET, PUT, REQUEST = range(1, 7)
+WELCOME, REFUSAL, LISTING, SAME, CONTENTS, DONE, REPLY = range(1, 8)
+LIST, LOG, AT, CHANGE = range(1, 5)  # of request.proto
 KEY_HEAD = bytes.fromhex("302e020100300506032b657004220420")  # of an Ed25519 key in PKCS#8
 
 
@@ -80,11 +81,15 @@ class Connection:
         self.line, self.socket = line, line.context.wrap_socket(plain)
         self.file = self.socket.makefile("rb")
 
-    def call(self, kind: int, fields: Fields) -> tuple[int, Fields]:
-        """The kind 0: the member has closed the connection."""
+    def send(self, kind: int, fields: Fields) -> None:
         message = pack([(kind, pack(fields))])
+        self.socket.sendall(struct.pack("<I", len(message)) + message)
+
+    def call(self, kind: int, fields: Fields) -> tuple[int, Fields]:
+        """With the kind 0 it sends nothing. An answer of that kind: the connection is closed."""
         try:
-            self.socket.sendall(struct.pack("<I", len(message)) + message)
+            if kind:
+                self.send(kind, fields)
             head = self.file.read(4)
         except (ConnectionError, ssl.SSLError):
             head = b""
@@ -105,3 +110,53 @@ class Connection:
 
     def put(self, path: bytes) -> tuple[int, Fields]:
         return self.call(PUT, [(1, path), (2, b"v"), (3, 30000), (4, bytes(32)), (5, 1)])
+
+    def upload(self, text: bytes) -> None:
+        for at in range(0, len(text), 60000):
+            self.send(REQUEST, [(2, text[at : at + 60000])])
+
+    def reply(self) -> tuple[int, bytes]:
+        """The errno, and the content or the reason. -1: the connection has ended."""
+        whole, has_more = b"", True
+        while has_more:
+            kind, fields = self.call(0, [])
+            if kind not in (SAME, REPLY):
+                return -1, b""
+            whole += b"".join(texts(fields, 1))
+            has_more = kind == SAME or (2, 1) in fields
+        head, _, content = whole.partition(b"\n")
+        return int(head.split()[0]), content or head
+
+    def request(self, text: bytes) -> tuple[int, bytes]:
+        if len(text) > 60 << 10:
+            assert self.call(REQUEST, [(1, len(text))])[0] == DONE
+            self.upload(text)
+        else:
+            self.send(REQUEST, [(1, len(text)), (2, text)])
+        return self.reply()
+
+    def head(self) -> int:
+        return int(self.request(b"read revision\n")[1])
+
+
+def connect(line: Line, address: str = "") -> Connection:
+    """A connection for requests, which follows nothing."""
+    connection = Connection(line, address)
+    assert connection.call(HELLO, [(1, 1), (2, line.name)])[0] == WELCOME
+    return connection
+
+
+def call_text(kind: int, body: Fields | bytes) -> bytes:
+    return b"call 1\n" + pack([(kind, body if isinstance(body, bytes) else pack(body))])
+
+
+def list_text(path: bytes, revision: int = 0, purpose: int = 0) -> bytes:
+    return call_text(LIST, [(1, revision), (2, pack([(1, path), (2, 99)])), (3, 2), (4, purpose)])
+
+
+def change_text(base: int, fields: Fields) -> bytes:
+    return call_text(CHANGE, [(1, base), (2, 7), (3, b"test"), *fields])
+
+
+def entry(path: bytes, content: bytes = b"x", mode: int = 0o100644) -> tuple[int, bytes]:
+    return 7, pack([(1, path), (2, mode), (7, content)])

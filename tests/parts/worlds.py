@@ -2,7 +2,7 @@
 
 After each change a client notes all that it gets. Both records have to be equal, but for revisions
 and members, and for which contents come unasked. No name or content of the outside may be in them, and the client's listing has to be
-that of the part."""
+that of the part. A second client may publish there, and makes each kind of request."""
 
 import contextlib
 import ctypes
@@ -20,6 +20,7 @@ import wire
 STEPS, MOUNTS = int(sys.argv[1]), [Path(word) for word in sys.argv[2:]]
 SEED = int(os.environ.get("QFS_SEED", "1"))
 PART, MARKER = ["in", "way/deep/in", "way/file"], "hidden"
+ASKED = ["", "way", "way/deep", "in2", "yard", "way/file.x", "in/a", ".quorum-parts/ci"]
 Listing = dict[bytes, tuple[int, bytes]]
 
 
@@ -48,6 +49,10 @@ class World:
         self.connection = wire.Connection(line)
         self.record: list[object] = [wire.texts(self.connection.hello()[1], 1)]
         self.listing: Listing = {}
+        options = [word for path in PART for word in ("--publish", path)]
+        command = [command[0], "token", "create", "ci", "--mount", str(mount), *options]
+        self.publisher = wire.connect(wire.Line(subprocess.check_output(command, text=True)))
+        self.seen = self.publisher.head()
 
     def change_outside(self) -> None:
         for _ in range(self.rng.randrange(3)):
@@ -82,6 +87,40 @@ class World:
         self.record.append(without_timing(fields))
         assert MARKER not in repr(fields), "the outside has leaked"
         self.take_listing(fields)
+
+    def outside(self) -> object:
+        names = [Path(d, n) for d, dirs, files in os.walk(self.mount) for n in dirs + files]
+        return {
+            name: (name.lstat().st_mode, name.is_dir() or name.lstat().st_ctime_ns)
+            for name in names
+            if not any(name.is_relative_to(self.mount / top) for top in PART)
+            and name not in (self.mount / "way", self.mount / "way/deep")
+        }
+
+    def try_to_change(self, rng: random.Random) -> None:
+        places = [*PART, *ASKED, "in/a/x", "in/b/x", "way/deep/in/a/x", "in/../yard/x"]
+        path = rng.choice(places).encode()
+        link = wire.entry(b"in/b", rng.choice([b"../yard", b"a/../../yard", b"/x"]), 0o120777)
+        field = rng.choice([wire.entry(path), (5, path), (6, path), (11, path), link])
+        before = self.outside()
+        error = self.publisher.request(wire.change_text(self.publisher.head(), [field]))[0]
+        assert self.outside() == before and (error or field != link), f"{field!r} got outside"
+        self.record.append(error)
+
+    def ask_all(self) -> None:
+        """Revisions, times and authors differ between the worlds."""
+        head, ask = self.publisher.head(), self.publisher.request
+        for path in (word.encode() for word in PART + ASKED):
+            for revision in 0, self.seen, 5:
+                error, reply = ask(wire.list_text(path, revision))
+                entries = [] if error else map(wire.unpack, wire.texts(wire.unpack(reply), 1))
+                self.record += [error, [[f for f in e if f[0] != 10] for e in entries]]
+            error, reply = ask(wire.call_text(wire.LOG, [(1, path), (2, self.seen), (3, head)]))
+            lines = reply if error else wire.texts(wire.unpack(reply), 2)[0]
+            assert error or not (b"yard" in lines or b"far0" in lines), lines
+            self.record += [error, [line.split(b"\t")[2:5] for line in lines.splitlines()]]
+        assert b"tick" not in ask(b"read parts\n")[1] + ask(b"read followers\n")[1]
+        self.seen = head
 
     def part(self) -> Listing:
         found: Listing = {}
@@ -118,6 +157,7 @@ def change_alike(rng: random.Random) -> Callable[[Path], object]:
         lambda m: (m / "way/deep/in/a").mkdir(parents=True),
         lambda m: (m / "way/file").write_text(text),
         lambda m: (m / a).symlink_to("../nowhere/x"),
+        lambda m: (m / a).symlink_to("../yard"),
         lambda m: (m / a).chmod(mode),
         lambda m: (m / x).chmod(mode),
         lambda m: remove(m / a),
@@ -139,6 +179,8 @@ def main() -> None:
             with contextlib.suppress(OSError):  # then it fails in both worlds
                 change(world.mount)
             world.change_outside()
+            world.try_to_change(random.Random(f"{SEED} {step}"))
+            world.ask_all()
             world.catch_up(step)
             assert (
                 world.listing == world.part()

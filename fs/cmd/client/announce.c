@@ -198,5 +198,5 @@ static int announce_on_mount(struct client *c)
 
 int client_announce(struct client *c)
 {
-    return c->option[CLIENT_LINE] ? client_announce_by_line(c) : announce_on_mount(c);
+    return place_takes_token(c, c->words[0]) ? client_announce_by_line(c) : announce_on_mount(c);
 }

@@ -32,6 +32,7 @@ static int put_once(struct announcement *a)
     if (err)
         return line_fail(l, err, &why);
     l->failures = 0;
+    a->put.is_first = false;
     return 0;
 }
 
@@ -52,8 +53,8 @@ static void *renew(void *data)
     struct announcement *a = data;
     struct client *c = a->line.c;
     const int64_t period_ns = a->put.ttl_ms * MS / 3;
-    int64_t pause_ns = period_ns;
-    bool is_lost = false;
+    bool is_lost = a->put.is_first;
+    int64_t pause_ns = is_lost ? line_pause_ns(&a->line) : period_ns;
 
     while (poll(&(struct pollfd){a->done, POLLIN, 0}, 1, (int)(pause_ns / MS)) <= 0) {
         const size_t mark = client_mark(c);
@@ -101,27 +102,39 @@ static int keep(struct child *child, void *data)
 
 static int take_arguments(struct client *c, struct announcement *a)
 {
-    const char *value = client_format(c, "%s\n", c->words[1]), *fault;
+    const char *value = client_format(c, "%s\n", c->words[1]), *path;
     int64_t ttl_ns = 30000 * MS;
-    struct buf path = {0};
 
     if (client_time(c, CLIENT_TTL, &ttl_ns))
         return OPTS_EXIT_USAGE;
     if (ttl_ns < PART_TTL_MIN_MS * MS || ttl_ns > PART_TTL_MAX_MS * MS)
-        return client_usage(c, "bad value \"%s\" for --ttl: allowed with --line is 3s to 1d",
+        return client_usage(c, "bad value \"%s\" for --ttl: allowed with a token is 3s to 1d",
                             c->option[CLIENT_TTL]);
     if (strlen(value) > PART_VALUE_MAX)
-        return client_usage(c, "the value has %zu bytes: allowed with --line are %d",
+        return client_usage(c, "the value has %zu bytes: allowed with a token are %d",
                             strlen(c->words[1]), PART_VALUE_MAX - 1);
-    fault = part_path_take(c->words[0], NULL, &path);
-    a->put = (struct part_put){.path = client_format(c, "%s", buf_cstr(&path)),
-                               .value = {value, strlen(value)},
-                               .ttl_ms = ttl_ns / MS,
-                               .is_first = true};
+    if (place_parse_path(c, c->words[0], &path))
+        return OPTS_EXIT_USAGE;
+    a->put = (struct part_put){
+        .path = path, .value = {value, strlen(value)}, .ttl_ms = ttl_ns / MS, .is_first = true};
     line_anchor_files(c); /* the keeper leaves the working directory */
     arc4random_buf(a->put.id, sizeof a->put.id);
-    buf_fini(&path);
-    return fault ? client_usage(c, "bad path \"%s\": %s", c->words[0], fault) : 0;
+    return 0;
+}
+
+/* The service has to start while the members are down. Only a refusal keeps it from that. */
+static int put_first(struct announcement *a)
+{
+    struct line *l = &a->line;
+    int status = line_read(l);
+
+    if (!status)
+        status = line_connect(l);
+    if (status != OPTS_EXIT_FAILED || line_is_refused(l) || l->err == QE_PERM)
+        return status ? status : put(a);
+    client_warn("\"%s\" is not announced for now: %s", a->put.path, buf_cstr(l->c->why));
+    buf_clear(l->c->why);
+    return 0;
 }
 
 /* The keeper makes a connection of its own, since two processes cannot share one of TLS. */
@@ -133,10 +146,10 @@ int client_announce_by_line(struct client *c)
     if (!status)
         status = child_check(c); /* or a mistyped COMMAND would cost the file that is there */
     if (!status)
-        status = put(&a);
+        status = put_first(&a);
     part_close(a.line.caller);
     a.line.caller = NULL;
-    a.put.is_first = false;
+
     a.line.most_ms = a.put.ttl_ms / 4; /* two tries at a member that hangs leave time for another */
     if (!status)
         status = child_run(c, -1, false, keep, &a);

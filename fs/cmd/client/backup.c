@@ -13,6 +13,7 @@
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/scratch.h"
+#include "fs/cmd/client/served.h"
 #include "fs/cmd/client/show.h"
 #include "fs/cmd/client/verify.h"
 #include "fs/common/progress.h"
@@ -120,6 +121,15 @@ static int copy_snapshot(struct backup *b, int to)
     return status;
 }
 
+static int download_snapshot(struct backup *b, int to)
+{
+    const int error = served_download(b->c, "snapshot.db", to);
+
+    if (error)
+        return client_fail(b->c, "cannot make a backup: %s", why_no_snapshot(error));
+    return fsync(to) ? client_fail(b->c, "cannot write to \"%s\": %s", b->dir, strerror(errno)) : 0;
+}
+
 static int give_name(struct backup *b)
 {
     const time_t now = time(NULL);
@@ -167,19 +177,21 @@ int client_backup(struct client *c)
 {
     struct backup b = {.c = c};
     int status = find_target(&b, c->words[0]);
+    const char *root;
     bool current;
     int copy;
 
     if (!status)
-        status = place_find_member(c);
+        status = place_takes_token(c, NULL) ? place_find_tree(c, NULL, false, &root)
+                                            : place_find_member(c);
     if (status)
         return status;
     /* When this is read, the member has all that the cluster has committed. */
-    current = place_read(c, c->control, "revision") != NULL;
+    current = c->token || place_read(c, c->control, "revision") != NULL;
     copy = scratch_make(c, CLEANUP_FILE, b.dir, &b.temporary);
     if (copy < 0)
         return client_fail(c, "cannot write to \"%s\": %s", b.dir, strerror(errno));
-    status = copy_snapshot(&b, copy);
+    status = c->token ? download_snapshot(&b, copy) : copy_snapshot(&b, copy);
     if (!status)
         status = verify_backup(c, b.temporary, b.dir, &b.facts);
     if (!status)

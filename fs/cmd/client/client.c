@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "fs/cmd/client/cleanup.h"
+#include "fs/cmd/client/line.h"
 #include "fs/cmd/client/show.h"
 #include "fs/common/settings/value.h"
 
@@ -45,6 +46,8 @@ void client_release(struct client *c, size_t mark)
 
 void client_end(struct client *c)
 {
+    if (c->token)
+        line_close(c->token);
     client_release(c, 0);
     buf_fini(&c->kept);
     opts_free(&c->member);
@@ -121,7 +124,7 @@ const char *client_strerror(int error)
 int client_number(struct client *c, enum client_option option, int64_t max, int64_t *out)
 {
     const char *text = c->option[option];
-    const int min = option == CLIENT_MAX_DELETE ? 0 : 1;
+    const int min = option == CLIENT_MAX_DELETE || option == CLIENT_IF_REVISION ? 0 : 1;
     int64_t n;
 
     if (!text)

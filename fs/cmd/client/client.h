@@ -76,10 +76,30 @@ enum client_option {
     CLIENT_MOUNT_OPTIONS,
     CLIENT_IGNORED,
     CLIENT_QUESTION, /* --help and --version */
+    /* The following ones do not make the abbreviation of an earlier one ambiguous. */
+    CLIENT_TOKEN_FILE,
+    CLIENT_VIA,
+    CLIENT_AT,
+    CLIENT_RECURSIVE,
+    CLIENT_IF_REVISION,
+    CLIENT_HISTORY,
+    CLIENT_PUBLISH,
+    CLIENT_BACKUP,
+    CLIENT_OUTPUT,
+    CLIENT_GRACE,
+    CLIENT_FILE_OWNER,
     CLIENT_OPTIONS
 };
 
 enum { CLIENT_WORDS_MAX = 2 };
+
+enum { /* exit statuses besides those of opts.h; only get, ls, put, rm and watch have the last three
+        */
+       CLIENT_EXIT_TOKEN = 3, /* the members do not know the token */
+       CLIENT_EXIT_MISSING,
+       CLIENT_EXIT_CONDITION,
+       CLIENT_EXIT_UNREACHABLE,
+};
 
 struct client {
     const char *name, *usage;            /* of the command */
@@ -91,7 +111,7 @@ struct client {
     struct client_repeated {
         enum client_option option;
         const char *value;
-    } * repeated; /* each --exclude and --trust, or each --only and --write */
+    } * repeated; /* each --exclude and --trust, or each right of a token */
     size_t n_repeated;
     const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
     struct fs_options member;                /* for a command that takes settings */
@@ -100,8 +120,11 @@ struct client {
     /* place.h fills these in. */
     const char *mount;   /* the root of the tree, or the data directory if `is_served` */
     const char *control; /* its .quorum, or a stand-in for that */
-    bool is_served;      /* the member has no mount: served.h */
-    const char *reason;  /* that the member gave when it refused the last request; NULL: none */
+    bool is_served;      /* the command uses no mount: served.h */
+    struct line *token;  /* the way to it, if that is an access token; else NULL */
+    int outage; /* why the last request got no answer: CLIENT_EXIT_TOKEN, CLIENT_EXIT_UNREACHABLE or
+                   0 */
+    const char *reason; /* that the member gave when it refused the last request; NULL: none */
 
     struct buf kept; /* pointers that client_end frees */
 };
@@ -141,15 +164,21 @@ int client_config(struct client *c);
 int client_control(struct client *c);
 int client_diff(struct client *c);
 int client_follow(struct client *c);
+int client_get(struct client *c);
 int client_invite(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);
+int client_ls(struct client *c);
 int client_migrate(struct client *c); /* fs/cmd/migrate */
 int client_publish(struct client *c);
+int client_put(struct client *c);
 int client_remove(struct client *c);
+int client_rm(struct client *c);
 int client_rollback(struct client *c);
 int client_rollout(struct client *c);
 int client_status(struct client *c);
 int client_stop(struct client *c);
+int client_token(struct client *c);
+int client_watch(struct client *c);
 
 #endif

@@ -67,6 +67,11 @@ void changes_print(const struct changes *changes)
     }
 }
 
+const char *changes_type_name(mode_t mode)
+{
+    return S_ISDIR(mode) ? "directory" : S_ISLNK(mode) ? "symlink" : "file";
+}
+
 struct json_object *changes_json(const struct changes *changes)
 {
     struct json_object *all = show_json_array();
@@ -77,10 +82,7 @@ struct json_object *changes_json(const struct changes *changes)
 
         show_json_text(one, "change", kind_names[x->kind]);
         show_json_text(one, "path", *x->path ? x->path : ".");
-        show_json_text(one, "type",
-                       x->type == S_IFDIR   ? "directory"
-                       : x->type == S_IFLNK ? "symlink"
-                                            : "file");
+        show_json_text(one, "type", changes_type_name(x->type));
         show_json_append(all, one);
     }
     return all;
@@ -141,7 +143,8 @@ static bool stats_differ(const struct comparison *k, const struct stat *a, const
         (!dir && a->st_size != b->st_size))
         return true;
     if (k->owners)
-        return a->st_uid != b->st_uid || a->st_gid != b->st_gid;
+        return (b->st_uid != OWNER_ANY && a->st_uid != b->st_uid) ||
+               (b->st_gid != OWNER_ANY && a->st_gid != b->st_gid);
     return k->own_groups && compare_may_regroup(a, b->st_gid);
 }
 
@@ -178,13 +181,25 @@ static int read_both(struct comparison *k, const char *path, const struct found 
     return error && !*differs ? compare_unreadable(k, k->old, path, error) : 0;
 }
 
+static int hash_of(const struct found *f, struct buf *scratch, uint64_t *out)
+{
+    const int error = f->entry.listed ? 0 : side_content(&f->entry, f->st.st_mode, scratch);
+
+    *out = f->entry.listed ? f->entry.listed->hash : part_hash(scratch->data, scratch->len);
+    return error;
+}
+
 /* Only the hash of a listed file is at hand. */
 static int compare_hashes(struct comparison *k, const char *path, const struct found *a,
                           const struct found *b, bool *differs)
 {
-    const int error = side_content(&a->entry, a->st.st_mode, &k->old_bytes);
+    uint64_t was, is;
+    int error = hash_of(b, &k->new_bytes, &is);
 
-    *differs = error || part_hash(k->old_bytes.data, k->old_bytes.len) != b->entry.listed->hash;
+    if (error)
+        return compare_unreadable(k, k->new, path, error);
+    error = hash_of(a, &k->old_bytes, &was);
+    *differs = error || was != is;
     return error && error != EACCES ? compare_unreadable(k, k->old, path, error) : 0;
 }
 
@@ -201,9 +216,9 @@ static int look_closely(struct comparison *k, const char *path, bool *differs)
     if (status)
         return compare_unreadable(k, k->new, path, status);
     *differs = stats_differ(k, &a.st, &b.st);
-    if (!*differs && !S_ISDIR(a.st.st_mode) && b.entry.listed)
-        return compare_hashes(k, path, &a, &b, differs);
-    if (!*differs && !S_ISDIR(a.st.st_mode)) {
+    if (!*differs && !S_ISDIR(a.st.st_mode) && (a.entry.listed || b.entry.listed)) {
+        status = compare_hashes(k, path, &a, &b, differs);
+    } else if (!*differs && !S_ISDIR(a.st.st_mode)) {
         status = read_both(k, path, &a, &b, side_content, differs);
         *differs = *differs || was->len != is->len ||
                    (is->len > 0 && memcmp(was->data, is->data, is->len) != 0);
@@ -354,7 +369,7 @@ static int compare_entry(struct comparison *k, const char *dir, const struct dir
     if (!status && new)
         status = type_of(k, k->new, path, new, &is);
     if (!status && !is_excluded(k, path, was == S_IFDIR || is == S_IFDIR)) {
-        status = compare_typed(k, path, was, is, true);
+        status = compare_typed(k, path, was, is, !k->is_shallow);
     } else if (!status && was) {
         changes_add(&k->changes, path, CHANGE_REMOVED, was);
         k->changes.list[k->changes.n - 1].spared = true;
@@ -425,4 +440,22 @@ int compare(struct comparison *k, const char *path, bool deep)
     if (!status && k->unread == unread)
         status = type_of(k, k->new, path, NULL, &is);
     return status || k->unread > unread ? status : compare_typed(k, path, was, is, deep);
+}
+
+int compare_add_parents(struct comparison *k, const char *path)
+{
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        const char *dir = client_format(k->c, "%.*s", (int)(slash - path), path);
+        struct side_entry e;
+        struct stat st;
+        int error = side_stat(k->old, dir, &e, &st);
+
+        if (error == ENOENT)
+            changes_add(&k->changes, dir, CHANGE_ADDED, S_IFDIR);
+        else if (error)
+            return compare_unreadable(k, k->old, dir, error);
+        else if (!S_ISDIR(st.st_mode))
+            return client_fail(k->c, "\"%s\" is not a directory", dir);
+    }
+    return 0;
 }

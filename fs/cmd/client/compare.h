@@ -29,6 +29,7 @@ struct comparison {
     struct client *c;
     struct side *old, *new;
     bool names_only;  /* whatever both sides have counts as changed, and is not looked at */
+    bool is_shallow;  /* `deep` means one level */
     bool owners;      /* owner and group count */
     bool own_groups;  /* a group counts if this process may put it back */
     bool lost_xattrs; /* an attribute that only the old side has counts */
@@ -45,6 +46,8 @@ struct comparison {
  * not looked at: if the old side has it, it is listed as removed and spared. 0 or an exit status.
  */
 int compare(struct comparison *k, const char *path, bool deep);
+/* Appends the directories above the path that k->old lacks. 0 or an exit status. */
+int compare_add_parents(struct comparison *k, const char *path);
 /* Says that a path of a side cannot be read. Returns an exit status, or 0 after a warning. */
 int compare_unreadable(struct comparison *k, const struct side *s, const char *path, int error);
 /* The mode that a name has in such a local copy. */
@@ -60,6 +63,7 @@ void changes_sift(struct changes *changes, bool (*keeps)(const struct change *, 
 /* The number of those that are not `same`. */
 size_t changes_differing(const struct changes *changes);
 void changes_drop_spared(struct changes *changes);
+const char *changes_type_name(mode_t mode); /* in JSON */
 void changes_print(const struct changes *changes);
 struct json_object *changes_json(const struct changes *changes);
 

@@ -18,8 +18,7 @@ int client_diff(struct client *c)
 {
     struct patch p = {.c = c, .path = ""};
     int64_t old_rev = 0, new_rev = 0, at, last;
-    int status =
-        c->words[1] ? place_find_path(c, c->words[1], false, &p.path) : place_find_mount(c, NULL);
+    int status = place_find_tree(c, c->words[1], false, &p.path);
 
     if (!status)
         status = find_range(c, &old_rev, &new_rev);

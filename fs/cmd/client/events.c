@@ -3,12 +3,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/served.h"
 #include "store/base/units.h"
 
 /* The columns of a line. The names of the author follow, unless the member is an older one. */
@@ -104,6 +107,27 @@ static int explain(struct client *c, int64_t after, int error)
     return client_fail(c, "cannot read %s/log: %s", c->control, client_strerror(error));
 }
 
+/* 0 or an errno. */
+static int ask_log(struct client *c, const char *path, int64_t after, int64_t last, struct buf *out)
+{
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Log log = QFR__LOG__INIT;
+    Qfr__Reply *reply;
+    int error;
+
+    log.path = client_format(c, "%s", path);
+    log.after = after;
+    log.last = last;
+    request.kind_case = QFR__REQUEST__KIND_LOG;
+    request.log = &log;
+    error = served_call(c, &request, &reply, NULL);
+    if (error)
+        return error;
+    client_memory(buf_append(out, reply->lines.data, reply->lines.len) ? NULL : out);
+    qfr__reply__free_unpacked(reply, NULL);
+    return 0;
+}
+
 int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
                      struct events *out)
 {
@@ -112,12 +136,14 @@ int events_read_some(struct client *c, const char *path, int64_t *after, int64_t
                                      askable_length(path), path);
     struct buf text = {0};
     int64_t end = -1;
-    int error = place_load(c, c->control, name, &text);
+    int error = c->is_served ? ask_log(c, path, *after, last, &text)
+                             : place_load(c, c->control, name, &text);
 
+    c->reason = NULL;
     client_release(c, mark);
     if (!error) {
         client_memory(buf_append(&text, "", 1) ? NULL : &text);
-        end = take_lines((char *)text.data, path, out);
+        end = take_lines((char *)text.data, c->is_served ? "" : path, out);
         error = end > *after || end == last ? 0 : EBADMSG;
     }
     buf_fini(&text);
@@ -129,24 +155,52 @@ int events_read_some(struct client *c, const char *path, int64_t *after, int64_t
 
 int events_open_stream(struct client *c, const char *path, int64_t after, int *stream)
 {
+    *stream = -1;
+    if (c->is_served)
+        return 0;
     *stream = open(client_format(c, "%s/since/%" PRId64 "/%.*s/.events", c->control, after,
                                  askable_length(path), path),
                    O_RDONLY | O_CLOEXEC);
     return *stream < 0 ? explain(c, after, errno) : 0;
 }
 
+/* Without a mount there is no stream, so it asks again and again, also through an outage. */
+static int poll_head(struct client *c, int64_t *rev)
+{
+    enum { POLL_MS = 100, OUTAGE_MS = 1000 };
+    const int64_t before = *rev;
+    const size_t mark = client_mark(c);
+
+    for (bool was_out = false; *rev == before; was_out = c->outage) {
+        int status;
+
+        (void)poll(NULL, 0, was_out ? OUTAGE_MS : POLL_MS);
+        status = revision_head(c, rev);
+        if (status && c->outage != CLIENT_EXIT_UNREACHABLE)
+            return status;
+        if (status && !was_out)
+            client_warn("waiting for the cluster: %s", buf_cstr(c->why));
+        buf_clear(c->why);
+        client_release(c, mark);
+    }
+    return 0;
+}
+
 /* The lines of the stream lack the time and the writer, so they are thrown away. */
 int events_await(struct client *c, const char *path, int *stream, int64_t *rev)
 {
     char lines[64 << 10];
-    const ssize_t n = read(*stream, lines, sizeof lines);
+    const ssize_t n = c->is_served ? 0 : read(*stream, lines, sizeof lines);
     const size_t mark = client_mark(c);
     int status = 0;
 
+    if (c->is_served)
+        return poll_head(c, rev);
     if (n < 0 && place_has_restarted(errno)) {
         close(*stream);
         status = events_open_stream(c, path, *rev, stream);
     } else if (n <= 0) {
+        c->outage = CLIENT_EXIT_UNREACHABLE;
         return client_fail(c, "cannot follow any more: %s", client_strerror(n ? errno : ENOTCONN));
     }
     if (!status)
@@ -162,6 +216,25 @@ size_t events_end_of_revision(const struct events *e, size_t first)
     while (end < e->n && e->list[end].rev == e->list[first].rev)
         end++;
     return end;
+}
+
+size_t events_start_of_revision(const struct events *e, size_t end)
+{
+    size_t first = end - 1;
+
+    while (first > 0 && e->list[first - 1].rev == e->list[first].rev)
+        first--;
+    return first;
+}
+
+/* The first revision after a restore names the last one before it. */
+int64_t events_revision_before(const struct event *e)
+{
+    static const char restored[] = "restored ";
+
+    return strncmp(e->cause, restored, strlen(restored))
+               ? e->rev - 1
+               : strtoll(e->cause + strlen(restored), NULL, 10);
 }
 
 void events_free(struct events *e)

@@ -34,6 +34,8 @@ int events_open_stream(struct client *c, const char *path, int64_t after, int *s
 int events_await(struct client *c, const char *path, int *stream, int64_t *rev);
 /* The index behind the last event of the revision that begins at `first`. */
 size_t events_end_of_revision(const struct events *e, size_t first);
+size_t events_start_of_revision(const struct events *e, size_t end); /* the other way round */
+int64_t events_revision_before(const struct event *e);
 char *events_unescape(char *text);  /* a name as control files show it; in place */
 void events_free(struct events *e); /* it is empty afterwards */
 

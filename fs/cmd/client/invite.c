@@ -11,6 +11,7 @@
 #include "fs/cmd/client/parts.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
+#include "fs/cmd/client/secret_file.h"
 #include "fs/common/settings/kind.h"
 #include "fs/common/settings/value.h"
 #include "replica/lines.h"
@@ -69,7 +70,7 @@ static const char *why_refused(int error)
     case EINVAL:
         return "--for may be at most 366d"; /* all else has been checked */
     case ENOSPC:
-        return "there are too many invitations: withdraw some through .quorum/invitations";
+        return "there are too many invitations: quorumfs token revoke withdraws one";
     default:
         return strerror(error);
     }
@@ -114,6 +115,7 @@ static int invite(struct client *c, const struct invite_terms *t)
     struct replica_invite hosts[HOSTS_MAX];
     uint8_t id[STORE_KEY_SIZE];
     struct buf line = {0};
+    struct secret_file file;
     const char *closed = place_read(c, c->control, "config/closed");
     const size_t n = find_hosts(c, hosts);
     int err;
@@ -130,10 +132,12 @@ static int invite(struct client *c, const struct invite_terms *t)
                   : replica_invite(hosts, n, id, &line);
     if (err)
         client_explain(c, "cannot make an invitation: %s", qfs_strerror(err));
+    else if (secret_file_prepare(c, buf_cstr(&line), &file))
+        err = QE_IO;
     else if ((err = announce(c, id, t)) != 0)
         client_explain(c, "cannot invite: %s", why_refused(err));
     else
-        printf("%s\n", buf_cstr(&line));
+        err = secret_file_deliver(c, &file);
     buf_fini(&line);
     return err ? OPTS_EXIT_FAILED : 0;
 }
@@ -200,7 +204,7 @@ static int take_writes(struct client *c, struct invite_terms *t)
         const char *fault;
 
         buf_printf(&writes, "\t");
-        fault = fault_of_write(c->repeated[i].value, &writes);
+        fault = fault_of_write(place_strip_mount(c, c->repeated[i].value), &writes);
         if (fault)
             status =
                 client_usage(c, "bad path \"%s\" for --write: %s", c->repeated[i].value, fault);

@@ -1,38 +1,75 @@
 #include "fs/cmd/client/line.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "fs/cmd/client/place.h"
 #include "store/base/units.h"
 
-static const int64_t REFUSED_NS = 30000 * MS;
-enum { PATIENCE_MS = 10000 };
+enum { PATIENCE_MS = 10000, REFUSED_MS = 30000 };
 
 static uint32_t at_most(const struct line *l, uint32_t ms)
 {
     return l->most_ms && l->most_ms < ms ? (uint32_t)l->most_ms : ms;
 }
 
-int line_read(struct line *l)
+static int parse_file(struct client *c, struct part_line *out, uint64_t *sum, struct buf *why)
 {
-    const char *path = l->c->option[CLIENT_LINE];
-    struct buf text = {0}, why = {0};
-    int status = 0;
+    const char *path = c->option[CLIENT_LINE];
+    struct buf text = {0}, fault = {0};
+    int err = opts_read_text(path, &text, why);
 
-    if (strstr(path, "qfp1"))
-        return client_usage(l->c, "--line takes a file, so that nobody sees the secret in ps");
-    if (opts_read_text(path, &text, &why))
-        status = client_usage(l->c, "%s", buf_cstr(&why));
-    else if (l->file_sum != part_hash(text.data, text.len) &&
-             part_line_take(buf_cstr(&text), &l->line, &why))
-        status = client_usage(l->c, "\"%s\" has no line: %s", path, buf_cstr(&why));
-    l->file_sum = status ? 0 : part_hash(text.data, text.len);
+    if (!err && (err = part_line_take(buf_cstr(&text), out, &fault)))
+        buf_printf(why, "\"%s\" has no token: %s", path, buf_cstr(&fault));
+    *sum = part_hash(text.data, text.len);
     if (text.data)
         explicit_bzero(text.data, text.len);
     buf_fini(&text);
+    buf_fini(&fault);
+    return err;
+}
+
+int line_read(struct line *l)
+{
+    const char *path = l->c->option[CLIENT_LINE];
+    struct buf why = {0}, members = {0};
+    struct part_line read;
+    struct stat st;
+    int status = 0;
+
+    if (strstr(path, "qfp1"))
+        return client_usage(l->c,
+                            "a token has to be in a file, so that nobody sees the secret in ps");
+    if (l->is_pipe)
+        return 0;
+    if (parse_file(l->c, &read, &l->file_sum, &why) || part_members_put(&read.members, &members)) {
+        status = client_usage(l->c, "%s", buf_cstr(&why));
+    } else {
+        if (l->members_sum == part_hash(members.data, members.len))
+            read.members = l->line.members;
+        l->members_sum = part_hash(members.data, members.len);
+        l->line = read;
+        l->is_pipe = !stat(path, &st) && !S_ISREG(st.st_mode);
+    }
+    part_line_forget(&read);
+    buf_fini(&members);
     buf_fini(&why);
     return status;
+}
+
+bool line_has_new_secret(const struct line *l)
+{
+    struct part_line read;
+    struct buf why = {0};
+    uint64_t sum;
+    const bool is_new = !l->is_pipe && !parse_file(l->c, &read, &sum, &why) &&
+                        memcmp(read.secret, l->line.secret, sizeof read.secret) != 0;
+
+    part_line_forget(&read);
+    buf_fini(&why);
+    return is_new;
 }
 
 static int explain(struct line *l, int err, const char *failures)
@@ -40,16 +77,19 @@ static int explain(struct line *l, int err, const char *failures)
     l->err = err;
     l->failures++;
     if (err == QE_ACCES)
-        return client_fail(l->c, "\"%s\" is not in the part of %s", l->typed, l->line.name);
+        return client_fail(l->c, "\"%s\" is outside the paths of the token %s", l->typed,
+                           l->line.name);
     if (err != QE_NOENT)
         return client_fail(l->c, "%s", failures);
-    client_explain(l->c, "the members do not know this line: it was revoked, or has ended");
-    return LINE_EXIT_UNKNOWN;
+    client_explain(l->c, "the members do not know this token: it was revoked, has expired, or its "
+                         "file on the members is invalid");
+    return CLIENT_EXIT_TOKEN;
 }
 
 int line_fail(struct line *l, int err, struct buf *why)
 {
-    const char *text = client_format(l->c, "member %u: %s", l->member, buf_cstr(why));
+    const char *text = l->member ? client_format(l->c, "member %u: %s", l->member, buf_cstr(why))
+                                 : client_format(l->c, "the member: %s", buf_cstr(why));
 
     buf_fini(why);
     part_close(l->caller);
@@ -78,27 +118,49 @@ void line_anchor_files(struct client *c)
 }
 
 /* A member answers after a barrier, so its refusal is that of all. */
-int line_connect(struct line *l)
+static bool is_final(int err)
+{
+    return !err || err == QE_NOENT || err == QE_ACCES || err == QE_INTR;
+}
+
+static int try_member(struct line *l, const struct part_member *member, struct buf *failures)
 {
     const struct replica_tls tls = {setting("QUORUMFS_TLS_CA"), setting("QUORUMFS_TLS_CERT"),
                                     setting("QUORUMFS_TLS_KEY")};
     const struct part_waiting waiting = {l->cancel_fd, (int)at_most(l, PATIENCE_MS)};
+    struct buf why = {0};
+    const int err = part_connect(&l->line, member, &tls, l->follows, waiting, &l->caller, &why);
+
+    l->member = member->id;
+    buf_printf(failures, "%s%s: %s",
+               failures->len ? "; " : "no member serves this token: ", member->address,
+               buf_cstr(&why));
+    buf_fini(&why);
+    return err;
+}
+
+int line_connect(struct line *l)
+{
+    enum { VIA_TRIES = 3 }; /* a load balancer may lead to a member that has just failed */
+    const char *only =
+        l->c->option[CLIENT_VIA] ? l->c->option[CLIENT_VIA] : setting("QUORUMFS_VIA");
     struct part_members untried = l->line.members;
+    struct part_member via = {.id = 0};
     struct buf failures = {0};
     int err = QE_IO, status;
 
-    while (untried.n > 0 && err && err != QE_NOENT && err != QE_ACCES && err != QE_INTR) {
+    if (*only && !store_address_ok(only))
+        return client_usage(l->c, "bad value \"%s\" for --via: allowed is HOST:PORT", only);
+    snprintf(via.address, sizeof via.address, "%s", *only ? only : l->line.via);
+    for (int i = 0; *via.address && i < VIA_TRIES && !is_final(err); i++) {
+        buf_clear(&failures);
+        err = try_member(l, &via, &failures);
+    }
+    while (!*only && untried.n > 0 && !is_final(err)) {
         struct part_member *pick = &untried.list[arc4random() % untried.n];
-        const struct part_member member = *pick;
-        struct buf why = {0};
 
+        err = try_member(l, pick, &failures);
         *pick = untried.list[--untried.n];
-        l->member = member.id;
-        err = part_connect(&l->line, &member, &tls, l->follows, waiting, &l->caller, &why);
-        buf_printf(&failures, "%s%s: %s",
-                   failures.len ? "; " : "no member serves this line: ", member.address,
-                   buf_cstr(&why));
-        buf_fini(&why);
     }
     status = err ? explain(l, err, buf_cstr(&failures)) : 0;
     buf_fini(&failures);
@@ -116,7 +178,7 @@ int64_t line_pause_ns(const struct line *l)
     const uint32_t most_ms = at_most(l, 250U << (l->failures < 5 ? l->failures : 5));
 
     if (line_is_refused(l))
-        return REFUSED_NS;
+        return at_most(l, REFUSED_MS) * MS;
     return (most_ms / 8 + arc4random() % (most_ms - most_ms / 8)) * MS;
 }
 

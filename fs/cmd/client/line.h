@@ -1,12 +1,10 @@
-/* The file of --line, and the way to a member that it names. Functions that return an int return 0
- * or an exit status. */
+/* The file of an access token, and the way to a member that it names. Functions that return an int
+ * return 0 or an exit status. */
 #ifndef QFS_FS_CLIENT_LINE_H
 #define QFS_FS_CLIENT_LINE_H
 
 #include "fs/cmd/client/client.h"
 #include "replica/lines.h"
-
-enum { LINE_EXIT_UNKNOWN = 3 };
 
 struct line {
     struct client *c;
@@ -16,15 +14,21 @@ struct line {
     int64_t most_ms; /* the longest wait for a member, and the longest pause; 0: the usual ones */
     struct part_line line;
     uint64_t file_sum;          /* of the file as it was read last */
+    uint64_t members_sum;       /* of the members that it names */
+    bool is_pipe;               /* it can be read only once */
     struct part_caller *caller; /* NULL: there is no connection */
     uint32_t member;            /* that it leads to */
     unsigned failures;          /* in a row */
     int err;                    /* of the last one */
 };
 
-/* Reads the file. Members that were learnt since stay, unless the file has changed. */
+/* Reads the file. Members that were learnt since stay, unless it names other members than before.
+ */
 int line_read(struct line *l);
-/* Asks each member once, in an order by chance, until one takes the line. */
+/* Whether the file has another secret by now. */
+bool line_has_new_secret(const struct line *l);
+/* Asks at the lasting address, and then each member once in random order, until one takes the
+ * token. */
 int line_connect(struct line *l);
 /* Ends the connection after an error of caller.h, and says why. It frees `why`. */
 int line_fail(struct line *l, int err, struct buf *why);

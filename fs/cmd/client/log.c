@@ -49,11 +49,16 @@ static const char *user_today(struct log *l, int64_t uid)
     return k->name;
 }
 
+static bool is_by_token(const struct event *e)
+{
+    return !strcmp(e->author.name[STORE_AUTHOR_USER], STORE_AUTHOR_TOKEN);
+}
+
 static const char *user_of(struct log *l, const struct event *e)
 {
     const char *kept = e->author.name[STORE_AUTHOR_USER];
 
-    return *kept ? kept : user_today(l, e->uid);
+    return *kept && !is_by_token(e) ? kept : user_today(l, e->uid);
 }
 
 /* Below level 6 a revision has only the number of its member, so today's name is shown. A restore
@@ -62,7 +67,7 @@ static const char *host_of(struct log *l, const struct event *e)
 {
     struct known_name *k = &l->hosts[(uint64_t)e->member % REMEMBERED];
 
-    if (l->level >= STORE_AUTHOR_LEVEL || *e->author.name[STORE_AUTHOR_HOST])
+    if (l->level >= STORE_AUTHOR_LEVEL || l->c->token || *e->author.name[STORE_AUTHOR_HOST])
         return e->author.name[STORE_AUTHOR_HOST];
     if (!k->name || k->id != e->member) {
         const char *host = place_read(l->c, l->c->control,
@@ -92,6 +97,12 @@ static void print_writer(struct log *l, const struct event *e)
 {
     const char *const *names = e->author.name;
 
+    if (is_by_token(e)) {
+        print_name("token ", names[STORE_AUTHOR_LOGIN], "");
+        print_name(" via ", host_of(l, e), "");
+        print_name(", ", e->command, "");
+        return;
+    }
     print_name("", names[STORE_AUTHOR_LOGIN], " as ");
     if (strcmp(names[STORE_AUTHOR_ETCD_USER], user_of(l, e)) != 0)
         print_name("", names[STORE_AUTHOR_ETCD_USER], " as ");
@@ -189,6 +200,7 @@ static struct json_object *writer_json(struct log *l, const struct event *e)
     show_json_number(writer, "pid", e->pid);
     show_json_text(writer, "command", e->command);
     set_if_known(writer, "login", e->author.name[STORE_AUTHOR_LOGIN]);
+    set_if_known(writer, "token", is_by_token(e) ? e->author.name[STORE_AUTHOR_LOGIN] : "");
     set_if_known(writer, "etcd_user", e->author.name[STORE_AUTHOR_ETCD_USER]);
     set_if_known(writer, "etcd_address", e->author.name[STORE_AUTHOR_ETCD_ADDRESS]);
     return writer;
@@ -221,16 +233,6 @@ static void print_json(struct log *l, const struct event *events, size_t n)
     show_json(all);
 }
 
-/* The first revision after a restore names the last one before it. */
-static int64_t revision_before(const struct event *e)
-{
-    static const char restored[] = "restored ";
-
-    return strncmp(e->cause, restored, strlen(restored))
-               ? e->rev - 1
-               : strtoll(e->cause + strlen(restored), NULL, 10);
-}
-
 static int print_revision(struct log *l, const struct event *events, size_t n)
 {
     size_t mark;
@@ -247,7 +249,7 @@ static int print_revision(struct log *l, const struct event *events, size_t n)
     for (size_t i = 0; i < n; i++)
         patch_touch(&l->patch, &events[i]);
     mark = client_mark(l->c);
-    status = patch_print(&l->patch, revision_before(events), events->rev);
+    status = patch_print(&l->patch, events_revision_before(events), events->rev);
     client_release(l->c, mark);
     patch_clear(&l->patch);
     putchar('\n');
@@ -261,8 +263,7 @@ static int print_backwards(struct log *l, const struct events *events)
     int status = 0;
 
     for (size_t end = events->n, first; !status && end > 0 && l->left > 0; end = first) {
-        for (first = end - 1; first > 0 && events->list[first - 1].rev == events->list[first].rev;)
-            first--;
+        first = events_start_of_revision(events, end);
         l->left--;
         l->oldest = events->list[first].rev;
         status = l->counts ? 0 : print_revision(l, &events->list[first], end - first);
@@ -341,8 +342,7 @@ static int prepare(struct log *l, int64_t *head, int64_t *compacted)
     if (!status && c->option[CLIENT_PATCH] && c->option[CLIENT_JSON])
         status = client_usage(c, "-p and --json exclude each other");
     if (!status)
-        status = c->words[0] ? place_find_path(c, c->words[0], false, &l->patch.path)
-                             : place_find_mount(c, NULL);
+        status = place_find_tree(c, c->words[0], false, &l->patch.path);
     if (!status && c->option[CLIENT_SINCE])
         status = revision_find(c, c->option[CLIENT_SINCE], true, &l->since);
     if (!status)
@@ -372,6 +372,7 @@ int client_log(struct client *c)
     if (!status && !l.oldest)
         status = revision_knows_path(c, l.patch.path, head);
     if (!status && compacted > 1 && l.left > 0 && !c->option[CLIENT_SINCE])
-        client_warn("the history up to revision %" PRId64 " has been compacted", compacted);
+        client_warn("the history up to revision %" PRId64 " %s", compacted,
+                    c->token ? "is not shown to this token" : "has been compacted");
     return status ? status : l.patch.unread ? OPTS_EXIT_FAILED : 0;
 }

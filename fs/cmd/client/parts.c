@@ -13,6 +13,16 @@
 
 enum { NAME, STATE, CONNECTIONS, USED, UNTIL, FIELDS };
 
+/* Takes a last field off the rules, and returns its value. */
+static const char *cut_field(char *rules, const char *head)
+{
+    char *field = rules ? strstr(rules, head) : NULL;
+
+    if (field)
+        *field = 0;
+    return field ? field + strlen(head) : "";
+}
+
 static bool parse(char *line, struct listed_part *p)
 {
     char *field[FIELDS];
@@ -26,6 +36,8 @@ static bool parse(char *line, struct listed_part *p)
                               .used_s = strtoll(field[USED], NULL, 10),
                               .until_s = strtoll(field[UNTIL], NULL, 10),
                               .rules = line ? line : ""};
+    p->via = cut_field(line, "\tvia ");
+    p->since = strtoll(cut_field(line, "\tsince "), NULL, 10);
     return true;
 }
 
@@ -43,6 +55,14 @@ int parts_list(struct client *c, struct listed_parts *out)
     for (char *rest = client_format(c, "%s", text); rest;)
         out->n += parse(strsep(&rest, "\n"), &out->list[out->n]);
     return 0;
+}
+
+const struct listed_part *parts_find(const struct listed_parts *all, const char *name)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (!strcmp(all->list[i].name, name))
+            return &all->list[i];
+    return NULL;
 }
 
 /* NULL: the rule is of another kind. */
@@ -73,7 +93,7 @@ bool parts_concern(struct client *c, const struct listed_part *p, const char *pa
     return false;
 }
 
-static const char *time_text(struct client *c, int64_t time_s)
+const char *parts_time_text(struct client *c, int64_t time_s)
 {
     char text[SHOW_TIME_SIZE];
 
@@ -89,7 +109,7 @@ void parts_print(struct client *c, const struct listed_parts *all)
     for (const struct listed_part *p = all->list; p < all->list + all->n; p++) {
         printf("  %-16s %-6s %-10" PRId64 " %-26s ", p->name, p->state, p->connections,
                p->connections ? "now"
-               : p->used_s    ? time_text(c, p->used_s)
+               : p->used_s    ? parts_time_text(c, p->used_s)
                               : "never");
         for (char *rest = client_format(c, "%s", p->rules); rest;) {
             const char *rule = strsep(&rest, "\t");
@@ -98,7 +118,8 @@ void parts_print(struct client *c, const struct listed_parts *all)
             fputs(is_missing(c, rule) ? " (missing)" : "", stdout);
             fputs(rest ? ", " : "", stdout);
         }
-        printf("%s%s\n", p->until_s ? ", until " : "", p->until_s ? time_text(c, p->until_s) : "");
+        printf("%s%s\n", p->until_s ? ", until " : "",
+               p->until_s ? parts_time_text(c, p->until_s) : "");
     }
 }
 
@@ -115,6 +136,10 @@ struct json_object *parts_json(struct client *c, const struct listed_parts *all)
         show_json_number(one, "connections", p->connections);
         show_json_number(one, "last_used", p->used_s);
         show_json_number(one, "until", p->until_s);
+        if (p->since)
+            show_json_number(one, "since", p->since);
+        if (*p->via)
+            show_json_text(one, "via", p->via);
         show_json_text(one, "why", is_void ? p->rules : "");
         for (char *rest = is_void || !*p->rules ? NULL : client_format(c, "%s", p->rules); rest;) {
             struct json_object *rule = show_json_object();

@@ -73,18 +73,40 @@ static int by_path(const struct touched *a, const struct touched *b)
     return (*x == '/' ? 1 : *x * 2) - (*y == '/' ? 1 : *y * 2);
 }
 
+/* Leaves out what lies below a deep one. The caller frees them. */
+static struct listed_scope *scopes_of(struct patch *p, size_t *n)
+{
+    struct listed_scope *scopes = client_memory(calloc(HASH_COUNT(p->touched) + 1, sizeof *scopes));
+
+    *n = 0;
+    HASH_SORT(p->touched, by_path);
+    for (const struct touched *t = p->touched; t; t = t->hh.next)
+        if (*n == 0 || !scopes[*n - 1].depth || !place_is_within(t->path, scopes[*n - 1].path))
+            scopes[(*n)++] = (struct listed_scope){t->path, t->deep ? LISTED_DEEP : 0};
+    return scopes;
+}
+
+int patch_open(struct patch *p, int64_t rev, struct side *out)
+{
+    struct listed_query query = {.rev = rev, .detail = QFR__LIST__DETAIL__HASHES};
+    struct listed_scope *scopes = scopes_of(p, &query.n_scopes);
+    int status;
+
+    query.scopes = scopes;
+    status = revision_open_some(p->c, &query, out);
+    free(scopes);
+    return status;
+}
+
 int patch_compare(struct patch *p, struct comparison *k)
 {
-    const char *done = NULL; /* all below this path has been compared */
+    size_t n;
+    struct listed_scope *scopes = scopes_of(p, &n);
     int status = 0;
 
-    HASH_SORT(p->touched, by_path);
-    for (const struct touched *t = p->touched; !status && t; t = t->hh.next) {
-        if (done && place_is_within(t->path, done))
-            continue;
-        done = t->deep ? t->path : NULL;
-        status = compare(k, t->path, t->deep);
-    }
+    for (size_t i = 0; !status && i < n; i++)
+        status = compare(k, scopes[i].path, scopes[i].depth > 0);
+    free(scopes);
     return status;
 }
 
@@ -291,12 +313,14 @@ int patch_print(struct patch *p, int64_t old_rev, int64_t new_rev)
     struct comparison k = {
         .c = p->c, .old = &old, .new = &new, .owners = true, .lost_xattrs = true, .lenient = true};
     const bool json = p->c->option[CLIENT_JSON];
-    int status = revision_open(p->c, old_rev, &old.root);
+    int status = patch_open(p, old_rev, &old);
 
     if (!status)
-        status = revision_open(p->c, new_rev, &new.root);
+        status = patch_open(p, new_rev, &new);
     if (!status)
         status = patch_compare(p, &k);
+    listed_want(&old, &k.changes);
+    listed_want(&new, &k.changes);
     for (size_t i = 0; !status && !json && i < k.changes.n; i++)
         status = print_change(&k, &k.changes.list[i]);
     if (!status && json)

@@ -14,6 +14,8 @@ struct patch {
 };
 
 void patch_touch(struct patch *p, const struct event *e);
+/* Opens a revision with at least what was touched. 0 or an exit status. */
+int patch_open(struct patch *p, int64_t rev, struct side *out);
 /* Appends the differences of what was touched to k->changes. 0 or an exit status. */
 int patch_compare(struct patch *p, struct comparison *k);
 /* Prints a unified diff of what was touched, or with --json the list of changes. Returns 0 or an

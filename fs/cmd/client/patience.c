@@ -58,7 +58,7 @@ bool patience_await_tree(struct patience *p, int64_t *head)
         buf_clear(p->c->why);
         if (!revision_head(p->c, head))
             return true;
-    } while (patience_retry(p));
+    } while (p->c->outage != CLIENT_EXIT_TOKEN && patience_retry(p));
     return false;
 }
 

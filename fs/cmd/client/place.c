@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/line.h"
 #include "fs/cmd/client/served.h"
 #include "fs/common/mounts.h"
 
@@ -160,6 +161,12 @@ const char *place_mount_of(struct client *c, const char *absolute)
     return locate(c, absolute, &inside);
 }
 
+static int note_outage(struct client *c, int error)
+{
+    c->outage = served_is_outage(error) ? CLIENT_EXIT_UNREACHABLE : 0;
+    return error;
+}
+
 static int settle(struct client *c, const char *mount, const char *typed)
 {
     if (!mount)
@@ -179,8 +186,10 @@ static int find_default(struct client *c)
         return settle(c, mount, ".");
     if (mounts_each(count_trees, &s))
         return client_fail(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
-    if (s.n_trees == 0)
+    if (s.n_trees == 0) {
+        c->outage = CLIENT_EXIT_UNREACHABLE;
         return client_fail(c, "no quorumfs is mounted on this machine");
+    }
     if (s.n_trees > 1)
         return client_usage(c,
                             "more than one quorumfs is mounted: name one with --mount MOUNTPOINT");
@@ -202,7 +211,8 @@ int place_find_mount(struct client *c, const char *path)
         return settle(c, mount, path);
     absolute = place_resolve(c, path, true);
     if (!absolute || access(absolute, F_OK))
-        return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(errno));
+        return client_fail(c, "cannot look at \"%s\": %s", path,
+                           client_strerror(note_outage(c, errno)));
     return settle(c, place_mount_of(c, absolute), path);
 }
 
@@ -269,12 +279,69 @@ int place_find_path(struct client *c, const char *path, bool follow, const char 
         mount = absolute ? locate(c, absolute, out) : NULL;
     }
     if (!absolute)
-        return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(errno));
+        return client_fail(c, "cannot look at \"%s\": %s", path,
+                           client_strerror(note_outage(c, errno)));
     if (!mount && c->option[CLIENT_MOUNT])
         return client_fail(c, "\"%s\" is not in the tree at %s", path, c->mount);
     if (mount && place_is_within(*out, ".quorum"))
         return client_fail(c, "\"%s\" is in .quorum, which is no part of the tree", path);
     return settle(c, mount, path);
+}
+
+const char *place_strip_mount(struct client *c, const char *path)
+{
+    const char *inside;
+
+    return *path == '/' && locate(c, place_absolute(c, path), &inside) ? *inside ? inside : "."
+                                                                       : path;
+}
+
+int place_parse_path(struct client *c, const char *path, const char **out)
+{
+    struct buf plain = {0};
+    const char *fault =
+        *path ? part_path_take(place_strip_mount(c, path), NULL, &plain) : "it is empty";
+
+    *out = client_format(c, "%s", buf_cstr(&plain));
+    buf_fini(&plain);
+    return fault ? client_usage(c, "bad path \"%s\": %s", path, fault) : 0;
+}
+
+bool place_takes_token(struct client *c, const char *path)
+{
+    const char *file = getenv("QUORUMFS_TOKEN_FILE");
+
+    if (file && *file && !c->option[CLIENT_LINE] && !c->option[CLIENT_MOUNT] &&
+        (!path || place_strip_mount(c, path) == path))
+        c->option[CLIENT_LINE] = file;
+    return c->option[CLIENT_LINE];
+}
+
+static int use_token(struct client *c)
+{
+    if (c->option[CLIENT_MOUNT])
+        return client_usage(c, "--mount and --token-file exclude each other");
+    c->token = client_keep(c, calloc(1, sizeof *c->token));
+    *c->token = (struct line){.c = c, .typed = "", .cancel_fd = -1};
+    c->mount = "the cluster";
+    c->control = ".quorum";
+    c->is_served = true;
+    return line_read(c->token);
+}
+
+int place_find_tree(struct client *c, const char *path, bool follow, const char **out)
+{
+    const char *named = c->option[CLIENT_MOUNT];
+    int status = 0;
+
+    *out = "";
+    if (place_takes_token(c, path))
+        status = use_token(c);
+    else if (c->option[CLIENT_VIA])
+        return client_usage(c, "--via needs a token: give --token-file too");
+    else if (!named || !place_take_directory(c, named))
+        return path ? place_find_path(c, path, follow, out) : place_find_mount(c, NULL);
+    return status || !path ? status : place_parse_path(c, path, out);
 }
 
 /* ---- Control files ---- */
@@ -324,7 +391,7 @@ int place_load(struct client *c, const char *dir, const char *name, struct buf *
         if (fd >= 0)
             close(fd);
     }
-    return error;
+    return c->is_served ? error : note_outage(c, error);
 }
 
 const char *place_read(struct client *c, const char *dir, const char *name)
@@ -428,8 +495,9 @@ int place_too_old(struct client *c)
 {
     return client_fail(c,
                        "the member at %s runs an older release, which cannot do %s: "
-                       "unmount it and mount it again",
-                       c->mount, c->name);
+                       "%s",
+                       c->mount, c->name,
+                       c->is_served ? "restart it" : "unmount it and mount it again");
 }
 
 int place_status(struct client *c, const char *field, int64_t *out)

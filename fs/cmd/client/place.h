@@ -23,6 +23,18 @@ bool place_take_directory(struct client *c, const char *path);
  * tree, as "a/b"; the root is "". `follow`: if it ends in a symbolic link, the target is meant. */
 int place_find_path(struct client *c, const char *path, bool follow, const char **out);
 
+/* Whether the command is to use an access token; its file is c->option[CLIENT_LINE] then.
+ * QUORUMFS_TOKEN_FILE counts unless --mount or an absolute `path` (may be NULL) names a mount. */
+bool place_takes_token(struct client *c, const char *path);
+/* place_find_path for a command that also works beside `serve`, and with a token. Without a `path`
+ * it is about the whole tree. */
+int place_find_tree(struct client *c, const char *path, bool follow, const char **out);
+/* An absolute path in a mount of this machine, as it is from the root of that tree. Any other text
+ * stays. */
+const char *place_strip_mount(struct client *c, const char *path);
+/* A path as place_find_path gives it, for a command that uses no mount. */
+int place_parse_path(struct client *c, const char *path, const char **out);
+
 /* The root of the tree in which an absolute path lies, by its text alone. NULL: there is none. */
 const char *place_mount_of(struct client *c, const char *absolute);
 /* The absolute path without symbolic links, as far as it exists. NULL: errno says why not. */

@@ -60,9 +60,10 @@ static void read_entries(struct archive *archive, struct side *s, const char *to
 
 void preload(struct client *c, struct side *s, int64_t rev, const char *path)
 {
-    const int fd = open(
-        client_format(c, "%s/tar/%" PRId64 "%s%s.tar", c->control, rev, *path ? "/" : "", path),
-        O_RDONLY | O_CLOEXEC);
+    const int fd = c->is_served ? -1
+                                : open(client_format(c, "%s/tar/%" PRId64 "%s%s.tar", c->control,
+                                                     rev, *path ? "/" : "", path),
+                                       O_RDONLY | O_CLOEXEC);
     struct archive *archive;
 
     if (fd < 0)

@@ -8,7 +8,9 @@
  *
  * The first step compares only names. All files are sent, which is quicker than to read the old
  * ones in the transaction. -n does all but the commit, and then compares the files that both sides
- * have. rollback always does that, and does it first: leases count only where something differs. */
+ * have. rollback always does that, and does it first: leases count only where something differs. So
+ * does a command without a mount, which has the hashes of the old files, and sends only what
+ * differs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,6 +20,8 @@
 
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/exposure.h"
+#include "fs/cmd/client/last_change.h"
+#include "fs/cmd/client/owner.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/put_back.h"
@@ -34,7 +38,8 @@ struct copy {
     const char *path; /* in the tree */
     struct side source;
     int64_t source_rev; /* of a rollback; else 0 */
-    struct side now;    /* the revision txn.seen, once mark_same has opened it */
+    struct side now;    /* the revision txn.seen, once it is opened */
+    bool knows_same;    /* mark_same has run */
     struct comparison k;
     struct progress progress;
     struct client_txn txn;
@@ -44,9 +49,10 @@ struct copy {
     struct rollout *rollout;   /* of --wait; else NULL */
     struct patience *patience; /* the same */
     struct trust trust;
-    int64_t undone_by; /* the revision of --undo; 0: there is none */
-    bool existed;      /* the path, before */
-    int64_t rev;       /* of the commit; if nothing was committed, the newest one */
+    struct owner owner; /* of `source` */
+    int64_t undone_by;  /* the revision of --undo; 0: there is none */
+    bool existed;       /* the path, before */
+    int64_t rev;        /* of the commit; if nothing was committed, the newest one */
 };
 
 /* ---- Comparing ---- */
@@ -93,26 +99,7 @@ static void trust_owners(struct copy *p, const struct stat *dest)
     if (dest)
         p->trust.old_owner = dest->st_uid;
     if (p->k.owners && *p->path && !side_stat(&p->source, p->path, &e, &source))
-        p->trust.new_owner = source.st_uid;
-}
-
-/* Adds the directories above the path that are missing. */
-static int add_parents(struct copy *p)
-{
-    for (const char *slash = strchr(p->path, '/'); slash; slash = strchr(slash + 1, '/')) {
-        const char *dir = client_format(p->c, "%.*s", (int)(slash - p->path), p->path);
-        struct side_entry e;
-        struct stat st;
-        int error = side_stat(p->k.old, dir, &e, &st);
-
-        if (error == ENOENT)
-            changes_add(&p->k.changes, dir, CHANGE_ADDED, S_IFDIR);
-        else if (error)
-            return compare_unreadable(&p->k, p->k.old, dir, error);
-        else if (!S_ISDIR(st.st_mode))
-            return client_fail(p->c, "\"%s\" is not a directory", dir);
-    }
-    return 0;
+        p->trust.new_owner = source.st_uid == OWNER_ANY ? 0 : source.st_uid;
 }
 
 static bool is_below_root(const struct change *x, const void *data)
@@ -128,17 +115,23 @@ static bool differs(const struct change *x, const void *data)
 }
 
 /* An archive pays only for more than a few names. */
-static void preload_sides(struct copy *p)
+static int open_now(struct copy *p)
 {
     enum { FEW = 8 };
     size_t n[CHANGE_KINDS] = {0};
 
+    p->now.listing = p->txn.tree.listing;
+    if (p->now.listing || p->now.root >= 0)
+        return 0;
+    if (revision_open(p->c, p->txn.seen, p->path, LISTED_DEEP, &p->now))
+        return OPTS_EXIT_FAILED;
     for (size_t i = 0; i < p->k.changes.n; i++)
         n[p->k.changes.list[i].kind]++;
     if (n[CHANGE_CHANGED] > FEW)
         preload(p->c, &p->now, p->txn.seen, p->path);
     if (p->source_rev && n[CHANGE_CHANGED] + n[CHANGE_ADDED] > FEW)
         preload(p->c, &p->source, p->source_rev, p->path);
+    return 0;
 }
 
 /* Looks closely at the names that both sides have. */
@@ -150,10 +143,9 @@ static int mark_same(struct copy *p)
                            .owners = p->k.owners,
                            .own_groups = p->source_rev != 0,
                            .lost_xattrs = p->source_rev != 0};
-    int status = revision_open(p->c, p->txn.seen, &p->now.root);
+    int status = open_now(p);
 
-    if (!status)
-        preload_sides(p);
+    p->knows_same = true;
     for (size_t i = 0; !status && i < p->k.changes.n; i++) {
         struct change *x = &p->k.changes.list[i];
         const size_t before = k.changes.n;
@@ -187,14 +179,14 @@ static int find_changes(struct copy *p, struct side *dest)
     trust_owners(p, p->existed ? &st : NULL);
     status = check_types(p, p->existed ? &st : NULL);
     if (!status)
-        status = add_parents(p);
+        status = compare_add_parents(&p->k, p->path);
     if (status)
         return status;
     p->progress = (struct progress){.doing = "comparing", .unit = "files"};
     progress_begin(&p->progress);
     status = compare(&p->k, p->path, true);
     changes_sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
-    if (!status && (p->source_rev || meets_read_only_directory(p)))
+    if (!status && (p->source_rev || p->c->is_served || meets_read_only_directory(p)))
         status = mark_same(p);
     progress_end(&p->progress);
     if (status)
@@ -210,14 +202,11 @@ static int make_parents(struct copy *p, size_t *n)
 {
     for (*n = 0; !p->source_rev && *n < p->k.changes.n; ++*n) {
         const char *dir = p->k.changes.list[*n].path;
-        struct side_entry e;
-        int error;
 
         if (place_is_within(dir, p->path))
             break;
-        error = side_find(&p->txn.tree, dir, &e);
-        if (error || mkdirat(e.dir, e.name, 0777))
-            return client_txn_fail(&p->txn, "make", dir, error ? error : errno);
+        if (client_txn_mkdir(&p->txn, dir))
+            return OPTS_EXIT_FAILED;
     }
     return 0;
 }
@@ -262,7 +251,7 @@ static void keep_what_happened(struct copy *p)
 static int check_exposure(struct copy *p)
 {
     struct side before = {.root = -1, .top = ""};
-    int status = revision_open(p->c, p->txn.seen, &before.root);
+    int status = revision_open(p->c, p->txn.seen, p->path, LISTED_DEEP, &before);
 
     if (!status)
         status = exposure_check(&(struct exposure){.k = &p->k,
@@ -288,7 +277,7 @@ static int stage_and_commit(struct copy *p)
     progress_begin(&p->progress);
     if (!status)
         status = client_txn_stage(&p->txn, &rest, p->path);
-    if (!status && p->source_rev)
+    if (!status && p->source_rev && !p->c->is_served)
         status = put_back_all(&p->txn, &p->k, &p->now);
     if (!status && !p->k.owners)
         status = check_exposure(p);
@@ -296,9 +285,9 @@ static int stage_and_commit(struct copy *p)
         status = p->patience ? client_txn_commit_patiently(&p->txn, p->patience, p->path, &p->rev)
                              : client_txn_commit(&p->txn, &p->rev);
     progress_end(&p->progress);
-    if (!status && dry && p->now.root < 0)
+    if (!status && dry && !p->knows_same)
         status = mark_same(p);
-    if (!status && !dry)
+    if (!status && !dry && !p->c->is_served)
         keep_what_happened(p);
     return status;
 }
@@ -346,11 +335,11 @@ static int check_removals(struct copy *p)
     if (removed == 0)
         return 0;
     /* `publish conf /mnt/q` looks like cp(1), but would remove all else from the tree. */
-    if (!*p->path && !means_whole_tree(p))
+    if (!*p->path && (c->is_served ? strcmp(c->words[1], "/.") != 0 : !means_whole_tree(p)))
         return client_usage(c,
                             "this would replace the whole tree and remove \"%s\": name a "
                             "directory in it as DEST, or write %s/. if you mean that",
-                            first, c->mount);
+                            first, c->is_served ? "" : c->mount);
     if (p->max_delete >= 0 && removed > (size_t)p->max_delete)
         return client_fail(c,
                            "nothing was changed: this would remove %zu, such as \"%s\", and "
@@ -360,6 +349,27 @@ static int check_removals(struct copy *p)
         !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
         return 0;
     return ask_before_emptying(p, removed);
+}
+
+static int warn_of_source(struct copy *p)
+{
+    const bool copies_owners = p->k.owners && !p->source.owner;
+    const int status = copies_owners ? open_now(p) : 0;
+
+    if (!status && copies_owners)
+        owner_warn_of_changes(&p->k, &p->now, p->path);
+    for (size_t i = 0; i < p->k.changes.n; i++) {
+        const struct change *x = &p->k.changes.list[i];
+        const char *slash = strrchr(x->path, '/');
+
+        if (x->kind == CHANGE_REMOVED || strcmp(slash ? slash + 1 : x->path, ".git") != 0)
+            continue;
+        client_warn(
+            "\"%s\" is published too, and may hold credentials; --exclude .git leaves it out",
+            x->path);
+        break;
+    }
+    return status;
 }
 
 /* The transaction has read the path, so the commit fails after any change that this misses. */
@@ -374,15 +384,18 @@ static int check_undo(struct copy *p)
 
 static int transact(struct copy *p)
 {
-    int status = client_txn_begin(p->c, &p->txn);
+    int status = client_txn_begin(p->c, p->path, LISTED_DEEP, &p->txn);
 
     p->rev = p->txn.seen;
+    p->txn.from_rev = p->source_rev;
     /* Programs such as BIND and make ignore a file whose time has gone back. */
     p->txn.time_ns = p->source_rev ? clock_realtime_ns() : 0;
     if (!status)
         status = find_changes(p, &p->txn.tree);
     if (!status && !p->source_rev)
         status = check_removals(p);
+    if (!status && !p->source_rev)
+        status = warn_of_source(p);
     if (!status && p->undoes)
         status = check_undo(p);
     if (!status && changes_differing(&p->k.changes) > 0)
@@ -413,6 +426,7 @@ static void report_json(const struct copy *p, bool commits)
 
 static void report(const struct copy *p)
 {
+    static const enum client_option ways[] = {CLIENT_MOUNT, CLIENT_TOKEN_FILE, CLIENT_VIA};
     const bool dry = p->c->option[CLIENT_DRY_RUN], commits = !dry && p->k.changes.n > 0;
     size_t n[CHANGE_KINDS] = {0};
 
@@ -439,40 +453,80 @@ static void report(const struct copy *p)
     if (!commits || !p->existed || (!p->source_rev && n[CHANGE_REMOVED] == 0))
         return;
     printf("to undo this: quorumfs rollback ");
-    show_for_shell(client_keep(p->c, place_join(p->c->mount, p->path)));
-    printf(" %" PRId64 "\n", p->rev - 1);
+    show_for_shell(!p->c->is_served ? client_keep(p->c, place_join(p->c->mount, p->path))
+                   : *p->path       ? p->path
+                                    : ".");
+    printf(" %" PRId64, p->rev - 1);
+    for (size_t i = 0; p->c->is_served && i < sizeof ways / sizeof *ways; i++) {
+        if (!p->c->option[ways[i]])
+            continue;
+        printf(" --%s ", p->c->option_name[ways[i]]);
+        show_for_shell(p->c->option[ways[i]]);
+    }
+    putchar('\n');
 }
 
 /* --now needs a revision to say it in, also if an earlier command has made the change. */
 static int hurry_unchanged(struct copy *p)
 {
-    struct side_entry e;
-    int status = client_txn_begin(p->c, &p->txn);
-    int error = status ? 0 : side_find(&p->txn.tree, p->path, &e);
+    int status = client_txn_begin(p->c, p->path, 0, &p->txn);
 
-    if (!status && (error || utimensat(e.dir, e.name, NULL, AT_SYMLINK_NOFOLLOW)))
-        status = client_txn_fail(&p->txn, "touch", p->path, error ? error : errno);
+    if (!status) /* what somebody else has changed meanwhile must not be hurried */
+        status =
+            since_check(&(struct since){.k = &p->k, .path = p->path, .rev = p->rev}, p->txn.seen);
+    if (!status)
+        status = client_txn_touch(&p->txn, p->path);
     if (!status)
         status = client_txn_commit(&p->txn, &p->rev);
     client_txn_end(&p->txn);
     return status;
 }
 
+/* If nothing differs because the rollback is repeated, all is well. But REV may be the mistake
+ * itself. */
+static int check_has_undone(struct copy *p)
+{
+    struct client *c = p->c;
+    int64_t before;
+    const int status = last_change_find(c, p->path, &before);
+    const char *text = client_format(
+        c, "\"%s\" has not changed since revision %" PRId64 "%s", c->words[0], p->source_rev,
+        before ? client_format(c, "; the revision before its last change is %" PRId64, before)
+               : "");
+
+    if (before >= p->source_rev)
+        return 0;
+    if (c->option[CLIENT_NOW])
+        return client_fail(c, "nothing was undone or sped up: %s", text);
+    buf_clear(c->why);
+    if (!status)
+        client_warn("%s", text);
+    return 0;
+}
+
+/* Without a mount, a new DEST conflicts with each other new name beside it. */
 static int copy(struct copy *p)
 {
-    int status;
+    enum { TRIES = 50 };
+    int status, tries = 0;
 
-    p->k = (struct comparison){.c = p->c,
-                               .new = &p->source,
-                               .names_only = true,
-                               .owners = geteuid() == 0,
-                               .progress = &p->progress};
-    p->now = (struct side){.root = -1, .top = ""};
-    status = transact(p);
-    side_close(&p->now);
-    if (!status && p->k.changes.n == 0 && p->c->option[CLIENT_NOW] && !p->c->option[CLIENT_DRY_RUN])
-        status = hurry_unchanged(p);
-    return status;
+    do {
+        buf_clear(p->c->why);
+        compare_fini(&p->k);
+        p->k = (struct comparison){.c = p->c,
+                                   .new = &p->source,
+                                   .names_only = true,
+                                   .owners = geteuid() == 0 || p->c->is_served,
+                                   .progress = &p->progress};
+        p->now = (struct side){.root = -1, .top = ""};
+        status = transact(p);
+        side_close(&p->now);
+    } while (p->c->is_served && p->txn.has_conflict && !p->existed && ++tries < TRIES);
+    if (status || p->k.changes.n > 0)
+        return status;
+    status = p->source_rev ? check_has_undone(p) : 0;
+    return !status && p->c->option[CLIENT_NOW] && !p->c->option[CLIENT_DRY_RUN] ? hurry_unchanged(p)
+                                                                                : status;
 }
 
 static void copy_fini(struct copy *p)
@@ -497,7 +551,7 @@ static void try_undo(struct copy *p, const char *message)
     c->n_repeated = 0; /* nothing is excluded */
     if (!place_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
         c->option[CLIENT_MESSAGE] = message;
-    if (!revision_open(c, back.source_rev, &back.source.root) && !copy(&back))
+    if (!revision_open(c, back.source_rev, p->path, LISTED_DEEP, &back.source) && !copy(&back))
         p->undone_by = back.rev;
     copy_fini(&back);
 }
@@ -619,6 +673,20 @@ static int copy_and_report(struct copy *p, int64_t timeout_ns)
     return status;
 }
 
+/* Without a mount, the uids of this machine mean nothing to the cluster. */
+static int take_owner(struct copy *p)
+{
+    struct client *c = p->c;
+    const char *text = c->option[CLIENT_FILE_OWNER];
+
+    if (!c->is_served && geteuid() != 0)
+        return text && strcmp(text, "keep") != 0
+                   ? client_usage(c, "on a mount, only root can give --owner %s", text)
+                   : 0;
+    p->source.owner = text || c->is_served ? &p->owner : NULL;
+    return owner_parse(c, text ? text : "keep", &p->owner);
+}
+
 int client_publish(struct client *c)
 {
     struct copy p = {.c = c, .max_delete = -1};
@@ -628,9 +696,11 @@ int client_publish(struct client *c)
     int status = client_number(c, CLIENT_MAX_DELETE, INT32_MAX, &p.max_delete);
 
     if (!status)
+        status = place_find_tree(c, c->words[1], true, &p.path);
+    if (!status)
         status = take_wait_options(&p, &timeout_ns);
     if (!status)
-        status = place_find_path(c, c->words[1], true, &p.path);
+        status = take_owner(&p);
     if (status)
         return status;
     real = realpath(typed, NULL);
@@ -642,6 +712,7 @@ int client_publish(struct client *c)
                              .top = p.path,
                              .name = *name ? name : ".",
                              .said = typed,
+                             .owner = p.source.owner,
                              .may_have_acls = true};
     if (p.source.root < 0)
         return client_fail(c, "cannot read \"%s\": %s", typed, client_strerror(errno));
@@ -653,15 +724,18 @@ int client_publish(struct client *c)
 int client_rollback(struct client *c)
 {
     struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
-    int64_t timeout_ns;
-    int status = take_wait_options(&p, &timeout_ns);
+    int64_t timeout_ns = 0;
+    int status = place_find_tree(c, c->words[0], false, &p.path);
 
     if (!status)
-        status = place_find_path(c, c->words[0], false, &p.path);
+        status = take_wait_options(&p, &timeout_ns);
     if (!status)
-        status = revision_find(c, c->words[1], false, &p.source_rev);
+        status = c->words[1] ? revision_find(c, c->words[1], false, &p.source_rev)
+                             : last_change_find(c, p.path, &p.source_rev);
+    if (!status && !p.source_rev)
+        status = client_fail(c, "the history has no change of \"%s\" to undo", c->words[0]);
     if (!status)
-        status = revision_open(c, p.source_rev, &p.source.root);
+        status = revision_open(c, p.source_rev, p.path, LISTED_DEEP, &p.source);
     if (!status)
         status = copy_and_report(&p, timeout_ns);
     copy_fini(&p);

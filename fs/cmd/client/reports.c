@@ -30,22 +30,6 @@ static const char *escape(struct client *c, const char *text)
     return client_keep(c, escaped.data);
 }
 
-static char *unescape(char *text)
-{
-    char *to = text;
-
-    for (const char *p = text; *p; p++) {
-        if (*p == '%' && strspn(p + 1, "0123456789ABCDEF") >= 2) {
-            *to++ = (char)strtol((char[]){p[1], p[2], 0}, NULL, 16);
-            p += 2;
-        } else {
-            *to++ = *p;
-        }
-    }
-    *to = 0;
-    return text;
-}
-
 const char *reports_line(struct client *c, const struct follower_report *r)
 {
     const char *name = escape(c, r->name), *line, *links;
@@ -86,15 +70,15 @@ static bool parse(char *line, struct follower_report *r)
     for (int i = 0; i < FIELDS; i++)
         if (!(field[i] = strsep(&line, "\t")))
             return false;
-    *r = (struct follower_report){.name = unescape(field[NAME]),
-                                  .path = unescape(field[PATH]),
-                                  .links = line ? unescape(strsep(&line, "\t")) : "",
+    *r = (struct follower_report){.name = text_unescape(field[NAME]),
+                                  .path = text_unescape(field[PATH]),
+                                  .links = line ? text_unescape(strsep(&line, "\t")) : "",
                                   .runs = number(field[RUNS]),
                                   .newest = number(field[NEWEST]),
                                   .seen = number(field[SEEN]),
                                   .delay_s = number(field[DELAY]),
                                   .due_in_s = number(field[DUE_IN]),
-                                  .why = unescape(field[WHY]),
+                                  .why = text_unescape(field[WHY]),
                                   .machine = number(field[ID]),
                                   .host = field[HOST],
                                   .uid = number(field[UID]),

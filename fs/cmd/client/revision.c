@@ -12,6 +12,7 @@
 
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/served.h"
 #include "fs/cmd/client/side.h"
 #include "fs/common/settings/value.h"
 #include "store/base/clock.h"
@@ -124,11 +125,29 @@ static const char *name_in_at(struct client *c, const char *text)
     return parse_time(c, text, &ns) ? name_of_time(c, ns) : NULL;
 }
 
+static int ask_at(struct client *c, const char *name, int64_t *out)
+{
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Reply *reply;
+    int error;
+
+    request.kind_case = QFR__REQUEST__KIND_AT;
+    request.at = client_format(c, "%s", name);
+    error = served_call(c, &request, &reply, NULL);
+    if (error)
+        return error;
+    *out = reply->revision;
+    qfr__reply__free_unpacked(reply, NULL);
+    return 0;
+}
+
 /* The revision to which a link of at/ leads. 0 or an errno. */
 static int read_link(struct client *c, const char *name, int64_t *out)
 {
     char target[32] = "";
 
+    if (c->is_served)
+        return ask_at(c, name, out);
     if (readlink(client_format(c, "%s/at/%s", c->control, name), target, sizeof target - 1) < 0)
         return errno;
     *out = strtoll(target, NULL, 10);
@@ -199,6 +218,10 @@ static int explain(struct client *c, const char *text, int error)
 {
     int64_t rev = 0;
 
+    if (served_is_outage(error))
+        c->outage = CLIENT_EXIT_UNREACHABLE;
+    if (c->is_served && c->reason)
+        return client_fail(c, "%s", c->reason);
     if (error == ENOENT)
         return client_fail(c, "revision \"%s\" lies before the tree was made", text);
     if (error == ERANGE && !place_status(c, "revision", &rev))
@@ -206,9 +229,11 @@ static int explain(struct client *c, const char *text, int error)
                            rev);
     if (error == ESTALE && !place_status(c, "compacted", &rev))
         return client_fail(c,
-                           "revision \"%s\" is compacted, or a restore has skipped it: "
+                           "revision \"%s\" is compacted, or %s: "
                            "the oldest one is %" PRId64,
-                           text, rev > 1 ? rev : 1);
+                           text,
+                           c->token ? "older than the token may see" : "a restore has skipped it",
+                           rev > 1 ? rev : 1);
     return client_fail(c, "cannot look at revision \"%s\": %s", text, client_strerror(error));
 }
 
@@ -228,7 +253,7 @@ int revision_find(struct client *c, const char *text, bool from_begin, int64_t *
     error = logged ? 0 : read_link(c, name, out);
     if (logged)
         *out = logged;
-    else if (error == EINVAL && is_number(name)) /* it is there, and is no link */
+    else if (error == EINVAL && !c->is_served && is_number(name)) /* it is there, and is no link */
         *out = strtoll(name, NULL, 10);
     else if (error == ENOENT && from_begin)
         *out = 1;
@@ -247,20 +272,40 @@ int revision_head(struct client *c, int64_t *out)
     return 0;
 }
 
-int revision_open(struct client *c, int64_t rev, int *fd)
+int revision_open_some(struct client *c, struct listed_query *query, struct side *out)
 {
-    const char *name = client_format(c, "%" PRId64, rev);
+    const int status = query->rev || c->is_served ? 0 : revision_head(c, &query->rev);
+    const char *name = query->rev ? client_format(c, "%" PRId64, query->rev) : "head";
+    int error;
 
-    *fd = open(client_format(c, "%s/at/%s", c->control, name), O_PATH | O_DIRECTORY | O_CLOEXEC);
-    return *fd < 0 ? explain(c, name, errno) : 0;
+    if (status)
+        return status;
+    if (c->is_served) {
+        error = listed_open(c, query, out);
+    } else {
+        out->root =
+            open(client_format(c, "%s/at/%s", c->control, name), O_PATH | O_DIRECTORY | O_CLOEXEC);
+        error = out->root < 0 ? errno : 0;
+    }
+    return error ? explain(c, name, error) : 0;
+}
+
+int revision_open(struct client *c, int64_t rev, const char *path, uint32_t depth, struct side *out)
+{
+    struct listed_query query = {.rev = rev,
+                                 .scopes = &(struct listed_scope){path, depth},
+                                 .n_scopes = 1,
+                                 .detail = QFR__LIST__DETAIL__HASHES};
+
+    return revision_open_some(c, &query, out);
 }
 
 int revision_knows_path(struct client *c, const char *path, int64_t rev)
 {
-    struct side tree = {.top = ""};
+    struct side tree = {.root = -1, .top = ""};
     struct side_entry e;
     struct stat st;
-    int status = revision_open(c, rev, &tree.root);
+    int status = revision_open(c, rev, path, 0, &tree);
     const int error = status ? 0 : side_stat(&tree, path, &e, &st);
 
     side_close(&tree);

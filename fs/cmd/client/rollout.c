@@ -110,8 +110,9 @@ static size_t lines_away(struct rollout *r, int64_t since_s)
     struct listed_parts all = {0};
     size_t n = 0;
 
-    if (!access(client_format(r->c, "%s/" STORE_PARTS, r->c->mount), F_OK))
-        (void)parts_list(r->c, &all); /* after an error the list is empty */
+    if ((r->c->is_served || !access(client_format(r->c, "%s/" STORE_PARTS, r->c->mount), F_OK)) &&
+        parts_list(r->c, &all))
+        buf_clear(r->c->why); /* the list is empty then */
     for (size_t i = 0; i < all.n; i++)
         n += all.list[i].connections == 0 && all.list[i].used_s >= since_s &&
              !strcmp(all.list[i].state, "ok") && parts_concern(r->c, &all.list[i], r->path);
@@ -347,7 +348,7 @@ int client_rollout(struct client *c)
     struct rollout r;
     const char *path = "";
     int64_t head = 0;
-    int status = place_find_path(c, c->words[0], true, &path);
+    int status = place_find_tree(c, c->words[0], true, &path);
 
     if (!status)
         status = revision_head(c, &head);
@@ -378,17 +379,22 @@ int client_rollout(struct client *c)
 
 /* ---- Waiting ---- */
 
-static bool is_revoked(struct client *c, const struct follower_report *f)
+/* `tokens` is read when it is first needed. */
+static bool is_revoked(struct client *c, struct listed_parts *tokens,
+                       const struct follower_report *f)
 {
-    return !f->machine &&
-           access(client_format(c, "%s/" STORE_PARTS "/%s", c->mount, f->host), F_OK) &&
-           errno == ENOENT;
+    if (f->machine || (!tokens->list && parts_list(c, tokens))) {
+        buf_clear(c->why);
+        return false;
+    }
+    return !parts_find(tokens, f->host);
 }
 
 /* Asks again. Who was there before the change and does not answer keeps the last report. */
 static void ask_again(struct rollout *r, const struct follower_reports *before)
 {
     struct follower_report *all;
+    struct listed_parts tokens = {0};
     size_t n;
 
     if (rollout_begin(r->c, r->path, r->trust, r))
@@ -403,7 +409,7 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
 
         if (!now) {
             all[r->known.n] = *last;
-            r->known.n += !is_revoked(r->c, last);
+            r->known.n += !is_revoked(r->c, &tokens, last);
         } else if (now->state == FOLLOWER_RUNS) { /* it is done, whatever becomes of it */
             last->state = now->state;
             last->seen = now->seen;

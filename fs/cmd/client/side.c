@@ -4,16 +4,20 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/limits.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
 #include "fs/common/hash.h"
+#include "fs/common/request.pb-c.h"
 
 struct side_known {
     UT_hash_handle hh;
@@ -57,6 +61,10 @@ void side_close(struct side *s)
         known = next;
     }
     side_forget(s);
+    if (s->release)
+        s->release(s->fetch_data);
+    s->release = NULL;
+    s->listing = NULL;
     if (s->root >= 0)
         close(s->root);
     s->root = -1;
@@ -162,7 +170,8 @@ static int read_listed(const struct side_entry *entry, struct buf *out)
     return error;
 }
 
-int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
+static int stat_as_it_is(struct side *s, const char *path, struct side_entry *entry,
+                         struct stat *st)
 {
     const struct side_known *known;
     int error;
@@ -182,6 +191,30 @@ int side_stat(struct side *s, const char *path, struct side_entry *entry, struct
         return errno;
     if (s->may_have_acls && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)))
         drop_acl(s, entry, &st->st_mode);
+    return 0;
+}
+
+int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
+{
+    const int error = stat_as_it_is(s, path, entry, st);
+
+    if (!error && s->owner) {
+        st->st_uid = s->owner->uid;
+        st->st_gid = s->owner->gid;
+    }
+    return error;
+}
+
+int side_mod_revision(const struct side_entry *e, int64_t *out)
+{
+    char file[32 + NAME_MAX], value[24] = "";
+
+    assert(!e->known);
+    snprintf(file, sizeof file, "/proc/self/fd/%d/%s", e->dir, e->name);
+    if (!e->listed && lgetxattr(file, "user.quorum.mod_revision", value, sizeof value - 1) < 0)
+        return errno;
+    *out = e->listed ? ((const Qfr__Entry *)e->listed->details)->mod_revision
+                     : strtoll(value, NULL, 10);
     return 0;
 }
 
@@ -234,6 +267,18 @@ static int append_xattr(int fd, const char *name, struct buf *out)
     return 0;
 }
 
+static void append_listed_xattrs(const Qfr__Entry *e, struct buf *out)
+{
+    for (size_t i = 0; e && i < e->n_xattrs; i++) {
+        const Qfr__Xattr *x = e->xattrs[i];
+
+        if (buf_append(out, x->name, strlen(x->name) + 1) ||
+            buf_append(out, &x->value.len, sizeof(size_t)) ||
+            buf_append(out, x->value.data, x->value.len))
+            client_memory(NULL);
+    }
+}
+
 int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out)
 {
     char names[XATTR_LIST_MAX];
@@ -241,7 +286,9 @@ int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out)
     int fd, error;
 
     buf_clear(out);
-    if (S_ISLNK(mode) || e->known)
+    if (e->listed)
+        append_listed_xattrs(e->listed->details, out);
+    if (S_ISLNK(mode) || e->known || e->listed)
         return 0;
     fd = side_open(e);
     if (fd < 0)

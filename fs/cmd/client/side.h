@@ -10,6 +10,12 @@
 #include "replica/lines.h"
 #include "store/base/buf.h"
 
+#define OWNER_ANY UINT32_MAX /* as for chown(2): whatever a name has is right */
+
+struct owner {
+    uint32_t uid, gid;
+};
+
 struct side {
     int root;           /* owned; -1: none */
     const char *top;    /* the path of the tree that `root` stands for, */
@@ -17,17 +23,21 @@ struct side {
     const char *said;   /* what messages call `top`; NULL: its path in the tree */
     bool may_have_acls; /* side_stat then gives the rights of the group, not the mask of an ACL */
     bool met_acl;
+    const struct owner *owner; /* side_stat gives this one to all names; may be NULL */
 
     /* If this is not NULL, it is all that the side has. `fetch` gives an entry its content, and
      * returns 0 or an errno. */
     struct part_listing *listing;
     int (*fetch)(void *data, struct part_entry *e);
     void *fetch_data;
+    void (*release)(void *fetch_data); /* for side_close; NULL: the listing is borrowed */
 
     char *dir; /* owned; the directory that was opened last, */
     int dir_fd;
     struct side_known *known; /* owned; see side_remember */
 };
+
+#define SIDE_EMPTY ((struct side){.root = -1, .top = "", .listing = &(struct part_listing){0}})
 
 struct side_entry {
     int dir;                        /* borrowed until the side is used again */
@@ -57,6 +67,9 @@ int side_open(const struct side_entry *e);
 int side_content(const struct side_entry *e, mode_t mode, struct buf *out);
 /* Replaces `out` by the user.* attributes. side_next_xattr takes them apart. */
 int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out);
+
+/* The revision of its last change; 0: a token may not know that. It needs a side of the tree. */
+int side_mod_revision(const struct side_entry *e, int64_t *out);
 
 struct side_xattr {
     const char *name;

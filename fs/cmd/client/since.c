@@ -30,10 +30,10 @@ static int is_more_than_touch(const struct since *s, const struct event *e, bool
     struct side old = {.root = -1, .top = ""}, new = old;
     struct comparison k = {
         .c = s->k->c, .old = &old, .new = &new, .owners = true, .lost_xattrs = true};
-    int status = revision_open(k.c, s->rev, &old.root);
+    int status = revision_open(k.c, s->rev, e->path, 0, &old);
 
     if (!status)
-        status = revision_open(k.c, e->rev, &new.root);
+        status = revision_open(k.c, e->rev, e->path, 0, &new);
     if (!status)
         status = compare(&k, e->path, false);
     *is_more = k.changes.n > 0;
@@ -64,7 +64,7 @@ static int check_none_has_come(const struct since *s, int64_t last)
     struct side now = {.root = -1, .top = ""};
     struct comparison k = {.c = s->k->c, .old = &now, .new = s->k->new, .names_only = true};
     size_t leased = 0;
-    int status = revision_open(k.c, last, &now.root);
+    int status = revision_open(k.c, last, s->path, LISTED_DEEP, &now);
 
     if (!status)
         status = compare(&k, s->path, true);

@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/common/request.pb-c.h"
 #include "store/store.h"
 
 /* A member of an older release lacks the first attribute. It tells only of leases that still
@@ -15,10 +16,15 @@ static int has_lease(struct comparison *k, struct side *s, const char *path, boo
 {
     char file[32 + NAME_MAX], value[8] = "";
     struct side_entry e;
-    int error = side_find(s, path, &e);
+    struct stat st;
+    int error = s->listing ? side_stat(s, path, &e, &st) : side_find(s, path, &e);
 
     if (error)
         return compare_unreadable(k, s, path, error);
+    if (e.listed) {
+        *leased = ((const Qfr__Entry *)e.listed->details)->has_lease;
+        return 0;
+    }
     snprintf(file, sizeof file, "/proc/self/fd/%d/%s", e.dir, e.name);
     error = lgetxattr(file, "user.quorum.leased", value, sizeof value - 1) < 0 ? errno : 0;
     *leased = error == ENODATA ? lgetxattr(file, "user.quorum.lease", NULL, 0) >= 0

@@ -33,7 +33,8 @@ int trust_take_options(struct client *c, struct trust *t)
 {
     int status = 0;
 
-    *t = (struct trust){.named = client_keep(c, calloc(c->n_repeated + 1, sizeof *t->named))};
+    *t = (struct trust){.caller = c->is_served ? 0 : geteuid(),
+                        .named = client_keep(c, calloc(c->n_repeated + 1, sizeof *t->named))};
     for (size_t i = 0; !status && i < c->n_repeated; i++)
         if (c->repeated[i].option == CLIENT_TRUST)
             status = find_user(c, c->repeated[i].value, &t->named[t->n_named++]);
@@ -45,5 +46,5 @@ bool trust_includes(const struct trust *t, int64_t uid)
     for (size_t i = 0; i < t->n_named; i++)
         if (uid == t->named[i])
             return true;
-    return is_system_account(uid) || uid == geteuid() || uid == t->old_owner || uid == t->new_owner;
+    return is_system_account(uid) || uid == t->caller || uid == t->old_owner || uid == t->new_owner;
 }

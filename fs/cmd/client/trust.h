@@ -8,6 +8,7 @@
 #include "fs/cmd/client/client.h"
 
 struct trust {
+    uid_t caller;               /* without a mount, its uid means nothing to the cluster */
     uid_t old_owner, new_owner; /* of DEST; 0 if it has none */
     uid_t *named;               /* by --trust */
     size_t n_named;

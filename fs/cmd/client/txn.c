@@ -12,54 +12,87 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/change.h"
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/events.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/served.h"
 #include "fs/common/settings/value.h"
 #include "store/base/units.h"
 
 enum { BLOCK_BYTES = 128 << 10 };
 
+const char *client_txn_message(struct client *c)
+{
+    const char *message = c->option[CLIENT_MESSAGE] ? c->option[CLIENT_MESSAGE] : "";
+    const char *mark = !c->option[CLIENT_NOW] ? "" : *message ? STORE_HURRIED " " : STORE_HURRIED;
+    size_t len = strlen(message);
+
+    while (len > 0 && strchr("\r\n", message[len - 1]))
+        len--;
+    if (strlen(mark) + len <= STORE_AUTHOR_NAME_MAX)
+        return client_format(c, "%s%.*s", mark, (int)len, message);
+    client_explain(c, "the message has %zu bytes: allowed are %d", len,
+                   STORE_AUTHOR_NAME_MAX - (int)strlen(mark));
+    return NULL;
+}
+
 static int set_message(struct client_txn *t)
 {
     struct client *c = t->c;
-    const char *message = c->option[CLIENT_MESSAGE] ? c->option[CLIENT_MESSAGE] : "";
-    const char *mark = !c->option[CLIENT_NOW] ? "" : *message ? STORE_HURRIED " " : STORE_HURRIED;
-    const int error = place_write(c, t->dir, "message", client_format(c, "%s%s", mark, message));
+    const char *message = client_txn_message(c);
+    const int error = message ? place_write(c, t->dir, "message", message) : 0;
 
-    if (error == EINVAL)
-        return client_usage(c, "the message has %zu bytes: allowed are %d", strlen(message),
-                            STORE_AUTHOR_NAME_MAX - (int)strlen(mark));
+    if (!message)
+        return OPTS_EXIT_USAGE;
     if (error == EOPNOTSUPP)
         return client_fail(c, "%s needs level %d: see quorumfs-releases(7)",
-                           *mark ? "--now" : "a message", STORE_AUTHOR_LEVEL);
+                           c->option[CLIENT_NOW] ? "--now" : "a message", STORE_AUTHOR_LEVEL);
     if (error == ENOENT)
         return place_too_old(c);
     return error ? client_txn_fail(t, "write", "message", error) : 0;
 }
 
-int client_txn_begin(struct client *c, struct client_txn *t)
+static int read_max_value(struct client_txn *t)
+{
+    const char *text = place_read(t->c, t->c->control, "config/max-value");
+
+    return text && value_size(text, &t->max_value)
+               ? 0
+               : client_fail(t->c, "cannot read the setting max-value: %s", client_strerror(errno));
+}
+
+int client_txn_begin(struct client *c, const char *path, uint32_t depth, struct client_txn *t)
 {
     char *dir = client_format(c, "%s/txn/%s-XXXXXX", c->control, c->name);
-    int status;
+    int status, error;
 
     *t = (struct client_txn){.c = c, .dir = dir, .tree = {.root = -1, .top = ""}};
-    if (!mkdtemp(dir))
+    if (c->is_served)
+        return change_begin(t, path, depth);
+    error = mkdtemp(dir) ? 0 : errno;
+    t->has_conflict = error == EMFILE;
+    c->outage = served_is_outage(error) ? CLIENT_EXIT_UNREACHABLE : 0;
+    if (error)
         return client_fail(c, "cannot begin a transaction in %s/txn: %s", c->control,
-                           errno == EMFILE ? "too many are open; rmdir ends one"
-                                           : client_strerror(errno));
+                           error == EMFILE ? "too many are open; rmdir ends one"
+                                           : client_strerror(error));
     cleanup_note(CLEANUP_CONTROL, dir);
     t->tree.root = open(client_format(c, "%s/tree", dir), O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (t->tree.root < 0)
         return client_fail(c, "cannot open %s/tree: %s", dir, client_strerror(errno));
     status = c->option[CLIENT_MESSAGE] || c->option[CLIENT_NOW] ? set_message(t) : 0;
+    if (!status)
+        status = read_max_value(t);
     return status ? status : place_status(c, "revision", &t->seen);
 }
 
 void client_txn_end(struct client_txn *t)
 {
     side_close(&t->tree);
+    change_free(t->change);
+    t->change = NULL;
     cleanup_remove(CLEANUP_CONTROL);
 }
 
@@ -67,6 +100,7 @@ int client_txn_fail(struct client_txn *t, const char *doing, const char *path, i
 {
     return client_fail(t->c, "nothing was changed: cannot %s \"%s\": %s", doing, path,
                        error == E2BIG ? "a transaction has room for 16384 changes and 64 MiB"
+
                                       : client_strerror(error));
 }
 
@@ -77,7 +111,8 @@ static int refused(struct client_txn *t, int error)
     struct client *c = t->c;
     const char *said = place_read(c, t->dir, "status");
 
-    if (said && !strncmp(said, conflict, strlen(conflict)))
+    t->has_conflict = said && !strncmp(said, conflict, strlen(conflict));
+    if (t->has_conflict)
         return client_fail(c, "nothing was changed: \"%s\" has changed meanwhile; try again",
                            said + strlen(conflict));
     if (said && !strncmp(said, failed, strlen(failed))) {
@@ -88,7 +123,7 @@ static int refused(struct client_txn *t, int error)
     return client_fail(c, "nothing was changed: %s", client_strerror(error));
 }
 
-int client_txn_commit(struct client_txn *t, int64_t *rev)
+static int commit_on_mount(struct client_txn *t, int64_t *rev)
 {
     static const char committed[] = "committed ";
     const int error = place_write(t->c, t->dir, "commit", "");
@@ -106,11 +141,15 @@ int client_txn_commit(struct client_txn *t, int64_t *rev)
                        client_strerror(error ? error : errno));
 }
 
-/* The revision in which this process has changed the path; 0: the log shows none. */
-static int64_t find_own_commit(struct client_txn *t, const char *path, int64_t head)
+int client_txn_commit(struct client_txn *t, int64_t *rev)
+{
+    return t->change ? change_commit(t, NULL, rev) : commit_on_mount(t, rev);
+}
+
+int64_t client_txn_find_commit(struct client_txn *t, const char *path, int64_t pid, int64_t head)
 {
     int64_t after = t->seen, member = 0, rev = 0;
-    int status = place_status(t->c, "member", &member);
+    int status = t->change ? 0 : place_status(t->c, "member", &member);
 
     while (!status && !rev && after < head) {
         struct events events = {0};
@@ -119,13 +158,14 @@ static int64_t find_own_commit(struct client_txn *t, const char *path, int64_t h
         for (size_t i = 0; i < events.n; i++) {
             const struct event *e = &events.list[i];
 
-            if (e->has_writer && e->member == member && e->pid == getpid() && e->uid == geteuid() &&
+            if (e->has_writer && e->pid == pid &&
+                (t->change || (e->member == member && e->uid == geteuid())) &&
                 !strcmp(e->cause, "txn"))
                 rev = e->rev;
         }
         events_free(&events);
     }
-    return rev;
+    return status && !rev ? -1 : rev;
 }
 
 int client_txn_commit_patiently(struct client_txn *t, struct patience *patience, const char *path,
@@ -136,6 +176,8 @@ int client_txn_commit_patiently(struct client_txn *t, struct patience *patience,
     int status;
 
     patience_hold_signals();
+    if (t->change)
+        return change_commit(t, patience, rev);
     do {
         buf_clear(t->c->why);
         status = client_txn_commit(t, rev);
@@ -143,9 +185,77 @@ int client_txn_commit_patiently(struct client_txn *t, struct patience *patience,
     if (t->doubt != CLIENT_TXN_MEMBER_GONE)
         return status;
     doubt = client_format(t->c, "%s", buf_cstr(t->c->why));
-    *rev = patience_await_tree(patience, &head) ? find_own_commit(t, path, head) : 0;
+    *rev =
+        patience_await_tree(patience, &head) ? client_txn_find_commit(t, path, getpid(), head) : 0;
     buf_clear(t->c->why);
-    return *rev ? 0 : client_fail(t->c, "%s", doubt);
+    return *rev > 0 ? 0 : client_fail(t->c, "%s", doubt);
+}
+
+/* ---- Single names ---- */
+
+int client_txn_mkdir(struct client_txn *t, const char *path)
+{
+    struct side_entry e;
+    const int error = t->change ? 0 : side_find(&t->tree, path, &e);
+
+    if (t->change)
+        change_mkdir(t, path);
+    else if (error || mkdirat(e.dir, e.name, 0777))
+        return client_txn_fail(t, "make", path, error ? error : errno);
+    return 0;
+}
+
+int client_txn_touch(struct client_txn *t, const char *path)
+{
+    struct side_entry e;
+    const int error = t->change ? 0 : side_find(&t->tree, path, &e);
+
+    if (t->change)
+        change_touch(t, path);
+    else if (error || utimensat(e.dir, e.name, NULL, AT_SYMLINK_NOFOLLOW))
+        return client_txn_fail(t, "touch", path, error ? error : errno);
+    return 0;
+}
+
+/* The member may have to make the name again, so it is told the owner that is to stay. */
+static void keep_owner(struct client_txn *t, const char *path, struct stat *st)
+{
+    struct side_entry e;
+    struct stat old;
+
+    if ((st->st_uid != OWNER_ANY && st->st_gid != OWNER_ANY) || side_stat(&t->tree, path, &e, &old))
+        return;
+    st->st_uid = st->st_uid == OWNER_ANY ? old.st_uid : st->st_uid;
+    st->st_gid = st->st_gid == OWNER_ANY ? old.st_gid : st->st_gid;
+}
+
+int client_txn_read_source(struct client_txn *t, struct comparison *k, const struct change *x,
+                           struct client_source *out)
+{
+    struct stat *st = &out->st;
+    struct side_entry e;
+    int error = side_stat(k->new, x->path, &e, st);
+
+    buf_clear(&out->content);
+    if (!error && (st->st_mode & S_IFMT) != x->type)
+        return client_fail(t->c, "nothing was changed: the source of \"%s\" has just changed",
+                           x->path);
+    if (!error && S_ISREG(st->st_mode) && st->st_size > t->max_value)
+        return client_fail(t->c,
+                           "nothing was changed: \"%s\" has %" PRId64
+                           " bytes, and the setting max-value allows %" PRId64,
+                           x->path, (int64_t)st->st_size, t->max_value);
+    if (!error && !S_ISDIR(st->st_mode))
+        error = side_content(&e, st->st_mode, &out->content);
+    if (!error)
+        error = side_xattrs(&e, st->st_mode, &out->xattrs);
+    if (error)
+        return compare_unreadable(k, k->new, x->path, error);
+    if (t->time_ns)
+        st->st_mtim = (struct timespec){t->time_ns / SECOND, t->time_ns % SECOND};
+    if (x->kind == CHANGE_CHANGED)
+        keep_owner(t, x->path, st);
+    return 0;
 }
 
 /* ---- The archive ---- */
@@ -156,8 +266,7 @@ struct packing {
     struct archive *archive;
     struct archive_entry *entry;
     const char *top;
-    int64_t max_value;
-    struct buf content, xattrs;
+    struct client_source source;
 };
 
 /* tree.tar decodes %HH in the name of an attribute, after libarchive has undone its own coding. */
@@ -184,12 +293,11 @@ static void describe(struct packing *p, const char *path, const struct stat *st)
     archive_entry_set_uid(p->entry, st->st_uid);
     archive_entry_set_gid(p->entry, st->st_gid);
     archive_entry_set_mtime(p->entry, st->st_mtim.tv_sec, st->st_mtim.tv_nsec);
-    if (p->t->time_ns)
-        archive_entry_set_mtime(p->entry, p->t->time_ns / SECOND, p->t->time_ns % SECOND);
-    archive_entry_set_size(p->entry, S_ISREG(st->st_mode) ? (la_int64_t)p->content.len : 0);
+
+    archive_entry_set_size(p->entry, S_ISREG(st->st_mode) ? (la_int64_t)p->source.content.len : 0);
     if (S_ISLNK(st->st_mode))
-        archive_entry_copy_symlink(p->entry, buf_cstr(&p->content));
-    for (size_t at = 0; side_next_xattr(&p->xattrs, &at, &x);)
+        archive_entry_copy_symlink(p->entry, buf_cstr(&p->source.content));
+    for (size_t at = 0; side_next_xattr(&p->source.xattrs, &at, &x);)
         add_xattr(p->entry, &x);
 }
 
@@ -219,30 +327,21 @@ static int pack_one(struct packing *p, const struct change *x)
 {
     struct side_entry e;
     struct stat st;
-    int error = side_stat(p->k->new, x->path, &e, &st);
+    int status;
 
-    if (!error && (st.st_mode & S_IFMT) != x->type)
-        return client_fail(p->t->c, "nothing was changed: the source of \"%s\" has just changed",
-                           x->path);
-    if (!error && x->same && ((st.st_mode & S_ISGID) || st.st_size > p->max_value))
+    if (x->same && !side_stat(p->k->new, x->path, &e, &st) &&
+        ((st.st_mode & S_ISGID) || st.st_size > p->t->max_value))
         return look_at(p->t, x->path); /* the archive might take that bit away, or be refused */
-    if (!error && S_ISREG(st.st_mode) && st.st_size > p->max_value)
-        return client_fail(p->t->c,
-                           "nothing was changed: \"%s\" has %" PRId64
-                           " bytes, and the setting max-value allows %" PRId64,
-                           x->path, (int64_t)st.st_size, p->max_value);
-    if (!error && !S_ISDIR(st.st_mode))
-        error = side_content(&e, st.st_mode, &p->content);
-    if (!error)
-        error = side_xattrs(&e, st.st_mode, &p->xattrs);
-    if (error)
-        return compare_unreadable(p->k, p->k->new, x->path, error);
+    status = client_txn_read_source(p->t, p->k, x, &p->source);
+    if (status)
+        return status;
+    st = p->source.st;
     if (S_ISDIR(st.st_mode) && strcmp(x->path, p->top) == 0)
         keep_foreign_mode(p->t, x->path, &st);
     describe(p, x->path, &st);
     if (archive_write_header(p->archive, p->entry) < ARCHIVE_WARN ||
-        (S_ISREG(st.st_mode) && p->content.len > 0 &&
-         archive_write_data(p->archive, p->content.data, p->content.len) < 0))
+        (S_ISREG(st.st_mode) && p->source.content.len > 0 &&
+         archive_write_data(p->archive, p->source.content.data, p->source.content.len) < 0))
         return refused(p->t, archive_errno(p->archive));
     return 0;
 }
@@ -277,11 +376,8 @@ static int pack_all(struct packing *p, int fd)
 static int send_archive(struct client_txn *t, struct comparison *k, const char *top)
 {
     struct packing p = {.t = t, .k = k, .top = top};
-    const char *max_value = place_read(t->c, t->c->control, "config/max-value");
     int fd, status;
 
-    if (!max_value || !value_size(max_value, &p.max_value))
-        return client_fail(t->c, "cannot read the setting max-value: %s", client_strerror(errno));
     fd = open(client_format(t->c, "%s/tree.tar", t->dir), O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return refused(t, errno);
@@ -290,8 +386,8 @@ static int send_archive(struct client_txn *t, struct comparison *k, const char *
     status = pack_all(&p, fd);
     archive_entry_free(p.entry);
     archive_write_free(p.archive); /* after a failure the transaction is not committed */
-    buf_fini(&p.content);
-    buf_fini(&p.xattrs);
+    buf_fini(&p.source.content);
+    buf_fini(&p.source.xattrs);
     if (close(fd) && !status)
         status = refused(t, errno);
     return status;
@@ -312,7 +408,7 @@ bool client_txn_must_open(struct client_txn *t, const struct change *x)
     struct side_entry e;
     struct stat st;
 
-    return geteuid() != 0 && x->kind == CHANGE_CHANGED && x->type == S_IFDIR &&
+    return !t->change && geteuid() != 0 && x->kind == CHANGE_CHANGED && x->type == S_IFDIR &&
            !side_stat(&t->tree, x->path, &e, &st) && is_own_and_read_only(&st);
 }
 
@@ -375,9 +471,9 @@ static int remove_name(struct client_txn *t, const struct change *x, bool may_op
 int client_txn_stage(struct client_txn *t, struct comparison *k, const char *top)
 {
     bool sends = false;
-    const int status = open_directories(t, &k->changes);
+    const int status = t->change ? change_stage(t, k) : open_directories(t, &k->changes);
 
-    if (status)
+    if (status || t->change)
         return status;
     for (size_t i = k->changes.n; i-- > 0;) {
         const struct change *x = &k->changes.list[i];

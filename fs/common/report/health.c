@@ -100,6 +100,8 @@ int health_text(struct replica *replica, const struct fs_options *opt, struct bu
     replica_status(replica, &f.status);
     replica_glance(replica, &f.glance);
     err = replica_warnings(replica, out);
+    if (!err)
+        err = replica_token_warning(replica, out);
     if (!err && !f.status.leader)
         err = buf_printf(out, "no leader is known\n");
     if (!err)

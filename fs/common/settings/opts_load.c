@@ -328,6 +328,11 @@ static bool is_of_tests(const char *var)
 #endif
 }
 
+static bool is_of_commands(const char *var)
+{
+    return !strncmp(var, ENV_PREFIX "TOKEN_FILE=", sizeof ENV_PREFIX "TOKEN_FILE=" - 1) || !strncmp(var, ENV_PREFIX "VIA=", sizeof ENV_PREFIX "VIA=" - 1);
+}
+
 /* Unknown names are warned of, not refused: for a service called quorumfs, Kubernetes puts some
  * into every container. */
 static int load_env(struct fs_options *o, struct buf *why)
@@ -340,7 +345,7 @@ static int load_env(struct fs_options *o, struct buf *why)
         const char *name;
         char where[ENV_NAME_SIZE + 16];
 
-        if (!eq || strncmp(*e, ENV_PREFIX, sizeof ENV_PREFIX - 1) || is_of_tests(*e))
+        if (!eq || strncmp(*e, ENV_PREFIX, sizeof ENV_PREFIX - 1) || is_of_tests(*e) || is_of_commands(*e))
             continue;
         name = env_setting(*e, (size_t)(eq - *e));
         if (!name) {

@@ -7,6 +7,7 @@
 
 #include "fs/common/hash.h"
 #include "fs/service/control/files.h"
+#include "fs/service/control/token_file.h"
 #include "replica/lines.h"
 #include "store/base/units.h"
 
@@ -73,7 +74,7 @@ static void add_uses(struct listed *all, struct buf *uses)
 /* A tab in a path would begin another field. */
 static int append_rule(const struct part_rule *rule, struct buf *out)
 {
-    int err = buf_printf(out, "\t%s ", rule->writes ? "write" : "read");
+    int err = buf_printf(out, "\t%s ", part_right_word(rule->right));
 
     for (const char *p = rule->path; !err && *p; p++)
         err = buf_append(out, (unsigned char)*p < ' ' ? "?" : p, 1);
@@ -98,6 +99,10 @@ static int append_listed(const struct service *sv, const struct listed *x, struc
                          buf_cstr(&why));
     for (size_t i = 0; !err && !unfit && i < rules.n; i++)
         err = append_rule(&rules.list[i], out);
+    if (!err && !unfit && rules.since)
+        err = buf_printf(out, "\tsince %" PRId64, rules.since);
+    if (!err && !unfit && store_address_ok(rules.via))
+        err = buf_printf(out, "\tvia %s", rules.via);
     part_rules_fini(&rules);
     buf_fini(&why);
     return err == QE_NOENT ? 0 : err ? err : buf_append(out, "\n", 1);
@@ -184,7 +189,8 @@ static int change_file(const struct service *sv, const char *verb, const struct 
     int err = buf_append(&cmd->hold, "", 1);
 
     if (!err && rest)
-        err = write_content(sv, verb, file, rest, &cmd->hold, why);
+        err = strcmp(verb, "set") ? write_content(sv, verb, file, rest, &cmd->hold, why)
+                                  : token_file_set(sv, file->ino, rest, &cmd->hold, why);
     if (err)
         return err;
     cmd->op.name = (struct store_bytes){cmd->hold.data + dir_len, len - dir_len};
@@ -242,7 +248,8 @@ int control__command_parts(const struct service *sv, const char *child, const ch
     else if (!strcmp(line, "begin"))
         err = make_directory(sv, cmd);
     else if (name && part_name_ok(name) &&
-             (rest ? !strcmp(verb, "new") || !strcmp(verb, "add") || !strcmp(verb, "drop")
+             (rest ? !strcmp(verb, "new") || !strcmp(verb, "add") || !strcmp(verb, "drop") ||
+                         !strcmp(verb, "set")
                    : !strcmp(verb, "remove")))
         err = take_change(sv, verb, name, rest, cmd, why);
     else

@@ -357,6 +357,17 @@ static bool visible(const struct feed_filter *f, const struct feed_block *b, con
     return open;
 }
 
+static bool is_shown(const struct feed_filter *f, const struct feed_block *b, const struct feed_place *p, bool moved_dir)
+{
+    char path[FEED_PATH_MAX + 1];
+
+    if (p->len > FEED_PATH_MAX)
+        return false;
+    memcpy(path, b->text.data + p->path, p->len);
+    path[p->len] = 0;
+    return f->shows(f->data, path, moved_dir);
+}
+
 enum feed_seen feed_sees(const struct feed_filter *f, const struct feed_block *b, size_t i, struct feed_sight *sight)
 {
     const struct feed_event *e = &b->events[i];
@@ -365,9 +376,9 @@ enum feed_seen feed_sees(const struct feed_filter *f, const struct feed_block *b
 
     if (!about(f, b, &e->now, moved_dir) && !(moved && about(f, b, &e->was, moved_dir)))
         return FEED_HIDDEN;
-    if (visible(f, b, &e->now, sight))
+    if (f->shows ? is_shown(f, b, &e->now, moved_dir) : visible(f, b, &e->now, sight))
         seen = FEED_NEW;
-    if (moved && visible(f, b, &e->was, sight))
+    if (moved && (f->shows ? is_shown(f, b, &e->was, moved_dir) : visible(f, b, &e->was, sight)))
         seen |= FEED_OLD;
     return (enum feed_seen)seen;
 }

@@ -75,6 +75,9 @@ struct feed_filter {
     char *path; /* owned; without slashes at its ends; "": everything */
     size_t len;
     struct perm who; /* owned; who reads the stream */
+    /* If this is not NULL, it decides in the place of `who`. */
+    bool (*shows)(const void *data, const char *path, bool is_moved_directory);
+    const void *data;
 };
 
 /* What is known of the directories of one block for one filter, so that each is looked at once. */

@@ -1,19 +1,136 @@
 #include "fs/service/request/request.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "fs/service/log/at_name.h"
+#include "fs/service/log/log.h"
 #include "fs/service/names.h"
+#include "fs/service/request/wait.h"
+
+int request_reply(struct request *r, const Qfr__Reply *reply)
+{
+    const int err = buf_reserve(&r->content, qfr__reply__get_packed_size(reply));
+
+    if (!err)
+        r->content.len += qfr__reply__pack(reply, r->content.data + r->content.len);
+    return err;
+}
+
+/* The rename of a directory above a token's path changes what that path has. */
+static bool shows_event(const void *data, const char *path, bool is_moved_directory)
+{
+    return (is_moved_directory ? permit_concerns : permit_allows)(data, PART_HISTORY, path);
+}
+
+static int read_log(struct request *r, const Qfr__Log *log)
+{
+    const struct log_query query = {.range = {log->after, log->last},
+                                    .filter = {.path = log->path,
+                                               .len = strlen(log->path),
+                                               .shows = r->token ? shows_event : NULL,
+                                               .data = r},
+                                    .cancel = r->cancel};
+    Qfr__Reply reply = QFR__REPLY__INIT;
+    struct buf lines = {0};
+    int err = log->last > r->head ? QE_RANGE : log_read(r->sv.reader, &query, &lines);
+
+    reply.lines = (ProtobufCBinaryData){lines.len, lines.data};
+    reply.revision = r->head;
+    if (!err)
+        err = request_reply(r, &reply);
+    buf_fini(&lines);
+    return err;
+}
+
+static int find_revision(struct request *r, const char *name)
+{
+    Qfr__Reply reply = QFR__REPLY__INIT;
+    int64_t value = 0;
+    const enum at_kind kind = at_name_parse(name, &value);
+    const int err = kind == AT_NOTHING ? QE_NOENT : at_rev(&r->sv, kind, value, &reply.revision);
+
+    if (err == QE_NOENT ? r->rules.since > 1 : !err && reply.revision < r->rules.since)
+        return QE_STALE;
+    return err ? err : request_reply(r, &reply);
+}
+
+/* Two bytes of a message can ask for a hundred of memory. `data` is the number of bytes that are
+ * left. */
+static void *allocate(void *data, size_t size)
+{
+    enum { OVERHEAD = 32 };
+    size_t *left = data;
+
+    if (size + OVERHEAD > *left)
+        return NULL;
+    *left -= size + OVERHEAD;
+    return malloc(size);
+}
+
+static void release(void *data, void *memory)
+{
+    (void)data;
+    free(memory);
+}
+
+static int run_call(struct request *r, const char *body, size_t len)
+{
+    size_t left = len + (32 << 20);
+    ProtobufCAllocator allocator = {allocate, release, &left};
+    Qfr__Request *call = qfr__request__unpack(&allocator, len, (const uint8_t *)body);
+    int err = call ? permit_call(r, call) : QE_INVAL;
+
+    if (!err && call->kind_case == QFR__REQUEST__KIND_LIST)
+        err = request_list(r, call->list);
+    else if (!err && call->kind_case == QFR__REQUEST__KIND_LOG)
+        err = read_log(r, call->log);
+    else if (!err && call->kind_case == QFR__REQUEST__KIND_AT)
+        err = find_revision(r, call->at);
+    else if (!err)
+        err = request_change(r, call->change);
+    if (call)
+        qfr__request__free_unpacked(call, &allocator);
+    else
+        buf_printf(&r->why, "the request is malformed, or has too many names");
+    return err;
+}
+
+/* A token is judged at the revision that it is shown. QE_AGAIN: its file has changed, so it has to
+ * connect again. */
+static int come_to_head(struct request *r)
+{
+    struct store_glance g;
+    struct store_attr file;
+    struct buf why = {0};
+    int err = wait_for_newest(r->sv.replica);
+
+    replica_glance(r->sv.replica, &g);
+    r->head = g.rev;
+    if (!err && r->token &&
+        (part_rules_load(r->sv.reader, r->head, r->token, &r->rules, &file, &why) ||
+         file.mod_rev != r->token_rev))
+        err = QE_AGAIN;
+    buf_fini(&why);
+    return err;
+}
 
 static int run(struct request *r, char *text, size_t len)
 {
     char *body = text, *path = strsep(&body, "\n");
     const char *verb = strsep(&path, " ");
+    const bool is_call = !strcmp(verb, "call");
+    const int err = is_call || r->token ? come_to_head(r) : 0;
 
-    if (!path || !body)
-        return QE_INVAL;
+    if (err || !path || !body)
+        return err ? err : QE_INVAL;
     len -= (size_t)(body - text);
+    if (is_call)
+        return run_call(r, body, len);
     if (!strcmp(verb, "read"))
-        return request_read_file(r, path);
+        return r->token ? permit_read_file(r, path) : request_read_file(r, path);
+    if (r->token)
+        return QE_ACCES;
     return strcmp(verb, "write") ? QE_INVAL : request_write_file(r, path, body, len);
 }
 
@@ -33,5 +150,27 @@ int request_answer(struct request *r, char *text, size_t len)
         err = buf_append(&all, r->content.data, r->content.len);
     buf_move(&r->content, &all);
     buf_fini(&r->why);
+    part_rules_fini(&r->rules);
     return err;
+}
+
+static bool is_cancelled(void *req)
+{
+    return ((struct replica_token_request *)req)->is_cancelled;
+}
+
+void request_answer_token(struct fs_options *opt, struct staging_queue *staging,
+                          struct replica_token_request *req)
+{
+    struct request r = {.sv = {.opt = opt, .replica = req->replica, .reader = req->reader},
+                        .cancel = {is_cancelled, req},
+                        .staging = staging,
+                        .token = req->token,
+                        .token_rev = req->token_rev};
+
+    if (request_answer(&r, (char *)req->text.data, req->text.len))
+        buf_fini(&r.content);
+    req->reply = r.content;
+    req->file = r.file;
+    req->file_bytes = r.file_bytes;
 }

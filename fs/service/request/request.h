@@ -3,11 +3,21 @@
 #ifndef QFS_FS_SERVICE_REQUEST_REQUEST_H
 #define QFS_FS_SERVICE_REQUEST_REQUEST_H
 
+#include "fs/common/request.pb-c.h"
 #include "fs/service/service.h"
+#include "fs/service/txn/staging.h"
+#include "replica/lines.h"
 
 struct request {
     struct service sv;
     struct cancel cancel; /* the client has gone, or the member stops */
+
+    struct staging_queue *staging;
+    const char *token; /* its name; NULL: the socket, which has all rights */
+    int64_t token_rev; /* as in replica_token_request */
+
+    struct part_rules rules; /* of the token, as of `head` */
+    int64_t head;            /* no later revision is shown */
 
     /* The answer. */
     struct buf content, why;
@@ -18,6 +28,28 @@ struct request {
 /* A NUL has to follow the text. r->content gets the whole answer, with its first line. 0 or
  * QE_NOMEM. */
 int request_answer(struct request *r, char *text, size_t len);
+
+/* The same for the hook of replica. */
+void request_answer_token(struct fs_options *opt, struct staging_queue *staging,
+                          struct replica_token_request *req);
+/* Appends a reply, or some fields of one, to r->content. */
+int request_reply(struct request *r, const Qfr__Reply *reply);
+
+/* ---- permit.c: what a token may ask ---- */
+
+bool permit_allows(const struct request *r, enum part_right right, const char *path);
+bool permit_concerns(const struct request *r, enum part_right right, const char *path);
+/* These return 0, or an error with a sentence. They go by the text, before the tree is asked. */
+int permit_call(struct request *r, const Qfr__Request *call);
+int permit_read_file(struct request *r,
+                     const char *path); /* and reads what it may see of the file */
+/* Why a token may not bring that entry in, although it may publish there. NULL: it may. */
+const char *permit_entry(const struct request *r, const Qfr__Entry *e);
+
+/* ---- list.c, change.c ---- */
+
+int request_list(struct request *r, const Qfr__List *list);
+int request_change(struct request *r, const Qfr__Change *change);
 
 /* ---- files.c: `path` is below .quorum ---- */
 

@@ -17,11 +17,12 @@
 #include "fs/service/request/request.h"
 #include "store/base/clock.h"
 
-enum { THREADS = 8, REQUEST_MAX = 64 << 10, STALL_MS = 60000, PIECE_BYTES = 64 << 10 };
+enum { THREADS = 8, STALL_MS = 60000, PIECE_BYTES = 64 << 10 };
 
 struct control_socket {
     struct fs_options *opt;
     struct replica *replica;
+    struct staging_queue *staging;
     int64_t started_ns;
     int dir, listener;
     int closing; /* eventfd */
@@ -47,12 +48,12 @@ static bool await(const struct control_socket *s, int fd, short event, int timeo
 static bool receive_all(const struct connection *c, struct buf *out)
 {
     for (;;) {
-        char piece[4096];
+        char piece[PIECE_BYTES];
         const ssize_t n = recv(c->fd, piece, sizeof piece, 0);
 
         if (n == 0)
             return true;
-        if (n > 0 ? out->len > REQUEST_MAX || buf_append(out, piece, (size_t)n)
+        if (n > 0 ? out->len > PART_REQUEST_MAX || buf_append(out, piece, (size_t)n)
                   : errno != EAGAIN || !await(c->socket, c->fd, POLLIN, STALL_MS))
             return false;
     }
@@ -96,7 +97,8 @@ static void serve(struct control_socket *s, int fd)
 {
     struct connection c = {s, fd};
     struct request r = {.sv = {.opt = s->opt, .replica = s->replica, .started_ns = s->started_ns},
-                        .cancel = {has_ended, &c}};
+                        .cancel = {has_ended, &c},
+                        .staging = s->staging};
     struct buf text = {0};
 
     if (receive_all(&c, &text) && !buf_append(&text, "", 1) &&
@@ -144,7 +146,7 @@ static bool listen_in_dir(struct control_socket *s)
 }
 
 int control_socket_open(struct fs_options *opt, struct replica *replica,
-                        struct control_socket **out, struct buf *why)
+                        struct staging_queue *staging, struct control_socket **out, struct buf *why)
 {
     struct control_socket *s = *out = malloc(sizeof *s);
 
@@ -152,6 +154,7 @@ int control_socket_open(struct fs_options *opt, struct replica *replica,
         return QE_NOMEM;
     *s = (struct control_socket){.opt = opt,
                                  .replica = replica,
+                                 .staging = staging,
                                  .started_ns = clock_boottime_ns(),
                                  .dir = open(opt->dir, O_PATH | O_DIRECTORY | O_CLOEXEC),
                                  .listener =

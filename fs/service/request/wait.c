@@ -31,7 +31,7 @@ int wait_for_newest(struct replica *replica)
     struct answer answer;
     struct replica_request request;
 
-    if (!replica_barrier_needed(replica))
+    if (!replica_barrier_needed(replica) || replica_fresh(replica))
         return 0;
     request = answer_expect(&answer);
     replica_barrier(replica, &request);

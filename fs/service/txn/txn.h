@@ -178,6 +178,7 @@ int txn_setattr(struct txn *t, const struct store_op *set);
 int txn_bytes_of(struct txn *t, uint64_t ino, const struct buf **out);
 void txn_drop_view(struct txn *t, uint64_t ino); /* frees that content; it can be made again */
 void txn_tree_free(struct txn *t); /* frees all that was read and changed */
+void txn_fini(struct txn *t);      /* and all else that it owns */
 
 /* ---- txn_xattr.c ---- */
 

@@ -134,7 +134,7 @@ static int step(struct txn_place *p, const struct txn_writer *w, bool makes)
         err = txn_writer_make(w, dir, name, &m, &ino);
     if (err)
         return err;
-    if (store_ino_kind(ino) == STORE_SYMLINK)
+    if (store_ino_kind(ino) == STORE_SYMLINK && !w->follows_no_links)
         return follow(p, w, ino, end);
     p->at = end;
     return store_ino_kind(ino) == STORE_DIR ? descend(p, ino) : QE_NOTDIR;

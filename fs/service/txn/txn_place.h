@@ -16,6 +16,7 @@ enum {
 struct txn_writer { /* the process that writes the archive */
     struct txn *t;
     const struct perm *who;
+    bool follows_no_links;
     int64_t until_ns; /* the work pauses at this boot time; 0: never */
 };
 

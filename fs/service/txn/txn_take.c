@@ -286,7 +286,7 @@ static int compare(struct txn_take *k, struct txn *t, uint64_t ino, bool *same, 
     if (err || !perm_allows(k->w.who, a.mode, a.uid, a.gid, PERM_READ))
         return err;
     err = txn_content(t, ino, &old);
-    *same = !err && old.len == k->content.len && (!old.len || !memcmp(old.data, k->content.data, old.len));
+    *same = !err && !k->rewrites && old.len == k->content.len && (!old.len || !memcmp(old.data, k->content.data, old.len));
     *anew = !err && owns(k, &a) && !a.lease && may_be_mapped(&old); /* a new file would have neither that owner nor the lease */
     buf_fini(&old);
     return err;

@@ -151,6 +151,16 @@ void txn_tree_free(struct txn *t)
     t->n_ops = t->cap_ops = t->bytes = t->view_bytes = 0;
 }
 
+void txn_fini(struct txn *t)
+{
+    txn_tree_free(t);
+    buf_fini(&t->require);
+    buf_fini(&t->require_bytes);
+    buf_fini(&t->require_lines);
+    buf_fini(&t->conditions);
+    buf_fini(&t->reason);
+}
+
 /* ---- Looking ---- */
 
 static struct txn_entry *entry_find(struct txn_node *dir, const char *name)

@@ -20,6 +20,7 @@
 #include "fs/cmd/client/follow/source.h"
 #include "fs/cmd/client/follow/survey.h"
 #include "fs/cmd/client/follow/unit_file.h"
+#include "fs/cmd/client/place.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -411,6 +412,15 @@ static bool is_lasting(const struct follower *f, int status)
     return f->source->is_refused || status == OPTS_EXIT_USAGE;
 }
 
+static void pause_source(struct source *s)
+{
+    for (int64_t left_ns = s->retry_ns; left_ns > 0 && !ending; left_ns -= SECOND) {
+        (void)poll(NULL, 0, (int)((left_ns < SECOND ? left_ns : SECOND) / MS));
+        if (s->kind->is_renewed && s->kind->is_renewed(s))
+            break;
+    }
+}
+
 static int follow_for_ever(struct follower *f)
 {
     struct client *c = f->c;
@@ -447,7 +457,7 @@ static int follow_for_ever(struct follower *f)
         buf_clear(c->why);
         client_release(c, before);
         if (!ending)
-            (void)poll(NULL, 0, (int)(f->source->retry_ns / MS));
+            pause_source(f->source);
     }
     mirror_drop_draft(&f->mirror);
     mirror_sweep(&f->mirror);
@@ -487,8 +497,8 @@ static int take_options(struct follower *f)
     if (timeout_ns == 0)
         return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",
                             c->option[CLIENT_TIMEOUT]);
-    if (c->option[CLIENT_LINE] && c->option[CLIENT_ONCE] && f->delay_ns)
-        return client_usage(c, "with --line, --delay counts from when the follower first saw a "
+    if (place_takes_token(c, c->words[0]) && c->option[CLIENT_ONCE] && f->delay_ns)
+        return client_usage(c, "with a token, --delay counts from when the follower first saw a "
                                "change, so --once cannot have it");
     f->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
     f->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};

@@ -318,7 +318,7 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
 
 static int open_revision(struct source *s, int64_t rev, bool whole, struct side *out)
 {
-    const int status = revision_open(s->c, rev, &out->root);
+    const int status = revision_open(s->c, rev, s->path, LISTED_DEEP, out);
     struct side_entry e;
     struct stat st;
 
@@ -352,8 +352,8 @@ static void close_source(struct source *s)
 
 struct source *source_of_mount(struct client *c, int64_t delay_ns)
 {
-    static const struct source_kind kind = {begin, await,  open_revision,
-                                            NULL,  report, close_source};
+    static const struct source_kind kind = {begin,  await,        open_revision, NULL,
+                                            report, close_source, NULL};
     struct mounted *m = client_memory(calloc(1, sizeof *m));
 
     m->source = (struct source){

@@ -20,7 +20,7 @@ enum { WAIT_MS = 3000 };
 struct remote {
     struct source source;
     struct line line;
-    struct buf path;
+
     const struct mirror *mirror;
     struct part_listing listing;
     size_t fetched_from, fetched_to; /* the entries of the last batch */
@@ -38,31 +38,37 @@ static int fail(struct remote *r, int err, struct buf *why)
     return status;
 }
 
-/* ---- The members that were learnt. They count for as long as the line's file stays. ---- */
+/* ---- The members that were learnt. They count for as long as the file names the same ones. ----
+ */
 
 static void load_members(struct remote *r)
 {
     struct client *c = r->source.c;
     const char *text = place_read(c, r->mirror->shelf.path, MIRROR_MEMBERS);
-    const char *head = client_format(c, "%016" PRIx64 " ", r->line.file_sum);
+    char *rest = NULL;
+    const uint64_t sum = text ? strtoull(text, &rest, 16) : 0;
     struct part_members members;
 
-    if (text && !strncmp(text, head, strlen(head)) &&
-        part_members_take(text + strlen(head), &members))
+    /* 0.5.0 has saved the sum of the whole file. */
+    if (rest && *rest && (sum == r->line.members_sum || sum == r->line.file_sum) &&
+        part_members_take(rest + 1, &members))
         r->line.line.members = members;
 }
 
 /* Without this file only the members of the line are known after a start. */
-static void save_members(struct remote *r, const struct part_members *before)
+static void save_members(struct remote *r)
 {
     const int shelf = r->mirror->shelf.fd;
-    struct buf text = {0}, was = {0};
+    const char *saved = place_read(r->source.c, r->mirror->shelf.path, MIRROR_MEMBERS);
+    struct buf text = {0};
+    size_t head;
     int fd = -1;
 
-    buf_printf(&text, "%016" PRIx64 " ", r->line.file_sum);
-    buf_printf(&was, "%s", buf_cstr(&text));
-    if (!part_members_put(&r->line.line.members, &text) && !part_members_put(before, &was) &&
-        strcmp(buf_cstr(&text), buf_cstr(&was)) != 0)
+    buf_printf(&text, "%016" PRIx64 " ", r->line.members_sum);
+    head = text.len;
+    if (!part_members_put(&r->line.line.members, &text) &&
+        (saved ? strcmp(saved, buf_cstr(&text)) != 0
+               : part_hash(text.data + head, text.len - head) != r->line.members_sum))
         fd = openat(shelf, MIRROR_MEMBERS ".new",
                     O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd >= 0 && (write(fd, text.data, text.len) != (ssize_t)text.len || fsync(fd) ||
@@ -72,25 +78,23 @@ static void save_members(struct remote *r, const struct part_members *before)
     if (fd >= 0)
         close(fd);
     buf_fini(&text);
-    buf_fini(&was);
 }
 
 static int connect_anew(struct remote *r)
 {
-    const uint64_t file_sum = r->line.file_sum;
-    struct part_members before;
+    const uint64_t members_sum = r->line.members_sum;
     int status = line_read(&r->line);
 
     part_close(r->line.caller);
     r->line.caller = NULL;
     r->source.is_hopeless = status && !r->state_ns;
-    if (!status && file_sum != r->line.file_sum)
+    if (!status && members_sum != r->line.members_sum)
         load_members(r);
-    before = r->line.line.members;
+
     if (!status)
         status = line_connect(&r->line);
     if (!status)
-        save_members(r, &before);
+        save_members(r);
     r->source.retry_ns = line_pause_ns(&r->line);
     r->source.is_refused = status && line_is_refused(&r->line);
     r->report_sum = 0;
@@ -160,6 +164,8 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
     struct remote *r = (struct remote *)s;
     int status = r->line.caller ? 0 : client_fail(s->c, "the connection has broken");
 
+    if (!status && line_has_new_secret(&r->line))
+        return client_fail(s->c, "the token file has a new secret, so the follower connects again");
     while (!status) {
         const int64_t left_ms = (until_ns - clock_boottime_ns()) / MS + 1;
 
@@ -254,6 +260,11 @@ static void report(struct source *s, const struct follower_report *f)
         buf_clear(s->c->why); /* the next `await` fails */
 }
 
+static bool is_renewed(struct source *s)
+{
+    return line_has_new_secret(&((struct remote *)s)->line);
+}
+
 static void close_source(struct source *s)
 {
     struct remote *r = (struct remote *)s;
@@ -261,20 +272,21 @@ static void close_source(struct source *s)
     line_close(&r->line);
     part_listing_fini(&r->listing);
     patch_clear(&s->touched);
-    buf_fini(&r->path);
+
     free(r);
 }
 
 int source_of_line(struct client *c, const struct mirror *mirror, struct source **out)
 {
-    static const struct source_kind kind = {begin, await,  open_listing,
-                                            fetch, report, close_source};
+    static const struct source_kind kind = {begin,  await,        open_listing, fetch,
+                                            report, close_source, is_renewed};
     struct remote *r = client_memory(calloc(1, sizeof *r));
-    const char *fault = *c->words[0] ? part_path_take(c->words[0], NULL, &r->path) : "it is empty";
+    const char *path;
+    const int status = place_parse_path(c, c->words[0], &path);
 
     r->source = (struct source){.kind = &kind,
                                 .c = c,
-                                .path = buf_cstr(&r->path),
+                                .path = path,
                                 .links = "",
                                 .touched = {.c = c},
                                 .opens_only_newest = true};
@@ -284,5 +296,5 @@ int source_of_line(struct client *c, const struct mirror *mirror, struct source 
     r->process = arc4random();
     line_anchor_files(c);
     *out = &r->source;
-    return fault ? client_usage(c, "bad path \"%s\": %s", c->words[0], fault) : 0;
+    return status;
 }

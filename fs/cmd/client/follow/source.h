@@ -47,6 +47,8 @@ struct source_kind {
     int (*fetch)(struct source *s, const struct changes *changes);
     void (*report)(struct source *s, const struct follower_report *r);
     void (*close)(struct source *s);
+    /* Whether it has a new token, so that a pause may end; may be NULL. */
+    bool (*is_renewed)(struct source *s);
 };
 
 struct source *source_of_mount(struct client *c, int64_t delay_ns);

@@ -13,11 +13,9 @@
 static const struct key {
     const char *name, *option_name;
     enum client_option option;
-} keys[] = {{"CHECK", "check", CLIENT_CHECK},
-            {"RELOAD", "reload", CLIENT_RELOAD},
-            {"DELAY", "delay", CLIENT_DELAY},
-            {"TIMEOUT", "timeout", CLIENT_TIMEOUT},
-            {"LINE", "line", CLIENT_LINE}};
+} keys[] = {{"CHECK", "check", CLIENT_CHECK}, {"RELOAD", "reload", CLIENT_RELOAD},
+            {"DELAY", "delay", CLIENT_DELAY}, {"TIMEOUT", "timeout", CLIENT_TIMEOUT},
+            {"LINE", "line", CLIENT_LINE},    {"TOKEN_FILE", "token-file", CLIENT_LINE}};
 
 enum { KEYS = sizeof keys / sizeof *keys, NAME_SHOWN_MAX = 60 };
 

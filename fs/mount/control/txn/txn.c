@@ -150,12 +150,7 @@ static void txn_free(struct txn *t)
     txn_drop_note(t);
     resume(t);
     waiters_end(t, QE_SHUTDOWN);
-    txn_tree_free(t);
-    buf_fini(&t->require);
-    buf_fini(&t->require_bytes);
-    buf_fini(&t->require_lines);
-    buf_fini(&t->conditions);
-    buf_fini(&t->reason);
+    txn_fini(t);
     free(t);
 }
 

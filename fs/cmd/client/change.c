@@ -1,0 +1,246 @@
+#include "fs/cmd/client/change.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/served.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { CHANGES_MAX = 16384, BYTES_MAX = 64 << 20 };
+
+struct client_change {
+    Qfr__Change *message; /* it owns all that it points to, as an unpacked one does */
+    size_t cap_compared, cap_removed, cap_touched, cap_entries, bytes;
+    const char *path;
+};
+
+static char *copy_of(const char *text)
+{
+    return client_memory(strdup(text));
+}
+
+int change_begin(struct client_txn *t, const char *path, uint32_t depth)
+{
+    struct client *c = t->c;
+    struct listed_query query = {.scopes = &(struct listed_scope){path, depth},
+                                 .n_scopes = 1,
+                                 .detail = QFR__LIST__DETAIL__HASHES,
+                                 .purpose = c->option[CLIENT_DRY_RUN] ? QFR__LIST__PURPOSE__COMPARE
+                                                                      : QFR__LIST__PURPOSE__CHANGE};
+    const char *message = client_txn_message(c);
+    const int status = message ? revision_open_some(c, &query, &t->tree) : OPTS_EXIT_USAGE;
+    Qfr__Change *m;
+
+    if (status)
+        return status;
+    m = client_memory(malloc(sizeof *m));
+    qfr__change__init(m);
+    m->base_revision = t->seen = query.rev;
+    m->id = (int32_t)(arc4random() >> 1 | 1U << 30); /* no pid is so high */
+    m->command = copy_of(c->name);
+    m->message = copy_of(message);
+    t->max_value = query.max_value;
+    t->change = client_memory(calloc(1, sizeof *t->change));
+    *t->change = (struct client_change){.message = m, .path = path};
+    return 0;
+}
+
+void change_free(struct client_change *change)
+{
+    if (change)
+        qfr__change__free_unpacked(change->message, NULL);
+    free(change);
+}
+
+/* ---- Collecting ---- */
+
+static void add_path(char ***list, size_t *n, size_t *cap, const char *path)
+{
+    client_memory(array_reserve(list, cap, *n + 1, sizeof(char *)) ? NULL : list);
+    (*list)[(*n)++] = copy_of(path);
+}
+
+static ProtobufCBinaryData bytes_of(const void *data, size_t len)
+{
+    return (ProtobufCBinaryData){len, len ? memcpy(client_memory(malloc(len)), data, len) : NULL};
+}
+
+static void add_entry(struct client_change *change, const char *path, const struct client_source *s)
+{
+    Qfr__Change *m = change->message;
+    Qfr__Entry *e = client_memory(malloc(sizeof *e));
+    struct side_xattr from;
+    size_t cap = 0;
+
+    qfr__entry__init(e);
+    e->path = copy_of(path);
+    e->mode = s->st.st_mode;
+    e->uid = s->st.st_uid;
+    e->gid = s->st.st_gid;
+    e->mtime_ns = s->st.st_mtim.tv_sec % (INT64_MAX / SECOND) * SECOND + s->st.st_mtim.tv_nsec;
+    e->content = bytes_of(s->content.data, s->content.len);
+    for (size_t at = 0; side_next_xattr(&s->xattrs, &at, &from);) {
+        Qfr__Xattr *x = client_memory(malloc(sizeof *x));
+
+        qfr__xattr__init(x);
+        x->name = copy_of(from.name);
+        x->value = bytes_of(from.value, from.len);
+        client_memory(array_reserve(&e->xattrs, &cap, e->n_xattrs + 1, sizeof(Qfr__Xattr *)) ? NULL
+                                                                                             : e);
+        e->xattrs[e->n_xattrs++] = x;
+    }
+    client_memory(
+        array_reserve(&m->entries, &change->cap_entries, m->n_entries + 1, sizeof(Qfr__Entry *))
+            ? NULL
+            : m);
+    m->entries[m->n_entries++] = e;
+    change->bytes += s->content.len + s->xattrs.len;
+}
+
+int change_stage(struct client_txn *t, struct comparison *k)
+{
+    struct client_change *change = t->change;
+    Qfr__Change *m = change->message;
+    struct client_source source = {0};
+    int status = changes_differing(&k->changes) > CHANGES_MAX
+                     ? client_txn_fail(t, "change", change->path, E2BIG)
+                     : 0;
+
+    m->from_revision = t->from_rev;
+    listed_want(k->new, &k->changes);
+    for (size_t i = 0; !status && i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i],
+                            *mirrored = &k->changes.list[k->changes.n - 1 - i];
+
+        if (mirrored->kind == CHANGE_REMOVED)
+            add_path(&m->removed, &m->n_removed, &change->cap_removed, mirrored->path);
+        if (x->kind != CHANGE_ADDED)
+            add_path(&m->compared, &m->n_compared, &change->cap_compared, x->path);
+        if (x->kind == CHANGE_REMOVED || x->same)
+            continue;
+        status = client_txn_read_source(t, k, x, &source);
+        if (!status)
+            add_entry(change, x->path, &source);
+        if (change->bytes > BYTES_MAX)
+            status = client_txn_fail(t, "write", x->path, E2BIG);
+    }
+    if (!*change->path)
+        add_path(&m->compared, &m->n_compared, &change->cap_compared, "");
+    buf_fini(&source.content);
+    buf_fini(&source.xattrs);
+    return status;
+}
+
+static struct stat stat_of_new(mode_t mode)
+{
+    const mode_t mask = umask(0);
+    const int64_t now_ns = clock_realtime_ns();
+
+    umask(mask);
+    return (struct stat){.st_mode = mode & ~mask,
+                         .st_uid = OWNER_ANY,
+                         .st_gid = OWNER_ANY,
+                         .st_mtim = {now_ns / SECOND, now_ns % SECOND}};
+}
+
+void change_mkdir(struct client_txn *t, const char *path)
+{
+    add_entry(t->change, path, &(struct client_source){.st = stat_of_new(S_IFDIR | 0777)});
+}
+
+void change_touch(struct client_txn *t, const char *path)
+{
+    Qfr__Change *m = t->change->message;
+
+    add_path(&m->touched, &m->n_touched, &t->change->cap_touched, path);
+}
+
+void change_put(struct client_txn *t, const char *path, const struct buf *value, int64_t ttl_ms)
+{
+    struct client_source source = {.st = stat_of_new(S_IFREG | 0666), .content = *value};
+    struct side_entry e;
+    struct stat old;
+
+    if (!side_stat(&t->tree, path, &e, &old) && !side_xattrs(&e, old.st_mode, &source.xattrs)) {
+        old.st_mtim = source.st.st_mtim;
+        source.st = old;
+    }
+    add_entry(t->change, path, &source);
+    buf_fini(&source.xattrs);
+    t->change->message->is_put = true;
+    t->change->message->ttl_ms = ttl_ms;
+}
+
+/* ---- Committing ---- */
+
+/* Returns 0 or an errno. `is_in_doubt` is set if this try may commit although it has failed. */
+static int send_once(struct client_txn *t, int64_t *rev, bool *is_in_doubt)
+{
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Reply *reply;
+    bool was_sent;
+    int error;
+
+    request.kind_case = QFR__REQUEST__KIND_CHANGE;
+    request.change = t->change->message;
+    buf_clear(t->c->why);
+    error = served_call(t->c, &request, &reply, &was_sent);
+    *is_in_doubt = *is_in_doubt || (was_sent && (served_is_outage(error) || error == EIO));
+    if (error)
+        return error;
+    *rev = reply->revision;
+    qfr__reply__free_unpacked(reply, NULL);
+    return 0;
+}
+
+static int refuse(struct client_txn *t, int error, const char *reason)
+{
+    t->has_conflict = error == ECANCELED;
+    if (t->has_conflict)
+        return client_fail(t->c, "nothing was changed: \"%s\" has changed meanwhile; try again",
+                           reason);
+    return client_fail(t->c, "nothing was changed: %s", reason);
+}
+
+/* After a conflict no earlier try can commit any more, so the log has the truth. */
+int change_commit(struct client_txn *t, struct patience *patience, int64_t *rev)
+{
+    enum { PAUSE_MS = 200, RETRY_S = 15 };
+    struct client *c = t->c;
+    bool is_in_doubt = false;
+    int error = send_once(t, rev, &is_in_doubt);
+    const int64_t until_ns = clock_boottime_ns() + RETRY_S * SECOND;
+    int64_t head = 0, found;
+    const char *reason;
+
+    for (int tries = 0; is_in_doubt && served_is_outage(error); tries++) {
+        if (tries && (patience ? !patience_retry(patience)
+                               : clock_boottime_ns() > until_ns || poll(NULL, 0, PAUSE_MS)))
+            break;
+        error = send_once(t, rev, &is_in_doubt);
+    }
+    if (!error)
+        return 0;
+    reason = c->why->len ? client_format(c, "%s", buf_cstr(c->why))
+             : c->reason ? c->reason
+                         : client_strerror(error);
+    found = !is_in_doubt ? 0
+            : c->outage || revision_head(c, &head)
+                ? -1
+                : client_txn_find_commit(t, t->change->path, t->change->message->id, head);
+    buf_clear(c->why);
+    if (found > 0) {
+        *rev = found;
+        return 0;
+    }
+    if (!is_in_doubt || (found == 0 && error == ECANCELED))
+        return refuse(t, error, reason);
+    c->outage = 0;
+    return client_fail(c, "%s: all of it may be committed, or nothing; quorumfs log will tell",
+                       error == ECANCELED ? "the answer was lost" : reason);
+}

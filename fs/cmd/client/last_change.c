@@ -1,0 +1,80 @@
+#include "fs/cmd/client/last_change.h"
+
+#include "fs/cmd/client/patch.h"
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/spare.h"
+
+enum { REVISIONS_MAX = 10000, WINDOW_MAX = 1 << 16 };
+
+static int is_change(struct client *c, const char *path, const struct event *events, size_t n,
+                     bool *out)
+{
+    const size_t mark = client_mark(c);
+    struct patch p = {.c = c, .path = path};
+    struct side after = {.root = -1, .top = ""}, before = after;
+    struct comparison k = {
+        .c = c, .old = &after, .new = &before, .owners = true, .lost_xattrs = true};
+    size_t leased = 0;
+    int status;
+
+    for (size_t i = 0; i < n; i++)
+        patch_touch(&p, &events[i]);
+    status = patch_open(&p, events->rev, &after);
+    if (!status)
+        status = patch_open(&p, events_revision_before(events), &before);
+    if (!status)
+        status = patch_compare(&p, &k);
+    if (!status)
+        status = spare_changes(&k, path, &after, NULL, &leased);
+    *out = k.changes.n > 0;
+    compare_fini(&k);
+    side_close(&after);
+    side_close(&before);
+    patch_clear(&p);
+    client_release(c, mark);
+    return status;
+}
+
+static int search_backwards(struct client *c, const char *path, const struct events *events,
+                            size_t *looked_at, int64_t *before)
+{
+    bool found = false;
+    int status = 0;
+
+    for (size_t end = events->n, first; !status && !found && end > 0; end = first) {
+        first = events_start_of_revision(events, end);
+        if (++*looked_at > REVISIONS_MAX)
+            return client_fail(
+                c, "the last %d changes of \"%s\" concern only files with a lease: name a revision",
+                REVISIONS_MAX, path);
+        status = is_change(c, path, &events->list[first], end - first, &found);
+        *before = found ? events_revision_before(&events->list[first]) : 0;
+    }
+    return status;
+}
+
+/* The window grows quickly where there is nothing, since a restore skips a billion revisions. */
+int last_change_find(struct client *c, const char *path, int64_t *before)
+{
+    int64_t last = 0, oldest = 0, window = 16;
+    size_t looked_at = 0;
+    int status = revision_head(c, &last);
+
+    *before = 0;
+    if (!status)
+        status = place_status(c, "compacted", &oldest);
+    while (!status && !*before && last > oldest) {
+        const int64_t first = last - window > oldest ? last - window : oldest;
+        struct events events = {0};
+
+        for (int64_t at = first; !status && at < last;)
+            status = events_read_some(c, path, &at, last, &events);
+        if (!status)
+            status = search_backwards(c, path, &events, &looked_at, before);
+        window *= events.n == 0 || window < WINDOW_MAX ? 2 : 1;
+        last = first;
+        events_free(&events);
+    }
+    return status;
+}

@@ -1,0 +1,11 @@
+/* Finds the last change of a path that a rollback would undo. A new time alone is none, nor is a
+ * file with a lease. */
+#ifndef QFS_FS_CMD_CLIENT_LAST_CHANGE_H
+#define QFS_FS_CMD_CLIENT_LAST_CHANGE_H
+
+#include "fs/cmd/client/client.h"
+
+/* `before` gets the revision before it; 0: the history has none. 0 or an exit status. */
+int last_change_find(struct client *c, const char *path, int64_t *before);
+
+#endif

@@ -1,0 +1,317 @@
+/* Makes a transaction of a Change, as root would make it by tree.tar, and commits it. permit.c has
+ * checked its paths. */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/service/names.h"
+#include "fs/service/request/commit.h"
+#include "fs/service/txn/txn_take.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+#include "store/base/units.h"
+
+struct changer {
+    struct request *r;
+    const Qfr__Change *change;
+    struct store_command as;
+    struct txn t;
+    struct txn_take take;
+    uint64_t old_lease, new_lease; /* of a put or a removal */
+};
+
+struct found {
+    uint64_t dir, ino;
+    const char *name;
+};
+
+/* What it reads becomes conditions of the commit. */
+static int find(struct changer *c, const char *path, struct found *f)
+{
+    int err = txn_place_find(&c->take.place, &c->take.w, path, false, &f->dir, &f->name);
+
+    f->ino = STORE_ROOT_INO;
+    if (!err && *path)
+        err = txn_lookup(&c->t, f->dir, f->name, &f->ino);
+    return err ? err : txn_writer_may(&c->take.w, f->ino, 0);
+}
+
+static int explain(struct changer *c, const char *path, int err)
+{
+    if (err && !c->r->why.len)
+        buf_printf(&c->r->why, "\"%.200s\": %s", path,
+                   err == QE_2BIG ? "a transaction has room for 16384 changes and 64 MiB"
+                                  : qfs_strerror(err));
+    return err;
+}
+
+/* ---- Names ---- */
+
+static int note_compared(struct changer *c, const struct found *f)
+{
+    return store_ino_kind(f->ino) == STORE_DIR ? txn_read_list(&c->t, f->ino) : 0;
+}
+
+static void note_lease(struct changer *c, uint64_t ino)
+{
+    struct store_attr a;
+
+    if (!txn_attr_unread(&c->t, ino, &a) && a.lease)
+        c->old_lease = a.lease;
+}
+
+static int remove_name(struct changer *c, const struct found *f)
+{
+    txn_place_forget(&c->take.place);
+    note_lease(c, f->ino);
+    return txn_remove(&c->t, f->dir, f->name, store_ino_kind(f->ino) == STORE_DIR);
+}
+
+static int touch(struct changer *c, const struct found *f)
+{
+    return txn_setattr(&c->t, &(struct store_op){.ino = f->ino,
+                                                 .valid = STORE_ATTR_MTIME,
+                                                 .mtime_ns = clock_realtime_ns()});
+}
+
+static int for_each(struct changer *c, char *const *paths, size_t n,
+                    int (*each)(struct changer *c, const struct found *f))
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < n; i++) {
+        struct found f;
+
+        err = c->r->cancel.is_cancelled(c->r->cancel.data) ? QE_SHUTDOWN : find(c, paths[i], &f);
+        err = explain(c, paths[i], err ? err : each(c, &f));
+    }
+    return err;
+}
+
+/* ---- Entries ---- */
+
+static int take(struct changer *c, const struct unpack_record *record, const uint8_t *bytes)
+{
+    for (;;) {
+        int err = txn_take(&c->take, &c->t, record, bytes, &c->r->why);
+
+        if (err != TAKE_WAIT)
+            return err;
+        err = commit_await_ino(c->r);
+        if (err)
+            return err;
+    }
+}
+
+static int take_entry(struct changer *c, const Qfr__Entry *e)
+{
+    const uint32_t len = (uint32_t)e->content.len;
+    struct unpack_record record = {.kind = UNPACK_ENTRY,
+                                   .mode = e->mode,
+                                   .uid = e->uid,
+                                   .gid = e->gid,
+                                   .mtime_ns = e->mtime_ns,
+                                   .size = len,
+                                   .path_len = (uint32_t)strlen(e->path),
+                                   .target_len = S_ISLNK(e->mode) ? len : 0};
+    struct buf bytes = {0};
+    int err = buf_append(&bytes, e->path, record.path_len);
+
+    if (!err)
+        err = buf_append(&bytes, e->content.data, record.target_len);
+    for (size_t i = 0; !err && i < e->n_xattrs; i++) {
+        const Qfr__Xattr *x = e->xattrs[i];
+        const uint32_t lens[2] = {(uint32_t)strlen(x->name), (uint32_t)x->value.len};
+
+        if (buf_append(&bytes, lens, sizeof lens) || buf_append(&bytes, x->name, lens[0]) ||
+            buf_append(&bytes, x->value.data, lens[1]))
+            err = QE_NOMEM;
+    }
+    record.len = (uint32_t)bytes.len;
+    if (!err)
+        err = take(c, &record, bytes.data);
+    buf_fini(&bytes);
+    if (!err && len)
+        err = take(c, &(struct unpack_record){.kind = UNPACK_DATA, .len = len}, e->content.data);
+    return err ? err : take(c, &(struct unpack_record){.kind = UNPACK_DONE}, NULL);
+}
+
+/* A directory above a token's path is root's, and nobody else may write to it. */
+static int make_above(struct changer *c, const Qfr__Entry *e)
+{
+    Qfr__Entry dir = QFR__ENTRY__INIT;
+    struct found f;
+    const int err = find(c, e->path, &f);
+
+    dir.path = e->path;
+    dir.mode = S_IFDIR | (e->mode & 0755);
+    dir.uid = dir.gid = UNPACK_NO_ID;
+    dir.mtime_ns = clock_realtime_ns();
+    return err == QE_NOENT ? take_entry(c, &dir) : err;
+}
+
+/* A rollback may put back what a token could not have published. */
+static bool was_so(struct changer *c, const Qfr__Entry *e)
+{
+    const int64_t rev = c->change->from_revision;
+    struct buf content = {0};
+    struct store_attr a;
+    const bool was = rev && !perm_find(NULL, c->t.reader, rev, e->path, strlen(e->path), &a) &&
+                     a.mode == e->mode && a.uid == e->uid && a.gid == e->gid &&
+                     !store_content(c->t.reader, rev, a.ino, &content, NULL) &&
+                     content.len == e->content.len &&
+                     (!content.len || !memcmp(content.data, e->content.data, content.len));
+
+    buf_fini(&content);
+    return was;
+}
+
+/* Those that the entry names are set again afterwards. */
+static int remove_xattrs(struct changer *c, const Qfr__Entry *e)
+{
+    struct buf names = {0};
+    struct found f;
+    int err = find(c, e->path, &f);
+
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    err = txn_listxattr(&c->t, f.ino, &names);
+    for (size_t at = 0; !err && at < names.len; at += strlen((char *)names.data + at) + 1)
+        err = txn_setxattr(&c->t, f.ino, (char *)names.data + at, NULL, 0);
+    buf_fini(&names);
+    return err;
+}
+
+static int set_lease(struct changer *c, const struct found *f)
+{
+    int err = store_ino_kind(f->ino) == STORE_FILE ? 0 : QE_INVAL;
+
+    note_lease(c, f->ino);
+    if (!err && c->change->ttl_ms)
+        err = commit_grant_lease(c->r, &c->as, c->change->ttl_ms, &c->new_lease);
+    if (err || (!c->old_lease && !c->new_lease))
+        return err;
+    return txn_setattr(
+        &c->t, &(struct store_op){.ino = f->ino, .valid = STORE_ATTR_LEASE, .lease = c->new_lease});
+}
+
+static int add(struct changer *c, const Qfr__Entry *e)
+{
+    const bool is_link =
+        S_ISLNK(e->mode) && e->content.len && !memchr(e->content.data, 0, e->content.len);
+    const char *fault = permit_entry(c->r, e);
+    int err;
+
+    if (!*e->path || (!S_ISREG(e->mode) && !S_ISDIR(e->mode) && !is_link))
+        return QE_INVAL;
+    if (!permit_allows(c->r, PART_PUBLISH, e->path))
+        return make_above(c, e);
+    if (fault && !was_so(c, e)) {
+        buf_printf(&c->r->why, "\"%.200s\": %s", e->path, fault);
+        return QE_PERM;
+    }
+    err = c->change->from_revision ? remove_xattrs(c, e) : 0;
+    return err ? err : take_entry(c, e);
+}
+
+/* ---- The transaction ---- */
+
+/* A new name may be free again later. The list of its directory never is as before, so a repetition
+ * fails. */
+static int forbid_repetition(struct txn *t)
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < t->n_ops; i++)
+        if (t->ops[i].name && store_op_traits(t->ops[i].kind) & STORE_OP_NAMES)
+            err = txn_read_list(t, t->ops[i].parent);
+    return err;
+}
+
+/* So a token that is revoked meanwhile changes nothing. */
+static int require_token(struct changer *c)
+{
+    struct txn *t = &c->t;
+    const size_t line = 0;
+    struct store_condition same = {.kind = STORE_IF_MOD_REV, .number = c->r->token_rev};
+
+    if (buf_printf(&t->require_bytes, STORE_PARTS "/%s", c->r->token))
+        return QE_NOMEM;
+    same.name.len = t->require_bytes.len;
+    if (buf_printf(&t->require, "%s\n", buf_cstr(&t->require_bytes)) ||
+        buf_append(&t->require_lines, &line, sizeof line))
+        return QE_NOMEM;
+    return buf_append(&t->conditions, &same, sizeof same);
+}
+
+static int stage(struct changer *c)
+{
+    const Qfr__Change *x = c->change;
+    int err = for_each(c, x->compared, x->n_compared, note_compared);
+
+    if (!err)
+        err = for_each(c, x->removed, x->n_removed, remove_name);
+    if (!err)
+        err = for_each(c, x->touched, x->n_touched, touch);
+    for (size_t i = 0; !err && i < x->n_entries; i++)
+        err = explain(c, x->entries[i]->path, add(c, x->entries[i]));
+    if (!err)
+        err = take(c, &(struct unpack_record){.kind = UNPACK_END}, NULL);
+    if (!err && x->is_put && x->n_entries)
+        err = for_each(c, &x->entries[x->n_entries - 1]->path, 1, set_lease);
+    if (!err)
+        err = forbid_repetition(&c->t);
+    return err || !c->r->token ? err : require_token(c);
+}
+
+static int check_limits(struct request *r, const Qfr__Change *x)
+{
+    struct store_glance g;
+
+    replica_glance(r->sv.replica, &g);
+    if (x->n_entries + x->n_removed + x->n_touched > TXN_OPS_MAX ||
+        x->n_compared > TXN_READS_MAX / 2) {
+        buf_printf(&r->why, "a transaction has room for 16384 changes and 64 MiB");
+        return QE_2BIG;
+    }
+    if (*x->message && g.level < STORE_AUTHOR_LEVEL) {
+        buf_printf(&r->why, "a message and --now need level %d", STORE_AUTHOR_LEVEL);
+        return QE_NOTSUP;
+    }
+    if (strlen(x->command) > 15 || x->command[strspn(x->command, "abcdefghijklmnopqrstuvwxyz")] ||
+        strlen(x->message) > STORE_AUTHOR_NAME_MAX || x->id <= 0 || x->ttl_ms < 0 ||
+        x->ttl_ms > STORE_LEASE_TTL_MAX / MS)
+        return QE_INVAL;
+    return r->sv.opt->read_only ? QE_ROFS : 0;
+}
+
+int request_change(struct request *r, const Qfr__Change *change)
+{
+    const struct perm root = {0};
+    struct changer c = {
+        .r = r,
+        .change = change,
+        .as = {.pid = change->id,
+               .comm = change->command,
+               .cause = "txn",
+               .author.name = {[STORE_AUTHOR_USER] = r->token ? STORE_AUTHOR_TOKEN : NULL,
+                               [STORE_AUTHOR_LOGIN] = r->token,
+                               [STORE_AUTHOR_MESSAGE] = change->message}},
+        .t = {.replica = r->sv.replica, .reader = r->sv.reader, .rev = change->base_revision},
+        .take = {.w = {.t = &c.t, .who = &root, .follows_no_links = true},
+                 .rewrites = change->is_put}};
+    Qfr__Reply reply = QFR__REPLY__INIT;
+    int err = check_limits(r, change);
+
+    if (!err)
+        err = stage(&c);
+    (void)FAILPOINT("change.hold");
+    if (!err)
+        err = commit_txn(r, &c.as, &c.t, &reply.revision);
+    if (err == QE_CANCELED)
+        buf_move(&r->why, &c.t.reason);
+    if (err != QE_TIMEDOUT)
+        commit_drop_lease(r, &c.as, err ? c.new_lease : c.old_lease);
+    txn_take_fini(&c.take);
+    txn_fini(&c.t);
+    return err ? err : request_reply(r, &reply);
+}

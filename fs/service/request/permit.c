@@ -1,0 +1,188 @@
+/* Which right each request needs. A request without a row is refused. */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/service/request/filter.h"
+#include "fs/service/request/request.h"
+
+bool permit_allows(const struct request *r, enum part_right right, const char *path)
+{
+    return !r->token || part_allows(&r->rules, right, path);
+}
+
+bool permit_concerns(const struct request *r, enum part_right right, const char *path)
+{
+    return !r->token || part_concerns(&r->rules, right, path);
+}
+
+static int refuse(struct request *r, enum part_right right, const char *path)
+{
+    size_t n = 0;
+
+    buf_printf(&r->why, "the token \"%s\" lacks the right --%s", r->token, part_right_word(right));
+    if (*path)
+        buf_printf(&r->why, " for \"%.200s\"", path);
+    for (size_t i = 0; i < r->rules.n && n < 4; i++)
+        if (part_rule_gives(&r->rules.list[i], right))
+            buf_printf(&r->why, "%s\"%.100s\"",
+                       n++     ? ", "
+                       : *path ? "; it has it for "
+                               : " for the whole tree; it has it for ",
+                       r->rules.list[i].path);
+    return QE_ACCES;
+}
+
+/* `or_above`: the path may also lie above one that has the right. */
+static int demand(struct request *r, enum part_right right, const char *path, bool or_above)
+{
+    if (*path && !part_path_is_plain(path)) {
+        buf_printf(&r->why, "the path \"%.200s\" is too long, or is not of the form a/b", path);
+        return QE_INVAL;
+    }
+    return (or_above ? permit_concerns : permit_allows)(r, right, path) ? 0
+                                                                        : refuse(r, right, path);
+}
+
+static int demand_revision(const struct request *r, int64_t rev)
+{
+    return rev < 0 || rev > r->head ? QE_RANGE : rev < r->rules.since ? QE_STALE : 0;
+}
+
+/* ---- Calls ---- */
+
+/* With `read` alone, a listing has only what a follower is sent: list.c. */
+static int check_list(struct request *r, const Qfr__Request *call)
+{
+    const Qfr__List *list = call->list;
+    const bool shows = list->purpose == QFR__LIST__PURPOSE__SHOW;
+    const enum part_right right = list->purpose == QFR__LIST__PURPOSE__CHANGE ? PART_PUBLISH
+                                  : list->revision || !shows                  ? PART_HISTORY
+                                                                              : PART_READ;
+    int err = list->n_scopes ? 0 : demand(r, right, "", true);
+
+    for (size_t i = 0; !err && i < list->n_scopes; i++)
+        err = demand(r, right, list->scopes[i]->path, shows);
+    return err || !list->revision ? err : demand_revision(r, list->revision);
+}
+
+static int check_log(struct request *r, const Qfr__Request *call)
+{
+    const int err = demand(r, PART_HISTORY, call->log->path, true);
+
+    return err ? err : demand_revision(r, call->log->after);
+}
+
+static int check_at(struct request *r, const Qfr__Request *call)
+{
+    (void)call;
+    return demand(r, PART_HISTORY, "", true);
+}
+
+static int demand_all(struct request *r, char *const *paths, size_t n)
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < n; i++)
+        err = demand(r, PART_PUBLISH, paths[i], false);
+    return err;
+}
+
+/* A directory above a token's path is only made if it is missing: change.c. */
+static int check_change(struct request *r, const Qfr__Request *call)
+{
+    const Qfr__Change *x = call->change;
+    int err = demand(r, PART_PUBLISH, "", true);
+
+    if (!err)
+        err = demand_all(r, x->compared, x->n_compared);
+    if (!err)
+        err = demand_all(r, x->removed, x->n_removed);
+    if (!err)
+        err = demand_all(r, x->touched, x->n_touched);
+    for (size_t i = 0; !err && i < x->n_entries; i++)
+        err = demand(r, PART_PUBLISH, x->entries[i]->path, S_ISDIR(x->entries[i]->mode));
+    if (!err && x->from_revision)
+        err = demand_revision(r, x->from_revision);
+    return err ? err : x->base_revision ? demand_revision(r, x->base_revision) : QE_INVAL;
+}
+
+int permit_call(struct request *r, const Qfr__Request *call)
+{
+    static const struct {
+        Qfr__Request__KindCase kind;
+        int (*check)(struct request *r, const Qfr__Request *call);
+    } rows[] = {{QFR__REQUEST__KIND_LIST, check_list},
+                {QFR__REQUEST__KIND_LOG, check_log},
+                {QFR__REQUEST__KIND_AT, check_at},
+                {QFR__REQUEST__KIND_CHANGE, check_change}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        if (rows[i].kind == call->kind_case)
+            return rows[i].check(r, call);
+    return QE_NOTSUP;
+}
+
+/* ---- Entries ---- */
+
+/* ".." may stand only in front, since a name before it could be another link. */
+static bool stays_inside(const struct request *r, const Qfr__Entry *link)
+{
+    struct buf target = {0}, path = {0};
+    const int err = buf_append(&target, link->content.data, link->content.len);
+    const char *rest = buf_cstr(&target);
+    const char *end = link->path + strlen(link->path);
+    bool stays = !err && *rest != '/';
+
+    for (bool goes_up = true; stays && goes_up;) {
+        const char *slash = memrchr(link->path, '/', (size_t)(end - link->path));
+
+        stays = end > link->path;
+        end = slash ? slash : link->path;
+        goes_up = part_is_within(rest, "..");
+        rest += goes_up ? 2 + strspn(rest + 2, "/") : 0;
+    }
+    stays = stays && !buf_printf(&path, "%.*s/%s", (int)(end - link->path), link->path, rest);
+    buf_clear(&target);
+    stays = stays && !part_path_take(buf_cstr(&path), NULL, &target) &&
+            permit_allows(r, PART_READ, buf_cstr(&target));
+    buf_fini(&target);
+    buf_fini(&path);
+    return stays;
+}
+
+const char *permit_entry(const struct request *r, const Qfr__Entry *e)
+{
+    if (r->token && S_ISREG(e->mode) && e->mode & (S_ISUID | S_ISGID))
+        return "a token cannot publish a setuid or setgid file";
+    if (r->token && S_ISLNK(e->mode) && !stays_inside(r, e))
+        return "a token's symbolic links have to be relative, and stay within its paths";
+    return NULL;
+}
+
+/* ---- Control files ---- */
+
+int permit_read_file(struct request *r, const char *path)
+{
+    static const struct {
+        const char *name;
+        enum part_right right; /* for any path */
+        filter_line_cb filter; /* NULL: it sees all */
+    } rows[] = {{"revision", PART_HISTORY, NULL},
+                {"status", PART_HISTORY, filter_status},
+                {"followers", PART_HISTORY, filter_follower},
+                {"parts", PART_HISTORY, filter_token},
+                {"snapshot.db", PART_BACKUP, NULL}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        int err;
+
+        if (strcmp(rows[i].name, path) != 0)
+            continue;
+        err = demand(r, rows[i].right, "", true);
+        if (!err)
+            err = request_read_file(r, path);
+        return err || !rows[i].filter ? err : filter_lines(r, rows[i].filter);
+    }
+    buf_printf(&r->why, "no token may read that control file");
+    return QE_ACCES;
+}

@@ -1,0 +1,91 @@
+/* Finds invalid files in .quorum-parts for `health`, also while nobody uses their tokens. */
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "replica/member.h"
+#include "replica/parts/server.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { PAGE_NAMES = 256, REST = 50 /* times as long as a look has taken */ };
+
+struct audit {
+    struct store_reader *reader;
+    int64_t rev;
+    char last[STORE_NAME_MAX + 1];
+    size_t in_page, n_invalid;
+    struct buf first; /* the sentence about the first invalid one */
+};
+
+static bool look_at_file(void *data, const void *name, size_t len, uint64_t ino)
+{
+    struct audit *a = data;
+    struct part_rules rules = {0};
+    struct store_attr file;
+    struct buf why = {0};
+
+    (void)ino;
+    snprintf(a->last, sizeof a->last, "%.*s", (int)len, (const char *)name);
+    if (part_name_ok(a->last) &&
+        part_rules_load(a->reader, a->rev, a->last, &rules, &file, &why) == QE_INVAL &&
+        !a->n_invalid++)
+        buf_printf(&a->first, "the token file " STORE_PARTS "/%s is invalid: %s", a->last,
+                   buf_cstr(&why));
+    part_rules_fini(&rules);
+    buf_fini(&why);
+    return ++a->in_page < PAGE_NAMES;
+}
+
+static int look_at_all(struct audit *a)
+{
+    struct store_attr dir;
+    int err = view_find(a->reader, a->rev, STORE_PARTS, NULL, &dir);
+
+    if (err || !S_ISDIR(dir.mode))
+        return err == QE_NOENT ? 0 : err;
+    *a->last = 0;
+    do {
+        char after[sizeof a->last];
+
+        memcpy(after, a->last, sizeof after);
+        a->in_page = 0;
+        err = store_list(a->reader, a->rev, dir.ino, after, strlen(after), look_at_file, a);
+    } while (!err && a->in_page == PAGE_NAMES);
+    return err;
+}
+
+/* After an error the old warning stays until the next look. */
+void audit_tokens(struct parts *p)
+{
+    const int64_t began_ns = clock_boottime_ns();
+    struct store_glance g;
+    struct audit a;
+
+    store_glance(p->r->store, &g);
+    if (began_ns < p->audit_ns || g.rev == p->audited_rev ||
+        (!p->views.reader && store_reader_open(p->r->store, &p->views.reader)))
+        return;
+    a = (struct audit){.reader = p->views.reader, .rev = g.rev};
+    if (!look_at_all(&a)) {
+        if (a.n_invalid > 1)
+            buf_printf(&a.first, " (so are %zu more: see quorumfs token list)", a.n_invalid - 1);
+        pthread_mutex_lock(&p->lock);
+        snprintf(p->warning, sizeof p->warning, "%s", buf_cstr(&a.first));
+        pthread_mutex_unlock(&p->lock);
+        p->audited_rev = g.rev;
+    }
+    buf_fini(&a.first);
+    p->audit_ns = began_ns + SECOND / 2 + REST * (clock_boottime_ns() - began_ns);
+}
+
+int replica_token_warning(struct replica *r, struct buf *out)
+{
+    int err;
+
+    pthread_mutex_lock(&r->parts->lock);
+    err = *r->parts->warning ? buf_printf(out, "%s\n", r->parts->warning) : 0;
+    pthread_mutex_unlock(&r->parts->lock);
+    return err;
+}

@@ -1,0 +1,88 @@
+#!/usr/bin/python3
+"""token_commands.py QUORUMFS: what commands with a token cost. It needs etcd, etcdctl and openssl.
+
+It publishes over a round trip of 40 ms, and runs get and put by turns with etcdctl's, both with TLS on
+loopback. Run it by tests/lib/alone.sh, since its ports are fixed."""
+
+import contextlib
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+QUORUMFS = os.path.abspath(sys.argv[1])
+DELAY = Path(__file__).resolve().parents[1] / "lib/delay.py"
+ETCD = "https://127.0.0.1:7502"
+ETCDCTL = f"etcdctl --endpoints {ETCD} --cacert cert --cert cert --key key"
+
+
+def seconds(command: str) -> float:
+    began = time.monotonic()
+    subprocess.run(command.split(), check=True, capture_output=True)
+    return time.monotonic() - began
+
+
+def start(stack: contextlib.ExitStack, command: str, probe: str) -> None:
+    null = subprocess.DEVNULL
+    process = subprocess.Popen(command.split(), stdin=subprocess.PIPE, stdout=null, stderr=null)
+    stack.enter_context(process)
+    stack.callback(process.terminate)
+    deadline = time.monotonic() + 60
+    while subprocess.run(probe.split(), capture_output=True).returncode:
+        assert time.monotonic() < deadline, f"{command} does not start"
+
+
+def publish(files: int) -> None:
+    source = Path(f"src{files}")
+    source.mkdir()
+    for changed in files, 1:
+        near: list[float] = []
+        far: list[float] = []
+        for _ in range(5):
+            for port, times in (7500, near), (7501, far):
+                for i in range(changed):
+                    (source / f"file{i}").write_bytes(os.urandom(1000))
+                before = os.path.getsize("wire")
+                times.append(
+                    seconds(f"{QUORUMFS} publish {source} b/{source} --via 127.0.0.1:{port}")
+                )
+                wire = os.path.getsize("wire") - before
+        trips = (statistics.median(far) - statistics.median(near)) / 0.040
+        print(f"publish {changed} of {files} files: {trips:.1f} round trips, {wire} bytes")
+
+
+def compare(verb: str) -> None:
+    pairs = [(seconds(f"{QUORUMFS} {verb}"), seconds(f"{ETCDCTL} {verb}")) for _ in range(101)]
+    ours, theirs = (statistics.median(column) * 1000 for column in zip(*pairs))
+    print(f"{verb}: {ours:.1f} ms, etcdctl {theirs:.1f} ms, ratio {ours / theirs:.2f}")
+
+
+with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as servers:
+    os.chdir(scratch)
+    seconds(f"{QUORUMFS} init q --closed yes --listen 127.0.0.1:7500")
+    start(
+        servers, f"{QUORUMFS} serve q", f"{QUORUMFS} token create b --publish b -o token --mount q"
+    )
+    os.environ["QUORUMFS_TOKEN_FILE"] = "token"
+    start(
+        servers,
+        f"{sys.executable} {DELAY} 20 7501=7500 wire",
+        f"{QUORUMFS} ls --via 127.0.0.1:7501",
+    )
+    seconds(
+        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=b "
+        "-addext subjectAltName=IP:127.0.0.1 -keyout key -out cert"
+    )
+    tls = "--cert-file cert --key-file key --trusted-ca-file cert --client-cert-auth"
+    start(
+        servers,
+        f"etcd --listen-client-urls {ETCD} --advertise-client-urls {ETCD} {tls}",
+        f"{ETCDCTL} get k",
+    )
+    for count in 10, 1000:
+        publish(count)
+    compare("put b/k v")
+    compare("get b/k")

@@ -1,0 +1,73 @@
+#!/usr/bin/env bats
+# What a member does with the requests of a token, also if they are cut off: token_requests.py.
+# shellcheck disable=SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load parts
+
+setup_file() { cluster_file "$(rounds_of 1 3)" && allow_log 'parts: |control: |replica: |timed out'; }
+teardown_file() { cluster_file_end; }
+setup() { enter_parts_test; }
+teardown() { leave_parts_test; }
+
+check() { within 300 python3 -B "$BATS_TEST_DIRNAME/token_requests.py" "$1" "$M1" "$T" 3>&-; }
+
+@test "a token of 0.5.0 gains no right, and no token reads or writes other control files" { check rights; }
+@test "a token's files are not setuid, and its links stay inside" { check entries; }
+@test "a change that is sent again does not commit again" { check repetition; }
+@test "a revocation ends an upload" { check revocation; }
+@test "requests past the limits are refused" { check limits; }
+
+# bats test_tags=long
+@test "a hundred slow uploads take bounded memory, and hold up nobody" { check slow_uploads; }
+
+# bats test_tags=long
+@test "a put whose connection is cut at any message commits at most once, and its status is true" { check cuts; }
+
+address_of() { cat "$M1/.quorum/members/$1/address"; }
+
+# bats test_tags=long
+@test "the same if the member is killed" {
+    local round status commits
+    quorumfs token create "$T" --publish "$T" --via "$(address_of 3)" -o token --mount "$M1"
+    for round in {1..16}; do
+        quorumfs put "$T/k$round" v --token-file token &
+        nap "0.$(printf %03d $((round * 6)))"
+        member_kill 3
+        wait "$!" && status=0 || status=$?
+        members_start 3 && wait_all_serve
+        commits=$(quorumfs log "$M1/$T/k$round" 2>&1 | grep -c '^revision' || true)
+        same 'status and commits' "$status $commits" '0 1'
+    done
+}
+
+# bats test_tags=long
+@test "a follower that is killed during --wait fails it" {
+    quorumfs token create "ci$T" --publish "$T/nginx" -o token --mount "$M1"
+    invite --only "$T/nginx"
+    start_stranger follow "$T/nginx" other --line line
+    # shellcheck disable=SC2016
+    start_stranger follow "$T/nginx" live --line line --check '! grep deadly conf || kill -9 $PPID'
+    rollout_says '2 run it'
+    mkdir src && echo deadly >src/conf
+    fails_with 'was not taken in time' quorumfs publish src "$T/nginx" --wait --undo --timeout 5s --token-file token
+    holds "$M1/$T/nginx/conf" '1\n'
+}
+
+# bats test_tags=long
+@test "a change that was checked before a revocation does not commit after it" {
+    needs_failpoints
+    member_end 3
+    QUORUMFS_FAILPOINTS="change.hold=hold:$S/hold" members_start 3 && wait_all_serve
+    quorumfs token create "$T" --publish "$T" -o token --mount "$M1"
+    touch hold
+    quorumfs put "$T/late" v --ttl 1h --token-file token --via "$(address_of 3)" &
+    wait_until 60 compgen -G "$M1/.quorum/leases/ttl-*" # it is staged now
+    quorumfs token revoke "$T" --mount "$M1"
+    rm hold
+    if wait "$!"; then fail 'it has succeeded'; fi
+    wait_until 60 eval "! compgen -G '$M1/.quorum/leases/ttl-*'"
+    absent "$M1/$T/late"
+}

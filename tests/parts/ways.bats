@@ -1,0 +1,139 @@
+#!/usr/bin/env bats
+# The same commands on a mount, beside `serve`, and with a token. All three have to print the same.
+# The last two run as an unknown user without a mount or /dev/fuse.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load parts
+
+setup_file() { cluster_file 1 && allow_log 'parts: |control: '; }
+teardown_file() { cluster_file_end; }
+teardown() { leave_parts_test; }
+setup() {
+    enter_parts_test
+    rm -rf "$M1/app"
+    quorumfs token create "$T" --publish app --backup -o token --mount "$M1" 2>/dev/null
+    chown 54321 token
+    start_stranger serve data --etcd "http://127.0.0.1:$(free_port)"
+    wait_until 60 stranger ls --mount data
+}
+
+q() {
+    case $way in
+        mount) quorumfs "$1" --mount "$M1" "${@:2}" ;;
+        socket) stranger "$1" --mount "$S/data" "${@:2}" ;;
+        token) QUORUMFS_TOKEN_FILE=$S/token stranger "$@" ;;
+    esac
+}
+
+revision() { q ls --json | json 'j["revision"]'; }
+
+by_each_way() {
+    local way
+    for way in mount socket token; do
+        rm -rf "$M1/app" src && mkdir src && echo "$way:"
+        "$1" >"$way.raw"
+        sed -E 's/^(revision|to undo this)[ :].*/\1/; s/(revision"?[: ]+)[0-9]+/\1N/g' "$way.raw" >"$way.said"
+    done
+    diff mount.said socket.said
+    diff mount.said token.said
+}
+
+keys() {
+    local first
+    q put app/a/k one
+    first=$(q get app/a/k --json | json 'j["mod_revision"]')
+    ends_with 5 "revision $first" q put app/a/k two --if-revision 0
+    q put app/a/k one --if-revision "$first" --json # the same value is a new version too
+    ends_with 5 'nothing was changed' q rm app/a/k --if-revision "$first"
+    printf 'a\0\xff\r\n' | tee bytes | q put app/a/k
+    q get app/a/k | cmp - bytes
+    q get app/a/k --json
+    same 'old value' "$(q get app/a/k --at "$first")" one
+    (umask 077 && q put $'app/odd\n name' '' --if-revision 0)
+    same names "$(q ls app)" $'app/a/\n"app/odd\\n name"'
+    q ls -r app --json
+    ends_with 4 'there is no "app/b"' q get app/b
+    ends_with 1 'is a directory' q rm app/a
+    head -c 2M /dev/zero | ends_with 1 max-value q put app/a/k
+    q rm -r app/a --json
+    ends_with 4 'there is no' q rm app/a/k
+}
+
+@test "get, put, ls and rm" { by_each_way keys; }
+
+history() {
+    local first
+    mkdir src/d && echo 1 >src/d/f && echo 1 >src/same && echo 1 >src/kind && ln -s ../same src/d/link
+    setfattr -n user.a -v 1 src/d/f && chmod 705 src/d
+    q publish src app/conf -m first
+    first=$(revision)
+    echo 2 >src/d/f && rm src/kind src/d/link && mkdir src/kind && setfattr -n user.b -v 2 src/d/f
+    seq 60000 >src/large # more than one command of the log
+    q publish src app/conf -n
+    q publish src app/conf --owner 7:8 --json
+    rm src/large && echo 3 >src/new
+    q publish src app/conf --owner keep
+    same owners "$(q ls app/conf --json | json '*(e["uid"] for e in j["entries"])')" '7 7 0 7'
+    q diff "$first" app
+    q log app --since "$first" | sort
+    q rollback app/conf "$first"
+    same 'after the rollback' "$(q diff "$first" app/conf)" ''
+    q rollback app/conf
+    same 'after undoing that' "$(q get app/conf/d/f)" 2
+    q rollout app/conf
+}
+
+@test "publish, diff, log, rollback and rollout" { by_each_way history; }
+
+leases() {
+    local watcher first
+    first=$(revision)
+    q put app/stays 1 --ttl 3s && q put app/stays 2
+    q put app/goes 1 --ttl 1h && q put app/goes 2 --ttl 3s
+    (within() { exec "${@:2}"; } && q watch app/goes --since "$first") >watched 3>&- &
+    watcher=$! jobs+=("$!")
+    wait_until 60 grep -q delete watched
+    kill "$watcher"
+    same events "$(cut -d' ' -f2- watched | xargs)" 'put app/goes put app/goes delete app/goes'
+    same left "$(q ls app) $(ls "$M1/.quorum/leases")" 'app/stays '
+    q backup "$way.db" >/dev/null && quorumfs check "$way.db" >/dev/null
+}
+
+# bats test_tags=long
+@test "put --ttl, watch and backup" { by_each_way leases; }
+
+increment() {
+    local seen status=5
+    q put "app/own$1" x >/dev/null || return
+    while ((status == 5)); do
+        read -ra seen < <(q get app/n --json | json 'j["value"], j["mod_revision"]')
+        q put app/n $((seen[0] + 1)) --if-revision "${seen[1]}" &>/dev/null && status=0 || status=$?
+    done
+    return "$status"
+}
+
+crowd() {
+    local i all=()
+    q put app/n 0
+    head -c 600K /dev/urandom >src/a && cp src/a src/b
+    for i in {1..4}; do # large transactions of a mount and of requests take turns
+        q publish src "app/large$i" >/dev/null &
+        all+=("$!")
+        quorumfs publish src "$M1/$T/$way$i" >/dev/null &
+        all+=("$!")
+    done
+    for i in "${all[@]}"; do wait "$i"; done # a mount takes 16 transactions of a user
+    all=()
+    for i in {1..20}; do
+        increment "$i" &
+        all+=("$!")
+    done
+    for i in "${all[@]}"; do wait "$i"; done
+    same 'count and names' "$(q get app/n) $(q ls app | wc -l)" '20 25'
+}
+
+# bats test_tags=long
+@test "writers at the same time lose nothing" { by_each_way crowd; }
