@@ -12,7 +12,8 @@ teardown() { leave_test; }
 then_at() { echo "$Q/at/$1/${T##*/}${2:+/$2}"; }
 
 # Names, inodes and pages of this mount alone: tests beside this one count on what the kernel keeps of theirs.
-kernel_forgets() { mount -i -o remount "$MNT"; }
+# FUSE ignores the options that a remount repeats only in mount(2). It refuses them in fsconfig(2), which newer util-linux prefers.
+kernel_forgets() { LIBMOUNT_FORCE_MOUNT2=always mount -i -o remount "$MNT"; }
 
 # ---- at/REV ------------------------------------------------------------------------------------------------------------------------
 
@@ -197,7 +198,7 @@ P
     holds f '1\n'
     [ "$(stat -c %i f)" != "$(stat -c %i "$(then_at $r f)")" ]
     [ "$(stat -c %i "$(then_at $r f)")" != "$(stat -c %i "$(then_at $((r - 1)) )")" ]
-    same "again" "$(stat -c %i "$(then_at $r f)")" "$(kernel_forgets; stat -c %i "$(then_at $r f)")"
+    same "again" "$(stat -c %i "$(then_at $r f)")" "$(kernel_forgets && stat -c %i "$(then_at $r f)")"
 }
 
 @test "nothing of it can be changed" {
