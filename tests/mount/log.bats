@@ -134,11 +134,11 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
 @test "patch makes the new tree of the old one with the output of diff, and back" {
     local old
     mkdir moved was-dir
-    seq 30 | tee -- lines gone moved/f was-dir/f mode $'-a b\n"' undone >/dev/null
+    seq 30 | tee -- lines gone moved/f was-dir/f mode $'-a b\t"' undone >/dev/null
     touch empty && ln -s a link
     old=$(rev)
     cp -a . "$S/old" && cp -a . "$S/work"
-    sed -i 15d lines && printf 'no newline' >$'-a b\n"' && chmod 755 mode && ln -sfn b link
+    sed -i 15d lines && printf 'no newline' >$'-a b\t"' && chmod 755 mode && ln -sfn b link
     rm -r gone empty was-dir && mv moved 'new place' && touch new-empty
     echo 1 >undone && seq 30 >undone
     quorumfs diff "$old" . >"$S/patch"
@@ -151,6 +151,24 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     same "below a renamed directory" \
         "$(quorumfs diff --json "$old" moved/f | json 'j["changes"]')" \
         "[{'change': 'removed', 'path': '$t/moved/f', 'type': 'file'}]"
+}
+
+# GNU patch 2.8 refuses to write such a name, whichever program has made the diff.
+@test "diff quotes a newline in a name as GNU diff does, and git applies that, and back" {
+    local name=$'-a b\n"' old
+    seq 3 >"$name"
+    old=$(rev)
+    mkdir "$S/a" "$S/b"
+    cp -a . "$S/a/$t" && cp -a . "$S/work"
+    printf 'no newline' >"$name"
+    cp -a . "$S/b/$t"
+    quorumfs diff "$old" . >"$S/patch"
+    same diff "$(sed 1d "$S/patch")" "$(cd "$S" && diff -u {a,b}/"$t/$name" | cut -f 1)"
+    git init -q "$S/work"
+    git -C "$S/work" apply -p2 <"$S/patch"
+    diff -r -x .git . "$S/work"
+    quorumfs diff "head..$old" . | git -C "$S/work" apply -p2
+    diff -r -x .git "$S/a/$t" "$S/work"
 }
 
 @test "diff tells of binary files, owners and attributes, and sends no escapes to a terminal" {
