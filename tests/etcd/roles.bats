@@ -62,6 +62,7 @@ by_root() { has "$(as "$ROOT" "$@")" '{"header"'; }
 @test "calls keep the lines that they are not about, and odd names" {
     local odd='a:b, #%\né'
     (umask 077 && printf '# ours\r\nbob:7:7:*\r\nbad line' >"$USERS")
+    has "$(post auth/role/add "{\"name\":\"$odd\",}")" 'unexpected character at byte 22'
     post auth/role/add "{\"name\":\"$odd\"}"
     post auth/role/grant "{\"name\":\"$odd\",\"perm\":{\"permType\":1,$(key '\0 x' '\0')}}"
     post auth/user/add "{\"name\":\"$odd\",\"options\":{\"no_password\":true}}"

@@ -278,23 +278,59 @@ static int put_message(const ProtobufCMessageDescriptor *type, json_object *obje
     return err;
 }
 
-int json_to_wire(const ProtobufCMessageDescriptor *type, const uint8_t *text, size_t len,
-                 struct buf *out, struct buf *why)
+static int parse(const uint8_t *text, size_t len, int flags, json_object **object, struct buf *why)
 {
     json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH_MAX + 1);
-    json_object *object;
-    int err = QE_INVAL;
+    int err = 0;
 
     if (!tokener)
         return QE_NOMEM;
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
-    object = json_tokener_parse_ex(tokener, (const char *)text, (int)len);
-    if (json_object_is_type(object, json_type_object))
-        err = put_message(type, object, out, why);
-    else
+    json_tokener_set_flags(tokener, flags);
+    *object = json_tokener_parse_ex(tokener, (const char *)text, (int)len);
+    if (!json_object_is_type(*object, json_type_object)) {
         buf_printf(why, "%s at byte %zu", json_tokener_error_desc(json_tokener_get_error(tokener)),
                    json_tokener_get_parse_end(tokener));
-    json_object_put(object);
+        err = QE_INVAL;
+    }
     json_tokener_free(tokener);
+    return err;
+}
+
+static bool is_ascii(const uint8_t *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        if (text[i] > 0x7F)
+            return false;
+    return true;
+}
+
+/* The strict mode of json-c 0.18 takes bytes above 127 for control characters. So it checks a copy
+ * with "?" in their place, which is also valid only in a string. */
+static int parse_non_ascii(const uint8_t *text, size_t len, json_object **object, struct buf *why)
+{
+    uint8_t *copy = malloc(len);
+    json_object *checked = NULL;
+    int err;
+
+    if (!copy)
+        return QE_NOMEM;
+    for (size_t i = 0; i < len; i++)
+        copy[i] = text[i] > 0x7F ? '?' : text[i];
+    err = parse(copy, len, JSON_TOKENER_STRICT, &checked, why);
+    json_object_put(checked);
+    free(copy);
+    return err ? err : parse(text, len, 0, object, why);
+}
+
+int json_to_wire(const ProtobufCMessageDescriptor *type, const uint8_t *text, size_t len,
+                 struct buf *out, struct buf *why)
+{
+    json_object *object = NULL;
+    int err = is_ascii(text, len) ? parse(text, len, JSON_TOKENER_STRICT, &object, why)
+                                  : parse_non_ascii(text, len, &object, why);
+
+    if (!err)
+        err = put_message(type, object, out, why);
+    json_object_put(object);
     return err;
 }
