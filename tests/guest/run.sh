@@ -100,11 +100,14 @@ name_in_guest() {
 }
 
 script_for() { # script_for TEST
-    local choice=(--filter-tags '!long')
+    local count choice=(--filter-tags '!long')
     [ -z "${QFS_LONG:-}" ] || choice=()
     [ -z "$filter" ] || choice=(--filter "$filter")
     if [[ $1 == *.bats && -f $1 ]]; then
-        [ "$(bats --count "${choice[@]}" "$1")" != 0 ] || die "no test of $1 is chosen"
+        # Newer versions of bats load the file to count its tests, so they need its environment.
+        count=$(eval "$(write_settings)" && bats --count "${choice[@]}" "$1") ||
+            die "bats cannot load $1"
+        [ "$count" != 0 ] || die "no test of $1 is chosen"
         printf '%q ' exec bats --print-output-on-failure --timing "${choice[@]}" \
             "$(name_in_guest "$1")"
     elif [ -n "$filter" ]; then
