@@ -18,10 +18,15 @@ add_library(qfs_fs STATIC
     cmd/client/follow/edits.c
     cmd/client/follow/follow.c
     cmd/client/follow/hook.c
+    cmd/client/follow/manifest.c
     cmd/client/follow/mirror.c
     cmd/client/follow/mounted.c
+    cmd/client/follow/options.c
+    cmd/client/follow/plain.c
+    cmd/client/follow/plain_plan.c
     cmd/client/follow/remote.c
     cmd/client/follow/shelf.c
+    cmd/client/follow/state_dir.c
     cmd/client/follow/survey.c
     cmd/client/follow/top_links.c
     cmd/client/follow/unit_file.c

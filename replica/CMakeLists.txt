@@ -133,12 +133,14 @@ add_library(qfs_replica STATIC
     relay/search.c
     relay/stream.c
     join/base32.c
+    parts/absent.c
     parts/answer.c
     parts/audit.c
     parts/caller.c
     parts/copy.c
     parts/grant.c
     parts/job.c
+    parts/life.c
     parts/line.c
     parts/listing.c
     parts/members.c

@@ -4,6 +4,7 @@
 #define QFS_REPLICA_LINES_H
 
 #include "replica/parts/caller.h"
+#include "replica/parts/life.h"
 #include "replica/parts/line.h"
 #include "replica/parts/listing.h"
 #include "replica/parts/rules.h"

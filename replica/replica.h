@@ -550,6 +550,12 @@ int replica_report(struct replica *r, uint32_t uid, const char *line);
 /* Appends a line for each report of this machine: uid, age in seconds and the report, with tabs between them. */
 int replica_own_reports(struct replica *r, struct buf *out);
 
+/* Counts the followers of this mount, and those with a token that this member serves or has lost. Any thread. */
+struct follower_counts;
+void replica_count_followers(struct replica *r, struct follower_counts *out);
+/* Notes a lost follower as departed. `key` is the name of its token, a tab, and its own escaped name. QE_INVAL, QE_NOMEM. Any thread. */
+int replica_forget_follower(struct replica *r, const char *key);
+
 /* ---- Offline ------------------------------------------------------------------------------------------------------------- */
 
 /* `quorumfs check DIR`: lock, raft segments (lists them, with index and term range), metadata,

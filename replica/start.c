@@ -661,6 +661,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
         member_close(r, loop_made);
         return err;
     }
+    reports_load(r);
     if (!r->id.is_reader && options->listen && *options->listen)
         parts_start(r->parts);
     log_info("replica", "serving \"%s\" %s=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.pin.name, r->id.is_reader ? "reader" : "member",
@@ -693,6 +694,7 @@ void replica_stop(struct replica *r)
 
     r->end = (struct replica_request){.data = r, .cb = ended_cb};
     parts_stop(r->parts);
+    reports_save(r);
     atomic_store(&r->stopping, true);
     submit_refuse(r, QE_SHUTDOWN, false);
     if (atomic_load(&r->role) == RAFT_LEADER && atomic_load(&r->n_voters) > 1)

@@ -58,7 +58,8 @@ static void take_turn(struct door_life *life, bool at_once)
     door_loop_handle(door->loop);
     wire_attend(door->wire);
     who_look(door);
-    keyspace_turn_ends(door);
+    if (door->keyspace)
+        keyspace_turn_ends(door);
     replica_release(door->replica);
     wire_flush(door->wire);
     if (!pthread_mutex_trylock(&door->stats_lock)) { /* else the next turn or tick does it */
@@ -73,7 +74,8 @@ static void begin_to_stop(struct door_mail *mail)
 
     atomic_store(&door->closing, true);
     wire_end_calls(door->wire);
-    keyspace_closing(door);
+    if (door->keyspace)
+        keyspace_closing(door);
 }
 
 static bool is_done(struct door *door)
@@ -118,6 +120,29 @@ static int start_workers(struct door *door)
     return err ? err : workers_start(door, "qfs-etcd-copy", 1, &door->snapshots);
 }
 
+static int start_api(struct door_life *life, struct buf *why)
+{
+    struct door *door = &life->door;
+    int err = admin_advertise(door, why);
+
+    if (!err)
+        err = start_workers(door);
+    if (!err)
+        err = keyspace_open(door);
+    if (err)
+        return err;
+    life->has_keyspace = true;
+    hear_changes(life, true);
+    keyspace_changed(door); /* for what came in between */
+    return 0;
+}
+
+void door_add_series(struct door *door, void (*add)(void *data, struct buf *out), void *data)
+{
+    door->add_series = add;
+    door->series_data = data;
+}
+
 int door_start(struct door *door, struct replica *replica, struct buf *why)
 {
     struct replica_status status;
@@ -134,23 +159,17 @@ int door_start(struct door *door, struct replica *replica, struct buf *why)
     door->cluster = be64toh(door->cluster); /* in hex it reads as the beginning of the id */
     err = wire_listen(door->wire, why);
     if (!err)
-        err = admin_advertise(door, why);
-    if (!err)
         err = replica_reader(replica, &door->reader);
-    if (!err)
-        err = start_workers(door);
-    if (!err)
-        err = keyspace_open(door);
+    if (!err && opts_has_door(door->opt))
+        err = start_api(life, why);
     if (err)
         return err;
-    life->has_keyspace = true;
-    hear_changes(life, true);
-    keyspace_changed(door); /* for what came in between */
     if (pthread_create(&life->thread, NULL, door_main, life))
         return QE_NOMEM;
     life->runs = true;
     pthread_setname_np(life->thread, "qfs-etcd");
-    log_info("etcd", "listens at \"%s\"", door->opt->etcd);
+    log_info(door->keyspace ? "etcd" : "metrics", "listens at \"%s\"",
+             door->keyspace ? door->opt->etcd : door->opt->metrics);
     return 0;
 }
 
@@ -188,7 +207,7 @@ int door_make(const struct fs_options *opt, struct door **out, struct buf *why)
         buf_printf(why, "etcd-metrics needs the setting etcd beside it");
         return QE_INVAL;
     }
-    if (!opts_has_door(opt))
+    if (!opts_has_door(opt) && (!opt->metrics || !*opt->metrics))
         return 0;
     life = calloc(1, sizeof *life);
     if (!life)

@@ -17,6 +17,8 @@ void door_free(struct door *door);
 /* The checks of door_make alone. */
 int door_check(const struct fs_options *opt, struct buf *why);
 
+/* Before door_start. `add` appends more series to /metrics, on the door's thread. */
+void door_add_series(struct door *door, void (*add)(void *data, struct buf *out), void *data);
 /* Listens and serves. door_stop is due after an error, too. */
 int door_start(struct door *door, struct replica *replica, struct buf *why);
 /* Ends all calls and connections, and waits until the member has answered what was submitted. */

@@ -124,6 +124,9 @@ struct fs {
     _Atomic int64_t dirty_bytes;     /* edits kept in memory */
 };
 
+/* Whether clients of etcd's API, or commands with a token, may write through this member. */
+static inline bool fs_has_clients(const struct fs *fs) { return opts_has_door(fs->opt) || (fs->opt->listen && *fs->opt->listen); }
+
 /* The mount that a request came to. */
 static inline struct fs *fs_of(fuse_req_t req) { return fuse_req_userdata(req); }
 

@@ -339,6 +339,8 @@ static void etcd_free(struct fs *fs)
 
 static int etcd_start(struct fs *fs)
 {
+    if (*fs->opt->metrics)
+        control_serve_metrics(fs);
     return door_start(fs->door, fs->replica, mount_of(fs)->why);
 }
 

@@ -184,6 +184,8 @@ void roll_answer_member(struct replica *r, const Qfs__RollCall *call);
 void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
                       struct store_bytes parts);
 void roll_close(struct replica *r);
+void reports_load(struct replica *r);
+void reports_save(struct replica *r);
 void reports_fini(struct replica *r);
 
 /* ---- port.c, blank.c ---- */

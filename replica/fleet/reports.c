@@ -1,18 +1,23 @@
-/* What the followers of this machine have last said of themselves. It is kept in memory only, and
- * leaves the machine as a part of its answer to a roll call. A follower repeats its report every
- * few seconds, so a restart loses nothing for long. Any thread. */
+/* What the followers of this machine have last said of themselves. It leaves the machine as a part
+ * of its answer to a roll call. After a restart they all count as lost, until they report again.
+ * Any thread. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
+#include "replica/parts/life.h"
+#include "replica/parts/parts.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
 enum { ROOM_OF_USERS = 32 }; /* the other places are for root */
 
 static const int64_t KEPT_NS = 600 * SECOND;
+static const int64_t DEPARTED_NS = 15 * SECOND; /* for a `publish --wait` that is asking */
+
+#define REPORTS_FILE "reports"
 
 static void drop(struct fleet_reports *all, size_t i)
 {
@@ -20,10 +25,20 @@ static void drop(struct fleet_reports *all, size_t i)
     all->list[i] = all->list[--all->n];
 }
 
+static const char *state_of(const struct fleet_report *x)
+{
+    return strchr(x->line, '\t') + 1;
+}
+
+static bool has_departed(const struct fleet_report *x)
+{
+    return follower_life_of(state_of(x), 0) == FOLLOWER_DEPARTED;
+}
+
 static void drop_old(struct fleet_reports *all, int64_t now_ns)
 {
     for (size_t i = all->n; i-- > 0;)
-        if (now_ns - all->list[i].at_ns > KEPT_NS)
+        if (now_ns - all->list[i].at_ns > (has_departed(&all->list[i]) ? DEPARTED_NS : KEPT_NS))
             drop(all, i);
 }
 
@@ -47,6 +62,9 @@ int replica_report(struct replica *r, uint32_t uid, const char *line)
             room = FLEET_REPORTS_MAX;
         }
     }
+    for (size_t i = all->n; all->n >= room && i-- > 0;)
+        if (has_departed(&all->list[i]))
+            drop(all, i);
     if (line[name_len] && all->n < room) {
         all->list[all->n++] = (struct fleet_report){.uid = uid, .at_ns = now_ns, .line = copy};
         copy = NULL;
@@ -71,6 +89,57 @@ int replica_own_reports(struct replica *r, struct buf *out)
                          (now_ns - x->at_ns) / SECOND, x->line);
     pthread_mutex_unlock(&r->fleet.lock);
     return err;
+}
+
+void replica_count_followers(struct replica *r, struct follower_counts *out)
+{
+    struct fleet_reports *all = &r->fleet.reports;
+    const int64_t now_ns = clock_boottime_ns();
+
+    *out = (struct follower_counts){0};
+    pthread_mutex_lock(&r->fleet.lock);
+    drop_old(all, now_ns);
+    for (const struct fleet_report *x = all->list; x < all->list + all->n; x++)
+        follower_count(out, state_of(x), (now_ns - x->at_ns) / SECOND);
+    pthread_mutex_unlock(&r->fleet.lock);
+    parts_count(r->parts, out);
+}
+
+/* Without the file, a follower that has died is only forgotten early. */
+void reports_save(struct replica *r)
+{
+    const struct fleet_reports *all = &r->fleet.reports;
+    struct buf text = {0}, why = {0};
+
+    pthread_mutex_lock(&r->fleet.lock);
+    for (const struct fleet_report *x = all->list; x < all->list + all->n; x++)
+        if (!has_departed(x))
+            (void)buf_printf(&text, "%" PRIu32 " %.*slost%s\n", x->uid,
+                             (int)(state_of(x) - x->line), x->line, strchrnul(state_of(x), '\t'));
+    pthread_mutex_unlock(&r->fleet.lock);
+    if (text.len)
+        (void)dir_write_file(r->dir.path, REPORTS_FILE, text.data, text.len, &why);
+    buf_fini(&text);
+    buf_fini(&why);
+}
+
+void reports_load(struct replica *r)
+{
+    struct buf text = {0};
+    char *rest = NULL;
+
+    if (!dir_read_file(r->dir.path, REPORTS_FILE,
+                       (size_t)2 * FLEET_REPORTS_MAX * REPLICA_REPORT_MAX, &text) &&
+        *buf_cstr(&text)) {
+        rest = (char *)text.data;
+        dir_remove_file(r->dir.path, REPORTS_FILE);
+    }
+    for (char *line; (line = strsep(&rest, "\n")) && rest;) {
+        const uint32_t uid = (uint32_t)strtoul(line, &line, 10);
+
+        (void)replica_report(r, uid, line + (*line != 0));
+    }
+    buf_fini(&text);
 }
 
 void reports_fini(struct replica *r)

@@ -74,10 +74,11 @@ static void send_draft(struct parts *p, struct visitor *v, struct draft *d)
         for (size_t i = 0; i < n; i++)
             entries[i] = (Qfp__Entry *)d->entries.data + i;
         d->listing.entries = entries;
-        d->listing.n_entries = n;
+        d->listing.n_entries = n - d->listing.n_above;
+        d->listing.above = entries + d->listing.n_entries;
         d->listing.removed = (char **)d->removed.data;
         d->listing.n_removed = d->removed.len / sizeof(char *);
-        d->listing.is_removal = d->listing.is_removal && n == 0;
+        d->listing.is_removal = d->listing.is_removal && d->listing.n_entries == 0;
         visitor_send(p, v, ANSWER(LISTING, listing, &d->listing));
     }
     free(entries);
@@ -126,6 +127,7 @@ void answer_ask(struct parts *p, struct visitor *v, int64_t now_ns)
     d.listing.revision = p->rev;
     d.listing.is_whole = is_whole;
     d.listing.is_hurried = newest->is_hurried;
+    d.listing.hurried_revision = newest->is_hurried ? newest->last_rev : 0;
     d.listing.is_removal = newest->is_removal && !is_whole;
     for (size_t i = 0; i < v->n_views; i++) {
         if (is_whole || v->views[i]->changed_rev > after)
@@ -133,6 +135,9 @@ void answer_ask(struct parts *p, struct visitor *v, int64_t now_ns)
         if (after && v->views[i]->hurried_rev > after)
             d.listing.is_hurried = true;
     }
+    for (size_t i = 0; i < v->n_views; i++)
+        for (size_t j = 0; j < v->views[i]->above.n; j++, d.listing.n_above++)
+            add_entry(&d, &v->views[i]->above.list[j]);
     send_draft(p, v, &d);
     buf_fini(&d.entries);
     buf_fini(&d.removed);

@@ -11,6 +11,7 @@
 #include "replica/net/address.h"
 #include "replica/net/listen.h"
 #include "replica/parts/caller_internal.h"
+#include "replica/parts/life.h"
 #include "store/base/fds.h"
 
 enum { CONNECT_MS = 3000 };
@@ -203,6 +204,7 @@ static bool take_welcome(struct part_caller *c, const Qfp__Answer *answer, struc
             return false;
     line->members = members;
     c->features = w->features;
+    c->shows_hurried = w->shows_hurried;
     return true;
 }
 
@@ -294,6 +296,8 @@ char *const *part_paths(const struct part_caller *c)
 int part_send_report(struct part_caller *c, const struct part_report *r, struct buf *why)
 {
     Qfp__Report report = QFP__REPORT__INIT;
+    Qfp__Answer *answer = NULL;
+    int err;
 
     report.name = (char *)(uintptr_t)r->name;
     report.state = (char *)(uintptr_t)r->state;
@@ -304,7 +308,14 @@ int part_send_report(struct part_caller *c, const struct part_report *r, struct 
     report.delay_s = r->delay_s;
     report.due_in_s = r->due_in_s;
     report.process = r->process;
-    return send_call(c, CALL(REPORT, report, &report), why);
+    report.missing = r->missing;
+    report.says_departed = true;
+    if (!c->features || follower_life_of(r->state, 0) != FOLLOWER_DEPARTED)
+        return send_call(c, CALL(REPORT, report, &report), why);
+    err = caller_exchange(c, CALL(REPORT, report, &report), &answer, why);
+    if (!err)
+        qfp__answer__free_unpacked(answer, NULL);
+    return err;
 }
 
 int part_put(struct part_caller *c, const struct part_put *put, struct buf *why)

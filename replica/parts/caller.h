@@ -17,11 +17,14 @@ struct part_news {
     bool is_whole;   /* all names were sent, so `touched` was not called */
     bool is_hurried; /* as in parts.proto */
     bool is_removal;
+    int64_t hurried_rev;
+    bool shows_hurried;
 };
 
 struct part_report { /* as in parts.proto */
     const char *name, *state, *why;
     int64_t runs, newest, seen, delay_s, due_in_s;
+    uint64_t missing;
     uint32_t process; /* a number that no other follower with this line and name has */
 };
 

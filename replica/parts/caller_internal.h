@@ -17,7 +17,8 @@ struct part_caller {
     int patience_ms;                 /* with a member that says nothing */
     char *path;                      /* owned; that it follows, or NULL */
     char *paths[PART_PATHS_MAX + 1]; /* owned */
-    bool has_listing;
+    bool has_listing, shows_hurried;
+    uint64_t above_sum;
     bool needs_proof; /* the member is not known by its key */
     uint32_t features;
 };

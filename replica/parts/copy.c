@@ -64,20 +64,35 @@ static void strike_out(struct part_listing *l, const char *path)
         e->mode = 0;
 }
 
-/* The directories between PATH and the paths of the part belong to root, with the mode 0755. */
-static bool add_ways(const struct part_caller *c, struct part_listing *l)
+/* A member of 0.5.0 does not tell of it. */
+static void describe_way(const Qfp__Listing *m, struct part_entry *way)
+{
+    way->mode = S_IFDIR | 0755;
+    way->uid = way->gid = 0;
+    for (size_t i = 0; i < m->n_above; i++) {
+        if (strcmp(m->above[i]->path, way->path) != 0)
+            continue;
+        way->mode = S_IFDIR | (m->above[i]->mode & 07777);
+        way->uid = m->above[i]->uid;
+        way->gid = m->above[i]->gid;
+    }
+}
+
+/* Adds the directories above the followed paths. */
+static bool add_ways(const struct part_caller *c, const Qfp__Listing *m, struct part_listing *l)
 {
     struct part_listing ways = {0};
     bool is_done = true;
 
     for (char *const *top = c->paths; is_done && *top; top++) {
         char path[PART_PATH_MAX + 1];
-        struct part_entry way = {.path = path, .mode = S_IFDIR | 0755};
+        struct part_entry way = {.path = path};
 
         way.is_way = true;
         memcpy(path, *top, strlen(*top) + 1);
-        while (is_done && part_listing_find(l, *top) && strlen(path) > strlen(c->path)) {
+        while (is_done && part_listing_find(l, *top) && *path) {
             *(strrchr(path, '/') ? strrchr(path, '/') : path) = 0;
+            describe_way(m, &way);
             is_done = part_listing_add(&ways, &way);
         }
     }
@@ -116,7 +131,7 @@ static int apply(const struct part_caller *c, const Qfp__Listing *m, struct part
             return QE_NOMEM;
     }
     sort(l);
-    return add_ways(c, l) ? 0 : QE_NOMEM;
+    return add_ways(c, m, l) ? 0 : QE_NOMEM;
 }
 
 /* The directories on the way come and go with a path of the part. */
@@ -127,6 +142,18 @@ static void tell_touched(const struct part_caller *c, const char *path,
         if (!strcmp(path, *top))
             path = c->path;
     touched(data, path);
+}
+
+static uint64_t sum_of_above(const Qfp__Listing *m)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < m->n_above; i++) {
+        const uint64_t facts[] = {sum, m->above[i]->mode, m->above[i]->uid, m->above[i]->gid};
+
+        sum = part_hash(facts, sizeof facts);
+    }
+    return sum;
 }
 
 int part_ask(struct part_caller *c, int wait_ms, struct part_listing *listing,
@@ -149,7 +176,13 @@ int part_ask(struct part_caller *c, int wait_ms, struct part_listing *listing,
     else if (answer->kind_case != QFP__ANSWER__KIND_SAME || !c->has_listing)
         err = QE_IO;
     if (!err && m) {
-        *news = (struct part_news){m->revision, m->is_whole, m->is_hurried, m->is_removal};
+        *news = (struct part_news){m->revision,   m->is_whole,         m->is_hurried,
+                                   m->is_removal, m->hurried_revision, c->shows_hurried};
+        if (!c->features && m->is_hurried)
+            news->hurried_rev = m->revision;
+        if (c->above_sum != sum_of_above(m) && !m->is_whole)
+            touched(data, c->path);
+        c->above_sum = sum_of_above(m);
         c->has_listing = true;
         for (size_t i = 0; !m->is_whole && i < m->n_removed + m->n_entries; i++)
             tell_touched(c, i < m->n_removed ? m->removed[i] : m->entries[i - m->n_removed]->path,

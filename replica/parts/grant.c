@@ -271,6 +271,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
         g->unsent += v->unsent;
         v->members_sum = part_hash(members.data, members.len);
         welcome.paths = paths;
+        welcome.shows_hurried = part_shows_hurried(&g->rules);
         welcome.features = PART_FEATURES;
         welcome.members = (char *)(uintptr_t)buf_cstr(&members);
         visitor_send(p, v, ANSWER(WELCOME, welcome, &welcome));

@@ -19,7 +19,7 @@ struct part_entry {
             int64_t changed_rev; /* at which it last differed */
         };
         struct {                 /* on a follower */
-            bool is_way;         /* a directory above the part, which the follower has made up */
+            bool is_way;         /* a directory above the part */
             bool is_wanted;      /* its content is to be fetched */
             const void *details; /* the caller's */
         };

@@ -15,6 +15,10 @@ void parts_free(struct parts *p);
 
 void parts_start(struct parts *p); /* unless a connection has done that. Any thread */
 
+struct follower_counts;
+void parts_count(struct parts *p,
+                 struct follower_counts *counts); /* adds its followers. Any thread */
+
 /* Raft loop. */
 void parts_take(struct replica *r, int fd); /* a socket whose first byte was LISTEN_PART_BYTE */
 /* Appends lines for a roll call: README.md. 0 or QE_NOMEM. */

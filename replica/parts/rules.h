@@ -49,6 +49,12 @@ struct part_rules {
 bool part_allows(const struct part_rules *rules, enum part_right right, const char *path);
 /* Whether it has the right for the path, or for something below it. */
 bool part_concerns(const struct part_rules *rules, enum part_right right, const char *path);
+/* Whether `read` also shows revisions that were published with --now. Tokens of 0.5.0 gain no
+ * right. */
+static inline bool part_shows_hurried(const struct part_rules *rules)
+{
+    return rules->has_syntax_2;
+}
 bool part_rule_gives(const struct part_rule *rule, enum part_right right);
 const char *part_right_word(enum part_right right); /* in the file */
 

@@ -1,4 +1,5 @@
 /* Reads the names at and below a path from the store. */
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -123,6 +124,7 @@ static int visit_directory(struct scan *s, uint64_t ino)
     /* The store knows this only of the present. A later change wakes the view again. */
     if (!store_list_rev(s->reader, ino, &rev) && rev <= s->rev && rev > s->last_rev)
         s->last_rev = rev;
+    s->is_behind = s->is_behind || rev > s->rev;
     while (!err && page.n == PAGE_NAMES) {
         buf_clear(&page.entries);
         page.n = 0;
@@ -142,6 +144,29 @@ static int visit(struct scan *s, const struct store_attr *a)
     return err || !S_ISDIR(a->mode) ? err : visit_directory(s, a->ino);
 }
 
+/* The events of the root have the parent 0. */
+static int add_above(struct scan *s, const char *path)
+{
+    char dir[PART_PATH_MAX + 1];
+    struct store_attr a;
+    int err = buf_append(&s->keys, &(uint64_t){0}, sizeof(uint64_t));
+
+    if (!err)
+        err = store_getattr(s->reader, s->rev, STORE_ROOT_INO, &a);
+    for (const char *end = path; !err && *end;) {
+        const char *name = end + (end > path);
+
+        snprintf(dir, sizeof dir, "%.*s", (int)(end - path), path);
+        if (!part_listing_add(
+                &s->above,
+                &(struct part_entry){.path = dir, .mode = a.mode, .uid = a.uid, .gid = a.gid}))
+            return QE_NOMEM;
+        end = strchrnul(name, '/');
+        err = store_lookup(s->reader, s->rev, a.ino, name, (size_t)(end - name), &a);
+    }
+    return err;
+}
+
 /* A path that is a link is missing, as one behind a link is. */
 int scan(struct scan *s, const char *path)
 {
@@ -150,13 +175,16 @@ int scan(struct scan *s, const char *path)
 
     if (err || S_ISLNK(top.mode))
         return err == QE_NOENT ? 0 : err;
-    err = buf_printf(&s->path, "%s", path);
+    err = add_above(s, path);
+    if (!err)
+        err = buf_printf(&s->path, "%s", path);
     return err ? err : visit(s, &top);
 }
 
 void scan_fini(struct scan *s)
 {
     part_listing_fini(&s->listing);
+    part_listing_fini(&s->above);
     buf_fini(&s->keys);
     buf_fini(&s->path);
     buf_fini(&s->content);

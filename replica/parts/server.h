@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "replica/parts/life.h"
 #include "replica/parts/talk.h"
 #include "replica/parts/parts.h"
 #include "replica/parts/parts.pb-c.h"
@@ -41,6 +42,7 @@ struct visitor { /* one connection */
     enum visitor_stage stage;
     uint32_t events;      /* that it is polled for */
     size_t unsent;        /* as parts.unsent counts it */
+    bool has_closed;      /* the other side has ended the connection */
     bool is_refused;      /* it ends when all is sent */
     Qfp__Call *hello;     /* owned, while it waits */
     uint64_t barrier;     /* the number of the one that it waits for */
@@ -103,7 +105,9 @@ struct parts {
     int64_t rev;              /* all views and grants are as of this revision */
     struct use *uses;
     bool has_uses, has_new_uses;
-    char warning[320]; /* of invalid files; "" */
+    struct absent *absent;
+    bool has_new_followers; /* since they were saved */
+    char warning[320];      /* of invalid files; "" */
 
     bool is_whole; /* the last round has come to its end, so answers may be given */
     size_t n_visitors, n_strangers, max_visitors, unsent;
@@ -118,7 +122,12 @@ struct parts {
     bool wants_round; /* somebody waits for a welcome */
     struct pool workers;
     struct job *waiting;
-    size_t uploads, replies; /* bytes of all jobs */
+    size_t uploads, replies;  /* bytes of all jobs */
+    struct replica_roll roll; /* by which absent.c asks the other members */
+    struct parts_request roll_done;
+    int64_t roll_ns; /* when that is due; 0: never; INT64_MAX: it is under way */
+    int64_t save_ns;
+
     int64_t audited_rev, audit_ns;
 
     int64_t barrier_ns, complained_ns, saved_ns;
@@ -186,6 +195,19 @@ void jobs_dispatch(struct parts *p);
 bool pool_have_room(struct parts *p);            /* it starts a thread if it has to */
 void pool_run(struct parts *p, struct job *job); /* job->done is answered afterwards */
 void pool_stop(struct parts *p);
+
+/* ---- absent.c ---- */
+
+void absent_note(struct parts *p, struct visitor *v,
+                 enum follower_life life); /* by its last report, which it drops */
+void absent_forget(struct parts *p, const struct visitor *v); /* it has made its first report */
+void absent_tend(struct parts *p, int64_t now_ns);
+void absent_save(struct parts *p);
+/* Under the lock. */
+void absent_load(struct parts *p);
+int absent_tell(const struct parts *p, size_t room, struct buf *out);
+void absent_count(const struct parts *p, struct follower_counts *counts);
+void absent_fini(struct parts *p);
 
 /* ---- audit.c ---- */
 

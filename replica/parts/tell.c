@@ -151,19 +151,25 @@ static int append_field(struct buf *out, const char *text, bool is_escaped)
 }
 
 /* A follower that has the last change of a view knows the view up to the newest revision. */
-static int append_report(const struct parts *p, const struct visitor *v, const struct view *view,
-                         struct buf *out)
+static int append_report(const struct parts *p, const struct visitor *v, size_t i, struct buf *out)
 {
+    const struct view *view = v->views[i];
+    const bool is_missing = v->report->report->missing >> i & 1;
     const Qfp__Report *r = v->report->report;
     const int64_t seen = r->seen >= view->changed_rev && r->seen < p->rev ? p->rev : r->seen;
 
     return buf_printf(out, "0\t%s\t0\t%" PRId64, v->grant->name,
                       (clock_boottime_ns() - v->heard_ns) / SECOND) ||
-                   append_field(out, r->name, true) || append_field(out, r->state, true) ||
+                   append_field(out, r->name, true) ||
+                   append_field(out, is_missing ? "refused" : r->state, true) ||
                    append_field(out, view->path, false) ||
                    buf_printf(out, "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64,
                               r->runs, r->newest, seen, r->delay_s, r->due_in_s) ||
-                   append_field(out, r->why, true) ||
+                   append_field(out,
+                                is_missing ? "a path of its token has vanished from the tree, and "
+                                             "it keeps the last copy"
+                                           : r->why,
+                                true) ||
                    buf_printf(out, "\t\t%" PRIu32 "\n", r->process)
                ? QE_NOMEM
                : 0;
@@ -186,7 +192,21 @@ int parts_tell(struct replica *r, struct buf *out)
         err = buf_printf(out, "%s %" PRId64 " %u\n", u->name, u->time_s, u->n_visitors);
     for (const struct visitor *v = p->visitors; v; v = v->next)
         for (size_t i = 0; !err && v->grant && v->report && i < v->n_views && has_room(out); i++)
-            err = append_report(p, v, v->views[i], out);
+            err = append_report(p, v, i, out);
+    if (!err)
+        err = absent_tell(p, TOLD_BYTES_MAX, out);
     pthread_mutex_unlock(&p->lock);
     return err || has_room(out) ? err : buf_printf(out, PARTS_CUT);
+}
+
+void parts_count(struct parts *p, struct follower_counts *counts)
+{
+    pthread_mutex_lock(&p->lock);
+    for (const struct visitor *v = p->visitors; v; v = v->next)
+        if (v->grant && v->report)
+            follower_count(counts,
+                           v->report->report->missing ? "refused" : v->report->report->state,
+                           (clock_boottime_ns() - v->heard_ns) / SECOND);
+    absent_count(p, counts);
+    pthread_mutex_unlock(&p->lock);
 }

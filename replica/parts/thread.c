@@ -129,6 +129,7 @@ static void end_all(struct parts *p)
     pool_stop(p);
     (void)take_mail(p);
     tell_save(p);
+    absent_save(p);
     store_reader_close(p->views.reader);
     p->views.reader = NULL;
 }
@@ -153,6 +154,7 @@ static void *run(void *data)
             ended_ns = clock_boottime_ns();
             took_ns = ended_ns - now_ns;
             audit_tokens(p);
+            absent_tend(p, clock_boottime_ns());
             pause_ns = 0;
         }
         if (now_ns - p->saved_ns > SAVE_NS) {
@@ -204,6 +206,7 @@ static bool start(struct parts *p)
 {
     struct rlimit files = {0};
 
+    absent_load(p);
     (void)getrlimit(RLIMIT_NOFILE, &files);
     p->max_visitors = files.rlim_cur / 2 < VISITORS_MAX ? files.rlim_cur / 2 : VISITORS_MAX;
     p->poll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -280,6 +283,7 @@ void parts_free(struct parts *p)
     close_descriptors(p);
     views_forget(&p->views, INT64_MAX);
     tell_fini(p);
+    absent_fini(p);
     pki_free(p->pki);
     buf_fini(&p->content);
     pthread_cond_destroy(&p->workers.has_work);

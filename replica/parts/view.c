@@ -168,16 +168,30 @@ static bool is_hurried(const struct view *v, const struct scan *s)
 {
     struct store_attr then;
 
-    return s->listing.n && view_is_hurried(s->reader, s->last_rev) &&
+    return s->listing.n && !s->is_behind && view_is_hurried(s->reader, s->last_rev) &&
            !view_find(s->reader, s->last_rev, v->path, NULL, &then) &&
            then.ino == s->listing.list->ino;
+}
+
+/* Returns whether they differ. */
+static bool take_above(struct view *v, struct scan *s)
+{
+    const struct part_listing old = v->above;
+    bool differs = old.n != s->above.n;
+
+    for (size_t i = 0; !differs && i < old.n; i++)
+        differs = part_entries_differ(&old.list[i], &s->above.list[i]);
+    v->above = s->above;
+    s->above = old;
+    return differs;
 }
 
 /* If nothing differs, both listings have the same names at the same indexes. */
 static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *differs)
 {
-    const bool hurries = is_hurried(v, s);
-    const bool brings_hurry = (hurries || v->woke_by_hurry) && s->last_rev > v->last_rev;
+    const bool hurries = s->last_rev >= v->last_rev && is_hurried(v, s);
+    const bool brings_hurry =
+        (hurries || v->woke_by_hurry) && (s->last_rev > v->last_rev || s->is_behind);
     const struct part_listing old = v->listing;
     struct buf changed = {0};
     bool has_removed = false;
@@ -188,10 +202,10 @@ static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *dif
     vs->bytes += s->bytes - v->bytes;
     v->bytes = s->bytes;
     s->listing = old;
-    *differs = changed.len || has_removed || brings_hurry;
+    *differs = take_above(v, s) || changed.len || has_removed || brings_hurry;
     v->hurried_rev = brings_hurry ? s->rev : v->hurried_rev;
     v->woke_by_hurry = false;
-    v->last_rev = s->last_rev;
+    v->last_rev = s->last_rev > v->last_rev ? s->last_rev : v->last_rev;
     v->is_hurried = hurries;
     if (!*differs) {
         buf_fini(&changed);
@@ -267,7 +281,7 @@ static void empty(struct views *vs, struct view *v)
     vs->bytes -= v->bytes;
     v->bytes = 0;
     part_listing_fini(&v->listing);
-    v->listing = (struct part_listing){0};
+    part_listing_fini(&v->above);
     while (v->n_removed)
         free(v->removed[--v->n_removed].path);
 }

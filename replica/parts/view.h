@@ -21,6 +21,7 @@ struct view {
     UT_hash_handle hh;
     unsigned n_users;
     struct part_listing listing;
+    struct part_listing above; /* the directories on the way to it */
     size_t bytes;
 
     int64_t changed_rev; /* at which something last differed; written under the lock of parts */
@@ -81,6 +82,8 @@ struct scan {
     int64_t rev;
     const struct part_listing *old; /* its hashes spare the reading of contents */
     struct part_listing listing;
+    struct part_listing above;
+    bool is_behind;  /* a directory has changed again, so `last_rev` may be too old */
     struct buf keys; /* numbers of 64 bits, for the steps to the path and each directory in it */
     size_t bytes, inline_bytes;
     int64_t last_rev;

@@ -60,6 +60,10 @@ void visitor_end(struct parts *p, struct visitor *v)
     p->unsent -= v->unsent;
     p->has_gone = true;
     v->stage = VISITOR_GONE;
+    /* A follower of 0.5.0 departs by closing its connection. */
+    absent_note(p, v,
+                v->has_closed && v->report && !v->report->report->says_departed ? FOLLOWER_DEPARTED
+                                                                                : FOLLOWER_LOST);
     put_abandon(v);
     job_abandon(p, v);
     grant_leave(p, v);
@@ -179,6 +183,14 @@ static void take_report(struct parts *p, struct visitor *v, Qfp__Call *call)
     pthread_mutex_lock(&p->lock);
     v->report = is_kept ? call : NULL;
     pthread_mutex_unlock(&p->lock);
+    if (is_kept && !old)
+        absent_forget(p, v);
+    if (is_kept && follower_life_of(r->state, 0) == FOLLOWER_DEPARTED) {
+        Qfp__Done done = QFP__DONE__INIT;
+
+        absent_note(p, v, FOLLOWER_DEPARTED);
+        visitor_send(p, v, ANSWER(DONE, done, &done));
+    }
     free_call(old);
     free_call(is_kept ? NULL : call);
 }
@@ -252,6 +264,7 @@ void visitor_serve(struct parts *p, struct visitor *v, uint32_t events)
 
     if (v->stage == VISITOR_GONE)
         return;
+    v->has_closed = (events & (EPOLLERR | EPOLLRDHUP)) == EPOLLRDHUP;
     if (events & (EPOLLERR | EPOLLHUP | EPOLLRDHUP)) /* so no handshake is spent on it */
         err = QE_IO;
     else

@@ -126,8 +126,9 @@ static void take_answer(struct buf *why)
     for (int round = 0; round < 2; round++, c.has_listing = true)
         (void)part_ask(&c, 0, &l, ignore, NULL, &news, why);
     for (size_t i = 0; i < l.n; i++)
-        invariant(part_path_is_plain(l.list[i].path) &&
-                  part_is_within(l.list[i].path, l.list[i].is_way ? path : part));
+        invariant(l.list[i].is_way
+                      ? part_is_within(part, l.list[i].path)
+                      : part_path_is_plain(l.list[i].path) && part_is_within(l.list[i].path, part));
     if (part_listing_add(&l, &(struct part_entry){.path = part, .mode = S_IFREG, .size = 3}))
         (void)part_get(&c, &l, l.n - 1, &end, why);
     part_listing_fini(&l);

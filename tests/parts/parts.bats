@@ -132,7 +132,7 @@ teardown() { leave_parts_test; }
     wait_until 60 test ! -e "$M1/$T/services/$T"
     ends_with 1 "\"$T/db/password\" is outside the paths of the token $T" \
         stranger announce "$T/db/password" x --line line -- true
-    ends_with 1 'is not in the part' stranger follow "$T/services" live --line line --once
+    ends_with 1 'is outside the paths' stranger follow "$T/services" live --line line --once
     mkdir "$M1/$T/services/$T"
     ends_with 1 'name is taken' stranger announce "$T/services/$T" x --ttl 1d --line line -- true
     same "leases that are left" "$(ls "$M1/.quorum/leases")" ''

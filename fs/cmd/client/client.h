@@ -88,6 +88,10 @@ enum client_option {
     CLIENT_OUTPUT,
     CLIENT_GRACE,
     CLIENT_FILE_OWNER,
+    CLIENT_PLAIN,
+    CLIENT_STATE,
+    CLIENT_MODE,
+    CLIENT_FORGET,
     CLIENT_OPTIONS
 };
 

@@ -12,6 +12,7 @@ struct listed {
     struct client *c;
     Qfr__Reply *reply; /* the entries point into it */
     struct part_listing listing;
+    Qfr__List__Purpose purpose;
 };
 
 static int ask(struct client *c, const struct listed_query *q, Qfr__Reply **reply)
@@ -52,8 +53,10 @@ static int fetch(void *data, struct part_entry *first)
 {
     struct listed *l = data;
     struct listed_scope *scopes = client_memory(calloc(BATCH_FILES, sizeof *scopes));
-    struct listed_query q = {
-        .rev = l->reply->revision, .scopes = scopes, .detail = QFR__LIST__DETAIL__CONTENTS};
+    struct listed_query q = {.rev = l->reply->revision,
+                             .scopes = scopes,
+                             .detail = QFR__LIST__DETAIL__CONTENTS,
+                             .purpose = l->purpose};
     Qfr__Reply *reply;
     size_t bytes = 0;
     int error;
@@ -102,7 +105,7 @@ int listed_open(struct client *c, struct listed_query *query, struct side *out)
     if (error)
         return error;
     l = client_memory(calloc(1, sizeof *l));
-    *l = (struct listed){.c = c, .reply = reply};
+    *l = (struct listed){.c = c, .reply = reply, .purpose = query->purpose};
     if (reply->n_entries)
         qsort(reply->entries, reply->n_entries, sizeof(Qfr__Entry *), by_path);
     for (size_t i = 0; i < reply->n_entries; i++) {

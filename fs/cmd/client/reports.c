@@ -20,6 +20,11 @@ const char *reports_state_name(enum follower_state state)
     return names[state];
 }
 
+const char *reports_word(const struct follower_report *r)
+{
+    return r->life == FOLLOWER_RUNNING ? reports_state_name(r->state) : follower_life_name(r->life);
+}
+
 /* Control characters and the percent sign become %HH. */
 static const char *escape(struct client *c, const char *text)
 {
@@ -36,15 +41,19 @@ const char *reports_line(struct client *c, const struct follower_report *r)
     int room;
 
     name += strlen(name) > NAME_BYTES ? strlen(name) - NAME_BYTES : 0;
-    if (!r->path)
-        return name;
+
     line = client_format(
         c, "%s\t%s\t%s\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t", name,
-        reports_state_name(r->state), escape(c, r->path), r->runs, r->newest, r->seen, r->delay_s,
-        r->due_in_s);
+        reports_word(r), escape(c, r->path), r->runs, r->newest, r->seen, r->delay_s, r->due_in_s);
     links = *r->links ? client_format(c, "\t%s", escape(c, r->links)) : "";
     room = REPLICA_REPORT_MAX - (int)(strlen(line) + strlen(links));
     return room < 0 ? NULL : client_format(c, "%s%.*s%s", line, room, escape(c, r->why), links);
+}
+
+int reports_forget(struct client *c, const struct follower_report *r)
+{
+    return place_write(c, c->control, "parts",
+                       client_format(c, "forget %s\t%s", r->host, escape(c, r->name)));
 }
 
 int reports_send(struct client *c, const struct follower_report *r)
@@ -86,7 +95,10 @@ static bool parse(char *line, struct follower_report *r)
     r->process = line && !r->machine ? number(line) : 0;
     while (r->state < FOLLOWER_SILENT && strcmp(field[STATE], reports_state_name(r->state)) != 0)
         r->state++;
-    return r->state < FOLLOWER_SILENT;
+    r->life = follower_life_of(field[STATE], r->age_s);
+    if (r->life == FOLLOWER_STARTING)
+        r->state = FOLLOWER_BUSY;
+    return r->state < FOLLOWER_SILENT || follower_life_of(field[STATE], 0) != FOLLOWER_RUNNING;
 }
 
 static bool concerns(struct client *c, const struct follower_report *r, const char *path)

@@ -3,6 +3,7 @@
 #define QFS_FS_CLIENT_REPORTS_H
 
 #include "fs/cmd/client/client.h"
+#include "replica/lines.h"
 
 /* A follower never says FOLLOWER_SILENT: that is what others conclude. */
 enum follower_state {
@@ -17,6 +18,9 @@ enum follower_state {
 struct follower_report {
     const char *name;          /* HOST:DIR */
     enum follower_state state; /* of `newest` */
+    enum follower_life life;
+    bool was_running; /* when a wait began */
+    bool is_cut_off;  /* since then; this is its last report */
     const char *path;
     const char *links; /* the symbolic links of the tree that lead to `path`, each with a newline */
     int64_t runs;      /* the revision of its good copy; 0: it has none */
@@ -38,10 +42,13 @@ struct follower_reports {
     size_t n_away; /* machines that have not answered */
 };
 
+const char *
+reports_word(const struct follower_report *r); /* its life, or the state of a running one */
 const char *reports_state_name(enum follower_state state);
-/* A report without a path withdraws the one of that name. NULL: the line would be too long. */
+/* NULL: the line would be too long. */
 const char *reports_line(struct client *c, const struct follower_report *r);
-/* 0 or an errno. */
+/* These return 0 or an errno. The first is for a lost follower with a token. */
+int reports_forget(struct client *c, const struct follower_report *r);
 int reports_send(struct client *c, const struct follower_report *r);
 /* Asks all machines for their followers of `path`, of a directory above or below it, or of a link
  * below it. 0 or an exit status. */

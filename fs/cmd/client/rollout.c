@@ -17,7 +17,7 @@
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
-enum { SILENT_AFTER_S = 60, ASK_AGAIN_MS = 200, JUST_LEFT_S = 3 };
+enum { ASK_AGAIN_MS = 200, JUST_LEFT_S = 5 };
 
 static const int64_t RECENT_REVISIONS = 20000;
 static const int64_t GRACE_NS = 2000000000; /* for the followers of a member that has just started,
@@ -81,6 +81,49 @@ static bool decides(const struct rollout *r, const struct follower_report *f)
     return trust_includes(r->trust, f->uid);
 }
 
+/* `tokens` is read when it is first needed. */
+static bool is_revoked(struct client *c, struct listed_parts *tokens,
+                       const struct follower_report *f)
+{
+    if (f->machine || (!tokens->list && parts_list(c, tokens))) {
+        buf_clear(c->why);
+        return false;
+    }
+    return !parts_find(tokens, f->host);
+}
+
+/* Of two reports of one process. The member that a follower has left may not know yet. */
+static bool is_newer(const struct follower_report *x, const struct follower_report *y)
+{
+    if (x->life == FOLLOWER_DEPARTED || y->life == FOLLOWER_DEPARTED)
+        return x->life == FOLLOWER_DEPARTED;
+    return (x->life == FOLLOWER_LOST) != (y->life == FOLLOWER_LOST) ? y->life == FOLLOWER_LOST
+                                                                    : x->age_s < y->age_s;
+}
+
+/* A lost one that has come back, was forgotten, or whose token is revoked, has departed. The
+ * reports are sorted. */
+static void settle_lost(struct rollout *r)
+{
+    struct follower_report *all = r->known.list;
+    struct listed_parts tokens = {0};
+
+    for (size_t first = 0, end; first < r->known.n; first = end) {
+        for (end = first; end < r->known.n && !by_follower(&all[end], &all[first]);)
+            end++;
+        for (size_t i = first; i < end; i++) {
+            bool is_settled = all[i].life != FOLLOWER_LOST || is_revoked(r->c, &tokens, &all[i]);
+
+            for (size_t j = first; !is_settled && j < end; j++)
+                is_settled = follower_supersedes(all[j].life, all[j].age_s, all[i].age_s);
+            if (!is_settled || all[i].life != FOLLOWER_LOST)
+                continue;
+            all[i].life = FOLLOWER_DEPARTED;
+            all[i].age_s = INT32_MAX; /* so it says nothing of the others */
+        }
+    }
+}
+
 int rollout_begin(struct client *c, const char *path, const struct trust *trust, struct rollout *r)
 {
     struct follower_report *all;
@@ -93,13 +136,13 @@ int rollout_begin(struct client *c, const char *path, const struct trust *trust,
         return status;
     all = r->known.list;
     qsort(all, r->known.n, sizeof *all, by_report_and_process);
-    /* The member that a follower has left may not know yet. */
     for (size_t i = 0; i < r->known.n; i++)
         if (kept == 0 || by_report_and_process(&all[kept - 1], &all[i]))
             all[kept++] = all[i];
-        else if (all[i].age_s < all[kept - 1].age_s)
+        else if (is_newer(&all[i], &all[kept - 1]))
             all[kept - 1] = all[i];
     r->known.n = kept;
+    settle_lost(r);
     return 0;
 }
 
@@ -178,7 +221,10 @@ static void judge(struct rollout *r, struct follower_report *f, int64_t rev, int
     } else if (f->state == FOLLOWER_DUE && r->c->option[CLIENT_NOW]) {
         f->state = f->runs >= head ? FOLLOWER_RUNS : FOLLOWER_BUSY;
     }
-    if (f->age_s > SILENT_AFTER_S && (f->state != FOLLOWER_BUSY || f->seen < rev))
+    if ((f->age_s > FOLLOWER_SILENT_AFTER_S && f->seen < rev) ||
+        (f->is_cut_off && f->state != FOLLOWER_RUNS))
+        f->life = FOLLOWER_LOST;
+    if (f->life == FOLLOWER_LOST)
         f->state = FOLLOWER_SILENT;
     f->due_in_s = f->state == FOLLOWER_DUE && f->due_in_s > f->age_s ? f->due_in_s - f->age_s : 0;
     r->due_in_s = f->due_in_s > r->due_in_s ? f->due_in_s : r->due_in_s;
@@ -219,6 +265,11 @@ static void judge_all(struct rollout *r, int64_t head, bool only_changed)
     const int64_t floor = only_changed ? 0 : oldest_believed(r->c, head);
     size_t kept = 0;
 
+    for (size_t i = 0; all && i < r->known.n; i++)
+        if (all[i].life != FOLLOWER_DEPARTED)
+            all[kept++] = all[i];
+    r->known.n = kept;
+    kept = 0;
     if (all)
         qsort(all, r->known.n, sizeof *all, by_path_and_follower);
     r->due_in_s = r->rev = 0;
@@ -226,10 +277,11 @@ static void judge_all(struct rollout *r, int64_t head, bool only_changed)
         int64_t seen = head, newest = head, rev;
 
         for (end = i; end < r->known.n && !by_path(&all[end], &all[i]); end++)
-            seen = all[end].seen < seen ? all[end].seen : seen;
+            seen = all[end].seen < seen && all[end].life != FOLLOWER_LOST ? all[end].seen : seen;
         rev = last_change_for(r->c, &all[i], only_changed ? head - 1 : seen, floor, head);
         for (size_t j = i; j < end && (rev || !only_changed); j++) {
-            newest = all[j].newest < newest ? all[j].newest : newest;
+            newest =
+                all[j].newest < newest && all[j].life != FOLLOWER_LOST ? all[j].newest : newest;
             judge(r, &all[j], rev, head);
             all[kept++] = all[j];
         }
@@ -333,6 +385,7 @@ struct json_object *rollout_json(const struct rollout *r)
         show_json_text(one, "name", f->name);
         show_json_text(one, "path", *f->path ? f->path : ".");
         show_json_text(one, "state", reports_state_name(f->state));
+        show_json_text(one, "life", follower_life_name(f->life));
         show_json_number(one, "copy_revision", f->runs);
         show_json_number(one, "due_in_seconds", f->due_in_s);
         show_json_text(one, "why", f->why);
@@ -340,6 +393,23 @@ struct json_object *rollout_json(const struct rollout *r)
     }
     show_json_set(all, "followers", list);
     return all;
+}
+
+static int forget_lost(struct rollout *r)
+{
+    if (r->c->token)
+        return client_fail(r->c, "--forget needs a mount or a data directory of a member");
+    for (struct follower_report *f = r->known.list; f < r->known.list + r->known.n; f++) {
+        int error;
+
+        if (f->life != FOLLOWER_LOST || f->machine)
+            continue;
+        error = reports_forget(r->c, f);
+        if (error)
+            return client_fail(r->c, "cannot forget \"%s\": %s", f->name, client_strerror(error));
+        f->life = FOLLOWER_DEPARTED;
+    }
+    return 0;
 }
 
 int client_rollout(struct client *c)
@@ -358,6 +428,8 @@ int client_rollout(struct client *c)
         status = revision_knows_path(c, path, head);
     if (status)
         return status;
+    if (c->option[CLIENT_FORGET] && forget_lost(&r))
+        return OPTS_EXIT_FAILED;
     judge_all(&r, head, false);
     r.known.n_away += lines_away(&r, 0);
     if (c->option[CLIENT_JSON])
@@ -367,7 +439,7 @@ int client_rollout(struct client *c)
     for (size_t i = 0; !c->option[CLIENT_JSON] && i < r.known.n; i++) {
         const struct follower_report *f = &r.known.list[i];
 
-        if (f->state < FOLLOWER_REFUSED)
+        if (f->state < FOLLOWER_REFUSED && !*f->why)
             continue;
         printf("  ");
         show_name("", f->name, "");
@@ -379,15 +451,23 @@ int client_rollout(struct client *c)
 
 /* ---- Waiting ---- */
 
-/* `tokens` is read when it is first needed. */
-static bool is_revoked(struct client *c, struct listed_parts *tokens,
-                       const struct follower_report *f)
+/* `last` is from before the change, and outlives `now`. One that has run the change is done,
+ * whatever becomes of it. */
+static void remember(struct follower_report *last, struct follower_report *now)
 {
-    if (f->machine || (!tokens->list && parts_list(c, tokens))) {
-        buf_clear(c->why);
-        return false;
+    if (now->life == FOLLOWER_DEPARTED) {
+        last->life = FOLLOWER_DEPARTED;
+    } else if (now->life == FOLLOWER_LOST && last->life == FOLLOWER_RUNNING) {
+        *now = *last;
+        now->is_cut_off = true;
+    } else if (now->life == FOLLOWER_RUNNING && now->state == FOLLOWER_RUNS) {
+        last->state = now->state;
+        last->seen = now->seen;
+        last->runs = now->runs;
+        last->age_s = now->age_s;
+        last->why = "";
     }
-    return !parts_find(tokens, f->host);
+    now->was_running = last->life == FOLLOWER_RUNNING;
 }
 
 /* Asks again. Who was there before the change and does not answer keeps the last report. */
@@ -405,17 +485,16 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
         memcpy(all, r->known.list, n * sizeof *all);
     for (size_t i = 0; i < before->n; i++) {
         struct follower_report *last = &before->list[i];
-        const struct follower_report *now = bsearch(last, all, n, sizeof *all, by_report);
+        struct follower_report *now = bsearch(last, all, n, sizeof *all, by_report_and_process);
 
-        if (!now) {
+        if (last->life == FOLLOWER_DEPARTED)
+            continue;
+        now = now ? now : bsearch(last, all, n, sizeof *all, by_report);
+        if (now) {
+            remember(last, now);
+        } else {
             all[r->known.n] = *last;
             r->known.n += !is_revoked(r->c, &tokens, last);
-        } else if (now->state == FOLLOWER_RUNS) { /* it is done, whatever becomes of it */
-            last->state = now->state;
-            last->seen = now->seen;
-            last->runs = now->runs;
-            last->age_s = now->age_s;
-            last->why = "";
         }
     }
     r->known.list = all;
@@ -423,7 +502,9 @@ static void ask_again(struct rollout *r, const struct follower_reports *before)
 
 static bool is_awaited(const struct rollout *r, const struct follower_report *f)
 {
-    return decides(r, f) && (f->delay_s == 0 || r->c->option[CLIENT_NOW]) &&
+    return decides(r, f) &&
+           (f->life == FOLLOWER_RUNNING || (f->life == FOLLOWER_LOST && f->was_running)) &&
+           (f->delay_s == 0 || r->c->option[CLIENT_NOW]) &&
            (f->state == FOLLOWER_BUSY || f->state == FOLLOWER_SILENT);
 }
 
@@ -461,6 +542,15 @@ static int conclude(struct rollout *r)
                        r->rev, deciding ? "without a delay" : "of these files");
 }
 
+/* One that has just lost its connection may be connecting again. One that starts matters if it is
+ * the only one. */
+static bool may_come(const struct rollout *r, const struct follower_report *f, int64_t began_ns)
+{
+    if (f->life == FOLLOWER_LOST)
+        return f->age_s <= JUST_LEFT_S && clock_boottime_ns() < began_ns + GRACE_NS;
+    return f->life == FOLLOWER_STARTING && decides(r, f) && !first_in(r, FOLLOWER_RUNS, false);
+}
+
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
                   int64_t timeout_ns)
 {
@@ -484,7 +574,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
         waits = waits ||
                 (!first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < began_ns + GRACE_NS);
         for (size_t i = 0; i < r->known.n; i++)
-            waits = waits || is_awaited(r, &r->known.list[i]);
+            waits = waits || is_awaited(r, &r->known.list[i]) ||
+                    may_come(r, &r->known.list[i], began_ns);
         is_over = !waits || first_in(r, FOLLOWER_REFUSED, false) || clock_boottime_ns() >= until_ns;
         if (shows && !is_over) {
             printf("\r\033[K");

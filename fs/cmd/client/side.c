@@ -198,6 +198,10 @@ int side_stat(struct side *s, const char *path, struct side_entry *entry, struct
 {
     const int error = stat_as_it_is(s, path, entry, st);
 
+    if (!error && s->file_mode && S_ISREG(st->st_mode))
+        st->st_mode = S_IFREG | s->file_mode;
+    if (!error && s->is_open_to_owner)
+        st->st_mode |= S_ISDIR(st->st_mode) ? S_IRWXU : S_IRUSR;
     if (!error && s->owner) {
         st->st_uid = s->owner->uid;
         st->st_gid = s->owner->gid;

@@ -25,6 +25,10 @@ struct side {
     bool met_acl;
     const struct owner *owner; /* side_stat gives this one to all names; may be NULL */
 
+    mode_t file_mode; /* and this one to all files, unless it is 0 */
+    bool
+        is_open_to_owner; /* and rights with which the owner can read all, and change directories */
+
     /* If this is not NULL, it is all that the side has. `fetch` gives an entry its content, and
      * returns 0 or an errno. */
     struct part_listing *listing;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fs/common/report/health.h"
+#include "replica/lines.h"
 #include "store/base/hex.h"
 
 /* Bucket i of a struct replica_hist counts durations below HIST_FIRST_S * 2^i. */
@@ -181,6 +182,18 @@ static void add_durations(const struct replica_status *s, struct buf *out)
                      &s->checkpoint_time);
 }
 
+static void add_followers(struct replica *replica, struct buf *out)
+{
+    struct follower_counts n;
+
+    replica_count_followers(replica, &n);
+    series_gauge(out, "quorumfs_followers",
+                 "Followers that report to this machine, by its mount or with a token.", n.all);
+    series_gauge(out, "quorumfs_followers_refused",
+                 "Those of them that have refused the newest revision.", n.refused);
+    series_gauge(out, "quorumfs_followers_silent", "Those of them that are lost.", n.lost);
+}
+
 void series_of_member(struct replica *replica, const struct fs_options *opt, struct buf *out)
 {
     struct replica_status status;
@@ -193,6 +206,7 @@ void series_of_member(struct replica *replica, const struct fs_options *opt, str
     add_member(&status, out);
     add_health(replica, opt, out);
     add_readers(&fleet, replica_is_reader(replica), out);
+    add_followers(replica, out);
     add_store(&glance, out);
     add_durations(&status, out);
 }

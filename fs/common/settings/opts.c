@@ -324,6 +324,7 @@ TEXT_SETTING(tls_key, set_path)
 TEXT_SETTING(etcd, set_urls)
 TEXT_SETTING(etcd_advertise, set_urls)
 TEXT_SETTING(etcd_metrics, set_urls)
+TEXT_SETTING(metrics, set_urls)
 TEXT_SETTING(etcd_user, set_text)
 TEXT_SETTING(etcd_ca, set_path)
 TEXT_SETTING(etcd_crl, set_path)
@@ -360,6 +361,7 @@ static const struct opts_row rows[] = {
     {"etcd-advertise", "", "URLs like https://HOST:PORT, or nothing for those of etcd", "where etcd's clients reach this member", set_etcd_advertise,
      show_etcd_advertise},
     {"etcd-metrics", "", "URLs like http://0.0.0.0:2381, or nothing", "where this member serves only metrics and probes", set_etcd_metrics, show_etcd_metrics},
+    {"metrics", "", "URLs like http://0.0.0.0:9421, or nothing", "where this machine serves all its metrics and probes, without etcd's API", set_metrics, show_metrics},
     {"etcd-insecure", "no", "yes or no", "serve etcd's API beyond this machine without TLS", set_etcd_insecure, show_etcd_insecure},
     {"etcd-user", "", "a user's name, UID or UID:GID, or nothing", "who etcd's clients over TCP are if they give no name", set_etcd_user, show_etcd_user},
     {"max-txn-ops", "128", "a number from 1 to 1000000", "how many compares or steps a list in a Txn of etcd's API may have", set_max_txn_ops, show_max_txn_ops},
@@ -584,6 +586,7 @@ void opts_free(struct fs_options *o)
     free(o->etcd_advertise);
     free(o->etcd_user);
     free(o->etcd_metrics);
+    free(o->metrics);
     free(o->etcd_ca);
     free(o->etcd_crl);
     free(o->etcd_cert);

@@ -68,6 +68,7 @@ struct fs_options {
     char *etcd;         /* the URLs at which etcd's API is served (url.h); "": it is not */
     char *etcd_advertise; /* the URLs for MemberList; "": those of `etcd` */
     char *etcd_metrics; /* the URLs that serve only metrics and probes */
+    char *metrics;      /* the same without etcd's API, and with the series of the mount */
     bool etcd_insecure;
     int max_txn_ops;    /* compares or steps in a list of etcd's Txn */
     char *etcd_user;    /* who a TCP client without a name is; "": the owner of its socket */

@@ -1,6 +1,7 @@
 /* GET /metrics: the series of the member and of the door, and those of etcd that its usual alert
  * rules and its dashboard ask for. */
 #include <inttypes.h>
+#include <string.h>
 #include <time.h>
 
 #include "fs/etcd/admin/admin.h"
@@ -94,6 +95,25 @@ static void add_process(struct buf *out)
                  series_resident_bytes());
 }
 
+/* The shipped alerts and the dashboard join on it. */
+static void add_member_label(struct buf *text, uint32_t member)
+{
+    struct buf out = {0};
+
+    for (char *rest = *buf_cstr(text) ? (char *)text->data : NULL; rest && *rest;) {
+        const char *line = strsep(&rest, "\n");
+        const int len = (int)strcspn(line, "{ ");
+
+        if (strncmp(line, "quorumfs_", strlen("quorumfs_")) != 0 || !line[len] ||
+            strstr(line, "member=\""))
+            buf_printf(&out, "%s\n", line);
+        else
+            buf_printf(&out, "%.*s{member=\"%" PRIu32 "\"%s%s\n", len, line, member,
+                       line[len] == '{' ? "," : "} ", line + len + 1);
+    }
+    buf_move(text, &out);
+}
+
 static void metrics(struct rpc_call *call, const ProtobufCMessage *request)
 {
     struct door *door = rpc_door(call);
@@ -103,12 +123,18 @@ static void metrics(struct rpc_call *call, const ProtobufCMessage *request)
     (void)request;
     replica_status(door->replica, &status);
     series_of_member(door->replica, door->opt, &text);
-    door_series(door, &text);
-    add_server(door, &status, &text);
-    add_database(door, &status, &text);
-    wire_series(door->wire, &text);
-    add_traffic(door, &text);
+    if (door->add_series)
+        door->add_series(door->series_data, &text);
+    if (door->keyspace) {
+        door_series(door, &text);
+        add_server(door, &status, &text);
+        add_database(door, &status, &text);
+        wire_series(door->wire, &text);
+        add_traffic(door, &text);
+    }
     add_process(&text);
+    if (door->opt->metrics && *door->opt->metrics)
+        add_member_label(&text, status.member);
     rpc_reply_page(call, 200, buf_cstr(&text));
     buf_fini(&text);
 }

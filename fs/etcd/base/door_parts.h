@@ -17,9 +17,12 @@ struct door {
     struct door_loop *loop;
     int timeout_ms;            /* the member's setting */
     bool read_only;            /* the mount's option `ro` */
-    struct keyspace *keyspace; /* the state of the services that work on keys and leases */
+    struct keyspace *keyspace; /* the state of the services that work on keys and leases; NULL: only
+                                  metrics and probes are served */
 
     const struct fs_options *opt;
+    void (*add_series)(void *data, struct buf *out); /* may be NULL */
+    void *series_data;
     uint64_t cluster;             /* the first 8 bytes of the cluster's id */
     uint32_t member;              /* this member's id */
     bool is_shut;                 /* a reader's, until its first barrier: only pages are served */

@@ -119,6 +119,8 @@ int listeners_resolve(struct door_wire *wire, struct buf *why)
 
     if (!err)
         err = resolve_list(wire, opt->etcd_metrics, true, why);
+    if (!err && opt->metrics)
+        err = resolve_list(wire, opt->metrics, true, why);
     if (err || !*opt->etcd_crl || (wire->tls && *opt->etcd_ca))
         return err;
     buf_printf(why, "etcd-crl would refuse nobody: it needs etcd-ca, and an https URL in etcd");

@@ -8,6 +8,8 @@
 #include "fs/mount/inotify/replay.h"
 #include "fs/common/report/series.h"
 #include "fs/mount/stream/feed.h"
+#include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
 
 static void metrics_mount(struct fs *fs, const struct control_facts *f, struct buf *out)
 {
@@ -31,9 +33,6 @@ static void metrics_mount(struct fs *fs, const struct control_facts *f, struct b
     series_counter(out, "quorumfs_lock_repairs_total", "Locks that this mount and the cluster have disagreed about.", (int64_t)f->lock_repairs);
     series_gauge(out, "quorumfs_dirty_files", "Open files with something to commit.", (int64_t)atomic_load(&fs->n_dirty));
     series_gauge(out, "quorumfs_dirty_bytes", "Bytes written and not committed.", atomic_load(&fs->dirty_bytes));
-    /* This common name gets a label, since other programs export it, too. */
-    buf_printf(out, "# HELP process_resident_memory_bytes Resident memory size in bytes.\n# TYPE process_resident_memory_bytes gauge\n"
-                           "process_resident_memory_bytes{member=\"%u\"} %" PRId64 "\n", f->status.member, series_resident_bytes());
 }
 
 /* inotify events made by the replayer (fs/mount/inotify/replay.h). */
@@ -61,8 +60,55 @@ int control__read_metrics(const struct service *sv, const char *child, struct bu
     series_of_member(fs->replica, fs->opt, out);
     metrics_mount(fs, &f, out);
     metrics_replay(fs, out);
-    control__series_of_followers(fs, out);
-    if (fs->door)
+    /* This common name gets a label, since other programs export it, too. */
+    buf_printf(out, "# HELP process_resident_memory_bytes Resident memory size in bytes.\n# TYPE process_resident_memory_bytes gauge\n"
+                           "process_resident_memory_bytes{member=\"%u\"} %" PRId64 "\n", f.status.member, series_resident_bytes());
+    if (opts_has_door(fs->opt))
         door_series(fs->door, out);
     return 0;
+}
+
+/* ---- For the setting `metrics` ---- */
+
+static void renew_scrape(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct scrape *s = data;
+    struct control_facts f;
+    struct buf text = {0};
+
+    (void)req, (void)err, (void)rev, (void)ino;
+    if (fs->stage == FS_SERVING) {
+        control__facts(SERVICE_OF(fs), &f);
+        metrics_mount(fs, &f, &text);
+        metrics_replay(fs, &text);
+    }
+    pthread_mutex_lock(&s->lock);
+    buf_move(&s->text, &text);
+    s->is_asked = false;
+    pthread_cond_signal(&s->answered);
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* On the door's thread. The loop may be waiting for that thread to end, so after a moment its last answer has to do. */
+static void add_scrape(void *data, struct buf *out)
+{
+    const int64_t until_ns = clock_boottime_ns() + 500000000;
+    struct fs *fs = data;
+    struct scrape *s = &fs->control->scrape;
+
+    pthread_mutex_lock(&s->lock);
+    if (!s->is_asked) {
+        s->is_asked = !pending_post(fs, renew_scrape, s);
+        while (s->is_asked && cond_wait_until(&s->answered, &s->lock, until_ns))
+            continue;
+    }
+    (void)buf_append(out, s->text.data, s->text.len);
+    pthread_mutex_unlock(&s->lock);
+}
+
+void control_serve_metrics(struct fs *fs)
+{
+    pthread_mutex_init(&fs->control->scrape.lock, NULL);
+    cond_init(&fs->control->scrape.answered);
+    door_add_series(fs->door, add_scrape, fs);
 }

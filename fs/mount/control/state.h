@@ -65,6 +65,13 @@ struct txns { /* txn.c */
     uint64_t known[TXN_VIEW_LAST - TXN_VIEW_FIRST + 1]; /* the kernel's lookup counts, by view */
 };
 
+struct scrape { /* metrics.c: the series of the mount, on their way to another thread */
+    pthread_mutex_t lock;
+    pthread_cond_t answered;
+    bool is_asked;
+    struct buf text;
+};
+
 struct control {
     struct usage *unpackers;     /* txn/txn_tar.c: archives that each user writes */
     struct usage *users;         /* control.c: bytes of open files and listings of each user */
@@ -86,6 +93,7 @@ struct control {
     struct claims claims;
     struct copies snapshots;     /* snapshot.c */
     struct tars tars;
+    struct scrape scrape;
     struct txns txns;
 };
 

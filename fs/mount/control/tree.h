@@ -80,7 +80,6 @@ void control__open_holders(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
 /* ---- followers.c ---- */
 
 int control__command_followers(const struct service *sv, const char *child, const char *line, struct control_command *cmd, struct buf *why);
-void control__series_of_followers(struct fs *fs, struct buf *out);
 
 /* ---- why.c ---- */
 

@@ -47,10 +47,10 @@ void sharing_changed(struct fs *fs, const struct store_change *changes, size_t n
     forget_directories(fs, changes, n);
 }
 
-/* Whether anybody else may change the tree. To the kernel, a client of etcd's API is another member. */
+/* Whether anybody else may change the tree. To the kernel, a client of this member is another member. */
 static bool has_others(struct fs *fs)
 {
-    return fs->door || !replica_alone(fs->replica) || replica_barrier_needed(fs->replica) || FAILPOINT("fs.shared");
+    return fs_has_clients(fs) || !replica_alone(fs->replica) || replica_barrier_needed(fs->replica) || FAILPOINT("fs.shared");
 }
 
 static void sharing_alone(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)

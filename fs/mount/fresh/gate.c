@@ -226,7 +226,7 @@ static void wait_for_barrier(fuse_req_t req, const struct read *want)
 /* Then the store has every change before its writer is answered. */
 static bool is_alone_with_door(struct fs *fs)
 {
-    return fs->door && !replica_barrier_needed(fs->replica);
+    return fs_has_clients(fs) && !replica_barrier_needed(fs->replica);
 }
 
 /* `newest`: the request has to show the newest state of the cluster. */

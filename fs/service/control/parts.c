@@ -247,6 +247,8 @@ int control__command_parts(const struct service *sv, const char *child, const ch
         buf_printf(why, "one write is one change: write each line by itself");
     else if (!strcmp(line, "begin"))
         err = make_directory(sv, cmd);
+    else if (name && !strcmp(verb, "forget"))
+        err = replica_forget_follower(sv->replica, line + strlen("forget "));
     else if (name && part_name_ok(name) &&
              (rest ? !strcmp(verb, "new") || !strcmp(verb, "add") || !strcmp(verb, "drop") ||
                          !strcmp(verb, "set")

@@ -89,6 +89,12 @@ static int append_line(struct log_job *job, const struct feed_block *b, size_t i
     const bool shown = find_writer(job, e, &w);
     int err = r->rev == e->rev ? 0 : store_revision_after(job->reader, e->rev - 1, r);
 
+    if (job->query->hurried) {
+        if (!err && store_is_hurried(r->author.name[STORE_AUTHOR_MESSAGE]))
+            job->query->hurried->rev = e->rev;
+        return err;
+    }
+
     if (!err)
         err = buf_printf(out, "%" PRId64 "\t", e->rev);
     if (!err && r->time_ns > 0)
@@ -177,5 +183,7 @@ int log_read(struct store_reader *reader, const struct log_query *query, struct 
     }
     feed_cache_clear(&cache);
     feed_sight_clear(&job->sight);
+    if (query->hurried)
+        query->hurried->end = at;
     return err ? err : buf_printf(job->lines, "end\t%" PRId64 "\n", at);
 }

@@ -23,6 +23,11 @@ struct log_query {
     struct log_range range;
     struct feed_filter filter;
     struct cancel cancel;
+    /* If this is not NULL, no line is made. It gets the last revision with --now, and the last one
+     * that was read. */
+    struct log_hurried {
+        int64_t rev, end;
+    } * hurried;
 };
 
 /* Appends the lines. QE_STALE: the changes have been compacted. */

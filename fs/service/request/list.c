@@ -236,7 +236,9 @@ int request_list(struct request *r, const Qfr__List *list)
     struct lister l = {.r = r,
                        .list = list,
                        .rev = list->revision ? list->revision : r->head,
-                       .right = list->revision ? PART_HISTORY : PART_READ};
+                       .right = list->revision && list->purpose != QFR__LIST__PURPOSE__HURRIED
+                                    ? PART_HISTORY
+                                    : PART_READ};
     Qfr__Reply reply = QFR__REPLY__INIT;
     struct store_glance g;
     int err =

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/service/log/log.h"
 #include "fs/service/request/filter.h"
 #include "fs/service/request/request.h"
 
@@ -50,6 +51,27 @@ static int demand_revision(const struct request *r, int64_t rev)
 
 /* ---- Calls ---- */
 
+static int check_hurried(struct request *r, const Qfr__Request *call)
+{
+    return part_shows_hurried(&r->rules) ? demand(r, PART_READ, call->hurried->path, true)
+                                         : QE_ACCES;
+}
+
+static int check_hurried_list(struct request *r, const Qfr__List *list)
+{
+    char root[] = "";
+    struct log_hurried found;
+    int err = part_shows_hurried(&r->rules) && list->revision > 0 ? 0 : QE_ACCES;
+
+    for (size_t i = 0; !err && i < list->n_scopes; i++)
+        err = demand(r, PART_READ, list->scopes[i]->path, true);
+    if (!err)
+        err = request_find_hurried(
+            r, &(Qfr__Log){.path = root, .after = list->revision - 1, .last = list->revision},
+            &found);
+    return err ? err : found.rev == list->revision ? 0 : QE_ACCES;
+}
+
 /* With `read` alone, a listing has only what a follower is sent: list.c. */
 static int check_list(struct request *r, const Qfr__Request *call)
 {
@@ -58,7 +80,11 @@ static int check_list(struct request *r, const Qfr__Request *call)
     const enum part_right right = list->purpose == QFR__LIST__PURPOSE__CHANGE ? PART_PUBLISH
                                   : list->revision || !shows                  ? PART_HISTORY
                                                                               : PART_READ;
-    int err = list->n_scopes ? 0 : demand(r, right, "", true);
+    int err;
+
+    if (list->purpose == QFR__LIST__PURPOSE__HURRIED)
+        return check_hurried_list(r, list);
+    err = list->n_scopes ? 0 : demand(r, right, "", true);
 
     for (size_t i = 0; !err && i < list->n_scopes; i++)
         err = demand(r, right, list->scopes[i]->path, shows);
@@ -114,7 +140,8 @@ int permit_call(struct request *r, const Qfr__Request *call)
     } rows[] = {{QFR__REQUEST__KIND_LIST, check_list},
                 {QFR__REQUEST__KIND_LOG, check_log},
                 {QFR__REQUEST__KIND_AT, check_at},
-                {QFR__REQUEST__KIND_CHANGE, check_change}};
+                {QFR__REQUEST__KIND_CHANGE, check_change},
+                {QFR__REQUEST__KIND_HURRIED, check_hurried}};
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         if (rows[i].kind == call->kind_case)

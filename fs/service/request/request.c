@@ -43,6 +43,43 @@ static int read_log(struct request *r, const Qfr__Log *log)
     return err;
 }
 
+static bool may_read(const void *data, const char *path, bool is_moved_directory)
+{
+    (void)is_moved_directory;
+    return permit_allows(data, PART_READ, path);
+}
+
+int request_find_hurried(struct request *r, const Qfr__Log *log, struct log_hurried *out)
+{
+    struct log_query query = {
+        .range = {log->after > r->token_rev ? log->after : r->token_rev, log->last},
+        .filter = {.path = log->path, .len = strlen(log->path), .shows = may_read, .data = r},
+        .cancel = r->cancel,
+        .hurried = out};
+    struct store_glance g;
+    struct buf end = {0};
+    int err;
+
+    *out = (struct log_hurried){0};
+    replica_glance(r->sv.replica, &g);
+    if (query.range.after < g.compacted)
+        query.range.after = g.compacted;
+    err = log->last > r->head ? QE_RANGE : log_read(r->sv.reader, &query, &end);
+    buf_fini(&end);
+    return err;
+}
+
+static int tell_hurried(struct request *r, const Qfr__Log *log)
+{
+    Qfr__Reply reply = QFR__REPLY__INIT;
+    struct log_hurried found;
+    const int err = request_find_hurried(r, log, &found);
+
+    reply.hurried = found.rev;
+    reply.revision = found.end;
+    return err ? err : request_reply(r, &reply);
+}
+
 static int find_revision(struct request *r, const char *name)
 {
     Qfr__Reply reply = QFR__REPLY__INIT;
@@ -87,6 +124,8 @@ static int run_call(struct request *r, const char *body, size_t len)
         err = read_log(r, call->log);
     else if (!err && call->kind_case == QFR__REQUEST__KIND_AT)
         err = find_revision(r, call->at);
+    else if (!err && call->kind_case == QFR__REQUEST__KIND_HURRIED)
+        err = tell_hurried(r, call->hurried);
     else if (!err)
         err = request_change(r, call->change);
     if (call)

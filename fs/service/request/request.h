@@ -35,6 +35,11 @@ void request_answer_token(struct fs_options *opt, struct staging_queue *staging,
 /* Appends a reply, or some fields of one, to r->content. */
 int request_reply(struct request *r, const Qfr__Reply *reply);
 
+/* Searches the log of what the token may read. It begins no earlier than the last change of the
+ * token's file. */
+struct log_hurried;
+int request_find_hurried(struct request *r, const Qfr__Log *log, struct log_hurried *out);
+
 /* ---- permit.c: what a token may ask ---- */
 
 bool permit_allows(const struct request *r, enum part_right right, const char *path);

@@ -11,7 +11,7 @@
 
 enum {
     OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
-    SMALL_CHANGES = 256, /* more are flushed with the whole file system */
+    FEW_FLUSHES = 16, /* more changes or directories are flushed with the whole file system */
 };
 
 /* A directory may be read-only. One of another user may be removable all the same. */
@@ -49,7 +49,7 @@ static int flush(int dir, const char *name)
 /* 0 or an errno, like the functions below. */
 static int set_owner_and_mode(int fd, const struct stat *st)
 {
-    if (geteuid() == 0 && fchown(fd, st->st_uid, st->st_gid))
+    if (fchown(fd, st->st_uid, st->st_gid))
         return errno;
     return fchmod(fd, compare_plain_mode(st->st_mode) & 07777) ? errno : 0;
 }
@@ -72,6 +72,7 @@ bool clone_has_names(int dir, const char *name, size_t n)
 struct linking {
     struct stairs to; /* it keeps step with the walk */
     const char *top;
+    size_t n_directories;
 };
 
 static int link_entry(struct walk *w, const char *name, mode_t type)
@@ -96,6 +97,11 @@ static int end_directory(struct walk *w, const char *name)
     fd = openat(l->to.fd, w->path.len ? name : l->top, OPEN_DIRECTORY);
     if (fd < 0)
         return errno;
+    if (geteuid() != 0) { /* the copy before may be another user's */
+        st.st_uid = OWNER_ANY;
+        st.st_gid = st.st_gid == getegid() || group_member(st.st_gid) ? st.st_gid : OWNER_ANY;
+    }
+    l->n_directories++;
     error = set_owner_and_mode(fd, &st);
     close(fd);
     return error;
@@ -116,13 +122,31 @@ int clone_link(int from, const char *from_name, int to, const char *to_name)
         error = walk(&(struct walk){.enter = link_entry, .leave = end_directory, .data = &l}, from,
                      from_name);
     stairs_end(&l.to);
+    if (!error && l.n_directories > FEW_FLUSHES)
+        return syncfs(to) ? errno : 0;
     return error ? error : walk(&(struct walk){.enter = flush_directory}, to, to_name);
+}
+
+static int open_entry(struct walk *w, const char *name, mode_t type)
+{
+    struct stat st;
+
+    if (S_ISDIR(type) && !fstatat(w->at.fd, name, &st, AT_SYMLINK_NOFOLLOW) &&
+        ~st.st_mode & S_IRWXU)
+        (void)fchmodat(w->at.fd, name, (st.st_mode & 07777) | S_IRWXU, 0);
+    return 0;
+}
+
+void clone_open_to_owner(int dir, const char *name)
+{
+    (void)walk(&(struct walk){.enter = open_entry}, dir,
+               name); /* the comparison reports what stays closed */
 }
 
 /* ---- Changes ---- */
 
 /* A file is never written in place, because the copy before shares it. */
-static int put(const struct side_entry *e, const struct stat *st, struct buf *content)
+int clone_put(const struct side_entry *e, const struct stat *st, struct buf *content)
 {
     const bool is_dir = S_ISDIR(st->st_mode);
     int fd, error = is_dir ? 0 : clone_remove(e->dir, e->name);
@@ -132,8 +156,7 @@ static int put(const struct side_entry *e, const struct stat *st, struct buf *co
     if (S_ISLNK(st->st_mode)) {
         if (symlinkat(buf_cstr(content), e->dir, e->name))
             return errno;
-        if (geteuid() == 0 &&
-            fchownat(e->dir, e->name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW))
+        if (fchownat(e->dir, e->name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW))
             return errno;
         return 0;
     }
@@ -149,22 +172,15 @@ static int put(const struct side_entry *e, const struct stat *st, struct buf *co
     return close(fd) && !error ? errno : error;
 }
 
-/* `st` NULL: removes the name. A read-only directory is made writable meanwhile. */
+/* `st` NULL: removes the name. */
 static int change(struct side *to, const char *path, const struct stat *st, struct buf *content)
 {
     struct side_entry e;
-    struct stat above;
-    bool opened;
-    int error = side_find(to, path, &e);
+    const int error = side_find(to, path, &e);
 
     if (error)
         return error == ENOENT && !st ? 0 : error; /* it went with its directory */
-    opened = geteuid() != 0 && !fstat(e.dir, &above) && !(above.st_mode & S_IWUSR) &&
-             !fchmodat(e.dir, ".", (above.st_mode & 07777) | S_IWUSR, 0);
-    error = st ? put(&e, st, content) : clone_remove(e.dir, e.name);
-    if (opened && fchmodat(e.dir, ".", above.st_mode & 07777, 0) && !error)
-        error = errno;
-    return error;
+    return st ? clone_put(&e, st, content) : clone_remove(e.dir, e.name);
 }
 
 int clone_change(struct comparison *k, struct side *to)
@@ -193,7 +209,7 @@ int clone_change(struct comparison *k, struct side *to)
 
 int clone_flush(const struct changes *changes, struct side *copy)
 {
-    int error = changes->n > SMALL_CHANGES ? E2BIG : 0;
+    int error = changes->n > FEW_FLUSHES ? E2BIG : 0;
 
     for (size_t i = 0; !error && i < changes->n; i++) {
         const struct change *x = &changes->list[i];

@@ -12,7 +12,14 @@ void clone_stamp(const struct changes *changes, struct side *copy);
 /* Whether at least `n` names are below the directory `name`. */
 bool clone_has_names(int dir, const char *name, size_t n);
 
+/* An older release may have left directories that keep their own follower out. */
+void clone_open_to_owner(int dir, const char *name);
+
 /* These return 0 or an errno. */
+
+/* Makes a name with that owner and mode. A directory that exists is kept, and anything else is
+ * removed first. */
+int clone_put(const struct side_entry *e, const struct stat *st, struct buf *content);
 
 /* Fills the empty directory `to_name` with all that is in `from_name`, and flushes it. */
 int clone_link(int from, const char *from_name, int to, const char *to_name);

@@ -17,9 +17,11 @@
 #include "fs/cmd/client/follow/built.h"
 #include "fs/cmd/client/follow/hook.h"
 #include "fs/cmd/client/follow/mirror.h"
+#include "fs/cmd/client/follow/plain.h"
 #include "fs/cmd/client/follow/source.h"
 #include "fs/cmd/client/follow/survey.h"
-#include "fs/cmd/client/follow/unit_file.h"
+#include "fs/cmd/client/follow/options.h"
+#include "fs/cmd/client/listed.h"
 #include "fs/cmd/client/place.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
@@ -29,14 +31,17 @@ static const int64_t REMOVAL_NS = 1000 * MS; /* the same after a removal: it may
 static const int64_t BURST_NS = 1000 * MS;   /* the longest that other changes put a switch off */
 static const int64_t ROUND_NS = 10000 * MS;  /* between two rounds while nothing happens */
 static const int64_t RETRY_NS = 30000 * MS;
+static const int64_t STARTING_NS =
+    120 * SECOND; /* for which a service may start after its first files */
+static const int64_t DEPARTING_NS = 3 * SECOND; /* by which it may end before its follower */
 static const int64_t NEVER = INT64_MAX;
 
 struct follower {
     struct client *c;
     struct source *source;
     struct mirror mirror;
-    struct hook check, reload;
-    int64_t delay_ns;
+    struct plain plain; /* all zeros without --plain */
+    struct follow_options opt;
     const char *name; /* in its reports */
 
     int64_t newest;       /* the last change of the path, or a later revision */
@@ -49,6 +54,10 @@ struct follower {
     uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
     bool owes_reload;     /* the good copy is back, and its reload has failed */
     int64_t reported_ns;
+    int64_t started_ns;
+    int64_t owed_ns;     /* since when it owes that */
+    bool awaits_service; /* its first reload has failed */
+    bool has_warned_of_parent;
 };
 
 static volatile sig_atomic_t ending; /* the signal that asks for the end */
@@ -60,7 +69,7 @@ static void note_signal(int number)
 
 static int64_t due_ns(const struct follower *f)
 {
-    return *f->mirror.good && f->hurried < f->newest ? f->changed_ns + f->delay_ns : 0;
+    return *f->mirror.good && f->hurried < f->newest ? f->changed_ns + f->opt.delay_ns : 0;
 }
 
 /* A later change waits for its delay, and must not hold up one that was published with --now. */
@@ -69,29 +78,47 @@ static bool has_older_hurry(const struct follower *f)
     return f->hurried > mirror_revision(&f->mirror) && clock_boottime_ns() < due_ns(f);
 }
 
-/* `withdraws`: this follower is stopped on purpose, so nobody is to wait for it. */
-static void report(struct follower *f, bool withdraws)
+static bool is_starting(const struct follower *f)
+{
+    return !*f->mirror.good && (!f->refusal.len || f->awaits_service) &&
+           clock_boottime_ns() - f->started_ns < STARTING_NS;
+}
+
+/* If even the good copy cannot be reloaded, the service may just have been stopped, and the
+ * follower may be next. */
+static bool may_be_departing(const struct follower *f)
+{
+    return f->owes_reload && clock_boottime_ns() < f->owed_ns + DEPARTING_NS;
+}
+
+/* `departs`: this follower is stopped on purpose, so nobody is to wait for it. */
+static void report(struct follower *f, bool departs)
 {
     const int64_t second = 1000 * MS, left_ns = due_ns(f) - clock_boottime_ns();
     const int64_t runs = mirror_revision(&f->mirror);
-    const bool is_due = f->delay_ns && left_ns > 0 && !has_older_hurry(f);
+    const bool is_due = f->opt.delay_ns && left_ns > 0 && !has_older_hurry(f);
     /* After a loss of the source it is not known yet whether an earlier refusal still holds. */
-    const bool refuses = f->refusal.len && (!f->refused_sum || f->next_ns == NEVER);
+    const bool refuses =
+        f->refusal.len && !may_be_departing(f) && (!f->refused_sum || f->next_ns == NEVER);
     const struct follower_report r = {.name = f->name,
                                       .state = refuses               ? FOLLOWER_REFUSED
                                                : f->next_ns == NEVER ? FOLLOWER_RUNS
                                                : is_due              ? FOLLOWER_DUE
                                                                      : FOLLOWER_BUSY,
-                                      .path = withdraws ? NULL : f->source->path,
+                                      .life = departs          ? FOLLOWER_DEPARTED
+                                              : is_starting(f) ? FOLLOWER_STARTING
+                                                               : FOLLOWER_RUNNING,
+                                      .path = f->source->path,
                                       .links = f->source->links,
                                       .runs = runs > f->equal_rev ? runs : f->equal_rev,
                                       .newest = f->newest,
                                       .seen = f->source->seen,
-                                      .delay_s = (f->delay_ns + second - 1) / second,
+                                      .delay_s = (f->opt.delay_ns + second - 1) / second,
                                       .due_in_s = is_due ? left_ns / second + 1 : 0,
                                       .why = refuses ? buf_cstr(&f->refusal) : ""};
 
-    f->source->kind->report(f->source, &r);
+    if (r.path)
+        f->source->kind->report(f->source, &r);
     f->reported_ns = clock_boottime_ns();
 }
 
@@ -169,11 +196,81 @@ static int await_quiet(struct follower *f)
 struct attempt {
     struct side old, new;
     struct comparison k;
+    struct part_listing one_file;
 };
 
 static bool keeps_built(const struct follower *f)
 {
-    return f->reload.command && built_exists(&f->mirror);
+    return !f->plain.c && f->opt.reload.command && built_exists(&f->mirror);
+}
+
+/* Makes the new side a directory that has only this file. */
+static int wrap_file(struct follower *f, struct attempt *a, const struct side_entry *e,
+                     const struct stat *st, const char *name)
+{
+    struct buf *content = &a->k.new_bytes;
+    const int error = side_content(e, st->st_mode, content);
+    const struct part_entry dir = {.path = client_format(f->c, "%s", f->source->path),
+                                   .mode = S_IFDIR | 0755};
+    const struct part_entry file = {.path = client_keep(f->c, place_join(dir.path, name)),
+                                    .mode = st->st_mode,
+                                    .uid = st->st_uid,
+                                    .gid = st->st_gid,
+                                    .size = content->len,
+                                    .hash = part_hash(content->data, content->len),
+                                    .content = content->data};
+
+    if (error)
+        return compare_unreadable(&a->k, &a->new, dir.path, error);
+    client_memory(part_listing_add(&a->one_file, &dir));
+    client_memory(part_listing_add(&a->one_file, &file));
+    side_close(&a->new);
+    a->new.listing = &a->one_file;
+    return 0;
+}
+
+/* The copy lacks the directories above PATH. */
+static void warn_of_parent(struct follower *f, struct side *tree, mode_t mode)
+{
+    const char *path = f->source->path;
+
+    for (const char *slash = strchr(path, '/');
+         slash && !f->has_warned_of_parent && mode & (S_ISDIR(mode) ? S_IXOTH : S_IROTH);
+         slash = strchr(slash + 1, '/')) {
+        const char *above = client_format(f->c, "%.*s", (int)(slash - path), path);
+        struct side_entry e;
+        struct stat st;
+
+        f->has_warned_of_parent = !side_stat(tree, above, &e, &st) && !(st.st_mode & S_IXOTH);
+        if (f->has_warned_of_parent)
+            client_warn("in the tree, \"%s\" keeps other users away from \"%s\", but the copy "
+                        "lacks that directory: use --mode, or put \"%s\" into a closed one",
+                        above, path, f->c->words[1]);
+    }
+}
+
+static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct source *s = f->source;
+    int status = s->kind->open(s, rev, source_compares_all(s), &a->new), error;
+    const char *name = NULL;
+    struct side_entry e;
+    struct stat st;
+
+    if (status)
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st);
+    if (error && error != ENOENT)
+        return compare_unreadable(&a->k, &a->new, s->path, error);
+    if (error || !(S_ISDIR(st.st_mode) || (f->plain.c && S_ISREG(st.st_mode))))
+        return client_fail(f->c, "there is no %s \"%s\" in the tree%s",
+                           f->plain.c ? "file or directory" : "directory",
+                           *s->path ? s->path : f->c->words[0],
+                           !error && S_ISREG(st.st_mode) ? "; --plain follows a file" : "");
+    if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
+        warn_of_parent(f, &a->new, st.st_mode);
+    status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
+    return !status && S_ISREG(st.st_mode) ? wrap_file(f, a, &e, &st, name) : status;
 }
 
 static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
@@ -181,31 +278,31 @@ static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
     struct source *s = f->source;
     struct side_entry e;
     struct stat st;
-    int status, error;
+    int status;
 
     if (source_compares_all(s))
         mirror_begin_anew(&f->mirror);
-    *a = (struct attempt){.old = mirror_side(&f->mirror, s->path), .new = {.root = -1, .top = ""}};
+    *a = (struct attempt){.old = mirror_side(&f->mirror, s->path),
+                          .new = {.root = -1,
+                                  .top = "",
+                                  .owner = f->opt.keeps_owners ? NULL : &f->opt.owner,
+                                  .file_mode = f->opt.file_mode,
+                                  .is_open_to_owner = geteuid() != 0}};
     a->k = (struct comparison){
-        .c = f->c, .old = &a->old, .new = &a->new, .owners = geteuid() == 0, .plain = true};
+        .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
     if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
         source_forget_touched(s, true);
         return find_changes(f, rev, a);
     }
-    status = s->kind->open(s, rev, source_compares_all(s), &a->new);
-    if (status)
-        return status;
-    error = side_stat(&a->new, s->path, &e, &st);
-    if (error == ENOENT || (!error && !S_ISDIR(st.st_mode)))
-        return client_fail(f->c, "there is no directory \"%s\" in the tree",
-                           *s->path ? s->path : f->c->words[0]);
-    if (error)
-        return compare_unreadable(&a->k, &a->new, s->path, error);
-    if (!source_compares_all(s))
-        return patch_compare(&s->touched, &a->k);
-    status = compare(&a->k, s->path, true);
-    if (!status && keeps_built(f))
+    status = open_tree(f, rev, a);
+    if (!status)
+        status = source_compares_all(s) ? compare(&a->k, s->path, true)
+                                        : patch_compare(&s->touched, &a->k);
+    if (!status && s->kind->keep_vanished)
+        s->kind->keep_vanished(s, &a->new, &a->k.changes);
+    if (!status && source_compares_all(s) && keeps_built(f))
         built_filter(&f->mirror, &a->k);
+    listed_want(&a->new, &a->k.changes);
     return status;
 }
 
@@ -214,26 +311,69 @@ static void attempt_fini(struct attempt *a)
     compare_fini(&a->k);
     side_forget(&a->old);
     side_close(&a->new);
+    part_listing_fini(&a->one_file);
+}
+
+static int install(struct follower *f, bool *has_changed)
+{
+    *has_changed = false;
+    return f->plain.c ? plain_install(&f->plain, &f->mirror, has_changed) : 0;
+}
+
+static int reload(struct follower *f, int64_t rev)
+{
+    const char *root = f->plain.manifest.root;
+
+    return hook_run(f->c, &f->opt.reload, root ? root : f->mirror.dir, rev);
 }
 
 static int reload_good(struct follower *f)
 {
     struct mirror *m = &f->mirror;
-    const int status = hook_run(f->c, &f->reload, m->dir, mirror_revision(m));
+    bool has_changed;
+    int status = install(f, &has_changed);
 
-    f->owes_reload = status != 0;
     if (!status)
-        mirror_has_gone_back(m);
-    return status;
+        status = reload(f, mirror_revision(m));
+    f->owed_ns = f->owes_reload ? f->owed_ns : clock_boottime_ns();
+    f->owes_reload = status != 0;
+    if (status)
+        return status;
+    plain_confirm(&f->plain);
+    mirror_has_gone_back(m);
+    return 0;
+}
+
+/* With --plain, local edits are in DIR and not in the good copy. */
+static int repair(struct follower *f)
+{
+    bool has_changed;
+    const int status = install(f, &has_changed);
+
+    if (status || f->plain.manifest.is_dirty)
+        return status ? status : reload_good(f);
+    plain_confirm(&f->plain);
+    return 0;
+}
+
+/* There is no good copy. True: the files that were there before are back and reloaded. */
+static bool go_back_to_originals(struct follower *f)
+{
+    bool has_changed = false;
+
+    return f->plain.c && !plain_uninstall(&f->plain, &has_changed) && has_changed && !reload(f, 0);
 }
 
 /* True: the good copy is in use and reloaded. The first failure stays in c->why. */
 static bool go_back(struct follower *f, const struct comparison *k)
 {
     struct mirror *m = &f->mirror;
-    const bool needs_reload = !k || mirror_has_switched(m);
+    const bool needs_reload =
+        !k || (f->plain.c ? f->plain.manifest.is_dirty : mirror_has_switched(m));
 
-    if (!*m->good || mirror_go_back(m, k))
+    if (!*m->good)
+        return go_back_to_originals(f);
+    if (mirror_go_back(m, k))
         return false;
     if (needs_reload)
         return !reload_good(f);
@@ -247,37 +387,37 @@ static bool go_back(struct follower *f, const struct comparison *k)
 static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
 {
     struct mirror *m = &f->mirror;
+    bool has_changed;
     int status = mirror_prepare(m, k, rev);
 
     if (!status) {
         survey_warn_of_links(k);
-        status =
-            hook_run(f->c, &f->check, client_format(f->c, "%s/%s", m->shelf.path, m->next), rev);
+        status = hook_run(f->c, &f->opt.check, client_format(f->c, "%s/%s", m->shelf.path, m->next),
+                          rev);
     }
     if (status)
         return status;
     status = mirror_switch(m, k);
+    if (!status)
+        status = install(f, &has_changed);
     if (status) {
         (void)go_back(f, k);
         return status;
     }
-    status = hook_run(f->c, &f->reload, m->dir, rev);
-    if (!status && f->reload.command)
+    status = reload(f, rev);
+    if (!status && f->opt.reload.command && !f->plain.c)
         built_record(m, k);
     if (!status)
         status = mirror_confirm(m);
     if (status) {
         *for_good = go_back(f, k);
+        f->awaits_service = !*m->good && !*for_good;
         return status;
     }
+    plain_confirm(&f->plain);
     f->owes_reload = false;
     printf("revision %" PRId64 " is in use\n", rev);
     return 0;
-}
-
-static int fetch(struct follower *f, const struct comparison *k)
-{
-    return f->source->kind->fetch ? f->source->kind->fetch(f->source, &k->changes) : 0;
 }
 
 static void refuse(struct follower *f, int64_t rev, bool for_good)
@@ -286,7 +426,10 @@ static void refuse(struct follower *f, int64_t rev, bool for_good)
         client_warn("revision %" PRId64 " is refused: %s", rev, buf_cstr(f->c->why));
     buf_fini(&f->refusal);
     buf_move(&f->refusal, f->c->why);
-    f->next_ns = for_good ? NEVER : clock_boottime_ns() + RETRY_NS;
+    f->next_ns = for_good ? NEVER
+                          : clock_boottime_ns() +
+                                (is_starting(f) ? SECOND + (clock_boottime_ns() - f->started_ns) / 4
+                                                : RETRY_NS);
 }
 
 /* Its refusal stands until the newest revision is due. */
@@ -317,8 +460,7 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
 {
     bool for_good = false;
 
-    if (!status && k->changes.n > 0)
-        status = fetch(f, k);
+    f->awaits_service = false;
     if (!status && f->refused_sum && f->refused_sum == survey_sum(k)) {
         f->next_ns = NEVER;
         return;
@@ -327,6 +469,9 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
         buf_clear(&f->refusal);
     if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
         status = reload_good(f);
+    else if (!status && f->plain.c && *f->mirror.good &&
+             (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
+        status = repair(f);
     if (!status && k->changes.n > 0 && clock_boottime_ns() < due_ns(f)) {
         f->next_ns = due_ns(f);
         printf("revision %" PRId64 " is due in %" PRId64 " s\n", f->newest,
@@ -347,6 +492,18 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
         buf_clear(&f->refusal);
 }
 
+/* The search may be long, so it is made only if a change would have to wait. */
+static bool finds_hurried(struct follower *f)
+{
+    struct source *s = f->source;
+    const int64_t rev = s->kind->find_hurried && clock_boottime_ns() < due_ns(f)
+                            ? s->kind->find_hurried(s, mirror_revision(&f->mirror))
+                            : 0;
+
+    f->hurried = rev ? rev : f->hurried;
+    return rev != 0;
+}
+
 /* The path is at `seen` as it was at `newest`, and that revision is not compacted so soon. */
 static void try_newest(struct follower *f)
 {
@@ -356,12 +513,27 @@ static void try_newest(struct follower *f)
     if (has_older_hurry(f) && !f->refused_sum && try_older_hurry(f))
         return;
     status = find_changes(f, f->source->seen, &a);
+    if (!status && a.k.changes.n > 0 && finds_hurried(f)) {
+        attempt_fini(&a);
+        try_newest(f);
+        return;
+    }
     take_or_refuse(f, &a.k, status);
     fflush(stdout);
     attempt_fini(&a);
 }
 
 /* ---- Rounds ---- */
+
+static bool is_in_place(const struct follower *f)
+{
+    return mirror_is_in_place(&f->mirror, f->plain.c ? f->plain.copies : f->c->words[1]);
+}
+
+static const char *dir_of(const struct follower *f)
+{
+    return f->plain.c ? f->plain.dir : f->mirror.dir;
+}
 
 /* The look for local edits takes no time of its own: a burst has to end anyway. */
 static int follow_round(struct follower *f)
@@ -375,7 +547,7 @@ static int follow_round(struct follower *f)
         mirror_is_edited(&f->mirror))
         source_forget_touched(s, true);
     status = await_quiet(f);
-    if (!status && !mirror_is_in_place(&f->mirror, f->c->words[1]))
+    if (!status && !is_in_place(f))
         status = client_fail(f->c, "somebody has removed or replaced it");
     if (status || ending)
         return status;
@@ -388,7 +560,7 @@ static int follow_round(struct follower *f)
     mirror_sweep(&f->mirror);
     if (!ending && !source_compares_all(s))
         mirror_make_draft(&f->mirror);
-    until_ns = clock_boottime_ns() + ROUND_NS;
+    until_ns = may_be_departing(f) ? f->owed_ns + DEPARTING_NS : clock_boottime_ns() + ROUND_NS;
     return await(f, f->next_ns < until_ns ? f->next_ns : until_ns, &news);
 }
 
@@ -396,7 +568,8 @@ static int open_mirror(struct follower *f)
 {
     struct client *c = f->c;
     bool interrupted = false;
-    const int status = mirror_open(c, c->words[1], &f->mirror, &interrupted);
+    const int status = f->plain.c ? plain_open(&f->plain, &f->mirror, &interrupted)
+                                  : mirror_open(c, c->words[1], &f->mirror, &interrupted);
 
     f->refused_sum = 0;
     if (!status && interrupted && !go_back(f, NULL)) {
@@ -424,13 +597,13 @@ static void pause_source(struct source *s)
 static int follow_for_ever(struct follower *f)
 {
     struct client *c = f->c;
-    bool lost = false, refused = false;
+    bool has_departed = false, lost = false, refused = false;
 
     while (!ending) {
         size_t before, mark;
         int status = 0;
 
-        if (!mirror_is_in_place(&f->mirror, c->words[1])) {
+        if (!is_in_place(f)) {
             mirror_close(&f->mirror);
             status = open_mirror(f);
         }
@@ -450,8 +623,9 @@ static int follow_for_ever(struct follower *f)
         }
         if (ending)
             report(f, true);
+        has_departed = ending;
         if ((!lost || (is_lasting(f, status) && !refused)) && !ending)
-            client_warn("\"%s\" stays as it is for now: %s", f->mirror.dir, buf_cstr(c->why));
+            client_warn("\"%s\" stays as it is for now: %s", dir_of(f), buf_cstr(c->why));
         lost = true;
         refused = is_lasting(f, status);
         buf_clear(c->why);
@@ -459,6 +633,8 @@ static int follow_for_ever(struct follower *f)
         if (!ending)
             pause_source(f->source);
     }
+    if (!has_departed && c->option[CLIENT_LINE])
+        report(f, true);
     mirror_drop_draft(&f->mirror);
     mirror_sweep(&f->mirror);
     return 0;
@@ -475,35 +651,15 @@ static int follow_once(struct follower *f)
     try_newest(f);
     mirror_sweep(&f->mirror);
     if (f->refusal.len == 0)
-        return 0;
+        return f->source->vanished
+                   ? client_fail(f->c, "there is no \"%s\" in the tree: its last copy stays",
+                                 f->source->vanished)
+                   : 0;
     return client_fail(f->c, "revision %" PRId64 " is refused: %s",
                        has_older_hurry(f) ? f->hurried : f->newest, buf_cstr(&f->refusal));
 }
 
 /* ---- The start ---- */
-
-static int take_options(struct follower *f)
-{
-    struct client *c = f->c;
-    int64_t timeout_ns = 30000 * MS;
-    const int status = c->option[CLIENT_FILE] ? unit_file_take(c) : 0;
-
-    if (status)
-        return status;
-    if (!c->words[0] || !c->words[1])
-        return client_missing(c, c->words[0] ? "DIR" : "PATH");
-    if (client_time(c, CLIENT_DELAY, &f->delay_ns) || client_time(c, CLIENT_TIMEOUT, &timeout_ns))
-        return OPTS_EXIT_USAGE;
-    if (timeout_ns == 0)
-        return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",
-                            c->option[CLIENT_TIMEOUT]);
-    if (place_takes_token(c, c->words[0]) && c->option[CLIENT_ONCE] && f->delay_ns)
-        return client_usage(c, "with a token, --delay counts from when the follower first saw a "
-                               "change, so --once cannot have it");
-    f->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
-    f->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};
-    return 0;
-}
 
 /* --once says little, because cron mails each word. */
 static void introduce(struct follower *f)
@@ -512,10 +668,15 @@ static void introduce(struct follower *f)
     const bool once = f->c->option[CLIENT_ONCE];
 
     if (!once) {
-        hook_introduce(&f->check);
-        hook_introduce(&f->reload);
+        hook_introduce(&f->opt.check);
+        hook_introduce(&f->opt.reload);
     }
-    if (m->shelf.trouble && (!once || f->check.command || f->reload.command))
+    if (!f->plain.c && m->shelf.is_beside && !m->shelf.trouble &&
+        (f->c->option[CLIENT_STATE] || (!once && f->opt.reload.command)))
+        client_warn("old copies lie in \"%s\", where a reload that searches all of that parent "
+                    "finds them: give --state on the same file system, or use --plain",
+                    m->shelf.path);
+    if (m->shelf.trouble && (!once || f->opt.check.command || f->opt.reload.command))
         client_warn("unchecked and old copies have to lie inside \"%s\" (%s): a service that reads "
                     "all below it needs the path \"%s/" MIRROR_DATA "/\"",
                     m->dir, m->shelf.trouble, m->dir);
@@ -525,19 +686,22 @@ static int start(struct follower *f)
 {
     struct client *c = f->c;
     struct utsname machine;
-    int status = take_options(f);
+    int status = follow_options_take(c, &f->opt);
 
     signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
+    f->started_ns = clock_boottime_ns();
+    if (!status && c->option[CLIENT_PLAIN])
+        status = plain_begin(c, f->opt.keeps_owners ? NULL : &f->opt.owner, &f->plain);
     if (!status && c->option[CLIENT_LINE])
         status = source_of_line(c, &f->mirror, &f->source);
     else if (!status)
-        f->source = source_of_mount(c, f->delay_ns);
+        f->source = source_of_mount(c, f->opt.delay_ns);
     if (!status)
         status = open_mirror(f);
     if (status)
         return status;
     f->source->ending = &ending;
-    f->name = uname(&machine) ? "?" : client_format(c, "%s:%s", machine.nodename, f->mirror.dir);
+    f->name = uname(&machine) ? "?" : client_format(c, "%s:%s", machine.nodename, dir_of(f));
     introduce(f);
     return 0;
 }
@@ -556,6 +720,7 @@ int client_follow(struct client *c)
         f.source->kind->close(f.source);
     buf_fini(&f.refusal);
     mirror_close(&f.mirror);
+    manifest_fini(&f.plain.manifest);
     if (ending) {
         signal(ending, SIG_DFL);
         raise(ending);

@@ -12,6 +12,7 @@
 
 #include "fs/cmd/client/follow/clone.h"
 #include "fs/cmd/client/follow/edits.h"
+#include "fs/cmd/client/follow/state_dir.h"
 #include "fs/cmd/client/follow/top_links.h"
 #include "fs/cmd/client/follow/walk.h"
 #include "fs/cmd/client/place.h"
@@ -87,16 +88,6 @@ static int refuse_foreign(void *data, int dir, const char *name)
     return ENOTEMPTY;
 }
 
-static int make_directory(char *dir)
-{
-    for (char *slash = strchr(dir + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = 0;
-        (void)mkdir(dir, 0755); /* if that fails, so does the last one */
-        *slash = '/';
-    }
-    return mkdir(dir, 0755) && errno != EEXIST ? errno : 0;
-}
-
 /* 0 or an errno. */
 static int note_tried(struct mirror *m, const char *copy)
 {
@@ -136,18 +127,24 @@ int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *inter
         return client_usage(c, "bad directory \"%s\": %s", dir, strerror(*dir ? errno : ENOENT));
     if (place_mount_of(c, m->dir))
         return client_usage(c, "\"%s\" is in a quorumfs: DIR has to be a local directory", dir);
-    error = make_directory(client_format(c, "%s", m->dir));
+    state_dir_make_parents(c, m->dir, 0755);
+    error = mkdir(m->dir, 0755) && errno != EEXIST ? errno : 0;
     m->fd = error ? -1 : open(m->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (m->fd < 0)
         return cannot(m, "make or open", error ? error : errno);
     if (flock(m->fd, LOCK_EX | LOCK_NB))
-        return errno == EAGAIN ? client_fail(c, "another quorumfs follow keeps \"%s\"", dir)
+        return errno == EAGAIN ? client_fail(c, "another quorumfs follow keeps \"%s\"", c->words[1])
                                : cannot(m, "lock", errno);
     read_link(m->fd, MIRROR_DATA, in_use);
     if (!is_copy(in_use) && (error = walk_entries(m->fd, ".", refuse_foreign, m)))
         return cannot(m, "read", error);
-    shelf_open(c, m->dir, m->fd, MIRROR_NEW_LINK, &m->shelf);
+    shelf_open(c, m->dir, m->fd, c->option[CLIENT_PLAIN] ? NULL : state_dir_path(c, m->dir, ""),
+               MIRROR_NEW_LINK, &m->shelf);
     *interrupted = find_good(m, in_use);
+    if (geteuid() != 0 && is_copy(in_use))
+        clone_open_to_owner(m->fd, in_use);
+    if (geteuid() != 0 && *interrupted)
+        clone_open_to_owner(m->shelf.fd, m->good);
     mirror_sweep(m);
     /* A crash may have left links that lead nowhere. A switch reports what is in the way. */
     if (*m->good && top_links_set(m)) {

@@ -353,7 +353,7 @@ static void close_source(struct source *s)
 struct source *source_of_mount(struct client *c, int64_t delay_ns)
 {
     static const struct source_kind kind = {begin,  await,        open_revision, NULL,
-                                            report, close_source, NULL};
+                                            report, close_source, NULL,          NULL};
     struct mounted *m = client_memory(calloc(1, sizeof *m));
 
     m->source = (struct source){

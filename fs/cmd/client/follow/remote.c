@@ -11,7 +11,9 @@
 #include "fs/cmd/client/follow/mirror.h"
 #include "fs/cmd/client/follow/source.h"
 #include "fs/cmd/client/line.h"
+#include "fs/cmd/client/listed.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/served.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -26,8 +28,13 @@ struct remote {
     size_t fetched_from, fetched_to; /* the entries of the last batch */
     uint64_t state_sum;              /* of the listing */
     int64_t state_ns;                /* when it was first seen so */
-    uint32_t process;                /* random; in its reports */
-    uint64_t report_sum;             /* of the last one that this member has got */
+    struct line
+        requests;    /* a second connection, for a revision with --now that is not the newest */
+    int64_t hurried; /* the last such revision that is known */
+    bool may_hide_hurried;
+    uint64_t missing;    /* as in parts.proto */
+    uint32_t process;    /* random; in its reports */
+    uint64_t report_sum; /* of the last one that this member has got */
 };
 
 static int fail(struct remote *r, int err, struct buf *why)
@@ -97,7 +104,7 @@ static int connect_anew(struct remote *r)
         save_members(r);
     r->source.retry_ns = line_pause_ns(&r->line);
     r->source.is_refused = status && line_is_refused(&r->line);
-    r->report_sum = 0;
+    r->report_sum = r->missing = 0;
     return status;
 }
 
@@ -119,6 +126,13 @@ static uint64_t sum_of(const struct part_listing *l)
 static void note_touched(void *data, const char *path)
 {
     source_touch(data, path, NULL);
+}
+
+/* A token that cannot get an older revision takes what has come right after one with --now, too. */
+static bool is_hurried(const struct remote *r, const struct part_news *got)
+{
+    return got->hurried_rev ? got->hurried_rev > mirror_revision(r->mirror)
+                            : got->is_hurried && !got->shows_hurried;
 }
 
 static int ask(struct remote *r, int wait_ms, struct source_news *news)
@@ -145,8 +159,12 @@ static int ask(struct remote *r, int wait_ms, struct source_news *news)
                                  .age_ns = clock_boottime_ns() - r->state_ns,
                                  .is_removal = got.is_removal,
                                  .has_others = !got.is_removal,
-                                 .hurried = got.is_hurried ? got.rev : 0,
-                                 .has_moved = true}; /* no older revision can be opened */
+                                 .hurried = is_hurried(r, &got) ? got.rev : 0,
+                                 .has_moved = !got.shows_hurried};
+    s->opens_only_newest = !got.shows_hurried;
+    r->hurried = news->hurried ? got.hurried_rev : r->hurried;
+    r->may_hide_hurried = got.shows_hurried && !got.hurried_rev &&
+                          (r->may_hide_hurried || got.is_whole || got.is_hurried);
     return 0;
 }
 
@@ -164,6 +182,8 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
     struct remote *r = (struct remote *)s;
     int status = r->line.caller ? 0 : client_fail(s->c, "the connection has broken");
 
+    part_close(r->requests.caller);
+    r->requests.caller = NULL;
     if (!status && line_has_new_secret(&r->line))
         return client_fail(s->c, "the token file has a new secret, so the follower connects again");
     while (!status) {
@@ -174,6 +194,63 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
             break;
     }
     return status;
+}
+
+/* ---- An older revision with --now ---- */
+
+static void prepare_requests(struct remote *r)
+{
+    part_close(r->requests.caller);
+    r->requests = r->line;
+    r->requests.caller = NULL;
+    r->requests.follows = NULL;
+    r->source.c->token = &r->requests;
+}
+
+static int64_t find_hurried(struct source *s, int64_t runs)
+{
+    struct remote *r = (struct remote *)s;
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Log log = QFR__LOG__INIT;
+    int64_t found = 0;
+    Qfr__Reply *reply;
+
+    if (!r->may_hide_hurried)
+        return 0;
+    prepare_requests(r);
+    log.path = client_format(s->c, "%s", s->path);
+    log.after = runs;
+    log.last = s->seen;
+    request.kind_case = QFR__REQUEST__KIND_HURRIED;
+    request.hurried = &log;
+    while (log.after < log.last && !*s->ending && !served_call(s->c, &request, &reply, NULL)) {
+        found = reply->hurried ? reply->hurried : found;
+        log.after = reply->revision > log.after ? reply->revision : log.last;
+        qfr__reply__free_unpacked(reply, NULL);
+    }
+    if (log.after < log.last)
+        client_warn("cannot learn whether a change was published with --now: %s",
+                    buf_cstr(s->c->why));
+    buf_clear(s->c->why);
+    r->may_hide_hurried = false;
+    r->hurried = found ? found : r->hurried;
+    return found;
+}
+
+static int open_hurried(struct remote *r, struct side *out)
+{
+    struct listed_query query = {.rev = r->hurried,
+                                 .scopes = &(struct listed_scope){r->source.path, LISTED_DEEP},
+                                 .n_scopes = 1,
+                                 .detail = QFR__LIST__DETAIL__HASHES,
+                                 .purpose = QFR__LIST__PURPOSE__HURRIED};
+    int error;
+
+    prepare_requests(r);
+    error = listed_open(r->source.c, &query, out);
+    return error ? client_fail(r->source.c, "cannot get revision %" PRId64 ": %s", r->hurried,
+                               client_strerror(error))
+                 : 0;
 }
 
 /* ---- Contents ---- */
@@ -202,53 +279,75 @@ static int open_listing(struct source *s, int64_t rev, bool whole, struct side *
 {
     struct remote *r = (struct remote *)s;
 
-    (void)rev, (void)whole;
+    (void)whole;
     if (!r->line.caller)
         return client_fail(s->c, "the connection has broken");
+    if (rev != s->seen)
+        return open_hurried(r, out);
+    for (size_t i = 0; i < r->listing.n; i++)
+        r->listing.list[i].is_wanted = false;
     out->listing = &r->listing;
     out->fetch = fetch_content;
     out->fetch_data = r;
     return 0;
 }
 
-/* A path of the part that is gone is as a PATH that is gone. */
-static int fetch(struct source *s, const struct changes *changes)
+static void keep_vanished(struct source *s, const struct side *tree, struct changes *changes)
 {
     struct remote *r = (struct remote *)s;
+    char *const *tops = r->line.caller ? part_paths(r->line.caller) : NULL;
 
-    for (size_t i = 0; i < r->listing.n; i++)
-        r->listing.list[i].is_wanted = false;
-    for (const struct change *x = changes->list; x < changes->list + changes->n; x++) {
-        struct part_entry *e = part_listing_find(&r->listing, x->path);
+    s->vanished = NULL;
+    for (size_t i = 0; tops && tops[i]; i++) {
+        const uint64_t bit = UINT64_C(1) << i;
+        const bool is_there = part_listing_find(tree->listing, tops[i]);
+        bool has_copy = false;
 
-        if (e)
-            e->is_wanted = true;
-        for (char *const *top = part_paths(r->line.caller); !e && *top; top++)
-            if (!strcmp(x->path, *top))
-                return client_fail(s->c, "there is no \"%s\" in the tree", *top);
+        for (size_t j = 0; !is_there && j < changes->n; j++)
+            has_copy = has_copy || !strcmp(changes->list[j].path, tops[i]);
+        for (struct change *x = changes->list; has_copy && x < changes->list + changes->n; x++)
+            x->spared = x->spared ||
+                        (x->kind == CHANGE_REMOVED &&
+                         (place_is_within(x->path, tops[i]) || place_is_within(tops[i], x->path)));
+        if (has_copy && !(r->missing & bit) && !s->c->option[CLIENT_ONCE])
+            client_warn("there is no \"%s\" in the tree: its last copy stays", tops[i]);
+        r->missing = is_there ? r->missing & ~bit : has_copy ? r->missing | bit : r->missing;
+        s->vanished = r->missing & bit ? client_format(s->c, "%s", tops[i]) : s->vanished;
     }
-    return 0;
+    changes_drop_spared(changes);
 }
 
 /* ---- The rest ---- */
+
+/* The signal has ended the connection. */
+static bool reconnect_to_depart(struct remote *r, const struct follower_report *f)
+{
+    enum { PATIENCE_MS = 2000 };
+
+    if (f->life != FOLLOWER_DEPARTED || !r->state_ns)
+        return false;
+    r->line.most_ms = PATIENCE_MS;
+    return !line_connect(&r->line);
+}
 
 /* The member knows by the connection that the follower lives, so nothing is repeated. */
 static void report(struct source *s, const struct follower_report *f)
 {
     struct remote *r = (struct remote *)s;
-    const char *line = r->line.caller ? reports_line(s->c, f) : NULL;
+    const char *line = r->line.caller || reconnect_to_depart(r, f) ? reports_line(s->c, f) : NULL;
     const char *why_field = line ? strrchr(line, '\t') : NULL;
     struct buf why = {0};
     int err;
 
-    if (!line || r->report_sum == part_hash(line, strlen(line)))
+    if (!line || r->report_sum == part_hash(line, strlen(line)) + r->missing)
         return;
-    r->report_sum = part_hash(line, strlen(line));
+    r->report_sum = part_hash(line, strlen(line)) + r->missing;
     err = part_send_report(
         r->line.caller,
         &(struct part_report){.name = client_format(s->c, "%.*s", (int)strcspn(line, "\t"), line),
                               .process = r->process,
-                              .state = f->path ? reports_state_name(f->state) : "",
+                              .state = reports_word(f),
+                              .missing = r->missing,
                               .why = why_field ? why_field + 1 : "",
                               .runs = f->runs,
                               .newest = f->newest,
@@ -270,6 +369,8 @@ static void close_source(struct source *s)
     struct remote *r = (struct remote *)s;
 
     line_close(&r->line);
+    line_close(&r->requests);
+    s->c->token = NULL;
     part_listing_fini(&r->listing);
     patch_clear(&s->touched);
 
@@ -278,8 +379,8 @@ static void close_source(struct source *s)
 
 int source_of_line(struct client *c, const struct mirror *mirror, struct source **out)
 {
-    static const struct source_kind kind = {begin,  await,        open_listing, fetch,
-                                            report, close_source, is_renewed};
+    static const struct source_kind kind = {begin,  await,        open_listing, keep_vanished,
+                                            report, close_source, is_renewed,   find_hurried};
     struct remote *r = client_memory(calloc(1, sizeof *r));
     const char *path;
     const int status = place_parse_path(c, c->words[0], &path);

@@ -1,4 +1,6 @@
 #include "fs/cmd/client/follow/shelf.h"
+#include "fs/cmd/client/follow/clone.h"
+#include "fs/cmd/client/follow/state_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -76,13 +78,61 @@ static const char *prepare(struct client *c, struct shelf *s, int dir, const cha
                           : client_format(c, "cannot use \"%s\": %s", s->path, strerror(error));
 }
 
-void shelf_open(struct client *c, const char *dir, int fd, const char *probe, struct shelf *s)
+/* Whether the nearest directory at or above the path that exists is on the file system of `dir`. */
+static bool is_on_same_device(struct client *c, const char *path, int dir)
+{
+    char *above = client_format(c, "/%s", path);
+    struct stat st, other;
+
+    while (stat(above, &other)) {
+        if (errno != ENOENT)
+            return false;
+        *strrchr(above, '/') = 0;
+    }
+    return !fstat(dir, &st) && st.st_dev == other.st_dev;
+}
+
+static bool has_closed_parent(struct client *c, const char *dir)
+{
+    struct stat st;
+
+    for (const char *slash = strchr(dir + 1, '/'); slash; slash = strchr(slash + 1, '/'))
+        if (stat(client_format(c, "%.*s", (int)(slash - dir), dir), &st) || !(st.st_mode & S_IXOTH))
+            return true;
+    return false;
+}
+
+/* A shelf beside DIR, as older releases have it, is the newer one, and moves there. */
+static bool use_state(struct client *c, struct shelf *s, const char *dir, int fd, const char *state,
+                      const char *probe)
+{
+    struct shelf there = {.path = client_format(c, "%s", state), .fd = -1};
+    struct stat st;
+
+    if (!is_on_same_device(c, state, fd))
+        return false;
+    state_dir_make_parents(c, state, 0711);
+    if (!lstat(s->path, &st) && (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() ||
+                                 clone_remove(AT_FDCWD, state) || rename(s->path, state)))
+        return false;
+    if (prepare(c, &there, fd, probe) || (has_closed_parent(c, dir) && fchmod(there.fd, 0700))) {
+        if (there.fd >= 0)
+            close(there.fd);
+        return false;
+    }
+    *s = there;
+    return true;
+}
+
+void shelf_open(struct client *c, const char *dir, int fd, const char *state, const char *probe,
+                struct shelf *s)
 {
     const char *name = strrchr(dir, '/') + 1, *trouble;
 
     *s = (struct shelf){.path = client_format(c, "%.*s.%s.quorumfs", (int)(name - dir), dir, name),
-                        .fd = -1};
-    trouble = prepare(c, s, fd, probe);
+                        .fd = -1,
+                        .is_beside = true};
+    trouble = state && use_state(c, s, dir, fd, state, probe) ? NULL : prepare(c, s, fd, probe);
     s->path = client_memory(strdup(trouble ? dir : s->path));
     if (!trouble)
         return;
@@ -103,19 +153,7 @@ void shelf_close(struct shelf *s)
     *s = (struct shelf){.fd = -1};
 }
 
-/* Only root can move a read-only directory to another parent. */
 int shelf_move(int from, int to, const char *name)
 {
-    struct stat st;
-    int error;
-
-    if (from == to || !renameat(from, name, to, name))
-        return 0;
-    if (errno != EACCES || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) ||
-        fchmodat(from, name, (st.st_mode & 07777) | S_IWUSR, 0))
-        return errno;
-    error = renameat(from, name, to, name) ? errno : 0;
-    if (fchmodat(error ? from : to, name, st.st_mode & 07777, 0) && !error)
-        error = errno;
-    return error;
+    return from == to || !renameat(from, name, to, name) ? 0 : errno;
 }

@@ -1,5 +1,6 @@
-/* The shelf of a follower's directory DIR holds the copies that are not in use. It is the directory
- * .NAME.quorumfs beside DIR, so a service that reads all below DIR never meets them. */
+/* The shelf of a follower's directory DIR holds the copies that are not in use. It lies in the
+ * state directory, if a copy can be renamed from there into DIR. Else it is .NAME.quorumfs beside
+ * DIR, or at last DIR itself. */
 #ifndef QFS_FS_FOLLOW_SHELF_H
 #define QFS_FS_FOLLOW_SHELF_H
 
@@ -8,11 +9,14 @@
 struct shelf {
     char *path; /* owned; NULL: it is closed */
     int fd;
+    bool is_beside;
     char *trouble; /* owned; why DIR itself has to serve as the shelf; NULL: it does not */
 };
 
-/* `dir` is absolute, and `fd` is open on it. `probe` is a name that may be made in both. */
-void shelf_open(struct client *c, const char *dir, int fd, const char *probe, struct shelf *s);
+/* `dir` is absolute, and `fd` is open on it. `probe` is a name that may be made in both. `state`
+ * may be NULL. */
+void shelf_open(struct client *c, const char *dir, int fd, const char *state, const char *probe,
+                struct shelf *s);
 void shelf_close(struct shelf *s); /* an empty one is removed */
 /* Moves a copy between DIR and its shelf, in either direction. 0 or an errno. */
 int shelf_move(int from, int to, const char *name);

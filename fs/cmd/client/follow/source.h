@@ -28,6 +28,7 @@ struct source {
     size_t n_touched;                    /* SOURCE_TOUCHED_MAX: all has to be compared */
     int64_t retry_ns;                    /* the pause after a failure, before the next `begin` */
     const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
+    const char *vanished;                /* a path whose last copy is kept; NULL: there is none */
     bool opens_only_newest;              /* each news has `has_moved` */
     bool is_refused;  /* `begin` has failed, and will until somebody changes the line */
     bool is_hopeless; /* `begin` has failed by the arguments, so no later one can work */
@@ -43,12 +44,14 @@ struct source_kind {
     int (*await)(struct source *s, int64_t until_ns, struct source_news *news);
     /* Opens `seen`, or a revision that was named as `hurried`. `whole`: all of it will be read. */
     int (*open)(struct source *s, int64_t rev, bool whole, struct side *out);
-    /* Readies the contents of these changes for reading; may be NULL. */
-    int (*fetch)(struct source *s, const struct changes *changes);
+    /* Leaves out the removal of a vanished path, and sets `vanished`; may be NULL. */
+    void (*keep_vanished)(struct source *s, const struct side *tree, struct changes *changes);
     void (*report)(struct source *s, const struct follower_report *r);
     void (*close)(struct source *s);
     /* Whether it has a new token, so that a pause may end; may be NULL. */
     bool (*is_renewed)(struct source *s);
+    /* A revision with --now after `runs` that no news has named; 0: none. May be NULL. */
+    int64_t (*find_hurried)(struct source *s, int64_t runs);
 };
 
 struct source *source_of_mount(struct client *c, int64_t delay_ns);

@@ -13,9 +13,11 @@
 static const struct key {
     const char *name, *option_name;
     enum client_option option;
-} keys[] = {{"CHECK", "check", CLIENT_CHECK}, {"RELOAD", "reload", CLIENT_RELOAD},
-            {"DELAY", "delay", CLIENT_DELAY}, {"TIMEOUT", "timeout", CLIENT_TIMEOUT},
-            {"LINE", "line", CLIENT_LINE},    {"TOKEN_FILE", "token-file", CLIENT_LINE}};
+} keys[] = {{"CHECK", "check", CLIENT_CHECK},   {"RELOAD", "reload", CLIENT_RELOAD},
+            {"DELAY", "delay", CLIENT_DELAY},   {"TIMEOUT", "timeout", CLIENT_TIMEOUT},
+            {"PLAIN", "plain", CLIENT_PLAIN},   {"FILE_OWNER", "owner", CLIENT_FILE_OWNER},
+            {"FILE_MODE", "mode", CLIENT_MODE}, {"STATE_DIR", "state", CLIENT_STATE},
+            {"LINE", "line", CLIENT_LINE},      {"TOKEN_FILE", "token-file", CLIENT_LINE}};
 
 enum { KEYS = sizeof keys / sizeof *keys, NAME_SHOWN_MAX = 60 };
 
@@ -188,8 +190,8 @@ static const char *key_meant_by(const char *name)
                                (!strcasecmp(name + len, "_CMD") || !strcasecmp(name + len, "CMD") ||
                                 !strcasecmp(name + len, "_COMMAND"));
 
-        if (!is_set(k->name) && strcmp(name, k->name) != 0 && !is_mentioned(name) &&
-            (is_longer || is_near(name, k->name, len > 5 ? 2 : len > 4)))
+        if (k->option < CLIENT_QUESTION && !is_set(k->name) && strcmp(name, k->name) != 0 &&
+            !is_mentioned(name) && (is_longer || is_near(name, k->name, len > 5 ? 2 : len > 4)))
             return k->name;
     }
     return NULL;
@@ -202,6 +204,9 @@ static const char *fault_of(struct file *f, const struct assignment *a)
 
     if (!a->name)
         return client_format(f->c, "the line with \"%s\" is not NAME=VALUE", a->value);
+    if (is_set("PLAIN") && !is_mentioned(a->name) &&
+        (!strcmp(a->name, "OWNER") || !strcmp(a->name, "MODE") || !strcmp(a->name, "STATE")))
+        return "write FILE_OWNER, FILE_MODE or STATE_DIR";
     if (!strcmp(a->name, "Environment"))
         return "this is no unit, so write NAME=VALUE alone";
     return meant ? client_format(f->c, "%s is not known: write %s", a->name, meant) : NULL;

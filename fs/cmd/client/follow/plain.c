@@ -1,0 +1,486 @@
+/* An installation saves the files that were there before, lists the new names in the manifest, and
+ * writes each changed file under a temporary name. Only when all of that is on the disk does it
+ * rename and remove. */
+#include "fs/cmd/client/follow/plain.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cmd/client/follow/clone.h"
+#include "fs/cmd/client/follow/plain_internal.h"
+#include "fs/cmd/client/follow/state_dir.h"
+#include "fs/cmd/client/place.h"
+#include "store/base/failpoint.h"
+
+enum { OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_CLOEXEC };
+
+/* ---- The start ---- */
+
+int plain_begin(struct client *c, const struct owner *owner, struct plain *p)
+{
+    const char *from = place_absolute(c, client_format(c, "/%s", c->words[0]));
+
+    *p = (struct plain){
+        .c = c, .owner = owner, .dir = *c->words[1] ? place_absolute(c, c->words[1]) : NULL};
+    if (!p->dir)
+        return client_usage(c, "bad directory \"%s\"", c->words[1]);
+    p->state = state_dir_path(c, p->dir, from);
+    if (!p->state)
+        return client_usage(c, "this user has no home for the follower's state: give --state DIR");
+    p->copies = client_format(c, "%s/copy", p->state);
+    return 0;
+}
+
+int plain_open(struct plain *p, struct mirror *m, bool *interrupted)
+{
+    struct client *c = p->c;
+    struct stat st;
+    int error;
+
+    state_dir_make_parents(c, p->state, 0711);
+    if ((mkdir(p->state, 0700) && errno != EEXIST) || lstat(p->state, &st))
+        return client_fail(c, "cannot make \"%s\": %s; --state names another place", p->state,
+                           strerror(errno));
+    if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid())
+        return client_fail(c, "\"%s\" is no directory of this user; --state names another place",
+                           p->state);
+    if (mirror_open(c, p->copies, m, interrupted))
+        return OPTS_EXIT_FAILED;
+    manifest_fini(&p->manifest);
+    error = manifest_load(c, p->state, &p->manifest);
+    if (error && error != ENOENT)
+        return client_fail(c, "cannot read \"%s/manifest\": %s; removing it deletes no files",
+                           p->state, strerror(error));
+    return 0;
+}
+
+/* As for cp(1), DIR names the file itself unless it is a directory, or ends with a slash. */
+int plain_find_root(struct plain *p, bool is_file, const char **name)
+{
+    struct client *c = p->c;
+    struct stat st;
+    const bool is_named = is_file && c->words[1][strlen(c->words[1]) - 1] != '/' &&
+                          (stat(p->dir, &st) || !S_ISDIR(st.st_mode));
+    const char *root = place_resolve(
+        c, is_named ? place_absolute(c, client_format(c, "%s/..", p->dir)) : p->dir, true);
+
+    *name =
+        strrchr(is_named ? p->dir : place_absolute(c, client_format(c, "/%s", c->words[0])), '/') +
+        1;
+    if (!root)
+        return client_fail(c, "cannot look at \"%s\": %s", p->dir, strerror(errno));
+    if (place_mount_of(c, root))
+        return client_fail(c, "\"%s\" is in a quorumfs: DIR has to be a local directory", root);
+    if (!lstat(client_format(c, "%s/" MIRROR_DATA, root), &st))
+        return client_fail(c, "\"%s\" was filled without --plain: remove it first", root);
+    if (p->manifest.entries && strcmp(p->manifest.root, root) != 0)
+        return client_fail(c,
+                           "the files went to \"%s\" so far, and would now go to \"%s\": if that "
+                           "is right, remove \"%s\"",
+                           p->manifest.root, root, p->state);
+    free(p->manifest.root);
+    p->manifest.root = client_memory(strdup(root));
+    return 0;
+}
+
+/* ---- Single names. These return 0 or an errno. ---- */
+
+/* Services skip a name with a dot in front and a tilde at the end. */
+static const char *temporary_name(struct install *in, const char *path)
+{
+    return client_format(in->p->c, ".quorumfs-%016" PRIx64 "~",
+                         part_hash(path, strlen(path)) ^
+                             part_hash(in->p->state, strlen(in->p->state)));
+}
+
+static const char *saved_path(struct install *in, int64_t saved, const char *path)
+{
+    return client_format(in->p->c, "%s/saved/%" PRId64 "/%s", in->p->state, saved, path);
+}
+
+static int copy_file(struct install *in, const struct side_entry *from, const struct side_entry *to,
+                     const struct stat *st)
+{
+    const int error = side_content(from, st->st_mode, &in->content);
+
+    return error ? error : clone_put(to, st, &in->content);
+}
+
+/* With its owner, as far as this user may give it. */
+static int copy_original(struct install *in, const struct side_entry *from,
+                         const struct side_entry *to)
+{
+    struct stat st;
+
+    if (fstatat(from->dir, from->name, &st, AT_SYMLINK_NOFOLLOW))
+        return errno;
+    if (geteuid() != 0) {
+        st.st_uid = OWNER_ANY;
+        st.st_gid = group_member(st.st_gid) ? st.st_gid : OWNER_ANY;
+    }
+    return copy_file(in, from, to, &st);
+}
+
+static int save_original(struct install *in, const char *path, int64_t saved)
+{
+    const struct side_entry to = {.dir = AT_FDCWD, .name = saved_path(in, saved, path)};
+    struct side_entry from;
+    const int error = side_find(&in->target, path, &from);
+
+    state_dir_make_parents(in->p->c, to.name, 0700);
+    return error ? error : copy_original(in, &from, &to);
+}
+
+static int flush_name(int dir, const char *name, bool with_file_system)
+{
+    const int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const int error = fd < 0 || (with_file_system ? syncfs(fd) : fsync(fd)) ? errno : 0;
+
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+static int restore_original(struct install *in, const struct manifest_entry *x,
+                            const struct side_entry *e)
+{
+    const struct side_entry temporary = {.dir = e->dir, .name = temporary_name(in, x->path)};
+    int error = copy_original(
+        in, &(struct side_entry){.dir = AT_FDCWD, .name = saved_path(in, x->saved, x->path)},
+        &temporary);
+
+    if (!error)
+        error = flush_name(e->dir, temporary.name, false);
+    if (error && error != ELOOP)
+        return error;
+    return renameat(e->dir, temporary.name, e->dir, e->name) ? errno : 0;
+}
+
+/* A directory with other files in it stays, and so does a name that somebody has given another
+ * type. */
+static int remove_name(struct install *in, const struct manifest_entry *x)
+{
+    struct side_entry e;
+    int error = side_find(&in->target, x->path, &e);
+
+    if (!error && x->saved)
+        return restore_original(in, x, &e);
+    if (!error && *x->path && unlinkat(e.dir, e.name, x->is_directory ? AT_REMOVEDIR : 0))
+        error = errno;
+    return error == ENOENT || error == ENOTEMPTY || error == EEXIST || error == EISDIR ||
+                   error == ENOTDIR
+               ? 0
+               : error;
+}
+
+static int stage(struct install *in, const struct step *s)
+{
+    struct side_entry from, to;
+    int error = side_find(&in->target, s->path, &to), fd;
+
+    if (error)
+        return error;
+    if (S_ISDIR(s->wanted.st_mode))
+        return s->found && !S_ISDIR(s->found) && unlinkat(to.dir, to.name, 0)
+                   ? errno
+                   : clone_put(&to, &s->wanted, NULL);
+    to.name = temporary_name(in, s->path);
+    error = side_find(&in->copy, s->path, &from);
+    if (!error)
+        error = copy_file(in, &from, &to, &s->wanted);
+    fd = error ? -1 : side_open(&to);
+    if (fd >= 0) {
+        (void)fsetxattr(fd, PLAIN_XATTR, in->p->state, strlen(in->p->state),
+                        0); /* not each file system has them */
+        close(fd);
+    }
+    return error;
+}
+
+/* A service that has loaded the old file a moment ago has to find the new one newer. */
+static int rename_into_place(struct install *in, const struct step *s)
+{
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+    struct side_entry e;
+    const int error = side_find(&in->target, s->path, &e);
+
+    if (error || S_ISDIR(s->wanted.st_mode))
+        return error;
+    (void)FAILPOINT("plain.rename");
+    if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
+        renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
+        return errno;
+    clock_gettime(CLOCK_REALTIME, &times[1]);
+    (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW);
+    return 0;
+}
+
+/* ---- All names ---- */
+
+static void remove_temporaries(struct install *in)
+{
+    struct side_entry e;
+
+    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+        if (!side_find(&in->target, x->path, &e))
+            (void)unlinkat(e.dir, temporary_name(in, x->path), 0);
+}
+
+/* A few names are flushed one by one, since the file system may hold much of other programs. */
+struct flush {
+    size_t n;
+    dev_t device; /* that was flushed whole */
+};
+
+static int flush_path(struct install *in, struct flush *f, const char *path, bool is_staged)
+{
+    enum { FEW = 8 };
+    struct side_entry e;
+    struct stat st;
+
+    if (side_find(&in->target, path, &e) || fstat(e.dir, &st) ||
+        (f->n > FEW && st.st_dev == f->device))
+        return 0;
+    if (f->n++ < FEW)
+        return flush_name(e.dir, is_staged ? temporary_name(in, path) : ".", false);
+    f->device = st.st_dev;
+    return flush_name(e.dir, ".", true);
+}
+
+static int take_steps(struct install *in, int (*take)(struct install *in, const struct step *s))
+{
+    struct flush flush = {0};
+
+    for (int flushes = 0; flushes < 2; flushes++) {
+        side_forget(&in->target);
+        for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+            const int error = s->is_same ? 0
+                              : !flushes ? take(in, s)
+                                         : flush_path(in, &flush, s->path,
+                                                      take == stage && S_ISREG(s->wanted.st_mode));
+
+            if (error)
+                return plain_fail(in, "write", s->path, error);
+        }
+    }
+    return 0;
+}
+
+static int remove_unwanted(struct install *in)
+{
+    struct manifest *m = &in->p->manifest;
+    struct flush flush = {0};
+
+    manifest_sort(m);
+    for (int flushes = 0; flushes < 2; flushes++) {
+        for (struct manifest_entry *x = m->entries, *next; x; x = next) {
+            const int error = x->is_wanted ? 0
+                              : flushes    ? flush_path(in, &flush, x->path, false)
+                                           : remove_name(in, x);
+
+            next = x->hh.next;
+            if (error)
+                return plain_fail(in, "remove", x->path, error);
+            if (flushes && !x->is_wanted)
+                manifest_remove(m, x);
+        }
+    }
+    return 0;
+}
+
+/* `saved` gets the folder that has them, which is named by the time. */
+static int save_originals(struct install *in, int64_t *saved)
+{
+    size_t n_replaced = 0, n = 0;
+    int error;
+
+    for (*saved = time(NULL); !access(saved_path(in, *saved, ""), F_OK);)
+        ++*saved;
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+        if (!s->is_foreign || !s->found)
+            continue;
+        if ((error = save_original(in, s->path, *saved))) {
+            (void)clone_remove(AT_FDCWD, saved_path(in, *saved, ""));
+            return plain_fail(in, "save", s->path, error);
+        }
+        n++;
+        n_replaced += !s->is_same;
+    }
+    if (n && (error = flush_name(AT_FDCWD, in->p->state, true)))
+        return plain_fail(in, "save the files of", "", error);
+    if (n_replaced)
+        client_warn("the files that are replaced are saved in \"%s\"", saved_path(in, *saved, ""));
+    return 0;
+}
+
+static int save_manifest(struct plain *p)
+{
+    const int error = manifest_save(p->c, p->state, &p->manifest);
+
+    return error ? client_fail(p->c, "cannot write to \"%s\": %s", p->state, strerror(error)) : 0;
+}
+
+/* The way back adds no name, so it needs no disk space here. */
+static int claim_names(struct install *in, bool changes)
+{
+    struct manifest *m = &in->p->manifest;
+    bool must_save = changes && !m->is_dirty;
+    int64_t saved;
+
+    if (plain_check_claims(in) || save_originals(in, &saved))
+        return OPTS_EXIT_FAILED;
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+        struct manifest_entry *x = manifest_add(m, s->path);
+
+        must_save = must_save || s->is_foreign || x->is_directory != S_ISDIR(s->wanted.st_mode);
+        x->is_wanted = true;
+        x->is_directory = S_ISDIR(s->wanted.st_mode);
+        x->source = s->source;
+        x->target = 0;
+        x->saved = s->is_foreign && s->found ? saved : x->saved;
+    }
+    m->is_dirty = m->is_dirty || changes;
+    if (!must_save || !save_manifest(in->p))
+        return 0;
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++)
+        if (s->is_foreign)
+            manifest_remove(m, manifest_find(m, s->path));
+    return OPTS_EXIT_FAILED;
+}
+
+/* Followers with the same place for their state claim names one after the other. Another program's
+ * lock there only delays them. */
+static int claim_in_turn(struct install *in, bool changes)
+{
+    enum { TRIES = 200, PAUSE_MS = 10 };
+    const int lock = open(client_format(in->p->c, "%s/..", in->p->state), OPEN_DIRECTORY);
+    int status;
+
+    for (int i = 0; i < TRIES && flock(lock, LOCK_EX | LOCK_NB) && errno == EAGAIN; i++)
+        (void)poll(NULL, 0, PAUSE_MS);
+    status = claim_names(in, changes);
+    if (lock >= 0)
+        close(lock);
+    return status;
+}
+
+static bool changes_anything(const struct install *in)
+{
+    for (size_t i = 0; i < in->n_steps; i++)
+        if (!in->steps[i].is_same)
+            return true;
+    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+        if (!x->is_wanted)
+            return true;
+    return false;
+}
+
+/* ---- An installation ---- */
+
+static int install_begin(struct plain *p, struct install *in)
+{
+    const char *root = p->manifest.root, *name = strrchr(root, '/') + 1;
+
+    *in = (struct install){
+        .p = p, .copy = {.root = -1, .top = ""}, .target = {.top = "", .name = *name ? name : "."}};
+    state_dir_make_parents(p->c, root, 0755);
+    in->target.root = open(client_format(p->c, "%.*s", (int)(name - root), root),
+                           O_PATH | O_DIRECTORY | O_CLOEXEC);
+    for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
+        x->is_wanted = false;
+    return in->target.root < 0 ? plain_fail(in, "make", "", errno) : 0;
+}
+
+static void install_end(struct install *in)
+{
+    for (size_t i = 0; i < in->n_steps; i++)
+        free(in->steps[i].path);
+    free(in->steps);
+    side_close(&in->copy);
+    side_close(&in->target);
+    buf_fini(&in->content);
+    buf_fini(&in->other);
+}
+
+int plain_install(struct plain *p, const struct mirror *m, bool *has_changed)
+{
+    struct install in;
+    bool changes;
+    int status;
+
+    if (!p->manifest.root)
+        return 0;
+    status = install_begin(p, &in);
+    if (!status && p->manifest.is_dirty)
+        remove_temporaries(&in);
+    if (!status && (in.copy.root = openat(m->fd, MIRROR_DATA, OPEN_DIRECTORY)) < 0)
+        status = client_fail(p->c, "cannot read \"%s\": %s", m->dir, strerror(errno));
+    if (!status)
+        status = plain_plan(&in);
+    changes = !status && changes_anything(&in);
+    if (!status)
+        status = claim_in_turn(&in, changes);
+    if (!status)
+        status = take_steps(&in, stage);
+    *has_changed = !status && changes;
+    if (!status)
+        status = remove_unwanted(&in);
+    if (!status)
+        status = take_steps(&in, rename_into_place);
+    if (status)
+        remove_temporaries(&in);
+    install_end(&in);
+    return status;
+}
+
+int plain_uninstall(struct plain *p, bool *has_changed)
+{
+    struct install in;
+    int status;
+
+    *has_changed = false;
+    for (const struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
+        *has_changed = *has_changed || x->saved;
+    if (!*has_changed)
+        return 0;
+    status = install_begin(p, &in);
+    if (!status)
+        status = remove_unwanted(&in);
+    install_end(&in);
+    return status ? status : save_manifest(p);
+}
+
+/* If the manifest cannot be written, the next start only compares and reloads once more. */
+void plain_confirm(struct plain *p)
+{
+    struct install in;
+    bool differs = p->manifest.is_dirty;
+    int error;
+
+    if (!p->manifest.root)
+        return;
+    (void)install_begin(p, &in);
+    for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next) {
+        struct side_entry e;
+        struct stat st;
+        const uint64_t stamp = side_stat(&in.target, x->path, &e, &st) ? 0 : plain_stamp(&st);
+
+        differs = differs || x->saved || x->target != stamp;
+        x->target = stamp;
+        x->saved = 0;
+    }
+    install_end(&in);
+    p->manifest.is_dirty = false;
+    if (differs && (error = manifest_save(p->c, p->state, &p->manifest)))
+        client_warn("cannot write to \"%s\": %s", p->state, strerror(error));
+}

@@ -1,0 +1,15 @@
+/* Where a follower keeps what its service must not see. */
+#ifndef QFS_FS_CMD_CLIENT_FOLLOW_STATE_DIR_H
+#define QFS_FS_CMD_CLIENT_FOLLOW_STATE_DIR_H
+
+#include <sys/types.h>
+
+#include "fs/cmd/client/client.h"
+
+/* An absolute path that belongs to `dir` and to `name`, below --state or its default. NULL: this
+ * user has no home. */
+const char *state_dir_path(struct client *c, const char *dir, const char *name);
+/* Makes the missing directories above an absolute path. If that fails, so does making the path. */
+void state_dir_make_parents(struct client *c, const char *path, mode_t mode);
+
+#endif

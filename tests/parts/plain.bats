@@ -1,0 +1,81 @@
+#!/usr/bin/env bats
+# follow --plain in a directory that has other files.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load parts
+
+setup_file() { cluster_file 1; }
+teardown_file() { cluster_file_end; }
+setup() { enter_parts_test && tree=$M1/$T/nginx && mkdir etc && echo mine >etc/conf && echo other >etc/other; }
+teardown() { ! mountpoint -q "$S/small" || umount "$S/small"; leave_parts_test; }
+
+plain() { quorumfs follow --plain --once --state state "$@"; }
+files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
+
+@test "random trees end as rsync leaves them, also after kills" {
+    within 800 python3 -B "$BATS_TEST_DIRNAME/plain.py" "$tree" "$(rounds_of 12 400)" 3>&-
+}
+
+@test "a file that was there is saved, and comes back if the reload fails" {
+    echo new >"$tree/new" && chmod 640 etc/conf
+    fails_with 'the reload failed' plain "$tree" etc --reload 'grep mine conf'
+    same files "$(files) $(stat -c %a etc/conf)" './conf:mine ./other:other 640'
+    plain "$tree" etc
+    same saved "$(sort -u state/*/saved/*/conf)" mine
+    rm "$tree/conf" && echo bad >"$tree/other"
+    fails_with 'the reload failed' plain "$tree" etc --reload '! grep bad other'
+    same files "$(files)" './conf:1 ./new:new ./other:other'
+}
+
+@test "a local edit is replaced, what the reload has done stays, and a lost state deletes nothing" {
+    local reload="chown 9 conf; echo x >>$S/reloads"
+    plain "$tree" etc --reload "$reload" && plain "$tree" etc --reload "$reload"
+    holds reloads 'x\n'
+    echo edited >etc/conf && plain "$tree" etc --reload "$reload"
+    holds reloads 'x\nx\n'
+    rm -r state && mv "$tree/conf" "$tree/moved" && plain "$tree" etc
+    same files "$(files)" './conf:1 ./moved:1 ./other:other'
+}
+
+@test "PATH may be one file, and two followers share a directory but no name" {
+    plain "$tree/conf" etc/hosts --check 'grep 1 hosts' && plain "$tree/conf" etc && plain "$M1/$T/db" etc
+    echo 2 >"$tree/conf" && plain "$tree/conf" etc/hosts
+    echo 3 >"$M1/$T/db/hosts"
+    fails_with 'belongs to another follower' plain "$M1/$T/db" etc
+    same files "$(files)" './conf:1 ./hosts:2 ./other:other ./password:hunter2'
+}
+
+@test "it writes through no link, and opens no closed directory" {
+    mkdir outside "$tree/d" && echo secret >"$tree/d/f" && chmod 700 "$tree/d"
+    ln -s ../outside etc/d && ln -sf ../outside/conf etc/conf
+    fails_with 'is in the way' plain "$tree" etc
+    rm etc/d && mkdir etc/d && plain "$tree" etc
+    same modes "$(stat -c %a etc/d etc/d/f etc/conf | xargs)" '755 600 644'
+    mv etc/d/f outside && rmdir etc/d && ln -s ../outside etc/d && rm -r "$tree/d" && plain "$tree" etc
+    same outside "$(files outside)" './f:secret'
+}
+
+@test "on a full disk the old files stay" {
+    mkdir small && mount -t tmpfs -o size=256k none small && plain "$tree" small
+    echo 2 >"$tree/conf" && head -c 500K /dev/zero >"$tree/large"
+    fails_with 'No space left' plain "$tree" small
+    same left "$(ls -A small) $(cat small/conf)" 'conf 1'
+    rm "$tree/large" && plain "$tree" small
+    holds small/conf '2\n'
+}
+
+flushes() { # flushes OPTION...: of one changed file
+    quorumfs follow "$tree" --once --state state "$@" >/dev/null && date +%N >"$tree/conf"
+    ASAN_OPTIONS=detect_leaks=0 within 60 strace -fe fsync,syncfs,fdatasync "$QUORUMFS" follow "$tree" --once --state state "$@" 2>&1 | grep -c 'sync'
+}
+
+# bats test_tags=long
+@test "the flushes of a change do not grow with the directories" {
+    local few
+    mkdir "$tree"/a{1..20} && few="$(flushes live) $(flushes etc --plain)"
+    mkdir "$tree"/b{1..300}
+    same flushes "$(flushes live) $(flushes etc --plain)" "$few"
+}
