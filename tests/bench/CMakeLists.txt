@@ -28,3 +28,6 @@ target_link_libraries(partsload PRIVATE qfs_fs PkgConfig::PROTOBUFC)
 
 add_executable(calls calls.c)
 target_link_libraries(calls PRIVATE qfs_flags)
+
+add_executable(slownet slownet.c measure.c)
+target_link_libraries(slownet PRIVATE qfs_flags)

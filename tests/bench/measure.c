@@ -45,6 +45,7 @@ void times_merge(struct times *all, const struct times *part)
     for (int i = 0; i < BUCKETS; i++)
         all->buckets[i] += part->buckets[i];
     all->n += part->n;
+    all->warm_up += part->warm_up;
     all->failed += part->failed;
     if (part->max_ns > all->max_ns)
         all->max_ns = part->max_ns;
@@ -122,7 +123,8 @@ void print_result(const char *name, int clients, double seconds, const struct ti
     const double others_percent = total > 0 && others > 0 ? 100 * others / total : 0;
 
     if (getenv("BENCH_JSON"))
-        printf("{\"cpu\": %.2f, ", n > 0 ? servers * 1e6 / n : 0);
+        printf("{\"cpu\": %.2f, \"operations\": %" PRIu64 ", ", n > 0 ? servers * 1e6 / n : 0,
+               times->n + times->warm_up);
     else
         printf("%-12s %4d clients ", name, clients);
     printf(getenv("BENCH_JSON")

@@ -6,10 +6,12 @@
 #include <stdint.h>
 
 enum { PER_OCTAVE = 64, BUCKETS = PER_OCTAVE * 40, VALUE_BYTES = 256, WARM_UP_MS = 200 };
+enum { PAUSE_SECONDS = 1 }; /* before each put of the case `pause` */
 
 struct times {
     uint64_t buckets[BUCKETS]; /* how many operations took that long, in steps of 1.6 % */
     uint64_t n, failed;
+    uint64_t warm_up; /* operations before those, which were not timed */
     int64_t max_ns;
 };
 

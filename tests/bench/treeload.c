@@ -1,7 +1,8 @@
 /* treeload CASE [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] [-N NAME] DIR: closed-loop load on a directory.
  *
  *   own     each client overwrites a file of its own: open(O_TRUNC), write 256 bytes, close
- *   kept    the same on a descriptor that stays open: pwrite, fdatasync
+ *   pause   the same, each time after a pause of a second
+ *   kept    as own, on a descriptor that stays open: pwrite, fdatasync
  *   get     open, read, close of a file DEPTH directories down, drawn from FILES
  *   floor   append 256 bytes and fdatasync to a file (on the disk itself: what a commit cannot beat)
  *   create  each client creates files, all in one directory      unlink  ... and removes them
@@ -85,6 +86,18 @@ static int op_own(struct load *l)
 {
     file_path(l, (uint64_t)l->me);
     return put(l, O_TRUNC);
+}
+
+static int op_pause(struct load *l)
+{
+    int64_t start;
+    int rc;
+
+    sleep(PAUSE_SECONDS);
+    start = now_ns();
+    rc = op_own(l);
+    l->took_ns = now_ns() - start;
+    return rc;
 }
 
 static int op_kept(struct load *l)
@@ -246,7 +259,8 @@ static const struct {
     int (*op)(struct load *l);
 } cases[] = {{"own", op_own},       {"kept", op_kept},     {"get", op_get}, {"floor", op_floor},
              {"create", op_create}, {"unlink", op_unlink}, {"txn", op_txn}, {"import", op_import},
-             {"lock", op_lock},     {"lockc", op_lockc},   {"grant", op_grant}, {"renew", op_renew}};
+             {"lock", op_lock},     {"lockc", op_lockc},   {"grant", op_grant}, {"renew", op_renew},
+             {"pause", op_pause}};
 enum { N_CASES = sizeof cases / sizeof *cases };
 
 /* Files 0 to FILES - 1, each written once, by all clients together. */
@@ -293,6 +307,8 @@ static void client_main(struct load *l, int (*op)(struct load *l))
             break; /* all that this client made is gone */
         if (phase == 1)
             times_add(&shared->clients[l->me], l->took_ns ? l->took_ns : now_ns() - start, rc != 0);
+        else
+            shared->clients[l->me].warm_up++;
         l->seq++;
     }
     _exit(0);
@@ -359,7 +375,7 @@ int main(int argc, char **argv)
     while (i < N_CASES && strcmp(cases[i].name, which))
         i++;
     if (optind + 1 != argc || (i == N_CASES && strcmp(which, "fill")) || plan.clients < 1 || plan.clients >= CLIENTS_MAX || plan.files < 1) {
-        fprintf(stderr, "usage: treeload own|kept|get|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
+        fprintf(stderr, "usage: treeload own|pause|kept|get|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
                         "[-N NAME] DIR\n");
         return 2;
     }

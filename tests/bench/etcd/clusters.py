@@ -1,4 +1,4 @@
-"""Clusters of etcd and of quorumfs on loopback, with default settings but for the quota."""
+"""Clusters of etcd and of quorumfs on one machine, with default settings but for the quota."""
 
 import contextlib
 import http.client
@@ -43,6 +43,8 @@ class Cluster:
         self.program, self.folder, self.members = program, folder, range(size)
         addresses = free_addresses(2 * size)
         self.clients, self.peers = addresses[:size], addresses[size:]
+        self.listens, self.homes = self.peers, [folder] * size  # zones.py changes these
+        self.cleanup = contextlib.ExitStack()
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
 
     def command(self, member: int) -> list[str]:
@@ -56,7 +58,7 @@ class Cluster:
         return status is not None and status.get("leader") == status["header"]["member_id"]
 
     def data(self, member: int) -> Path:
-        return self.folder / f"data{member}"
+        return self.homes[member] / f"data{member}"
 
     def wait_until(self, what: str, condition: Callable[[], bool]) -> None:
         deadline = time.monotonic() + 60
@@ -86,6 +88,7 @@ class Cluster:
     def remove(self) -> None:
         for member in list(self.processes):
             self.kill(member)
+        self.cleanup.close()
         if self.folder.exists():
             shutil.rmtree(self.folder)
 
@@ -108,7 +111,7 @@ class Etcd(Cluster):
             "data-dir": self.data(member),
             "listen-client-urls": client,
             "advertise-client-urls": client,
-            "listen-peer-urls": peer,
+            "listen-peer-urls": f"http://{self.listens[member]}",
             "initial-advertise-peer-urls": peer,
             "initial-cluster": ",".join(f"m{i}=http://{self.peers[i]}" for i in self.members),
             "quota-backend-bytes": QUOTA,
@@ -129,6 +132,8 @@ class Mount(Cluster):
         if len(self.members) > 1:
             cluster = ",".join(f"{i + 1}={self.peers[i]}" for i in self.members)
             command += ["--id", str(member + 1), "--cluster", cluster]
+        if self.listens != self.peers:  # without TLS, as etcd is
+            command += ["--listen", self.listens[member], "--insecure=yes"]
         subprocess.run(command, check=True, capture_output=True, text=True)
         self.mount(member).mkdir()
 

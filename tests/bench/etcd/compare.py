@@ -14,16 +14,19 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Iterator, Optional
 
 sys.dont_write_bytecode = True
+import zones
 from clusters import Cluster, Door, Etcd, Failure, Mount, post
 
 Figures = dict[str, float]  # of one run, as tests/bench/measure.c prints them
 PAUSE_SECONDS = 0.4  # after a run: a server does what it has put off
-BUSY_PERCENT = 15
+BUSY_PERCENT = {"fast": 15, "zones": 40}  # the slow disks and network count as other programs
+SETTLE_SECONDS = 65  # after a write: a member makes its last checkpoint
+ALONE = "QFS_BENCH_ALONE"  # is set once this program has namespaces of its own
 
 
 @dataclass(frozen=True)
@@ -41,6 +44,8 @@ class Case:
     members: int = 3
     files: str = ""  # arguments of treeload, if quorumfs is used through the mount
     directory: str = "written"  # of those files; no other member looks into this one
+    on_follower: bool = False  # the writers; reads and watches always go there
+    length: float = 1  # of a run, in units of --seconds
 
 
 def writing_cases(members: int) -> list[Case]:
@@ -60,7 +65,7 @@ def writing_cases(members: int) -> list[Case]:
     ]
 
 
-CASES = [
+FAST_CASES = [
     Case("get", "get", [Row("one linearizable reader, p50", "p50", 0.2)]),
     Case("get64", "get -n 64 -c 2", [Row("64 readers, rate", "rate", 4)]),
     Case("mount-get", "get", [Row("one reader, p50", "p50")], files="get", directory="read"),
@@ -89,42 +94,87 @@ CASES = [
 ]
 
 
+def zone_cases(on_follower: bool) -> list[Case]:
+    where = "follower" if on_follower else "leader"
+    flushes, written = Row("flushes for a put", "flushes"), Row("written for a put", "kib")
+
+    def case(name: str, load: str, files: str, *rows: Row, length: float = 2) -> Case:
+        name = f"{name}-{where}"
+        directory = name + "-{turn}" * files.startswith("create")
+        return Case(name, load, list(rows), 3, files, directory, on_follower, length)
+
+    pause = Row("a put after a pause, p50", "p50", 1.0), flushes, replace(written, goal=1.2)
+    own = Row("64 writers of own files, rate", "rate", 1.0 if on_follower else 1.1)
+    new = Row("64 writers of new files, rate", "rate", 0.75 if on_follower else None)
+    return [
+        case("mount-pause", "pause -k 1", "pause", *pause, length=8),
+        case("pause", "pause -k 1", "", pause[0], length=4),
+        case("mount-put", "put -k 1", "own", Row("one writer, p50", "p50"), length=1),
+        case("mount-put64", "put -n 64 -c 64 -k 64", "own -n 64", own, flushes, written),
+        case("mount-new64", "put -n 64 -c 64 -k 1000000", "create -n 64", new),
+        case("put64", "put -n 64 -c 2", "", Row("64 writers, rate", "rate", 1.3), flushes, written),
+    ]
+
+
+PROFILES = {
+    "zones": [
+        *(case for case in FAST_CASES if case.name in ("get", "mount-get")),
+        *zone_cases(on_follower=False),
+        *zone_cases(on_follower=True),
+        Case("idle", "", [Row("written in an idle minute", "kib")]),
+    ],
+    "fast": FAST_CASES,
+}
+System = tuple[type[Cluster], str]  # with its program
+
+
 class Bench:
     def __init__(self, options: argparse.Namespace, folder: Path) -> None:
         self.options, self.folder = options, folder
-        self.clusters: dict[type[Cluster], Cluster] = {}
+        self.clusters: dict[System, Cluster] = {}
+        self.disks: dict[Cluster, list[zones.Disk]] = {}
 
     def remove_clusters(self) -> None:
         while self.clusters:
             self.clusters.popitem()[1].remove()
 
-    def start(self, kind: type[Cluster], members: int) -> Cluster:
-        program = self.options.etcd if kind is Etcd else str(self.options.build / "fs/quorumfs")
-        self.clusters[kind] = kind(program, self.folder / kind.__name__.lower(), members)
-        self.clusters[kind].start()
-        return self.clusters[kind]
+    def start(self, system: System, members: int) -> Cluster:
+        kind, program = system
+        folder = self.folder / f"{kind.__name__.lower()}{len(self.clusters)}"
+        cluster = self.clusters[system] = kind(program, folder, members)
+        if self.options.profile == "zones":
+            self.disks[cluster] = zones.spread(cluster, self.options.build)
+        cluster.start()
+        return cluster
 
-    def filled(self, kind: type[Cluster], members: int) -> Cluster:
+    def filled(self, system: System, members: int) -> Cluster:
         """A cluster with 10,000 keys. It is kept for the next cases."""
         if any(len(each.members) != members for each in self.clusters.values()):
             self.remove_clusters()
-        if kind not in self.clusters:
-            self.load(self.start(kind, members), "fill -n 64", "read")
-        return self.clusters[kind]
+        if system not in self.clusters:
+            fill = Case("fill", "fill -n 64", [], files="fill -n 64", directory="read")
+            self.load(self.start(system, members), fill)
+        return self.clusters[system]
 
-    def load(self, cluster: Cluster, arguments: str, directory: str = ".") -> Figures:
-        """Reads and watches go to a follower, the rest to the leader."""
+    def command(self, cluster: Cluster, case: Case, turn: int) -> list[str]:
         leader, follower = cluster.leader_and_follower()
-        words = arguments.split() + ["-d", str(self.options.seconds)]
-        member = follower if words[0] in ("get", "range") else leader
+        member = follower if case.on_follower or case.load.startswith(("get", "range")) else leader
         if type(cluster) is Mount:
-            (cluster.mount(member) / directory).mkdir(exist_ok=True)
-            program, target = "treeload", [str(cluster.mount(member) / directory)]
+            directory = cluster.mount(member) / case.directory.format(turn=turn)
+            directory.mkdir(exist_ok=True)
+            program, words, target = "treeload", case.files.split(), str(directory)
         else:
-            program, target = "etcdload", ["-w", cluster.clients[follower], cluster.clients[member]]
+            words = [*case.load.split(), "-w", cluster.clients[follower]]
+            program, target = "etcdload", cluster.clients[member]
+        seconds = str(self.options.seconds * case.length)
+        return [str(self.options.build / "tests/bench" / program), *words, "-d", seconds, target]
+
+    def load(self, cluster: Cluster, case: Case, turn: int = 0) -> Figures:
+        command = self.command(cluster, case, turn)
         pids = ",".join(str(each.pid) for each in cluster.processes.values())
+        traffic = zones.Traffic(self.disks[cluster]) if cluster in self.disks else None
         output = subprocess.run(
-            [self.options.build / "tests/bench" / program, *words, *target],
+            command,
             env={**os.environ, "BENCH_JSON": "1", "BENCH_PIDS": pids},
             check=True,
             capture_output=True,
@@ -132,34 +182,42 @@ class Bench:
         )
         figures: Figures = json.loads(output.stdout)
         if figures["failed"] or not figures["rate"]:
-            raise Failure(f"{program} {arguments}: operations failed, or none ended: {figures}")
+            raise Failure(f"{' '.join(command)}: operations failed, or none ended: {figures}")
         time.sleep(PAUSE_SECONDS)
-        return figures
+        return {**figures, **traffic.per(figures["operations"])} if traffic else figures
 
-    def memory(self, kind: type[Cluster], case: Case) -> list[Figures]:
+    def memory(self, system: System, case: Case) -> list[Figures]:
         """A new cluster is filled once. Each member gives a figure."""
         self.remove_clusters()
-        cluster = self.start(kind, case.members)
-        figures = self.load(cluster, case.load)
+        cluster = self.start(system, case.members)
+        figures = self.load(cluster, case)
         time.sleep(2)
         sizes = [{**figures, "mib": cluster.resident_mib(member)} for member in cluster.members]
         self.remove_clusters()
         return sizes
 
+    def idle(self, clusters: list[Cluster]) -> list[list[Figures]]:
+        time.sleep(SETTLE_SECONDS)
+        traffics = [zones.Traffic(self.disks[cluster]) for cluster in clusters]
+        time.sleep(60)
+        return [[traffic.per(1)] for traffic in traffics]
+
     def run(self, case: Case) -> list[list[Figures]]:
-        """The runs of quorumfs, and those of etcd."""
+        """The runs of quorumfs, and those of what it is compared with."""
+        kind = Mount if case.files else Door
+        systems: list[System] = [(kind, str(self.options.build / "fs/quorumfs"))]
+        systems += [(kind, self.options.other) if self.options.other else (Etcd, self.options.etcd)]
         if case.name == "memory":
-            return [self.memory(kind, case) for kind in (Door, Etcd)]
-        ours = self.filled(Mount if case.files else Door, case.members)
-        etcd = self.filled(Etcd, case.members)
-        runs: dict[Cluster, list[Figures]] = {ours: [], etcd: []}
+            return [self.memory(system, case) for system in systems]
+        clusters = [self.filled(system, case.members) for system in systems]
+        if case.name == "idle":
+            return self.idle(clusters)
+        runs: dict[Cluster, list[Figures]] = {cluster: [] for cluster in clusters}
         for turn in range(self.options.runs):
-            for cluster in (etcd, ours) if turn % 2 else (ours, etcd):
-                load = case.files if cluster is ours and case.files else case.load
-                directory = case.directory.format(turn=turn)
-                figures = self.load(cluster, load, directory) if load else fail_over(cluster)
+            for cluster in reversed(clusters) if turn % 2 else clusters:
+                figures = self.load(cluster, case, turn) if case.load else fail_over(cluster)
                 runs[cluster].append(figures)
-        return list(runs.values())
+        return [runs[cluster] for cluster in clusters]
 
 
 def fail_over(cluster: Cluster) -> Figures:
@@ -189,76 +247,102 @@ def shown(figure: str, value: float) -> str:
         return f"{value:,.0f}/s"
     if figure == "mib":
         return f"{value:.0f} MiB"
+    if figure == "kib":
+        return f"{value:.1f} KiB"
+    if figure == "flushes":
+        return f"{value:.2f}"
     return f"{value:.0f} us" if value < 1000 else f"{value / 1000:.2f} ms"
 
 
-def table_rows(case: Case, runs: list[list[Figures]]) -> Iterator[str]:
-    ours, etcd = ({k: statistics.median(r[k] for r in each) for k in each[0]} for each in runs)
-    cpu = f"{ours['cpu'] / etcd['cpu']:.2f}" if "cpu" in ours else ""
-    busy = max(ours.get("others", 0), etcd.get("others", 0)) > BUSY_PERCENT
+def table_rows(options: argparse.Namespace, case: Case, runs: list[list[Figures]]) -> Iterator[str]:
+    ours, theirs = ({k: statistics.median(r[k] for r in each) for k in each[0]} for each in runs)
+    cpu = f"{ours['cpu'] / theirs['cpu']:.2f}" if "cpu" in ours else ""
+    busy = max(ours.get("others", 0), theirs.get("others", 0)) > BUSY_PERCENT[options.profile]
     for row in case.rows:
-        ratio, goal = ours[row.figure] / etcd[row.figure], ""
-        if row.goal is not None:
+        ratio, goal = ours[row.figure] / theirs[row.figure] if theirs[row.figure] else None, ""
+        if ratio is not None and row.goal is not None and not options.other:
             met = ratio >= row.goal if row.figure == "rate" else ratio <= row.goal
             goal = f"{row.goal}: {'met' if met else 'missed'}"
-        figures = [shown(row.figure, each[row.figure]) for each in (ours, etcd)]
+        figures = [shown(row.figure, each[row.figure]) for each in (ours, theirs)]
+        figures += ["" if ratio is None else f"{ratio:.2f}{' ~' * busy}"]
         job = f"{'mount' if case.files else 'API'}, {case.members}: {row.text}"
-        cells = [case.name, job, *figures, f"{ratio:.2f}{' ~' * busy}", goal, cpu]
-        yield f"| {' | '.join(cells)} |"
+        yield f"| {' | '.join([case.name, job, *figures, goal, cpu])} |"
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter
     )
-    names = [case.name for case in CASES]
     build = Path(__file__).resolve().parents[3] / "build/shipped"
-    parser.add_argument("cases", nargs="*", default=["*"], help="patterns of: " + " ".join(names))
+    parser.add_argument("cases", nargs="*", default=["*"], help="patterns for the names of cases")
+    parser.add_argument(
+        "--profile",
+        choices=PROFILES,
+        default="zones",
+        help="zones: slow disks and a slow network; fast: the disk of --dir, and loopback",
+    )
     parser.add_argument("--etcd", default="etcd", help="the program")
+    parser.add_argument("--other", help="another quorumfs, to run in the place of etcd")
     parser.add_argument("--build", type=Path, default=build, help="a release build with tests")
     parser.add_argument("--dir", type=Path, default="/var/tmp", help="on the disk to be used")
     parser.add_argument("--runs", type=int, default=5, help="of each system in each case")
     parser.add_argument("--seconds", type=float, default=1.25, help="of a run")
     options = parser.parse_args()
+    names = [case.name for case in PROFILES[options.profile]]
     for pattern in options.cases:
         if not fnmatch.filter(names, pattern):
             parser.error(f"no case matches {pattern!r}; there are: {' '.join(names)}")
     if options.runs < 1 or not options.seconds > 0:
         parser.error("--runs and --seconds must be above 0")
-    if not shutil.which(options.etcd):
+    if options.other and not shutil.which(options.other):
+        parser.error(f"there is no program {options.other!r}")
+    if not options.other and not shutil.which(options.etcd):
         parser.error(f"there is no program {options.etcd!r}: install etcd-server, or give --etcd")
-    for program in "fs/quorumfs", "tests/bench/etcdload", "tests/bench/treeload":
+    if options.profile == "zones" and os.geteuid() != 0:
+        parser.error("the profile `zones` needs root, for its disks and its network")
+    tools = [f"tests/bench/{name}" for name in ("etcdload", "treeload", "slownet")]
+    for program in "fs/quorumfs", "testbin/slowdisk", *tools:
         if not (options.build / program).exists():
             parser.error(f"{options.build / program} is missing: build the preset `shipped`")
     return options
 
 
 def first_line(*command: object) -> str:
-    words = [str(word) for word in command]
-    return subprocess.run(words, check=True, capture_output=True, text=True).stdout.split("\n")[0]
+    return zones.run(*command).split("\n")[0]
 
 
-def compare(options: argparse.Namespace) -> None:
+def hardware(options: argparse.Namespace) -> str:
+    if options.profile == "zones":
+        return f"ext4, {zones.FLUSH_MS} ms a flush; {zones.ROUND_TRIP_MS} ms a round trip"
     disk = first_line("findmnt", "--noheadings", "--output=FSTYPE", "--target", options.dir)
     if disk in ("tmpfs", "ramfs"):
         raise Failure(f"{options.dir} is in memory, where fsync costs nothing: give another --dir")
+    return disk
+
+
+def compare(options: argparse.Namespace) -> None:
     ours = first_line(options.build / "fs/quorumfs", "--version")
-    print(f"{ours}; {first_line(options.etcd, '--version')}; {os.cpu_count()} cores; {disk};")
-    print(f"medians of {options.runs} runs of {options.seconds} s.\n")
-    print(
-        "| case | way in, members: job | quorumfs | etcd | ratio | goal | ratio of processor time |"
-    )
+    theirs = first_line(options.other or options.etcd, "--version")
+    print(f"{ours}; {theirs}; {os.cpu_count()} cores; {hardware(options)};")
+    print(f"medians of {options.runs} runs of at least {options.seconds} s.\n")
+    systems = f"quorumfs | {'the other' if options.other else 'etcd'}"
+    print(f"| case | way in, members: job | {systems} | ratio | goal | ratio of processor time |")
     print("| --- " * 7 + "|", flush=True)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory("", "quorumfs-", options.dir))
+        if options.profile == "zones":
+            zones.start_network(stack, options.build)
         bench = Bench(options, Path(folder))
         stack.callback(bench.remove_clusters)
-        for case in CASES:
+        for case in PROFILES[options.profile]:
             if any(fnmatch.fnmatch(case.name, pattern) for pattern in options.cases):
-                print("\n".join(table_rows(case, bench.run(case))), flush=True)
+                print("\n".join(table_rows(options, case, bench.run(case))), flush=True)
 
 
 def main() -> None:
+    if ALONE not in os.environ:
+        alone = Path(__file__).resolve().parents[2] / "lib/alone.sh"
+        os.execve(alone, [alone, sys.executable, *sys.argv], {**os.environ, ALONE: "1"})
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:

@@ -15,6 +15,7 @@ static const char USAGE[] =
     "  fill       puts each key once\n"
     "  put        puts the keys in turn\n"
     "  txn        the same, 100 in a transaction\n"
+    "  pause      one put at a time, each after a pause of a second\n"
     "  get        reads one of the keys, linearizably\n"
     "  range      reads all of them\n"
     "  keepalive  each client renews a lease of its own\n"
@@ -234,6 +235,14 @@ static void put_to_watchers(void)
     usleep(WATCH_GAP_MS * 1000);
 }
 
+static void put_after_pause(void)
+{
+    sleep(PAUSE_SECONDS);
+    start_all((struct call){.path = KV "Put", .ended = count_down}, make_put);
+    await(PATIENCE_MS);
+    times_add(&times, now_ns() - clients[0].sent_ns, false);
+}
+
 static void fill(void)
 {
     if (options.keys < options.clients)
@@ -248,7 +257,7 @@ static void measure(const char *name, double seconds, void (*step)(void))
     const struct cpu before = cpu_now();
     const int64_t start = now_ns();
 
-    times = (struct times){0};
+    times = (struct times){.warm_up = times.n};
     do
         step();
     while ((double)(now_ns() - start) < seconds * 1e9);
@@ -284,6 +293,7 @@ static void run(const char *name)
 {
     const struct call reading = {.path = KV "Range", .received = check_keys, .ended = go_on};
     const bool watches = !strcmp(name, "watch");
+    void (*step)(void) = watches ? put_to_watchers : turn;
 
     connect_all(watches && options.watch_address ? options.watch_address : options.address);
     if (!strcmp(name, "fill")) {
@@ -300,12 +310,14 @@ static void run(const char *name)
         start_all(reading, make_range);
     else if (!strcmp(name, "keepalive"))
         start_keepalives();
+    else if (!strcmp(name, "pause"))
+        step = put_after_pause;
     else if (watches)
         start_watches();
     else
         die("there is no case \"%s\"\n%s", name, USAGE);
-    measure(NULL, WARM_UP_MS / 1e3, watches ? put_to_watchers : turn);
-    measure(name, options.seconds, watches ? put_to_watchers : turn);
+    measure(NULL, WARM_UP_MS / 1e3, step);
+    measure(name, options.seconds, step);
 }
 
 static double number_up_to(const char *text, double min, double max)
