@@ -194,13 +194,15 @@ void fresh_ask(struct replica *r, Qfs__BarrierAsk *ask)
 void fresh_take(struct replica *r, const Qfs__BarrierAnswer *answer, int64_t asked_ns)
 {
     struct fresh *f = &r->fresh;
-    int64_t lasts_ns = (int64_t)answer->lease_us * 1000;
+    int64_t lasts_ns = (int64_t)(answer->pair_lease_us ? answer->pair_lease_us : answer->lease_us) * 1000;
 
     if (!lasts_ns || !asked_ns || rounds_lead(r) || answer->term != guard_term(&r->guard))
         return;
     fresh_step(r);
     if (!f->on)
         return; /* it was given back while this was on its way, or just now, and the leader waits for us no more */
+    if (answer->pair_lease_us && !guard_promise(&r->guard, r->submit.leader, GUARD_PROMISE_LONG_MS))
+        return;
     if (answer->end > atomic_load(&f->needed) && rule(f, FRESH_END))
         touch_all(r, answer->end);
     raise_to(&f->needed, rule(f, FRESH_END) ? answer->end : answer->index);
@@ -243,10 +245,11 @@ void fresh_grant(struct replica *r, uint32_t to, Qfs__BarrierAnswer *answer)
     struct fresh *f = &r->fresh;
     int64_t now = clock_boottime_ns(), until = rounds_promised_end(r), most = now + ROUNDS_LONG_MS * MS;
     uint64_t end = raft_last_index(&r->raft);
+    const bool as_pair = until <= now && rounds_is_pair(r, to);
     struct fresh_holder *h;
 
     fresh_step(r);
-    until = until > most || !rule(f, FRESH_PROMISE) ? most : until;
+    until = until > most || as_pair || !rule(f, FRESH_PROMISE) ? most : until;
     if (!may_grant(r) || until <= now)
         return;
     if (rule(f, FRESH_SELF))
@@ -269,7 +272,12 @@ void fresh_grant(struct replica *r, uint32_t to, Qfs__BarrierAnswer *answer)
     h->named = end;
     answer->term = f->term;
     answer->end = end;
-    answer->lease_us = (uint64_t)(until - now) / 1000;
+    if (as_pair) {
+        rounds_note_promise(r); /* so that no handover and no change of the voters begins while the lease lasts */
+        answer->pair_lease_us = (uint64_t)(until - now) / 1000;
+    } else {
+        answer->lease_us = (uint64_t)(until - now) / 1000;
+    }
     loop_call_fresh(r, FRESH_BEAT_MS);
 }
 

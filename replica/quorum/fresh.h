@@ -21,6 +21,11 @@
  *   alone    A leader that is the only voter grants none: its own disk commits.
  *   heard    Who has not noted what its last grant named gets no other one: it sends, but hears nothing.
  *
+ * After a pause there are no promises, and asking for them would cost a round trip. But of three voters, the leader and the asker are a
+ * majority (a *pair*). The leader binds itself as it grants, and the asker promises as it takes the lease, both still in the same term. So
+ * `promise` holds for this lease. No other lease rests on that promise, since the leader does not learn of it. An asker of an earlier
+ * release does not know the field of such a grant, and asks again.
+ *
  * Who has no lease asks for each read (barrier.h), and gets one with the answer. It is asked for again every FRESH_BEAT_MS while somebody reads.
  * Leases need level 3 of the store: from there on all members can promise for that long.
  *

@@ -136,6 +136,18 @@ static bool votes(const struct rounds *s, raft_id id)
     return false;
 }
 
+bool rounds_is_pair(const struct replica *r, raft_id other)
+{
+    const struct rounds *s = &r->rounds;
+
+    return other != r->id.member_id && s->n_voters <= 3 && votes(s, other) && votes(s, r->id.member_id);
+}
+
+void rounds_note_promise(struct replica *r)
+{
+    r->rounds.bound_ns = clock_boottime_ns() + GUARD_PROMISE_LONG_MS * MS; /* no earlier one lasts longer */
+}
+
 static void check_term(struct replica *r, raft_id voter)
 {
     Qfs__TermCheck check = QFS__TERM_CHECK__INIT;

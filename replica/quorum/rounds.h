@@ -93,6 +93,8 @@ bool rounds_promised_until(struct replica *r, int64_t ns); /* the promises of a 
 bool rounds_promised(struct replica *r);              /* within a step: nobody else can be elected now; and promises are kept up */
 int64_t rounds_promised_end(struct replica *r);       /* until then the promises of a majority count; 0: none do */
 void rounds_keep(struct replica *r);                  /* within a step: promises are kept up for read leases */
+bool rounds_is_pair(const struct replica *r, raft_id other); /* within a step: that member and this one are a majority of the voters */
+void rounds_note_promise(struct replica *r);          /* a long promise is asked for outside a round */
 bool rounds_free(struct replica *r);                  /* no promise that was asked for binds a voter; and none is asked for in the next second */
 void rounds_wait(struct replica *r, const struct rounds_question *q); /* within a step: it waits */
 void rounds_step(struct replica *r);                  /* answers what is confirmed, begins a round for the rest */

@@ -92,6 +92,44 @@ static void a_put_takes_two_round_trips_on_the_leader_and_three_elsewhere(void)
     }
 }
 
+/* An open makes several requests. Without a lease each of them would take a round trip. */
+static void the_first_barrier_after_a_pause_brings_a_lease(void)
+{
+    enum { TRIP_MS = 40, SLACK_MS = TRIP_MS / 4, PAUSE_MS = 1000 };
+
+    play_begin(3);
+    play_timeouts(2000, 200);
+    world.knobs.net_min = world.knobs.net_max = TRIP_MS * MS / 2;
+    for (struct member *m = members; m < members + 3; m++) {
+        const struct call *c;
+
+        play_run((uint64_t)PAUSE_MS * MS);
+        EXPECT(!replica_fresh(lives_replica(m)));
+        c = play_barrier(m);
+        WITHIN(TRIP_MS + SLACK_MS, c->answered && c->err == 0);
+        EXPECT(replica_fresh(lives_replica(m)));
+    }
+}
+
+static unsigned no_term_checks(int kind)
+{
+    return kind != QFS__PEER_MESSAGE__KIND_TERM_CHECK;
+}
+
+/* No round brings promises here, so the lease rests on the leader and the asker alone. */
+static void a_pair_elects_nobody_while_its_lease_lasts(void)
+{
+    struct member *leader = play_begin(3), *asker = play_other(leader, 0);
+    int64_t until_ns;
+
+    commands_copies = no_term_checks;
+    play_run((uint64_t)(GUARD_PROMISE_LONG_MS + 10) * MS);
+    EXPECT(play_wait(play_barrier(asker)) == 0 && replica_fresh(lives_replica(asker)));
+    until_ns = atomic_load(&lives_replica(asker)->fresh.until_ns);
+    EXPECT(asker->guard->promised_ns > until_ns && leader->guard->promised_ns > until_ns);
+    EXPECT(!replica_fresh(lives_replica(leader)));
+}
+
 /* ---- Members that are away ---- */
 
 /* The asker and the leader are no majority here, so a third member is asked for its term. */
@@ -227,6 +265,8 @@ const struct scene scenes_writes[] = {
     SCENE(more_than_the_window_is_sent_in_parts),
     SCENE(a_command_that_no_frame_can_carry_is_refused),
     SCENE(a_put_takes_two_round_trips_on_the_leader_and_three_elsewhere),
+    SCENE(the_first_barrier_after_a_pause_brings_a_lease),
+    SCENE(a_pair_elects_nobody_while_its_lease_lasts),
     SCENE(of_five_members_two_may_be_away),
     SCENE(a_paused_leader_serves_no_stale_read),
     SCENE(leaders_are_paused_while_all_write),
