@@ -174,6 +174,7 @@ struct store {
     char damage_text[STORE_DAMAGE_SIZE];
     pthread_mutex_t checkpointing; /* held while the database file is written, and over the next one */
     struct checkpoint_round *round; /* owned; on another thread; or NULL: disk/checkpoint.h */
+    bool is_rested;              /* store_rest has run since the last commit or checkpoint */
     bool has_new_frames;         /* a commit has come since the last checkpoint or round */
     bool flush_has_failed;       /* of a round: the file may lack pages, so the WAL has to stay */
     bool file_is_whole;          /* the last checkpoint has come to its end */

@@ -28,7 +28,8 @@ enum {
     WAL_FULL_PAUSE_MS = 2,     /* between tries to shorten the WAL when a reader holds it */
     QUEUE_FIRST = 64,          /* items that the ring holds at first */
 };
-static const int64_t IDLE_NS = 300 * MS;              /* without work: time for a checkpoint */
+static const int64_t IDLE_NS = 300 * MS;              /* without work: time to make the database durable */
+static const int64_t SETTLED_NS = 60 * 1000 * MS;     /* without work: time for a checkpoint, however short the WAL is */
 static const int64_t COMPACT_BUSY_NS = 1000 * MS;     /* how often compaction is looked at under load */
 static const int64_t COMPACT_SHORT_NS = 50 * MS;      /* while the disk fills up */
 static const int64_t COMPACT_IDLE_NS = 60 * 1000 * MS; /* and when only time passes */
@@ -647,13 +648,38 @@ static int64_t rest_until(struct replica *r, int64_t rested, int64_t start, bool
     return idle || is_urgent(r) ? now : now + REST * (now - start);
 }
 
+/* A checkpoint in each pause would double what a lone put writes to the disk, and a flush of the WAL
+ * is as durable. So a short WAL waits for a long pause. It does not wait for ever, since the scrub
+ * reads only the database file. */
+static bool checkpoint_pays(struct replica *r, int64_t idle_ns)
+{
+    return idle_ns >= SETTLED_NS || !store_wal_is_short(r->store) || is_urgent(r);
+}
+
+/* Upkeep in a pause. True: there is more to do. */
+static bool maintain_idle(struct replica *r, bool checkpoints)
+{
+    const bool more = maintain(r, SLICE_MS, checkpoints);
+    int err;
+
+    if (more || atomic_load(&r->applier.broken) || member_failed(r))
+        return more;
+    do
+        err = store_rest(r->store);
+    while (pause_after(r, err));
+    if (err)
+        fail(r, "make the database durable", err);
+    return false;
+}
+
 static void *applier_main(void *arg)
 {
     struct replica *r = arg;
     struct applier *a = &r->applier;
     struct applier_item items[BATCH_ENTRIES];
     int64_t now = clock_boottime_ns(), worked = now, rested = now;
-    bool end = false, more = false, idle = false, dirty = true; /* dirty: applied something since the last idle checkpoint */
+    bool end = false, more = false, idle = false, dirty = true; /* dirty: applied something since the last pause */
+    bool owes_checkpoint = true; /* after a start, a marker or a copy, the next pause has one */
 
     pthread_setname_np(pthread_self(), "qfs-store");
     for (;;) {
@@ -670,6 +696,7 @@ static void *applier_main(void *arg)
         if (n > 0) {
             worked = items[0].kind == APPLIER_UPKEEP ? worked : now;
             dirty = dirty || items[0].kind == APPLIER_ENTRY || items[0].kind == APPLIER_UPKEEP; /* checkpoints waited for it */
+            owes_checkpoint = owes_checkpoint || (items[0].kind != APPLIER_ENTRY && items[0].kind != APPLIER_BARRIER);
         }
         idle = n == 0 && (now - worked >= IDLE_NS);
         if (idle && dirty)
@@ -678,8 +705,10 @@ static void *applier_main(void *arg)
         if (dirty || more || idle) { /* replica_keep may have let go of old revisions */
             const bool had_more = more;
 
-            more = maintain(r, idle ? SLICE_MS : now < rested ? NO_SLICE : SLICE_BUSY_MS, idle);
+            more = idle ? maintain_idle(r, owes_checkpoint || checkpoint_pays(r, now - worked))
+                        : maintain(r, now < rested ? NO_SLICE : SLICE_BUSY_MS, false);
             dirty = !idle || more;
+            owes_checkpoint = owes_checkpoint && dirty;
             rested = rest_until(r, rested, now, idle);
             /* On a short disk, writers need each page that a slice has freed. */
             measure(r, now, had_more != more || (idle && !more) || (more && is_urgent(r)));

@@ -139,6 +139,7 @@ int checkpoint_now(struct store *s, int mode)
     int total = 0, copied = 0, rc;
 
     end_round(s);
+    s->is_rested = false;
     if (s->flush_has_failed) {
         snprintf(s->conn.msg, sizeof s->conn.msg, "the database cannot be flushed");
         return QE_IO;

@@ -100,6 +100,11 @@ bool store_wal_full(const struct store *s)
     return (size_t)s->wal_frames >= s->wal_limit_frames * (exports(s) ? STORE_EXPORT_WAL_FACTOR : 1);
 }
 
+bool store_wal_is_short(const struct store *s)
+{
+    return !s->round && s->wal_frames < STORE_CHECKPOINT_FRAMES / 3;
+}
+
 int store_maintain(struct store *s, int budget_ms, bool idle, bool *more)
 {
     int64_t until = clock_boottime_ns() + (int64_t)budget_ms * 1000000;
@@ -135,4 +140,30 @@ int store_sync(struct store *s, uint64_t *index)
         return conn_error(&s->conn, rc);
     *index = s->st.applied;
     return 0;
+}
+
+/* The first commit after a checkpoint starts the WAL over, and SQLite flushes the new header before it
+ * writes a frame. This commit changes nothing, and takes that flush in the place of the next writer.
+ * Its frame is not counted, or it would call for another checkpoint. On a full disk it is left out. */
+static int restart_wal(struct store *s)
+{
+    int64_t note = NOTE_NONE;
+    int err = conn_pragma(&s->conn, "PRAGMA user_version", &note);
+
+    if (!err)
+        err = notes_write(s, (enum note)note);
+    s->wal_frames = 0;
+    return err == QE_DISKFULL ? 0 : err;
+}
+
+int store_rest(struct store *s)
+{
+    uint64_t index;
+    int err;
+
+    if (s->is_rested)
+        return 0;
+    err = s->wal_frames ? store_sync(s, &index) : restart_wal(s);
+    s->is_rested = !err;
+    return err;
 }

@@ -62,6 +62,7 @@ static int on_commit(void *data, sqlite3 *db, const char *name, int frames)
         s->written_out = 0;
     s->wal_frames = frames;
     s->has_new_frames = true;
+    s->is_rested = false;
     return SQLITE_OK;
 }
 
@@ -120,6 +121,7 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
         return why_set(why, QE_CORRUPT, "\"%s\" and \"%s/CURRENT\" do not belong together (epochs %" PRIu64 " and %" PRIu64 ")", s->path, s->dir,
                        s->epoch, cur->epoch);
     s->wal_frames = frames_left_behind(s->path);
+    s->is_rested = false;
     atomic_store(&s->glance.has_sums, vfs_has_sums(s->conn.db));
     recent_watch(&s->stamps, s->conn.db);
     (void)sqlite3_wal_hook(s->conn.db, on_commit, s);

@@ -1,0 +1,84 @@
+/* The flushes of a commit after a pause, and of the pause itself. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "tests/unit/store/kit.h"
+
+static int n_flushes;
+
+/* SQLite calls these in the place of the C library's. */
+int fsync(int fd)
+{
+    n_flushes++;
+    return (int)syscall(SYS_fsync, fd);
+}
+
+int fdatasync(int fildes)
+{
+    return fsync(fildes);
+}
+
+static int flushes_of_put(struct kit *k)
+{
+    n_flushes = 0;
+    assert_int_equal(kit_put(k, STORE_ROOT_INO, "f", "x"), 0);
+    return n_flushes;
+}
+
+static int flushes_of_rest(struct kit *k)
+{
+    n_flushes = 0;
+    assert_int_equal(store_rest(k->s), 0);
+    return n_flushes;
+}
+
+static int flushes_of_checkpoint(struct kit *k)
+{
+    bool more;
+
+    n_flushes = 0;
+    assert_int_equal(store_maintain(k->s, 0, true, &more), 0);
+    return n_flushes;
+}
+
+static void a_pause_takes_one_flush_and_a_commit_none(void **state)
+{
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(flushes_of_put(*state), 0);
+        assert_int_equal(flushes_of_rest(*state), 1);
+    }
+}
+
+static void a_pause_takes_the_flush_that_follows_a_checkpoint(void **state)
+{
+    assert_true(flushes_of_checkpoint(*state) > 0);
+    assert_int_equal(flushes_of_put(*state), 1);
+    assert_int_equal(flushes_of_rest(*state), 1);
+    assert_true(flushes_of_checkpoint(*state) > 0);
+    assert_int_equal(flushes_of_rest(*state), 1);
+    assert_int_equal(flushes_of_put(*state), 0);
+}
+
+static void an_idle_store_flushes_nothing(void **state)
+{
+    assert_true(flushes_of_checkpoint(*state) > 0);
+    assert_int_equal(flushes_of_rest(*state), 1);
+    assert_int_equal(flushes_of_checkpoint(*state), 0);
+    assert_int_equal(flushes_of_rest(*state), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        KIT_TEST(a_pause_takes_one_flush_and_a_commit_none),
+        KIT_TEST(a_pause_takes_the_flush_that_follows_a_checkpoint),
+        KIT_TEST(an_idle_store_flushes_nothing),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
