@@ -27,6 +27,11 @@ static uint64_t key_of(uint64_t parent, struct store_bytes name)
     return parent ? store_name_hash(parent, name.data, name.len) : 0;
 }
 
+uint64_t store_rights_key(uint64_t dir)
+{
+    return store_name_hash(dir, ".", 1);
+}
+
 struct touched {
     uint64_t *keys;
     size_t max, n;
@@ -46,7 +51,8 @@ static bool add(struct touched *t, uint64_t key)
 static bool add_inodes(struct touched *t, const struct store_op *op)
 {
     return add(t, op->ino) && add(t, op->parent) && add(t, op->parent2) && add(t, key_of(op->parent, op->name)) &&
-           add(t, key_of(op->parent2, op->name2)) && add(t, op->kind == STORE_OP_RENAME ? STORE_TOUCHES_MOVED : 0);
+           add(t, key_of(op->parent2, op->name2)) && add(t, op->kind == STORE_OP_RENAME ? STORE_TOUCHES_MOVED : 0) &&
+           add(t, store_ino_kind(op->ino) == STORE_DIR ? store_rights_key(op->ino) : 0);
 }
 
 /* Of many writes below one name, as a rule all but the first add nothing. */

@@ -368,6 +368,8 @@ static void on_changed(void *data, const struct store_change *c, size_t n)
 
         if (!named && !(keeps_name && is_touched(run, c[i].ino)))
             FAIL("inode %" PRIu64 " in %" PRIu64 " has changed, and no entry said so", c[i].ino, c[i].parent);
+        if (!named && store_ino_kind(c[i].ino) == STORE_DIR && !is_touched(run, store_rights_key(c[i].ino)))
+            FAIL("the rights of directory %" PRIu64 " may have changed, and no entry said so", c[i].ino);
     }
 }
 

@@ -51,6 +51,7 @@ struct read {
     struct fuse_file_info fi;
     gate_open_cb open; /* OPEN: of a file, a directory or a control file */
     bool strict;       /* a recent state will not do: it prepares a write, or is of a control file */
+    bool only_rights;  /* GETATTR of a directory: its times and its link count may be old */
     int64_t since_ns;  /* when the request began to wait */
     struct drops_wait seek; /* SIZE: noted while it waits */
     struct pending_hold hold; /* SIZE: no change of the file is told while it waits */
@@ -108,7 +109,7 @@ static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
         keys[1] = name_look(fs, r->node, r->name, &attr) ? keys[0] : attr.ino;
         return true;
     }
-    keys[1] = ino;
+    keys[1] = r->only_rights ? store_rights_key(ino) : ino;
     return keys_of_name(fs, ino, &keys[0]);
 }
 
@@ -128,6 +129,28 @@ static bool is_fresh(struct fs *fs, const struct read *r)
     keys[2] = keys[0];
     return replica_fresh_for(fs->replica, reached, keys, 4) && keys_of_top(fs, inode_ino(fs, r->node), &keys[2]) &&
            replica_fresh_for(fs->replica, reached, keys, 4);
+}
+
+/* The kernel checks the rights of a directory before it changes a name there, and holds the directory's
+ * lock meanwhile. Beside other writers some new name is always on its way, so they would wait for
+ * their barriers one after the other. But names change only the times and the link count of their
+ * directory, and these system calls show neither. A chmod, chown, rename or removal of the directory
+ * itself still needs the barrier, and so does a caller that cannot be seen. */
+static bool has_fresh_rights(fuse_req_t req, const struct read *r)
+{
+    const struct read rights = {.kind = READ_GETATTR, .node = r->node, .only_rights = true};
+    struct proc_seen seen;
+
+    if (r->kind != READ_GETATTR || store_ino_kind(r->node) != STORE_DIR || !is_fresh(fs_of(req), &rights))
+        return false;
+    seen = proc_see(fuse_req_ctx(req)->pid);
+    return seen.creates || seen.kind == PROC_CALL_MAKE || seen.kind == PROC_CALL_CHANGE || seen.kind == PROC_CALL_RENAME;
+}
+
+/* The kernel must not keep this answer, or a stat could get its times. */
+static void answer_rights(fuse_req_t req, fuse_ino_t node)
+{
+    attr_get(req, node, 0);
 }
 
 /* ---- By a barrier ---- */
@@ -244,6 +267,9 @@ static void pass(fuse_req_t req, struct read *r, bool newest)
     } else if (!r->owed && fs->opt->reads_leased && is_fresh(fs, r)) {
         atomic_fetch_add(&fs->n_fresh, 1);
         answer(req, r);
+    } else if (!r->owed && fs->opt->reads_leased && has_fresh_rights(req, r)) {
+        atomic_fetch_add(&fs->n_fresh, 1);
+        fence_pass(req, r->node, answer_rights);
     } else {
         wait_for_barrier(req, r);
     }

@@ -1,0 +1,38 @@
+#!/usr/bin/env bats
+# What a write waits for, by counts. Member 1 leads. The tests need pauses and read leases, which
+# go by time.
+# bats file_tags=long
+# shellcheck disable=SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../fault/cluster/sick
+
+setup() { sick_root; }
+teardown() { rm -f "$QFS_ROOT/hold" && sick_end; }
+
+costs() { within 120 python3 "$BATS_TEST_DIRNAME/costs.py" "$QFS_ROOT" "$@"; }
+
+# Member 2 applies nothing while the file `hold` exists.
+cluster_that_can_lag() {
+    needs_failpoints
+    cluster_init && machines_start 1 3 &&
+        QUORUMFS_FAILPOINTS=store.apply=hold:$QFS_ROOT/hold machines_start 2 &&
+        wait_all_serve && leads 1
+}
+
+@test "a put after a pause waits for one flush and one read barrier, on any member" {
+    slow_disks
+    sick_cluster
+    costs pause
+}
+
+@test "a new file on a follower does not wait for other new names, but a stat of its directory does" {
+    cluster_that_can_lag
+    costs names
+    costs links
+}
+
+@test "a chmod or chown of a directory counts at once for new files on a follower that lags" {
+    cluster_that_can_lag
+    costs rights
+}

@@ -1,0 +1,117 @@
+"""costs.py ROOT pause|names|links|rights: the cases of costs.bats."""
+
+import contextlib
+import ctypes
+import os
+import statistics
+import sys
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+from typing import Callable, Iterator, TypeVar
+
+T = TypeVar("T")
+ROOT = Path(sys.argv[1])
+LEADER, FOLLOWER, HOLD = ROOT / "m1", ROOT / "m2", ROOT / "hold"
+USER, ROUNDS = 4321, 9
+
+
+def barriers(mount: Path) -> int:
+    metrics = (mount / ".quorum/metrics").read_text()
+    return int(metrics.split("\nquorumfs_barriers_total ")[1].split()[0])
+
+
+def flushes(disk: Path) -> int:
+    device = disk.stat().st_dev
+    stat = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(stat.read_text().split()[15])
+
+
+def pause() -> None:
+    """Medians count, since ext4 commits its journal now and then."""
+    (LEADER / "d").mkdir()
+    for mount, disk in (LEADER, ROOT / "disk1"), (FOLLOWER, ROOT / "disk2"):
+        counts = []
+        for _ in range(ROUNDS):
+            time.sleep(1)  # the pause that is tested
+            before = flushes(disk), barriers(mount)
+            (mount / "d/f").write_text("x")
+            counts.append((flushes(disk) - before[0], barriers(mount) - before[1]))
+        medians = [statistics.median(each) for each in zip(*counts)]
+        assert medians == [1, 1], f"flushes and barriers on {mount.name}: {counts}"
+
+
+@contextlib.contextmanager
+def lagging(name: str) -> Iterator[int]:
+    """Gives a new directory of USER on the follower, which has a read lease and applies nothing."""
+    (LEADER / name).mkdir(0o755)
+    os.chown(LEADER / name, USER, USER)
+    directory = os.open(FOLLOWER / name, os.O_PATH)
+    read_for(0.1)
+    HOLD.touch()
+    try:
+        yield directory
+    finally:
+        HOLD.unlink(missing_ok=True)
+        os.close(directory)
+
+
+def read_for(seconds: float) -> None:
+    """Keeps the read lease, while the kernel forgets the attributes of directories."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        (FOLLOWER / "missing").exists()
+
+
+def attempt(call: Callable[[], T]) -> "Future[T]":
+    """Makes the call. The follower goes on as soon as something waits for a barrier."""
+    before = barriers(FOLLOWER)
+    with ThreadPoolExecutor(1) as pool:
+        future = pool.submit(call)
+        while not future.done() and barriers(FOLLOWER) == before:
+            time.sleep(0.001)
+        if not future.done():
+            HOLD.unlink(missing_ok=True)
+    return future
+
+
+def create(directory: int) -> int:
+    """Nothing is committed before the close. setfsuid concerns only this thread."""
+    ctypes.CDLL(None).setfsuid(USER)
+    return os.open("new", os.O_WRONLY | os.O_CREAT, dir_fd=directory)
+
+
+def names() -> None:
+    passed = 0
+    for i in range(ROUNDS):
+        with lagging(f"d{i}") as directory:
+            (LEADER / f"d{i}/other").mkdir()
+            new = attempt(lambda: create(directory)).result()
+            passed += HOLD.exists()
+        os.close(new)
+    assert passed, "each new file has waited for a barrier"
+
+
+def links() -> None:
+    """The call has to fail, or the kernel would drop what it was told by itself."""
+    for i in range(ROUNDS):
+        with lagging(f"e{i}") as directory:
+            (LEADER / f"e{i}/other").mkdir()
+            assert attempt(lambda: os.unlink("missing", dir_fd=directory)).exception()
+            count = attempt(lambda: os.fstat(directory)).result().st_nlink
+        assert count == 3, f"fstat shows {count} links"
+
+
+def rights() -> None:
+    for i in range(2 * ROUNDS):
+        with lagging(f"d{i}") as directory:
+            (LEADER / f"d{i}/other").mkdir()
+            if i % 2:
+                os.chmod(LEADER / f"d{i}", 0o555)
+            else:
+                os.chown(LEADER / f"d{i}", 0, 0)
+            error = attempt(lambda: create(directory)).exception()
+        assert isinstance(error, PermissionError), f"round {i}: the open has ended with {error}"
+
+
+{"pause": pause, "names": names, "links": links, "rights": rights}[sys.argv[2]]()
