@@ -356,8 +356,7 @@ int store_entry_check(const void *data, size_t len, const uint8_t cluster_id[STO
  * and STORE_TOUCHES_BELOW. A rename has STORE_TOUCHES_MOVED, since it may bring a file there. */
 enum { STORE_TOUCHES_BELOW = 3, STORE_TOUCHES_MOVED = 7 }; /* no inode has these numbers */
 bool store_entry_touches(const void *data, size_t len, uint64_t *keys, size_t max, size_t *n);
-/* An entry that changes a directory by its number, as chmod does, has this key too. One that only changes the names in it has not. */
-uint64_t store_rights_key(uint64_t dir);
+uint64_t store_rights_key(uint64_t dir); /* a further key of what changes a directory by its number, and not only names in it */
 
 /* ---- Cluster settings ---------------------------------------------------------------------------------------------------- */
 
@@ -537,8 +536,7 @@ int store_sync(struct store *s, uint64_t *index);
  * compaction of at most about `budget_ms`, or none when that is negative. `more` says that
  * another call has work to do. Call between batches. */
 int store_maintain(struct store *s, int budget_ms, bool idle, bool *more);
-/* For a pause between writes, in place of a checkpoint or after one: makes all that is applied durable,
- * and sees to it that the next commit needs no flush. A second call in the same pause does nothing. */
+/* For a pause: makes all that is applied durable, and spares the next commit a flush. A second call does nothing. */
 int store_rest(struct store *s);
 bool store_wal_is_short(const struct store *s); /* too short to be worth the flushes of a checkpoint */
 /* True when the WAL is above its hard limit: apply no more until store_maintain has brought it down. */

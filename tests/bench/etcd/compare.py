@@ -342,7 +342,7 @@ def compare(options: argparse.Namespace) -> None:
 def main() -> None:
     if ALONE not in os.environ:
         alone = Path(__file__).resolve().parents[2] / "lib/alone.sh"
-        os.execve(alone, [alone, sys.executable, *sys.argv], {**os.environ, ALONE: "1"})
+        os.execve(alone, [str(alone), sys.executable, *sys.argv], {**os.environ, ALONE: "1"})
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
