@@ -75,10 +75,10 @@ def attempt(call: Callable[[], T]) -> "Future[T]":
     return future
 
 
-def create(directory: int) -> int:
+def create(directory: int, path: str) -> int:
     """Nothing is committed before the close. setfsuid concerns only this thread."""
     ctypes.CDLL(None).setfsuid(USER)
-    return os.open("new", os.O_WRONLY | os.O_CREAT, dir_fd=directory)
+    return os.open(path, os.O_WRONLY | os.O_CREAT, dir_fd=directory)
 
 
 def names() -> None:
@@ -86,7 +86,7 @@ def names() -> None:
     for i in range(ROUNDS):
         with lagging(f"d{i}") as directory:
             (LEADER / f"d{i}/other").mkdir()
-            new = attempt(lambda: create(directory)).result()
+            new = attempt(lambda: create(directory, f"../d{i}/new")).result()
             passed += HOLD.exists()
         os.close(new)
     assert passed, "each new file has waited for a barrier"
@@ -97,7 +97,7 @@ def links() -> None:
     for i in range(ROUNDS):
         with lagging(f"e{i}") as directory:
             (LEADER / f"e{i}/other").mkdir()
-            assert attempt(lambda: os.unlink("missing", dir_fd=directory)).exception()
+            assert attempt(lambda: os.unlink(f"../e{i}/missing", dir_fd=directory)).exception()
             count = attempt(lambda: os.fstat(directory)).result().st_nlink
         assert count == 3, f"fstat shows {count} links"
 
@@ -110,7 +110,7 @@ def rights() -> None:
                 os.chmod(LEADER / f"d{i}", 0o555)
             else:
                 os.chown(LEADER / f"d{i}", 0, 0)
-            error = attempt(lambda: create(directory)).exception()
+            error = attempt(lambda: create(directory, "new")).exception()
         assert isinstance(error, PermissionError), f"round {i}: the open has ended with {error}"
 
 

@@ -51,7 +51,7 @@ struct read {
     struct fuse_file_info fi;
     gate_open_cb open; /* OPEN: of a file, a directory or a control file */
     bool strict;       /* a recent state will not do: it prepares a write, or is of a control file */
-    bool only_rights;  /* GETATTR of a directory: its times and its link count may be old */
+    bool only_rights;  /* GETATTR, LOOKUP: the times and the link count of a directory may be old */
     int64_t since_ns;  /* when the request began to wait */
     struct drops_wait seek; /* SIZE: noted while it waits */
     struct pending_hold hold; /* SIZE: no change of the file is told while it waits */
@@ -64,6 +64,12 @@ static void answer_getattr(fuse_req_t req, fuse_ino_t node)
     const bool is_left_for = node == STORE_ROOT_INO && clock_boottime_ns() < fs->leaving_until_ns;
 
     attr_get(req, node, is_left_for ? 0 : grant_attributes(fs, node));
+}
+
+/* The kernel must not keep this answer, or a stat could get its times. */
+static void answer_rights(fuse_req_t req, fuse_ino_t node)
+{
+    attr_get(req, node, 0);
 }
 
 /* OPEN for writing where names may be old, behind its barrier. The names of its path were looked up
@@ -81,8 +87,8 @@ static void open_by_old_names(fuse_req_t req, struct read *r)
 static void answer(fuse_req_t req, struct read *r)
 {
     switch (r->kind) {
-    case READ_LOOKUP: lookup_answer(req, r->node, r->name); break;
-    case READ_GETATTR: fence_pass(req, r->node, answer_getattr); break;
+    case READ_LOOKUP: lookup_answer(req, r->node, r->name, !r->only_rights); break;
+    case READ_GETATTR: fence_pass(req, r->node, r->only_rights ? answer_rights : answer_getattr); break;
     case READ_OPEN_BY_OLD_NAMES: open_by_old_names(req, r); break;
     case READ_OPEN: r->open(req, r->node, &r->fi); break;
     case READ_CREATE: file_create(req, r->node, r->name, r->mode, &r->fi); break;
@@ -97,6 +103,11 @@ static void answer(fuse_req_t req, struct read *r)
 
 /* ---- By a lease ---- */
 
+static uint64_t key_of_inode(const struct read *r, uint64_t ino)
+{
+    return r->only_rights && store_ino_kind(ino) == STORE_DIR ? store_rights_key(ino) : ino;
+}
+
 /* An entry of the log goes by the number of an inode, or by its name. Finds both keys for what the
  * request shows. False: they are not known. */
 static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
@@ -106,10 +117,10 @@ static bool keys_of(struct fs *fs, const struct read *r, uint64_t keys[2])
 
     if (r->kind == READ_LOOKUP) {
         keys[0] = store_name_hash(ino, r->name, strlen(r->name));
-        keys[1] = name_look(fs, r->node, r->name, &attr) ? keys[0] : attr.ino;
+        keys[1] = name_look(fs, r->node, r->name, &attr) ? keys[0] : key_of_inode(r, attr.ino);
         return true;
     }
-    keys[1] = r->only_rights ? store_rights_key(ino) : ino;
+    keys[1] = key_of_inode(r, ino);
     return keys_of_name(fs, ino, &keys[0]);
 }
 
@@ -135,22 +146,17 @@ static bool is_fresh(struct fs *fs, const struct read *r)
  * lock meanwhile. Beside other writers some new name is always on its way, so they would wait for
  * their barriers one after the other. But names change only the times and the link count of their
  * directory, and these system calls show neither. A chmod, chown, rename or removal of the directory
- * itself still needs the barrier, and so does a caller that cannot be seen. */
+ * itself still needs the barrier, and so does a caller that cannot be seen. The same goes for the LOOKUP
+ * that finds the directory. */
 static bool has_fresh_rights(fuse_req_t req, const struct read *r)
 {
-    const struct read rights = {.kind = READ_GETATTR, .node = r->node, .only_rights = true};
+    const struct read rights = {.kind = r->kind, .node = r->node, .name = r->name, .only_rights = true};
     struct proc_seen seen;
 
-    if (r->kind != READ_GETATTR || store_ino_kind(r->node) != STORE_DIR || !is_fresh(fs_of(req), &rights))
+    if ((r->kind != READ_GETATTR && r->kind != READ_LOOKUP) || store_ino_kind(r->node) != STORE_DIR || !is_fresh(fs_of(req), &rights))
         return false;
     seen = proc_see(fuse_req_ctx(req)->pid);
     return seen.creates || seen.kind == PROC_CALL_MAKE || seen.kind == PROC_CALL_CHANGE || seen.kind == PROC_CALL_RENAME;
-}
-
-/* The kernel must not keep this answer, or a stat could get its times. */
-static void answer_rights(fuse_req_t req, fuse_ino_t node)
-{
-    attr_get(req, node, 0);
 }
 
 /* ---- By a barrier ---- */
@@ -269,7 +275,8 @@ static void pass(fuse_req_t req, struct read *r, bool newest)
         answer(req, r);
     } else if (!r->owed && fs->opt->reads_leased && has_fresh_rights(req, r)) {
         atomic_fetch_add(&fs->n_fresh, 1);
-        fence_pass(req, r->node, answer_rights);
+        r->only_rights = true;
+        answer(req, r);
     } else {
         wait_for_barrier(req, r);
     }

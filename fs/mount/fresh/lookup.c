@@ -74,7 +74,7 @@ void lookup_walks_again(fuse_req_t req, fuse_ino_t node)
 }
 
 static void answer_found(fuse_req_t req, uint64_t reached, fuse_ino_t parent, const char *name,
-                         const struct store_attr *attr)
+                         const struct store_attr *attr, bool may_keep)
 {
     if (S_ISREG(attr->mode))
         (void)FAILPOINT("fs.lookup.found");
@@ -86,7 +86,7 @@ static void answer_found(fuse_req_t req, uint64_t reached, fuse_ino_t parent, co
         return;
     }
     walk_step(req, parent, name, attr->ino);
-    name_reply_entry(req, attr, grant_name(fs_of(req), reached, parent, name, attr));
+    name_reply_entry(req, attr, may_keep ? grant_name(fs_of(req), reached, parent, name, attr) : (struct name_timeouts){0});
 }
 
 static void answer_missing(fuse_req_t req, uint64_t reached, fuse_ino_t parent, const char *name)
@@ -99,7 +99,7 @@ static void answer_missing(fuse_req_t req, uint64_t reached, fuse_ino_t parent, 
         fuse_reply_err(req, ENOENT);
 }
 
-void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name)
+void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may_keep)
 {
     const uint64_t reached = replica_reached(fs_of(req)->replica);
     struct store_attr attr;
@@ -113,7 +113,7 @@ void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (!err && S_ISDIR(attr.mode)) /* the kernel keeps these, so they are what GETATTR would say */
         attr_of_making_dir(fs_of(req), fuse_req_ctx(req)->pid, &attr);
     if (!err) {
-        answer_found(req, reached, parent, name, &attr);
+        answer_found(req, reached, parent, name, &attr, may_keep);
         return;
     }
     walk_miss(req, parent);

@@ -4,8 +4,8 @@
 
 #include "fs/mount/fs.h"
 
-/* Answers a LOOKUP from the store. */
-void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name);
+/* Answers a LOOKUP from the store. Without `may_keep` the kernel keeps nothing of what is found. */
+void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may_keep);
 /* Has to be called for each GETATTR of a directory. */
 void lookup_walks_again(fuse_req_t req, fuse_ino_t node);
 /* Answers a LOOKUP whose barrier has failed with `err`. False: it is not answered, because the
