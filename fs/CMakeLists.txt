@@ -118,8 +118,8 @@ add_library(qfs_fs STATIC
     service/perm.c
     service/txn/edits.c
     service/txn/staging.c
-    service/txn/txn_parts.c
     service/txn/txn_place.c
+    service/txn/txn_split.c
     service/txn/txn_take.c
     service/txn/txn_tree.c
     service/txn/txn_xattr.c

@@ -548,7 +548,7 @@ static struct replica *member_new(const struct replica_options *options)
     change_init(r);
     standing_init(r);
     progress_init(r);
-    if (dir_init(&r->dir, options->dir) == 0 && parts_new(r, &r->parts) == 0 && applier_init(r) == 0)
+    if (dir_init(&r->dir, options->dir) == 0 && parts_new(r, replica_roll_call, &r->parts) == 0 && applier_init(r) == 0)
         return r;
     parts_free(r->parts);
     dir_fini(&r->dir);

@@ -126,8 +126,6 @@ static int start_api(struct door_life *life, struct buf *why)
     int err = admin_advertise(door, why);
 
     if (!err)
-        err = start_workers(door);
-    if (!err)
         err = keyspace_open(door);
     if (err)
         return err;
@@ -160,6 +158,8 @@ int door_start(struct door *door, struct replica *replica, struct buf *why)
     err = wire_listen(door->wire, why);
     if (!err)
         err = replica_reader(replica, &door->reader);
+    if (!err)
+        err = start_workers(door);
     if (!err && opts_has_door(door->opt))
         err = start_api(life, why);
     if (err)

@@ -325,7 +325,7 @@ void absent_tend(struct parts *p, int64_t now_ns)
     if (lost.len) {
         p->roll = (struct replica_roll){.req = *parts_expect(p, &p->roll_done, roll_answered),
                                         .wants_reports = true};
-        replica_roll_call(p->r, &p->roll);
+        p->roll_call(p->r, &p->roll);
     }
     buf_fini(&lost);
 }

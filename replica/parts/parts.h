@@ -9,7 +9,12 @@
 struct replica;
 struct parts;
 
-int parts_new(struct replica *r, struct parts **out); /* 0 or QE_NOMEM. The thread starts later */
+struct replica_roll;
+typedef void parts_roll_call_fn(struct replica *r, struct replica_roll *roll);
+
+/* 0 or QE_NOMEM. The thread starts later. `roll_call` asks the other members for their followers.
+ */
+int parts_new(struct replica *r, parts_roll_call_fn *roll_call, struct parts **out);
 /* Ends the thread, after the member has answered all requests. NULL is fine. */
 void parts_free(struct parts *p);
 

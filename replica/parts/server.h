@@ -124,6 +124,7 @@ struct parts {
     struct job *waiting;
     size_t uploads, replies;  /* bytes of all jobs */
     struct replica_roll roll; /* by which absent.c asks the other members */
+    parts_roll_call_fn *roll_call;
     struct parts_request roll_done;
     int64_t roll_ns; /* when that is due; 0: never; INT64_MAX: it is under way */
     int64_t save_ns;

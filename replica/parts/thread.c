@@ -170,13 +170,14 @@ static void *run(void *data)
 
 /* ---- Life ---- */
 
-int parts_new(struct replica *r, struct parts **out)
+int parts_new(struct replica *r, parts_roll_call_fn *roll_call, struct parts **out)
 {
     struct parts *p = calloc(1, sizeof *p);
 
     if (!p)
         return QE_NOMEM;
     p->r = r;
+    p->roll_call = roll_call;
     p->poll_fd = p->shake_fd = p->wake_fd = -1;
     pthread_mutex_init(&p->lock, NULL);
     cond_init(&p->workers.has_work);

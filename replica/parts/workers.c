@@ -27,7 +27,7 @@ static void *work(void *data)
     struct store_reader *reader = NULL;
 
     for (struct job *job; (job = next_job(p));) {
-        const int err = reader ? 0 : replica_reader(p->r, &reader);
+        const int err = reader ? 0 : store_reader_open(p->r->store, &reader);
 
         job->request.reader = reader;
         if (!err && p->r->opt.token_request)

@@ -43,7 +43,7 @@ join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(door_port)";
     fails_with 'this file needs a mount' ask control locks
     fails_with 'Permission denied' ask control health bad
     fails_with 'No such file' ask control members/9/role
-    fails_with 'is not on a quorumfs mount' quorumfs lock job --mount "$DIR" -- true
+    fails_with 'is not on a quorumfs mount' quorumfs lock job --mount "$TOP/d1" -- true
     AS=${AS//1234/1235} fails_with 'Permission denied' ask config
 }
 

@@ -27,9 +27,9 @@ lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o 
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 [ ${#became[@]} = ${#lines[@]} ] || { cat "$tmp/log"; echo "${#became[@]} lines of ${#lines[@]} were completed"; exit 1; }
 
-wanted=('announce backup check config control diff follow help init invite lock log migrate mount protect publish remove rollback rollout serve status stop version' help 'help mount' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
+wanted=('announce backup check config control diff follow get help init invite lock log ls migrate mount protect publish put remove rm rollback rollout serve status stop token version watch' help 'help mount' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
-    [11]='log --follow --json --last --mount --patch --since' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
+    [11]='log --follow --json --last --mount --patch --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
     'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes')
 for i in "${!wanted[@]}"; do

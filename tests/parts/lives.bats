@@ -25,7 +25,8 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     member_end 1 && QUORUMFS_METRICS=$url members_start 1
     echo typo >"$M1/$T/nginx/conf"
     rollout_says '0 run it, 1 did not answer, 1 refused'
-    curl -fs "$url/metrics" >metrics && curl -fs "$url/readyz"
+    curl -fsS "$url/metrics" >metrics
+    curl -fsS "$url/readyz"
     same series "$(grep -cE '^quorumfs_(followers_(refused|silent)\{member="1"\} 1$|commits_total)' metrics)" 3
     same "etcd's keys" "$(cat "$M1/.quorum/config/etcd-keys")" off
     publish good | grep '1 runs it, 1 did not answer'

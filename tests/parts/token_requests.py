@@ -42,9 +42,10 @@ def rights() -> None:
     publish = [wire.list_text(TOP, 0, 2), wire.change_text(head, [wire.entry(TOP + b"/new")])]
     names = [bytes(name.relative_to(MOUNT / ".quorum")) for name in (MOUNT / ".quorum").iterdir()]
     others = [b"%s %s\n" % (verb, name) for verb in (b"read", b"write") for name in names]
-    for client, allowed in (old, []), (historian, history), (publisher, history + publish):
-        for text in history + publish + others:
-            assert client.request(text)[0] == (0 if text in allowed else errno.EACCES), text
+    nothing: list[bytes] = []
+    for client, allowed in (old, nothing), (historian, history), (publisher, history + publish):
+        for asked in history + publish + others:
+            assert client.request(asked)[0] == (0 if asked in allowed else errno.EACCES), asked
     # The present state has only the fields that a follower is sent.
     entries = wire.texts(wire.unpack(old.request(wire.list_text(TOP))[1]), 1)
     assert max(number for e in entries for number, _ in wire.unpack(e)) == 7

@@ -93,6 +93,7 @@ leases() {
     first=$(revision)
     q put app/stays 1 --ttl 3s && q put app/stays 2
     q put app/goes 1 --ttl 1h && q put app/goes 2 --ttl 3s
+    # shellcheck disable=SC2317
     (within() { exec "${@:2}"; } && q watch app/goes --since "$first") >watched 3>&- &
     watcher=$! jobs+=("$!")
     wait_until 60 grep -q delete watched

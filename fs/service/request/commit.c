@@ -9,7 +9,7 @@
 
 #include "fs/common/served_socket.h"
 #include "fs/service/request/wait.h"
-#include "fs/service/txn/txn_parts.h"
+#include "fs/service/txn/txn_split.h"
 #include "store/base/units.h"
 
 enum { LEASES_OF_TOKEN_MAX = 10000 };

@@ -1,6 +1,6 @@
 /* A transaction shows the whole tree as of the revision at which it began: its "picture". Its changes are
  * kept in memory, and shown over the picture. At the commit, all that was read becomes conditions, all changes become
- * operations (txn_parts.h), and the store decides. It belongs to the thread of its reader. */
+ * operations (txn_split.h), and the store decides. It belongs to the thread of its reader. */
 #ifndef QFS_FS_SERVICE_TXN_TXN_H
 #define QFS_FS_SERVICE_TXN_TXN_H
 

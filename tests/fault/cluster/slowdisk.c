@@ -25,12 +25,16 @@ static int delay(bool is_flush)
 {
     for (long waited_ms = 0;; waited_ms += STEP_MS) {
         char state[16] = "";
+        long left_ms;
 
         if (readlink(state_path, state, sizeof state - 1) < 0 || strcmp(state, "eio") == 0)
             return -EIO;
-        if (strcmp(state, "hang") != 0 && (!is_flush || waited_ms >= strtol(state, NULL, 10)))
+        left_ms = is_flush ? strtol(state, NULL, 10) - waited_ms : 0;
+        if (strcmp(state, "hang") == 0 || left_ms > STEP_MS)
+            left_ms = STEP_MS;
+        if (left_ms <= 0)
             return 0;
-        usleep(STEP_MS * 1000);
+        usleep((useconds_t)left_ms * 1000);
     }
 }
 

@@ -270,7 +270,11 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
     if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
         warn_of_parent(f, &a->new, st.st_mode);
     status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
-    return !status && S_ISREG(st.st_mode) ? wrap_file(f, a, &e, &st, name) : status;
+    if (status || !S_ISREG(st.st_mode))
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st); /* an entry lasts only until the next lookup */
+    return error ? compare_unreadable(&a->k, &a->new, s->path, error)
+                 : wrap_file(f, a, &e, &st, name);
 }
 
 static int find_changes(struct follower *f, int64_t rev, struct attempt *a)

@@ -25,7 +25,7 @@
 #include "fs/mount/wait/numbers.h"
 #include "fs/mount/wait/pending.h"
 #include "fs/mount/wait/work.h"
-#include "fs/service/txn/txn_parts.h"
+#include "fs/service/txn/txn_split.h"
 
 enum { PARTS_IN_FLIGHT = 4 };
 

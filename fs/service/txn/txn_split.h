@@ -1,8 +1,8 @@
 /* Turns a transaction into conditions and operations for the store. If all fits into one part, that
  * is one command. Else each part is staged by a command of its own, and a last command makes them
  * take effect together. */
-#ifndef QFS_FS_SERVICE_TXN_TXN_PARTS_H
-#define QFS_FS_SERVICE_TXN_TXN_PARTS_H
+#ifndef QFS_FS_SERVICE_TXN_TXN_SPLIT_H
+#define QFS_FS_SERVICE_TXN_TXN_SPLIT_H
 
 #include "fs/service/txn/txn.h"
 

@@ -1,4 +1,4 @@
-#include "fs/service/txn/txn_parts.h"
+#include "fs/service/txn/txn_split.h"
 
 #include <assert.h>
 #include <stdlib.h>
