@@ -23,6 +23,7 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     rollout_says '2 run it'
     kill -9 "$job"
     member_end 1 && QUORUMFS_METRICS=$url members_start 1
+    cd "$S"
     echo typo >"$M1/$T/nginx/conf"
     rollout_says '0 run it, 1 did not answer, 1 refused'
     curl -fsS "$url/metrics" >metrics
@@ -38,7 +39,7 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
 # bats test_tags=long
 @test "a follower that has moved to another member, and has departed there, is not lost" {
     follower a --via "$(<"$M1/.quorum/members/3/address")" && rollout_says '1 runs it'
-    member_end 3 && kill "$job" && { wait "$job" || true; }
+    member_end 3 && cd "$S" && kill "$job" && { wait "$job" || true; }
     wait_until 60 write_on 1 "$T/probe" 1
     follower a && rollout_says '1 runs it'
     kill "$job" && { wait "$job" || true; }
