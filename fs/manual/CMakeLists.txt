@@ -5,6 +5,8 @@ set(pages
     command.md:quorumfs.8
     etcd.md:quorumfs-etcd.7
     concepts.md:quorumfs-concepts.7
+    tokens.md:quorumfs-tokens.7
+    follow.md:quorumfs-follow.7
     failures.md:quorumfs-failures.7
     rare.md:quorumfs-rare.7
     releases.md:quorumfs-releases.7
