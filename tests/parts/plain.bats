@@ -30,6 +30,25 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
     same files "$(files)" './conf:1 ./new:new ./other:other'
 }
 
+@test "an undone change leaves the machine's own files, and a refused first revision leaves nothing" {
+    fails_with 'the reload failed' plain "$M1/$T/db" etc --reload '! test -e password'
+    echo same | tee etc/adopted >"$tree/adopted"
+    plain "$tree" etc
+    rm "$tree/adopted" && mv "$tree/conf" "$tree/moved" && plain "$tree" etc
+    same files "$(files)" './conf:mine ./moved:1 ./other:other'
+}
+
+@test "two tokens fill one directory, and the directory of a single file keeps its mode" {
+    local name
+    for name in nginx db; do
+        quorumfs token create "$name$T" --read "$T/$name" -o "$name" --mount "$M1"
+        plain . both --token-file "$name"
+    done
+    same files "$(files "both/$T")" './db/password:hunter2 ./nginx/conf:1'
+    plain "$tree/conf" new/ && chmod 700 new && plain "$tree/conf" new/
+    same mode "$(stat -c %a new)" 700
+}
+
 @test "a local edit is replaced, what the reload has done stays, and a lost state deletes nothing" {
     local reload="chown 9 conf; echo x >>$S/reloads"
     plain "$tree" etc --reload "$reload" && plain "$tree" etc --reload "$reload"
@@ -78,4 +97,12 @@ flushes() { # flushes OPTION...: of one changed file
     mkdir "$tree"/a{1..20} && few="$(flushes live) $(flushes etc --plain)"
     mkdir "$tree"/b{1..300}
     same flushes "$(flushes live) $(flushes etc --plain)" "$few"
+}
+
+@test "a file of 0.5.0 keeps its own variables, and its check may drop root below a private directory" {
+    install -d -m 750 -g 54321 private
+    printf '%s\n' "FROM=$tree" TO=private/live TOKEN_FILE=/dev/null "RELOAD='test -e \$TOKEN_FILE'" \
+        "CHECK='setpriv --reuid 54321 --regid 54321 --clear-groups cat \$PWD/conf'" >unit.conf
+    quorumfs follow --once --file unit.conf
+    holds private/live/conf '1\n'
 }

@@ -46,6 +46,10 @@ def rights() -> None:
     for client, allowed in (old, nothing), (historian, history), (publisher, history + publish):
         for asked in history + publish + others:
             assert client.request(asked)[0] == (0 if asked in allowed else errno.EACCES), asked
+    # Revisions that were published with --now: only newer tokens may ask, and for no other one.
+    assert old.request(wire.call_text(5, [(1, TOP), (2, head), (3, head)]))[0] == errno.EACCES
+    for client in old, wire.connect(token("--read", "r")):
+        assert client.request(wire.list_text(TOP, head, 3))[0] == errno.EACCES
     # The present state has only the fields that a follower is sent.
     entries = wire.texts(wire.unpack(old.request(wire.list_text(TOP))[1]), 1)
     assert max(number for e in entries for number, _ in wire.unpack(e)) == 7

@@ -132,6 +132,38 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     quorumfs put "$M1/$T/nginx/leased" x --ttl 1h && touch "$M1/$T/nginx"
     ends_with 1 "the revision before its last change is $good" quorumfs rollback "$M1/$T/nginx" "$bad" --now
     quorumfs rollback "$M1/$T/nginx"
+    ends_with 1 "name revision $good to speed that up" quorumfs rollback "$M1/$T/nginx" --now
     quorumfs rollback "$M1/$T/nginx" "$good" --now
     same 'content and marks' "$(cat "$M1/$T/nginx/conf") $(quorumfs log "$M1/$T" | grep -c -e --now)" '1 1'
+    echo worse >"$M1/$T/nginx/conf" && quorumfs rollback "$M1/$T/nginx" --now
+    same content "$(cat "$M1/$T/nginx/conf")" 1
+}
+
+@test "a path on a mount means the same with a token, and rm follows no link" {
+    create --publish "$T"
+    mkdir -p "$M1/$T/stage/$T"/{nginx,db} && ln -s nginx "$M1/$T/link"
+    (cd "$M1/$T/stage" && quorumfs rm -r "./$T/nginx" && quorumfs rm -r "$T/db" --token-file "$S/token")
+    quorumfs rm -r "$M1/$T/link/"
+    ends_with 2 'ends in' quorumfs rm -r "$M1/$T/db/nothing/.."
+    same left "$(cd "$M1/$T" && echo * stage/*/*)" 'db hosts nginx stage stage/*/*'
+    DIR=$S/other MNT=$QFS_ROOT/other daemon_start
+    ends_with 1 'another cluster' quorumfs rm "$QFS_ROOT/other/$T/nginx/conf" --token-file token
+    DIR=$S/other MNT=$QFS_ROOT/other daemon_stop
+}
+
+@test "a further path shows no earlier secret, and rights to one path do not reach another" {
+    local before
+    create --publish "$T/nginx" --publish "$T/new/own" --read "$T"
+    (umask 077 && stranger put "$T/new/own/key" 1)
+    same 'the mode above' "$(stat -c %a "$M1/$T/new")" 755
+    mkdir src && ln -s ../db src/link
+    ends_with 1 'stay within' stranger publish src "$T/nginx"
+    start_stranger watch "$T"
+    wait_until 60 eval "date +%N >'$M1/$T/probe' && grep 'put $T/probe' out"
+    before=$(<"$M1/.quorum/revision")
+    echo new >"$M1/$T/db/password"
+    token update "$T" --history "$T/nginx"
+    stranger get "$T/nginx/conf" --at "$before"
+    token update "$T" --history "$T/nginx" --history "$T/db"
+    ends_with 1 'older than the token may see' stranger get "$T/db/password" --at "$before"
 }

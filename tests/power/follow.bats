@@ -14,7 +14,7 @@ setup() {
     mkdir images shown views
     tree=$MNT/conf
     live=$QFS_ROOT/d1/live
-    wrapper=()
+    wrapper=() layout=()
 }
 
 teardown() {
@@ -34,7 +34,7 @@ view() {
 }
 
 follow_once() {
-    within 60 "${wrapper[@]}" "$QUORUMFS" follow --once "$tree" "$live" \
+    within 60 "${wrapper[@]}" "$QUORUMFS" follow --once "$tree" "$live" "${layout[@]}" \
         --check '! grep -q typo main' --reload '! grep -q crash main'
 }
 
@@ -135,6 +135,23 @@ survives_cuts() {
 
 @test "that also holds if the journal is committed after each change of a directory" {
     DISK_OPTIONS=dirsync survives_cuts
+}
+
+@test "with --plain each file is whole after a power failure, and the next start ends at one revision" {
+    local flush flushes
+    layout=(--plain --state "$QFS_ROOT/d1/state")
+    DISK_OPTIONS=dirsync record_releases
+    flushes=$(disks count record)
+    ((flushes > 20))
+    for ((flush = RANDOM % 3; flush < flushes; flush += 3)); do
+        power_returns "$flush"
+        same "files that no checked revision has, after $(<moment)" \
+            "$(view "$live" | grep '^[0-9]' | grep -vF /.quorumfs- |
+                grep -vxFf <(cat views/{first,changed,undone,newest}))" ''
+        follow_once >/dev/null
+        same "after $(<moment)" "$(view "$live")" "$(<views/newest)"
+        unplug
+    done
 }
 
 @test "the control: without the follower's syncs, the check finds files that have lost their contents" {

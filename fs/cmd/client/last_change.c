@@ -1,5 +1,8 @@
 #include "fs/cmd/client/last_change.h"
 
+#include <inttypes.h>
+
+#include "fs/cmd/client/listed.h"
 #include "fs/cmd/client/patch.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
@@ -55,15 +58,13 @@ static int search_backwards(struct client *c, const char *path, const struct eve
 }
 
 /* The window grows quickly where there is nothing, since a restore skips a billion revisions. */
-int last_change_find(struct client *c, const char *path, int64_t *before)
+static int find_until(struct client *c, const char *path, int64_t last, int64_t *before)
 {
-    int64_t last = 0, oldest = 0, window = 16;
+    int64_t oldest = 0, window = 16;
     size_t looked_at = 0;
-    int status = revision_head(c, &last);
+    int status = place_status(c, "compacted", &oldest);
 
     *before = 0;
-    if (!status)
-        status = place_status(c, "compacted", &oldest);
     while (!status && !*before && last > oldest) {
         const int64_t first = last - window > oldest ? last - window : oldest;
         struct events events = {0};
@@ -76,5 +77,45 @@ int last_change_find(struct client *c, const char *path, int64_t *before)
         last = first;
         events_free(&events);
     }
+    return status;
+}
+
+int last_change_find(struct client *c, const char *path, int64_t *before)
+{
+    int64_t head = 0;
+    const int status = revision_head(c, &head);
+
+    *before = 0;
+    return status ? status : find_until(c, path, head, before);
+}
+
+int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
+{
+    struct side now = {.root = -1, .top = ""}, then = now;
+    struct comparison k = {.c = c, .old = &now, .new = &then};
+    int64_t earlier, head = 0;
+    size_t leased = 0;
+    int status = find_until(c, path, before, &earlier);
+
+    if (status || !earlier)
+        return status;
+    status = revision_head(c, &head);
+    if (!status)
+        status = revision_open(c, head, path, LISTED_DEEP, &now);
+    if (!status)
+        status = revision_open(c, earlier, path, LISTED_DEEP, &then);
+    if (!status)
+        status = compare(&k, path, true);
+    if (!status)
+        status = spare_changes(&k, path, &now, NULL, &leased);
+    if (!status && k.changes.n == 0)
+        status =
+            client_fail(c,
+                        "the last change of \"%s\" has itself undone one: name revision %" PRId64
+                        " to speed that up, or %" PRId64 " to take it back",
+                        c->words[0], earlier, before);
+    compare_fini(&k);
+    side_close(&now);
+    side_close(&then);
     return status;
 }

@@ -13,6 +13,7 @@
 #include "fs/cmd/client/line.h"
 #include "fs/cmd/client/served.h"
 #include "fs/common/mounts.h"
+#include "store/base/hex.h"
 
 /* ---- Paths as text ---- */
 
@@ -310,9 +311,10 @@ int place_parse_path(struct client *c, const char *path, const char **out)
 bool place_takes_token(struct client *c, const char *path)
 {
     const char *file = getenv("QUORUMFS_TOKEN_FILE");
+    const char *absolute = path ? place_absolute(c, path) : NULL;
 
     if (file && *file && !c->option[CLIENT_LINE] && !c->option[CLIENT_MOUNT] &&
-        (!path || place_strip_mount(c, path) == path))
+        (!absolute || !place_mount_of(c, absolute)))
         c->option[CLIENT_LINE] = file;
     return c->option[CLIENT_LINE];
 }
@@ -329,6 +331,46 @@ static int use_token(struct client *c)
     return line_read(c->token);
 }
 
+/* Whether a mount shows the cluster that the command calls. */
+static int is_mount_of_cluster(struct client *c, const char *mount, bool *out)
+{
+    const int fd = open(client_format(c, "%s/.quorum/status", mount), O_RDONLY | O_CLOEXEC);
+    struct buf status = {0};
+    const int error = fd < 0 ? errno : place_read_all(fd, &status);
+    const char *line = strstr(client_format(c, "%s", buf_cstr(&status)), "cluster: "), *called;
+    char id[HEX_SIZE(STORE_CLUSTER_ID_SIZE)];
+
+    buf_fini(&status);
+    if (fd >= 0)
+        close(fd);
+    if (!line)
+        return client_fail(c, "cannot tell which cluster is mounted at %s: %s", mount,
+                           strerror(error ? error : EPROTO));
+    if (c->token)
+        hex_put(c->token->line.members.cluster, STORE_CLUSTER_ID_SIZE, id);
+    called = c->token ? id : place_read(c, c->control, "status");
+    if (!called)
+        return client_fail(c, "cannot ask %s: %s", c->mount,
+                           client_strerror(note_outage(c, errno)));
+    *out = strstr(called, client_format(c, "%.*s", (int)sizeof id - 1, line + strlen("cluster: ")));
+    return 0;
+}
+
+/* A path that lies on a mount means the same as for a command that uses a mount. */
+static int find_served_path(struct client *c, const char *path, const char **out)
+{
+    const char *absolute = *path ? place_absolute(c, path) : NULL;
+    const char *mount = absolute ? place_mount_of(c, absolute) : NULL;
+    bool is_ours = false;
+    const int status = mount ? is_mount_of_cluster(c, mount, &is_ours) : 0;
+
+    if (status)
+        return status;
+    if (mount && !is_ours && is_anchored(path))
+        return client_fail(c, "\"%s\" is on %s, which is a mount of another cluster", path, mount);
+    return place_parse_path(c, is_ours ? absolute : path, out);
+}
+
 int place_find_tree(struct client *c, const char *path, bool follow, const char **out)
 {
     const char *named = c->option[CLIENT_MOUNT];
@@ -341,7 +383,7 @@ int place_find_tree(struct client *c, const char *path, bool follow, const char 
         return client_usage(c, "--via needs a token: give --token-file too");
     else if (!named || !place_take_directory(c, named))
         return path ? place_find_path(c, path, follow, out) : place_find_mount(c, NULL);
-    return status || !path ? status : place_parse_path(c, path, out);
+    return status || !path ? status : find_served_path(c, path, out);
 }
 
 /* ---- Control files ---- */

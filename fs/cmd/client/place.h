@@ -24,7 +24,7 @@ bool place_take_directory(struct client *c, const char *path);
 int place_find_path(struct client *c, const char *path, bool follow, const char **out);
 
 /* Whether the command is to use an access token; its file is c->option[CLIENT_LINE] then.
- * QUORUMFS_TOKEN_FILE counts unless --mount or an absolute `path` (may be NULL) names a mount. */
+ * QUORUMFS_TOKEN_FILE counts unless --mount is given, or `path` (may be NULL) lies on a mount. */
 bool place_takes_token(struct client *c, const char *path);
 /* place_find_path for a command that also works beside `serve`, and with a token. Without a `path`
  * it is about the whole tree. */

@@ -734,6 +734,8 @@ int client_rollback(struct client *c)
                              : last_change_find(c, p.path, &p.source_rev);
     if (!status && !p.source_rev)
         status = client_fail(c, "the history has no change of \"%s\" to undo", c->words[0]);
+    if (!status && !c->words[1] && c->option[CLIENT_NOW])
+        status = last_change_check_no_undo(c, p.path, p.source_rev);
     if (!status)
         status = revision_open(c, p.source_rev, p.path, LISTED_DEEP, &p.source);
     if (!status)

@@ -216,7 +216,7 @@ static int run(struct writing *w, stage_cb stage)
     return status;
 }
 
-static int prepare(struct client *c, bool follow, struct writing *w)
+static int prepare(struct client *c, const char *path, bool follow, struct writing *w)
 {
     int status;
 
@@ -228,7 +228,7 @@ static int prepare(struct client *c, bool follow, struct writing *w)
         (w->ttl_ns < STORE_LEASE_TTL_MIN || w->ttl_ns > STORE_LEASE_TTL_MAX))
         return client_usage(c, "bad value \"%s\" for --ttl: allowed is 1s to 36 years",
                             c->option[CLIENT_TTL]);
-    status = place_find_tree(c, c->words[0], follow, &w->path);
+    status = place_find_tree(c, path, follow, &w->path);
     return status || *w->path
                ? status
                : client_usage(c, "\"%s\" is the whole tree: name something in it", c->words[0]);
@@ -254,7 +254,7 @@ static int read_value(struct writing *w)
 int client_put(struct client *c)
 {
     struct writing w;
-    int status = prepare(c, true, &w);
+    int status = prepare(c, c->words[0], true, &w);
 
     if (!status)
         status = read_value(&w);
@@ -267,7 +267,17 @@ int client_put(struct client *c)
 int client_rm(struct client *c)
 {
     struct writing w;
-    const int status = prepare(c, false, &w);
+    char *path = client_format(c, "%s", c->words[0]);
+    const char *name;
+    int status;
 
+    /* A shell completes the name of a link with a slash, which must not mean the link's target. */
+    for (size_t len = strlen(path); len > 1 && path[len - 1] == '/';)
+        path[--len] = '\0';
+    name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
+    status = prepare(c, path, false, &w);
+    if (!status && (!strcmp(name, ".") || !strcmp(name, "..")))
+        return client_usage(c, "\"%s\" ends in \"%s\": give the name of what is to be removed",
+                            path, name);
     return status ? status : run(&w, stage_rm);
 }

@@ -43,6 +43,10 @@ int secret_file_prepare(struct client *c, const char *text, struct secret_file *
     exists = !stat(out->path, &old);
     if (exists && !S_ISREG(old.st_mode))
         return client_usage(c, "bad value \"%s\" for -o: it is no regular file", typed);
+    if (exists && old.st_mode & (S_IRGRP | S_IROTH) && old.st_size)
+        client_warn(
+            "\"%s\" gets the mode 0600: a follower that is not its owner cannot read it then",
+            typed);
     out->temporary = client_format(c, "%s.XXXXXX", out->path);
     error = fill(out, exists ? &old : NULL);
     return error ? client_fail(c, "cannot write \"%s\": %s", typed, strerror(error)) : 0;
@@ -61,6 +65,9 @@ int secret_file_deliver(struct client *c, const struct secret_file *f)
     if (!fstat(STDOUT_FILENO, &st) && S_ISREG(st.st_mode) && st.st_mode & (S_IRGRP | S_IROTH))
         client_warn(
             "the secret goes to a file that other users can read: chmod 600 it, or use -o FILE");
-    fputs(f->text, stdout);
+    if (fputs(f->text, stdout) < 0 || fflush(stdout))
+        return client_fail(
+            c, "the new secret is in force, but cannot be printed, so make another one: %s",
+            strerror(errno));
     return 0;
 }

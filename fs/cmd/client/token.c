@@ -177,6 +177,39 @@ static int create(struct token_rules *r)
     return status ? status : secret_file_deliver(c, &file);
 }
 
+/* The next path with a right to history, of rules that tabs separate. NULL: there is none. */
+static const char *next_history_path(char **rules)
+{
+    for (char *rule; (rule = strsep(rules, "\t"));) {
+        const char *word = strsep(&rule, " ");
+
+        if (rule && (!strcmp(word, "history") || !strcmp(word, "publish")))
+            return rule;
+    }
+    return NULL;
+}
+
+/* All paths share one `since`. A further path must not show the secrets that it had before. */
+static bool keeps_since(struct token_rules *r, const struct listed_part *token)
+{
+    char *wanted = client_format(r->c, "%s", buf_cstr(&r->text));
+
+    for (const char *path; token->since && (path = next_history_path(&wanted));) {
+        char *had = client_format(r->c, "%s", token->rules);
+        const char *top = next_history_path(&had);
+
+        while (top && !place_is_within(path, top))
+            top = next_history_path(&had);
+        if (!top && !r->c->option[CLIENT_SINCE])
+            client_warn("since \"%s\" is new, the token's history begins now for all paths; "
+                        "--since changes that",
+                        path);
+        if (!top)
+            return false;
+    }
+    return token->since != 0;
+}
+
 static int set(struct token_rules *r, const struct listed_part *token)
 {
     const char *time = r->c->option[CLIENT_FOR];
@@ -185,7 +218,7 @@ static int set(struct token_rules *r, const struct listed_part *token)
     if (!status)
         status = token_rules_add_rights(r);
     if (!status)
-        status = token_rules_add_limits(r, token->since != 0);
+        status = token_rules_add_limits(r, keeps_since(r, token));
     if (time && !strcmp(time, "forever"))
         buf_printf(&r->text, "\tuntil never");
     if (!status && !r->text.len)

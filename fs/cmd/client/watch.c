@@ -10,6 +10,7 @@
 #include "fs/cmd/client/line.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
+#include "fs/cmd/client/served.h"
 #include "fs/cmd/client/show.h"
 #include "store/base/units.h"
 
@@ -143,11 +144,34 @@ static int watch_states(struct client *c, const char *path)
     return status;
 }
 
+/* The log leaves out what a token may only read. So it serves only if --history covers all of the
+ * path. */
+static int check_history(struct client *c, const char *path)
+{
+    Qfr__Scope scope = QFR__SCOPE__INIT, *scopes = &scope;
+    Qfr__List list = QFR__LIST__INIT;
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Reply *reply;
+    int error;
+
+    scope.path = client_format(c, "%s", path);
+    list.scopes = &scopes;
+    list.n_scopes = 1;
+    list.purpose = QFR__LIST__PURPOSE__COMPARE;
+    request.kind_case = QFR__REQUEST__KIND_LIST;
+    request.list = &list;
+    error = served_call(c, &request, &reply, NULL);
+    if (error)
+        return client_fail(c, "cannot watch \"%s\": %s", c->words[0],
+                           c->reason ? c->reason : client_strerror(error));
+    qfr__reply__free_unpacked(reply, NULL);
+    return 0;
+}
+
 int client_watch(struct client *c)
 {
     const char *path, *since = c->option[CLIENT_SINCE];
     int status = place_find_tree(c, c->words[0], true, &path);
-    struct events none = {0};
     int64_t head = 0, at = 0;
 
     if (!status && since)
@@ -155,8 +179,8 @@ int client_watch(struct client *c)
     if (status)
         return status;
     status = revision_head(c, &head);
-    if (!status && c->token) /* that shows whether it has --history there */
-        status = events_read_some(c, path, &head, head, &none);
+    if (!status && c->token)
+        status = check_history(c, path);
     if (status && c->token && !c->outage && !since)
         return watch_states(c, path);
     return status ? status : watch_log(c, path, since ? at : head, head);

@@ -53,7 +53,7 @@ static int append_previous(const struct service *sv, const struct buf *file, int
         part_until_text(until_s, until);
         hex_put(s->key, sizeof s->key, key);
         hex_put(s->proof, s->has_proof ? sizeof s->proof : 0, proof);
-        if (until_s > now_s)
+        if (until_s > now_s && (!rules.until_s || rules.until_s > now_s))
             err = buf_printf(out, PART_EXTENSION "previous %s %s %s\n", until, key, proof);
     }
     part_rules_fini(&rules);

@@ -135,16 +135,25 @@ static int take_entry(struct changer *c, const Qfr__Entry *e)
     return err ? err : take(c, &(struct unpack_record){.kind = UNPACK_DONE}, NULL);
 }
 
-/* A directory above a token's path is root's, and nobody else may write to it. */
+/* A directory above a token's path may be shared, so the token chooses neither its mode nor its
+ * owner. A rollback puts both back. */
 static int make_above(struct changer *c, const Qfr__Entry *e)
 {
     Qfr__Entry dir = QFR__ENTRY__INIT;
     struct found f;
+    struct store_attr a;
+    const int64_t rev = c->change->from_revision;
     const int err = find(c, e->path, &f);
 
     dir.path = e->path;
-    dir.mode = S_IFDIR | (e->mode & 0755);
+    dir.mode = S_IFDIR | 0755;
     dir.uid = dir.gid = UNPACK_NO_ID;
+    if (rev && !perm_find(NULL, c->t.reader, rev, e->path, strlen(e->path), &a) &&
+        S_ISDIR(a.mode)) {
+        dir.mode = a.mode;
+        dir.uid = a.uid;
+        dir.gid = a.gid;
+    }
     dir.mtime_ns = clock_realtime_ns();
     return err == QE_NOENT ? take_entry(c, &dir) : err;
 }

@@ -171,7 +171,7 @@ static bool stays_inside(const struct request *r, const Qfr__Entry *link)
     stays = stays && !buf_printf(&path, "%.*s/%s", (int)(end - link->path), link->path, rest);
     buf_clear(&target);
     stays = stays && !part_path_take(buf_cstr(&path), NULL, &target) &&
-            permit_allows(r, PART_READ, buf_cstr(&target));
+            permit_allows(r, PART_PUBLISH, buf_cstr(&target));
     buf_fini(&target);
     buf_fini(&path);
     return stays;

@@ -360,12 +360,19 @@ static int repair(struct follower *f)
     return 0;
 }
 
-/* There is no good copy. True: the files that were there before are back and reloaded. */
+/* There is no good copy. True: DIR is as it was before, and is reloaded. If that reload fails too,
+ * the service may need the new files to start, so they stay unless they replace others. */
 static bool go_back_to_originals(struct follower *f)
 {
-    bool has_changed = false;
+    bool has_changed, has_restored;
 
-    return f->plain.c && !plain_uninstall(&f->plain, &has_changed) && has_changed && !reload(f, 0);
+    if (!f->plain.c || plain_uninstall(&f->plain, &has_changed, &has_restored) || !has_changed)
+        return false;
+    if (!reload(f, 0))
+        return true;
+    if (!has_restored)
+        (void)install(f, &has_changed);
+    return false;
 }
 
 /* True: the good copy is in use and reloaded. The first failure stays in c->why. */
@@ -550,6 +557,8 @@ static int follow_round(struct follower *f)
     if (clock_boottime_ns() >= f->next_ns && !source_compares_all(s) &&
         mirror_is_edited(&f->mirror))
         source_forget_touched(s, true);
+    if (f->plain.manifest.root && !f->refusal.len && access(f->plain.manifest.root, F_OK))
+        f->next_ns = 0; /* somebody has removed DIR */
     status = await_quiet(f);
     if (!status && !is_in_place(f))
         status = client_fail(f->c, "somebody has removed or replaced it");

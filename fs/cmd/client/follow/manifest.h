@@ -14,7 +14,7 @@ struct manifest_entry {
     bool is_wanted; /* the copy that is being installed has it; this is not saved */
     uint64_t source,
         target; /* hashes of both files' attributes when they were last known to be right; or 0 */
-    int64_t saved; /* until the next good reload: the folder in saved/ that has what was there
+    int64_t saved; /* the folder in saved/ that has what was there
                       before; or 0 */
     char path[];   /* below the root, which is "" */
 };

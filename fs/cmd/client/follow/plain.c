@@ -19,6 +19,7 @@
 #include "fs/cmd/client/follow/clone.h"
 #include "fs/cmd/client/follow/plain_internal.h"
 #include "fs/cmd/client/follow/state_dir.h"
+#include "fs/cmd/client/follow/walk.h"
 #include "fs/cmd/client/place.h"
 #include "store/base/failpoint.h"
 
@@ -26,15 +27,24 @@ enum { OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_CLOEXEC };
 
 /* ---- The start ---- */
 
-int plain_begin(struct client *c, const struct owner *owner, struct plain *p)
+/* Tells followers of one DIR apart. What "." means depends on the token, or on the working
+ * directory. */
+static const char *source_name(struct client *c)
 {
     const char *from = place_absolute(c, client_format(c, "/%s", c->words[0]));
+    const char *token = c->option[CLIENT_LINE],
+               *meant = place_absolute(c, token ? token : c->words[0]);
 
+    return meant && (token ? !strcmp(from, "/") : place_mount_of(c, meant) != NULL) ? meant : from;
+}
+
+int plain_begin(struct client *c, const struct owner *owner, struct plain *p)
+{
     *p = (struct plain){
         .c = c, .owner = owner, .dir = *c->words[1] ? place_absolute(c, c->words[1]) : NULL};
     if (!p->dir)
         return client_usage(c, "bad directory \"%s\"", c->words[1]);
-    p->state = state_dir_path(c, p->dir, from);
+    p->state = state_dir_path(c, p->dir, source_name(c));
     if (!p->state)
         return client_usage(c, "this user has no home for the follower's state: give --state DIR");
     p->copies = client_format(c, "%s/copy", p->state);
@@ -88,6 +98,8 @@ int plain_find_root(struct plain *p, bool is_file, const char **name)
                            "the files went to \"%s\" so far, and would now go to \"%s\": if that "
                            "is right, remove \"%s\"",
                            p->manifest.root, root, p->state);
+    if (is_file && manifest_find(&p->manifest, "")) /* the tree has no mode for that directory */
+        manifest_remove(&p->manifest, manifest_find(&p->manifest, ""));
     free(p->manifest.root);
     p->manifest.root = client_memory(strdup(root));
     return 0;
@@ -173,8 +185,12 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
     struct side_entry e;
     int error = side_find(&in->target, x->path, &e);
 
-    if (!error && x->saved)
+    if (!error && x->saved && !x->is_directory &&
+        !faccessat(AT_FDCWD, saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW)) {
+        client_warn("\"%s/%s\" gets back what it had before it was followed", in->p->manifest.root,
+                    x->path);
         return restore_original(in, x, &e);
+    }
     if (!error && *x->path && unlinkat(e.dir, e.name, x->is_directory ? AT_REMOVEDIR : 0))
         error = errno;
     return error == ENOENT || error == ENOTEMPTY || error == EEXIST || error == EISDIR ||
@@ -443,14 +459,23 @@ int plain_install(struct plain *p, const struct mirror *m, bool *has_changed)
     return status;
 }
 
-int plain_uninstall(struct plain *p, bool *has_changed)
+static int find_foreign(void *data, int dir, const char *name)
+{
+    (void)dir;
+    return manifest_find(data, name) ? 0 : EEXIST;
+}
+
+int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
 {
     struct install in;
     int status;
 
-    *has_changed = false;
+    *has_restored = false;
     for (const struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
-        *has_changed = *has_changed || x->saved;
+        *has_restored = *has_restored || x->saved;
+    *has_changed = *has_restored ||
+                   (p->manifest.entries &&
+                    walk_entries(AT_FDCWD, p->manifest.root, find_foreign, &p->manifest) == EEXIST);
     if (!*has_changed)
         return 0;
     status = install_begin(p, &in);
@@ -458,6 +483,18 @@ int plain_uninstall(struct plain *p, bool *has_changed)
         status = remove_unwanted(&in);
     install_end(&in);
     return status ? status : save_manifest(p);
+}
+
+/* Such a file has come from the same source by another way, so a removal in the tree is meant for
+ * it too. */
+static bool equals_original(struct install *in, const struct manifest_entry *x,
+                            const struct side_entry *e, mode_t mode)
+{
+    const struct side_entry saved = {.dir = AT_FDCWD, .name = saved_path(in, x->saved, x->path)};
+
+    return !S_ISDIR(mode) && !side_content(e, mode, &in->content) &&
+           !side_content(&saved, mode, &in->other) && in->content.len == in->other.len &&
+           !memcmp(buf_cstr(&in->content), buf_cstr(&in->other), in->other.len);
 }
 
 /* If the manifest cannot be written, the next start only compares and reloads once more. */
@@ -475,9 +512,10 @@ void plain_confirm(struct plain *p)
         struct stat st;
         const uint64_t stamp = side_stat(&in.target, x->path, &e, &st) ? 0 : plain_stamp(&st);
 
-        differs = differs || x->saved || x->target != stamp;
+        if (x->saved && stamp && !x->target && equals_original(&in, x, &e, st.st_mode))
+            x->saved = 0;
+        differs = differs || x->target != stamp;
         x->target = stamp;
-        x->saved = 0;
     }
     install_end(&in);
     p->manifest.is_dirty = false;

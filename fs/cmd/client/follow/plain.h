@@ -28,9 +28,9 @@ int plain_find_root(struct plain *p, bool is_file, const char **name);
 
 /* `has_changed`: a name in DIR was changed, also if it has failed after that. */
 int plain_install(struct plain *p, const struct mirror *m, bool *has_changed);
-/* For a first revision that has failed: puts back the files that it has replaced. If there were
- * none, all stays. */
-int plain_uninstall(struct plain *p, bool *has_changed);
+/* For a first revision that has failed: removes its files, and puts back those that it has
+ * replaced. If DIR had none of its own, all stays. */
+int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
 /* After a good reload. What that has changed in the files stays until they change in the tree. */
 void plain_confirm(struct plain *p);
 

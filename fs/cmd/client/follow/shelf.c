@@ -108,10 +108,17 @@ static bool use_state(struct client *c, struct shelf *s, const char *dir, int fd
 {
     struct shelf there = {.path = client_format(c, "%s", state), .fd = -1};
     struct stat st;
+    mode_t mask;
 
     if (!is_on_same_device(c, state, fd))
         return false;
+    /* There it would have to be private, but a check may run as one of the users who can reach DIR.
+     */
+    if (c->option[CLIENT_CHECK] && !c->option[CLIENT_STATE] && has_closed_parent(c, dir))
+        return false;
+    mask = umask(0);
     state_dir_make_parents(c, state, 0711);
+    umask(mask);
     if (!lstat(s->path, &st) && (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() ||
                                  clone_remove(AT_FDCWD, state) || rename(s->path, state)))
         return false;

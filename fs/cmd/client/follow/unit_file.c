@@ -13,11 +13,13 @@
 static const struct key {
     const char *name, *option_name;
     enum client_option option;
-} keys[] = {{"CHECK", "check", CLIENT_CHECK},   {"RELOAD", "reload", CLIENT_RELOAD},
-            {"DELAY", "delay", CLIENT_DELAY},   {"TIMEOUT", "timeout", CLIENT_TIMEOUT},
-            {"PLAIN", "plain", CLIENT_PLAIN},   {"FILE_OWNER", "owner", CLIENT_FILE_OWNER},
-            {"FILE_MODE", "mode", CLIENT_MODE}, {"STATE_DIR", "state", CLIENT_STATE},
-            {"LINE", "line", CLIENT_LINE},      {"TOKEN_FILE", "token-file", CLIENT_LINE}};
+    bool may_be_own; /* a file of 0.5.0 may have this name as a variable for its commands */
+} keys[] = {
+    {"CHECK", "check", CLIENT_CHECK, false},  {"RELOAD", "reload", CLIENT_RELOAD, false},
+    {"DELAY", "delay", CLIENT_DELAY, false},  {"TIMEOUT", "timeout", CLIENT_TIMEOUT, false},
+    {"PLAIN", "plain", CLIENT_PLAIN, true},   {"FILE_OWNER", "owner", CLIENT_FILE_OWNER, true},
+    {"FILE_MODE", "mode", CLIENT_MODE, true}, {"STATE_DIR", "state", CLIENT_STATE, true},
+    {"LINE", "line", CLIENT_LINE, false},     {"TOKEN_FILE", "token-file", CLIENT_LINE, true}};
 
 enum { KEYS = sizeof keys / sizeof *keys, NAME_SHOWN_MAX = 60 };
 
@@ -281,6 +283,10 @@ int unit_file_take(struct client *c)
     for (const struct key *k = keys; k < keys + KEYS; k++) {
         if (c->option[k->option])
             continue;
+        if (k->may_be_own && is_set(k->name) && is_mentioned(k->name) && !is_set("PLAIN")) {
+            client_warn("%s is only passed on, since CHECK or RELOAD uses it", k->name);
+            continue;
+        }
         c->option[k->option] = value_of(c, k->name);
         c->option_name[k->option] = k->option_name;
     }
