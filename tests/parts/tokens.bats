@@ -167,3 +167,23 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     token update "$T" --history "$T/nginx" --history "$T/db"
     ends_with 1 'older than the token may see' stranger get "$T/db/password" --at "$before"
 }
+
+# bats test_tags=long
+@test "a watch fails when a restore has taken back what it has shown" {
+    local address watcher
+    address=127.0.0.1:$(free_port)
+    create --publish "$T/nginx" --via "$address"
+    quorumfs backup "$M1" b.db && chmod a+r b.db
+    stranger init first --from b.db --listen "$address" --bump-revision 1000
+    stranger init second --from b.db --listen "$address"
+    export QUORUMFS_VIA=$address
+    start_stranger serve first --etcd "http://127.0.0.1:$(free_port)"
+    wait_until 60 stranger get "$T/nginx/conf"
+    ends_with 2 'is in the data directory' stranger put "$S/first/key" 1 --mount first
+    start_stranger watch "$T/nginx" && watcher=$job
+    wait_until 60 eval "stranger put $T/nginx/conf 2 && grep 'put $T/nginx/conf' out"
+    kill "${jobs[0]}" && wait "${jobs[0]}"
+    start_stranger serve second --etcd "http://127.0.0.1:$(free_port)"
+    wait_until 60 eval "! kill -0 $watcher"
+    grep 'skipped by a restore' out
+}

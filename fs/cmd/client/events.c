@@ -187,6 +187,21 @@ static int poll_head(struct client *c, int64_t *rev)
 }
 
 /* The lines of the stream lack the time and the writer, so they are thrown away. */
+/* The cluster may have been restored meanwhile. What has gone back by that makes no event, so the
+ * revision that was seen last has to exist still. */
+static int await_served(struct client *c, int64_t *rev)
+{
+    const size_t mark = client_mark(c);
+    int64_t seen = *rev;
+    int status = poll_head(c, rev);
+
+    if (!status && *rev != seen + 1)
+        status = revision_find(c, client_format(c, "%" PRId64, seen), false, &seen);
+    if (!status)
+        client_release(c, mark);
+    return status;
+}
+
 int events_await(struct client *c, const char *path, int *stream, int64_t *rev)
 {
     char lines[64 << 10];
@@ -195,7 +210,7 @@ int events_await(struct client *c, const char *path, int *stream, int64_t *rev)
     int status = 0;
 
     if (c->is_served)
-        return poll_head(c, rev);
+        return await_served(c, rev);
     if (n < 0 && place_has_restarted(errno)) {
         close(*stream);
         status = events_open_stream(c, path, *rev, stream);

@@ -366,6 +366,9 @@ static int find_served_path(struct client *c, const char *path, const char **out
 
     if (status)
         return status;
+    if (!mount && *path == '/' && !c->token && absolute && place_is_within(absolute, c->mount))
+        return client_usage(
+            c, "\"%s\" is in the data directory: give the path from the root of the tree", path);
     if (mount && !is_ours && is_anchored(path))
         return client_fail(c, "\"%s\" is on %s, which is a mount of another cluster", path, mount);
     return place_parse_path(c, is_ours ? absolute : path, out);

@@ -232,7 +232,8 @@ static int explain(struct client *c, const char *text, int error)
                            "revision \"%s\" is compacted, or %s: "
                            "the oldest one is %" PRId64,
                            text,
-                           c->token ? "older than the token may see" : "a restore has skipped it",
+                           c->token ? "older than the token may see, or skipped by a restore"
+                                    : "a restore has skipped it",
                            rev > 1 ? rev : 1);
     return client_fail(c, "cannot look at revision \"%s\": %s", text, client_strerror(error));
 }
