@@ -361,12 +361,13 @@ static int find_served_path(struct client *c, const char *path, const char **out
 {
     const char *absolute = *path ? place_absolute(c, path) : NULL;
     const char *mount = absolute ? place_mount_of(c, absolute) : NULL;
+    const char *data = c->token ? NULL : place_absolute(c, c->mount);
     bool is_ours = false;
     const int status = mount ? is_mount_of_cluster(c, mount, &is_ours) : 0;
 
     if (status)
         return status;
-    if (!mount && *path == '/' && !c->token && absolute && place_is_within(absolute, c->mount))
+    if (!mount && *path == '/' && data && absolute && place_is_within(absolute, data))
         return client_usage(
             c, "\"%s\" is in the data directory: give the path from the root of the tree", path);
     if (mount && !is_ours && is_anchored(path))
