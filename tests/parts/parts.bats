@@ -214,6 +214,7 @@ teardown() { leave_parts_test; }
     ends_with 2 'it is the root' invite --only /
     ends_with 2 'it has ".." in it' invite --only a/../b
     ends_with 2 'it begins with a dot' invite --only .quorum-parts
+    install -m 600 -o 54321 /dev/null line # a readable one would draw a second warning
     ends_with 0 "there is no \"$T/none\" in the tree yet" invite --only "$T/none" --only "$T/nginx"
     ends_with 1 'already' quorumfs invite "$M1" --name "$T" --only x
     head -c 90 line >short

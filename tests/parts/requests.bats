@@ -33,7 +33,7 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
     local round status commits
     quorumfs token create "$T" --publish "$T" --via "$(address_of 3)" -o token --mount "$M1"
     for round in {1..16}; do
-        quorumfs put "$T/k$round" v --token-file token &
+        quorumfs put "$T/k$round" v --token-file "$S/token" &
         nap "0.$(printf %03d $((round * 6)))"
         member_kill 3
         wait "$!" && status=0 || status=$?
@@ -61,6 +61,7 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
     needs_failpoints
     member_end 3
     QUORUMFS_FAILPOINTS="change.hold=hold:$S/hold" members_start 3 && wait_all_serve
+    cd "$S"
     quorumfs token create "$T" --publish "$T" -o token --mount "$M1"
     touch hold
     quorumfs put "$T/late" v --ttl 1h --token-file token --via "$(address_of 3)" &

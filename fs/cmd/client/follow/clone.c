@@ -133,7 +133,7 @@ static int open_entry(struct walk *w, const char *name, mode_t type)
 
     if (S_ISDIR(type) && !fstatat(w->at.fd, name, &st, AT_SYMLINK_NOFOLLOW) &&
         ~st.st_mode & S_IRWXU)
-        (void)fchmodat(w->at.fd, name, (st.st_mode & 07777) | S_IRWXU, 0);
+        return fchmodat(w->at.fd, name, (st.st_mode & 07777) | S_IRWXU, 0) ? errno : 0;
     return 0;
 }
 
