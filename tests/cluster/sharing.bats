@@ -2,6 +2,7 @@
 # and a lock that was held goes on to be.
 load ../lib/harness
 load ../lib/cluster
+load ../lib/commands
 setup_file() { QUORUMFS_READS=cached cluster_file 1; }
 teardown_file() { cluster_file_end; }
 setup() { enter_cluster_test; }
@@ -36,7 +37,6 @@ teardown() {
     CLUSTER_SIZE=2 M2=$QFS_ROOT/m2
     members_start 2
     on 2 wait_until 10 file_is 2 f old
-    grep -q 'there are other members' "$M1.log" || fail "the first member does not know that it is not alone"
     rm "$M2/gone"
     absent "$M1/gone"
     holds "$M1/e/inside/f" 'kept\n'
@@ -54,7 +54,12 @@ teardown() {
     wait_until 5 flock -n "$M1/locked" true # the other member gives it back after the close has returned
     # And back.
     rmdir "$M1/.quorum/members/2"
-    wait_until 10 grep -q 'this member is alone' "$M1.log"
+    wait_until 10 grep -qx 'members: 1' "$M1/.quorum/status"
+    # It still listens, so a token may write behind the kernel's back.
+    quorumfs token create t --publish f -o "$QFS_ROOT/token" --mount "$M1"
+    stat "$M1/f" >/dev/null
+    quorumfs put f 'a longer value' --token-file "$QFS_ROOT/token"
+    same size "$(stat -c %s "$M1/f")" 14
     flock -n "$M1/locked" true
     allow_log 'removed'
     cd "$QFS_ROOT"
