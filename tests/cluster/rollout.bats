@@ -244,7 +244,7 @@ is_undone() {
 # Member 1 does not apply the typo, though the others have committed it.
 commit_unseen() {
     needs_failpoints
-    allow_log 'timed out'
+    allow_log 'timed out|committed changes do not reach the database' # the store is held
     member_end 1
     QUORUMFS_FAILPOINTS="replica.store=hold:$S/hold" members_start 1
     wait_all_serve
