@@ -92,7 +92,7 @@ hurry() {
     echo later >src/top && quorumfs publish src "$tree"
     start --delay 1h..2h
     has top urgent && reports 'is due'
-    touch src/{1..200} && quorumfs publish src "$tree" --now --wait >/dev/null
+    touch src/{1..200} && quorumfs publish src "$tree" --now --wait --trust "$uid" >/dev/null
     rm "$tree"/[0-9]*
     reports 'is due' && stop
     same 'names after the removals' "$(cd "$live" && echo * | wc -w)" 201

@@ -106,3 +106,12 @@ flushes() { # flushes OPTION...: of one changed file
     quorumfs follow --once --file unit.conf
     holds private/live/conf '1\n'
 }
+
+# bats test_tags=long
+@test "a running follower fills its directory again after that was removed" {
+    "$QUORUMFS" follow --plain --state state "$tree" live &>>out 3>&- &
+    jobs+=("$!")
+    rollout_says '1 runs it'
+    rm -r live
+    has conf 1
+}
