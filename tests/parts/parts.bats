@@ -218,7 +218,7 @@ teardown() { leave_parts_test; }
     ends_with 0 "there is no \"$T/none\" in the tree yet" invite --only "$T/none" --only "$T/nginx"
     ends_with 1 'already' quorumfs invite "$M1" --name "$T" --only x
     head -c 90 line >short
-    ends_with 2 'copy all of the line' stranger follow . live --line short --once
+    ends_with 2 'copy all of the token' stranger follow . live --line short --once
     ends_with 2 'nobody sees the secret' stranger follow . live --line "$(cat line)" --once
     ends_with 2 'so --once cannot have it' stranger follow . live --line line --once --delay 1m
     before=$(cat "$M1/.quorum/revision")
