@@ -19,7 +19,7 @@ packages=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cro
     libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl
     clang-format clang-tidy shellcheck black mypy pyflakes3 man-db groff-base bash-completion
     bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-lmdb python3-yaml systemd
-    sqlite3 e2fsprogs iproute2 util-linux mount procps busybox libarchive-tools cpio
+    sqlite3 e2fsprogs iproute2 netbase util-linux mount procps busybox libarchive-tools cpio
     qemu-system-x86 xz-utils)
 grep -qx VERSION_CODENAME=bookworm /etc/os-release || packages+=(binutils-gold)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
