@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # `may_fail` counts only the voters that could carry the cluster, and a cluster is founded once.
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/disks

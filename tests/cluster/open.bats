@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Descriptors that stay open while other members change the file, and former holders of its lock.
 # shellcheck disable=SC2016 # texts for other shells
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 setup_file() {

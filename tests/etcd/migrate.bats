@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # quorumfs migrate, from a real etcd and from its snapshot.
 
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door

@@ -214,6 +214,7 @@ kill_member() { kill -9 "$(at "$1" cat /var/lib/quorumfs/q/lock)"; }
     type_blocks "$QFS_ROOT/guide"
 }
 
+# bats test_tags=long
 @test "the guide's recipes make a cluster, and replace a dead machine" {
     cluster_of_three
     kill_member 2

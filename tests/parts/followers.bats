@@ -2,6 +2,7 @@
 # Each scenario runs by mount and by token, as root and without, and in both layouts. The everyday run
 # takes two of the eight, which differ in all three.
 # shellcheck disable=SC2016,SC2153,SC2154
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands

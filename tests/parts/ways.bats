@@ -2,6 +2,7 @@
 # The same commands on a mount, beside `serve`, and with a token. All three have to print the same.
 # The last two run as an unknown user without a mount or /dev/fuse.
 # shellcheck disable=SC2016,SC2153,SC2154
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Nothing outside a part leaves the member: worlds.py. Each world is a cluster of one.
 # shellcheck disable=SC2154
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
