@@ -11,6 +11,7 @@ function(qfs_member_test program)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${program}.c)
     file(STRINGS ${program}.c names REGEX "(cmocka_unit_test|TEST)[a-z_]*\\([a-z_]+")
     list(FILTER names EXCLUDE REGEX "#define")
+    string(REGEX MATCHALL "(cmocka_unit_test|TEST)[a-z_]*\\([a-z_]+" names "${names}") # a line may have several
     list(TRANSFORM names REPLACE ".*\\(([a-z_]+).*" "\\1")
     foreach(name IN LISTS arg_LONG_BUT)
         if(NOT name IN_LIST names)

@@ -28,7 +28,7 @@ static const struct decision {
 } decisions[] = {
     {"a member with its key", {{1, 'a', 0}}, TRUST_MEMBER, ""},
     {"the key of another member", {{1, 'b', 0}}, TRUST_NONE, "its key is not that of member 1"},
-    {"a member of another cluster", {{1, 'a', OTHER_CLUSTER}}, TRUST_NONE, "it belongs to another cluster"},
+    {"a member of another cluster", {{1, 'a', OTHER_CLUSTER}}, TRUST_NONE, TRUST_OTHER_CLUSTER},
     {"a new key for which the old one vouches", {{1, 'x', VOUCHED}, {1, 'a', 0}}, TRUST_MEMBER, ""},
     {"the third key since ours, each by the one before", {{1, 'z', VOUCHED}, {1, 'y', VOUCHED}, {1, 'x', VOUCHED}, {1, 'a', 0}}, TRUST_MEMBER, ""},
     {"the third key, with a gap", {{1, 'z', VOUCHED}, {1, 'y', 0}, {1, 'a', 0}}, TRUST_NONE, "its key is not that of member 1"},
