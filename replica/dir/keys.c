@@ -14,7 +14,7 @@
 #include "store/base/hex.h"
 #include "store/base/le.h"
 
-enum { SEED_SIZE = 32, TITLE_SIZE = 64 };
+enum { SEED_SIZE = 32, PUBLIC_SIZE = 32, TITLE_SIZE = 64 };
 
 void keys_fini(struct keys *k)
 {
@@ -56,10 +56,37 @@ int keys_of_list(struct keys *k, const void *secret, size_t len, uint32_t id)
     return derive(k, "quorumfs list", id, secret, len);
 }
 
+/* Puts the public half of an Ed25519 key into `to`, as RFC 8410 says. X509_set_pubkey and i2d_PUBKEY do the same, but first set up
+ * all encoders of OpenSSL, which takes longer than the arithmetic of a handshake. */
+static bool set_public(X509_PUBKEY *to, EVP_PKEY *key)
+{
+    size_t len = PUBLIC_SIZE;
+    uint8_t *raw = OPENSSL_malloc(len);
+
+    if (raw && EVP_PKEY_get_raw_public_key(key, raw, &len) == 1 && X509_PUBKEY_set0_param(to, OBJ_nid2obj(NID_ED25519), V_ASN1_UNDEF, NULL, raw, (int)len))
+        return true;
+    OPENSSL_free(raw);
+    return false;
+}
+
+/* The length of `der`, or not above 0. A stranger may show any kind of key. */
+static int encode_public(EVP_PKEY *key, uint8_t **der)
+{
+    X509_PUBKEY *public;
+    int len;
+
+    if (!key || !EVP_PKEY_is_a(key, "ED25519"))
+        return i2d_PUBKEY(key, der);
+    public = X509_PUBKEY_new();
+    len = public && set_public(public, key) ? i2d_X509_PUBKEY(public, der) : 0;
+    X509_PUBKEY_free(public);
+    return len;
+}
+
 int keys_print(EVP_PKEY *key, uint8_t out[STORE_KEY_SIZE])
 {
     uint8_t *der = NULL;
-    int len = i2d_PUBKEY(key, &der);
+    int len = encode_public(key, &der);
     bool ok = len > 0 && EVP_Digest(der, (size_t)len, out, NULL, EVP_sha256(), NULL) == 1;
 
     OPENSSL_free(der);
@@ -96,17 +123,17 @@ int keys_read_name(X509 *cert, struct keys_name *out)
 static X509 *certificate(const struct keys_name *name, EVP_PKEY *key, EVP_PKEY *signer)
 {
     char title[TITLE_SIZE];
-    X509 *cert = X509_new();
+    X509 *cert = X509_new(), *parsed = NULL;
     X509_NAME *subject = cert ? X509_get_subject_name(cert) : NULL;
 
     title_of(name, title);
     if (cert && X509_set_version(cert, X509_VERSION_3) && ASN1_INTEGER_set(X509_get_serialNumber(cert), 1) &&
         ASN1_TIME_set_string_X509(X509_getm_notBefore(cert), "20000101000000Z") && ASN1_TIME_set_string_X509(X509_getm_notAfter(cert), "99991231235959Z") &&
         X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const uint8_t *)title, -1, -1, 0) && X509_set_issuer_name(cert, subject) &&
-        X509_set_pubkey(cert, key) && X509_sign(cert, signer, NULL))
-        return cert;
+        (EVP_PKEY_is_a(key, "ED25519") ? set_public(X509_get_X509_PUBKEY(cert), key) : X509_set_pubkey(cert, key)) && X509_sign(cert, signer, NULL))
+        parsed = X509_dup(cert); /* only parsing gives it a key that OpenSSL can use */
     X509_free(cert);
-    return NULL;
+    return parsed;
 }
 
 static void drop_chain(struct keys *k)

@@ -186,6 +186,30 @@ static void a_key_is_the_same_after_it_was_in_a_file(void **state)
     keys_fini(&two);
 }
 
+/* Earlier releases have stored such prints, and check such certificates. */
+static void keys_are_encoded_as_openssl_does_it(void **state)
+{
+    struct keys k = member_key(1, NULL);
+    EVP_PKEY *kinds[] = {k.key, EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256")};
+    X509 *usual = X509_dup(k.chain[0]);
+
+    (void)state;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        uint8_t want[STORE_KEY_SIZE], is[STORE_KEY_SIZE], *der = NULL;
+        const int len = i2d_PUBKEY(kinds[i], &der);
+
+        assert_true(len > 0 && EVP_Digest(der, (size_t)len, want, NULL, EVP_sha256(), NULL));
+        assert_int_equal(keys_print(kinds[i], is), 0);
+        assert_memory_equal(is, want, sizeof want);
+        OPENSSL_free(der);
+    }
+    assert_true(X509_set_pubkey(usual, k.key) && X509_sign(usual, k.key, NULL)); /* Ed25519 signs without chance */
+    assert_int_equal(X509_cmp(usual, k.chain[0]), 0);
+    X509_free(usual);
+    EVP_PKEY_free(kinds[1]);
+    keys_fini(&k);
+}
+
 static void vouching_is_for_one_key(void **state)
 {
     const struct keys_name name = {.cluster = {7}, .member = 5};
@@ -262,6 +286,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_table_of_members_decides),     cmocka_unit_test(both_sides_learn_the_chain_of_the_other),
         cmocka_unit_test(a_key_is_the_same_after_it_was_in_a_file), cmocka_unit_test(vouching_is_for_one_key),
+        cmocka_unit_test(keys_are_encoded_as_openssl_does_it),
         cmocka_unit_test(an_invitation_is_read_as_people_paste_it),
     };
 
