@@ -1,8 +1,9 @@
 #!/usr/bin/python3
-"""token_commands.py QUORUMFS: what commands with a token cost. It needs etcd, etcdctl and openssl.
+"""token_commands.py QUORUMFS: what commands with a token cost.
 
 It publishes over a round trip of 40 ms, and runs get and put by turns with etcdctl's, both with TLS on
-loopback. Run it by tests/lib/alone.sh, since its ports are fixed."""
+loopback. Run it by tests/lib/alone.sh, since its ports are fixed.
+It needs etcd, etcdctl, openssl and strace."""
 
 import contextlib
 import os
@@ -14,7 +15,7 @@ import time
 from pathlib import Path
 
 QUORUMFS = os.path.abspath(sys.argv[1])
-DELAY = Path(__file__).resolve().parents[1] / "lib/delay.py"
+LIB = Path(__file__).resolve().parents[1] / "lib"
 ETCD = "https://127.0.0.1:7502"
 ETCDCTL = f"etcdctl --endpoints {ETCD} --cacert cert --cert cert --key key"
 
@@ -35,23 +36,28 @@ def start(stack: contextlib.ExitStack, command: str, probe: str) -> None:
         assert time.monotonic() < deadline, f"{command} does not start"
 
 
+def change(source: Path, files: int) -> None:
+    for i in range(files):
+        (source / f"file{i}").write_bytes(os.urandom(1000))
+
+
 def publish(files: int) -> None:
     source = Path(f"src{files}")
     source.mkdir()
+    command = f"{QUORUMFS} publish {source} b/{source} --via 127.0.0.1:7501"
     for changed in files, 1:
-        near: list[float] = []
-        far: list[float] = []
+        times = []
         for _ in range(5):
-            for port, times in (7500, near), (7501, far):
-                for i in range(changed):
-                    (source / f"file{i}").write_bytes(os.urandom(1000))
-                before = os.path.getsize("wire")
-                times.append(
-                    seconds(f"{QUORUMFS} publish {source} b/{source} --via 127.0.0.1:{port}")
-                )
-                wire = os.path.getsize("wire") - before
-        trips = (statistics.median(far) - statistics.median(near)) / 0.040
-        print(f"publish {changed} of {files} files: {trips:.1f} round trips, {wire} bytes")
+            change(source, changed)
+            times.append(seconds(command))
+        change(source, changed)
+        before = os.path.getsize("wire")
+        trips = int(subprocess.check_output([LIB / "round_trips.py", *command.split()]))
+        wire = os.path.getsize("wire") - before
+        print(
+            f"publish {changed} of {files} files: {trips} round trips, {wire} bytes, "
+            f"{statistics.median(times):.2f} s"
+        )
 
 
 def compare(verb: str) -> None:
@@ -69,7 +75,7 @@ with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as servers
     os.environ["QUORUMFS_TOKEN_FILE"] = "token"
     start(
         servers,
-        f"{sys.executable} {DELAY} 20 7501=7500 wire",
+        f"{sys.executable} {LIB}/delay.py 20 7501=7500 wire",
         f"{QUORUMFS} ls --via 127.0.0.1:7501",
     )
     seconds(

@@ -72,3 +72,21 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
     wait_until 60 eval "! compgen -G '$M1/.quorum/leases/ttl-*'"
     absent "$M1/$T/late"
 }
+
+round_trips() { within 120 "$QFS_LIB/round_trips.py" "$QUORUMFS" "$@" --token-file token; }
+
+# They are TCP, TLS, the greeting, the listing and the change. A large change first asks for room.
+# bats test_tags=long
+@test "the round trips of a publish do not grow with its files" {
+    local row
+    quorumfs token create "$T" --publish "$T" -o token --mount "$M1"
+    for row in 1:5 1000:6 4000:6; do
+        mkdir "src${row%:*}"
+        head -c "${row%:*}000" /dev/urandom | split -b 1000 - "src${row%:*}/"
+        same 'files and round trips' "${row%:*}:$(round_trips publish "src${row%:*}" "$T/${row%:*}")" "$row"
+    done
+    echo changed >src4000/aa
+    same 'one of many' "$(round_trips publish src4000 "$T/4000")" 5
+    same put "$(round_trips put "$T/k" v)" 5
+    same get "$(round_trips get "$T/k")" 4
+}
