@@ -99,6 +99,7 @@ add_library(qfs_fs STATIC
     cmd/start.c
     common/accounts.c
     common/hash.c
+    common/libarchive.c
     common/member.c
     common/mounts.c
     common/progress.c
@@ -295,7 +296,9 @@ add_library(qfs_fs STATIC
     mount/wait/numbers.c
     mount/wait/pending.c
     mount/wait/work.c)
-target_link_libraries(qfs_fs PUBLIC qfs_replica PkgConfig::FUSE3 PRIVATE PkgConfig::INIH PkgConfig::JSONC PkgConfig::ARCHIVE)
+target_link_libraries(qfs_fs PUBLIC qfs_replica PkgConfig::FUSE3 PRIVATE PkgConfig::INIH PkgConfig::JSONC ${CMAKE_DL_LIBS})
+target_include_directories(qfs_fs PRIVATE ${ARCHIVE_INCLUDE_DIRS})
+set_source_files_properties(common/libarchive.c PROPERTIES COMPILE_DEFINITIONS QFS_LIBARCHIVE="${ARCHIVE_SONAME}")
 add_subdirectory(etcd)
 
 # Generated: the codec of requests without a mount.
@@ -310,4 +313,5 @@ target_link_libraries(qfs_request_codec PUBLIC qfs_flags PkgConfig::PROTOBUFC)
 target_link_libraries(qfs_fs PUBLIC qfs_request_codec)
 
 add_executable(quorumfs main.c)
-target_link_libraries(quorumfs PRIVATE qfs_fs)
+# The loader searches the libraries in this order, and most of the symbols that it needs are OpenSSL's.
+target_link_libraries(quorumfs PRIVATE PkgConfig::OPENSSL qfs_fs)

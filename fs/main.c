@@ -1,5 +1,6 @@
 /* Parses the command line, runs the command, and prints its error. See cmd/README.md. */
 #include <errno.h>
+#include <openssl/crypto.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +24,14 @@ static int run(struct client *c, const struct command *command)
     return status;
 }
 
+/* Two things would only make each command slower: freeing everything at exit, and the table for
+ * EVP_get_cipherbyname, to which libssl adds what it needs. The providers still have all ciphers.
+ * The first use of OpenSSL loads its configuration, and also reports a failure of this call. */
+static void start_openssl(void)
+{
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ADD_ALL_CIPHERS | OPENSSL_INIT_NO_ATEXIT, NULL);
+}
+
 int main(int argc, char *argv[])
 {
     struct buf why = {0};
@@ -31,6 +40,7 @@ int main(int argc, char *argv[])
     int status;
 
     supervisor_run_if_spawned(argc, argv);
+    start_openssl();
     status = cmdline_parse(&c, argc, argv, &command);
     signal(SIGCHLD, SIG_DFL); /* if it is ignored, the exit status of a child is lost */
     if (!status)

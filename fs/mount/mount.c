@@ -14,6 +14,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/common/libarchive.h"
 #include "fs/mount/host/below.h"
 #include "fs/mount/host/preflight.h"
 #include "fs/mount/commit/close.h"
@@ -247,8 +248,10 @@ static void signals_close(struct fs *fs)
 
 static int helpers_open(struct fs *fs)
 {
+    const int err = libarchive_load(mount_of(fs)->why); /* before the fork: the unpacker may open no file */
+
     fs->helpers = &mount_of(fs)->helpers;
-    return fs->opt->read_only ? 0 : supervisor_start(fs->helpers, fs->opt->mountpoint, mount_of(fs)->why);
+    return err || fs->opt->read_only ? err : supervisor_start(fs->helpers, fs->opt->mountpoint, mount_of(fs)->why);
 }
 
 static void helpers_end(struct fs *fs)

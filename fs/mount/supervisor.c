@@ -2,10 +2,13 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "fs/common/libarchive.h"
 #include "fs/mount/control/tar/unpack.h"
 #include "fs/mount/inotify/replayer.h"
 #include "fs/mount/linger/keeper.h"
+#include "store/base/log.h"
 
 struct kinds {
     struct helper_kind of[HELPER_N];
@@ -41,7 +44,12 @@ void supervisor_run_if_spawned(int argc, char *argv[])
     if (helper_is_spawned(HELPERS_NAME, argc, argv, &spawned)) {
         const struct replayer_place place = {.parent = spawned.kept, .base = spawned.word};
         const struct kinds kinds = kinds_at(&place);
+        struct buf why = {0};
 
+        if (libarchive_load(&why)) {
+            log_error("helpers", "%s", buf_cstr(&why));
+            _exit(1);
+        }
         helpers_supervise(kinds.of, spawned.sock, spawned.kept);
     }
 }

@@ -11,7 +11,7 @@ Locks, leases, transactions, watches and old revisions are files, too.")
 
 # dpkg-shlibdeps finds the libraries, each from some release on. Other releases of libraft have other struct layouts, as CMakeLists.txt says.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "fuse3")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "fuse3, libarchive13 (>= 3.6)") # the program loads it by itself, so dpkg-shlibdeps does not see it
 if(NOT QFS_STATIC_RAFT)
     string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libraft2 (<< 0.16)")
 endif()

@@ -33,8 +33,8 @@ qfs_link_in(HTTP_PARSER http_parser:libhttp-parser-dev)
 qfs_link_in(CRYPT crypt:libcrypt-dev)
 
 add_library(qfs_portable OBJECT ${PROJECT_SOURCE_DIR}/fs/mount/host/portable.c)
-target_link_libraries(qfs_portable PRIVATE qfs_flags)
-target_link_options(qfs_portable INTERFACE LINKER:--wrap=__archive_write_entry_filetype_unsupported,--wrap=arc4random,--wrap=arc4random_buf)
+target_link_libraries(qfs_portable PRIVATE qfs_flags PkgConfig::ARCHIVE)
+target_link_options(qfs_portable INTERFACE LINKER:--wrap=libarchive_load,--wrap=__archive_write_entry_filetype_unsupported,--wrap=arc4random,--wrap=arc4random_buf)
 target_link_libraries(quorumfs PRIVATE qfs_portable)
 
 # The packages that have the licences of these libraries.

@@ -10,7 +10,7 @@ foreach(check layers state functions hygiene scripts registered configure format
 endforeach()
 set(flags -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${PROJECT_BINARY_DIR} -I${PROJECT_BINARY_DIR}/store ${FUSE3_CFLAGS} ${RAFT_CFLAGS})
 qfs_lint(headers ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${PROJECT_SOURCE_DIR} ${CMAKE_C_COMPILER} ${flags})
-qfs_lint(tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy.sh ${PROJECT_SOURCE_DIR} ${flags} -DQFS_FAILPOINTS -DQFS_VERSION="0")
+qfs_lint(tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy.sh ${PROJECT_SOURCE_DIR} ${flags} -DQFS_FAILPOINTS -DQFS_VERSION="0" -DQFS_LIBARCHIVE="0")
 qfs_lint(man ${CMAKE_CURRENT_SOURCE_DIR}/man.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/fs/manual $<TARGET_FILE:quorumfs>)
 qfs_lint(symbols ${CMAKE_CURRENT_SOURCE_DIR}/symbols.py ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 qfs_lint(portable ${CMAKE_CURRENT_SOURCE_DIR}/portable.sh ${PROJECT_SOURCE_DIR} $<TARGET_OBJECTS:quorumfs> ${PROJECT_BINARY_DIR})

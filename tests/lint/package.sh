@@ -29,7 +29,7 @@ grep -q '^ExecStart=/usr/bin/quorumfs ' "$root/usr/lib/systemd/system/quorumfs@.
 man -M "$root/usr/share/man" mount.fuse.quorumfs 2>&1 | grep -q 'nocreate' || die "mount.fuse.quorumfs has no man page"
 
 needs=$(dpkg-deb -f "$deb" Depends)
-for package in 'fuse3' 'libfuse3-3 (>= ' 'libraft2 (>= 0.15' 'libraft2 (<< 0.16)' 'libsqlite3-0 (>= ' 'libc6 (>= '; do
+for package in 'fuse3' 'libarchive13 (>= ' 'libfuse3-3 (>= ' 'libraft2 (>= 0.15' 'libraft2 (<< 0.16)' 'libsqlite3-0 (>= ' 'libc6 (>= '; do
     [[ ", $needs," == *", $package"* ]] || die "the package does not need $package, but: $needs"
 done
 version=$(dpkg-deb -f "$deb" Version)

@@ -14,7 +14,7 @@ trap 'rm -rf "$tmp"' EXIT
 
 mapfile -t ours < <(find "$build"/{fs,replica,store} -name '*.a')
 mapfile -t theirs < <(grep -oP '[a-z0-9_-]+(?=:lib[a-z0-9-]+-dev)' "$recipe" | sed 's/.*/-l:lib&.a/')
-cc -D_GNU_SOURCE -r -o "$tmp/program" "$main" "$root/fs/mount/host/portable.c" \
+cc -D_GNU_SOURCE -I "$root" -r -o "$tmp/program" "$main" "$root/fs/mount/host/portable.c" \
     "-Wl,--strip-debug,$(grep -oP 'LINKER:\K--wrap[^)]*' "$recipe")" \
     -Wl,--start-group "${ours[@]}" "${theirs[@]}" -lgcc -l:libc_nonshared.a -Wl,--end-group
 

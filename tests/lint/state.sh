@@ -25,6 +25,8 @@ a replayer is a process of its own
 fs/mount/inotify/replayer.c: static int kept_root =
 fs/mount/inotify/replayer_root.c: static struct {
 fs/mount/inotify/replayer.c: static char message[REPLAYER_ORDER_MAX];
+a library is loaded for the whole process
+fs/common/libarchive.c: struct libarchive libarchive;
 a number that no block has had
 fs/service/log/feed_block.c: static atomic_uint_fast64_t blocks;
 '

@@ -1,7 +1,5 @@
 #include "fs/cmd/client/preload.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,21 +7,22 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/common/libarchive.h"
 
 enum { BLOCK_BYTES = 128 << 10, MEMORY_MAX = 64 << 20 };
 
 /* False: the archive cannot be read on. */
 static bool read_content(struct archive *archive, struct archive_entry *entry, struct buf *out)
 {
-    const char *target = archive_entry_symlink(entry);
-    const size_t len = target ? strlen(target) : (size_t)archive_entry_size(entry);
+    const char *target = libarchive.archive_entry_symlink(entry);
+    const size_t len = target ? strlen(target) : (size_t)libarchive.archive_entry_size(entry);
 
     buf_clear(out);
     if (len == 0)
-        return archive_entry_filetype(entry) != AE_IFLNK;
+        return libarchive.archive_entry_filetype(entry) != AE_IFLNK;
     client_memory(buf_resize(out, len) ? NULL : out);
     if (!target)
-        return archive_read_data(archive, out->data, len) == (la_ssize_t)len;
+        return libarchive.archive_read_data(archive, out->data, len) == (la_ssize_t)len;
     memcpy(out->data, target, len);
     return true;
 }
@@ -38,24 +37,35 @@ static void read_entries(struct archive *archive, struct side *s, const char *to
     struct buf content = {0};
 
     for (size_t used = 0; used < MEMORY_MAX;) {
-        const int result = archive_read_next_header(archive, &entry);
+        const int result = libarchive.archive_read_next_header(archive, &entry);
         char *path;
         size_t len;
 
-        if ((result != ARCHIVE_OK && result != ARCHIVE_WARN) || !archive_entry_pathname(entry) ||
-            !read_content(archive, entry, &content))
+        if ((result != ARCHIVE_OK && result != ARCHIVE_WARN) ||
+            !libarchive.archive_entry_pathname(entry) || !read_content(archive, entry, &content))
             break;
-        if (archive_entry_xattr_count(entry) > 0) /* the archive does not keep all their names */
+        if (libarchive.archive_entry_xattr_count(entry) >
+            0) /* the archive does not keep all their names */
             continue;
-        path = place_join(above, archive_entry_pathname(entry));
+        path = place_join(above, libarchive.archive_entry_pathname(entry));
         len = strlen(path);
         if (len > 0 && path[len - 1] == '/')
             path[len - 1] = 0;
-        used += side_remember(s, path, archive_entry_stat(entry), &content);
+        used += side_remember(s, path, libarchive.archive_entry_stat(entry), &content);
         free(path);
     }
     buf_fini(&content);
     free(above);
+}
+
+static void read_archive(int fd, struct side *s, const char *path)
+{
+    struct archive *archive = client_memory(libarchive.archive_read_new());
+
+    if (!libarchive.archive_read_support_format_tar(archive) &&
+        !libarchive.archive_read_open_fd(archive, fd, BLOCK_BYTES))
+        read_entries(archive, s, path);
+    libarchive.archive_read_free(archive);
 }
 
 void preload(struct client *c, struct side *s, int64_t rev, const char *path)
@@ -64,14 +74,14 @@ void preload(struct client *c, struct side *s, int64_t rev, const char *path)
                                 : open(client_format(c, "%s/tar/%" PRId64 "%s%s.tar", c->control,
                                                      rev, *path ? "/" : "", path),
                                        O_RDONLY | O_CLOEXEC);
-    struct archive *archive;
+    struct buf why = {0};
 
     if (fd < 0)
         return;
-    archive = client_memory(archive_read_new());
-    if (!archive_read_support_format_tar(archive) &&
-        !archive_read_open_fd(archive, fd, BLOCK_BYTES))
-        read_entries(archive, s, path);
-    archive_read_free(archive);
+    if (libarchive_load(&why))
+        client_warn("%s", buf_cstr(&why));
+    else
+        read_archive(fd, s, path);
+    buf_fini(&why);
     close(fd);
 }

@@ -2,8 +2,6 @@
  * alone if its content is the same. */
 #include "fs/cmd/client/txn.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,6 +16,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/served.h"
+#include "fs/common/libarchive.h"
 #include "fs/common/settings/value.h"
 #include "store/base/units.h"
 
@@ -280,23 +279,24 @@ static void add_xattr(struct archive_entry *entry, const struct side_xattr *x)
             to = stpcpy(to, "25");
     }
     *to = 0;
-    archive_entry_xattr_add_entry(entry, name, x->value, x->len);
+    libarchive.archive_entry_xattr_add_entry(entry, name, x->value, x->len);
 }
 
 static void describe(struct packing *p, const char *path, const struct stat *st)
 {
     struct side_xattr x;
 
-    archive_entry_clear(p->entry);
-    archive_entry_copy_pathname(p->entry, path);
-    archive_entry_set_mode(p->entry, st->st_mode);
-    archive_entry_set_uid(p->entry, st->st_uid);
-    archive_entry_set_gid(p->entry, st->st_gid);
-    archive_entry_set_mtime(p->entry, st->st_mtim.tv_sec, st->st_mtim.tv_nsec);
+    libarchive.archive_entry_clear(p->entry);
+    libarchive.archive_entry_copy_pathname(p->entry, path);
+    libarchive.archive_entry_set_mode(p->entry, st->st_mode);
+    libarchive.archive_entry_set_uid(p->entry, st->st_uid);
+    libarchive.archive_entry_set_gid(p->entry, st->st_gid);
+    libarchive.archive_entry_set_mtime(p->entry, st->st_mtim.tv_sec, st->st_mtim.tv_nsec);
 
-    archive_entry_set_size(p->entry, S_ISREG(st->st_mode) ? (la_int64_t)p->source.content.len : 0);
+    libarchive.archive_entry_set_size(p->entry,
+                                      S_ISREG(st->st_mode) ? (la_int64_t)p->source.content.len : 0);
     if (S_ISLNK(st->st_mode))
-        archive_entry_copy_symlink(p->entry, buf_cstr(&p->source.content));
+        libarchive.archive_entry_copy_symlink(p->entry, buf_cstr(&p->source.content));
     for (size_t at = 0; side_next_xattr(&p->source.xattrs, &at, &x);)
         add_xattr(p->entry, &x);
 }
@@ -339,10 +339,11 @@ static int pack_one(struct packing *p, const struct change *x)
     if (S_ISDIR(st.st_mode) && strcmp(x->path, p->top) == 0)
         keep_foreign_mode(p->t, x->path, &st);
     describe(p, x->path, &st);
-    if (archive_write_header(p->archive, p->entry) < ARCHIVE_WARN ||
+    if (libarchive.archive_write_header(p->archive, p->entry) < ARCHIVE_WARN ||
         (S_ISREG(st.st_mode) && p->source.content.len > 0 &&
-         archive_write_data(p->archive, p->source.content.data, p->source.content.len) < 0))
-        return refused(p->t, archive_errno(p->archive));
+         libarchive.archive_write_data(p->archive, p->source.content.data, p->source.content.len) <
+             0))
+        return refused(p->t, libarchive.archive_errno(p->archive));
     return 0;
 }
 
@@ -357,19 +358,20 @@ static int pack_all(struct packing *p, int fd)
     const struct changes *changes = &p->k->changes;
     int status = 0;
 
-    if (archive_write_set_format_pax(p->archive) ||
-        archive_write_set_options(p->archive, "hdrcharset=BINARY,xattrheader=LIBARCHIVE") ||
-        archive_write_set_bytes_per_block(p->archive, BLOCK_BYTES) ||
-        archive_write_set_bytes_in_last_block(p->archive, 1) ||
-        archive_write_open_fd(p->archive, fd))
+    if (libarchive.archive_write_set_format_pax(p->archive) ||
+        libarchive.archive_write_set_options(p->archive,
+                                             "hdrcharset=BINARY,xattrheader=LIBARCHIVE") ||
+        libarchive.archive_write_set_bytes_per_block(p->archive, BLOCK_BYTES) ||
+        libarchive.archive_write_set_bytes_in_last_block(p->archive, 1) ||
+        libarchive.archive_write_open_fd(p->archive, fd))
         return client_fail(p->t->c, "cannot begin an archive: %s",
-                           archive_error_string(p->archive));
+                           libarchive.archive_error_string(p->archive));
     for (size_t i = 0; !status && i < changes->n; i++) {
         status = is_packed(&changes->list[i]) ? pack_one(p, &changes->list[i]) : 0;
         p->k->progress->done += !changes->list[i].same;
     }
-    if (!status && archive_write_close(p->archive))
-        status = refused(p->t, archive_errno(p->archive));
+    if (!status && libarchive.archive_write_close(p->archive))
+        status = refused(p->t, libarchive.archive_errno(p->archive));
     return status;
 }
 
@@ -378,14 +380,16 @@ static int send_archive(struct client_txn *t, struct comparison *k, const char *
     struct packing p = {.t = t, .k = k, .top = top};
     int fd, status;
 
+    if (libarchive_load(t->c->why))
+        return OPTS_EXIT_FAILED;
     fd = open(client_format(t->c, "%s/tree.tar", t->dir), O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return refused(t, errno);
-    p.archive = client_memory(archive_write_new());
-    p.entry = client_memory(archive_entry_new());
+    p.archive = client_memory(libarchive.archive_write_new());
+    p.entry = client_memory(libarchive.archive_entry_new());
     status = pack_all(&p, fd);
-    archive_entry_free(p.entry);
-    archive_write_free(p.archive); /* after a failure the transaction is not committed */
+    libarchive.archive_entry_free(p.entry);
+    libarchive.archive_write_free(p.archive); /* after a failure the transaction is not committed */
     buf_fini(&p.source.content);
     buf_fini(&p.source.xattrs);
     if (close(fd) && !status)

@@ -1,16 +1,27 @@
-/* What the portable program has in the place of three functions that Debian's libraries call
- * (ld --wrap). */
-#include <archive.h>
+/* What the portable program has in the place of one function of ours, and of three that Debian's
+ * libraries call (ld --wrap). */
 #include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "fs/common/libarchive.h"
+
+int __wrap_libarchive_load(struct buf *why);
 void __wrap___archive_write_entry_filetype_unsupported(struct archive *a,
                                                        struct archive_entry *entry,
                                                        const char *format);
 uint32_t __wrap_arc4random(void);
 void __wrap_arc4random_buf(void *out, size_t len);
+
+/* The library is a part of this program. */
+int __wrap_libarchive_load(struct buf *why)
+{
+#define ADDRESS(name) name,
+    (void)why;
+    libarchive = (struct libarchive){LIBARCHIVE_FUNCTIONS(ADDRESS)};
+    return 0;
+}
 
 /* libarchive has this beside its table of all formats, which would bring in libxml2, ICU and six
  * more libraries. */

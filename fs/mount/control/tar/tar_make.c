@@ -10,8 +10,6 @@
  * is worse than none. */
 #include "fs/mount/control/tar/tar_make.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <assert.h>
 #include <errno.h>
 #include <locale.h>
@@ -20,6 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/common/libarchive.h"
 #include "fs/mount/control/today.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/wait/work.h"
@@ -107,7 +106,7 @@ static la_ssize_t on_bytes(struct archive *a, void *data, const void *bytes, siz
     if (!m->err && m->block.len >= BLOCK_BYTES)
         write_block(m);
     if (m->err)
-        archive_set_error(a, EIO, "%s", qfs_strerror(m->err));
+        libarchive.archive_set_error(a, EIO, "%s", qfs_strerror(m->err));
     return m->err ? -1 : (la_ssize_t)len;
 }
 
@@ -115,7 +114,7 @@ static la_ssize_t on_bytes(struct archive *a, void *data, const void *bytes, siz
 static int written(struct making *m, struct archive *a, la_ssize_t rc)
 {
     if (!m->err && rc < ARCHIVE_WARN)
-        m->err = archive_errno(a) == ENOMEM ? QE_NOMEM : QE_IO;
+        m->err = libarchive.archive_errno(a) == ENOMEM ? QE_NOMEM : QE_IO;
     return m->err;
 }
 
@@ -129,7 +128,7 @@ static void set_xattrs(struct archive_entry *to, struct store_bytes xattrs)
         assert(x.name.len < sizeof name);
         memcpy(name, x.name.data, x.name.len);
         name[x.name.len] = 0;
-        archive_entry_xattr_add_entry(to, name, x.value.data, x.value.len);
+        libarchive.archive_entry_xattr_add_entry(to, name, x.value.data, x.value.len);
     }
 }
 
@@ -151,25 +150,25 @@ static int put(struct making *m, const struct store_attr *a, struct store_bytes 
     const char *path = buf_cstr(&m->path) + m->skip;
     struct archive *to = is_file && !xattrs.len && is_plain(path, a) ? m->ustar : m->pax;
 
-    archive_entry_clear(m->entry);
-    archive_entry_set_pathname(m->entry, path);
-    archive_entry_set_mode(m->entry, (mode_t)a->mode);
-    archive_entry_set_uid(m->entry, a->uid);
-    archive_entry_set_gid(m->entry, a->gid);
-    archive_entry_set_mtime(m->entry, (time_t)(a->mtime_ns / 1000000000), (long)(a->mtime_ns % 1000000000));
-    archive_entry_set_size(m->entry, is_file ? (la_int64_t)content.len : 0);
+    libarchive.archive_entry_clear(m->entry);
+    libarchive.archive_entry_set_pathname(m->entry, path);
+    libarchive.archive_entry_set_mode(m->entry, (mode_t)a->mode);
+    libarchive.archive_entry_set_uid(m->entry, a->uid);
+    libarchive.archive_entry_set_gid(m->entry, a->gid);
+    libarchive.archive_entry_set_mtime(m->entry, (time_t)(a->mtime_ns / 1000000000), (long)(a->mtime_ns % 1000000000));
+    libarchive.archive_entry_set_size(m->entry, is_file ? (la_int64_t)content.len : 0);
     set_xattrs(m->entry, xattrs);
     if (S_ISLNK(a->mode)) {
         struct buf target = {0};
 
         if (buf_append(&target, content.data, content.len))
             return m->err = QE_NOMEM;
-        archive_entry_set_symlink(m->entry, buf_cstr(&target));
+        libarchive.archive_entry_set_symlink(m->entry, buf_cstr(&target));
         buf_fini(&target);
     }
-    if (!written(m, to, archive_write_header(to, m->entry)) && is_file && content.len)
-        written(m, to, archive_write_data(to, content.data, content.len));
-    return m->err ? m->err : written(m, to, archive_write_finish_entry(to));
+    if (!written(m, to, libarchive.archive_write_header(to, m->entry)) && is_file && content.len)
+        written(m, to, libarchive.archive_write_data(to, content.data, content.len));
+    return m->err ? m->err : written(m, to, libarchive.archive_write_finish_entry(to));
 }
 
 /* ---- Walking ---- */
@@ -322,16 +321,16 @@ static int begin(struct making *m)
 /* The writer keeps nothing back, so the other one can follow it. */
 static bool open_writer(struct making *m, struct archive *a)
 {
-    return !archive_write_set_bytes_per_block(a, 0) && !archive_write_open(a, m, NULL, on_bytes, NULL);
+    return !libarchive.archive_write_set_bytes_per_block(a, 0) && !libarchive.archive_write_open(a, m, NULL, on_bytes, NULL);
 }
 
 static int open_archive(struct making *m)
 {
-    m->pax = archive_write_new();
-    m->ustar = archive_write_new();
-    m->entry = archive_entry_new();
-    if (!m->pax || !m->ustar || !m->entry || archive_write_set_format_pax_restricted(m->pax) ||
-        archive_write_set_options(m->pax, "xattrheader=SCHILY") || archive_write_set_format_ustar(m->ustar))
+    m->pax = libarchive.archive_write_new();
+    m->ustar = libarchive.archive_write_new();
+    m->entry = libarchive.archive_entry_new();
+    if (!m->pax || !m->ustar || !m->entry || libarchive.archive_write_set_format_pax_restricted(m->pax) ||
+        libarchive.archive_write_set_options(m->pax, "xattrheader=SCHILY") || libarchive.archive_write_set_format_ustar(m->ustar))
         return QE_NOMEM;
     return open_writer(m, m->pax) && open_writer(m, m->ustar) ? 0 : QE_NOMEM;
 }
@@ -348,16 +347,16 @@ int tar_make(struct fs *fs, struct store_reader *reader, const struct tar_order 
     while (!err && m.n_levels)
         err = step(&m);
     if (!err)
-        err = written(&m, m.pax, archive_write_close(m.pax));
+        err = written(&m, m.pax, libarchive.archive_write_close(m.pax));
     if (!err)
         err = write_block(&m);
     while (m.n_levels)
         buf_fini(&m.levels[--m.n_levels].subs);
     m.err = err;
-    archive_write_free(m.pax);
-    archive_write_free(m.ustar); /* its end mark stays in the block */
+    libarchive.archive_write_free(m.pax);
+    libarchive.archive_write_free(m.ustar); /* its end mark stays in the block */
     buf_fini(&m.block);
-    archive_entry_free(m.entry);
+    libarchive.archive_entry_free(m.entry);
     free(m.levels);
     buf_fini(&m.path);
     if (utf8) {

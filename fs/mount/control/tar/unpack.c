@@ -1,7 +1,5 @@
 #include "fs/mount/control/tar/unpack.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <ctype.h>
 #include <errno.h>
 #include <linux/limits.h>
@@ -11,6 +9,8 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "fs/common/libarchive.h"
 
 enum { DATA_MAX = 64 << 10, TEXT_MAX = 512 };
 
@@ -111,11 +111,11 @@ static _Noreturn void refuse(struct unpacker *u, const char *path, const char *w
 /* The xattrs of an entry. The caller frees them. */
 static struct xattr *xattrs_of(struct archive_entry *e, size_t *n)
 {
-    struct xattr *all = calloc((size_t)archive_entry_xattr_reset(e) + 1, sizeof *all);
+    struct xattr *all = calloc((size_t)libarchive.archive_entry_xattr_reset(e) + 1, sizeof *all);
 
     if (!all)
         _exit(1);
-    for (*n = 0; archive_entry_xattr_next(e, &all[*n].name, &all[*n].value, &all[*n].len) == ARCHIVE_OK;)
+    for (*n = 0; libarchive.archive_entry_xattr_next(e, &all[*n].name, &all[*n].value, &all[*n].len) == ARCHIVE_OK;)
         ++*n;
     return all;
 }
@@ -167,9 +167,9 @@ static void set_owner(char out[UNPACK_OWNER_SIZE], const char *name)
  * bring them to Unicode's form NFC, and two names could become one. */
 static const char *path_of(struct archive_entry *e)
 {
-    const char *path = archive_entry_pathname(e);
+    const char *path = libarchive.archive_entry_pathname(e);
 
-    return path ? path : archive_entry_pathname_utf8(e);
+    return path ? path : libarchive.archive_entry_pathname_utf8(e);
 }
 
 /* Times beyond the years 1677 to 2262 become the nearest one that fits. */
@@ -182,20 +182,20 @@ static int64_t ns_of(int64_t seconds, long ns)
 
 static void out_entry(struct unpacker *u, struct archive_entry *e)
 {
-    const char *path = path_of(e), *link = archive_entry_hardlink(e), *target = link ? link : archive_entry_symlink(e);
-    struct unpack_record r = {.kind = UNPACK_ENTRY, .mode = link ? 0 : (uint32_t)archive_entry_mode(e),
-                              .uid = (uint32_t)archive_entry_uid(e), .gid = (uint32_t)archive_entry_gid(e), .size = archive_entry_size(e)};
+    const char *path = path_of(e), *link = libarchive.archive_entry_hardlink(e), *target = link ? link : libarchive.archive_entry_symlink(e);
+    struct unpack_record r = {.kind = UNPACK_ENTRY, .mode = link ? 0 : (uint32_t)libarchive.archive_entry_mode(e),
+                              .uid = (uint32_t)libarchive.archive_entry_uid(e), .gid = (uint32_t)libarchive.archive_entry_gid(e), .size = libarchive.archive_entry_size(e)};
     size_t xattrs = out_xattrs(NULL, e), len;
 
-    set_owner(r.user, archive_entry_uname(e));
-    set_owner(r.group, archive_entry_gname(e));
-    r.mtime_ns = ns_of(archive_entry_mtime(e), archive_entry_mtime_nsec(e));
+    set_owner(r.user, libarchive.archive_entry_uname(e));
+    set_owner(r.group, libarchive.archive_entry_gname(e));
+    r.mtime_ns = ns_of(libarchive.archive_entry_mtime(e), libarchive.archive_entry_mtime_nsec(e));
     r.path_len = path ? (uint32_t)strlen(path) : 0;
     r.target_len = target ? (uint32_t)strlen(target) : 0;
     len = r.path_len + r.target_len + xattrs;
     if (!r.path_len || len > UNPACK_ANSWER_MAX - sizeof r)
         refuse(u, path, "a name or attributes that are too long");
-    if (r.uid != archive_entry_uid(e) || r.gid != archive_entry_gid(e))
+    if (r.uid != libarchive.archive_entry_uid(e) || r.gid != libarchive.archive_entry_gid(e))
         refuse(u, path, "an owner or a group that does not fit into 32 bits");
     r.len = (uint32_t)len;
     out_record(u, &r);
@@ -212,7 +212,7 @@ static int out_content(struct unpacker *u, struct archive *a)
     la_int64_t off;
     int rc;
 
-    while ((rc = archive_read_data_block(a, (const void **)&bytes, &len, &off)) == ARCHIVE_OK)
+    while ((rc = libarchive.archive_read_data_block(a, (const void **)&bytes, &len, &off)) == ARCHIVE_OK)
         for (size_t done = 0; done < len;) {
             const size_t n = len - done < DATA_MAX ? len - done : DATA_MAX;
 
@@ -228,7 +228,7 @@ static int out_content(struct unpacker *u, struct archive *a)
 static void fail(struct unpacker *u, struct archive *a, bool any)
 {
     char text[TEXT_MAX];
-    const char *why = archive_error_string(a);
+    const char *why = libarchive.archive_error_string(a);
 
     if (any)
         snprintf(text, sizeof text, "the archive is damaged: %.400s", why ? why : "no reason is known");
@@ -241,16 +241,16 @@ static void fail(struct unpacker *u, struct archive *a, bool any)
 static int next_header(struct archive *a, struct archive_entry **e)
 {
     enum { LINUX_EFTYPE = 134 }; /* libarchive takes it for EILSEQ if it was built with headers that have it */
-    const int rc = archive_read_next_header(a, e);
+    const int rc = libarchive.archive_read_next_header(a, e);
 
-    return rc == ARCHIVE_WARN && (archive_errno(a) == EILSEQ || archive_errno(a) == LINUX_EFTYPE) ? ARCHIVE_OK : rc;
+    return rc == ARCHIVE_WARN && (libarchive.archive_errno(a) == EILSEQ || libarchive.archive_errno(a) == LINUX_EFTYPE) ? ARCHIVE_OK : rc;
 }
 
 /* An archive ends with two blocks of zeros, but libarchive is content with one. An archive without entries may have a global header before them. */
 static bool ends_well(struct archive *a, bool any)
 {
     enum { END_BYTES = 1024 };
-    const int64_t len = archive_filter_bytes(a, 0) - archive_read_header_position(a);
+    const int64_t len = libarchive.archive_filter_bytes(a, 0) - libarchive.archive_read_header_position(a);
 
     return any ? len == END_BYTES : len >= END_BYTES;
 }
@@ -258,7 +258,7 @@ static bool ends_well(struct archive *a, bool any)
 void unpack_main(int sock, const void *data)
 {
     struct unpacker *u = calloc(1, sizeof *u);
-    struct archive *a = u ? archive_read_new() : NULL;
+    struct archive *a = u ? libarchive.archive_read_new() : NULL;
     struct archive_entry *e;
     bool any = false;
     int rc;
@@ -269,8 +269,8 @@ void unpack_main(int sock, const void *data)
         return;
     }
     u->sock = sock;
-    archive_read_support_format_tar(a); /* and no filters: some start programs */
-    rc = archive_read_open(a, u, NULL, on_read, NULL);
+    libarchive.archive_read_support_format_tar(a); /* and no filters: some start programs */
+    rc = libarchive.archive_read_open(a, u, NULL, on_read, NULL);
     while (rc == ARCHIVE_OK && (rc = next_header(a, &e)) == ARCHIVE_OK) {
         any = true;
         out_entry(u, e);
@@ -281,9 +281,9 @@ void unpack_main(int sock, const void *data)
     if (rc == ARCHIVE_EOF && !ends_well(a, any))
         out_last(u, UNPACK_FAILED, 0, "the archive is damaged: a header has become zeros");
     else if (rc == ARCHIVE_EOF)
-        out_last(u, UNPACK_END, archive_filter_bytes(a, 0), NULL);
+        out_last(u, UNPACK_END, libarchive.archive_filter_bytes(a, 0), NULL);
     else
         fail(u, a, any || rc == ARCHIVE_WARN);
-    archive_read_free(a);
+    libarchive.archive_read_free(a);
     free(u);
 }
