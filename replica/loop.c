@@ -209,9 +209,9 @@ static void dir_look(struct replica *r)
     if (pin_is_taken(&r->dir))
         member_fail(r, "another process has taken the data directory \"%s\"", r->dir.pin.name);
     else if (r->id.is_reader)
-        member_fail(r, "the data directory \"%s\" is deleted: remove this reader, and let the machine join anew", r->dir.pin.name);
+        member_fail(r, "the data directory \"%s\" is deleted: remove this reader, and let the machine join again", r->dir.pin.name);
     else if (atomic_load(&r->n_members) > 1)
-        member_fail(r, "the data directory \"%s\" is deleted: remove this member, and let the machine join anew", r->dir.pin.name);
+        member_fail(r, "the data directory \"%s\" is deleted: remove this member, and let the machine join again", r->dir.pin.name);
     else if (!atomic_exchange(&r->dir_removed, true))
         log_error("replica", "the data directory \"%s\" is deleted: writes are refused; copy the files out of the mount now", r->dir.pin.name);
 }

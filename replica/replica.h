@@ -224,7 +224,7 @@ struct replica_options {
      * else QE_IO. */
     void (*fatal)(void *data, int err, const char *why);
 };
-#define REPLICA_SUPERSEDED "this reader has joined anew: mount it again"
+#define REPLICA_SUPERSEDED "this reader has joined again: mount it again"
 
 /* Takes DIR/lock (waits up to `lock_wait_ms` for an old process to let go of it), compares
  * raft's log with the store, starts the threads, and returns when this member can serve: for a

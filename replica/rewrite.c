@@ -57,7 +57,7 @@ static void drop_damaged_log(struct replica *r, int64_t now_ns)
         return;
     r->rewrite.dropped_ns = now_ns;
     if (drop_log(r, index) && atomic_compare_exchange_strong(&r->scrub.bad_log, &index, 0))
-        log_info("replica", "the log in \"%s\" is sound again", r->dir.pin.name);
+        log_info("replica", "the log in \"%s\" is intact again", r->dir.pin.name);
 }
 
 static bool drop_recent(struct replica *r, unsigned step)
@@ -174,8 +174,8 @@ int rewrite_database(struct replica *r, uint64_t wipe)
     if (!err && wipe)
         log_info("replica", "forgotten history is wiped from \"%s\"", r->dir.pin.name);
     else if (!err)
-        log_info("replica", "the database in \"%s\" is written anew%s", r->dir.pin.name,
-                 was_damaged ? ", and is sound: the damage was in an unused page" : "");
+        log_info("replica", "the database in \"%s\" is rewritten%s", r->dir.pin.name,
+                 was_damaged ? ", and is intact: the damage was in an unused page" : "");
     if (!err)
         disk_note_database(r);
     note_room(r, err == QE_DISKFULL);
@@ -193,10 +193,10 @@ const char *rewrite_warning(struct replica *r)
     if (store_wipe_wanted(r->store) && store_damage(r->store) != STORE_SOUND)
         return "forgotten history may stay in the data directory while the database is damaged";
     if (store_wipe_wanted(r->store))
-        return lacks_room ? "forgotten history cannot be wiped: the disk needs room for a copy of "
+        return lacks_room ? "forgotten history cannot be wiped: the disk needs space for a copy of "
                             "the database, and 16M"
                           : "forgotten history is still being wiped from the data directory";
-    return lacks_room && lacks_sums(r) ? "the database has no checksums yet: the disk needs room "
+    return lacks_room && lacks_sums(r) ? "the database has no checksums yet: the disk needs space "
                                          "for a copy of it, and 16M"
                                        : NULL;
 }

@@ -178,7 +178,7 @@ static const char *advice(int err)
     if (err == QE_STALE)
         return "see \"Replace a member\" in quorumfs(7)";
     if (err == QE_DISKFULL)
-        return "make room on the disk, and start it again";
+        return "free disk space, and start it again";
     return "start it again when a majority of intact members runs and reaches it; if there is "
            "none, "
            "see \"Recover from a lost majority\" in quorumfs(7)";

@@ -493,7 +493,7 @@ static int begin_serving(struct replica *r, struct buf *why)
         err = serve_wait(r, alone ? 0 : clock_boottime_ns() + (int64_t)timeout_ms * 1000000);
     }
     if (err == QE_DISKFULL && !member_failed(r)) {
-        log_warn("replica", "serving \"%s\" for reading: a disk is full, and writes are refused until there is room", r->dir.pin.name);
+        log_warn("replica", "serving \"%s\" for reading: a disk is full, and writes are refused until there is disk space", r->dir.pin.name);
         return 0;
     }
     if (err && alone && atomic_load(&r->applier.broken) && !member_failed(r))

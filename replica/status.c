@@ -28,7 +28,7 @@ static void tell_damage(struct replica *r, char *out, size_t size)
     store_damage_text(r->store, what);
     snprintf(out, size, "the database is damaged (%s): %s; %s", what,
              atomic_load(&r->applier.broken) ? "only .quorum/local is served here" : "reads may fail with EIO here",
-             member_table_count(&r->members) < 2 ? DIR_REMEDY_BACKUP : "this member fetches another one when a sound member is up");
+             member_table_count(&r->members) < 2 ? DIR_REMEDY_BACKUP : "this member fetches another one when an intact member is up");
 }
 
 /* The worst that is wrong with this member, or "". */
@@ -52,7 +52,7 @@ static void find_alarm(struct replica *r, char *out, size_t size)
     else if (!r->id.is_reader && store_damage(r->store) != STORE_SOUND)
         tell_damage(r, out, size);
     else if (atomic_load(&r->disk_paused))
-        snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is room");
+        snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is disk space");
     else if (atomic_load(&r->disk_full))
         snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
     else if (r->id.is_reader && store_damage(r->store) != STORE_SOUND)
@@ -75,7 +75,7 @@ static int put_install_failure(struct replica *r, struct buf *out)
     if (!failure)
         return 0;
     return buf_printf(out, "it cannot catch up, since a copy of the database has failed: %s%s\n", qfs_strerror(failure),
-                      failure == QE_DISKFULL ? "; make room on its disk and the leader's, or write a revision to .quorum/compact" : "");
+                      failure == QE_DISKFULL ? "; free space on its disk and the leader's, or run quorumfs compact REV" : "");
 }
 
 static int put_clock_error(struct replica *r, struct buf *out)
@@ -127,9 +127,9 @@ int replica_warnings(struct replica *r, struct buf *out)
         err = buf_printf(out, "the disk of the data directory is low: %" PRId64 "%c are free\n", free_bytes >> (free_bytes < 1 << 20 ? 10 : 20),
                          free_bytes < 1 << 20 ? 'K' : 'M');
     if (!err && !r->id.is_reader && disk_threatens_history(r))
-        err = put_line(out, "the disk of the data directory has little room for more history: free space there, or lower `retain`");
+        err = put_line(out, "the disk of the data directory has little space for more history: free space there, or lower `retain`");
     if (!err && !r->id.is_reader && disk_lacks_copy(r) && disk_has_room(r))
-        err = buf_printf(out, "the disk of the data directory has no room for a copy of the tree: backups fail here; free %" PRId64 "M there, or wipe the history\n",
+        err = buf_printf(out, "the disk of the data directory has no space for a copy of the tree: backups fail here; free %" PRId64 "M there, or wipe the history\n",
                          ((disk_tree_bytes(r) + COPY_SPARE_BYTES - free_bytes) >> 20) + 1);
     return err;
 }

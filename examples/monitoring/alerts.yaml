@@ -57,7 +57,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the tree has used {{ $value | humanize1024 }}B, more than 80 % of its quota"
-          description: "Above the quota writes are refused. Remove files, or write a larger quota to .quorum/config/quota."
+          description: "Above the quota writes are refused. Remove files, or raise it with quorumfs config set quota SIZE."
       - alert: QuorumfsFailedCommits
         expr: increase(quorumfs_failed_commits_total[10m]) > 0
         labels: {severity: warning}

@@ -187,7 +187,7 @@ int init_cluster(const struct fs_options *o, struct buf *why)
 
 /* ---- quorumfs init ---- */
 
-#define GET_INVITED "get a line with \"quorumfs invite\" on a member, and give it to --join"
+#define GET_INVITED "get a join token with \"quorumfs invite\" on a member, and give it to --join"
 
 static bool is_beyond_loopback(const char *address)
 {
@@ -234,8 +234,8 @@ static int look_at_listen(const struct fs_options *o, struct buf *why)
 static int look_at_join(const struct fs_options *o, struct buf *why)
 {
     if (!store_address_ok(o->join) && !replica_is_invitation(o->join))
-        buf_printf(why, "bad value \"%s\" for --join: allowed is the line that \"quorumfs invite\" has printed, or HOST:PORT, where a member of an open cluster "
-                   "listens", o->join);
+        buf_printf(why, "bad value \"%s\" for --join: allowed is the join token that \"quorumfs invite\" has printed, or HOST:PORT, where a member of a cluster "
+                   "without TLS listens", o->join);
     else if (*o->cluster_list || *o->from)
         buf_printf(why, "--join and %s exclude each other", *o->from ? "--from" : "--cluster");
     else if (o->id_given)
@@ -247,7 +247,7 @@ static int look_at_join(const struct fs_options *o, struct buf *why)
         return OPTS_EXIT_USAGE;
     if (o->insecure || replica_is_invitation(o->join) || !is_beyond_loopback(o->join))
         return 0;
-    buf_printf(why, "\"%s\" is no invitation: " GET_INVITED "; only a cluster whose members have insecure = yes is joined by an address", o->join);
+    buf_printf(why, "\"%s\" is no join token: " GET_INVITED "; only a cluster whose members have insecure = yes is joined by an address", o->join);
     return OPTS_EXIT_FAILED;
 }
 
@@ -346,11 +346,11 @@ static int look_at_options(struct fs_options *o, struct member_list *l, struct b
         return OPTS_EXIT_USAGE;
     }
     if (*o->key && !*o->cluster_list) {
-        buf_printf(why, "--key needs --cluster: it closes a cluster that begins with a list of members");
+        buf_printf(why, "--key needs --cluster: it turns TLS on for a cluster that begins with a list of members");
         return OPTS_EXIT_USAGE;
     }
     if (closed && (*o->cluster_list || *o->join)) {
-        buf_printf(why, "--closed is for the first member of a cluster: the others join it by invitation");
+        buf_printf(why, "--closed is for the first member of a cluster: the others join it with a join token");
         return OPTS_EXIT_USAGE;
     }
     status = *o->join ? look_at_join(o, why) : 0;
@@ -429,7 +429,7 @@ static int run(struct fs_options *o, struct member_list *l, struct buf *why)
     if (!status && joined_take_carried(o))
         status = OPTS_EXIT_FAILED;
     if (!status && o->replace && (!replica_invites_readers(o->join) || *o->from || *o->cluster_list)) {
-        buf_printf(why, "--replace needs --join with a line for readers, and neither --from nor --cluster");
+        buf_printf(why, "--replace needs --join with a join token for readers, and neither --from nor --cluster");
         status = OPTS_EXIT_USAGE;
     }
     if (!status)

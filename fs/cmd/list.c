@@ -181,7 +181,7 @@ static void clean_secret(struct buf *s, const char *path)
         s->len--;
     if (!strcasestr(buf_cstr(s), "qfskey")) {
         if (from || (s->len && isspace(s->data[0])) || strstr(buf_cstr(s), "\r\n"))
-            log_warn("init", "\"%s\" has a byte order mark, a leading blank or CRLF, which are a part of the secret: "
+            log_warn("init", "\"%s\" has a byte order mark, a leading space or CRLF, which are a part of the secret: "
                      "check that init prints the same cluster id on all machines", path);
         return;
     }

@@ -29,7 +29,7 @@ static int replace_and_tell(void *data, struct buf *why)
  */
 static int join_anew(struct fs_options *o, struct buf *why)
 {
-    log_info("init", "the reader in \"%s\" joins anew: %s", o->dir, buf_cstr(why));
+    log_info("init", "the reader in \"%s\" joins again: %s", o->dir, buf_cstr(why));
     buf_clear(why);
     return joined_with_settings(o, replace_and_tell, o, why) ? OPTS_EXIT_FAILED : 0;
 }
@@ -49,7 +49,7 @@ static void warn_of_kind(const struct replica_known *known)
 {
     if (known->kind && known->line_kind && known->kind != known->line_kind)
         log_warn("init",
-                 "this reader was invited with \"%s\" and stays so, but the line was made with "
+                 "this reader was invited with \"%s\" and stays so, but the join token was made with "
                  "\"%s\"; to change it, " TO_JOIN_ANEW,
                  kind_text(known->kind), kind_text(known->line_kind), known->id);
 }
@@ -64,7 +64,7 @@ static void warn_of_setting(const struct fs_options *old, const struct fs_option
         log_warn("init",
                  "this reader keeps %s = \"%s\", but %s gives \"%s\"; to change it, write "
                  "\"%s = %s\" into %s/quorumfs.conf and restart the reader, or " TO_JOIN_ANEW,
-                 name, buf_cstr(&has), opts_is_given(o, name) ? "the command" : "the line",
+                 name, buf_cstr(&has), opts_is_given(o, name) ? "the command" : "the join token",
                  buf_cstr(&wanted), name, buf_cstr(&wanted), o->dir, id);
     buf_fini(&has);
     buf_fini(&wanted);
@@ -77,7 +77,7 @@ static void warn_of_settings(const struct fs_options *o, uint32_t id)
     struct buf why = {0};
 
     if (!old.dir || opts_load(&old, &why))
-        log_warn("init", "the settings of this reader cannot be compared with the line: %s",
+        log_warn("init", "the settings of this reader cannot be compared with the join token: %s",
                  why.len ? buf_cstr(&why) : "out of memory");
     else
         for (const char *const *name = fs_options_names(); *name; name++)
@@ -105,11 +105,11 @@ int replace_run(struct fs_options *o, struct buf *why)
     }
     if (fit == REPLICA_FIT_UNKNOWN)
         log_warn("init",
-                 "the reader in \"%s\" stays as it is, since no member of the line can be "
+                 "the reader in \"%s\" stays as it is, since no member that the join token names can be "
                  "asked: %s",
                  o->dir, buf_cstr(why));
     else if (fit == REPLICA_FIT_SOON)
-        printf("the reader in %s has joined anew already; its next start shows that\n", o->dir);
+        printf("the reader in %s has joined again already; its next start shows that\n", o->dir);
     else
         printf("%s is a reader of this cluster already\n", o->dir);
     buf_clear(why);

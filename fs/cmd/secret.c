@@ -18,7 +18,7 @@ static bool read_text(FILE *in, char *text)
     size_t len = 0;
 
     if (typed)
-        fputs("invitation: ", stderr);
+        fputs("join token: ", stderr);
     for (int n = 0; n < TEXT_MAX; n++) {
         int c = getc(in);
 
@@ -38,7 +38,7 @@ static int read_invitation(FILE *in, const char *name, struct fs_options *o, str
     if (!text || ferror(in)) {
         buf_printf(why, "cannot read %s: %s", name, strerror(errno));
     } else if (!whole || !replica_is_invitation(text)) {
-        buf_printf(why, "%s has no invitation: it needs what \"quorumfs invite\" has printed",
+        buf_printf(why, "%s has no join token: it needs what \"quorumfs invite\" has printed",
                    name);
     } else {
         free(o->join);

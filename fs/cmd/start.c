@@ -34,8 +34,8 @@ static int look_at_dir(struct fs_options *o, struct buf *why)
         for (size_t i = 0; i < o->n_given; i++)
             if (opts_is_cluster(o->given[i].name))
                 log_warn("mount",
-                         "\"%s\" has a cluster already: %s = %s is not used; write "
-                         ".quorum/config/%s to change it",
+                         "\"%s\" has a cluster already: %s = %s is not used; "
+                         "quorumfs config set %s VALUE changes it",
                          o->dir, o->given[i].name, o->given[i].value, o->given[i].name);
         o->create = false;
         break;

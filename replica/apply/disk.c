@@ -109,7 +109,7 @@ static void find_quota(struct replica *r)
     while (left > 0 && exceeds_quota(r, left))
         left -= SEGMENT;
     if (left < PROBE_BYTES && !atomic_exchange(&r->disk.quota, taken_bytes(r) + left))
-        log_warn("replica", "a quota of the file system leaves no room in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
+        log_warn("replica", "a quota of the file system leaves no disk space in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
 }
 
 /* Looks for a quota when the database could not be written, and for its end while there is one. */
@@ -125,7 +125,7 @@ static void look_at_quota(struct replica *r, int64_t now)
         find_quota(r);
     } else if (!exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
         atomic_store(&r->disk.quota, 0);
-        log_info("replica", "the quota of the file system leaves room in \"%s\" again", r->dir.pin.name);
+        log_info("replica", "the quota of the file system leaves disk space in \"%s\" again", r->dir.pin.name);
     }
 }
 
@@ -165,7 +165,7 @@ void disk_prepare(struct replica *r)
         log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.pin.name);
         look(r, clock_boottime_ns());
     } else if (ballast_err) {
-        log_warn("replica", "no room for the ballast in \"%s\"", r->dir.pin.name);
+        log_warn("replica", "no disk space for the ballast in \"%s\"", r->dir.pin.name);
     }
 }
 
@@ -203,9 +203,9 @@ bool disk_follows(struct replica *r, size_t unwritten)
     if (atomic_exchange(&r->disk_paused, !fits) == !fits)
         return fits && !(disk_low(r) && unwritten > UNWRITTEN_MAX);
     if (fits)
-        log_info("replica", "there is room on the disk of \"%s\" again: this member catches up", r->dir.pin.name);
+        log_info("replica", "there is space on the disk of \"%s\" again: this member catches up", r->dir.pin.name);
     else
-        log_error("replica", "the disk of \"%s\" is full: this member takes no changes until there is room", r->dir.pin.name);
+        log_error("replica", "the disk of \"%s\" is full: this member takes no changes until there is disk space", r->dir.pin.name);
     return fits;
 }
 
@@ -230,7 +230,7 @@ void disk_look(struct replica *r)
     if (!atomic_load(&r->disk_full) || (atomic_load(&r->disk.free) >= 0 && (room(r) < 0 || !next_fits(r))))
         return;
     atomic_store(&r->disk_full, false);
-    log_info("replica", "there is room on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
+    log_info("replica", "there is space on the disk of \"%s\" again: writes are accepted", r->dir.pin.name);
 }
 
 /* Of `spare`, which leaves NEXT_BYTES free. */
@@ -452,7 +452,7 @@ int disk_suffices(const char *dir, struct buf *why)
 
     if (free_bytes < 0 || free_bytes >= NEW_BYTES)
         return 0;
-    buf_printf(why, "the disk of \"%s\" has too little room: %" PRId64 "M are free, a new member needs %" PRId64 "M, and more for what it will hold", dir,
+    buf_printf(why, "the disk of \"%s\" has too little space: %" PRId64 "M are free, a new member needs %" PRId64 "M, and more for what it will hold", dir,
                free_bytes >> 20, NEW_BYTES >> 20);
     return QE_DISKFULL;
 }

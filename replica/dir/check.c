@@ -116,7 +116,7 @@ static void check_segment(struct report *r, const struct segment_file *f)
     if (s.tail == SEGMENT_DAMAGED)
         r->damaged = true;
     if (s.n_entries == 0) {
-        say(r, "raft/%s %s, %" PRIu64 " bytes%s%s", f->name, s.tail == SEGMENT_DAMAGED ? "no sound entries" : "unused", s.file_bytes,
+        say(r, "raft/%s %s, %" PRIu64 " bytes%s%s", f->name, s.tail == SEGMENT_DAMAGED ? "no intact entries" : "unused", s.file_bytes,
             tails[s.tail], s.detail);
         return;
     }

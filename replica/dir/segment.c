@@ -220,7 +220,7 @@ static void judge_tail(const uint8_t *data, size_t len, size_t at, enum batch_st
             continue;
         if (read_batch(data + p, len - p, cluster_id, &b) == BATCH_SOUND && !b.foreign) {
             out->tail = SEGMENT_DAMAGED;
-            snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged, and sound ones follow at byte %zu", at, p);
+            snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged, and intact ones follow at byte %zu", at, p);
             return;
         }
     }

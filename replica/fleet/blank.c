@@ -198,7 +198,7 @@ int blank_make(struct replica *r, struct buf *why)
         buf_clear(why);
         err = dir_remove_database(r->dir.path, why);
     } else {
-        buf_printf(why, "; this reader no longer knows the members: let it join anew");
+        buf_printf(why, "; this reader no longer knows the members: let it join again");
     }
     if (!err)
         err = store_create(r->dir.path, &initial, why);

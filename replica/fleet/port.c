@@ -93,7 +93,7 @@ void port_open(struct replica *r, unsigned places)
     if (open_port(r, &why)) {
         pin_translate(&r->dir, &why);
         snprintf(port->trouble, sizeof port->trouble,
-                 "this reader feeds no others: %.170s; it tries again. Correct listen "
+                 "this reader relays changes to no others: %.170s; it tries again. Correct listen "
                  "([::] fits any address), or set feeds = 0",
                  buf_cstr(&why));
         log_warn("relay", "%s", port->trouble);
@@ -120,7 +120,7 @@ static void looked(uv_work_t *work, int status)
 
     port->looking = false;
     if (!status && port->is_free && r->fleet.open && !open_port(r, &why))
-        log_info("relay", "this reader feeds others now, at \"%s\"", port->listen);
+        log_info("relay", "this reader relays changes to others now, at \"%s\"", port->listen);
     buf_fini(&why);
 }
 

@@ -83,7 +83,7 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
                  "nothing until it has the database of a member");
     else if (n->stream == RELAY_COPIES && r->install.wants_bytes)
         snprintf(out, size,
-                 "this reader is far behind, and its disk has no room for a copy of the database: "
+                 "this reader is far behind, and its disk has no space for a copy of the database: "
                  "%" PRId64 "M",
                  (r->install.wants_bytes >> 20) + 1);
     else if (n->stream == RELAY_COPIES)
@@ -91,7 +91,7 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
     else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * MS && f->reader.had_way)
         snprintf(out, size, "%s", f->reader.port.trouble);
     else if (!n->parent.link && n->search.crowded)
-        snprintf(out, size, "no machine has room to feed this reader: " FLEET_REMEDY_ROOM);
+        snprintf(out, size, "no machine has capacity to relay changes to this reader: " FLEET_REMEDY_ROOM);
     else if (!n->parent.link)
         snprintf(out, size, "this reader has no way to a member%s%s", *f->said ? ": " : "",
                  f->said);
@@ -221,7 +221,7 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
     const bool full = atomic_load(&r->applier.needs_room) || f->reader.no_room_ns;
 
     if (atomic_exchange(&r->disk_paused, full) != full && full)
-        log_error("relay", "the disk of \"%s\" is full: no changes are taken until there is room",
+        log_error("relay", "the disk of \"%s\" is full: no changes are taken until there is disk space",
                   r->dir.pin.name);
     sockets_tick(r, now_ns);
     note_room(r);

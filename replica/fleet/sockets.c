@@ -96,7 +96,7 @@ static bool is_trusted(const struct relay_link *l, uint32_t *member, char *text,
         return judge_reader(r, t, l->peer.id, text, size) == PEER_WELCOME;
     n = tls_chain(t, chain);
     if (n > 0 && memcmp(chain[0].name.cluster, r->id.cluster_id, sizeof r->id.cluster_id) != 0) {
-        snprintf(text, size, "it belongs to another cluster; after a restore, join anew");
+        snprintf(text, size, "it belongs to another cluster; after a restore, join again");
         return false;
     }
     snprintf(text, size, "another one answers there");

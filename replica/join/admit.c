@@ -210,8 +210,8 @@ static const char *why_not(const struct admission *a)
     if (a->replacement.old_id && a->replacement.reason)
         return a->replacement.reason;
     if (a->err == QE_PERM && a->has_keys)
-        return a->is_reader ? "this is no invitation for readers" : "this is no invitation for members";
-    return a->err == QE_STALE ? "the invitation was used, or has ended" : qfs_strerror(a->err);
+        return a->is_reader ? "this is no join token for readers" : "this is no join token for members";
+    return a->err == QE_STALE ? "the join token was used, or has expired" : qfs_strerror(a->err);
 }
 
 void admit_step(struct replica *r)

@@ -137,11 +137,11 @@ static void say(struct replica *r)
     pki_dates(a->pki, &dates);
     atomic_store(&a->end_s, pki_first_end(&dates));
     if (!g.closed && !r->closing.wanted)
-        snprintf(text, sizeof text, "tls-ca and tls-cert have no effect, since the cluster is open: write yes to .quorum/config/closed");
+        snprintf(text, sizeof text, "tls-ca and tls-cert have no effect, since the cluster runs without TLS: run quorumfs config set closed yes");
     else if (a->doubts > 1)
         snprintf(text, sizeof text, "%s", a->doubt);
     else if (dates.fault)
-        snprintf(text, sizeof text, "the certificate in \"%.100s\" is not of an authority in tls-ca: %s", a->files.cert, dates.fault);
+        snprintf(text, sizeof text, "the certificate in \"%.100s\" is not from a CA in tls-ca: %s", a->files.cert, dates.fault);
     else
         pki_say_dates(&dates, a->files.cert, text, sizeof text);
     pthread_mutex_lock(&r->lock);

@@ -44,9 +44,9 @@ int closing_decide(struct replica *r, struct buf *why)
     }
     if (err)
         buf_printf(why,
-                   "%s; turn TLS on first: mount with the former listen, %sand write yes to "
-                   ".quorum/config/closed",
-                   buf_cstr(&refusal), g.level < 2 ? "raise .quorum/config/level, " : "");
+                   "%s; turn TLS on first: mount with the former listen, %sand run quorumfs "
+                   "config set closed yes",
+                   buf_cstr(&refusal), g.level < 2 ? "raise the level with quorumfs config set level N, " : "");
     buf_fini(&refusal);
     return err;
 }
@@ -62,7 +62,7 @@ static void closed_cb(struct replica_request *req, int err, int64_t rev, uint64_
         log_warn("replica", "TLS is not on yet, and nobody can join: %s", qfs_strerror(err));
     else
         log_info("replica", "other machines can reach this member: TLS is on from now, and "
-                            "machines join by invitation");
+                            "machines join with a join token");
     atomic_store(&r->closing.busy, false);
     loop_wake(r); /* serve_step waits for this */
 }

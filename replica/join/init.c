@@ -293,7 +293,7 @@ static int make_all(struct dir *d, const struct dir_identity *id, const struct s
     if (!err && FAILPOINT("replica.init.raft"))
         err = QE_IO;
     if (!err && dir_ballast_make(d))
-        log_warn("replica", "no room for the ballast in \"%s\"", d->path);
+        log_warn("replica", "no disk space for the ballast in \"%s\"", d->path);
     if (!err && k->key)
         err = init_save_keys(d, k, why);
     if (!err)

@@ -102,7 +102,7 @@ static void greet(void *data)
     int err;
 
     if (j->side && !invite_names(&j->invite, chain, tls_chain(link_tls(j->link), chain))) {
-        end(j, QE_PERM, "another one answers there than the invitation names", NULL);
+        end(j, QE_PERM, "another one answers there than the join token names", NULL);
         return;
     }
     if (!authority_accepts(j->pki, link_tls(j->link), j->at, text, sizeof text)) {
@@ -363,7 +363,7 @@ static int ask_member(struct join *j, const char *member)
     if (err) {
         buf_printf(&what, "cannot join through the member at %s: %s", member, j->why->len ? buf_cstr(j->why) : qfs_strerror(err));
         if (j->refusal == PEER_REFUSED_KEY && j->invite.n && !j->old)
-            buf_printf(&what, "; get a new line with \"quorumfs invite\" on a member");
+            buf_printf(&what, "; get a new join token with \"quorumfs invite\" on a member");
         buf_move(j->why, &what);
     }
     return err;
@@ -481,7 +481,7 @@ static int make_all(struct join *j, struct dir *d)
     if (!err && FAILPOINT("replica.join.raft"))
         err = QE_IO;
     if (!err && !j->id.is_reader && dir_ballast_make(d))
-        log_warn("replica", "no room for the ballast in \"%s\"", d->path);
+        log_warn("replica", "no disk space for the ballast in \"%s\"", d->path);
     if (!err)
         err = store_stage_commit(d->path, j->fetch.name, j->fetch.what.applied, j->id.epoch, j->why);
     if (!err && FAILPOINT("replica.join.committed"))

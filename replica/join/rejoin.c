@@ -85,7 +85,7 @@ static void on_up(void *data)
     char text[160];
 
     if (!invite_names(&p->invite, chain, n))
-        on_down(p, "another one answers there than the invitation names");
+        on_down(p, "another one answers there than the join token names");
     else if (!authority_accepts(p->pki, link_tls(p->link), p->at, text, sizeof text))
         on_down(p, text);
     else if (memcmp(chain[0].name.cluster, p->id.cluster_id, sizeof p->id.cluster_id) != 0)

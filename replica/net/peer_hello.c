@@ -225,7 +225,7 @@ enum peer_refusal peer__judge_reader(struct peers *p, const struct tls *t, const
         return PEER_REFUSED_CLUSTER;
     }
     if (!t || !p->hooks.judge_reader) {
-        snprintf(text, size, t ? "no readers are fed here" : "a reader has to speak TLS");
+        snprintf(text, size, t ? "this machine relays changes to no readers" : "a reader has to speak TLS");
         return t ? PEER_REFUSED_GUESTS : PEER_REFUSED_CLEAR;
     }
     return p->hooks.judge_reader(p->hooks.data, t, hello->reader, text, size);

@@ -149,7 +149,7 @@ static int read_authorities(struct pki *p, const char *path, EVP_MD_CTX *print, 
     if (!err && !p->authorities)
         err = QE_NOMEM;
     if (!err && n == 0) {
-        buf_printf(why, "\"%s\" has no certificate of an authority (PEM, or one in DER)", path);
+        buf_printf(why, "\"%s\" has no CA certificate (PEM, or one in DER)", path);
         err = QE_INVAL;
     }
     for (size_t i = 0; i < n; i++) {
@@ -202,7 +202,7 @@ static int read_chain(struct pki *p, const char *path, EVP_MD_CTX *print, struct
     if (!err && p->n == 0)
         buf_printf(why, "\"%s\" has no certificate (PEM, or one in DER)", path);
     else if (p->for_members && bytes > CHAIN_BYTES_MAX)
-        buf_printf(why, "the certificates in \"%s\" take %d bytes, and others accept %d: leave out those of the authority itself", path, bytes, CHAIN_BYTES_MAX);
+        buf_printf(why, "the certificates in \"%s\" take %d bytes, and others accept %d: leave out those of the CA itself", path, bytes, CHAIN_BYTES_MAX);
     return err ? err : why->len ? QE_INVAL : 0;
 }
 
@@ -402,9 +402,9 @@ void pki_say_dates(const struct pki_dates *d, const char *path, char *text, size
     else
         snprintf(which, sizeof which, "the certificate \"%s\", above that in \"%.100s\",", d->chain[i].subject, path);
     if (now >= d->chain[i].until)
-        snprintf(text, size, "%s has ended", which);
+        snprintf(text, size, "%s has expired", which);
     else
-        snprintf(text, size, "%s ends in %" PRId64 " hours", which, (d->chain[i].until - now) / 3600);
+        snprintf(text, size, "%s expires in %" PRId64 " hours", which, (d->chain[i].until - now) / 3600);
 }
 
 int64_t pki_first_end(const struct pki_dates *d)
@@ -481,11 +481,11 @@ static void say_fault(X509_STORE_CTX *ctx, const char *host, char *text, size_t 
         time_text(seconds(X509_get0_notAfter(at)), until);
         time_text(time(NULL), now);
         snprintf(text, size, "%s is good from %s to %s, and the clock here says %s (UTC)",
-                 X509_STORE_CTX_get_error_depth(ctx) ? "an authority above its certificate" : "its certificate", from, until, now);
+                 X509_STORE_CTX_get_error_depth(ctx) ? "a CA above its certificate" : "its certificate", from, until, now);
     } else if (err == X509_V_ERR_HOSTNAME_MISMATCH || err == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         snprintf(text, size, "its certificate is not for \"%.80s\", where the members reach it", host);
     } else {
-        snprintf(text, size, "its certificate is not of an authority in tls-ca: %s", X509_verify_cert_error_string(err));
+        snprintf(text, size, "its certificate is not from a CA in tls-ca: %s", X509_verify_cert_error_string(err));
     }
 }
 
@@ -531,12 +531,12 @@ bool pki_judge(const struct pki *p, X509 *const *shown, size_t n, const char *ho
     while (at < n && is_of_quorumfs(shown[at]))
         at++;
     if (at == 0 || at == n) {
-        snprintf(text, size, "it shows no certificate of an authority (tls-cert), and this member asks for one (tls-ca)");
+        snprintf(text, size, "it shows no certificate from a CA (tls-cert), and this member asks for one (tls-ca)");
         return false;
     }
     if (!is_linked(shown[at - 1], shown[0], shown[at])) {
         ERR_clear_error();
-        snprintf(text, size, "the certificate of an authority that it shows belongs to another member");
+        snprintf(text, size, "the certificate from a CA that it shows belongs to another member");
         return false;
     }
     ctx = X509_STORE_CTX_new();

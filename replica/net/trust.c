@@ -54,7 +54,7 @@ static enum trust judge_guest(const struct trust_table *t, const struct trust_ce
     for (size_t i = 0; n > 1 && c->by_next && i < t->n_invitations; i++)
         if (same(t->invitations[i], c[1].key))
             return TRUST_GUEST;
-    snprintf(text, size, TRUST_NO_INVITATION ": it was used, has ended, or is of another cluster");
+    snprintf(text, size, TRUST_NO_INVITATION ": it was used, has expired, or is of another cluster");
     return TRUST_NONE;
 }
 

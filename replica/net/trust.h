@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define TRUST_NO_INVITATION "its invitation is not known here"
+#define TRUST_NO_INVITATION "its join token is not known here"
 #define TRUST_OTHER_KEY "its key is not that of member " /* and the id; older releases say the same */
 
 #include "replica/dir/keys.h"
@@ -47,7 +47,7 @@ struct trust_table { /* borrowed */
 };
 
 #define TRUST_OTHER_CLUSTER \
-    "it belongs to another cluster: after a restore, join anew; with --cluster, the list, token, settings, key file and user must be alike on all members"
+    "it belongs to another cluster: after a restore, join again; with --cluster, the list, token, settings, key file and user must be alike on all members"
 
 enum trust { TRUST_NONE, TRUST_REMOVED /* it was a member once */, TRUST_REPLACED /* and a newer member has its key */, TRUST_GUEST, TRUST_MEMBER };
 /* `text` gets a sentence about the other side for those that are not let in. */

@@ -286,7 +286,7 @@ static void refuse(struct parts *p, struct visitor *v, int err, const char *text
 
     if (err == QE_2BIG)
         text =
-            "a path of the part has more than 100,000 names, or 32M of them, or one of more than "
+            "a path of the token has more than 100,000 names, or 32M of them, or one of more than "
             "4095 bytes";
     else if (err == QE_NOSPC)
         text = "its followers have more than 2,000,000 different names, or 256M of them";
@@ -294,9 +294,9 @@ static void refuse(struct parts *p, struct visitor *v, int err, const char *text
         text = qfs_strerror(err);
     if (err == QE_NOENT || err == QE_ACCES)
         text = "";
-    parts_complain(p, "the line \"%.64s\" is refused: %s", name,
-                   err == QE_NOENT   ? "it is not known, has ended, or has another key"
-                   : err == QE_ACCES ? "it asks for a path outside its part"
+    parts_complain(p, "the token \"%.64s\" is refused: %s", name,
+                   err == QE_NOENT   ? "it is not known, has expired, or has another key"
+                   : err == QE_ACCES ? "it asks for a path outside its scope"
                                      : text);
     visitor_refuse(p, v,
                    err == QE_NOENT   ? QFP__REFUSAL__CAUSE__UNKNOWN_LINE
@@ -315,7 +315,7 @@ void grant_welcome(struct parts *p, struct visitor *v)
 {
     struct grant *g = NULL;
     struct store_glance glance;
-    char text[200] = "the cluster is open, and lines need a closed one";
+    char text[200] = "the cluster runs without TLS, and access tokens need TLS";
     int err;
 
     store_glance(p->r->store, &glance);

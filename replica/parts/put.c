@@ -47,7 +47,7 @@ static void finish(struct parts *p, struct put *put, int err)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
     else if (v && err == QE_2BIG)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
-                       "the line has 2,000 announcements already");
+                       "the token has 2,000 announcements already");
     else if (v && err == QE_RANGE)
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
                        "earlier announcements have left more than 10,000 directories, or 2M of "

@@ -18,7 +18,7 @@ static const int64_t SILENT_NS = 3600 * SECOND; /* a follower says nothing durin
 static void end_all(struct parts *p, const char *cause, int err)
 {
     if (p->n_visitors)
-        parts_complain(p, "the connections of %zu lines are closed, since %s: %s", p->n_visitors,
+        parts_complain(p, "the connections of %zu access tokens are closed, since %s: %s", p->n_visitors,
                        cause, qfs_strerror(err));
     for (struct visitor *v = p->visitors; v; v = v->next)
         visitor_end(p, v);
@@ -158,7 +158,7 @@ static void renew_members(struct parts *p)
         if (v->stage != VISITOR_SERVED || !v->ask_until_ns || v->members_sum == sum)
             continue;
         visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
-                       "the members have changed, so this follower connects anew");
+                       "the members have changed, so this follower connects again");
         v->ask_until_ns = 0;
         n++;
     }

@@ -82,7 +82,7 @@ const char *part_grant_take(const char *text, const char *name, struct buf *out)
     if (fault || !*path)
         return fault ? fault : "it is the root: a machine that may have everything is a reader";
     if (strchr(path, '\n') || strchr(BLANKS, *path) || strchr(BLANKS, path[strlen(path) - 1]))
-        return "it has a line break, or a blank at one end";
+        return "it has a line break, or a space at one end";
     return *path == '.' ? "it begins with a dot" : NULL;
 }
 

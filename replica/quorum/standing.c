@@ -369,7 +369,7 @@ static void give_up_as_odd(struct replica *r, uint64_t index)
         if (r->opt.auto_replace)
             member_note_unfit(r, STARTS_OUTDATED "its state has differed twice from that of the majority");
         member_fail(r, "the state of this member differs from that of the majority at log index %" PRIu64 ": it must not serve; %s", index,
-                    r->opt.auto_replace ? "it replaces itself at its next start" : "remove this member and join it anew");
+                    r->opt.auto_replace ? "it replaces itself at its next start" : "remove this member and join it again");
         return;
     }
     r->standing.was_odd = true;

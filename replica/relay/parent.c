@@ -127,7 +127,7 @@ void relay__adopt(struct relay *n, struct relay_link *link, const struct relay_p
                                       .mark_ms = now};
     n->search.first.id = 0;
     n->doubts = n->last > beat->upto;
-    log_info("relay", "%s %" PRIu32 " at \"%s\" feeds this reader",
+    log_info("relay", "%s %" PRIu32 " at \"%s\" relays changes to this reader",
              n->parent.is_member ? "member" : "reader", peer->id, peer->address);
     relay_questions_lost(n);
     relay__stream_resume(n);

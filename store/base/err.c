@@ -49,7 +49,7 @@ const char *qfs_strerror(int err)
     case QE_DEADLOCK: return "waiting for the lock would never end";
     case QE_NOLOCK: return "too many locks";
     case QE_CONFINED: return "this reader may not write there";
-    case QE_NOROOM: return "no room on the disks of the members";
+    case QE_NOROOM: return "no space on the disks of the members";
     case QE_COMPACTED: return "the revision is compacted";
     case QE_TIMEDOUT: return "timed out without a quorum";
     case QE_IO: return "input/output error";

@@ -128,9 +128,9 @@ static void check_invitation(void *data, const struct invitation_row *i)
     struct check *k = data;
 
     if (i->uses < 0 || i->ends < 0)
-        check_damage(k, "an invitation for %" PRId64 " members cannot be", i->uses);
+        check_damage(k, "a join token for %" PRId64 " members cannot be", i->uses);
     if (i->kind && !fleet_kind_ok(i->kind))
-        check_damage(k, "an invitation has the unknown kind %u", i->kind);
+        check_damage(k, "a join token has the unknown kind %u", i->kind);
     k->found.hash += hash_invitation(i);
 }
 

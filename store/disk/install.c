@@ -215,7 +215,7 @@ void store_discard(struct store *s)
     const int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
     struct current cur;
 
-    store_note_damage(s, STORE_UNREADABLE, "it was removed to make room for another one");
+    store_note_damage(s, STORE_UNREADABLE, "it was removed to free disk space for another one");
     export_revoke(s);
     checkpoint_close(s);
     atomic_fetch_add(&s->generation, 1);

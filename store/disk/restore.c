@@ -296,7 +296,7 @@ static void warn_of_lines(struct store *s)
     struct node dir;
 
     if (!node_load_name(s, STORE_ROOT_INO, (struct store_bytes){STORE_PARTS, strlen(STORE_PARTS)}, &dir))
-        log_warn("init", "the copy has " STORE_PARTS ": lines that were revoked since work again, and machines with a line need the one that "
+        log_warn("init", "the copy has " STORE_PARTS ": access tokens that were revoked since work again, and machines with a token need what "
                  "\"quorumfs invite --members\" prints");
     node_fini(&dir);
 }
@@ -324,7 +324,7 @@ static int forget_old_life(struct store *s, const struct store_initial *initial)
     if (initial->closed_as_from && !was_closed)
         s->st.closed = false;
     if (!err && initial->closed_as_from && was_closed && !s->st.closed) {
-        snprintf(s->conn.msg, sizeof s->conn.msg, "that cluster was closed: give --key FILE, or --closed no to let anybody join the new one");
+        snprintf(s->conn.msg, sizeof s->conn.msg, "that cluster had TLS: give --key FILE, or --closed no to let anybody join the new one");
         err = QE_PERM;
     }
     if (!err)

@@ -45,13 +45,13 @@ joins() {
 @test "who has no invitation, or an old one, is refused" {
     local line address=$(cat "$QFS_ROOT/m1/.quorum/members/1/address")
     joins 4 "$address"
-    [[ $status != 0 && $output == *'this cluster is closed'* ]]
+    [[ $status != 0 && $output == *'this cluster needs TLS'* ]]
     line=$("$QUORUMFS" invite "$QFS_ROOT/m1")
     echo "revoke $(cut -d' ' -f1 "$QFS_ROOT/m1/.quorum/invitations")" >"$QFS_ROOT/m1/.quorum/invitations"
     joins 4 "$line"
-    [[ $status != 0 && $output == *'its invitation is not known here'* ]]
+    [[ $status != 0 && $output == *'its join token is not known here'* ]]
     joins 4 "${line%?????}aaaaa"
-    [[ $status != 0 && $output == *'this is not a whole invitation'* ]]
+    [[ $status != 0 && $output == *'this is not a whole join token'* ]]
     same "all that is left" "$(ls "$QFS_ROOT/d4")" join
 }
 

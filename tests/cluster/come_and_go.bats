@@ -7,7 +7,7 @@ load ../lib/readers
 
 setup_file() {
     root_file && allow_readers && allow_coming_and_going || return 1
-    allow_log 'serving .* before it has caught up|was removed from the cluster|has joined anew'
+    allow_log 'serving .* before it has caught up|was removed from the cluster|has joined again'
     mount --bind "$QFS_ROOT" "$QFS_ROOT" # so that a test can choose its propagation
 }
 teardown_file() { umount -l "$QFS_ROOT" && log_check && nothing_left; }
@@ -63,7 +63,7 @@ restore() {
     has "$output" 'stays as it is'
     new=$(reader_line)
     echo "revoke $(cut -d' ' -f1 "$M/.quorum/invitations")" >"$M/.quorum/invitations"
-    fails_with 'get a new line' again "$new"
+    fails_with 'get a new join token' again "$new"
     file_is "$R" f one
 
     new=$(reader_line)
@@ -71,14 +71,14 @@ restore() {
     has "$(again "$new")" 'the running reader stops now'
     on "$R" daemon_gone 1
     umount -l "$QFS_ROOT/m$R"
-    has "$(again "$new")" 'has joined anew already'
+    has "$(again "$new")" 'has joined again already'
     readers_start "$R"
     file_is "$R" f two
     same "what is left" "$(compgen -G "$QFS_ROOT/d$R/next*")" ''
     same "readers" "$(names)" "$R"
 
     fails_with "only a reader's is replaced" q init "$QFS_ROOT/d$A" --join "$new" --replace
-    fails_with 'needs --join with a line for readers' q init "$QFS_ROOT/d$R" --join "$(q invite "$M")" --replace
+    fails_with 'needs --join with a join token for readers' q init "$QFS_ROOT/d$R" --join "$(q invite "$M")" --replace
     fails_with 'has a cluster already' q init "$QFS_ROOT/d$R" --join "$new"
 }
 
@@ -251,7 +251,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     restore
     line=$(reader_line --forget-after 2h)
     echo "revoke $(cut -d' ' -f1 "$M/.quorum/invitations")" >"$M/.quorum/invitations"
-    fails_with 'get a new line' again "$line"
+    fails_with 'get a new join token' again "$line"
     same "after a failed join" "$(grep -hE '^(reads|forget-after) ' "$QFS_ROOT/d$R"/*.conf)" $'reads = local\nforget-after = 3600s'
 
     again "$(reader_line)"
@@ -276,7 +276,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     same "the same line" "$(again "$line")" "$stays"
     line=$(reader_line --read-only --reads local --uses 2)
     said=$(again "$line")
-    has "$said" 'invited with "--reader" and stays so, but the line was made with "--reader --read-only"'
+    has "$said" 'invited with "--reader" and stays so, but the join token was made with "--reader --read-only"'
     has "$said" 'keeps reads = "leased", but the line gives "local"'
     has "$said" 'keeps forget-after = "3600s", but the line gives ""'
     has "$said" 'run "quorumfs remove 2" on a member'
@@ -295,8 +295,8 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     fails_with 'exclude each other' q remove 2 --away-for 1h --mount "$M"
     fails_with 'MEMBER is missing' q remove --mount "$M"
     same "a warning" "$(reader_line --leaf --uses 128 2>&1 >/dev/null)" ''
-    has "$(reader_line --leaf --uses 129 2>&1 >/dev/null)" 'room for about 128 readers'
-    has "$(reader_join "$R" "$(reader_line --forget-after 1h)")" 'away for 3600s'
+    has "$(reader_line --leaf --uses 129 2>&1 >/dev/null)" 'can relay changes to about 128 readers'
+    has "$(reader_join "$R" "$(reader_line --forget-after 1h)")" 'offline for 3600s'
     [[ $(cat "$M/.quorum/readers-seen") == "2 "[1-9]*" 0 3600" ]]
 }
 
@@ -340,8 +340,8 @@ is_past() { ((EPOCHSECONDS > $1)); }
     member_end "$A"
     QUORUMFS_FEEDS=0 members_start "$A"
     QUORUMFS_TIMEOUT=200ms members_start "$R"
-    wait_until 30 says "$R" 'no machine has room to feed this reader: raise feeds'
-    wait_until 30 says "$A" 'some readers find no machine with room'
+    wait_until 30 says "$R" 'no machine has capacity to relay changes to this reader: raise feeds'
+    wait_until 30 says "$A" 'some readers find no machine with capacity'
     member_end "$A"
     wait_until 30 says "$R" 'no way to a member'
     members_start "$A"

@@ -100,7 +100,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     file_is 3 "$T.later" more
     IFS=: read -r file at _ < <(grep -Habo "entry-of-$T" "$QFS_ROOT"/d3/raft/*)
     printf '#' | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
-    wait_until 60 grep -q 'is sound again' "$QFS_ROOT/m3.log"
+    wait_until 60 grep -q 'is intact again' "$QFS_ROOT/m3.log"
     member_kill 3
     members_start 3
     wait_until 60 is_mended 3 1

@@ -24,7 +24,7 @@ begin_alone() { mounts 1 && at 1 sh -c "echo secret >'$QFS_ROOT/m1/pw'" && machi
 
 only_the_invited_join() {
     same closed "$(setting 1 closed)" yes
-    fails_with 'this cluster is closed' quorumfs_at 2 init DIR --join host1:7400 --insecure yes
+    fails_with 'this cluster needs TLS' quorumfs_at 2 init DIR --join host1:7400 --insecure yes
     quorumfs_at 2 init DIR --join "$(quorumfs_at 1 invite "$QFS_ROOT/m1")"
 }
 
@@ -59,7 +59,7 @@ only_the_invited_join() {
 }
 
 @test "an address in the place of an invitation is answered with how to get one" {
-    fails_with '"host2:7400" is no invitation: get a line with "quorumfs invite"' \
+    fails_with '"host2:7400" is no join token: get a join token with "quorumfs invite"' \
         quorumfs_at 1 init DIR --join host2:7400
     fails_with '--key FILE turns TLS on' quorumfs_at 2 init DIR --cluster 10.77.0.1,10.77.0.2
 }
@@ -103,11 +103,11 @@ only_the_invited_join() {
     for from in closed closed.db; do
         quorumfs_at 1 init DIR --from "$QFS_ROOT/$from" --listen 127.0.0.1:7401
         mounts 1
-        fails_with 'this cluster is closed' quorumfs_at 1 init "$QFS_ROOT/in" --join 127.0.0.1:7401 --listen 127.0.0.1:7402
+        fails_with 'this cluster needs TLS' quorumfs_at 1 init "$QFS_ROOT/in" --join 127.0.0.1:7401 --listen 127.0.0.1:7402
         machine_stop 1
         rm -r "$QFS_ROOT/d1"
     done
-    fails_with 'that cluster was closed: give --key' quorumfs_at 1 init DIR --from "$QFS_ROOT/closed.db" --id 1 --cluster $list
+    fails_with 'that cluster had TLS: give --key' quorumfs_at 1 init DIR --from "$QFS_ROOT/closed.db" --id 1 --cluster $list
     quorumfs_at 1 init DIR --from "$QFS_ROOT/closed.db" --listen 127.0.0.1:7401 --closed no
     mounts 1
     same closed "$(setting 1 closed)" no

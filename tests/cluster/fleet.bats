@@ -289,10 +289,10 @@ has_more_lapses() { (($(lapses) > $1)); }
 @test "a reader's line makes no member, also if it is changed to look like a member's" {
     local line
     line=$(reader_line)
-    fails_with 'no invitation for members' reader_join r11 "${line/#qfr1/qfs1}"
+    fails_with 'no join token for members' reader_join r11 "${line/#qfr1/qfs1}"
     same members "$(said_by 1 members)" 3
     line=$(within 30 "$QUORUMFS" invite "$M1" 3>&-)
-    fails_with 'no invitation for readers' reader_join r12 "${line/#qfs1/qfr1}"
+    fails_with 'no join token for readers' reader_join r12 "${line/#qfs1/qfr1}"
 }
 
 # bats test_tags=long

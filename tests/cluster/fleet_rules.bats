@@ -33,7 +33,7 @@ has_bytes() { grep -rqa "$2" "$QFS_ROOT/d$1"; }
     wait_until 30 file_is rchild ".quorum/local/$T" early
     absent "$QFS_ROOT/mrparent/.quorum/local/$T"
     same "the parent" "$(said_by rchild parent)" "$(reader_id rparent)"
-    same "parents that it has had" "$(grep -c 'feeds this reader' "$QFS_ROOT/mrchild.log")" 1
+    same "parents that it has had" "$(grep -c 'relays changes to this reader' "$QFS_ROOT/mrchild.log")" 1
 }
 
 @test "a reader takes no entry that its parent's disk has damaged" {

@@ -101,7 +101,7 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     reader_join "$R" "$(reader_line)" >/dev/null
     sed -i "s/^listen.*/listen = $(listen_of rfirst)/" "$QFS_ROOT/d$R/quorumfs.conf"
     readers_start "$R"
-    wait_until 30 says "$R" 'this reader feeds no others'
+    wait_until 30 says "$R" 'this reader relays changes to no others'
     readers_end rfirst
     becomes "health" ok health_of "$R"
     readers_add rbelow

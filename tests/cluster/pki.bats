@@ -52,7 +52,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
 @test "a machine joins with an invitation and a certificate, not with one of them" {
     local line=$("$QUORUMFS" invite "$M1") port=$(next_ports)
     run within 30 "$QUORUMFS" init "$QFS_ROOT/d4" --join "$line" --listen "127.0.0.1:$port"
-    [[ $status != 0 && $output == *'shows no certificate of an authority'* ]] || fail "$output"
+    [[ $status != 0 && $output == *'shows no certificate from a CA'* ]] || fail "$output"
     certificate elsewhere IP:127.0.0.9
     run within 30 "$QUORUMFS" init "$QFS_ROOT/d4" --join "$line" --listen "127.0.0.1:$port" --tls-cert "$QFS_ROOT/elsewhere.pem"
     [[ $status != 0 && $output == *'its certificate is not for "127.0.0.1"'* ]] || fail "$output"
@@ -85,7 +85,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     CA=other certificate host2 IP:127.0.0.1
     member_kill 2
     on 2 daemon_launch
-    wait_until 40 unhealthy 1 'member 2 is unreachable.*not of an authority in tls-ca'
+    wait_until 40 unhealthy 1 'member 2 is unreachable.*not from a CA in tls-ca'
     write_on 1 "$T" 'without 2'
     certificate host2 IP:127.0.0.1
     wait_until 60 file_is 2 "$T" 'without 2'
@@ -101,6 +101,6 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     "$QUORUMFS" init "$d/d" --id 1 --cluster "1=127.0.0.1:$port" --insecure yes --tls-cert "$QFS_ROOT/host9.pem"
     DIR=$d/d MNT=$d/m daemon_start
     same closed "$(cat "$d/m/.quorum/config/closed")" no
-    wait_until 30 grep -q 'tls-ca and tls-cert have no effect, since the cluster is open' "$d/m/.quorum/health"
+    wait_until 30 grep -q 'tls-ca and tls-cert have no effect, since the cluster runs without TLS' "$d/m/.quorum/health"
     MNT=$d/m daemon_stop
 }

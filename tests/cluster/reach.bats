@@ -61,7 +61,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     wait "${pids[@]}"
     same "clusters" "$(printf '%s\n' "${said[@]}" | sed -n 's/^cluster \([0-9a-f]*\):.*/\1/p' | sort | uniq -c | awk '{print $1}' | sort | paste -sd' ')" "1 2"
     for id in 1 3; do
-        wait_until 30 at "$id" grep -q 'another cluster: after a restore, join anew; with --cluster, the list, token, settings' "$QFS_ROOT/m$id/.quorum/health"
+        wait_until 30 at "$id" grep -q 'another cluster: after a restore, join again; with --cluster, the list, token, settings' "$QFS_ROOT/m$id/.quorum/health"
     done
     wait_until 10 at 1 grep -q 'replica: member [12] leads term=' "$QFS_ROOT/d1/log"
 }

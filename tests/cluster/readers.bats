@@ -219,7 +219,7 @@ lone_member() {
     run reader_join r2 "$line"
     has "$output" 'root of this machine can read the whole tree'
     has "$output" 'opens no port and feeds no other readers: it was invited as a leaf'
-    fails_with invitation reader_join r3 "$line"
+    fails_with 'join token' reader_join r3 "$line"
     readers_start r2
     same "its ports" "$(listens_at r2)" ''
     same "what it is" "$(said_by r2 role) $(said_by 1 members) $(said_by 1 readers_known)" 'reader 3 2'
@@ -282,7 +282,7 @@ lone_member() {
 
 @test "a reader mounts without its port if that is taken, or if its address is gone, and says so" {
     local listen
-    allow_log 'this reader feeds no others'
+    allow_log 'this reader relays changes to no others'
     reader_join rmoved "$(reader_line)" >/dev/null
     for listen in "$ETCD=already in use" '192.0.2.1:7400=not available'; do
         sed -i "s/^listen.*/listen = ${listen%=*}/" "$QFS_ROOT/drmoved/quorumfs.conf"
@@ -290,7 +290,7 @@ lone_member() {
         write_on rmoved "$T/f" "$listen"
         file_is 1 "$T/f" "$listen"
         same "its ports" "$(listens_at rmoved)" ''
-        wait_until 30 says rmoved "this reader feeds no others: cannot listen on .*${listen#*=}"
+        wait_until 30 says rmoved "this reader relays changes to no others: cannot listen on .*${listen#*=}"
         readers_end rmoved
     done
     q remove rmoved --mount "$M1"
@@ -504,7 +504,7 @@ asks() {
     mv "$QFS_ROOT/d$LONE" "$S/before"
     q init "$QFS_ROOT/d$LONE" --from "$S/before" >/dev/null
     members_start "$LONE"
-    wait_until 30 says rold 'it belongs to another cluster; after a restore, join anew$'
+    wait_until 30 says rold 'it belongs to another cluster; after a restore, join again$'
 }
 
 is_past() { ((${EPOCHREALTIME/[.,]/} > $1)); }

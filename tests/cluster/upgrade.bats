@@ -174,7 +174,7 @@ all_have_checksums() { [ "$(cat "$QFS_ROOT"/m?/.quorum/status | grep -c '^checks
 door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 
 @test "etcd's clients are refused until the level is raised, and then find the old files as keys" {
-    local id q=$M1/.quorum advice='write 4 to .quorum/config/level' doors=()
+    local id q=$M1/.quorum advice='run quorumfs config set level 4' doors=()
     [ "$RELEASE" != $FIRST_RELEASE ] || skip "the level was raised above"
     [ "$(cat "$q/config/level")" -lt 4 ] || skip "that release has etcd's keys"
     allow_log "$advice"
@@ -212,7 +212,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     wait_until 20 grep -q '^next_level: 7$' "$q/status"
     allow_log 'readers need level 5'
     if (($(<"$q/config/level") < 5)); then
-        fails_with "then type echo 5 > $q/config/level" "$NEW" invite "$M1" --reader
+        fails_with "then type quorumfs config set level 5 --mount $M1" "$NEW" invite "$M1" --reader
         fails_with 'not supported' sh -c "env echo $(printf '%064d' 1) 1 1h reader >'$q/invitations'"
     else
         within 30 "$NEW" init "$QFS_ROOT/unheard" --join "$("$NEW" invite "$M1" --reader)"

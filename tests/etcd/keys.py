@@ -168,7 +168,7 @@ def compacted() -> None:
     expect("with the keys off", "compact_revision" in watch.next(), True)
     expect("the reason", b"keys are off" in send("kv/range", ALL).read(), True)
     with open(f"{MOUNT}/.quorum/health") as health:
-        expect("health", "write on to .quorum/config/etcd-keys" in health.read(), True)
+        expect("health", "run quorumfs config set etcd-keys on" in health.read(), True)
     os.rename(MOUNT + PREFIX + "a", MOUNT + PREFIX + "b")
     control("config/etcd-keys", "on")
     expect("the keys", [name_of(kv) for kv in call("kv/range", ALL)["kvs"]], ["b"])

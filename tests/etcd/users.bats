@@ -218,12 +218,12 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
 # bats test_tags=long
 @test "health tells of a certificate that has ended, and of one that is damaged" {
     local end='s/^quorumfs_certificate_end_timestamp_seconds //p'
-    allow_log 'keeps the old certificates|has ended'
+    allow_log 'keeps the old certificates|has expired'
     cp "$PKI/door.pem" good.pem
     (($(sed -n "$end" "$MNT/.quorum/metrics") > EPOCHSECONDS))
     openssl req -new -key "$PKI/door.key" -subj /CN=ended |
         openssl x509 -req -CA "$PKI/ca.pem" -CAkey "$PKI/ca.key" -days 0 -out "$PKI/door.pem"
-    wait_until 20 health_has 'door.pem" has ended'
+    wait_until 20 health_has 'door.pem" has expired'
     (($(sed -n "$end" "$MNT/.quorum/metrics") <= EPOCHSECONDS))
     { cat good.pem && sed 3d "$PKI/ca.pem"; } >"$PKI/door.pem"
     wait_until 20 health_has 'door.pem" is damaged: only 1 of 2'

@@ -108,7 +108,7 @@ load ../lib/commands
     quorumfs init second --join-file line --listen "127.0.0.1:$((port + 1))"
     quorumfs invite | quorumfs init third --join - --listen "127.0.0.1:$((port + 2))"
     same members "$(setting_of "$MNT/.quorum/status" members)" 3
-    ends_with 1 'standard input has no invitation' quorumfs init fourth --join - </dev/null
+    ends_with 1 'standard input has no join token' quorumfs init fourth --join - </dev/null
     fails_with 'join' quorumfs mount fourth "$MNT.4"
     ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
 }

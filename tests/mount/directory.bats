@@ -82,7 +82,7 @@ begin_closed() {
 @test "after a join that was refused, neither mount nor init makes a cluster of the directory" {
     begin_closed
     echo "revoke $(cut -d' ' -f1 "$MNT/.quorum/invitations")" >"$MNT/.quorum/invitations"
-    fails_with 'get a new line with "quorumfs invite"' \
+    fails_with 'get a new join token with "quorumfs invite"' \
         quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
     fails_with 'did not finish: repeat' quorumfs mount "$DIR.2" "$MNT.2"
     fails_with 'did not finish: repeat' quorumfs init "$DIR.2"
@@ -103,7 +103,7 @@ begin_closed() {
     same members "$(cd "$MNT/.quorum/members" && echo *)" '1 2'
     fails_with 'did not finish: repeat' quorumfs mount "$DIR.2" "$MNT.2"
     cp -a "$DIR.2" clone # on another machine it must not become the same member
-    fails_with 'invitation is not known' \
+    fails_with 'join token is not known' \
         quorumfs init clone --join "$line" --listen "127.0.0.1:$((port + 2))"
     quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
     second daemon_start

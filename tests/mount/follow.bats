@@ -321,7 +321,7 @@ follow_large_directory() {
 
 @test "a link of a user does not lead a follower behind a directory that is closed to that user" {
     mkdir -p "$T/secret/db" && chmod 700 "$T/secret" && ln -s secret/db "$T/link" && chown -h 1234 "$T/link"
-    T=$T/link ends_with 1 'which is closed to others' once
+    T=$T/link ends_with 1 'which others may not enter' once
     chmod 755 "$T/secret"
     T=$T/link once
 }

@@ -65,7 +65,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     mkdir "$MNT/.quorum/bookmarks/second"
     second=$(rev)
     until has_forgotten "$second"; do
-        if ! has_forgotten 0 && health_has 'little room for more history'; then warned=$((warned + 1)); fi
+        if ! has_forgotten 0 && health_has 'little space for more history'; then warned=$((warned + 1)); fi
         put_large f
     done
     ((warned >= 64)) || fail "health has warned only $warned MiB before"
@@ -88,7 +88,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     force_unmount "$MNT"
     wait_until 30 test -s "$MNT.exit"
     daemon_start
-    expect_log 'a quota of the file system leaves no room'
+    expect_log 'a quota of the file system leaves no disk space'
     same "the last acknowledged file" "$(wc -c <"$MNT/f$((n - 1))")" 1048576
     fails_with 'No space left' put_large more
     health_has 'disk'
@@ -103,7 +103,7 @@ two_members() {
     local port
     port=$(next_ports)
     allow_coming_and_going
-    allow_log 'ballast|takes no changes until there is room|replica: .*2 voters|no space left'
+    allow_log 'ballast|takes no changes until there is disk space|replica: .*2 voters|no space left'
     small_disk
     quorumfs init "$DIR" --listen "127.0.0.1:$port"
     daemon_start

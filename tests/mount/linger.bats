@@ -161,7 +161,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     [ -z "${FULL-}" ] || { touch "$S/full" && mkdir "$T/d"; }
     away HUP
     back "${@:2}"
-    expect_log "mounted anew: .*$1"
+    expect_log "mounted again: .*$1"
     A fails ENOTCONN read 3 3
     holds "$T/f" old
     A _exit
@@ -189,7 +189,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     "$QUORUMFS" init "$S/other"
     mv "$DIR/keeper" "$S/other"
     DIR=$S/other back
-    expect_log "mounted anew: .*another cluster"
+    expect_log "mounted again: .*another cluster"
     actor_end A
     same "the revision that a waiting call got" "$(said)" "$(rev)\\n"
     absent "$T"

@@ -72,7 +72,7 @@ owners() {
 
 closed() {
     chgrp 77 "$tree/.." "$tree/d" && chmod 750 "$tree/.." "$tree/d"
-    once 2>&1 | grep 'keeps other users away'
+    once 2>&1 | grep 'keeps other users out of'
     same mode "$(stat -Lc %a "$live/d")" 750
 }
 

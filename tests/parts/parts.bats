@@ -209,7 +209,7 @@ teardown() { leave_parts_test; }
 # bats test_tags=long
 @test "bad input is refused by name, and no rollback of the root brings a revoked line back" {
     local before
-    ends_with 2 'a part needs --name' quorumfs invite "$M1" --only x
+    ends_with 2 'an access token needs --name' quorumfs invite "$M1" --only x
     ends_with 2 '--reader is for machines that join' invite --only x --reader
     ends_with 2 'it is the root' invite --only /
     ends_with 2 'it has ".." in it' invite --only a/../b

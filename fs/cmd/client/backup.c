@@ -95,7 +95,7 @@ static const char *why_no_snapshot(int error)
     case EBUSY:
         return "two others are being made; try again later";
     case ENOSPC:
-        return "the disk of the data directory has no room for a copy of the database";
+        return "the disk of the data directory has no space for a copy of the database";
     default:
         return client_strerror(error);
     }

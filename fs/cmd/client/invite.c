@@ -70,7 +70,7 @@ static const char *why_refused(int error)
     case EINVAL:
         return "--for may be at most 366d"; /* all else has been checked */
     case ENOSPC:
-        return "there are too many invitations: quorumfs token revoke withdraws one";
+        return "there are too many join tokens: quorumfs token revoke withdraws one";
     default:
         return strerror(error);
     }
@@ -104,8 +104,8 @@ static void warn_of_leaves(struct client *c, const struct invite_terms *t)
         return;
     places = feeds ? members * (feeds + REPLICA_FEEDS_SPARE) : 0;
     if (t->uses > places)
-        client_warn("the members have room for about %" PRId64
-                    " readers, and leaves feed nobody: for more, raise feeds on the members, "
+        client_warn("the members can relay changes to about %" PRId64
+                    " readers, and leaves relay to nobody: for more, raise feeds on the members, "
                     "or invite some readers without --leaf",
                     places);
 }
@@ -125,13 +125,13 @@ static int invite(struct client *c, const struct invite_terms *t)
             c, "no member has an address that others can reach: start one with the setting listen");
     if (!t->kind && closed && strcmp(closed, "yes") != 0)
         return client_fail(c,
-                           "the cluster in \"%s\" is open: machines join it with init --join "
-                           "HOST:PORT, where a member listens; or close it first, with %s",
+                           "the cluster in \"%s\" runs without TLS: machines join it with "
+                           "init --join HOST:PORT, where a member listens; or turn TLS on first, with %s",
                            c->mount, place_how_to_set(c, "closed", "yes"));
     err = t->kind ? replica_invite_readers(hosts, n, &t->carried, id, &line)
                   : replica_invite(hosts, n, id, &line);
     if (err)
-        client_explain(c, "cannot make an invitation: %s", qfs_strerror(err));
+        client_explain(c, "cannot make a join token: %s", qfs_strerror(err));
     else if (secret_file_prepare(c, buf_cstr(&line), &file))
         err = QE_IO;
     else if ((err = announce(c, id, t)) != 0)
@@ -173,7 +173,7 @@ static int take_carried(struct client *c, struct invite_terms *t)
         return client_usage(
             c, "bad value \"%s\" for --forget-after: allowed is " OPTS_FORGET_ALLOWED, forget);
     if (reads && strcasecmp(reads, "local") != 0)
-        return client_usage(c, "bad value \"%s\" for --reads: an invitation carries only local",
+        return client_usage(c, "bad value \"%s\" for --reads: a join token carries only local",
                             reads);
     return 0;
 }

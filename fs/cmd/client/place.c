@@ -532,9 +532,8 @@ int place_remove_member(struct client *c, int64_t id)
 
 const char *place_how_to_set(struct client *c, const char *name, const char *value)
 {
-    if (c->is_served)
-        return client_format(c, "quorumfs config %s %s --mount %s", name, value, c->mount);
-    return client_format(c, "echo %s > %s/config/%s", value, c->control, name);
+    return client_format(c, "quorumfs config set %s %s%s%s", name, value,
+                         c->token ? " on a member" : " --mount ", c->token ? "" : c->mount);
 }
 
 int place_too_old(struct client *c)

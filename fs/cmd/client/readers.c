@@ -93,8 +93,8 @@ const char *readers_strerror(int error)
     if (error == EACCES)
         return "only root, or the user who has mounted, may";
     if (error == EFBIG)
-        return "the reports of those with a line are too large; quorumfs status --parts shows "
-               "which line has many connections";
+        return "the reports of followers with an access token are too large; quorumfs status "
+               "--parts shows which token has many connections";
     return error == EPERM ? "this machine is a reader: do this on a member"
                           : client_strerror(error);
 }

@@ -326,7 +326,7 @@ static const char *list_parts(struct client *c, struct report *r)
 {
     const int error = c->option[CLIENT_PARTS] ? parts_list(c, &r->parts) : 0;
 
-    return error ? client_format(c, "cannot list the lines: %s", readers_strerror(error)) : NULL;
+    return error ? client_format(c, "cannot list the access tokens: %s", readers_strerror(error)) : NULL;
 }
 
 /* A read of the revision needs a majority. Without a leader it would only wait. */

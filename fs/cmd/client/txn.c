@@ -98,7 +98,7 @@ void client_txn_end(struct client_txn *t)
 int client_txn_fail(struct client_txn *t, const char *doing, const char *path, int error)
 {
     return client_fail(t->c, "nothing was changed: cannot %s \"%s\": %s", doing, path,
-                       error == E2BIG ? "a transaction has room for 16384 changes and 64 MiB"
+                       error == E2BIG ? "a transaction may have at most 16384 changes and 64 MiB"
 
                                       : client_strerror(error));
 }

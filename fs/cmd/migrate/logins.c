@@ -85,7 +85,7 @@ int logins_refresh(struct remote *side, struct image *image, bool is_old)
                         "with the role root",
                         side->side, side->user_option);
     else if (is_old && *all->unfit)
-        status = client_fail(side->c, "a file .etcd-* of %s does not count, so mend it first: %s",
+        status = client_fail(side->c, "a file .etcd-* of %s is invalid, so fix it first: %s",
                              side->side, all->unfit);
     take_logins(all, image);
     remote_free(all);
@@ -113,7 +113,7 @@ int logins_check_passwords(struct move *m)
         if (hash.len && (hash.len < 2 || memcmp(hash.data, "$2", 2) != 0))
             return client_fail(m->c,
                                "the password of \"%s\" has a hash that etcd does not know; set it "
-                               "anew with etcdctl user passwd",
+                               "again with etcdctl user passwd",
                                user->name);
     }
     if (is_needed && !takes_hashes(&m->new))

@@ -109,7 +109,7 @@ static int look_at_old(struct move *m)
 static const char *how_to_raise(struct move *m)
 {
     if (!m->new.is_etcd)
-        return "make the cluster anew with a larger init --bump-revision";
+        return "create the cluster again with a larger init --bump-revision";
     return client_format(m->c,
                          "raise its revisions, before or after the move: etcdctl snapshot save "
                          "s.db, and on each member etcdutl snapshot restore s.db --bump-revision "

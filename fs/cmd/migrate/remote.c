@@ -272,7 +272,7 @@ int remote_fail(struct remote *r, const char *doing)
         hint = r->is_etcd ? "; raise its --quota-backend-bytes, and run etcdctl alarm disarm"
                           : "; raise the setting quota";
     else if (remote_said(r, "requested lease not found"))
-        hint = "; it has ended meanwhile, so repeat the move with --replace";
+        hint = "; it has expired meanwhile, so repeat the move with --replace";
     else if (!r->has_answered &&
              (remote_said(r, "Broken pipe") || remote_said(r, "reset by peer") ||
               remote_said(r, "has closed the connection")))

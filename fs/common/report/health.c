@@ -118,6 +118,6 @@ int health_text(struct replica *replica, const struct fs_options *opt, struct bu
         buf_printf(out, "etcd's clients are refused, since %s\n",
                    f.glance.level < STORE_KEYS_LEVEL
                        ? HEALTH_KEYS_NEED_LEVEL
-                       : "etcd's keys are off: write on to .quorum/config/etcd-keys");
+                       : "etcd's keys are off: run quorumfs config set etcd-keys on");
     return out->len ? 0 : buf_printf(out, "ok\n");
 }

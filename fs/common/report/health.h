@@ -6,7 +6,7 @@
 #include "replica/replica.h"
 
 #define HEALTH_KEYS_NEED_LEVEL \
-    "etcd's keys need level 4: upgrade all members, then write 4 to .quorum/config/level"
+    "etcd's keys need level 4: upgrade all members, then run quorumfs config set level 4"
 
 /* Writes a line for each trouble, or `ok`, to an empty buffer. 0 or QE_NOMEM. */
 int health_text(struct replica *replica, const struct fs_options *opt, struct buf *out);

@@ -79,12 +79,12 @@ static const struct {
      {RPC_FAILED_PRECONDITION, OWN "this user has a UID in .etcd-users, so it can have no roles"}},
     {AUTH_NO_MOVE,
      {RPC_FAILED_PRECONDITION, OWN "a move needs level 6 of the cluster: upgrade all members, "
-                                   "then write 6 to .quorum/config/level"}},
+                                   "then run quorumfs config set level 6"}},
     {AUTH_FILE_FULL,
      {RPC_FAILED_PRECONDITION, OWN ".etcd-users or .etcd-roles would be larger than 1M"}},
     {AUTH_FILE_UNFIT,
      {RPC_FAILED_PRECONDITION, OWN "others could read or replace .etcd-users or .etcd-roles, or "
-                                   "one of them is no text: mend that on a mount"}},
+                                   "one of them is no text: fix that on a mount"}},
 };
 
 static struct rpc_error why_off(struct door *door)
@@ -95,11 +95,11 @@ static struct rpc_error why_off(struct door *door)
     if (glance.level < STORE_KEYS_LEVEL)
         return (struct rpc_error){RPC_FAILED_PRECONDITION,
                                   OWN "etcd's API needs level 4 of the cluster: upgrade all "
-                                      "members, then write 4 to .quorum/config/level"};
+                                      "members, then run quorumfs config set level 4"};
     if (door->turns_keys_on || glance.keys) /* it works in a moment, or with a quorum */
         return (struct rpc_error){RPC_UNAVAILABLE, ETCD "no leader"};
     return (struct rpc_error){RPC_FAILED_PRECONDITION,
-                              OWN "etcd's keys are off: write on to .quorum/config/etcd-keys"};
+                              OWN "etcd's keys are off: run quorumfs config set etcd-keys on"};
 }
 
 struct rpc_error rpc_error_of(struct door *door, int err)

@@ -117,8 +117,8 @@ static void tried(struct task *task)
     struct keyspace *ks = DOOR_OWNER(task, struct keyspace, turning_on);
 
     if (task->err == QE_NOSPC)
-        log_warn("etcd", "the quota has no room for etcd's keys: raise it, then write on to "
-                         ".quorum/config/etcd-keys");
+        log_warn("etcd", "the quota is too small for etcd's keys: raise it, then run "
+                         "quorumfs config set etcd-keys on");
     task->door->turns_keys_on =
         task->err && task->err != QE_NOSPC && task->err != QE_ROFS && !ks->closing;
     if (task->door->turns_keys_on)

@@ -19,7 +19,7 @@ static const char *why_unfit(const struct store_attr *file, const struct store_a
     if (!is_trusted(file->uid))
         return "it belongs neither to root nor to this member's user";
     if (file->mode & 066)
-        return "others may read or write it; chmod 600 mends that";
+        return "others may read or write it; chmod 600 fixes that";
     if (!is_trusted(root->uid) || (root->mode & 022 && !(root->mode & S_ISVTX)))
         return "others may replace it, since they may write to the root directory";
     return file->size > RULES_FILE_MAX ? "it is larger than 1M" : NULL;

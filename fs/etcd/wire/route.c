@@ -237,7 +237,7 @@ static void refuse_unknown(struct rpc_call *call, const struct request_head *hea
     static const struct {
         const char *word, *way;
     } ways[] = {
-        {"member", "members are added by quorumfs init --join, and changed in .quorum/members"},
+        {"member", "members are added, changed and removed with quorumfs member"},
         {"downgrade", ".quorum/config/level says which releases can be members"},
         {"/v2", "only version 3 of etcd's API is served"},
     };

@@ -143,10 +143,10 @@ static void end_misfit(struct fs *fs, const struct handover *old, const struct n
     fs->linger->ended = *old;
     fs->linger->has_remains = is_here && book->remains.ms;
     if (fs->linger->has_remains) {
-        log_info("linger", "the tree is mounted anew, and the old mount serves what is open there");
+        log_info("linger", "the tree is mounted again, and the old mount serves what is open there");
         return;
     }
-    log_warn("linger", "the mount that was kept ends, and the tree is mounted anew: %s", reason);
+    log_warn("linger", "the mount that was kept ends, and the tree is mounted again: %s", reason);
     close(old->notebook);
     if (!is_here) {
         close_ended(fs->linger);

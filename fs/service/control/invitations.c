@@ -102,7 +102,7 @@ int control__command_invitations(const struct service *sv, const char *child, co
     /* Below that level the store would ignore the kind, and invite members. */
     replica_glance(sv->replica, &g);
     if (cmd->op.flags && g.level < STORE_FLEET_LEVEL) {
-        buf_printf(why, "readers need level %d: upgrade all members, then write %d to .quorum/config/level", STORE_FLEET_LEVEL, STORE_FLEET_LEVEL);
+        buf_printf(why, "readers need level %d: upgrade all members, then run quorumfs config set level %d", STORE_FLEET_LEVEL, STORE_FLEET_LEVEL);
         return QE_NOTSUP;
     }
     return 0;
@@ -143,7 +143,7 @@ int control__command_closed(const struct service *sv, const char *line, struct c
 
     replica_glance(sv->replica, &g);
     if (!value_yes(line, &yes) || (!yes && g.closed)) {
-        buf_printf(why, "bad value \"%.40s\" for closed: %s", line, g.closed ? "a closed cluster stays so" : "allowed is yes");
+        buf_printf(why, "bad value \"%.40s\" for closed: %s", line, g.closed ? "TLS cannot be turned off again" : "allowed is yes");
         return QE_INVAL;
     }
     if (yes == (g.closed != 0))

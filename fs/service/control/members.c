@@ -118,7 +118,7 @@ static int key_line(const struct service *sv, uint32_t id, const char *line,
     if (replica_new_key(sv->replica)) {
         buf_printf(why,
                    "member %" PRIu32 " has had many keys that not all members have heard of: start "
-                   "those that are away, or remove them",
+                   "those that are offline, or remove them",
                    sv->member);
         return QE_BUSY;
     }

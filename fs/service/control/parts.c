@@ -226,7 +226,7 @@ static int take_change(const struct service *sv, const char *verb, const char *n
     if (err == QE_NOENT && is_new && cmd->op.parent) {
         file.ino = 0;
     } else if (err || is_new) {
-        buf_printf(why, err ? "there is no line \"%s\"" : "there is a line \"%s\" already", name);
+        buf_printf(why, err ? "there is no token \"%s\"" : "there is a token \"%s\" already", name);
         return err ? err : QE_EXIST;
     }
     err = buf_printf(&cmd->hold, STORE_PARTS "/%s", name);

@@ -39,7 +39,7 @@ static int explain(struct changer *c, const char *path, int err)
 {
     if (err && !c->r->why.len)
         buf_printf(&c->r->why, "\"%.200s\": %s", path,
-                   err == QE_2BIG ? "a transaction has room for 16384 changes and 64 MiB"
+                   err == QE_2BIG ? "a transaction may have at most 16384 changes and 64 MiB"
                                   : qfs_strerror(err));
     return err;
 }
@@ -279,7 +279,7 @@ static int check_limits(struct request *r, const Qfr__Change *x)
     replica_glance(r->sv.replica, &g);
     if (x->n_entries + x->n_removed + x->n_touched > TXN_OPS_MAX ||
         x->n_compared > TXN_READS_MAX / 2) {
-        buf_printf(&r->why, "a transaction has room for 16384 changes and 64 MiB");
+        buf_printf(&r->why, "a transaction may have at most 16384 changes and 64 MiB");
         return QE_2BIG;
     }
     if (*x->message && g.level < STORE_AUTHOR_LEVEL) {

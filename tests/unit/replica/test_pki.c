@@ -153,7 +153,7 @@ static void what_does_not_fit_is_refused_by_name(void **state)
 
     (void)state;
     must_refuse(&(struct replica_tls){.ca = path_of("missing")}, "missing\": No such file or directory");
-    must_refuse(&(struct replica_tls){.ca = save("words", MARKED, NULL, 0, NULL, NULL)}, "words\" has no certificate of an authority");
+    must_refuse(&(struct replica_tls){.ca = save("words", MARKED, NULL, 0, NULL, NULL)}, "words\" has no CA certificate");
     must_refuse(&(struct replica_tls){.cert = save("words", MARKED, NULL, 0, NULL, NULL)}, "words\" has no certificate");
     must_refuse(&(struct replica_tls){.cert = cert}, "cert\" has no private key");
     must_refuse(&(struct replica_tls){.key = cert}, "needs tls-cert");
@@ -224,13 +224,13 @@ static void others_show_a_certificate_for_their_key_and_name(void **state)
     expect(p, &k, &below, &middle, "db.example.org", NULL);
     expect(low, &k, &below, NULL, "db.example.org", NULL); /* an authority that another one has signed will do */
     expect(NULL, &k, NULL, NULL, "host1", NULL);
-    expect(p, &k, NULL, NULL, "host1", "shows no certificate of an authority");
+    expect(p, &k, NULL, NULL, "host1", "shows no certificate from a CA");
     expect(p, &k, &one, NULL, "host2", "not for \"host2\"");
     expect(p, &k, &one, NULL, "10.0.0.2", "not for \"10.0.0.2\"");
-    expect(p, &k, &below, NULL, "db.example.org", "not of an authority in tls-ca");
-    expect(p, &k, &stranger, NULL, "host1", "not of an authority in tls-ca");
-    expect(low, &k, &one, NULL, "host1", "not of an authority in tls-ca");
-    expect(p, &k, &code, NULL, "host1", "not of an authority in tls-ca: unsuitable certificate purpose");
+    expect(p, &k, &below, NULL, "db.example.org", "not from a CA in tls-ca");
+    expect(p, &k, &stranger, NULL, "host1", "not from a CA in tls-ca");
+    expect(low, &k, &one, NULL, "host1", "not from a CA in tls-ca");
+    expect(p, &k, &code, NULL, "host1", "not from a CA in tls-ca: unsuitable certificate purpose");
     expect(p, &k, &old, NULL, "host1", "and the clock here says");
     expect(p, &k, &early, NULL, "host1", "and the clock here says");
 

@@ -42,8 +42,8 @@ static const struct decision {
     {"a member that nobody knows", {{5, 'e', 0}}, TRUST_NONE, "no member that is known here vouches for member 5"},
     {"a member for which an invitation vouches", {{5, 'e', VOUCHED}, {0, 'i', 0}}, TRUST_NONE, "no member that is known here vouches for member 5"},
     {"a guest with an open invitation", {{0, 'g', VOUCHED}, {0, 'i', 0}}, TRUST_GUEST, ""},
-    {"a guest with one that has ended", {{0, 'g', VOUCHED}, {0, 'j', 0}}, TRUST_NONE, "its invitation is not known here: it was used, has ended, or is of another cluster"},
-    {"a guest beside an invitation of somebody", {{0, 'g', 0}, {0, 'i', 0}}, TRUST_NONE, "its invitation is not known here: it was used, has ended, or is of another cluster"},
+    {"a guest with one that has ended", {{0, 'g', VOUCHED}, {0, 'j', 0}}, TRUST_NONE, "its join token is not known here: it was used, has expired, or is of another cluster"},
+    {"a guest beside an invitation of somebody", {{0, 'g', 0}, {0, 'i', 0}}, TRUST_NONE, "its join token is not known here: it was used, has expired, or is of another cluster"},
     {"a newcomer that fetches the database", {{0, 'b', 0}}, TRUST_GUEST, ""},
     {"nobody", {{0, 0, 0}}, TRUST_NONE, "it has no certificate of quorumfs"},
 };
@@ -272,7 +272,7 @@ static void an_invitation_is_read_as_people_paste_it(void **state)
     /* The last letter is missing, or one is wrong. */
     line.data[line.len - 2] = 0;
     assert_int_equal(invite_read((char *)line.data, &i, &why), QE_INVAL);
-    assert_string_equal(buf_cstr(&why), "this is not a whole invitation: copy all of the line that \"quorumfs invite\" has printed, from qfs1 on");
+    assert_string_equal(buf_cstr(&why), "this is not a whole join token: copy all that \"quorumfs invite\" has printed, from qfs1 on");
     assert_false(replica_is_invitation("node1:7400"));
     assert_false(replica_is_invitation("qfs1"));
     assert_false(replica_is_invitation("qfs1.machines-of-the-second-floor.example.org"));

@@ -85,8 +85,8 @@ static int check_link(struct client *c, const char *link, const char *path)
             !lstat(client_format(c, "%s/%s", c->mount, above), &dir) && dir.st_uid != st.st_uid &&
             !(dir.st_mode & S_IXOTH))
             return client_fail(c,
-                               "the link \"%s\" of uid %u leads into \"%s\", which is closed to "
-                               "others: make it as root",
+                               "the link \"%s\" of uid %u leads into \"%s\", which others may "
+                               "not enter: make it as root",
                                link, st.st_uid, above);
     }
     return 0;
