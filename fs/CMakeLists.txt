@@ -8,6 +8,7 @@ add_library(qfs_fs STATIC
     cmd/client/child.c
     cmd/client/cleanup.c
     cmd/client/client.c
+    cmd/client/compact.c
     cmd/client/compare.c
     cmd/client/config.c
     cmd/client/diff.c
@@ -35,13 +36,17 @@ add_library(qfs_fs STATIC
     cmd/client/holders.c
     cmd/client/invite.c
     cmd/client/last_change.c
+    cmd/client/lease.c
     cmd/client/line.c
     cmd/client/listed.c
     cmd/client/owner.c
     cmd/client/parts.c
     cmd/client/lock.c
     cmd/client/log.c
+    cmd/client/member_change.c
+    cmd/client/member_list.c
     cmd/client/members.c
+    cmd/client/pager.c
     cmd/client/patch.c
     cmd/client/patience.c
     cmd/client/place.c
@@ -62,6 +67,8 @@ add_library(qfs_fs STATIC
     cmd/client/spare.c
     cmd/client/status.c
     cmd/client/stop.c
+    cmd/client/table.c
+    cmd/client/terminal.c
     cmd/client/token.c
     cmd/client/token_list.c
     cmd/client/token_rules.c
@@ -73,6 +80,8 @@ add_library(qfs_fs STATIC
     cmd/commands.c
     cmd/daemon.c
     cmd/help.c
+    cmd/hints.c
+    cmd/hints_table.c
     cmd/init.c
     cmd/joined.c
     cmd/list.c
@@ -94,6 +103,9 @@ add_library(qfs_fs STATIC
     cmd/migrate/rights.c
     cmd/migrate/users.c
     cmd/replace.c
+    cmd/rows_cluster.c
+    cmd/rows_files.c
+    cmd/rows_machine.c
     cmd/secret.c
     cmd/serve.c
     cmd/start.c
@@ -131,6 +143,7 @@ add_library(qfs_fs STATIC
     service/control/etcd_keys.c
     service/control/holders.c
     service/control/invitations.c
+    service/control/lease_times.c
     service/control/level.c
     service/control/lines.c
     service/control/members.c
@@ -142,6 +155,7 @@ add_library(qfs_fs STATIC
     service/request/commit.c
     service/request/files.c
     service/request/filter.c
+    service/request/leases.c
     service/request/list.c
     service/request/permit.c
     service/request/request.c
@@ -240,6 +254,7 @@ add_library(qfs_fs STATIC
     mount/host/beneath.c
     mount/host/device.c
     mount/host/drops.c
+    mount/host/failure.c
     mount/host/features.c
     mount/host/handover.c
     mount/host/helper.c

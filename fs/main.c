@@ -7,13 +7,17 @@
 
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/terminal.h"
 #include "fs/cmd/cmdline.h"
+#include "fs/cmd/hints.h"
 #include "fs/mount/supervisor.h"
 
 static int run(struct client *c, const struct command *command)
 {
     const int status = command->run(c);
 
+    if (status)
+        hints_add_for_words(c, false);
     if (command->flags & COMMAND_SETTINGS)
         clearerr(stdout); /* a member has not failed because its greeting was lost */
     if (fflush(stdout) || ferror(stdout))
@@ -43,6 +47,7 @@ int main(int argc, char *argv[])
     start_openssl();
     status = cmdline_parse(&c, argc, argv, &command);
     signal(SIGCHLD, SIG_DFL); /* if it is ignored, the exit status of a child is lost */
+    terminal_detect(&c);
     if (!status)
         status = run(&c, command);
     cleanup_all();

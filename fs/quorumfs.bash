@@ -4,7 +4,7 @@
 # _quorumfs_values HELP NAME: what a setting may be, if these are some words, or else its default; `FILE` if it is a file
 _quorumfs_values() {
     local text
-    text=$(awk -v name="$2" '/^ ? ?[^ ]/ { on = $1 == name } on { $1 = $1; printf " %s", $0 }' <<<"$1")
+    text=$(awk -v name="$2" '/^ ? ?[^ ]|^$/ { on = $1 == name } on { $1 = $1; printf " %s", $0 }' <<<"$1")
     if [[ $text =~ \ (([a-z]+,\ )*)([a-z]+)\ or\ ([a-z]+)(;|$) ]]; then
         echo "${BASH_REMATCH[1]//,/} ${BASH_REMATCH[3]} ${BASH_REMATCH[4]}"
     elif [[ $text == *' path of a file'* ]]; then
@@ -37,7 +37,10 @@ _quorumfs_kind() {
         USER) allowed=$(compgen -u | grep -xE '[[:alnum:]._-]+') ;;
         READER) allowed=$(_quorumfs_readers) ;;
         VALUE) allowed=$(_quorumfs_values "$("$1" help settings)" "${3#--}") ;;
-        SETTING) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
+        SETTING)
+            allowed=$("$1" config 2>/dev/null | cut -d' ' -f1)
+            ((cword > 2)) || allowed+=' list get set'
+            ;;
         LOCK)
             allowed=$(_quorumfs_mounts | while read -r mount; do
                 timeout 1 ls -b "$mount/.quorum/locks"
@@ -87,7 +90,7 @@ _quorumfs_words() {
 _quorumfs() {
     local cur prev words cword word takes allowed= breaks=${COMP_WORDBREAKS//[^=:]/}
     _get_comp_words_by_ref -n =: cur prev words cword
-    takes=$("$1" __complete "${words[1]}" 2>/dev/null)
+    takes=$("$1" __complete "${words[@]:1:cword > 2 ? 2 : 1}" 2>/dev/null)
     if [[ $(_quorumfs_listed runs) ]]; then
         local i
         for ((i = 3; i < COMP_CWORD; i++)); do

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/cmd/client/place.h"
+#include "fs/cmd/hints.h"
 #include "fs/cmd/member_options.h"
 
 struct cmdline {
@@ -30,8 +32,14 @@ static bool has_flag(const struct cmdline *l, enum command_flag flag)
 
 static int redirect(struct cmdline *l, const struct command_option *question)
 {
-    l->c->words[0] = l->command && !has_flag(l, COMMAND_HIDDEN) ? l->command->name : NULL;
-    l->command = commands_find(question->name);
+    const char *name = !l->command                   ? l->c->name
+                       : has_flag(l, COMMAND_HIDDEN) ? NULL
+                                                     : l->command->name;
+    char *rest = name ? client_format(l->c, "%s", name) : NULL;
+
+    l->c->words[0] = strsep(&rest, " ");
+    l->c->words[1] = rest;
+    l->command = commands_find(question->name, NULL);
     return REDIRECTED;
 }
 
@@ -84,10 +92,14 @@ static const struct command_option *find_name(const struct cmdline *l, const cha
     return n_longer == 1 && !has_flag(l, COMMAND_SETTINGS) ? longer : NULL;
 }
 
-static int refuse_option(struct client *c, const char *typed)
+/* `name` is the unknown option in the argument `typed`, with its dashes. */
+static int refuse_option(const struct cmdline *l, const char *typed, const char *name)
 {
-    return client_usage(c, "%s takes no option \"%s\"; see quorumfs help %s", c->name, typed,
-                        c->name);
+    struct client *c = l->c;
+    const char *hint = hints_for_option(c, l->command, name);
+
+    return client_usage(c, "%s takes no option \"%s\"%s%s", c->name, typed,
+                        hint ? ": " : "; see quorumfs help ", hint ? hint : c->name);
 }
 
 static int refuse_value(struct client *c, const char *typed, const char *fault)
@@ -132,14 +144,20 @@ static int take_long(struct cmdline *l, const char *typed)
     const char *dashed = client_format(l->c, "%.*s", (int)len, typed);
     const char *value = typed[len] ? typed + len + 1 : NULL;
     const struct command_option *option = find_name(l, dashed + 2);
+    const char *hint;
 
     if (option)
         return take_option(l, option, typed, value);
     if (!has_flag(l, COMMAND_SETTINGS))
-        return refuse_option(l->c, typed);
+        return refuse_option(l, typed, dashed);
     value = take_value(l, value);
     if (!value)
-        return refuse_value(l->c, typed, "needs a value");
+        return opts_is_setting(dashed + 2) ? refuse_value(l->c, typed, "needs a value")
+                                           : refuse_option(l, typed, dashed);
+    hint = opts_is_setting(dashed + 2) ? NULL : hints_for_option(l->c, l->command, dashed);
+    if (hint)
+        return client_usage(l->c, "unknown setting \"%s\" = \"%s\" (%s): %s", dashed + 2, value,
+                            dashed, hint);
     return member_options_take_setting(l->c, dashed + 2, value, dashed);
 }
 
@@ -151,7 +169,7 @@ static int take_letters(struct cmdline *l, const char *typed)
         const struct command_option *option = find_letter(l, *p);
 
         if (!option)
-            return refuse_option(l->c, typed);
+            return refuse_option(l, typed, (char[]){'-', *p, 0});
         if (option->value)
             return take_option(l, option, typed, p[1] ? p + 1 : NULL);
         status = take_option(l, option, typed, NULL);
@@ -160,6 +178,47 @@ static int take_letters(struct cmdline *l, const char *typed)
 }
 
 /* ---- Words ---- */
+
+/* Turns the first word into the value of --mount. */
+static int shift_mount(struct client *c)
+{
+    if (c->option[CLIENT_MOUNT])
+        return client_usage(c, "the mount is named twice: as \"%s\", and with --mount",
+                            c->words[0]);
+    c->option[CLIENT_MOUNT] = c->words[0];
+    c->n_words--;
+    memmove(c->words, c->words + 1, (size_t)c->n_words * sizeof *c->words);
+    c->words[c->n_words] = NULL;
+    return 0;
+}
+
+static bool names_mount(const struct cmdline *l, const char *word)
+{
+    return has_flag(l, COMMAND_USES_MOUNT) && !has_flag(l, COMMAND_MOUNT_WORD) &&
+           !l->c->option[CLIENT_MOUNT] && place_is_member(l->c, word);
+}
+
+/* Takes the next word if it names the mount, or makes space for it if an earlier word does. Among
+ * paths only the first word can be the mount, and only if there is one too many: in `publish a b
+ * /mnt/q`, the last one is meant as the destination. */
+static void take_mount_word(struct cmdline *l)
+{
+    struct client *c = l->c;
+    const bool is_name =
+        has_flag(l, COMMAND_TAKES_NAMES) && !(has_flag(l, COMMAND_RUNS) && c->n_words);
+
+    if (is_name && names_mount(l, *l->next))
+        c->option[CLIENT_MOUNT] = *l->next++;
+    else if (c->n_words && c->n_words == l->command->max_words && names_mount(l, c->words[0]))
+        (void)shift_mount(c);
+}
+
+/* Adds advice to the sentence about a wrong number of words. */
+static int advise(const struct cmdline *l, int status)
+{
+    hints_add_for_words(l->c, true);
+    return status;
+}
 
 /* The first word that is too many begins the COMMAND, if there is one. */
 static int take_word(struct cmdline *l)
@@ -172,8 +231,8 @@ static int take_word(struct cmdline *l)
     else if (has_flag(l, COMMAND_RUNS))
         c->run = strcmp(*word, "--") ? word : word + 1;
     else if (!has_flag(l, COMMAND_ANY_WORDS))
-        return client_usage(c, "one argument too many: \"%s\"; see quorumfs help %s", *word,
-                            c->name);
+        return advise(l, client_usage(c, "one argument too many: \"%s\"; see quorumfs help %s",
+                                      *word, c->name));
     return 0;
 }
 
@@ -202,7 +261,10 @@ static int take_arguments(struct cmdline *l)
         const char *arg = *l->next;
 
         if (arg[0] != '-' || !arg[1] || has_flag(l, COMMAND_ANY_WORDS)) {
-            status = take_word(l);
+            char *const *word = l->next;
+
+            take_mount_word(l);
+            status = l->next == word ? take_word(l) : 0;
             continue;
         }
         l->next++;
@@ -213,31 +275,20 @@ static int take_arguments(struct cmdline *l)
     return status;
 }
 
-/* Turns the first word into the value of --mount. */
-static int shift_mount(struct client *c)
-{
-    if (c->option[CLIENT_MOUNT])
-        return client_usage(c, "the mount is named twice: as \"%s\", and with --mount",
-                            c->words[0]);
-    c->option[CLIENT_MOUNT] = c->words[0];
-    c->n_words--;
-    memmove(c->words, c->words + 1, (size_t)c->n_words * sizeof *c->words);
-    c->words[c->n_words] = NULL;
-    return 0;
-}
-
 static int finish(struct cmdline *l)
 {
     struct client *c = l->c;
 
     if (c->n_words < CLIENT_WORDS_MAX && l->command->needed[c->n_words])
-        return client_missing(c, l->command->needed[c->n_words]);
+        return advise(l, client_missing(c, l->command->needed[c->n_words]));
     if (has_flag(l, COMMAND_RUNS) && (!c->run || !c->run[0]))
-        return client_missing(c, "COMMAND");
+        return advise(l, client_missing(c, "COMMAND"));
     if (c->option[CLIENT_TOKEN_FILE])
         c->option[CLIENT_LINE] = c->option[CLIENT_TOKEN_FILE];
     if (has_flag(l, COMMAND_MOUNT_WORD) && c->n_words == l->command->max_words)
         return shift_mount(c);
+    if (l->command->arrange && l->command->arrange(c))
+        return OPTS_EXIT_USAGE;
     return has_flag(l, COMMAND_SETTINGS) ? member_options_finish(c) : 0;
 }
 
@@ -255,7 +306,7 @@ static bool is_from_mount8(int argc, char *const argv[])
 
 /* Leaves out the name of the program. The originals are overwritten if a process changes its name.
  */
-static char *const *copy_arguments(struct client *c, int argc, char *const argv[])
+static char **copy_arguments(struct client *c, int argc, char *const argv[])
 {
     char **copy = client_keep(c, calloc((size_t)argc + 1, sizeof *copy));
 
@@ -264,34 +315,67 @@ static char *const *copy_arguments(struct client *c, int argc, char *const argv[
     return copy;
 }
 
+/* How many arguments an option takes up that may also stand before the command. 0: it is none. */
+static int leading_option_length(char *const *args)
+{
+    static const char *const with_value[] = {"--mount", "--token-file", "--via"};
+    const size_t len = strcspn(*args, "=");
+
+    for (size_t i = 0; i < sizeof with_value / sizeof *with_value; i++)
+        if (len == strlen(with_value[i]) && !strncmp(*args, with_value[i], len))
+            return (*args)[len] || !args[1] ? 1 : 2;
+    return !strcmp(*args, "--json") || !strcmp(*args, "--no-pager");
+}
+
+/* Moves the name of the command before such options. */
+static void put_command_first(char **args)
+{
+    size_t at = 0, n_words;
+
+    while (args[at] && leading_option_length(args + at))
+        at += (size_t)leading_option_length(args + at);
+    n_words = !args[at] ? 0 : commands_is_group(args[at]) && args[at + 1] ? 2 : 1;
+    for (size_t i = 0; i < n_words; i++) {
+        char *word = args[at + i];
+
+        memmove(args + i + 1, args + i, at * sizeof *args);
+        args[i] = word;
+    }
+}
+
 static int take_command(struct cmdline *l, bool from_mount8)
 {
     const char *name = from_mount8 ? COMMAND_MOUNT_HELPER : *l->next;
+    const char *next_word = name && !from_mount8 ? l->next[1] : NULL;
     int status;
 
-    l->command = name ? commands_find(name) : NULL;
+    l->command = name ? commands_find(name, next_word) : NULL;
+    l->c->name = l->command ? l->command->name : name && *name != '-' ? name : NULL;
     if ((!l->command || has_flag(l, COMMAND_HELP_FIRST)) && look_for_question(l, l->next))
         return REDIRECTED;
     if (!l->command)
-        return commands_refuse(l->c, name);
+        return hints_refuse_command(l->c, name, next_word);
     if (!from_mount8)
-        l->next++;
-    l->c->name = name;
+        l->next += strchr(l->command->name, ' ') ? 2 : 1;
     l->c->usage = l->command->usage;
     if (has_flag(l, COMMAND_SETTINGS))
-        member_options_begin(l->c, !strcmp(name, COMMAND_MOUNT_HELPER));
+        member_options_begin(l->c, !strcmp(l->command->name, COMMAND_MOUNT_HELPER));
     status = take_arguments(l);
     return status ? status : finish(l);
 }
 
 int cmdline_parse(struct client *c, int argc, char *const argv[], const struct command **command)
 {
-    struct cmdline l = {.c = c, .next = copy_arguments(c, argc, argv)};
+    char **args = copy_arguments(c, argc, argv);
+    const bool from_mount8 = is_from_mount8(argc, argv);
+    struct cmdline l = {.c = c, .next = args};
     int status;
 
     c->argv = argv;
     c->repeated = client_keep(c, calloc((size_t)argc + 1, sizeof *c->repeated));
-    status = take_command(&l, is_from_mount8(argc, argv));
+    if (!from_mount8)
+        put_command_first(args);
+    status = take_command(&l, from_mount8);
     *command = l.command;
     return status == REDIRECTED ? 0 : status;
 }

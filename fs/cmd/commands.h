@@ -14,11 +14,13 @@ enum command_flag {
     COMMAND_HIDDEN = 1 << 6,       /* only programs call it, so it is in no list */
     COMMAND_TAKES_TOKEN = 1 << 7,  /* it takes --token-file and --via */
     COMMAND_TELLS_OUTAGE = 1 << 8, /* by CLIENT_EXIT_UNREACHABLE */
+    COMMAND_TAKES_NAMES = 1 << 9,  /* its words are no paths, so a mount point stands for --mount */
 };
 
 enum command_task { /* under which `quorumfs help` lists a command */
                     TASK_RUN,
                     TASK_CLUSTER,
+                    TASK_MEMBERS,
                     TASK_KEYS,
                     TASK_FILES,
                     TASK_FLEET,
@@ -39,29 +41,33 @@ struct command_option {
 };
 
 struct command {
-    const char *name;
-    int (*run)(struct client *c); /* returns the exit status */
+    const char *name;                 /* a word, or a group and a subcommand, as in "member add" */
+    int (*run)(struct client *c);     /* returns the exit status */
+    int (*arrange)(struct client *c); /* puts the words where `run` expects them; may be NULL */
     enum command_task task;
     unsigned flags;                       /* enum command_flag */
     int max_words;                        /* a word is an argument that is no option */
     const char *needed[CLIENT_WORDS_MAX]; /* names of the words that it cannot do without */
     const char *completes; /* what TAB offers as a word: see fs/quorumfs.bash; NULL: files */
     const char *usage;     /* a line for each form */
-    const char *summary;   /* one sentence */
-    const char *text;      /* lines above the options; may be NULL */
+    const char *summary;   /* one sentence, for a line of the overview */
+    const char *text;      /* paragraphs above the options; may be NULL */
     struct command_option options[COMMAND_OPTIONS_MAX];
-    const char *notes; /* lines below the options; may be NULL */
+    const char *notes;   /* paragraphs below the options; may be NULL */
+    const char *example; /* a line for each */
 };
 
 #define COMMAND_MOUNT_HELPER "mount.fuse.quorumfs" /* the row for calls by mount(8) */
 
-/* NULL: there is no such command. */
-const struct command *commands_find(const char *name);
+/* `next_word` counts only after the name of a group, and may be NULL. NULL: there is no such
+ * command. */
+const struct command *commands_find(const char *word, const char *next_word);
+bool commands_is_group(const char *word);
+/* "add" for the command "member add" and the group "member". NULL: it is not in that group. */
+const char *commands_subcommand(const struct command *command, const char *group);
 /* Goes through the commands that are not hidden. It begins and ends with NULL. */
 const struct command *commands_next(const struct command *command);
 /* Counts through the options of a command, with --mount as the last. NULL: there are no more. */
 const struct command_option *commands_option(const struct command *command, size_t i);
-/* Says that `name` is no command, or with NULL that one is missing. Returns the exit status. */
-int commands_refuse(struct client *c, const char *name);
 
 #endif

@@ -1,45 +1,60 @@
 #include "fs/cmd/help.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/cmd/client/terminal.h"
 #include "fs/cmd/commands.h"
+#include "fs/cmd/hints.h"
 #include "fs/cmd/member_options.h"
 #include "fs/common/settings/opts_table.h"
 
-enum { WIDTH = 100, MARGIN = 20 /* columns before what is said of an option or a setting */ };
+enum { WIDTH = 80, MARGIN = 20 /* columns before what is said of a name */ };
 
 static const char *const task_names[COMMAND_TASKS] = {
-    [TASK_RUN] = "Run a machine:",
-    [TASK_CLUSTER] = "Look after the cluster:",
-    [TASK_KEYS] = "Read and write keys:",
-    [TASK_FILES] = "Change and undo:",
-    [TASK_FLEET] = "Roll out:",
-    [TASK_JOBS] = "Run jobs and services:",
-    [TASK_DATA] = "Back up, move from etcd:",
+    [TASK_RUN] = "Run a machine:",          [TASK_CLUSTER] = "Look after the cluster:",
+    [TASK_MEMBERS] = "Change its members:", [TASK_KEYS] = "Read and write keys:",
+    [TASK_FILES] = "Change and undo:",      [TASK_FLEET] = "Roll out:",
+    [TASK_JOBS] = "Run jobs and services:", [TASK_DATA] = "Back up, move from etcd:",
     [TASK_LEARN] = "Learn more:",
 };
 
-/* Appends a text to a line that has MARGIN columns already. Further lines begin there, too. */
-static void put_folded(struct buf *out, const char *text)
+/* The store knows the values of these settings, and this says what they are for. */
+static const struct {
+    const char *name, *help;
+} cluster_settings[] = {
+    {"quota", "how large the current files may be together; beyond that, writes are refused"},
+    {"max-value", "how large one file may be"},
+    {"session-ttl", "how long a machine keeps its locks after it has gone offline"},
+    {"retain", "how much history is kept for log, diff and rollback"},
+    {"heartbeat", "how often the leader tells the other members that it is alive"},
+    {"election-timeout", "how long the members wait for a silent leader before they elect another"},
+};
+
+static void put_paragraphs(struct buf *out, const char *text)
 {
-    size_t at = MARGIN;
+    terminal_fold(out, text, 0, WIDTH);
+}
 
-    while (*text) {
-        size_t len = strcspn(text, " \n");
+/* Appends a name, and beside it a text of one or more paragraphs. */
+static void put_entry(struct buf *out, const char *name, const char *text)
+{
+    const bool fits = strlen(name) + 3 <= MARGIN;
 
-        if (at > MARGIN && at + 1 + len > WIDTH) {
-            buf_printf(out, "\n%*s", MARGIN, "");
-            at = MARGIN;
-        } else if (at > MARGIN) {
-            buf_printf(out, " ");
-            at++;
-        }
-        buf_printf(out, "%.*s", (int)len, text);
-        at = text[len] == '\n' ? WIDTH : at + len;
-        text += len + (text[len] != 0);
-    }
+    buf_printf(out, "  %-*s%s", MARGIN - 2, name, fits ? "" : "\n");
+    buf_printf(out, "%*s", fits ? 0 : MARGIN, "");
+    terminal_fold(out, text, MARGIN, WIDTH);
     buf_printf(out, "\n");
+}
+
+static void put_setting(struct buf *out, const char *name, const char *help, const char *allowed,
+                        const char *initial)
+{
+    char text[512];
+
+    snprintf(text, sizeof text, "%s\n%s%s%s", help, allowed, *initial ? "; default " : "", initial);
+    put_entry(out, name, text);
 }
 
 void help_settings(struct buf *out)
@@ -47,54 +62,77 @@ void help_settings(struct buf *out)
     size_t n_rows, n_defs;
     const struct opts_row *rows = opts__rows(&n_rows);
     const struct store_setting_def *defs = store_setting_defs(&n_defs);
-    char text[512];
 
-    buf_printf(out, "Settings of a machine (command line or -o, else environment QUORUMFS_NAME, "
-                    "else DIR/quorumfs.conf, else default):\n");
-    for (size_t i = 0; i < n_rows; i++) {
-        buf_printf(out, "  %-17s %s\n%*s", rows[i].name, rows[i].help, MARGIN, "");
-        snprintf(text, sizeof text, "%s%s%s", rows[i].allowed, *rows[i].initial ? "; default " : "",
-                 rows[i].initial);
-        put_folded(out, text);
-    }
-    buf_printf(out, "\nSettings of the cluster (given when it is made; later written to "
-                    "MOUNTPOINT/.quorum/config/NAME):\n");
+    put_paragraphs(
+        out, "Settings of a machine. The first of these counts: --NAME VALUE or -o NAME=VALUE, the "
+             "variable QUORUMFS_NAME, a line NAME = VALUE in DIR/quorumfs.conf.\n\n");
+    for (size_t i = 0; i < n_rows; i++)
+        put_setting(out, rows[i].name, rows[i].help, rows[i].allowed, rows[i].initial);
+    put_paragraphs(out, "\nSettings of the cluster. Give them to init as --NAME VALUE, or change "
+                        "them later with quorumfs config set NAME VALUE.\n\n");
+    assert(n_defs == sizeof cluster_settings / sizeof *cluster_settings);
     for (size_t i = 0; i < n_defs; i++) {
-        buf_printf(out, "  %-17s ", defs[i].name);
-        snprintf(text, sizeof text, "%s; default %s", defs[i].allowed, defs[i].initial);
-        put_folded(out, text);
+        assert(!strcmp(defs[i].name, cluster_settings[i].name));
+        put_setting(out, defs[i].name, cluster_settings[i].help, defs[i].allowed, defs[i].initial);
     }
+    put_paragraphs(
+        out, "\nquorumfs config set also changes these three. \"level N\" turns on the features of "
+             "a newer release once all members run it. \"closed yes\" turns TLS on. Neither can be "
+             "undone. \"etcd-keys on\" or \"off\" says whether the files are etcd's keys, too.\n");
+}
+
+/* The length of the next argument of a usage, which may be in brackets and have spaces. */
+static int argument_length(const char *form)
+{
+    int len = 0;
+
+    for (int depth = 0; form[len] && form[len] != '\n' && (form[len] != ' ' || depth); len++)
+        depth += (form[len] == '[') - (form[len] == ']');
+    return len;
 }
 
 static void put_usage(struct buf *out, const struct command *command)
 {
+    const int indent = (int)(strlen("usage: quorumfs ") + strlen(command->name));
     const char *form = command->usage;
 
     do {
-        const int len = (int)strcspn(form, "\n");
-
-        buf_printf(out, "%-6s quorumfs %s%s%.*s\n", out->len ? "" : "usage:", command->name,
-                   len ? " " : "", len, form);
-        form += len;
+        buf_printf(out, "%-6s quorumfs %s", out->len ? "" : "usage:", command->name);
+        for (int column = indent, len; (len = argument_length(form)) > 0;) {
+            if (column + 1 + len > WIDTH) {
+                buf_printf(out, "\n%*s", indent, "");
+                column = indent;
+            }
+            buf_printf(out, " %.*s", len, form);
+            column += 1 + len;
+            form += len + (form[len] == ' ');
+        }
+        buf_printf(out, "\n");
     } while (*form++);
 }
 
 static void put_option(struct buf *out, const struct command_option *option)
 {
-    const size_t start = out->len;
+    struct buf name = {0};
 
-    buf_printf(out, "  ");
     if (option->letter)
-        buf_printf(out, "-%c%s", option->letter, option->name ? ", " : "");
+        buf_printf(&name, "-%c%s", option->letter, option->name ? ", " : "");
     if (option->name)
-        buf_printf(out, "--%s", option->name);
+        buf_printf(&name, "--%s", option->name);
     if (option->value)
-        buf_printf(out, " %s", option->value);
-    if (out->len - start + 2 > MARGIN)
-        buf_printf(out, "\n%*s", MARGIN, "");
-    else
-        buf_printf(out, "%*s", MARGIN - (int)(out->len - start), "");
-    put_folded(out, option->help);
+        buf_printf(&name, " %s", option->value);
+    put_entry(out, buf_cstr(&name), option->help);
+    buf_fini(&name);
+}
+
+static void put_examples(struct buf *out, const char *lines)
+{
+    while (*lines) {
+        const int len = (int)strcspn(lines, "\n");
+
+        buf_printf(out, "  %.*s\n", len, lines);
+        lines += len + (lines[len] != 0);
+    }
 }
 
 static void put_command(struct buf *out, const struct command *command)
@@ -102,50 +140,72 @@ static void put_command(struct buf *out, const struct command *command)
     const struct command_option *option;
 
     put_usage(out, command);
-    buf_printf(out, "\n%s\n%s", command->summary, command->text ? command->text : "");
-    for (size_t i = 0; (option = commands_option(command, i)); i++)
+    buf_printf(out, "\n%s\n", command->summary);
+    put_paragraphs(out, command->text ? command->text : "");
+    for (size_t i = 0; (option = commands_option(command, i)); i++) {
+        buf_printf(out, "%s", i ? "" : "\n");
         put_option(out, option);
-    if (command->notes)
-        buf_printf(out, "\n%s", command->notes);
-    if (command->flags & COMMAND_SETTINGS) {
+    }
+    if (command->flags & COMMAND_SETTINGS)
+        put_entry(out, "--NAME VALUE", "any setting that quorumfs help settings lists");
+    if (command->notes) {
         buf_printf(out, "\n");
-        help_settings(out);
+        put_paragraphs(out, command->notes);
+    }
+    if (command->example) {
+        buf_printf(out, "\nExample:\n");
+        put_examples(out, command->example);
     }
 }
 
-/* The first step, and each command under its task. It fits a screen of 24 lines and 80 columns. */
+static void put_group(struct buf *out, const char *group)
+{
+    buf_printf(out, "usage: quorumfs %s SUBCOMMAND [ARGUMENT]...\n\n", group);
+    for (const struct command *one = NULL; (one = commands_next(one));)
+        if (commands_subcommand(one, group))
+            put_entry(out, one->name, one->summary);
+    buf_printf(out, "\n\"quorumfs help %s SUBCOMMAND\" describes one.\n\nExample:\n", group);
+    for (const struct command *one = NULL; (one = commands_next(one));)
+        if (commands_subcommand(one, group))
+            put_examples(out, one->example);
+}
+
+/* The first step, and each command under its task. */
 void help_overview(struct buf *out)
 {
     buf_printf(out,
                "usage: quorumfs COMMAND [ARGUMENT]...\n\n"
                "quorumfs keeps a small tree of files the same on several machines.\n"
                "Closing a file is one atomic, durable commit. A first step, as root:\n\n"
-               "  quorumfs mount /var/lib/quorumfs/q /mnt/q && echo hello > /mnt/q/greeting\n\n");
+               "  quorumfs mount /var/lib/quorumfs/q /mnt/q && echo hello > /mnt/q/greeting\n");
     for (size_t task = 0; task < COMMAND_TASKS; task++) {
-        buf_printf(out, "%-26s", task_names[task]);
+        buf_printf(out, "\n%s\n", task_names[task]);
         for (const struct command *one = NULL; (one = commands_next(one));)
             if (one->task == task)
-                buf_printf(out, " %s", one->name);
-        buf_printf(out, "\n");
+                put_entry(out, one->name, one->summary);
     }
-    buf_printf(out, "\n\"quorumfs help COMMAND\" describes a command.\n"
-                    "\"quorumfs help settings\" lists the settings.\n"
-                    "The exit status is 0 for done, 1 for failed, and 2 for wrong usage.\n"
-                    "For recipes, see \"man 7 quorumfs\".\n");
+    buf_printf(out,
+               "\nIf there are several mounts, name one as the first argument, or with --mount.\n"
+               "\"quorumfs help COMMAND\" describes a command, with an example.\n"
+               "\"quorumfs help settings\" explains the settings.\n"
+               "The exit status is 0 for done, 1 for failed, and 2 for wrong usage.\n"
+               "For the manual, see \"man 7 quorumfs\".\n");
 }
 
 int help_run(struct client *c)
 {
     const char *name = c->words[0];
-    const struct command *command = name ? commands_find(name) : NULL;
+    const struct command *command = name ? commands_find(name, c->words[1]) : NULL;
     struct buf text = {0};
 
     if (command)
         put_command(&text, command);
+    else if (name && commands_is_group(name))
+        put_group(&text, name);
     else if (name && !strcmp(name, "settings"))
         help_settings(&text);
     else if (name && *name != '-')
-        return commands_refuse(c, name);
+        return hints_refuse_command(c, name, c->words[1]);
     else
         help_overview(&text);
     fputs(buf_cstr(&text), stdout);
@@ -195,18 +255,44 @@ static void list_arguments(const struct command *command)
         list_settings("option --", " VALUE");
 }
 
+/* A group is listed once. Its rows follow each other. */
+static void list_commands(void)
+{
+    const char *last = "";
+
+    for (const struct command *one = NULL; (one = commands_next(one));) {
+        const size_t len = strcspn(one->name, " ");
+
+        if (strncmp(one->name, last, len + 1) != 0)
+            printf("%.*s\n", (int)len, one->name);
+        last = one->name;
+    }
+}
+
+static void list_subcommands(const char *group)
+{
+    const char *before = "word ";
+
+    for (const struct command *one = NULL; (one = commands_next(one));)
+        if (commands_subcommand(one, group)) {
+            printf("%s%s", before, commands_subcommand(one, group));
+            before = "|";
+        }
+    putchar('\n');
+}
+
 int help_complete(struct client *c)
 {
-    const struct command *command = NULL;
+    const char *name = c->words[0];
+    const struct command *command = name ? commands_find(name, c->words[1]) : NULL;
 
-    if (!c->words[0]) {
-        while ((command = commands_next(command)))
-            puts(command->name);
-        return 0;
-    }
-    command = commands_find(c->words[0]);
-    if (!command)
-        return commands_refuse(c, c->words[0]);
-    list_arguments(command);
+    if (!name)
+        list_commands();
+    else if (command)
+        list_arguments(command);
+    else if (commands_is_group(name))
+        list_subcommands(name);
+    else
+        return hints_refuse_command(c, name, NULL);
     return 0;
 }

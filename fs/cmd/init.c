@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -77,7 +78,7 @@ static int settings_of(const struct fs_options *o, bool keys, const char *(**out
         settings[i][0] = o->cluster[i].name;
         settings[i][1] = o->cluster[i].value;
         if (opts_quota_is_large(settings[i][0], settings[i][1]))
-            log_warn("init", "quota = %s is large: more than 8G makes everything that copies the whole tree slow", settings[i][1]);
+            log_warn("init", OPTS_QUOTA_WARNING, settings[i][1]);
     }
     *out = settings;
     return 0;
@@ -448,6 +449,51 @@ static int init_directory(struct fs_options *o, struct buf *why)
         buf_printf(why, "cannot make \"%s\": out of memory", o->dir);
     list_fini(&l);
     return status;
+}
+
+static bool is_join_target(const char *word)
+{
+    return !strcmp(word, "-") || replica_is_invitation(word) || store_address_ok(word);
+}
+
+static bool is_file(const char *path)
+{
+    struct stat st;
+
+    return !stat(path, &st) && !S_ISDIR(st.st_mode);
+}
+
+/* Leaves only DIR as a word, and gives the other one to an option of init. */
+static void keep_directory(struct client *c, int dir, enum client_option other)
+{
+    c->option[other] = c->words[!dir];
+    c->words[0] = c->words[dir];
+    c->words[1] = NULL;
+    c->n_words = 1;
+}
+
+int init_arrange_join(struct client *c)
+{
+    const char *first = c->words[0], *second = c->words[1];
+    int dir;
+
+    if (c->option[CLIENT_JOIN_FILE])
+        return second ? client_usage(c, "JOIN-TOKEN and --join-file exclude each other") : 0;
+    if (!second || !*second) /* an unset variable must not create a new cluster */
+        return client_missing(c, is_join_target(first) ? "DIR" : "JOIN-TOKEN");
+    dir = (is_join_target(first) || is_file(first)) && !is_join_target(second) && !is_file(second);
+    keep_directory(c, dir, !is_join_target(c->words[!dir]) && is_file(c->words[!dir]) ? CLIENT_JOIN_FILE : CLIENT_JOIN);
+    return 0;
+}
+
+int init_arrange_restore(struct client *c)
+{
+    const int dir = is_file(c->words[0]) || !is_file(c->words[1]);
+
+    if (!*c->words[0] || !*c->words[1]) /* an unset variable must not create an empty cluster */
+        return client_missing(c, *c->words[0] ? "DIR" : "BACKUP");
+    keep_directory(c, dir, CLIENT_FROM);
+    return 0;
 }
 
 int init_run(struct client *c)

@@ -10,4 +10,8 @@ int init_cluster(const struct fs_options *o, struct buf *why);
 /* The whole command. Returns the exit status. */
 int init_run(struct client *c);
 
+/* `join` and `restore` are `init --join` and `init --from`. Their two words go in either order. 0 or an exit status. */
+int init_arrange_join(struct client *c);
+int init_arrange_restore(struct client *c);
+
 #endif

@@ -13,6 +13,7 @@
 #include "store/base/units.h"
 
 static const int64_t PERIOD_NS = 250000000;
+enum { DOING_MAX = 68 }; /* a line that wraps could not be erased */
 
 /* The size of the largest database file, which may be one that is still being written. */
 static int64_t database_bytes(const char *dir)
@@ -42,7 +43,7 @@ static void show(struct progress *p, int64_t seconds)
     if (done > 0)
         snprintf(amount, sizeof amount, "%" PRId64 "%s %s, ", done >> shift, of,
                  p->unit ? p->unit : "MiB");
-    dprintf(STDERR_FILENO, "%s: %s%" PRId64 " s\033[K\r", p->doing, amount, seconds);
+    dprintf(STDERR_FILENO, "%.*s: %s%" PRId64 " s\033[K\r", DOING_MAX, p->doing, amount, seconds);
     p->shown = true;
 }
 

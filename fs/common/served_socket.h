@@ -3,7 +3,7 @@
  * A connection has one request. The client sends "read PATH\n" or "write PATH\nTEXT", and ends its
  * side. PATH is as below .quorum. The answer is "ERRNO REASON\n", where 0 means success and the
  * reason may be empty. Behind that comes the content of a file, or the names in a directory, a line
- * for each. Writing SERVED_REMOVE to a member's directory stands for its rmdir.
+ * for each. Writing SERVED_REMOVE to the directory of a member or lease stands for its rmdir.
  *
  * SERVED_CALL is followed by a Request of request.proto, and the content of its answer is a Reply.
  * A command with an access token sends the same bytes over TLS. */

@@ -107,6 +107,7 @@ struct fs {
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
     struct drops *drops;
+    struct failures *failures;       /* host/failure.h */
     struct kept *kept;
     struct lingering *linger;
     struct notebook *notebook;       /* host/notebook.h; NULL: the mount ends with this daemon, and began with it */
@@ -129,5 +130,9 @@ static inline bool fs_has_clients(const struct fs *fs) { return opts_has_door(fs
 
 /* The mount that a request came to. */
 static inline struct fs *fs_of(fuse_req_t req) { return fuse_req_userdata(req); }
+
+/* Each reply with an error goes by way of host/failure.c, which can log its cause. Any thread. */
+int failure_reply(fuse_req_t req, int error, const char *function);
+#define fuse_reply_err(req, error) failure_reply(req, error, __func__)
 
 #endif

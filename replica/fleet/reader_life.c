@@ -91,7 +91,8 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
     else if (now_ns - f->reader.way_ns <= RELAY_SILENT_MS * MS && f->reader.had_way)
         snprintf(out, size, "%s", f->reader.port.trouble);
     else if (!n->parent.link && n->search.crowded)
-        snprintf(out, size, "no machine has capacity to relay changes to this reader: " FLEET_REMEDY_ROOM);
+        snprintf(out, size,
+                 "no machine has capacity to relay changes to this reader: " FLEET_REMEDY_ROOM);
     else if (!n->parent.link)
         snprintf(out, size, "this reader has no way to a member%s%s", *f->said ? ": " : "",
                  f->said);
@@ -221,7 +222,8 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
     const bool full = atomic_load(&r->applier.needs_room) || f->reader.no_room_ns;
 
     if (atomic_exchange(&r->disk_paused, full) != full && full)
-        log_error("relay", "the disk of \"%s\" is full: no changes are taken until there is disk space",
+        log_error("relay",
+                  "the disk of \"%s\" is full: no changes are taken until there is disk space",
                   r->dir.pin.name);
     sockets_tick(r, now_ns);
     note_room(r);

@@ -204,9 +204,9 @@ static void warn_of_crowd(struct replica *r)
 
     pthread_mutex_lock(&f->lock);
     snprintf(f->warning, sizeof f->warning, "%s",
-             relay_turns_away(&f->relay)
-                 ? "some readers find no machine with capacity to relay changes to them: " FLEET_REMEDY_ROOM
-                 : "");
+             relay_turns_away(&f->relay) ? "some readers find no machine with capacity to relay "
+                                           "changes to them: " FLEET_REMEDY_ROOM
+                                         : "");
     pthread_mutex_unlock(&f->lock);
 }
 

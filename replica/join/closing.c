@@ -46,7 +46,8 @@ int closing_decide(struct replica *r, struct buf *why)
         buf_printf(why,
                    "%s; turn TLS on first: mount with the former listen, %sand run quorumfs "
                    "config set closed yes",
-                   buf_cstr(&refusal), g.level < 2 ? "raise the level with quorumfs config set level N, " : "");
+                   buf_cstr(&refusal),
+                   g.level < 2 ? "raise the level with quorumfs config set level N, " : "");
     buf_fini(&refusal);
     return err;
 }

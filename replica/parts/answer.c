@@ -69,7 +69,8 @@ static void send_draft(struct parts *p, struct visitor *v, struct draft *d)
     if (d->err || !entries) {
         visitor_end(p, v);
     } else if (d->bytes > PART_ANSWER_MAX) {
-        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER, "the names in the token's paths pass 256M");
+        visitor_refuse(p, v, QFP__REFUSAL__CAUSE__OTHER,
+                       "the names in the token's paths pass 256M");
     } else {
         for (size_t i = 0; i < n; i++)
             entries[i] = (Qfp__Entry *)d->entries.data + i;

@@ -18,8 +18,8 @@ static const int64_t SILENT_NS = 3600 * SECOND; /* a follower says nothing durin
 static void end_all(struct parts *p, const char *cause, int err)
 {
     if (p->n_visitors)
-        parts_complain(p, "the connections of %zu access tokens are closed, since %s: %s", p->n_visitors,
-                       cause, qfs_strerror(err));
+        parts_complain(p, "the connections of %zu access tokens are closed, since %s: %s",
+                       p->n_visitors, cause, qfs_strerror(err));
     for (struct visitor *v = p->visitors; v; v = v->next)
         visitor_end(p, v);
 }

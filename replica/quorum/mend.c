@@ -65,7 +65,8 @@ static bool hand_over(struct replica *r, int64_t now_ns)
     to = better_leader(r, !is_stuck);
     if (to && !guard_transferring(&r->guard) && guard_settled(&r->guard) && transfer_try(r, to))
         log_info("replica", "hands over to member %u, because %s", to,
-                 mend_is_damaged(r) ? "the database here is damaged" : "the disk here has no space");
+                 mend_is_damaged(r) ? "the database here is damaged"
+                                    : "the disk here has no space");
     return to != 0;
 }
 

@@ -267,7 +267,8 @@ static void make_room(struct replica *r, struct store_op *op)
         op->flags = STORE_COMPACT_NEWEST;
     if (op->rev)
         log_warn("replica",
-                 "a disk is filling up: history before revision %" PRId64 " frees disk space for %s",
+                 "a disk is filling up: history before revision %" PRId64
+                 " frees disk space for %s",
                  op->rev, reason);
     if (passed || op->flags)
         log_passed_bookmarks(r, op->rev, "a disk is filling up");

@@ -14,7 +14,7 @@
 enum { LINE_MAX_BYTES = 2048 }; /* longer lines are cut: a line is one write, so that lines never mix */
 
 static enum log_sink log_sink = LOG_SINK_STDERR;
-static enum log_level log_max = LOG_LEVEL_INFO;
+static _Atomic enum log_level log_max = LOG_LEVEL_INFO;
 static int log_fd = STDERR_FILENO;
 
 static const char *const level_names[] = {"error", "warning", "info", "debug"};
@@ -42,6 +42,16 @@ void log_set_level(enum log_level max)
     log_max = max;
 }
 
+bool log_is_on(enum log_level level)
+{
+    return level <= log_max;
+}
+
+const char *log_level_name(enum log_level level)
+{
+    return level_names[level];
+}
+
 void log_close(void)
 {
     if (log_sink == LOG_SINK_FILE)
@@ -57,7 +67,7 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
     va_list ap;
     int k;
 
-    if (level > log_max)
+    if (!log_is_on(level))
         return;
     if (log_sink == LOG_SINK_FILE) {
         struct timespec t;
@@ -70,7 +80,7 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
     }
     if (log_sink != LOG_SINK_SYSLOG)
         n += (size_t)snprintf(line + n, sizeof line - n, "quorumfs: ");
-    if (level <= LOG_LEVEL_WARN || log_sink == LOG_SINK_FILE)
+    if (level != LOG_LEVEL_INFO || log_sink == LOG_SINK_FILE)
         n += (size_t)snprintf(line + n, sizeof line - n, "%s: ", level_names[level]);
     if (area && *area)
         n += (size_t)snprintf(line + n, sizeof line - n, "%.32s: ", area);

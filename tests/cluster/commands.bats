@@ -23,6 +23,25 @@ teardown() { leave_cluster_test; }
     absent "$M1/$T/up"
 }
 
+@test "the leader moves to a member by its address, and a member loses and regains its vote" {
+    local key
+    quorumfs status --wait "$M1"
+    ends_with 0 'is the leader' quorumfs move-leader "$M1" "$(cat "$M1/.quorum/members/2/address")"
+    becomes leader 2 said_by 2 leader
+    allow_log '2 voters|a write was refused'
+    ends_with 0 'is a standby' quorumfs member demote "$M2" 3
+    quorumfs member list "$M2" | grep -E '^3 .* standby '
+    ends_with 1 'does not vote, so it cannot lead' quorumfs move-leader "$M2" 3
+    ends_with 0 'is a voter' quorumfs member promote "$M2" 3
+    same roles "$(quorumfs member list "$M2" --json | json '*[m["role"] for m in j["members"]]')" \
+        'voter voter voter'
+    ends_with 1 'there is no member "9"' quorumfs move-leader "$M2" 9
+    ends_with 1 'only root' as_user move-leader "$M2" 1
+    key=$(cat "$M2/.quorum/members/2/key")
+    quorumfs member rotate-key "$M2"
+    wait_until 30 grep -qv "$key" "$M2/.quorum/members/2/key"
+}
+
 @test "remove takes a dead member by its address, and refuses what would cost the majority" {
     local address
     quorumfs status --wait "$M1"
@@ -41,7 +60,7 @@ teardown() { leave_cluster_test; }
     ends_with 0 'would remove member 3' quorumfs remove -n "$address"
     same members "$(said_by 1 members)" 3
     allow_log '2 voters|removed'
-    ends_with 0 'removed member 3' quorumfs remove "$address"
+    ends_with 0 'removed member 3' quorumfs member remove "$address"
     cd /
     ends_with 0 '1 voter is left' quorumfs remove --mount "$M2" 2
     on 2 daemon_gone 3

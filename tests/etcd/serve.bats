@@ -152,3 +152,25 @@ first_of_watch() {
     serve_start
     same "with an earlier file" "$(first_of_watch)" compact_revision
 }
+
+@test "an administrator's commands work beside serve, and the level debug logs failed calls without values" {
+    local lease
+    serve_start
+    quorumfs config "$DIR" set log-level debug
+    has "$(quorumfs move-leader "$DIR" 1)" 'is the leader'
+    has "$(quorumfs member list "$DIR")" '1 (this one)'
+    quorumfs put "$DIR" f hush --ttl 90s
+    lease=$(quorumfs lease list "$DIR" | sed -nE 's/ +90s +[0-9]+s$//p')
+    quorumfs lease revoke "$DIR" "$lease"
+    fails_with 'there is no lease' quorumfs lease revoke "$DIR" "$lease"
+    run -4 quorumfs get "$DIR" f
+    has "$(quorumfs compact "$DIR" head-1)" "up to revision $(($(quorumfs control "$DIR" revision) - 1))"
+    has "$(post kv/put '{"key": "L2Y=", "lease": "hush"}')" hush
+    expect_log 'debug: etcd: a call failed method=/etcdserverpb.KV/Put .*malformed$'
+    expect_log "debug: command: a request failed request=\"write leases/$lease\" .*no such name"
+    run ! grep hush "$MNT.log"
+    quorumfs backup "$DIR" backup.db
+    quorumfs restore backup.db restored
+    quorumfs restore swapped backup.db
+    quorumfs check restored && quorumfs check swapped
+}

@@ -22,5 +22,6 @@ ends_with() {
 json() { python3 -I -S -c "import json, sys
 for line in sys.stdin.buffer: j = json.loads(line.decode()); print($1)"; }
 
-# on_terminal TEXT: runs a piece of shell with a terminal, and prints what that gets.
-on_terminal() { TERM=xterm within 30 script -qec "$1" /dev/null 3>&-; }
+# on_terminal TEXT: runs a piece of shell with a terminal, and prints what that gets. There is no pager
+# unless the test names one.
+on_terminal() { TERM=xterm QUORUMFS_PAGER=${QUORUMFS_PAGER:-} within 30 script -qec "$1" /dev/null 3>&-; }

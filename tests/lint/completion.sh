@@ -21,17 +21,17 @@ END
 # What each line becomes when all that may stand there is put in (ESC *).
 lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
     'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
-    'invite --re' 'stop --' 'publish --undo c' 'init data --closed ')
+    'invite --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
     TERM=dumb INPUTRC=/dev/null timeout 60 script -qec "bash --noprofile --rcfile '$tmp/rc' -i" /dev/null >"$tmp/log" || true
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 [ ${#became[@]} = ${#lines[@]} ] || { cat "$tmp/log"; echo "${#became[@]} lines of ${#lines[@]} were completed"; exit 1; }
 
-wanted=('announce backup check config control diff follow get help init invite lock log ls migrate mount protect publish put remove rm rollback rollout serve status stop token version watch' help 'help mount' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
+wanted=('announce backup check compact config control diff follow get help init invite join lease lock log ls member migrate mount move-leader protect publish put remove restore rm rollback rollout serve status stop token version watch' help 'help mount move-leader' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
-    [11]='log --follow --json --last --mount --patch --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
+    [11]='log --follow --json --last --mount --no-pager --patch --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
     'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --keep-mount --mount' 'publish --undo cert'
-    'init data --closed no yes')
+    'init data --closed no yes' 'member remove rotate-key' 'member add --uses')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done

@@ -3,7 +3,7 @@ file(MAKE_DIRECTORY ${QFS_TESTBIN})
 set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version edit error rename perm lock locked locks control tools inotify replay replay_local replay_load replay_mount mmap restart history snapshot tar differential programs barrier leases)
 list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
-list(APPEND QFS_MOUNT_TESTS publish follow log run backup)
+list(APPEND QFS_MOUNT_TESTS publish follow log run backup usage)
 list(APPEND QFS_MOUNT_TESTS kernel scripts linger holders rights losses)
 
 if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`

@@ -113,6 +113,19 @@ load ../lib/commands
     ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
 }
 
+@test "join takes the token of member add as a word or in a file, before or after DIR" {
+    local port
+    port=$(next_ports)
+    allow_coming_and_going
+    quorumfs init "$DIR" --listen "127.0.0.1:$port" --closed yes
+    daemon_start
+    quorumfs member add "$MNT" --uses 2 -o token
+    quorumfs join second token --listen "127.0.0.1:$((port + 1))"
+    quorumfs join "$(cat token)" third --listen "127.0.0.1:$((port + 2))"
+    same members "$(quorumfs member list "$MNT" --json | json 'len(j["members"])')" 3
+    quorumfs check second && quorumfs check third
+}
+
 # bats test_tags=long
 @test "long work shows its progress on a terminal only" {
     local port pid

@@ -41,6 +41,7 @@ config/insecure 444 file
 config/level 644 file
 config/linger 444 file
 config/listen 444 file
+config/log-level 644 file
 config/max-txn-ops 444 file
 config/max-value 644 file
 config/quota 644 file

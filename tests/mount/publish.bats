@@ -148,7 +148,7 @@ paused_before_commit() {
     ends_with 1 "did not exist at $good: rm removes it" quorumfs rollback a/b/later "$good"
     ends_with 1 'out of range' quorumfs rollback a 99999999
     ends_with 1 'before the tree was made' quorumfs rollback "$MNT" 2001-01-01
-    ends_with 2 'bad revision "a"' quorumfs rollback "$good" a
+    ends_with 2 'bad revision "b"' quorumfs rollback a b
 }
 
 @test "a user who is not root publishes, announces and rolls back beside a file of root" {
@@ -412,7 +412,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     same help "$(quorumfs help log)" "$(quorumfs log -h)"
     ends_with 2 'DEST is missing' quorumfs publish a
     ends_with 2 'one argument too many: "c\n"' quorumfs publish a b $'c\n'
-    ends_with 2 'log takes no option "-n"' quorumfs log -n 5
+    ends_with 2 'log takes no option "-x"' quorumfs log -x 5
     ends_with 2 '"--last" needs a value' quorumfs log --last
     ends_with 2 'COMMAND is missing' quorumfs lock db
     ends_with 2 'NAME is missing' quorumfs lock -- sleep 1

@@ -344,14 +344,19 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     same help "$(quorumfs help)" "$(quorumfs --help)"
     same "help of check" "$(quorumfs help check)" "$(quorumfs check --help)"
     same "first line" "$(quorumfs check --help | head -1)" 'usage: quorumfs check DIR|FILE | --settings DIR'
-    (($(quorumfs check --help | wc -l) < 5 && $(quorumfs help settings | wc -L) <= 120))
-    (($(quorumfs help | wc -l) < 24 && $(quorumfs help | wc -L) <= 80))
+    (($(quorumfs check --help | wc -l) < 12 && $(quorumfs help init | wc -l) < 36))
+    same "help of a subcommand" "$(quorumfs help member add)" "$(quorumfs member add -h)"
+    for name in $(quorumfs __complete) member\ {list,add,remove} settings ''; do
+        quorumfs help $name >out
+        (($(wc -L <out) <= 80)) || fail "$(cat out)"
+        [[ $name == settings || -z $name ]] || grep -q '^Example:' out
+    done
     quorumfs help init | grep -q -- --cluster
 }
 
 @test "--help and --version" {
     quorumfs --help >out
-    for name in $(quorumfs __complete); do grep -q ":.* $name\b" out; done
+    for name in $(quorumfs __complete); do grep -qE "^  $name( [a-z-]+)? +[A-Z].*\.$" out; done
     quorumfs help settings | grep -q '^  quota '
     [[ $(quorumfs --version) =~ ^quorumfs\ [0-9]+\.[0-9]+\.[0-9]+$ ]]
 }
@@ -482,7 +487,7 @@ timeout_of() { # the timeout that a mount started like this has
     echo 'timeout = never' >"$DIR/quorumfs.conf"
     refuses 1 timeout never quorumfs.conf -- mount "$DIR" "$MNT"
     echo 'quota = 1G' >"$DIR/quorumfs.conf"
-    refuses 1 quota .quorum/config -- mount "$DIR" "$MNT"
+    refuses 1 quota 'quorumfs config set quota' -- mount "$DIR" "$MNT"
     echo 'no equals sign' >"$DIR/quorumfs.conf"
     refuses 1 quorumfs.conf -- mount "$DIR" "$MNT"
     printf '# a comment\n\n  timeout=6s\n' >"$DIR/quorumfs.conf"

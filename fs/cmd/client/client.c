@@ -106,7 +106,8 @@ const char *client_strerror(int error)
 {
     switch (error) {
     case ETIMEDOUT:
-        return "no majority of the members answers (see quorumfs status)";
+        return "timed out: the cluster is overloaded, or no majority of the members answers (see "
+               "quorumfs status)";
     case ENOTCONN:
     case ECONNABORTED:
     case ESHUTDOWN:

@@ -7,7 +7,7 @@
 
 #include "fs/common/settings/opts.h"
 
-/* The rows of fs/cmd/commands.c say how each option is spelled. */
+/* The rows of fs/cmd/rows_*.c say how each option is spelled. */
 enum client_option {
     CLIENT_MOUNT,
     CLIENT_DRY_RUN,
@@ -92,10 +92,12 @@ enum client_option {
     CLIENT_STATE,
     CLIENT_MODE,
     CLIENT_FORGET,
+    CLIENT_NO_PAGER,
+    CLIENT_WIPE,
     CLIENT_OPTIONS
 };
 
-enum { CLIENT_WORDS_MAX = 2 };
+enum { CLIENT_WORDS_MAX = 3 };
 
 enum { /* exit statuses besides those of opts.h; only get, ls, put, rm and watch have the last three
         */
@@ -120,6 +122,10 @@ struct client {
     const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
     struct fs_options member;                /* for a command that takes settings */
     struct buf *why;
+
+    /* terminal_detect fills these in. */
+    size_t columns; /* of the terminal; 0: stdout is none, or gets JSON */
+    bool has_colour;
 
     /* place.h fills these in. */
     const char *mount;   /* the root of the tree, or the data directory if `is_served` */
@@ -164,21 +170,30 @@ int client_time(struct client *c, enum client_option option, int64_t *out_ns);
 int client_announce(struct client *c);
 int client_announce_by_line(struct client *c);
 int client_backup(struct client *c);
+int client_compact(struct client *c);
 int client_config(struct client *c);
 int client_control(struct client *c);
 int client_diff(struct client *c);
 int client_follow(struct client *c);
 int client_get(struct client *c);
 int client_invite(struct client *c);
+int client_lease_list(struct client *c);
+int client_lease_revoke(struct client *c);
 int client_lock(struct client *c);
 int client_log(struct client *c);
 int client_ls(struct client *c);
+int client_member_demote(struct client *c);
+int client_member_list(struct client *c);
+int client_member_promote(struct client *c);
+int client_member_rotate_key(struct client *c);
 int client_migrate(struct client *c); /* fs/cmd/migrate */
+int client_move_leader(struct client *c);
 int client_publish(struct client *c);
 int client_put(struct client *c);
 int client_remove(struct client *c);
 int client_rm(struct client *c);
 int client_rollback(struct client *c);
+int client_arrange_rollback(struct client *c); /* REV may come before PATH */
 int client_rollout(struct client *c);
 int client_status(struct client *c);
 int client_stop(struct client *c);

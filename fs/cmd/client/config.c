@@ -1,84 +1,144 @@
 /* `quorumfs config` and `quorumfs control`: cat and echo for control files, also without a mount.
  */
 #include <errno.h>
+#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
 
-static int fail(struct client *c, const char *doing, const char *what, int error)
+/* `text` is what was to be written, or NULL. */
+static int fail(struct client *c, const char *what, const char *text, int error)
 {
     const char *reason = client_strerror(error);
 
     if (c->reason)
         reason = c->reason;
-    else if (error == ETIMEDOUT && c->words[1])
+    else if (error == ETIMEDOUT && text)
         reason = "there was no answer in time; it may still take effect";
-    return client_fail(c, "cannot %s \"%s\": %s", doing, what, reason);
+    return client_fail(c, "cannot %s \"%s\": %s", text ? "write" : "read", what, reason);
 }
 
-static int show_file(struct client *c, const char *file)
+static int write_file(struct client *c, const char *file, const char *what, const char *text)
 {
-    const char *text = place_read(c, c->control, file);
-
-    if (!text)
-        return fail(c, "read", c->words[0], errno);
-    if (*text)
-        puts(text);
-    return 0;
-}
-
-static int write_file(struct client *c, const char *file)
-{
-    const int error = place_write(c, c->control, file, c->words[1]);
+    const int error = place_write(c, c->control, file, text);
 
     if (error)
         place_ask_why(c, file);
-    return error ? fail(c, "write", c->words[0], error) : 0;
+    return error ? fail(c, what, text, error) : 0;
 }
 
-static int show_settings(struct client *c)
+/* ---- quorumfs config ---- */
+
+/* `only` is the one to show, or NULL. */
+static int show_settings(struct client *c, const char *const *names, const char *only)
 {
-    const char *const *names = place_list(c, "config");
+    struct json_object *all = c->option[CLIENT_JSON] ? show_json_object() : NULL;
 
-    if (!names)
-        return fail(c, "read", "config", errno);
     for (; *names; names++) {
-        const char *value = place_read(c, c->control, client_format(c, "config/%s", *names));
+        const char *value;
 
-        if (!value)
-            return fail(c, "read", *names, errno);
-        printf("%s =%s%s\n", *names, *value ? " " : "", value);
+        if (only && strcmp(*names, only) != 0)
+            continue;
+        value = place_read(c, c->control, client_format(c, "config/%s", *names));
+        if (!value) {
+            const int error = errno;
+
+            json_object_put(all);
+            return fail(c, *names, NULL, error);
+        }
+        if (all)
+            show_json_text(all, *names, value);
+        else if (!only)
+            printf("%s =%s%s\n", *names, *value ? " " : "", value);
+        else if (*value)
+            puts(value);
     }
+    if (all)
+        show_json(all);
     return 0;
 }
 
-static bool is_setting(const char *const *names, const char *name)
+static bool is_among(const char *const *names, const char *name)
 {
     while (*names && strcmp(*names, name) != 0)
         names++;
     return *names != NULL;
 }
 
+static int change_setting(struct client *c, const char *name, const char *value)
+{
+    int status;
+
+    if (is_among(fs_options_names(), name) && strcmp(name, OPTS_LOG_LEVEL) != 0)
+        return client_usage(c,
+                            "%s is a setting of the member: change it in quorumfs.conf in the data "
+                            "directory, and restart the member",
+                            name);
+    status = write_file(c, client_format(c, "config/%s", name), name, value);
+    if (!status && opts_quota_is_large(name, value))
+        client_warn(OPTS_QUOTA_WARNING, value);
+    return status;
+}
+
+/* Without a verb, the number of words says what is meant. */
+static int take_words(struct client *c, const char **name, const char **value)
+{
+    static const char *const verbs[] = {"list", "get", "set"}; /* by how many words follow */
+    int first = 0, wanted = c->n_words < 2 ? c->n_words : 2;
+
+    for (int i = 0; c->n_words && i < (int)(sizeof verbs / sizeof *verbs); i++)
+        if (!strcmp(c->words[0], verbs[i])) {
+            first = 1;
+            wanted = i;
+        }
+    if (c->n_words < first + wanted)
+        return client_usage(c, "%s is missing; usage: quorumfs config %s NAME%s",
+                            c->n_words == 1 ? "NAME" : "VALUE", verbs[wanted],
+                            wanted == 2 ? " VALUE" : "");
+    if (c->n_words > first + wanted)
+        return client_usage(c, "one argument too many: \"%s\"; see quorumfs help config",
+                            c->words[first + wanted]);
+    *name = c->words[first];
+    *value = c->words[first + 1];
+    return *value && c->option[CLIENT_JSON]
+               ? client_usage(c, "config set prints nothing, so it takes no --json")
+               : 0;
+}
+
 int client_config(struct client *c)
 {
-    const int status = place_find_member(c);
-    const char *name = c->words[0], *file;
+    const char *name = NULL, *value = NULL;
     const char *const *names;
+    int status = take_words(c, &name, &value);
 
-    if (status || !name)
-        return status ? status : show_settings(c);
+    if (!status)
+        status = place_find_member(c);
+    if (status)
+        return status;
     names = place_list(c, "config");
     if (!names)
-        return fail(c, "read", name, errno);
-    if (!is_setting(names, name))
+        return fail(c, name ? name : "config", NULL, errno);
+    if (name && !is_among(names, name))
         return client_usage(c, "there is no setting \"%s\": quorumfs config lists them", name);
-    for (const char *const *own = fs_options_names(); c->words[1] && *own; own++)
-        if (!strcmp(*own, name))
-            return client_usage(c, "%s is a setting of the member: change it in quorumfs.conf",
-                                name);
-    file = client_format(c, "config/%s", name);
-    return c->words[1] ? write_file(c, file) : show_file(c, file);
+    return value ? change_setting(c, name, value) : show_settings(c, names, name);
+}
+
+/* ---- quorumfs control ---- */
+
+static int show_file(struct client *c, const char *file)
+{
+    const char *text = place_read(c, c->control, file);
+    const char *const *names = !text && errno == EISDIR ? place_list(c, file) : NULL;
+
+    if (!text && !names)
+        return fail(c, file, NULL, errno);
+    if (text && *text)
+        puts(text);
+    for (; names && *names; names++)
+        puts(client_keep(c, show_escaped(*names)));
+    return 0;
 }
 
 int client_control(struct client *c)
@@ -86,12 +146,13 @@ int client_control(struct client *c)
     const char *file = c->words[0];
     int status;
 
-    if (!*file || file[strspn(file, "abcdefghijklmnopqrstuvwxyz0123456789-./")] ||
+    if (!*file ||
+        file[strspn(file, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./")] ||
         strstr(file, "..") || strstr(file, "snapshot.db"))
         return client_usage(c, "\"%s\" is no control file with text, like health or members/2/role",
                             file);
     status = place_find_member(c);
     if (status)
         return status;
-    return c->words[1] ? write_file(c, file) : show_file(c, file);
+    return c->words[1] ? write_file(c, file, file, c->words[1]) : show_file(c, file);
 }

@@ -18,8 +18,9 @@
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
+#include "store/base/units.h"
 
-enum { HOSTS_MAX = 3 };
+enum { HOSTS_MAX = 3, FOR_MAX_DAYS = 366 /* the store refuses more */ };
 
 struct invite_terms {
     unsigned kind; /* enum store_invite_kind */
@@ -67,8 +68,6 @@ static const char *why_refused(int error)
     case EACCES:
     case EPERM:
         return "only root may";
-    case EINVAL:
-        return "--for may be at most 366d"; /* all else has been checked */
     case ENOSPC:
         return "there are too many join tokens: quorumfs token revoke withdraws one";
     default:
@@ -124,10 +123,11 @@ static int invite(struct client *c, const struct invite_terms *t)
         return client_fail(
             c, "no member has an address that others can reach: start one with the setting listen");
     if (!t->kind && closed && strcmp(closed, "yes") != 0)
-        return client_fail(c,
-                           "the cluster in \"%s\" runs without TLS: machines join it with "
-                           "init --join HOST:PORT, where a member listens; or turn TLS on first, with %s",
-                           c->mount, place_how_to_set(c, "closed", "yes"));
+        return client_fail(
+            c,
+            "the cluster in \"%s\" runs without TLS: machines join it with "
+            "init --join HOST:PORT, where a member listens; or turn TLS on first, with %s",
+            c->mount, place_how_to_set(c, "closed", "yes"));
     err = t->kind ? replica_invite_readers(hosts, n, &t->carried, id, &line)
                   : replica_invite(hosts, n, id, &line);
     if (err)
@@ -232,6 +232,8 @@ static int take_terms(struct client *c, struct invite_terms *t)
     t->time = c->option[CLIENT_FOR] ? c->option[CLIENT_FOR] : "1h";
     if (!value_time(t->time, &ns) || ns <= 0)
         return client_usage(c, "bad value \"%s\" for --for: allowed is a time, like 1h", t->time);
+    if (ns > FOR_MAX_DAYS * (86400 * SECOND))
+        return client_usage(c, "bad value \"%s\" for --for: it may be at most 366d", t->time);
     t->uses = strtol(c->option[CLIENT_USES] ? c->option[CLIENT_USES] : "1", &end, 10);
     max_uses = kind_max_uses(t->kind);
     if (*end || t->uses < 1 || t->uses > max_uses)

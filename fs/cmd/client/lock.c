@@ -21,6 +21,8 @@
 
 #include "fs/cmd/client/child.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
+#include "fs/common/progress.h"
 #include "fs/common/settings/value.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
@@ -138,8 +140,11 @@ static int open_place(const struct lock *l)
 
 static int take(struct lock *l)
 {
+    const char *name = client_keep(l->c, show_escaped(l->name));
+    struct progress progress = {.doing = client_format(l->c, "waiting for the lock \"%s\"", name)};
     int error;
 
+    progress_begin(&progress);
     l->deadline_ns = clock_boottime_ns() + l->timeout_ns;
     if (l->timeout_ns > 0)
         set_alarm(l->timeout_ns);
@@ -147,6 +152,7 @@ static int take(struct lock *l)
     error = errno;
     if (l->timeout_ns > 0)
         set_alarm(0);
+    progress_end(&progress);
     /* A busy queue does not mean that all places are taken. */
     if (l->places && l->fd < 0 && error == EAGAIN) {
         l->fd = open_free_place(l);

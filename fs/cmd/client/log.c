@@ -7,10 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/pager.h"
 #include "fs/cmd/client/patch.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/terminal.h"
 
 enum {
     FOLLOW_LAST = 10, /* revisions that -f begins with */
@@ -157,25 +159,46 @@ static int64_t time_among(const struct event *events, size_t n)
     return 0;
 }
 
-static void print_text(struct log *l, const struct event *events, size_t n)
+/* The lease of an announcement with an access token is named "line-...". That it was revoked says
+ * nothing about the token. */
+static const char *cause_text(const char *cause)
+{
+    if (!strncmp(cause, "revoked line-", strlen("revoked line-")))
+        return "announcement withdrawn";
+    return strncmp(cause, "expired line-", strlen("expired line-")) ? cause
+                                                                    : "announcement expired";
+}
+
+/* A terminal gets whole seconds, and the writer on a line of its own. */
+static void print_heading(struct log *l, const struct event *events, size_t n)
 {
     const struct event *writer = writer_among(events, n);
     const int64_t time_ns = time_among(events, n);
+    const char *cause = cause_text(events->cause);
     char time[SHOW_TIME_SIZE];
 
+    terminal_set_colour(l->c, TERMINAL_YELLOW);
     printf("revision %" PRId64, events->rev);
+    terminal_set_colour(l->c, TERMINAL_PLAIN);
     if (time_ns)
-        printf("  %s", show_exact_time(time_ns, time));
+        printf("  %s", (l->c->columns ? show_time : show_exact_time)(time_ns, time));
     if (writer) {
-        printf("  ");
+        printf("%s", l->c->columns ? "\n  by " : "  ");
         print_writer(l, writer);
     }
-    if (*events->cause) {
-        printf("  (");
-        show_line(events->cause, strlen(events->cause));
+    if (*cause) {
+        printf("%s(", l->c->columns ? "\n  " : "  ");
+        show_line(cause, strlen(cause));
         putchar(')');
     }
     putchar('\n');
+}
+
+static void print_text(struct log *l, const struct event *events, size_t n)
+{
+    const struct event *writer = writer_among(events, n);
+
+    print_heading(l, events, n);
     if (writer)
         print_message(writer->author.name[STORE_AUTHOR_MESSAGE]);
     for (size_t i = 0; i < n; i++)
@@ -368,7 +391,9 @@ int client_log(struct client *c)
         return status;
     if (c->option[CLIENT_FOLLOW])
         return follow(&l, head);
-    status = go_back(&l, head);
+    status = pager_begin(c);
+    if (!status)
+        status = go_back(&l, head);
     if (!status && !l.oldest)
         status = revision_knows_path(c, l.patch.path, head);
     if (!status && compacted > 1 && l.left > 0 && !c->option[CLIENT_SINCE])

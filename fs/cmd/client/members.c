@@ -9,6 +9,7 @@
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
+#include "fs/common/progress.h"
 
 /* False: it has been removed meanwhile. A member of an older release has no host and release. */
 static bool read_member(struct client *c, const char *name, struct listed_member *m)
@@ -42,6 +43,14 @@ int members_list(struct client *c, struct listed_members *out)
     return 0;
 }
 
+int members_read(struct client *c, struct listed_members *out)
+{
+    const int error = members_list(c, out);
+
+    return error ? client_fail(c, "cannot read %s/members: %s", c->control, client_strerror(error))
+                 : 0;
+}
+
 bool members_is_reached(const struct listed_member *m)
 {
     return strcmp(m->state, "unreachable") != 0;
@@ -52,7 +61,7 @@ bool members_is_voter(const struct listed_member *m)
     return !strcmp(m->role, "voter");
 }
 
-/* ---- quorumfs remove ---- */
+/* ---- A member by its name ---- */
 
 /* Whether `text` is `word`, or begins with it and one of the characters in `ends`. */
 static bool begins_with(const char *text, const char *word, const char *ends)
@@ -71,14 +80,14 @@ static bool is_named(struct client *c, const struct listed_member *m, const char
            begins_with(m->address, client_format(c, "[%s]", word), ":");
 }
 
-static const char *describe(struct client *c, const struct listed_member *m)
+const char *members_describe(struct client *c, const struct listed_member *m)
 {
     return client_format(c, "member %" PRId64 " (%s%s%s)", m->id, m->host, *m->host ? ", " : "",
                          *m->address ? m->address : "no network");
 }
 
-static int find_member(struct client *c, const struct listed_members *all,
-                       const struct listed_member **out)
+int members_find(struct client *c, const struct listed_members *all,
+                 const struct listed_member **out)
 {
     const char *word = c->words[0];
 
@@ -94,6 +103,8 @@ static int find_member(struct client *c, const struct listed_members *all,
     }
     return 0;
 }
+
+/* ---- quorumfs remove ---- */
 
 /* `m` is the member that has this name, or NULL. Exactly one machine must have it. */
 static int find_reader(struct client *c, const struct listed_member *m,
@@ -111,6 +122,8 @@ static int find_reader(struct client *c, const struct listed_member *m,
     if (named.n > 1)
         return client_fail(c, "\"%s\" may be reader %s or %s: give its number", word,
                            named.list[0].id, named.list[1].id);
+    if (!m && !named.n && strchr(word, '/'))
+        return client_fail(c, "there is no member \"%s\": files are removed by quorumfs rm", word);
     if (!m && !named.n)
         return client_fail(c, "there is no member \"%s\"%s", word,
                            error
@@ -136,34 +149,40 @@ static int check_majority(struct client *c, const struct listed_members *all,
         silent = members_is_reached(m) ? silent : m;
     }
     if (*left == 0)
-        return client_fail(c, "%s is the last voter, so it cannot be removed", describe(c, going));
+        return client_fail(c, "%s is the last voter, so it cannot be removed",
+                           members_describe(c, going));
     if (silent && (answer + (members_is_voter(going) && members_is_reached(going))) * 2 <=
                       *left + members_is_voter(going))
-        return client_fail(c, "%s cannot be removed: %s", describe(c, going),
-                           client_strerror(ETIMEDOUT));
+        return client_fail(c, "%s cannot be removed: %s", members_describe(c, going),
+                           "no majority of the members answers (see quorumfs status)");
     if (silent && members_is_voter(going) && members_is_reached(going))
         return client_fail(c,
                            "removing %s would put the majority at risk: %s does not answer; "
                            "start or remove that one first",
-                           describe(c, going), describe(c, silent));
+                           members_describe(c, going), members_describe(c, silent));
     return 0;
 }
 
 static int remove_member(struct client *c, const struct listed_member *m)
 {
-    const char *name = describe(c, m);
+    const char *name = members_describe(c, m);
+    struct progress progress = {
+        .doing = client_format(c, "waiting until member %" PRId64 " has left", m->id)};
     int64_t self = 0;
+    int error;
 
     if (place_status(c, "member", &self))
         return OPTS_EXIT_FAILED;
-    errno = place_remove_member(c, m->id);
-    if (errno == 0)
+    progress_begin(&progress);
+    error = place_remove(c, client_format(c, "members/%" PRId64, m->id));
+    progress_end(&progress);
+    if (!error)
         return 0;
     /* A member stops when it hears that it was removed, often before it has answered. */
     if (m->id == self &&
-        (errno == ENOTCONN || errno == ECONNABORTED || errno == ESHUTDOWN || errno == EIO))
+        (error == ENOTCONN || error == ECONNABORTED || error == ESHUTDOWN || error == EIO))
         return 0;
-    switch (errno) {
+    switch (error) {
     case EACCES:
         return client_fail(c, "cannot remove %s: only root, or the user who has mounted, may",
                            name);
@@ -175,7 +194,7 @@ static int remove_member(struct client *c, const struct listed_member *m)
     case ETIMEDOUT:
         return client_fail(c, "%s may still be removed: there was no answer in time", name);
     default:
-        return client_fail(c, "cannot remove %s: %s", name, client_strerror(errno));
+        return client_fail(c, "cannot remove %s: %s", name, client_strerror(error));
     }
 }
 
@@ -186,14 +205,14 @@ static int remove_named(struct client *c)
     const struct listed_reader *reader = NULL;
     struct listed_members all = {0};
     size_t left = 0;
-    int status = place_find_member(c), error;
+    int status = place_find_member(c);
 
     if (!status && readers_is_this_one(c))
         status = client_fail(c, "cannot remove \"%s\": %s", c->words[0], readers_strerror(EPERM));
-    if (!status && (error = members_list(c, &all)))
-        status = client_fail(c, "cannot read %s/members: %s", c->control, client_strerror(error));
     if (!status)
-        status = find_member(c, &all, &m);
+        status = members_read(c, &all);
+    if (!status)
+        status = members_find(c, &all, &m);
     if (!status)
         status = find_reader(c, m, &reader);
     if (status || !m)
@@ -203,8 +222,9 @@ static int remove_named(struct client *c)
         status = remove_member(c, m);
     if (status)
         return status;
-    printf("%s %s; %zu voter%s left%s\n", dry ? "would remove" : "removed", describe(c, m), left,
-           left == 1 ? " is" : "s are", left == 2 ? ", and neither may fail: add a third" : "");
+    printf("%s %s; %zu voter%s left%s\n", dry ? "would remove" : "removed", members_describe(c, m),
+           left, left == 1 ? " is" : "s are",
+           left == 2 ? ", and neither may fail: add a third" : "");
     return 0;
 }
 

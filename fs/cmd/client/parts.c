@@ -9,6 +9,7 @@
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/table.h"
 #include "store/store.h"
 
 enum { NAME, STATE, CONNECTIONS, USED, UNTIL, FIELDS };
@@ -100,27 +101,44 @@ const char *parts_time_text(struct client *c, int64_t time_s)
     return client_format(c, "%s", show_time(time_s % INT64_C(9000000000) * 1000000000, text));
 }
 
+static const char *rules_text(struct client *c, const struct listed_part *p)
+{
+    struct buf text = {0};
+    const char *kept;
+
+    for (char *rest = client_format(c, "%s", p->rules); rest;) {
+        const char *rule = strsep(&rest, "\t");
+
+        buf_printf(&text, "%s%s%s", rule, is_missing(c, rule) ? " (missing)" : "",
+                   rest ? ", " : "");
+    }
+    if (p->until_s)
+        buf_printf(&text, ", until %s", parts_time_text(c, p->until_s));
+    kept = client_format(c, "%s", buf_cstr(&text));
+    buf_fini(&text);
+    return kept;
+}
+
 void parts_print(struct client *c, const struct listed_parts *all)
 {
+    struct table table = {
+        .c = c,
+        .indent = 2,
+        .columns = {{"LINE", 16}, {"STATE", 6}, {"CONNECTED", 10}, {"LAST USED", 26}, {"PART", 0}}};
+
+    for (const struct listed_part *p = all->list; p < all->list + all->n; p++) {
+        const char *used = p->connections ? "now"
+                           : p->used_s    ? parts_time_text(c, p->used_s)
+                                          : "never";
+
+        table_add(&table, (struct table_row){.cells = {p->name, p->state,
+                                                       client_format(c, "%" PRId64, p->connections),
+                                                       used, rules_text(c, p)}});
+    }
     if (all->n == 0)
         printf("  there are no lines\n");
     else
-        printf("  %-16s %-6s %-10s %-26s %s\n", "LINE", "STATE", "CONNECTED", "LAST USED", "PART");
-    for (const struct listed_part *p = all->list; p < all->list + all->n; p++) {
-        printf("  %-16s %-6s %-10" PRId64 " %-26s ", p->name, p->state, p->connections,
-               p->connections ? "now"
-               : p->used_s    ? parts_time_text(c, p->used_s)
-                              : "never");
-        for (char *rest = client_format(c, "%s", p->rules); rest;) {
-            const char *rule = strsep(&rest, "\t");
-
-            show_line(rule, strlen(rule));
-            fputs(is_missing(c, rule) ? " (missing)" : "", stdout);
-            fputs(rest ? ", " : "", stdout);
-        }
-        printf("%s%s\n", p->until_s ? ", until " : "",
-               p->until_s ? parts_time_text(c, p->until_s) : "");
-    }
+        table_print(&table);
 }
 
 struct json_object *parts_json(struct client *c, const struct listed_parts *all)

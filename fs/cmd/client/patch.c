@@ -14,6 +14,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/terminal.h"
 #include "fs/common/hash.h"
 
 /* ---- What was touched ---- */
@@ -166,6 +167,25 @@ static int run_diff(const struct buf *old, const struct buf *new, struct buf *ou
     return error;
 }
 
+static void show_hunks(const struct client *c, const char *text, size_t left)
+{
+    while (left > 0) {
+        const char *end = memchr(text, '\n', left);
+        const size_t len = end ? (size_t)(end - text) : left;
+        const enum terminal_colour colour = *text == '+'   ? TERMINAL_GREEN
+                                            : *text == '-' ? TERMINAL_RED
+                                            : *text == '@' ? TERMINAL_CYAN
+                                                           : TERMINAL_PLAIN;
+
+        terminal_set_colour(c, colour);
+        show_line(text, len);
+        terminal_set_colour(c, TERMINAL_PLAIN);
+        putchar('\n');
+        text += len + (end != NULL);
+        left -= len + (end != NULL);
+    }
+}
+
 /* diff(1) names the files in its first two lines, which are left out. */
 static int print_hunks(struct comparison *k)
 {
@@ -176,8 +196,8 @@ static int print_hunks(struct comparison *k)
     if (hunks) {
         const size_t len = out.len - (size_t)(++hunks - (const char *)out.data);
 
-        if (isatty(STDOUT_FILENO))
-            show_line(hunks, len);
+        if (k->c->columns)
+            show_hunks(k->c, hunks, len);
         else
             fwrite(hunks, 1, len, stdout);
     }
@@ -212,8 +232,11 @@ static int print_file(struct comparison *k, const char *path, const struct stat 
 {
     const bool binary = is_binary(&k->old_bytes) || is_binary(&k->new_bytes);
 
+    terminal_set_colour(k->c, TERMINAL_BOLD);
     print_label("diff --git ", "a/", path, true, " ");
-    print_label("", "b/", path, true, "\n");
+    print_label("", "b/", path, true, "");
+    terminal_set_colour(k->c, TERMINAL_PLAIN);
+    putchar('\n');
     if (was && is && was->st_mode != is->st_mode)
         printf("old mode %06o\nnew mode %06o\n", git_mode(was), git_mode(is));
     else if (is && !was)

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -229,6 +228,16 @@ bool place_take_directory(struct client *c, const char *path)
     c->control = client_format(c, "%s/" SERVED_SOCKET, path);
     c->is_served = true;
     return true;
+}
+
+bool place_is_member(struct client *c, const char *word)
+{
+    const char *absolute = strchr(word, '/') || !strcmp(word, ".") ? place_absolute(c, word) : NULL;
+    const char *mount = absolute ? place_mount_of(c, absolute) : NULL;
+
+    if (mount)
+        return !strcmp(mount, absolute);
+    return absolute && !access(client_format(c, "%s/raft/epoch", word), F_OK);
 }
 
 int place_find_member(struct client *c)
@@ -480,7 +489,7 @@ void place_ask_why(struct client *c, const char *file)
 
 static int is_visible(const struct dirent *entry)
 {
-    return *entry->d_name != '.';
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
 }
 
 static int by_version(const void *a, const void *b)
@@ -493,15 +502,18 @@ static const char *read_directory(struct client *c, const char *dir)
 {
     struct dirent **entries;
     const int n = scandir(client_format(c, "%s/%s", c->control, dir), &entries, is_visible, NULL);
-    const char *lines = "";
+    struct buf names = {0};
+    const char *lines;
 
     if (n < 0)
         return NULL;
     for (int i = 0; i < n; i++) {
-        lines = client_format(c, "%s%s\n", lines, entries[i]->d_name);
+        client_memory(buf_printf(&names, "%s\n", entries[i]->d_name) ? NULL : c);
         free(entries[i]);
     }
     free(entries);
+    lines = client_format(c, "%s", buf_cstr(&names));
+    buf_fini(&names);
     return lines;
 }
 
@@ -521,10 +533,8 @@ const char *const *place_list(struct client *c, const char *dir)
     return names;
 }
 
-int place_remove_member(struct client *c, int64_t id)
+int place_remove(struct client *c, const char *dir)
 {
-    const char *dir = client_format(c, "members/%" PRId64, id);
-
     if (c->is_served)
         return place_write(c, c->control, dir, SERVED_REMOVE);
     return rmdir(client_format(c, "%s/%s", c->control, dir)) ? errno : 0;

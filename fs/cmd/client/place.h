@@ -16,6 +16,9 @@ int place_find_mount(struct client *c, const char *path);
 
 /* The same for a command that also works without a mount: --mount may name a data directory. */
 int place_find_member(struct client *c);
+/* Whether a word is a mount point or a data directory. A word without a slash is none, since it is
+ * more likely a name. */
+bool place_is_member(struct client *c, const char *word);
 /* Sets c->mount and c->control if `path` is a data directory, and says so. */
 bool place_take_directory(struct client *c, const char *path);
 
@@ -63,8 +66,8 @@ int place_write(struct client *c, const char *dir, const char *name, const char 
 void place_ask_why(struct client *c, const char *file);
 /* The names in a directory of control files, and then NULL. NULL: errno says why not. */
 const char *const *place_list(struct client *c, const char *dir);
-/* rmdir of a member's directory. 0 or an errno. */
-int place_remove_member(struct client *c, int64_t id);
+/* rmdir of the directory of a member or lease, by its path below .quorum. 0 or an errno. */
+int place_remove(struct client *c, const char *dir);
 /* The command that gives a setting of the cluster a value, for messages. */
 const char *place_how_to_set(struct client *c, const char *name, const char *value);
 /* A number of .quorum/status. */

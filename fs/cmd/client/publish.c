@@ -721,6 +721,17 @@ int client_publish(struct client *c)
     return status;
 }
 
+int client_arrange_rollback(struct client *c)
+{
+    const char *first = c->words[0], *second = c->words[1];
+
+    if (second && revision_is_spelled(c, first) && !revision_is_spelled(c, second)) {
+        c->words[0] = second;
+        c->words[1] = first;
+    }
+    return 0;
+}
+
 int client_rollback(struct client *c)
 {
     struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
@@ -733,7 +744,10 @@ int client_rollback(struct client *c)
         status = c->words[1] ? revision_find(c, c->words[1], false, &p.source_rev)
                              : last_change_find(c, p.path, &p.source_rev);
     if (!status && !p.source_rev)
-        status = client_fail(c, "the history has no change of \"%s\" to undo", c->words[0]);
+        status = client_fail(c, "the history has no change of \"%s\" to undo%s", c->words[0],
+                             revision_is_spelled(c, c->words[0])
+                                 ? "; a revision needs a path: quorumfs rollback PATH REV"
+                                 : "");
     if (!status && !c->words[1] && c->option[CLIENT_NOW])
         status = last_change_check_no_undo(c, p.path, p.source_rev);
     if (!status)

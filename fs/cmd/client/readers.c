@@ -8,6 +8,7 @@
 
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/table.h"
 #include "store/base/units.h"
 
 bool readers_is_this_one(struct client *c)
@@ -106,44 +107,40 @@ static bool is_away(const struct listed_reader *r)
     return !strcmp(r->state, "away");
 }
 
-static int widen(int width, const char *text)
-{
-    return (int)strlen(text) > width ? (int)strlen(text) : width;
-}
-
-static void print_last_seen(const struct listed_reader *r)
+static const char *last_seen(struct client *c, const struct listed_reader *r)
 {
     const time_t seen = (time_t)r->seen_s;
     char text[SHOW_TIME_SIZE];
     struct tm tm;
 
     if (seen && localtime_r(&seen, &tm) && strftime(text, sizeof text, "%F %R", &tm))
-        printf("  last seen %s", text);
-    else
-        printf("  never seen by this member");
+        return client_format(c, "last seen %s", text);
+    return "never seen by this member";
 }
 
-void readers_print(const struct listed_readers *all)
+void readers_print(struct client *c, const struct listed_readers *all)
 {
-    int names = widen(0, "NAME"), kinds = widen(0, "INVITED AS");
+    struct table table = {.c = c,
+                          .indent = 2,
+                          .columns = {{"READER", 7},
+                                      {"NAME", 0},
+                                      {"INVITED AS", 0},
+                                      {"STATE", 8},
+                                      {"FED BY", 7},
+                                      {"DEPTH", 6},
+                                      {"BEHIND BY", 10},
+                                      {"RELEASE", 0}}};
 
-    for (size_t i = 0; i < all->n; i++) {
-        names = widen(names, all->list[i].name);
-        kinds = widen(kinds, all->list[i].kind);
-    }
-    printf("  %-7s %-*s  %-*s  %-8s %-7s %-6s %-9s  %s\n", "READER", names, "NAME", kinds,
-           "INVITED AS", "STATE", "FED BY", "DEPTH", "BEHIND BY", "RELEASE");
-    for (size_t i = 0; i < all->n; i++) {
-        const struct listed_reader *r = &all->list[i];
+    for (const struct listed_reader *r = all->list; r < all->list + all->n; r++) {
+        const char *last =
+            is_away(r) ? client_format(c, "%s  %s", r->release, last_seen(c, r)) : r->release;
 
-        printf("  %-7s %-*s  %-*s  %-8s %-7s %-6s %-9s  %s", r->id, names, r->name, kinds, r->kind,
-               r->state, r->parent, r->depth, strcmp(r->lag, "0") ? r->lag : "nothing", r->release);
-        if (is_away(r))
-            print_last_seen(r);
-        putchar('\n');
-        if (*r->warning)
-            printf("    ! %s\n", r->warning);
+        table_add(&table,
+                  (struct table_row){{r->id, r->name, r->kind, r->state, r->parent, r->depth,
+                                      strcmp(r->lag, "0") ? r->lag : "nothing", last},
+                                     *r->warning ? r->warning : NULL});
     }
+    table_print(&table);
 }
 
 struct json_object *readers_json(const struct listed_readers *all)

@@ -26,7 +26,7 @@ bool readers_is_this_one(struct client *c);
 int readers_list(struct client *c, const char *word, struct listed_readers *out);
 /* The same error as a sentence. */
 const char *readers_strerror(int error);
-void readers_print(const struct listed_readers *all);
+void readers_print(struct client *c, const struct listed_readers *all);
 struct json_object *readers_json(const struct listed_readers *all);
 /* Removes the reader, or only says so with -n. 0 or an exit status. */
 int readers_remove(struct client *c, const struct listed_reader *reader);

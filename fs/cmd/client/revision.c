@@ -238,6 +238,21 @@ static int explain(struct client *c, const char *text, int error)
     return client_fail(c, "cannot look at revision \"%s\": %s", text, client_strerror(error));
 }
 
+bool revision_is_spelled(struct client *c, const char *word)
+{
+    return name_in_at(c, word) != NULL;
+}
+
+bool revision_is_gone(struct client *c, const char *word)
+{
+    const char *name = name_in_at(c, word);
+    int64_t compacted = 0, rev;
+
+    if (name && is_number(name))
+        return !place_status(c, "compacted", &compacted) && strtoll(name, NULL, 10) <= compacted;
+    return name && read_link(c, name, &rev) == ESTALE;
+}
+
 int revision_find(struct client *c, const char *text, bool from_begin, int64_t *out)
 {
     const char *name = name_in_at(c, text);

@@ -14,6 +14,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/revision.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/terminal.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -319,52 +320,55 @@ static const struct follower_report *first_in(const struct rollout *r, enum foll
     return other;
 }
 
-static void print_counts(const struct rollout *r)
+static void put_counts(const struct rollout *r, struct buf *out)
 {
     const size_t *n = r->n;
 
-    printf("revision %" PRId64 ": ", r->rev);
+    buf_printf(out, "revision %" PRId64 ": ", r->rev);
     if (r->known.n == 0)
-        printf("nobody follows it");
+        buf_printf(out, "nobody follows it");
     else
-        printf("%zu run%s it", n[FOLLOWER_RUNS], n[FOLLOWER_RUNS] == 1 ? "s" : "");
+        buf_printf(out, "%zu run%s it", n[FOLLOWER_RUNS], n[FOLLOWER_RUNS] == 1 ? "s" : "");
     if (n[FOLLOWER_BUSY])
-        printf(", %zu %s taking it", n[FOLLOWER_BUSY], n[FOLLOWER_BUSY] == 1 ? "is" : "are");
+        buf_printf(out, ", %zu %s taking it", n[FOLLOWER_BUSY],
+                   n[FOLLOWER_BUSY] == 1 ? "is" : "are");
     if (n[FOLLOWER_DUE])
-        printf(", %zu %s due in %s", n[FOLLOWER_DUE], n[FOLLOWER_DUE] == 1 ? "is" : "are",
-               span(r->c, r->due_in_s));
+        buf_printf(out, ", %zu %s due in %s", n[FOLLOWER_DUE], n[FOLLOWER_DUE] == 1 ? "is" : "are",
+                   span(r->c, r->due_in_s));
     if (n[FOLLOWER_SILENT])
-        printf(", %zu did not answer", n[FOLLOWER_SILENT]);
+        buf_printf(out, ", %zu did not answer", n[FOLLOWER_SILENT]);
     if (n[FOLLOWER_REFUSED])
-        printf(", %zu refused", n[FOLLOWER_REFUSED]);
+        buf_printf(out, ", %zu refused", n[FOLLOWER_REFUSED]);
     if (r->known.n_away)
-        printf(" (%zu machine%s away)", r->known.n_away, r->known.n_away == 1 ? " is" : "s are");
+        buf_printf(out, " (%zu machine%s away)", r->known.n_away,
+                   r->known.n_away == 1 ? " is" : "s are");
 }
 
-static void print_failure(struct client *c, const char *before, const struct follower_report *f)
+static const char *failure_text(struct client *c, const struct follower_report *f)
 {
     const char *user =
         f->uid == 0 || f->uid == geteuid() ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
-    char *text = client_format(c, "%s%s%s: %s", before, f->host, user,
+    char *text = client_format(c, "%s%s: %s", f->host, user,
                                f->state == FOLLOWER_SILENT ? "no answer" : f->why);
 
-    for (char *p = text; (p = strchr(p, '\n'));)
+    for (char *p = text; (p = strpbrk(p, "\n\t"));)
         *p = ' ';
-    show_line(text, strlen(text));
+    return client_keep(c, show_escaped(text));
 }
 
 void rollout_print(const struct rollout *r)
 {
     const struct follower_report *failed = NULL;
+    struct buf line = {0};
 
-    print_counts(r);
+    put_counts(r, &line);
     for (int or_other = 0; !failed && or_other < 2; or_other++) {
         failed = first_in(r, FOLLOWER_REFUSED, or_other);
         failed = failed ? failed : first_in(r, FOLLOWER_SILENT, or_other);
     }
-    if (failed)
-        print_failure(r->c, ". ", failed);
-    putchar('\n');
+    buf_printf(&line, "%s%s\n", failed ? ". " : "", failed ? failure_text(r->c, failed) : "");
+    terminal_write(stdout, buf_cstr(&line), r->c->columns);
+    buf_fini(&line);
 }
 
 struct json_object *rollout_json(const struct rollout *r)
@@ -443,8 +447,11 @@ int client_rollout(struct client *c)
             continue;
         printf("  ");
         show_name("", f->name, "");
-        print_failure(c, " on ", f);
-        putchar('\n');
+        if (c->columns)
+            terminal_write(stdout, client_format(c, "\n    on %s\n", failure_text(c, f)),
+                           c->columns);
+        else
+            printf(" on %s\n", failure_text(c, f));
     }
     return r.n[FOLLOWER_REFUSED] || r.n[FOLLOWER_SILENT] ? OPTS_EXIT_FAILED : 0;
 }
@@ -551,12 +558,23 @@ static bool may_come(const struct rollout *r, const struct follower_report *f, i
     return f->life == FOLLOWER_STARTING && decides(r, f) && !first_in(r, FOLLOWER_RUNS, false);
 }
 
+/* A line that wraps could not be erased, so it is cut. */
+static void show_progress(const struct rollout *r)
+{
+    struct buf line = {0};
+
+    buf_printf(&line, "waiting for the followers, ");
+    put_counts(r, &line);
+    printf("\r\033[K%.*s", (int)r->c->columns - 1, buf_cstr(&line));
+    buf_fini(&line);
+}
+
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
                   int64_t timeout_ns)
 {
     const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
     const struct follower_reports before = r->known;
-    const bool shows = isatty(STDOUT_FILENO) && !r->c->option[CLIENT_JSON];
+    const bool shows = r->c->columns > 0;
     const size_t mark = client_mark(r->c);
     bool is_over = false;
 
@@ -577,10 +595,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
             waits = waits || is_awaited(r, &r->known.list[i]) ||
                     may_come(r, &r->known.list[i], began_ns);
         is_over = !waits || first_in(r, FOLLOWER_REFUSED, false) || clock_boottime_ns() >= until_ns;
-        if (shows && !is_over) {
-            printf("\r\033[K");
-            print_counts(r);
-        }
+        if (shows && !is_over)
+            show_progress(r);
         fflush(stdout);
         (void)patience_pause(patience, is_over ? 0 : ASK_AGAIN_MS);
     }

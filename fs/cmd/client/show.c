@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "fs/cmd/client/client.h"
+#include "fs/cmd/client/terminal.h"
 #include "store/base/hex.h"
 #include "store/base/units.h"
 #include "store/base/utf8.h"
@@ -82,16 +84,26 @@ void show_line(const char *line, size_t len)
     put_escaped(stdout, line, len, "\t\n", "");
 }
 
-void show_error(const char *sentence)
+char *show_escaped(const char *text)
 {
     char *line = NULL;
     size_t size = 0;
     FILE *out = client_memory(open_memstream(&line, &size));
 
-    put_escaped(out, sentence, strlen(sentence), "", "");
+    put_escaped(out, text, strlen(text), "", "");
     fclose(out);
-    fprintf(stderr, "quorumfs: %s\n", (char *)client_memory(line));
-    free(line);
+    return client_memory(line);
+}
+
+void show_error(const char *sentence)
+{
+    char *escaped = show_escaped(sentence);
+    struct buf line = {0};
+
+    client_memory(buf_printf(&line, "quorumfs: %s\n", escaped) ? NULL : escaped);
+    terminal_write(stderr, buf_cstr(&line), terminal_width(STDERR_FILENO));
+    buf_fini(&line);
+    free(escaped);
 }
 
 static const char *write_time(int64_t ns, bool exact, char out[SHOW_TIME_SIZE])

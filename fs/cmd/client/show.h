@@ -18,7 +18,10 @@ void show_name(const char *prefix, const char *name, const char *suffix);
 void show_for_shell(const char *name);
 /* Prints a line of a content, with escapes for what a terminal would obey. */
 void show_line(const char *line, size_t len);
-/* Prints "quorumfs: " and the sentence to stderr, as one line. */
+/* The text as one line, with the same escapes. The caller frees it. */
+char *show_escaped(const char *text);
+/* Prints "quorumfs: " and the sentence to stderr, as one line unless a terminal is too narrow for
+ * it. */
 void show_error(const char *sentence);
 /* The local time as `date -Is` writes it. Returns `out`. */
 const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE]);

@@ -13,12 +13,14 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/holders.h"
-#include "fs/cmd/client/members.h"
+#include "fs/cmd/client/member_list.h"
 #include "fs/cmd/client/parts.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
 #include "fs/cmd/client/show.h"
+#include "fs/cmd/client/terminal.h"
 #include "fs/common/mounts.h"
+#include "fs/common/progress.h"
 #include "fs/common/report/majority.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
@@ -31,8 +33,7 @@ struct report {
     struct json_object *status; /* of status.json; an older mount has fewer fields */
     const char *problems;       /* a line for each */
     struct listed_members members;
-    bool on_terminal; /* a person reads the text, and not a script */
-    bool called;      /* there was a roll call */
+    bool called; /* there was a roll call */
     struct listed_readers readers;
     bool lists_locks;
     struct listed_holders holders;
@@ -54,11 +55,6 @@ static const char *text_of(const struct report *r, const char *field)
 static bool is_of_reader(const struct report *r)
 {
     return !strncmp(text_of(r, "invited_as"), "reader", strlen("reader"));
-}
-
-static const char *or_else(const char *text, const char *otherwise)
-{
-    return *text ? text : otherwise;
 }
 
 /* The members may have changed since status.json was read. So the report counts those it lists.
@@ -93,35 +89,9 @@ static void print_safety(const struct report *r)
     putchar('\n');
 }
 
-static int widen(int width, const char *text)
+static struct member_list_view view_of(const struct report *r)
 {
-    return (int)strlen(text) > width ? (int)strlen(text) : width;
-}
-
-/* A leader lacks nothing: its lag is only what it is applying just now. */
-static void print_members(const struct report *r)
-{
-    const struct listed_member *all = r->members.list;
-    int addresses = widen(0, "ADDRESS"), hosts = widen(0, "HOST");
-
-    for (size_t i = 0; i < r->members.n; i++) {
-        addresses = widen(addresses, or_else(all[i].address, "no network"));
-        hosts = widen(hosts, all[i].host);
-    }
-    printf("  %-16s %-*s  %-8s %-12s %-9s  %-*s  %s\n", "MEMBER", addresses, "ADDRESS", "ROLE",
-           "STATE", "BEHIND BY", hosts, "HOST", "RELEASE");
-    for (const struct listed_member *m = all; m < all + r->members.n; m++) {
-        const bool leads = m->id == number_of(r, "leader");
-        const char *lag = leads || !strcmp(m->lag, "0") ? "nothing" : m->lag;
-        char id[40];
-
-        snprintf(id, sizeof id, "%" PRId64 "%s", m->id,
-                 m->id == number_of(r, "member") ? " (this one)" : "");
-        printf("  %-16s %-*s  %-8s %-12s %-9s  %-*s  %s\n", id, addresses,
-               or_else(m->address, "no network"), leads ? "leader" : m->role, m->state,
-               members_is_reached(m) ? lag : "?", hosts, or_else(m->host, "?"),
-               or_else(m->release, "?"));
-    }
+    return (struct member_list_view){&r->members, number_of(r, "leader"), number_of(r, "member")};
 }
 
 static const char *next_line(const char *line)
@@ -217,6 +187,8 @@ static void print_history(const struct report *r)
 
 static void print_text(struct client *c, const struct report *r)
 {
+    const struct member_list_view members = view_of(r);
+
     printf("%s: %s, revision %" PRId64, c->mount, *r->problems ? "NOT HEALTHY" : "healthy",
            number_of(r, "revision"));
     print_safety(r);
@@ -226,13 +198,13 @@ static void print_text(struct client *c, const struct report *r)
         print_place(r);
     } else {
         print_notes(c, r);
-        print_members(r);
+        member_list_print(c, &members, 2);
     }
-    if (r->on_terminal)
+    if (c->columns)
         print_history(r);
     print_fleet(r);
     if (r->readers.n)
-        readers_print(&r->readers);
+        readers_print(c, &r->readers);
     else if (r->called)
         printf("  there are no readers\n");
     if (r->lists_locks)
@@ -241,26 +213,11 @@ static void print_text(struct client *c, const struct report *r)
         parts_print(c, &r->parts);
 }
 
-static struct json_object *member_json(const struct report *r, const struct listed_member *m)
-{
-    struct json_object *one = show_json_object();
-
-    show_json_number(one, "id", m->id);
-    show_json_text(one, "host", m->host);
-    show_json_text(one, "address", m->address);
-    show_json_text(one, "role", m->role);
-    show_json_set(one, "leader", json_object_new_boolean(m->id == number_of(r, "leader")));
-    show_json_text(one, "state", m->state);
-    show_json_number(one, "lag", strtoll(m->lag, NULL, 10));
-    show_json_text(one, "release", m->release);
-    return one;
-}
-
 /* The fields of status.json, with a list in the place of the number of members. */
 static void print_json(struct client *c, const struct report *r)
 {
     struct json_object *all = show_json_object(), *problems = show_json_array();
-    struct json_object *members = show_json_array();
+    const struct member_list_view members = view_of(r);
 
     show_json_text(all, "mountpoint", c->mount);
     show_json_set(all, "healthy", json_object_new_boolean(!*r->problems));
@@ -270,9 +227,7 @@ static void print_json(struct client *c, const struct report *r)
     for (struct lh_entry *e = r->status ? json_object_get_object(r->status)->head : NULL; e;
          e = e->next)
         show_json_set(all, lh_entry_k(e), json_object_get(lh_entry_v(e)));
-    for (size_t i = 0; i < r->members.n; i++)
-        show_json_append(members, member_json(r, &r->members.list[i]));
-    show_json_set(all, "members", members);
+    show_json_set(all, "members", member_list_json(&members));
     if (r->called)
         show_json_set(all, "readers", readers_json(&r->readers));
     if (r->lists_locks)
@@ -326,7 +281,8 @@ static const char *list_parts(struct client *c, struct report *r)
 {
     const int error = c->option[CLIENT_PARTS] ? parts_list(c, &r->parts) : 0;
 
-    return error ? client_format(c, "cannot list the access tokens: %s", readers_strerror(error)) : NULL;
+    return error ? client_format(c, "cannot list the access tokens: %s", readers_strerror(error))
+                 : NULL;
 }
 
 /* A read of the revision needs a majority. Without a leader it would only wait. */
@@ -337,7 +293,7 @@ static bool has_majority(struct client *c, const struct report *r)
 
 /* True: the cluster is healthy, or has a majority if --majority asks for no more. So is each reader
  * that --reader names. */
-static bool print_report(struct client *c, bool on_terminal)
+static bool print_report(struct client *c)
 {
     const char *failure;
     const char *status = place_read(c, c->control, "status.json");
@@ -345,7 +301,6 @@ static bool print_report(struct client *c, bool on_terminal)
     bool is_well;
     int error = r.problems ? members_list(c, &r.members) : errno;
 
-    r.on_terminal = on_terminal;
     r.status = r.problems && !error ? json_tokener_parse(status) : NULL;
     if (!r.problems || !json_object_is_type(r.status, json_type_object)) {
         print_failure(c, why_unread(error ? error : EBADMSG));
@@ -406,7 +361,6 @@ static bool collect(int fd, struct buf *out)
  * in *from the pipe; -1: errno says why there is none. */
 static pid_t start_child(struct client *c, const char *failure, int *from)
 {
-    const bool on_terminal = isatty(STDOUT_FILENO);
     int ends[2];
     pid_t child;
     bool healthy = false;
@@ -425,7 +379,7 @@ static pid_t start_child(struct client *c, const char *failure, int *from)
         print_failure(c, failure);
     } else {
         place_take_directory(c, c->mount);
-        healthy = print_report(c, on_terminal);
+        healthy = print_report(c);
     }
     _exit(fflush(stdout) || !healthy);
 }
@@ -512,6 +466,10 @@ int client_status(struct client *c)
 {
     const size_t mark = client_mark(c); /* the arguments lie before it */
     int64_t timeout_ns = INT64_MAX / 2, until;
+    struct progress progress = {
+        .doing = c->option[CLIENT_MAJORITY]
+                     ? "waiting until the tree is mounted and a majority answers"
+                     : "waiting until the tree is mounted and the cluster is healthy"};
     struct buf out = {0};
     bool healthy;
 
@@ -522,13 +480,16 @@ int client_status(struct client *c)
     if (client_time(c, CLIENT_TIMEOUT, &timeout_ns))
         return OPTS_EXIT_USAGE;
     until = c->option[CLIENT_WAIT] ? clock_boottime_ns() + timeout_ns : 0;
+    if (c->option[CLIENT_WAIT])
+        progress_begin(&progress);
     while (!(healthy = look_at_all(c, &out)) && clock_boottime_ns() < until) {
         buf_clear(&out);
         buf_clear(c->why);
         client_release(c, mark);
         poll(NULL, 0, LOOK_AGAIN_MS);
     }
-    fputs(buf_cstr(&out), stdout);
+    progress_end(&progress);
+    terminal_write(stdout, buf_cstr(&out), c->columns);
     buf_fini(&out);
     return healthy ? 0 : OPTS_EXIT_FAILED;
 }

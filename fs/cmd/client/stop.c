@@ -10,6 +10,7 @@
 
 #include "fs/cmd/client/place.h"
 #include "fs/common/mounts.h"
+#include "fs/common/progress.h"
 
 enum { LOOK_MS = 20 };
 
@@ -19,10 +20,13 @@ static int end_process(struct client *c, pid_t pid)
     const int fd = (int)syscall(SYS_pidfd_open, pid, 0);
     const int error =
         kill(pid, c->option[CLIENT_KEEP_MOUNT] ? SIGHUP : SIGTERM) && errno != ESRCH ? errno : 0;
+    struct progress progress = {.doing = "waiting for the member to stop"};
 
+    progress_begin(&progress);
     while (!error && poll(&(struct pollfd){fd, POLLIN, 0}, 1, fd < 0 ? LOOK_MS : -1) <= 0 &&
            kill(pid, 0) == 0)
         ;
+    progress_end(&progress);
     if (fd >= 0)
         close(fd);
     if (!error)

@@ -37,7 +37,9 @@ static int check_cluster(struct client *c)
     int64_t level = 0;
 
     if (closed && strcmp(closed, "yes") != 0)
-        return client_fail(c, "the cluster runs without TLS, and an access token needs TLS: turn it on first, with %s",
+        return client_fail(c,
+                           "the cluster runs without TLS, and an access token needs TLS: turn it "
+                           "on first, with %s",
                            place_how_to_set(c, "closed", "yes"));
     if (has_new_rights && !place_status(c, "level", &level) && level < STORE_CONFINE_LEVEL)
         return client_fail(
@@ -387,15 +389,17 @@ int parts_check_options(struct client *c)
 
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (c->option[others[i]])
-            return client_usage(c, "--%s is for machines that join, and one with an access token does not",
-                                c->option_name[others[i]]);
+            return client_usage(
+                c, "--%s is for machines that join, and one with an access token does not",
+                c->option_name[others[i]]);
     if (c->option[CLIENT_MEMBERS])
         return name || c->n_repeated || c->option[CLIENT_FOR]
-                   ? client_usage(c,
-                                  "--members takes no other option: it is the same for all access tokens")
+                   ? client_usage(
+                         c, "--members takes no other option: it is the same for all access tokens")
                    : 0;
     if (!name || c->n_repeated == 0)
-        return client_usage(c, name ? "--name needs --only or --write" : "an access token needs --name");
+        return client_usage(c, name ? "--name needs --only or --write"
+                                    : "an access token needs --name");
     status = check_name(c, name);
     if (!status)
         status = token_rules_add_rights(&rules);

@@ -11,8 +11,7 @@
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/readers.h"
 #include "fs/cmd/client/show.h"
-
-#define ROW "%-18s %-8s %-11s %-11s "
+#include "fs/cmd/client/table.h"
 
 struct join_token {
     const char *name, *id, *kind;
@@ -63,20 +62,40 @@ static const char *short_time(struct client *c, int64_t time_s)
                : client_format(c, "%.8s", text + DAY + 1);
 }
 
-static void print_token(struct client *c, const struct listed_part *p)
+static void add_token(struct table *table, const struct listed_part *p)
 {
-    printf(ROW, p->name,
-           !strcmp(p->state, "void")    ? "invalid"
-           : !strcmp(p->state, "ended") ? "expired"
-                                        : p->state,
-           short_time(c, p->until_s), p->connections ? "now" : short_time(c, p->used_s));
+    struct client *c = table->c;
+    const char *state = !strcmp(p->state, "void")    ? "invalid"
+                        : !strcmp(p->state, "ended") ? "expired"
+                                                     : p->state;
+    struct buf rights = {0};
+
     for (char *rest = client_format(c, "%s", p->rules); rest;) {
         const char *rule = strsep(&rest, "\t");
 
         rule = strncmp(rule, "write ", 6) ? rule : client_format(c, "announce %s", rule + 6);
-        show_line(rule, strlen(rule));
-        fputs(rest ? ", " : "\n", stdout);
+        buf_printf(&rights, "%s%s", rule, rest ? ", " : "");
     }
+    table_add(table, (struct table_row){.cells = {p->name, state, short_time(c, p->until_s),
+                                                  p->connections ? "now" : short_time(c, p->used_s),
+                                                  buf_cstr(&rights)}});
+    buf_fini(&rights);
+}
+
+static void print_text(struct client *c, const struct listed_parts *tokens, char *joins)
+{
+    struct table table = {
+        .c = c,
+        .columns = {{"NAME", 18}, {"STATE", 8}, {"EXPIRES", 11}, {"LAST USED", 11}, {"RIGHTS", 0}}};
+
+    for (size_t i = 0; i < tokens->n; i++)
+        add_token(&table, &tokens->list[i]);
+    for (struct join_token t; next_join_token(c, &joins, &t);)
+        table_add(&table,
+                  (struct table_row){
+                      .cells = {t.name, "ok", short_time(c, t.until_s), "-",
+                                client_format(c, "join as %s, %" PRId64 " left", t.kind, t.uses)}});
+    table_print(&table);
 }
 
 static void print_json(struct client *c, const struct listed_parts *tokens, char *joins)
@@ -105,15 +124,9 @@ int token_list(struct client *c)
 
     if (error || !joins)
         return client_fail(c, "cannot list the tokens: %s", readers_strerror(error));
-    if (c->option[CLIENT_JSON]) {
+    if (c->option[CLIENT_JSON])
         print_json(c, &tokens, joins);
-        return 0;
-    }
-    printf(ROW "RIGHTS\n", "NAME", "STATE", "EXPIRES", "LAST USED");
-    for (size_t i = 0; i < tokens.n; i++)
-        print_token(c, &tokens.list[i]);
-    for (struct join_token t; next_join_token(c, &joins, &t);)
-        printf(ROW "join as %s, %" PRId64 " left\n", t.name, "ok", short_time(c, t.until_s), "-",
-               t.kind, t.uses);
+    else
+        print_text(c, &tokens, joins);
     return 0;
 }

@@ -83,7 +83,8 @@ int verify_backup(struct client *c, const char *file, const char *scratch_in, st
     close(lock);
     cleanup_remove(CLEANUP_SCRATCH);
     if (err == QE_DISKFULL)
-        client_explain(c, "the check needs disk space for a copy of the backup in \"%s\"%s", scratch_in,
+        client_explain(c, "the check needs disk space for a copy of the backup in \"%s\"%s",
+                       scratch_in,
                        strcmp(c->name, "check") ? "" : ": set TMPDIR to another directory");
     else if (err)
         client_explain(c, "%s", why.len ? buf_cstr(&why) : qfs_strerror(err));

@@ -181,6 +181,8 @@ int client_watch(struct client *c)
     status = revision_head(c, &head);
     if (!status && c->token)
         status = check_history(c, path);
+    if (c->columns && (!status || (c->token && !c->outage && !since)))
+        client_warn("waiting for changes; Ctrl-C stops");
     if (status && c->token && !c->outage && !since)
         return watch_states(c, path);
     return status ? status : watch_log(c, path, since ? at : head, head);

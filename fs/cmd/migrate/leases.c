@@ -344,7 +344,8 @@ static int check_has_not_ended(struct move *m, struct lease *lease)
     if (status || !m->is_live || lease->is_listed || lease->ttl_s <= 0 || lease->left_s <= 1)
         return status;
     return client_fail(m->c,
-                       "the lease %016" PRIx64 " has expired on %s, and a client still renews it on "
+                       "the lease %016" PRIx64
+                       " has expired on %s, and a client still renews it on "
                        "%s; stop that client, and repeat the move with --replace",
                        (uint64_t)lease->id, m->new.side, m->old.side);
 }

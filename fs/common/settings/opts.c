@@ -223,6 +223,21 @@ static int show_insecure(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->insecure ? "yes" : "no");
 }
 
+static int set_log_level(struct fs_options *o, const char *value)
+{
+    for (enum log_level level = LOG_LEVEL_ERROR; level <= LOG_LEVEL_DEBUG; level++)
+        if (!strcasecmp(value, log_level_name(level))) {
+            o->log_level = level;
+            return 0;
+        }
+    return QE_INVAL;
+}
+
+static int show_log_level(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", log_level_name(o->log_level));
+}
+
 static int set_hard_links(struct fs_options *o, const char *value)
 {
     o->links_copy = !strcmp(value, "copy");
@@ -350,6 +365,8 @@ static const struct opts_row rows[] = {
     {"seeds", "", "a list of HOST or HOST:PORT, up to 1000 bytes, or nothing", "where a reader looks for members if those that it knows are gone", set_seeds,
      show_seeds},
     {"linger", "0s", "a time from 0 to 10m, like 30s", "how long the mount waits for the next daemon after SIGHUP or a crash", set_linger, show_linger},
+    {OPTS_LOG_LEVEL, "info", "error, warning, info or debug", "how much is logged; debug adds each failed call with its cause. quorumfs config set changes it at once",
+     set_log_level, show_log_level},
     {"inotify", "yes", "yes or no", "whether inotify reports new contents and attributes from other machines", set_inotify, show_inotify},
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, so that anybody can join", set_insecure, show_insecure},
     {"auto-replace", "yes", "yes or no", "a member with a damaged or outdated log joins again by itself", set_auto_replace, show_auto_replace},
@@ -395,6 +412,23 @@ const struct store_setting_def *opts__cluster_row(const char *name)
         if (!strcmp(defs[i].name, name))
             return &defs[i];
     return NULL;
+}
+
+int opts_change_log_level(struct fs_options *o, const char *value, struct buf *why)
+{
+    if (set_log_level(o, value)) {
+        buf_printf(why, "bad value \"%.40s\" for " OPTS_LOG_LEVEL ": allowed is %s", value, opts__row(OPTS_LOG_LEVEL)->allowed);
+        return QE_INVAL;
+    }
+    log_set_level(LOG_LEVEL_INFO); /* the log says why it becomes quiet, too */
+    log_info("control", "the log level is now %s", log_level_name(o->log_level));
+    log_set_level(o->log_level);
+    return 0;
+}
+
+bool opts_is_setting(const char *name)
+{
+    return opts__row(name) || opts__cluster_row(name);
 }
 
 bool opts_is_cluster(const char *name)
@@ -457,7 +491,7 @@ int opts_give(struct fs_options *o, const char *name, const char *value, const c
 {
     struct opts_pair pair, *grown;
 
-    if (!opts__row(name) && !opts__cluster_row(name))
+    if (!opts_is_setting(name))
         return QE_NOENT;
     grown = realloc(o->given, (o->n_given + 1) * sizeof *grown);
     if (!grown)

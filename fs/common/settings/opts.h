@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "store/base/buf.h"
+#include "store/base/log.h"
 
 /* Where `quorumfs serve` listens if the setting etcd is empty. */
 #define SERVE_DEFAULT_URL "http://127.0.0.1:2379"
@@ -61,6 +62,7 @@ struct fs_options {
     int feeds;          /* as in replica_options */
     uint32_t forget_after_s; /* forget-after; 0: never */
     char *seeds;        /* as in replica_options */
+    _Atomic enum log_level log_level; /* the only one that changes while the member runs */
     bool insecure;
     bool auto_replace;
     bool links_copy;    /* hard-links = copy */
@@ -110,10 +112,15 @@ void opts_free(struct fs_options *o);
  * such setting; QE_NOMEM. */
 int opts_give(struct fs_options *o, const char *name, const char *value, const char *where);
 bool opts_is_given(const struct fs_options *o, const char *name); /* it was noted so */
+bool opts_is_setting(const char *name);
 bool opts_is_cluster(const char *name); /* a setting of the cluster, not of a member */
 /* Whether a canonical setting is a quota above 8G: that is allowed, but slow to send to a new
  * member. */
 bool opts_quota_is_large(const char *name, const char *value);
+#define OPTS_QUOTA_WARNING "quota = %s is large: more than 8G makes everything that copies the whole tree slow"
+/* Changes the log level of the running member. QE_INVAL comes with a sentence. Any thread. */
+#define OPTS_LOG_LEVEL "log-level"
+int opts_change_log_level(struct fs_options *o, const char *value, struct buf *why);
 /* Reads a value of forget-after. OPTS_FORGET_ALLOWED says what that may be. */
 #define OPTS_FORGET_ALLOWED "a time from 2s to 366d, like 1h"
 bool opts_forget_after(const char *value, uint32_t *seconds);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fs/etcd/wire/wire_parts.h"
+#include "store/base/log.h"
 #include "store/base/text.h"
 
 enum {
@@ -340,6 +341,18 @@ static char *percent_encoded(const char *text)
     return (char *)encoded.data;
 }
 
+/* What is said of a malformed request may quote it, so that part is left out. */
+static void log_failure(const struct rpc_call *call, enum rpc_code code, const char *text)
+{
+    const char *malformed = strstr(text, "malformed");
+    const size_t len = malformed ? (size_t)(malformed - text) + strlen("malformed") : strlen(text);
+
+    log_debug("etcd", "a call failed method=%s from=\"%s\" user=\"%s\" code=%d: %.*s",
+              call->method ? call->method->path : "unknown", call->conn->caller.from,
+              call->client && call->client->is.name ? call->client->is.name : "", (int)code,
+              (int)len, text);
+}
+
 void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
 {
     if (call->ended)
@@ -355,6 +368,7 @@ void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
         call->out_since_ns = door_loop_now(call->wire->door->loop);
     if (code != RPC_OK) {
         call->wire->stats.failed_total++;
+        log_failure(call, code, text ? text : "");
         if (call->body == BODY_JSON)
             append_json_error(call, text ? text : "");
         else if (text)

@@ -9,6 +9,7 @@
 #include "fs/mount/control/state.h"
 #include "fs/mount/control/text.h"
 #include "fs/mount/control/tree.h"
+#include "fs/mount/host/failure.h"
 #include "fs/mount/host/opened.h"
 
 static const struct control_view *const views[] = {
@@ -253,7 +254,11 @@ void control_removexattr(fuse_req_t req, fuse_ino_t node, const char *name)
 
 int control_start(struct fs *fs)
 {
+    if (control__watch_failures(fs))
+        return QE_NOMEM;
     fs->control = calloc(1, sizeof *fs->control);
+    if (!fs->control)
+        failure_close(fs);
     return fs->control ? 0 : QE_NOMEM;
 }
 
@@ -273,6 +278,7 @@ void control_end(struct fs *fs)
 
     assert(!c->streams.all && !c->claims.all); /* watch_close, claim_close */
     assert(!c->txns.all && !c->alive.leases);  /* txn_close, leases_close */
+    failure_close(fs);
     control__free_files(fs);
     for (size_t i = 0; i < sizeof nodes / sizeof *nodes; i++)
         nodes_fini(nodes[i]);

@@ -12,7 +12,7 @@ static const char text[] =
     "  leader       the id of the member that leads; root may write another:  echo 2 > leader; readers, readers-seen: all readers\n"
     "  members/N/   a member: address, host, release, role, state, applied, lag, key; root may write role, and rmdir removes the member\n"
     "  config/NAME  a setting; root may write those of the cluster:  echo 4G > config/quota; invitations: who may still join\n"
-    "  parts        the lines of machines without a mount, and who is connected; members-line: the members, for their files\n"
+    "  parts        the access tokens, and who is connected; members-line: the members, for the files of tokens\n"
     "  locks/NAME   exec 9> locks/NAME waits until it is held; what is written is its value; exec 9>&-: resigns; holders: all locks\n"
     "  local/       the tree as this member has it, read-only, without asking anybody\n"
     "  at/REV/      the tree as of a revision: also at/2026-11-22T10:00:00Z, at/head-1; tar/REV/PATH.tar: PATH as an archive\n"

@@ -89,6 +89,7 @@ void control__refused(struct fs *fs, uid_t uid, const char *file, const char *re
 /* The write was accepted, and the cluster refused the command: keeps the reason, and logs
  * nothing. */
 void control__failed(struct fs *fs, uid_t uid, const char *file, const char *reason);
+int control__watch_failures(struct fs *fs); /* failure_open for this mount */
 int control__read_why(struct fs *fs, uid_t uid, struct buf *out);
 
 /* ---- write.c ---- */

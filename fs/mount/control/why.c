@@ -1,9 +1,12 @@
 /* The file .quorum/why. It shows each user why his last failed write to a file of .quorum has
- * failed: write(2) returns only an errno, and only root can read the log. */
+ * failed: write(2) returns only an errno, and only root can read the log. A change of the tree
+ * that is refused for its size replaces that reason, which would otherwise be taken for its own. */
 #include <stdlib.h>
 
 #include "fs/mount/control/state.h"
 #include "fs/mount/control/tree.h"
+#include "fs/mount/file/dropped.h"
+#include "fs/mount/host/failure.h"
 
 enum { USERS_MAX = 1000 }; /* beyond that, the oldest reason is dropped */
 
@@ -47,6 +50,41 @@ void control__failed(struct fs *fs, uid_t uid, const char *file, const char *rea
         buf_fini(&r->text);
         free(r);
     }
+}
+
+static void tell(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *failure)
+{
+    (void)req, (void)err, (void)rev, (void)ino;
+    failure_tell(fs, failure);
+}
+
+static int post(struct fs *fs, struct failure *failure)
+{
+    return pending_post(fs, tell, failure);
+}
+
+static void put_path(struct fs *fs, uint64_t node, struct buf *out)
+{
+    const struct inode *in = inode_find(fs, node);
+
+    dropped_path(fs, in ? in : &(struct inode){.ino = node}, out); /* the kernel may have forgotten it */
+}
+
+/* A name in the tree may have any bytes, so it stands in the reason, which is escaped. */
+static void note_limit(struct fs *fs, uid_t uid, const char *path, const char *reason)
+{
+    struct buf text = {0};
+
+    if (!buf_printf(&text, "\"%s\": %s", path, reason))
+        control__failed(fs, uid, "tree", buf_cstr(&text));
+    buf_fini(&text);
+}
+
+int control__watch_failures(struct fs *fs)
+{
+    static const struct failure_hooks hooks = {post, put_path, note_limit};
+
+    return failure_open(fs, &hooks);
 }
 
 void control__forget_refusals(struct control *c)

@@ -1,4 +1,5 @@
 #include "fs/mount/file/noted.h"
+#include "fs/mount/host/failure.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -110,7 +111,9 @@ void noted_serve(struct fs *fs, const struct fuse_buf *request)
 {
     const uint64_t node = ((const struct fuse_in_header *)request->mem)->nodeid;
 
+    failure_begin_request(fs, request);
     fuse_session_process_buf(fs->se, request);
+    failure_end_request(fs);
     noted_files(fs, node);
     handle_check(fs, node);
 }

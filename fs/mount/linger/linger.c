@@ -143,7 +143,8 @@ static void end_misfit(struct fs *fs, const struct handover *old, const struct n
     fs->linger->ended = *old;
     fs->linger->has_remains = is_here && book->remains.ms;
     if (fs->linger->has_remains) {
-        log_info("linger", "the tree is mounted again, and the old mount serves what is open there");
+        log_info("linger",
+                 "the tree is mounted again, and the old mount serves what is open there");
         return;
     }
     log_warn("linger", "the mount that was kept ends, and the tree is mounted again: %s", reason);

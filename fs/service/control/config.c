@@ -1,5 +1,5 @@
 /* The files .quorum/config/NAME, each a setting but for `closed`, `level` and `etcd-keys`, and .quorum/compact.
- * Settings of this member are read-only here; those of the cluster can be written. */
+ * Settings of this member are read-only here, but for log-level; those of the cluster can be written. */
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -38,7 +38,7 @@ const char *control__config_child(size_t i, mode_t *mode)
 
     for (; *members; members++, i--)
         if (i == 0) {
-            *mode = S_IFREG | 0444;
+            *mode = S_IFREG | (strcmp(*members, OPTS_LOG_LEVEL) ? 0444 : 0644);
             return *members;
         }
     defs = store_setting_defs(&n);
@@ -80,8 +80,11 @@ static int check_together(const struct service *sv, const char *child, const cha
 int control__command_config(const struct service *sv, const char *child, const char *line, struct control_command *cmd, struct buf *why)
 {
     const struct state_file *state = state_file(child);
-    int err = state && state->command == control__command_etcd_keys ? 0 : control__members_only(sv, why);
+    int err;
 
+    if (child && !strcmp(child, OPTS_LOG_LEVEL))
+        return opts_change_log_level(sv->opt, line, why);
+    err = state && state->command == control__command_etcd_keys ? 0 : control__members_only(sv, why);
     if (err)
         return err;
     if (state)
@@ -97,7 +100,7 @@ int control__command_config(const struct service *sv, const char *child, const c
     if (err)
         return err == QE_NOENT ? QE_INVAL : err;
     if (opts_quota_is_large(child, buf_cstr(&cmd->hold)))
-        log_warn("control", "quota = %s is large: more than 8G makes everything that copies the whole tree slow", buf_cstr(&cmd->hold));
+        log_warn("control", OPTS_QUOTA_WARNING, buf_cstr(&cmd->hold));
     cmd->op = (struct store_op){.kind = STORE_OP_SETTING, .name = {child, strlen(child)}, .bytes = {cmd->hold.data, cmd->hold.len}};
     return 0;
 }

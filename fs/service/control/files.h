@@ -99,6 +99,13 @@ int control__command_parts(const struct service *sv, const char *child, const ch
 int control__read_holders(struct replica *replica, struct store_reader *reader,
                           const struct perm *who, struct cancel cancel, struct buf *out);
 
+/* ---- lease_times.c ---- */
+
+/* Appends a TTL in seconds, with decimals only if it needs them. */
+int control__print_ttl(struct buf *out, int64_t ns);
+/* Appends whole seconds, rounded up, so that 0 means that no time is left. */
+int control__print_remaining(struct buf *out, int64_t ns);
+
 /* ---- members.c ---- */
 
 /* `path` is below members/; "" is the list of ids. `data` points to such a path. */

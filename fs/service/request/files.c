@@ -101,10 +101,9 @@ static const struct row rows[] = {
     {"status.json", .read = control__read_status_json},
 };
 
-/* What stands behind "members/". NULL: the path is another one. */
-static const char *below_members(const char *path)
+/* What stands behind the directory `name` and its slash. NULL: the path is another one. */
+static const char *below(const char *name, const char *path)
 {
-    static const char name[] = "members";
     const size_t len = strlen(name);
 
     if (strncmp(path, name, len) != 0 || (path[len] && path[len] != '/'))
@@ -146,8 +145,10 @@ int request_read_file(struct request *r, const char *path)
     struct file file;
     int err;
 
-    if (below_members(path))
-        return control__read_members_path(&r->sv, below_members(path), &r->content);
+    if (below("members", path))
+        return control__read_members_path(&r->sv, below("members", path), &r->content);
+    if (below("leases", path))
+        return request_read_lease(r, below("leases", path));
     err = find_file(r, path, &file);
     if (!err && file.row->newest)
         err = wait_for_newest(r->sv.replica);
@@ -191,9 +192,9 @@ static int take_line(const struct service *sv, void *data, const char *line,
     return err ? err : file->row->command(sv, file->child, line, cmd, why);
 }
 
-int request_write_file(struct request *r, const char *path, const char *text, size_t len)
+static int write_lines(struct request *r, const char *path, const char *text, size_t len)
 {
-    const char *member = below_members(path);
+    const char *member = below("members", path);
     struct file file;
     struct control_lines to = {.data = &file, .line = take_line};
     struct control_command taken = {0};
@@ -210,4 +211,11 @@ int request_write_file(struct request *r, const char *path, const char *text, si
         err = carry_out(r->sv.replica, &taken);
     buf_fini(&taken.hold);
     return err;
+}
+
+int request_write_file(struct request *r, const char *path, const char *text, size_t len)
+{
+    const char *lease = below("leases", path);
+
+    return lease ? request_write_lease(r, lease, text) : write_lines(r, path, text, len);
 }

@@ -1,5 +1,6 @@
 #include "fs/service/request/request.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +8,7 @@
 #include "fs/service/log/log.h"
 #include "fs/service/names.h"
 #include "fs/service/request/wait.h"
+#include "store/base/log.h"
 
 int request_reply(struct request *r, const Qfr__Reply *reply)
 {
@@ -173,15 +175,29 @@ static int run(struct request *r, char *text, size_t len)
     return strcmp(verb, "write") ? QE_INVAL : request_write_file(r, path, body, len);
 }
 
+/* The reason of a refused write may quote what was written, so it is left out. */
+static void log_failure(struct request *r, const char *head, int err)
+{
+    const bool tells_why = r->why.len && strncmp(head, "write ", strlen("write ")) != 0;
+
+    log_debug("command", "a request failed request=\"%s\" token=\"%s\": %s%s%s", head,
+              r->token ? r->token : "", qfs_strerror(err), tells_why ? ": " : "",
+              tells_why ? buf_cstr(&r->why) : "");
+}
+
 int request_answer(struct request *r, char *text, size_t len)
 {
     struct replica_status status;
     struct buf all = {0};
+    char head[128]; /* the verb and its path */
     int result, err;
 
+    snprintf(head, sizeof head, "%.*s", (int)strcspn(text, "\n"), text);
     replica_status(r->sv.replica, &status);
     r->sv.member = status.member;
     result = run(r, text, len);
+    if (result)
+        log_failure(r, head, result);
     err = buf_printf(&all, "%d", fs_errno(result));
     if (!err)
         err = control__append_line(&all, " ", buf_cstr(&r->why));

@@ -61,4 +61,9 @@ int request_change(struct request *r, const Qfr__Change *change);
 int request_read_file(struct request *r, const char *path);
 int request_write_file(struct request *r, const char *path, const char *text, size_t len);
 
+/* ---- leases.c: `path` is below .quorum/leases; "" is the list of names ---- */
+
+int request_read_lease(struct request *r, const char *path);
+int request_write_lease(struct request *r, const char *path, const char *text);
+
 #endif

@@ -353,7 +353,7 @@ static void test_wrong_usage(void **state)
 {
     struct fixture *f = *state;
 
-    refused(f, OPTS_EXIT_USAGE, "quorumfs", "mount, serve, protect, init, invite, token", "status, publish");
+    refused(f, OPTS_EXIT_USAGE, "quorumfs", "a command is missing", "quorumfs help lists them");
     refused(f, OPTS_EXIT_USAGE, "quorumfs moont d m", "moont");
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount", "DIR");
     refused(f, OPTS_EXIT_USAGE, "quorumfs mount d", "MOUNTPOINT");

@@ -39,6 +39,7 @@ static struct {
     enum pending_news news;
 } seen;
 
+void *__wrap_fuse_req_userdata(fuse_req_t req);
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req);
 int __wrap_fuse_reply_err(fuse_req_t req, int err);
 void __wrap_fuse_req_interrupt_func(fuse_req_t req, fuse_interrupt_func_t func, void *data);
@@ -46,6 +47,12 @@ void __wrap_replica_submit_shared(struct replica *r, struct replica_request *req
 void __wrap_replica_barrier(struct replica *r, struct replica_request *req);
 bool __wrap_proc_is_dying(pid_t tid);
 void __wrap_drops_file(struct fs *f, fuse_ino_t node);
+
+void *__wrap_fuse_req_userdata(fuse_req_t req)
+{
+    (void)req;
+    return &fs;
+}
 
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req)
 {

@@ -107,26 +107,6 @@ void leases__newest(fuse_req_t req, fuse_ino_t node, const char *name, leases_th
 
 /* ---- Attributes and names ---- */
 
-/* Appends a TTL in seconds, with decimals only if it needs them. */
-static int print_ttl(struct buf *out, int64_t ns)
-{
-    char decimals[16];
-    size_t n;
-
-    if (ns % NS == 0)
-        return buf_printf(out, "%" PRId64 "\n", ns / NS);
-    snprintf(decimals, sizeof decimals, "%09" PRId64, ns % NS);
-    for (n = strlen(decimals); decimals[n - 1] == '0'; n--)
-        ;
-    return buf_printf(out, "%" PRId64 ".%.*s\n", ns / NS, (int)n, decimals);
-}
-
-/* Appends whole seconds, rounded up, so that 0 means that no time is left. */
-static int print_remaining(struct buf *out, int64_t ns)
-{
-    return buf_printf(out, "%" PRId64 "\n", ns > 0 ? (ns + NS - 1) / NS : 0);
-}
-
 static void fill(struct fs *fs, const struct store_lease *l, enum lease_part part, struct fuse_entry_param *e)
 {
     static const mode_t modes[] = {[PART_DIR] = S_IFDIR | 0755, [PART_TTL] = S_IFREG | 0644, [PART_REMAINING] = S_IFREG | 0444};
@@ -137,9 +117,9 @@ static void fill(struct fs *fs, const struct store_lease *l, enum lease_part par
     e->attr_timeout = part == PART_DIR ? LEASES_DIR_ATTR_S : 0;
     e->attr.st_uid = l->owner;
     e->attr.st_gid = 0;
-    if (part == PART_TTL && !print_ttl(&ttl, l->ttl_ns))
+    if (part == PART_TTL && !control__print_ttl(&ttl, l->ttl_ns))
         text_set_size(fs, e, ttl.len);
-    if (part == PART_REMAINING && !print_remaining(&ttl, l->ttl_ns)) /* only the leader knows it: it is no longer than this */
+    if (part == PART_REMAINING && !control__print_remaining(&ttl, l->ttl_ns)) /* only the leader knows it: it is no longer than this */
         text_set_size(fs, e, ttl.len);
     buf_fini(&ttl);
 }
@@ -458,7 +438,7 @@ static void remaining_known(struct fs *fs, fuse_req_t req, int err, int64_t left
 
     (void)fs, (void)ino;
     if (req && !err)
-        err = print_remaining(&content, left_ns);
+        err = control__print_remaining(&content, left_ns);
     if (req && !err) {
         control__reply_text(req, o->node, &o->fi, &content);
     } else {
@@ -491,7 +471,7 @@ static void open_ttl(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     if (!err && access_mode != O_RDONLY && !leases__is_owner(req, &l))
         err = QE_ACCES;
     if (!err && access_mode != O_WRONLY)
-        err = print_ttl(&content, l.ttl_ns);
+        err = control__print_ttl(&content, l.ttl_ns);
     if (!err) {
         control__reply_text(req, node, fi, &content);
         return;

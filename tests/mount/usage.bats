@@ -1,0 +1,131 @@
+#!/usr/bin/env bats
+# The grammar of the commands, the small ones of an administrator, and what a terminal gets.
+# shellcheck disable=SC2016
+load ../lib/harness
+load ../lib/commands
+setup_file() { mount_file; }
+teardown_file() { unmount_file; }
+setup() {
+    enter_test
+    t=${T#"$MNT/"} Q=$MNT/.quorum
+}
+teardown() { leave_test; }
+
+says() { [[ $1 == *"$2"* ]] || fail "expected '$2' in '$1'"; }
+widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
+
+@test "the mount is the first word, or an option before or after the command" {
+    echo v >f
+    cd /
+    same config "$(quorumfs config "$MNT")" "$(quorumfs --mount "$MNT" config list)"
+    same setting "$(quorumfs config get quota "$MNT")" "$(quorumfs config "$MNT" quota)"
+    same value "$(quorumfs get "$MNT" "$t/f")" v
+    same members "$(quorumfs --json member list "$MNT" | json 'j["members"][0]["leader"]')" True
+    same job "$(quorumfs lock "$MNT" db -- echo "$MNT")" "$MNT"
+    ends_with 1 'the last voter' quorumfs remove "$MNT" 1
+    ends_with 2 'one argument too many' quorumfs publish "$S" "$T/a" "$MNT"
+}
+
+@test "PATH and REV go in either order" {
+    local first patch
+    echo 1 >f && first=$(rev)
+    echo 2 >f && patch=$(quorumfs diff "$first" "$T")
+    says "$patch" +2
+    same "path first" "$(quorumfs diff "$T" "$first")" "$patch"
+    same "last change" "$(quorumfs diff "$T")" "$patch"
+    echo 3 >f
+    same "two revisions" "$(quorumfs diff "$first" $((first + 1)) --mount "$MNT")" "$patch"
+    same "and a path" "$(quorumfs diff "$first" $((first + 1)) "$T")" "$patch"
+    same "behind a path" "$(quorumfs diff "$T" "$first" $((first + 1)))" "$patch"
+    echo named >./7 && says "$(quorumfs diff "$first" 7)" "+++ b/$t/7"
+    quorumfs rollback "$first" "$T/f"
+    holds f '1\n'
+}
+
+@test "config gets and sets, also as JSON, and corrects the name of a setting" {
+    allow_log 'quota = 9G is large'
+    ends_with 0 'quota = 9G is large' quorumfs config "$MNT" set quota 9G
+    same json "$(quorumfs config "$MNT" list --json | json 'j["quota"], j["log-level"]')" '9G info'
+    quorumfs config "$MNT" set quota 2G
+    same quota "$(quorumfs config "$MNT" get quota)" 2G
+    ends_with 2 'VALUE is missing' quorumfs config "$MNT" set quota
+    ends_with 2 'one argument too many: "4G"' quorumfs config "$MNT" get quota 4G
+    ends_with 2 'did you mean "quota"?' quorumfs config "$MNT" set qouta 4G
+    ends_with 2 'at most 366d' quorumfs member add "$MNT" --for 367d
+}
+
+@test "compact forgets history up to a revision, and may be repeated" {
+    local second
+    echo 1 >f && echo 2 >f && second=$(rev) && echo 3 >f
+    ends_with 0 "compacted up to revision $second" quorumfs compact "$MNT" head-1
+    ends_with 1 'is compacted' quorumfs get "$T/f" --at $((second - 1))
+    ends_with 0 "compacted up to revision $second" quorumfs compact "$MNT" head-2
+    ends_with 0 "compacted up to revision $second" quorumfs compact "$MNT" '2 days ago'
+    ends_with 1 'out of range' quorumfs compact "$MNT" 99999
+    ends_with 1 'only root' as_user compact "$MNT" head
+}
+
+@test "a lease is listed, and revoked with its files" {
+    mkdir "$Q/leases/web" && echo up >"$Q/leases/web/keys/$t/f"
+    quorumfs lease list "$MNT" | grep -E '^web +60s +[0-9]+s$'
+    same json "$(quorumfs lease list "$MNT" --json | json 'j["leases"][0]["ttl"]')" 60
+    ends_with 1 'only its owner or root' as_user lease revoke "$MNT" web
+    ends_with 0 'revoked the lease web' quorumfs lease revoke "$MNT" web
+    absent f
+    ends_with 1 'there is no lease "../members/1"' quorumfs lease revoke "$MNT" ../members/1
+}
+
+@test "the log level debug tells why a call has failed, and shows no value" {
+    echo hush >f
+    fails_with 'too large' truncate -s 2M f
+    says "$(cat "$Q/why")" "\"/$t/f\": the file would be larger than the setting max-value"
+    same "lines at info" "$(grep -c 'debug: ' "$MNT.log")" 0
+    quorumfs config "$MNT" set log-level debug
+    fails_with 'too large' truncate -s 2M f
+    fails_with 'No space' setfattr -n user.note -v "$(printf 'hush%.0s' {1..2000})" f
+    mkdir -p d/e && fails_with 'not empty' rmdir d
+    quorumfs config "$MNT" set log-level info
+    expect_log "debug: call: setattr failed path=\"/$t/f\" uid=0 pid=[0-9]+ .*max-value"
+    expect_log "debug: call: setxattr failed path=\"/$t/f\" attribute=user.note "
+    expect_log "debug: call: rmdir failed path=\"/$t/d\" .*not empty"
+    same "lines with a value" "$(grep -c hush "$MNT.log")" 0
+    allow_log 'config/log-level'
+    ends_with 1 'allowed is error, warning, info or debug' quorumfs config "$MNT" set log-level loud
+    ends_with 1 'Permission denied' as_user config "$MNT" set log-level debug
+}
+
+@test "a terminal gets at most 80 columns, and colour unless NO_COLOR is set" {
+    local seen
+    echo 1 >f && echo 2 >f
+    seen=$(on_terminal "'$QUORUMFS' status $MNT; '$QUORUMFS' member list $MNT; '$QUORUMFS' log -p -n1 $T
+        '$QUORUMFS' snapshot save; true")
+    (($(widest <<<"$seen") <= 80)) || fail "$seen"
+    says "$seen" $'\e[31m-1\e[0m\r\n\e[32m+2\e[0m'
+    seen=$(on_terminal "stty cols 40; '$QUORUMFS' member list $MNT")
+    (($(widest <<<"$seen") <= 40)) || fail "$seen"
+    seen=$(on_terminal "NO_COLOR=1 '$QUORUMFS' log -p $T")$(TERM=xterm quorumfs log -p "$T")
+    [[ $seen == *+2* && $seen != *$'\e'* ]] || fail "$seen"
+}
+
+@test "log and diff use the pager on a terminal only, and keep their exit status" {
+    local run="'$QUORUMFS'"
+    printf '\033[2J\n' >f
+    export QUORUMFS_PAGER='sed s/^/paged:/'
+    says "$(on_terminal "$run log $T")" $'paged:\e[33mrevision'
+    says "$(on_terminal "$run diff $T")" $'paged:\e[32m+\\033[2J'
+    says "$(on_terminal "$run log $T/none; echo status \$?")" 'status 1'
+    [[ $(on_terminal "$run --no-pager log $T; $run log --json $T")$(quorumfs log "$T") != *paged:* ]]
+    says "$(QUORUMFS_PAGER=/none on_terminal "$run log $T")" "put      $t/f"
+    seq 100000 >f # more than a pipe holds
+    says "$(QUORUMFS_PAGER='head -1' on_terminal "$run diff $T; echo status \$?")" 'status 0'
+}
+
+@test "a wait on a terminal says what it waits for" {
+    local waiter
+    exec 9>"$Q/locks/db"
+    on_terminal "'$QUORUMFS' lock $MNT db -- true" >"$S/seen" 9>&- &
+    waiter=$!
+    wait_until 10 grep -q 'waiting for the lock "db": [0-9]* s' "$S/seen"
+    exec 9>&-
+    wait "$waiter"
+}

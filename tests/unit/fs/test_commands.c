@@ -1,0 +1,160 @@
+/* The table of commands, and the hints for what people guess: fs/cmd/rows_*.c and hints*.c. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <wordexp.h>
+
+#include <cmocka.h>
+
+#include "fs/cmd/cmdline.h"
+#include "fs/cmd/hints.h"
+
+#define NAME_BYTES "abcdefghijklmnopqrstuvwxyz-"
+
+/* Parses a command line that begins with "quorumfs". Returns the exit status. */
+static int parse(const char *line, const struct command **command, struct buf *why)
+{
+    struct client c = {.why = why};
+    wordexp_t words;
+    int status;
+
+    buf_clear(why);
+    assert_int_equal(wordexp(line, &words, WRDE_NOCMD), 0);
+    status = cmdline_parse(&c, (int)words.we_wordc, words.we_wordv, command);
+    wordfree(&words);
+    client_end(&c);
+    return status;
+}
+
+static void test_each_example_is_a_valid_use_of_its_command(void **state)
+{
+    struct buf why = {0};
+
+    (void)state;
+    for (const struct command *one = NULL; (one = commands_next(one));) {
+        char *lines = strdup(one->example), *rest = lines;
+
+        while (rest) {
+            const char *line = strsep(&rest, "\n");
+            const struct command *parsed;
+
+            if (parse(line, &parsed, &why) || parsed != one)
+                fail_msg("%s: %s", line, buf_cstr(&why));
+        }
+        free(lines);
+    }
+    buf_fini(&why);
+}
+
+static bool takes_option(const struct command *command, const char *name)
+{
+    const struct command_option *option;
+
+    for (size_t i = 0; (option = commands_option(command, i)); i++)
+        if (option->name && !strcmp(option->name, name))
+            return true;
+    return command->flags & COMMAND_SETTINGS && opts_is_setting(name);
+}
+
+/* Each "quorumfs WORD" is a command, and takes the options that follow it before the clause ends.
+ */
+static void check_advice(const char *advice)
+{
+    for (const char *at = advice; (at = strstr(at, "quorumfs "));) {
+        char word[40] = "", next_word[40] = "", option[40];
+        const struct command *command;
+        const char *end;
+
+        at += strlen("quorumfs ");
+        (void)sscanf(at, "%39[" NAME_BYTES "] %39[" NAME_BYTES "]", word, next_word);
+        command = commands_find(word, next_word);
+        if (!command)
+            fail_msg("there is no command \"%s\": %s", word, advice);
+        end = at + strcspn(at, ",;");
+        if (strstr(at, "quorumfs ") && strstr(at, "quorumfs ") < end)
+            end = strstr(at, "quorumfs ");
+        for (const char *p = at; (p = strstr(p + 1, " --")) && p < end;)
+            if (sscanf(p, " --%39[" NAME_BYTES "]", option) == 1 && !takes_option(command, option))
+                fail_msg("%s takes no --%s: %s", word, option, advice);
+    }
+}
+
+static void test_advice_names_only_what_exists(void **state)
+{
+    (void)state;
+    for (const struct hint *row = hints_of_commands; row->names; row++)
+        check_advice(row->advice);
+    for (const struct option_hint *row = hints_of_options; row->names; row++)
+        check_advice(row->advice);
+    for (const struct hint *row = hints_of_settings; row->names; row++)
+        assert_true(opts_is_setting(row->advice));
+}
+
+static void test_a_wrong_guess_gets_the_right_command(void **state)
+{
+    static const char *const guesses[][2] = {
+        {"stauts", "did you mean \"status\"?"},
+        {"STATUS", "did you mean \"status\"?"},
+        {"pub a b", "did you mean \"publish\"?"},
+        {"member-list", "did you mean \"member list\"?"},
+        {"member lsit", "did you mean \"member list\"?"},
+        {"member", "needs a subcommand: list, add, remove, promote, demote, rotate-key"},
+        {"member frobnicate", "its subcommands are list, add"},
+        {"frobnicate", "quorumfs help lists the commands"},
+        {"helth", "quorumfs status"},
+        {"endpoint health", "quorumfs status"},
+        {"endpoint hashkv", "quorumfs control hash"},
+        {"snapshot save f", "quorumfs backup FILE"},
+        {"snapshot restore f", "quorumfs restore BACKUP DIR"},
+        {"lease grant 60", "--ttl"},
+        {"member add host4 --peer-urls http://host4:2380", "quorumfs join"},
+        {"member update 2", "Move a member"},
+        {"kv put a b", "quorumfs put PATH VALUE"},
+        {"rollout undo conf", "quorumfs rollback PATH"},
+        {"lock list", "quorumfs status --locks"},
+        {"restore conf", "quorumfs rollback PATH"},
+        {"get conf/a 42", "--at REV"},
+        {"get conf/a --rev=42", "did you mean \"--at\"?"},
+        {"watch conf --rev 42", "did you mean \"--since\"?"},
+        {"get conf --prefix", "quorumfs ls -r"},
+        {"rm conf --prefix", "did you mean \"--recursive\"?"},
+        {"member list -w json", "did you mean \"--json\"?"},
+        {"status --josn", "did you mean \"--json\"?"},
+        {"log -3", "did you mean \"--last\"?"},
+        {"--endpoints=host1:2379 get a", "--token-file"},
+        {"init d --quota-backend-bytes 1", "did you mean \"--quota\"?"},
+        {"init d --lisen host1", "did you mean \"--listen\"?"},
+        {"mount d m --daemon", "unless it has -f"},
+        {"join d", "JOIN-TOKEN is missing"},
+        {"join d ''", "JOIN-TOKEN is missing"},
+        {"join host1:7400", "DIR is missing"},
+        {"restore '' d", "BACKUP is missing"},
+    };
+    struct buf why = {0};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof guesses / sizeof *guesses; i++) {
+        const struct command *command;
+        char line[128];
+
+        snprintf(line, sizeof line, "quorumfs %s", guesses[i][0]);
+        if (parse(line, &command, &why) != OPTS_EXIT_USAGE ||
+            !strstr(buf_cstr(&why), guesses[i][1]))
+            fail_msg("%s: %s", line, buf_cstr(&why));
+    }
+    buf_fini(&why);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_example_is_a_valid_use_of_its_command),
+        cmocka_unit_test(test_advice_names_only_what_exists),
+        cmocka_unit_test(test_a_wrong_guess_gets_the_right_command),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
