@@ -4,9 +4,20 @@ set(pages
     guide.md:quorumfs.7
     command.md:quorumfs.8
     etcd.md:quorumfs-etcd.7
+    etcd-api.md:quorumfs-etcd-api.7
+    settings.md:quorumfs-settings.5
+    daemon.md:quorumfs-daemon.7
+    tutorial.md:quorumfs-tutorial.7
     concepts.md:quorumfs-concepts.7
+    keys.md:quorumfs-keys.7
+    history.md:quorumfs-history.7
+    locks.md:quorumfs-locks.7
+    readers.md:quorumfs-readers.7
+    production.md:quorumfs-production.7
+    troubleshooting.md:quorumfs-troubleshooting.7
     tokens.md:quorumfs-tokens.7
     follow.md:quorumfs-follow.7
+    kubernetes.md:quorumfs-kubernetes.7
     failures.md:quorumfs-failures.7
     rare.md:quorumfs-rare.7
     releases.md:quorumfs-releases.7

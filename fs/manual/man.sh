@@ -1,8 +1,9 @@
 #!/bin/bash
 # man.sh LOWDOWN VERSION SOURCE PAGE: makes a man page of a Markdown file of this folder.
 #
-# The first line of SOURCE is "# NAME(SECTION): SUMMARY". A link to a heading of another page, as
-# [Limits](tree.md#limits), becomes "Limits in quorumfs(5)".
+# The first line of SOURCE is "# NAME(SECTION): SUMMARY". A link to another page names that page:
+# "[a lease](tree.md#leases)" becomes "a lease (see quorumfs(5))", and
+# "see [Limits](tree.md#limits)" becomes "see Limits in quorumfs(5)".
 set -euo pipefail
 export LC_ALL=C
 lowdown=$1 version=$2 source=$3 page=$4
@@ -12,8 +13,10 @@ title='^# ([a-z-]+)\(([1-8])\): (.+)$'
 links=
 for other in "$here"/*.md; do
     [[ $(head -n 1 "$other") =~ $title ]] || continue
-    links+="s/\]\(${other##*/}#[^)]*\)/& in ${BASH_REMATCH[1]}(${BASH_REMATCH[2]})/g;"
+    file=${other##*/} target="${BASH_REMATCH[1]}(${BASH_REMATCH[2]})"
+    links+="s/\]\($file#[^)]*\)|[^)]\]\($file\)/& (see $target)/g;"
 done
+links+='s/([Ss]ee( also)? \[[^]]*\]\([^)]*\)) \(see ([a-z-]+\([1-8]\))\)/\1 in \3/g'
 
 if ! [[ $(head -n 1 "$source") =~ $title ]]; then
     echo "$source: the first line is not \"# NAME(SECTION): SUMMARY\"" >&2

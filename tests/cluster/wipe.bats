@@ -29,8 +29,8 @@ write_secrets() {
 # Types the manual's recipe on member 1.
 follow_recipe() {
     local recipe
-    recipe=$(sed -n '/^### A secret was written by mistake/,/^```$/p' "$BATS_TEST_DIRNAME/../../fs/manual/guide.md" |
-        sed "1,/^\`\`\`sh/d; \$d; s,/mnt/q,$M1,; s,^quorumfs,$QUORUMFS,")
+    recipe=$(sed -n '/^## A secret was written by mistake/,/^```$/s/^host1# //p' "$BATS_TEST_DIRNAME/../../fs/manual/history.md" |
+        sed "s,/mnt/q,$M1,; s,^quorumfs,$QUORUMFS,")
     [[ $recipe == *wipe* ]]
     within 60 bash -ec "$recipe" 3>&-
 }

@@ -9,8 +9,8 @@ if(TARGET quorumfs)
     qfs_bats_test(examples/containers ${CMAKE_CURRENT_SOURCE_DIR}/containers.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/deployment ${CMAKE_CURRENT_SOURCE_DIR}/deployment.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/etcd ${CMAKE_CURRENT_SOURCE_DIR}/etcd.bats examples 600 ${QFS_EXAMPLES_ENV})
-    qfs_bats_test(examples/readme ${CMAKE_CURRENT_SOURCE_DIR}/readme.bats examples 600 ${QFS_EXAMPLES_ENV})
-    qfs_slow_tests(50 examples/readme)
+    qfs_bats_test(examples/manual ${CMAKE_CURRENT_SOURCE_DIR}/manual.bats examples 600 ${QFS_EXAMPLES_ENV})
+    qfs_slow_tests(50 examples/manual)
 endif()
 
 # Examples that look back.

@@ -1,6 +1,7 @@
 #!/bin/bash
 # man.sh ROOT PAGES QUORUMFS: the man pages in the folder PAGES render without warnings, the manual
-# has every command, setting and control file, and each link in a Markdown file leads somewhere.
+# has every command, setting and control file, a test types its transcripts, and each link in a
+# Markdown file leads somewhere.
 set -euo pipefail
 export LC_ALL=C.UTF-8
 cd "$1"
@@ -43,16 +44,32 @@ mapfile -t words < <("$quorumfs" __complete)
 has command.md '^quorumfs ' "${words[@]}"
 help=$("$quorumfs" help settings)
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
-has command.md '^\| [^|]*`' "${words[@]}"
+has settings.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)
 has tree.md '^(\| `|### (.*, )?)' "${words[@]}"
 
-# The program's messages send users to this section.
+# The messages of this and of earlier releases send users to these sections.
 grep -qx '## Upgrading' fs/manual/command.md || complain "command.md has no section Upgrading"
+grep -qx '## Upgrading' fs/manual/releases.md || complain "releases.md has no section Upgrading"
+for heading in Install Containers Kubernetes 'Move a member' 'Replace a member' 'Restore a backup' \
+    'Recover from a lost majority'; do
+    grep -qx "### $heading" fs/manual/guide.md || complain "guide.md has no section $heading"
+done
 
 # anchors FILE: the names by which a hosting site knows its headings.
 # shellcheck disable=SC2016
 anchors() { sed -nE '/^`{3}/,/^`{3}/d; /^#+ /{s/^#+ //; s/[^[:alnum:] _-]//g; s/ /-/g; s/.*/\L&/p}' "$1"; }
+
+# Each transcript is typed by a test. Those on Kubernetes are left to tests/kubernetes.
+for file in README.md fs/manual/*.md; do
+    page=${file##*/}
+    [ "$page" != kubernetes.md ] || continue
+    while read -r anchor; do
+        grep -qE " $page(#$anchor)?( |;|\$)" tests/examples/manual.bats ||
+            complain "tests/examples/manual.bats does not type $page#$anchor"
+    done < <(anchors <(awk '/^```/ {fenced = !fenced} !fenced && /^#/ {heading = $0}
+        /^```console/ {print heading}' "$file") | uniq)
+done
 
 while IFS=: read -r file link; do
     link=${link:2:-1}
