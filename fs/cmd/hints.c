@@ -6,6 +6,7 @@
 #include "fs/common/settings/opts_table.h"
 
 enum { NAME_MAX_LEN = 40, PREFIX_MIN_LEN = 3 };
+#define GENERAL_VERBS "add|create|delete|describe|list|set|show"
 
 /* ---- Lists of names ---- */
 
@@ -205,6 +206,16 @@ static const char *guess_command(struct client *c, const char *word)
     return did_you_mean(c, "", ours.best);
 }
 
+/* In `create token` and `set-leader`, the noun says more than the verb. `noun` may be NULL. */
+static const char *advice_for_noun(struct client *c, const char *noun)
+{
+    if (!noun)
+        return NULL;
+    if (commands_find(noun, NULL) || commands_is_group(noun))
+        return client_format(c, "see quorumfs help %s", noun);
+    return look_up(hints_of_commands, noun);
+}
+
 int hints_refuse_command(struct client *c, const char *word, const char *next_word)
 {
     const char *advice;
@@ -223,9 +234,14 @@ int hints_refuse_command(struct client *c, const char *word, const char *next_wo
     advice = advice_for_pair(c, word, next_word);
     if (advice)
         return client_usage(c, "unknown command \"%s %s\": %s", word, next_word, advice);
-    advice = look_up(hints_of_commands, word);
+    if (is_listed(GENERAL_VERBS, word))
+        advice = advice_for_noun(c, next_word);
+    if (!advice)
+        advice = look_up(hints_of_commands, word);
     if (!advice)
         advice = guess_command(c, word);
+    if (!advice && strchr(word, '-'))
+        advice = advice_for_noun(c, strrchr(word, '-') + 1);
     return client_usage(c, "unknown command \"%s\": %s", word,
                         advice ? advice : "quorumfs help lists the commands");
 }

@@ -314,6 +314,8 @@ const struct option_hint hints_of_options[] = {
      "filter the output of quorumfs log --json"},
     {"log|diff", "--color|--colour|--no-color|--no-colour",
      "a terminal gets colour unless NO_COLOR is set"},
+    {"restore", "--from|--file", "the backup is an argument: quorumfs restore BACKUP DIR"},
+    {"token", "--name", "the name is an argument: quorumfs token create NAME --read PATH"},
     {"backup", "-o|--output|--file|--to", "the file is an argument: quorumfs backup FILE"},
     {"init|join|restore|mount|serve", "--data-dir|--dir|--data",
      "the data directory is the argument DIR"},
