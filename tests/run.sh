@@ -116,6 +116,7 @@ hunt() {
     for preset in $(tests/hunt.py presets); do build "$preset"; done
     tests/etcd/newer.sh # the tests have no network, so these fill the cache
     tests/kubernetes/image.sh prepare
+    tests/services/container.sh archive >/dev/null
     tests/lib/unpacked.sh fips myhostname >/dev/null
     exec tests/hunt.py run "$build" "$1" "$jobs"
 }

@@ -439,9 +439,10 @@ nginx_conf() {
 }
 
 # bats test_tags=long
-@test "the guide's RELOAD that waits for a worker notices that nginx cannot take a port" {
+@test "the manual's RELOAD that waits for a worker notices that nginx cannot take a port" {
     local reload nginx signal="kill -HUP \$(cat $S/nginx.pid)" check='nginx -e stderr -t -c "$PWD/conf"' status=0
-    reload=$(sed -n "s/^RELOAD='\(newest.*\)'$/\1/p" "$BATS_TEST_DIRNAME/../../fs/manual/guide.md")
+    reload=$(sed -n "s/^RELOAD='\(newest.*\)'$/\1/p" "$BATS_TEST_DIRNAME"/../../fs/manual/*.md)
+    [ -n "$reload" ]
     reload=${reload/\/run/$S}
     reload=${reload/systemctl start nginx \&\& systemctl reload nginx/$signal}
     python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 18082)); print(flush=True); signal.pause()' >"$S/taken" 3>&- &

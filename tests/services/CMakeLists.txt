@@ -1,4 +1,5 @@
 # Real services on the directories of followers.
 if(TARGET quorumfs)
     qfs_bats_test(services/services ${CMAKE_CURRENT_SOURCE_DIR}/services.bats mount 1200)
+    qfs_bats_test(services/etc ${CMAKE_CURRENT_SOURCE_DIR}/etc.bats cluster 1800)
 endif()

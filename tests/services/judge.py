@@ -1,6 +1,6 @@
-"""judge.py MOUNT ROOT GUIDE SECONDS SERVICE...: asks real services what they serve.
+"""judge.py MOUNT ROOT MANUAL SECONDS SERVICE...: asks real services what they serve.
 
-Each service reads the directory of a follower, with the CHECK and RELOAD of the guide's table. The
+Each service reads the directory of a follower, with the CHECK and RELOAD of the manual's table. The
 judge publishes good revisions, ones that fail the check, and ones that fail the reload. It kills
 followers, and has the member restarted: for that it makes the file ROOT/restart, and waits until
 the file is gone."""
@@ -18,7 +18,7 @@ from pathlib import Path
 import services
 from unit import becomes, stop
 
-MOUNT, ROOT, GUIDE = (Path(word) for word in sys.argv[1:4])
+MOUNT, ROOT, MANUAL = (Path(word) for word in sys.argv[1:4])
 QUORUMFS = os.environ["QUORUMFS"]
 UNIT = f"{sys.executable} -B {Path(__file__).parent}/unit.py {ROOT}"
 faults: list[str] = []
@@ -26,8 +26,9 @@ done = threading.Event()
 
 
 def commands_of(service: services.Service) -> tuple[str, str]:
-    row = re.search(rf"^\| {service.name} \| `(.*)` \| `(.*)` \|$", GUIDE.read_text(), re.M)
-    assert row or service.name in ("watcher", "traefik"), f"the guide has no row for {service.name}"
+    pages = "".join(page.read_text() for page in sorted(MANUAL.glob("*.md")))
+    row = re.search(rf"^\| {service.name} \| `(.*)` \| `(.*)` \|$", pages, re.M)
+    assert row or service.name in ("watcher", "traefik"), f"the manual lacks {service.name}"
     check, reload = row.groups() if row else ("true", "true")
     reload = re.sub(r"systemctl (\S+) \w+", rf"{UNIT} {service.name} \1", reload)
     reload = reload.replace("curl -sI localhost", "true")  # "healthy" asks at the test's port

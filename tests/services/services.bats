@@ -18,7 +18,7 @@ is_called() { [ -e "$S/restart" ] || [ -e "$S/done" ]; }
     local seconds=${QFS_SERVICES_SECONDS:-60} judge names
     read -ra names <<<"${QFS_SERVICES:-nginx Apache HAProxy BIND dnsmasq watcher $(type -P traefik >/dev/null && echo traefik)}"
     within $((seconds + 900)) python3 -B "$BATS_TEST_DIRNAME/judge.py" "$T" "$S" \
-        "$BATS_TEST_DIRNAME/../../fs/manual/guide.md" "$seconds" "${names[@]}" >&3 &
+        "$BATS_TEST_DIRNAME/../../fs/manual" "$seconds" "${names[@]}" >&3 &
     judge=$!
     while wait_until $((seconds + 900)) is_called && [ ! -e "$S/done" ]; do
         if ((RANDOM % 2)); then daemon_kill; else daemon_end; fi

@@ -15,7 +15,7 @@ LOOPBACK = "127.0.0.1"
 class Service:
     """`live` is the follower's directory, and `home` has the service's other files."""
 
-    name = ""  # as in the guide's table
+    name = ""  # as in the manual's table
     file = ""
     reload_signal: int | None = signal.SIGHUP  # None: its unit has to restart it
 

@@ -19,12 +19,12 @@ from pathlib import Path
 import services
 
 
-def becomes(condition: Callable[[], bool], seconds: float) -> bool:
+def becomes(condition: Callable[[], bool], seconds: float, pause_s: float = 0.02) -> bool:
     end = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > end:
             return False
-        time.sleep(0.02)
+        time.sleep(pause_s)
     return True
 
 
