@@ -59,10 +59,10 @@ becomes() {
     same "$what" "$seen" "$expected"
 }
 
-# nap: a fiftieth of a second, without a process for it. A guest, where looking is dear, sets QFS_NAP to more.
+# nap [SECONDS]: by default a fiftieth of a second, without a process for it. A guest, where looking is dear, sets QFS_NAP to more.
 nap() {
     [ -n "${QFS_SILENCE:-}" ] || exec {QFS_SILENCE}<> <(:)
-    read -r -t "${QFS_NAP:-0.02}" -u "$QFS_SILENCE" || true
+    read -r -t "${1:-${QFS_NAP:-0.02}}" -u "$QFS_SILENCE" || true
 }
 
 within() { # within SECONDS COMMAND...: runs a program, and kills it when it hangs
