@@ -229,7 +229,7 @@ const struct command rows_files[] = {
      .summary = "Shows which followers have applied the newest revision.",
      .text = "On a mount it is for root. Exit status 1 if one has refused, or does not answer.\n",
      .options = {{CLIENT_FORGET, 0, "forget", NULL,
-                  "forgets the lost followers with a token now, and not after a day"},
+                  "forgets the lost followers now, and not after a day"},
                  {JSON_OPTION}},
      .notes = PATH_NOTE,
      .example = "quorumfs rollout nginx"},

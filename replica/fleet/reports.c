@@ -14,7 +14,8 @@
 
 enum { ROOM_OF_USERS = 32 }; /* the other places are for root */
 
-static const int64_t KEPT_NS = 600 * SECOND;
+static const int64_t KEPT_NS = 86400 * SECOND;
+static const int64_t DEAD_NS = 600 * SECOND;    /* no check or reload is silent for so long */
 static const int64_t DEPARTED_NS = 15 * SECOND; /* for a `publish --wait` that is asking */
 
 #define REPORTS_FILE "reports"
@@ -25,7 +26,7 @@ static void drop(struct fleet_reports *all, size_t i)
     all->list[i] = all->list[--all->n];
 }
 
-static const char *state_of(const struct fleet_report *x)
+static char *state_of(const struct fleet_report *x)
 {
     return strchr(x->line, '\t') + 1;
 }
@@ -35,11 +36,17 @@ static bool has_departed(const struct fleet_report *x)
     return follower_life_of(state_of(x), 0) == FOLLOWER_DEPARTED;
 }
 
+/* A follower that has died in its check or reload must not hold up `publish --wait` for a day. */
 static void drop_old(struct fleet_reports *all, int64_t now_ns)
 {
-    for (size_t i = all->n; i-- > 0;)
-        if (now_ns - all->list[i].at_ns > (has_departed(&all->list[i]) ? DEPARTED_NS : KEPT_NS))
+    for (size_t i = all->n; i-- > 0;) {
+        const struct fleet_report *x = &all->list[i];
+
+        if (now_ns - x->at_ns > (has_departed(x) ? DEPARTED_NS : KEPT_NS))
             drop(all, i);
+        else if (now_ns - x->at_ns > DEAD_NS && !strncmp(state_of(x), "busy\t", strlen("busy\t")))
+            memcpy(state_of(x), "lost", strlen("lost"));
+    }
 }
 
 int replica_report(struct replica *r, uint32_t uid, const char *line)
@@ -56,14 +63,14 @@ int replica_report(struct replica *r, uint32_t uid, const char *line)
     pthread_mutex_lock(&r->fleet.lock);
     drop_old(all, now_ns);
     for (size_t i = all->n; i-- > 0;) {
-        if (all->list[i].uid == uid && !strncmp(all->list[i].line, line, name_len) &&
-            all->list[i].line[name_len] == '\t') {
+        if ((all->list[i].uid == uid || (uid == 0 && !line[name_len])) &&
+            !strncmp(all->list[i].line, line, name_len) && all->list[i].line[name_len] == '\t') {
             drop(all, i);
             room = FLEET_REPORTS_MAX;
         }
     }
-    for (size_t i = all->n; all->n >= room && i-- > 0;)
-        if (has_departed(&all->list[i]))
+    for (size_t i = all->n; line[name_len] && all->n >= room && i-- > 0;)
+        if (has_departed(&all->list[i]) || now_ns - all->list[i].at_ns > DEAD_NS)
             drop(all, i);
     if (line[name_len] && all->n < room) {
         all->list[all->n++] = (struct fleet_report){.uid = uid, .at_ns = now_ns, .line = copy};

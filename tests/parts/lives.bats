@@ -36,6 +36,15 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     wait_until 60 total_is followers_silent 0
 }
 
+@test "--forget forgets a lost follower of this mount, and says where to forget another one" {
+    local report="web:/etc/live\tlost\t$T/nginx\t1\t1\t1\t0\t0\t\n"
+    setpriv --reuid 1234 sh -c "printf '$report' >$M1/.quorum/followers"
+    fails_with '1 did not answer' quorumfs rollout "$M1/$T"
+    [ "$CLUSTER_SIZE" = 1 ] || fails_with 'write that name to' quorumfs rollout "$M2/$T" --forget
+    quorumfs rollout "$M1/$T" --forget
+    quorumfs rollout "$M1/$T" | grep 'nobody follows it'
+}
+
 # bats test_tags=long
 @test "a follower that has moved to another member, and has departed there, is not lost" {
     follower a --via "$(<"$M1/.quorum/members/3/address")" && rollout_says '1 runs it'

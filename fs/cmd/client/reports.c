@@ -52,6 +52,8 @@ const char *reports_line(struct client *c, const struct follower_report *r)
 
 int reports_forget(struct client *c, const struct follower_report *r)
 {
+    if (r->machine)
+        return place_write(c, c->control, "followers", escape(c, r->name));
     return place_write(c, c->control, "parts",
                        client_format(c, "forget %s\t%s", r->host, escape(c, r->name)));
 }

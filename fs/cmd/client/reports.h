@@ -47,7 +47,7 @@ reports_word(const struct follower_report *r); /* its life, or the state of a ru
 const char *reports_state_name(enum follower_state state);
 /* NULL: the line would be too long. */
 const char *reports_line(struct client *c, const struct follower_report *r);
-/* These return 0 or an errno. The first is for a lost follower with a token. */
+/* These return 0 or an errno. The first is for a lost follower with a token, or on this mount. */
 int reports_forget(struct client *c, const struct follower_report *r);
 int reports_send(struct client *c, const struct follower_report *r);
 /* Asks all machines for their followers of `path`, of a directory above or below it, or of a link

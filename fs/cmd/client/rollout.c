@@ -399,15 +399,26 @@ struct json_object *rollout_json(const struct rollout *r)
     return all;
 }
 
+/* Only its own machine has the report of a follower on a mount. */
 static int forget_lost(struct rollout *r)
 {
+    int64_t self = 0;
+
     if (r->c->token)
         return client_fail(r->c, "--forget needs a mount or a data directory of a member");
+    if (place_status(r->c, "member", &self))
+        return OPTS_EXIT_FAILED;
     for (struct follower_report *f = r->known.list; f < r->known.list + r->known.n; f++) {
         int error;
 
-        if (f->life != FOLLOWER_LOST || f->machine)
+        if (f->life != FOLLOWER_LOST)
             continue;
+        if (f->machine && f->machine != self) {
+            client_warn("only %s can forget \"%s\": there, as root, write that name to "
+                        ".quorum/followers in the mount",
+                        f->host, f->name);
+            continue;
+        }
         error = reports_forget(r->c, f);
         if (error)
             return client_fail(r->c, "cannot forget \"%s\": %s", f->name, client_strerror(error));

@@ -31,7 +31,7 @@ endfunction()
 qfs_member_test(test_begin)
 qfs_member_test(test_inbox)
 target_link_libraries(test_inbox PRIVATE PkgConfig::PROTOBUFC)
-foreach(program test_copy test_turns) # each stands in for the rest of a member
+foreach(program test_copy test_reports test_turns) # each stands in for the rest of a member
     qfs_member_test(${program})
     target_link_libraries(${program} PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
 endforeach()
