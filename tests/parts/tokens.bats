@@ -148,6 +148,8 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     same left "$(cd "$M1/$T" && echo * stage/*/*)" 'db hosts nginx stage stage/*/*'
     DIR=$S/other MNT=$QFS_ROOT/other daemon_start
     ends_with 1 'another cluster' quorumfs rm "$QFS_ROOT/other/$T/nginx/conf" --token-file token
+    ends_with 1 'another cluster' quorumfs follow --once "$QFS_ROOT/other/$T/nginx" live --token-file token
+    ends_with 1 'another cluster' quorumfs announce "$QFS_ROOT/other/$T/web" 1 --token-file token -- true
     DIR=$S/other MNT=$QFS_ROOT/other daemon_stop
 }
 

@@ -104,6 +104,7 @@ static int take_arguments(struct client *c, struct announcement *a)
 {
     const char *value = client_format(c, "%s\n", c->words[1]), *path;
     int64_t ttl_ns = 30000 * MS;
+    int status;
 
     if (client_time(c, CLIENT_TTL, &ttl_ns))
         return OPTS_EXIT_USAGE;
@@ -113,8 +114,9 @@ static int take_arguments(struct client *c, struct announcement *a)
     if (strlen(value) > PART_VALUE_MAX)
         return client_usage(c, "the value has %zu bytes: allowed with a token are %d",
                             strlen(c->words[1]), PART_VALUE_MAX - 1);
-    if (place_parse_path(c, c->words[0], &path))
-        return OPTS_EXIT_USAGE;
+    status = place_parse_token_path(c, &a->line, c->words[0], &path);
+    if (status)
+        return status;
     a->put = (struct part_put){
         .path = path, .value = {value, strlen(value)}, .ttl_ms = ttl_ns / MS, .is_first = true};
     line_anchor_files(c); /* the keeper leaves the working directory */

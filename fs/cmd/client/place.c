@@ -306,7 +306,7 @@ const char *place_strip_mount(struct client *c, const char *path)
                                                                        : path;
 }
 
-int place_parse_path(struct client *c, const char *path, const char **out)
+static int parse_path(struct client *c, const char *path, const char **out)
 {
     struct buf plain = {0};
     const char *fault =
@@ -381,7 +381,21 @@ static int find_served_path(struct client *c, const char *path, const char **out
             c, "\"%s\" is in the data directory: give the path from the root of the tree", path);
     if (mount && !is_ours && is_anchored(path))
         return client_fail(c, "\"%s\" is on %s, which is a mount of another cluster", path, mount);
-    return place_parse_path(c, is_ours ? absolute : path, out);
+    return parse_path(c, is_ours ? absolute : path, out);
+}
+
+int place_parse_token_path(struct client *c, struct line *token, const char *path, const char **out)
+{
+    int status;
+
+    if (place_strip_mount(c, path) == path)
+        return parse_path(c, path, out);
+    c->token = token;
+    status = line_read(token);
+    if (!status)
+        status = find_served_path(c, path, out);
+    c->token = NULL;
+    return status;
 }
 
 int place_find_tree(struct client *c, const char *path, bool follow, const char **out)

@@ -35,8 +35,11 @@ int place_find_tree(struct client *c, const char *path, bool follow, const char 
 /* An absolute path in a mount of this machine, as it is from the root of that tree. Any other text
  * stays. */
 const char *place_strip_mount(struct client *c, const char *path);
-/* A path as place_find_path gives it, for a command that uses no mount. */
-int place_parse_path(struct client *c, const char *path, const char **out);
+/* A path as place_find_path gives it, for a command that keeps its own connection by a token. An
+ * absolute path on a mount has to be on one of the token's cluster. */
+struct line;
+int place_parse_token_path(struct client *c, struct line *token, const char *path,
+                           const char **out);
 
 /* The root of the tree in which an absolute path lies, by its text alone. NULL: there is none. */
 const char *place_mount_of(struct client *c, const char *absolute);

@@ -95,7 +95,7 @@ static int connect_anew(struct remote *r)
     part_close(r->line.caller);
     r->line.caller = NULL;
     r->source.is_hopeless = status && !r->state_ns;
-    if (!status && members_sum != r->line.members_sum)
+    if (!status && (!r->state_ns || members_sum != r->line.members_sum))
         load_members(r);
 
     if (!status)
@@ -382,17 +382,13 @@ int source_of_line(struct client *c, const struct mirror *mirror, struct source 
     static const struct source_kind kind = {begin,  await,        open_listing, keep_vanished,
                                             report, close_source, is_renewed,   find_hurried};
     struct remote *r = client_memory(calloc(1, sizeof *r));
-    const char *path;
-    const int status = place_parse_path(c, c->words[0], &path);
+    int status;
 
-    r->source = (struct source){.kind = &kind,
-                                .c = c,
-                                .path = path,
-                                .links = "",
-                                .touched = {.c = c},
-                                .opens_only_newest = true};
-    r->line =
-        (struct line){.c = c, .typed = c->words[0], .follows = r->source.path, .cancel_fd = -1};
+    r->source = (struct source){
+        .kind = &kind, .c = c, .links = "", .touched = {.c = c}, .opens_only_newest = true};
+    r->line = (struct line){.c = c, .typed = c->words[0], .cancel_fd = -1};
+    status = place_parse_token_path(c, &r->line, c->words[0], &r->source.path);
+    r->line.follows = r->source.path;
     r->mirror = mirror;
     r->process = arc4random();
     line_anchor_files(c);
