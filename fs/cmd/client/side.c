@@ -200,6 +200,9 @@ int side_stat(struct side *s, const char *path, struct side_entry *entry, struct
 
     if (!error && s->file_mode && S_ISREG(st->st_mode))
         st->st_mode = S_IFREG | s->file_mode;
+    /* Who may write a directory can replace its files, so sshd refuses the keys in it. */
+    if (!error && s->file_mode && S_ISDIR(st->st_mode))
+        st->st_mode &= s->file_mode | ~(mode_t)(S_IWGRP | S_IWOTH);
     if (!error && s->is_open_to_owner)
         st->st_mode |= S_ISDIR(st->st_mode) ? S_IRWXU : S_IRUSR;
     if (!error && s->owner) {
