@@ -29,6 +29,7 @@ add_library(qfs_fs STATIC
     cmd/client/follow/shelf.c
     cmd/client/follow/state_dir.c
     cmd/client/follow/survey.c
+    cmd/client/follow/symlinks.c
     cmd/client/follow/top_links.c
     cmd/client/follow/unit_file.c
     cmd/client/follow/walk.c

@@ -212,6 +212,21 @@ follow_large_directory() {
     same layout "$(layout)" 'COPY ..data conf'
 }
 
+@test "an interrupted switch is undone also if --state or --check has changed since" {
+    local options
+    setfattr -n user.probe . || skip "TMPDIR has no extended attributes"
+    mkdir -m 700 etc
+    for options in '--state b' '--check true'; do
+        echo 1 >"$T/conf" && once --state a
+        echo crash >"$T/conf" && ! once --state a --reload 'kill -9 $PPID' || false
+        holds "$live/conf" 'crash\n'
+        # shellcheck disable=SC2086
+        fails_with 'the reload failed' once $options --reload '! grep crash conf'
+        holds "$live/conf" '1\n'
+        same "left behind" "$(ls -A a)" ''
+    done
+}
+
 @test "a new name has its link before the switch, and the next start removes one that leads nowhere" {
     killed_at_switch() { # one rename tries the way into the directory, and one moves the copy in
         within 30 strace -o /dev/null -e 'inject=/^rename:error=EIO:signal=KILL:when=3' \

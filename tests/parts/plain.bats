@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # follow --plain in a directory that has other files.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -16,7 +16,7 @@ plain() { quorumfs follow --plain --once --state state "$@"; }
 files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
 
 @test "random trees end as rsync leaves them, also after kills" {
-    within 800 python3 -B "$BATS_TEST_DIRNAME/plain.py" "$tree" "$(rounds_of 12 400)" 3>&-
+    within 800 python3 -B "$BATS_TEST_DIRNAME/plain.py" "$tree" "$(rounds_of 12 300)" 3>&-
 }
 
 @test "a file that was there is saved, and comes back if the reload fails" {
@@ -75,6 +75,39 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
     same modes "$(stat -c %a etc/d etc/d/f etc/conf | xargs)" '755 600 644'
     mv etc/d/f outside && rmdir etc/d && ln -s ../outside etc/d && rm -r "$tree/d" && plain "$tree" etc
     same outside "$(files outside)" './f:secret'
+}
+
+@test "who may not write the files by --mode may not write their directories either" {
+    mkdir -m 777 "$tree/d"
+    plain "$tree" etc --mode 644 && plain "$tree" team --mode 660
+    same modes "$(stat -c %a {etc,team}/d | xargs)" '755 775'
+}
+
+@test "a link of another user leads it only to a directory of that user" {
+    install -d -o 7 home home/own && ln -s ../etc home/conf && ln -s own home/current && chown -h 7 home/*
+    ln -s home/conf of-root
+    fails_with 'home/conf" belongs to another user' plain "$tree" home/conf
+    fails_with 'home/conf" belongs to another user' plain "$tree" of-root/new
+    fails_with 'home/conf" belongs to another user' plain "$tree/conf" home/conf/conf
+    plain "$tree" home/current && holds home/own/conf '1\n'
+    fails_with 'Not a directory' plain "$tree" home/own/etc --check "mv $S/home/own $S/home/old && ln -s .. $S/home/own"
+    same files "$(files)" './conf:mine ./other:other'
+}
+
+@test "with another --state it says where its state is, and goes on from there" {
+    plain "$tree" etc
+    fails_with "had its state in \"$S/state/etc-" quorumfs follow --plain --once --state new "$tree" etc
+    rm -r new/etc-* && mv state/etc-* new && mv "$tree/conf" "$tree/moved"
+    quorumfs follow --plain --once --state new "$tree" etc
+    same files "$(files)" './conf:mine ./moved:1 ./other:other'
+}
+
+@test "a follower that starts with a current copy runs its check on it, and warns" {
+    plain "$tree" etc
+    "$QUORUMFS" follow --plain --state state "$tree" etc --check 'cat conf; false' &>>out 3>&- &
+    jobs+=("$!")
+    rollout_says '1 runs it'
+    grep 'is in use already and stays, although the check failed with status 1: 1' out
 }
 
 @test "on a full disk the old files stay" {

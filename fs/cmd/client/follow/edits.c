@@ -7,7 +7,7 @@
 #include "fs/cmd/client/follow/walk.h"
 
 /* The time of the last change of status is of no use, because each new copy links the file. */
-static uint64_t number_of(const char *path, const struct stat *st)
+uint64_t edits_stamp(const char *path, const struct stat *st)
 {
     const uint64_t facts[] = {st->st_mode,
                               st->st_uid,
@@ -16,9 +16,9 @@ static uint64_t number_of(const char *path, const struct stat *st)
                               (uint64_t)st->st_size,
                               (uint64_t)st->st_mtim.tv_sec,
                               (uint64_t)st->st_mtim.tv_nsec};
+    const size_t size = S_ISDIR(st->st_mode) ? 3 * sizeof *facts : sizeof facts;
 
-    return XXH3_64bits_withSeed(facts, S_ISDIR(st->st_mode) ? 3 * sizeof *facts : sizeof facts,
-                                XXH3_64bits(path, strlen(path)));
+    return XXH3_64bits_withSeed(facts, size, XXH3_64bits(path, strlen(path))) | 1;
 }
 
 static int add_entry(struct walk *w, const char *name, mode_t type)
@@ -27,7 +27,7 @@ static int add_entry(struct walk *w, const char *name, mode_t type)
 
     (void)type;
     if (!fstatat(w->at.fd, name, &st, AT_SYMLINK_NOFOLLOW))
-        *(uint64_t *)w->data += number_of(buf_cstr(&w->path), &st);
+        *(uint64_t *)w->data += edits_stamp(buf_cstr(&w->path), &st);
     return 0;
 }
 
@@ -48,7 +48,7 @@ uint64_t edits_sum_of(const struct changes *changes, enum change_kind but, struc
         struct stat st;
 
         if (x->kind != but && !side_stat(copy, x->path, &e, &st))
-            sum += number_of(side_below(copy, x->path), &st);
+            sum += edits_stamp(side_below(copy, x->path), &st);
     }
     return sum;
 }

@@ -6,6 +6,8 @@
 
 #include "fs/cmd/client/compare.h"
 
+/* The number of one name; never 0. */
+uint64_t edits_stamp(const char *path, const struct stat *st);
 /* The sum of the directory `name` and all below it. */
 uint64_t edits_sum(int dir, const char *name);
 /* The sum of the names of these changes in a copy, but for those of the kind `but`. */

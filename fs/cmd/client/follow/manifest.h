@@ -12,10 +12,9 @@ struct manifest_entry {
     UT_hash_handle hh;
     bool is_directory;
     bool is_wanted; /* the copy that is being installed has it; this is not saved */
-    uint64_t source,
-        target; /* hashes of both files' attributes when they were last known to be right; or 0 */
-    int64_t saved; /* the folder in saved/ that has what was there
-                      before; or 0 */
+    /* edits_stamp of the copy's file and of the installed one, when both were last right; or 0 */
+    uint64_t source, target;
+    int64_t saved; /* the folder in saved/ that has what was there before; or 0 */
     char path[];   /* below the root, which is "" */
 };
 

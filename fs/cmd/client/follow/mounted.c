@@ -2,20 +2,18 @@
  * leads there. A stream only says when there is more to read. */
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "fs/cmd/client/follow/source.h"
+#include "fs/cmd/client/follow/symlinks.h"
 #include "fs/cmd/client/place.h"
 #include "fs/cmd/client/preload.h"
 #include "fs/cmd/client/revision.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
-
-enum { LINKS_MAX = 40 }; /* as the kernel has it */
 
 struct mounted {
     struct source source;
@@ -26,32 +24,13 @@ struct mounted {
 
 /* ---- The way to the path ---- */
 
-/* Appends the links of the tree that lie on an absolute path. Returns where the path ends. */
-static const char *note_links(struct client *c, const char *absolute, struct buf *links)
+/* Appends a link if it is one of the tree. */
+static void note_link(struct client *c, const char *link, void *links)
 {
-    char *rest = client_format(c, "%s", absolute), *done = client_format(c, "%s", "");
-    char target[PATH_MAX];
-    int n_links = 0;
+    const char *in_tree;
 
-    for (const char *name; n_links < LINKS_MAX && (name = strsep(&rest, "/"));) {
-        char *next = client_format(c, "%s/%s", done, name);
-        const ssize_t len = readlink(next, target, sizeof target);
-        const char *in_tree;
-
-        if (!strcmp(name, "..") && *done)
-            *strrchr(done, '/') = 0;
-        else if (len <= 0 && *name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            done = next;
-        if (len <= 0)
-            continue;
-        n_links++;
-        if (place_mount_of(c, next) && !place_find_path(c, next, false, &in_tree))
-            buf_printf(links, "%s\n", in_tree);
-        rest = client_format(c, "%.*s/%s", (int)len, target, rest ? rest : "");
-        if (*target == '/')
-            *done = 0;
-    }
-    return done;
+    if (place_mount_of(c, link) && !place_find_path(c, link, false, &in_tree))
+        buf_printf(links, "%s\n", in_tree);
 }
 
 /* PATH is taken from the working directory if that leads into a tree, and else from the mount. */
@@ -62,10 +41,10 @@ static void find_links(struct client *c, struct buf *links)
 
     if (cwd)
         typed = client_format(c, "%s/%s", (char *)client_keep(c, cwd), typed);
-    if (place_mount_of(c, note_links(c, typed, links)))
+    if (place_mount_of(c, symlinks_follow(c, typed, note_link, links)))
         return;
     buf_clear(links);
-    note_links(c, client_format(c, "%s/%s", c->mount, c->words[0]), links);
+    symlinks_follow(c, client_format(c, "%s/%s", c->mount, c->words[0]), note_link, links);
 }
 
 /* The copy lacks the directories above the path. So a user's link must not lead behind one that
@@ -201,7 +180,7 @@ static int catch_up(struct mounted *m, struct source_news *news)
     struct source *s = &m->source;
     int status = 0;
 
-    for (int tries = 0; !status && tries < LINKS_MAX; tries++) {
+    for (int tries = 0; !status && tries < SYMLINKS_MAX; tries++) {
         int64_t last_link = 0;
         bool has_moved = false;
 
@@ -288,7 +267,7 @@ static int begin(struct source *s, int64_t runs, struct source_news *news)
 /* Only this machine's clock counts for a change that it sees coming. */
 static int await(struct source *s, int64_t until_ns, struct source_news *news)
 {
-    struct pollfd streams[1 + LINKS_MAX];
+    struct pollfd streams[1 + SYMLINKS_MAX];
     const int64_t left_ns = until_ns - clock_boottime_ns();
     char *rest = client_format(s->c, "%s", s->links);
     bool has_ended = false;

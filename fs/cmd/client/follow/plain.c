@@ -17,8 +17,10 @@
 #include <unistd.h>
 
 #include "fs/cmd/client/follow/clone.h"
+#include "fs/cmd/client/follow/edits.h"
 #include "fs/cmd/client/follow/plain_internal.h"
 #include "fs/cmd/client/follow/state_dir.h"
+#include "fs/cmd/client/follow/symlinks.h"
 #include "fs/cmd/client/follow/walk.h"
 #include "fs/cmd/client/place.h"
 #include "store/base/failpoint.h"
@@ -81,14 +83,14 @@ int plain_find_root(struct plain *p, bool is_file, const char **name)
     struct stat st;
     const bool is_named = is_file && c->words[1][strlen(c->words[1]) - 1] != '/' &&
                           (stat(p->dir, &st) || !S_ISDIR(st.st_mode));
-    const char *root = place_resolve(
-        c, is_named ? place_absolute(c, client_format(c, "%s/..", p->dir)) : p->dir, true);
+    const char *root = NULL;
 
     *name =
         strrchr(is_named ? p->dir : place_absolute(c, client_format(c, "/%s", c->words[0])), '/') +
         1;
-    if (!root)
-        return client_fail(c, "cannot look at \"%s\": %s", p->dir, strerror(errno));
+    if (symlinks_resolve_trusted(
+            c, is_named ? place_absolute(c, client_format(c, "%s/..", p->dir)) : p->dir, &root))
+        return OPTS_EXIT_FAILED;
     if (place_mount_of(c, root))
         return client_fail(c, "\"%s\" is in a quorumfs: DIR has to be a local directory", root);
     if (!lstat(client_format(c, "%s/" MIRROR_DATA, root), &st))
@@ -409,9 +411,7 @@ static int install_begin(struct plain *p, struct install *in)
 
     *in = (struct install){
         .p = p, .copy = {.root = -1, .top = ""}, .target = {.top = "", .name = *name ? name : "."}};
-    state_dir_make_parents(p->c, root, 0755);
-    in->target.root = open(client_format(p->c, "%.*s", (int)(name - root), root),
-                           O_PATH | O_DIRECTORY | O_CLOEXEC);
+    in->target.root = symlinks_open_parent(p->c, root);
     for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
         x->is_wanted = false;
     return in->target.root < 0 ? plain_fail(in, "make", "", errno) : 0;
@@ -510,7 +510,8 @@ void plain_confirm(struct plain *p)
     for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next) {
         struct side_entry e;
         struct stat st;
-        const uint64_t stamp = side_stat(&in.target, x->path, &e, &st) ? 0 : plain_stamp(&st);
+        const uint64_t stamp =
+            side_stat(&in.target, x->path, &e, &st) ? 0 : edits_stamp(x->path, &st);
 
         if (x->saved && stamp && !x->target && equals_original(&in, x, &e, st.st_mode))
             x->saved = 0;

@@ -28,7 +28,6 @@ int plain_plan(struct install *in);
 /* Fails if another follower has one of the new names. */
 int plain_check_claims(struct install *in);
 
-uint64_t plain_stamp(const struct stat *st); /* for manifest_entry; never 0 */
 int plain_fail(struct install *in, const char *doing, const char *path, int error);
 
 #endif

@@ -9,22 +9,11 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/follow/edits.h"
 #include "fs/cmd/client/follow/plain_internal.h"
+#include "fs/cmd/client/follow/state_dir.h"
 #include "fs/cmd/client/follow/walk.h"
 #include "fs/cmd/client/place.h"
-
-uint64_t plain_stamp(const struct stat *st)
-{
-    const uint64_t facts[] = {st->st_mode,
-                              st->st_uid,
-                              st->st_gid,
-                              st->st_ino,
-                              (uint64_t)st->st_size,
-                              (uint64_t)st->st_mtim.tv_sec,
-                              (uint64_t)st->st_mtim.tv_nsec};
-
-    return part_hash(facts, S_ISDIR(st->st_mode) ? 3 * sizeof *facts : sizeof facts) | 1;
-}
 
 static const char *full_path(struct install *in, const char *path)
 {
@@ -102,7 +91,7 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
         s.wanted.st_gid = owner->gid;
     }
     s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->c->option[CLIENT_MODE] ? ~0U : ~*denied;
-    s.source = plain_stamp(&s.wanted);
+    s.source = edits_stamp(path, &s.wanted);
     s.found = error ? 0 : found.st_mode & S_IFMT;
     *is_directory = S_ISDIR(s.wanted.st_mode);
     *denied = !known && S_ISDIR(s.found) ? denied_below(&s.wanted, &found) : 0;
@@ -110,7 +99,7 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
         return OPTS_EXIT_FAILED;
     if (known)
         known->is_wanted = true;
-    if (known ? s.found && known->source == s.source && known->target == plain_stamp(&found)
+    if (known ? s.found && known->source == s.source && known->target == edits_stamp(path, &found)
               : S_ISDIR(s.found))
         return 0;
     s.is_same = s.found && is_same(in, &from, &to, &s.wanted, &found);
@@ -166,8 +155,15 @@ static int check_follower(struct install *in, const char *state)
         const char *root = other.root[1] ? other.root : "",
                    *path = full_path(in, in->steps[i].path);
 
-        if (is_new_file(&in->steps[i]) && place_is_within(path, root) && path[strlen(root)] &&
-            manifest_find(&other, path + strlen(root) + 1))
+        if (!is_new_file(&in->steps[i]) || !place_is_within(path, root) || !path[strlen(root)] ||
+            !manifest_find(&other, path + strlen(root) + 1))
+            continue;
+        if (state_dir_is_same_follower(state, in->p->state))
+            status = client_fail(c,
+                                 "this follower had its state in \"%s\" so far: stop it, and put "
+                                 "that directory in the place of \"%s\"",
+                                 state, in->p->state);
+        else
             status = client_fail(c,
                                  "\"%s\" belongs to another follower; if that one is retired, "
                                  "remove \"%s/manifest\"",

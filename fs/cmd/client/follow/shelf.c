@@ -12,6 +12,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#define SHELF_XATTR "user.quorumfs.shelf" /* of DIR: the last shelf in a state directory */
+
 static const char is_mount_point[] = "it is a mount point";
 
 /* Whatever keeps users out of DIR has to keep them out of the shelf. And a new copy has to inherit
@@ -102,6 +104,20 @@ static bool has_closed_parent(struct client *c, const char *dir)
     return false;
 }
 
+/* Another --state or --check gives the shelf another place. It has to move there, since it knows
+ * the way back from an interrupted switch. DIR's owner can write the attribute, so only a shelf of
+ * this DIR and of this user is moved. */
+static void move_last_shelf(int dir, const char *state, const char *place)
+{
+    char last[PATH_MAX] = "";
+    struct stat st;
+
+    if (state && fgetxattr(dir, SHELF_XATTR, last, sizeof last - 1) > 0 &&
+        state_dir_is_same_follower(last, state) && !lstat(last, &st) && S_ISDIR(st.st_mode) &&
+        st.st_uid == geteuid())
+        (void)rename(last, place); /* a shelf that is there already stays */
+}
+
 /* A shelf beside DIR, as older releases have it, is the newer one, and moves there. */
 static bool use_state(struct client *c, struct shelf *s, const char *dir, int fd, const char *state,
                       const char *probe)
@@ -122,11 +138,13 @@ static bool use_state(struct client *c, struct shelf *s, const char *dir, int fd
     if (!lstat(s->path, &st) && (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() ||
                                  clone_remove(AT_FDCWD, state) || rename(s->path, state)))
         return false;
+    move_last_shelf(fd, state, state);
     if (prepare(c, &there, fd, probe) || (has_closed_parent(c, dir) && fchmod(there.fd, 0700))) {
         if (there.fd >= 0)
             close(there.fd);
         return false;
     }
+    (void)fsetxattr(fd, SHELF_XATTR, state, strlen(state), 0); /* not each file system has them */
     *s = there;
     return true;
 }
@@ -134,12 +152,15 @@ static bool use_state(struct client *c, struct shelf *s, const char *dir, int fd
 void shelf_open(struct client *c, const char *dir, int fd, const char *state, const char *probe,
                 struct shelf *s)
 {
-    const char *name = strrchr(dir, '/') + 1, *trouble;
+    const char *name = strrchr(dir, '/') + 1, *trouble = NULL;
 
     *s = (struct shelf){.path = client_format(c, "%.*s.%s.quorumfs", (int)(name - dir), dir, name),
                         .fd = -1,
                         .is_beside = true};
-    trouble = state && use_state(c, s, dir, fd, state, probe) ? NULL : prepare(c, s, fd, probe);
+    if (!state || !use_state(c, s, dir, fd, state, probe)) {
+        move_last_shelf(fd, state, s->path);
+        trouble = prepare(c, s, fd, probe);
+    }
     s->path = client_memory(strdup(trouble ? dir : s->path));
     if (!trouble)
         return;

@@ -26,6 +26,11 @@ const char *state_dir_path(struct client *c, const char *dir, const char *name)
                 : NULL;
 }
 
+bool state_dir_is_same_follower(const char *other, const char *own)
+{
+    return *other == '/' && !strcmp(strrchr(other, '/'), strrchr(own, '/'));
+}
+
 void state_dir_make_parents(struct client *c, const char *path, mode_t mode)
 {
     for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/'))

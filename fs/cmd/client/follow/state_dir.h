@@ -2,6 +2,7 @@
 #ifndef QFS_FS_CMD_CLIENT_FOLLOW_STATE_DIR_H
 #define QFS_FS_CMD_CLIENT_FOLLOW_STATE_DIR_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "fs/cmd/client/client.h"
@@ -9,6 +10,8 @@
 /* An absolute path that belongs to `dir` and to `name`, below --state or its default. NULL: this
  * user has no home. */
 const char *state_dir_path(struct client *c, const char *dir, const char *name);
+/* Whether `other` is what state_dir_path gives in place of `own` with another --state. */
+bool state_dir_is_same_follower(const char *other, const char *own);
 /* Makes the missing directories above an absolute path. If that fails, so does making the path. */
 void state_dir_make_parents(struct client *c, const char *path, mode_t mode);
 
