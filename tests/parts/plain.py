@@ -27,7 +27,7 @@ def state(top: Path) -> dict[Path, tuple[int, object]]:
 
 
 def change() -> None:
-    directories = [TREE] + sorted(name for name in names(TREE) if content(name) is True)
+    directories = sorted(Path(directory) for directory, _, _ in os.walk(TREE))
     name = RNG.choice(directories) / RNG.choice(["a", "b", "c d", "e\nf", ".g"])
     kind = RNG.choice(["file", "file", "directory", "directory", "link", "mode", "none"])
     if kind == "mode":
@@ -69,6 +69,8 @@ def main() -> None:
         for interruptions_left in reversed(range(RNG.choice([1, 1, 2, 3]) if number else 1)):
             for _ in range(RNG.randrange(1, 9)):
                 change()
+            # After a removal the follower would wait a second, and kills would meet it idle.
+            (TREE / "last").write_text(f"{number} {interruptions_left}")
             if interruptions_left:
                 interrupt(usual_s)
                 inodes = {}

@@ -25,7 +25,7 @@ worlds() { within 600 python3 -B "$BATS_TEST_DIRNAME/worlds.py" "$@" 3>&-; }
 
 @test "two trees that differ only outside a part send the same" {
     make_world a && make_world b
-    worlds "$(in_hunt && echo 400 || echo 25)" "$QFS_ROOT"/m{a,b}
+    worlds "$(rounds_of 25 300)" "$QFS_ROOT"/m{a,b}
 }
 
 # bats test_tags=long

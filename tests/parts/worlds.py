@@ -54,6 +54,11 @@ class World:
         self.publisher = wire.connect(wire.Line(subprocess.check_output(command, text=True)))
         self.seen = self.publisher.head()
 
+    def remove_far_names(self) -> None:
+        """Each step reads the whole tree, so that must not grow with the steps."""
+        for name in list(self.mount.glob("far*")):
+            remove(name)
+
     def change_outside(self) -> None:
         for _ in range(self.rng.randrange(3)):
             where = self.mount / self.rng.choice([".", "way", "way/deep"])
@@ -79,7 +84,7 @@ class World:
 
     def catch_up(self, step: int) -> None:
         """The client asks only when a second one has seen the step, so it gets one listing."""
-        (self.mount / "tick" / str(step)).mkdir()
+        (self.mount / "tick/step").write_text(str(step))
         watcher = wire.Connection(self.connection.line)
         assert watcher.hello(b"tick")[0] == wire.WELCOME  # that comes after a barrier and a round
         kind, fields = self.connection.ask(3000)
@@ -185,6 +190,7 @@ def main() -> None:
             assert (
                 world.listing == world.part()
             ), f"step {step}: the listing is not that of the part"
+            world.remove_far_names()
     assert MARKER not in repr([world.record for world in worlds]), "the outside has leaked"
     assert all(world.record == worlds[0].record for world in worlds), "the records differ"
 
