@@ -197,7 +197,7 @@ def set_up(container: Container, mount: Path, names: list[str]) -> None:
     settings = ["myhostname = web7.example.org", "inet_interfaces = 127.0.0.1", "alias_maps ="]
     container.write("/etc/postfix/main.cf", "\n".join([*settings, "compatibility_level = 3.6\n"]))
     container.boot()
-    container.run("useradd --create-home --password '*' alice")
+    container.run("useradd --create-home --base-dir /srv --password '*' alice")
 
 
 def main() -> None:

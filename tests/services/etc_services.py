@@ -47,12 +47,12 @@ class Ssh(Service):
     harmful = {"sshd_config.d/fleet.conf": config + "ListenAddress 127.0.0.1:25\n"}  # Postfix's
 
     def key(self, number: int) -> str:
-        file = f"/root/key{number}"
+        file = f"/srv/key{number}"
         make = f"ssh-keygen -q -t ed25519 -N '' -f {file}"
         return self.container.run(f"test -e {file} || {make} && cat {file}.pub")
 
     def prepare(self) -> None:
-        self.container.write("/home/alice/.ssh/authorized_keys", self.key(LOCAL))
+        self.container.write("/srv/alice/.ssh/authorized_keys", self.key(LOCAL))
 
     def files(self, number: int) -> Files:
         keys = self.key(KEPT) + self.key(number)
@@ -60,7 +60,7 @@ class Ssh(Service):
 
     def grants(self, number: int) -> bool:
         options = "-o BatchMode=yes -o StrictHostKeyChecking=no -o KexAlgorithms=curve25519-sha256"
-        return self.container.ask(f"ssh {options} -i /root/key{number} alice@127.0.0.1 true")
+        return self.container.ask(f"ssh {options} -i /srv/key{number} alice@127.0.0.1 true")
 
 
 class Sudo(Service):
@@ -118,8 +118,8 @@ class Authorities(Service):
     broken = {"cut.crt": "-----BEGIN CERTIFICATE-----\nMIIB\n"}
 
     def certificate(self, number: int) -> str:
-        file = f"/root/ca{number}.pem"
-        make = f"openssl req -x509 -newkey ed25519 -noenc -keyout /root/ca.key -subj /CN=ca{number}"
+        file = f"/srv/ca{number}.pem"
+        make = f"openssl req -x509 -newkey ed25519 -noenc -keyout /srv/ca.key -subj /CN=ca{number}"
         return self.container.run(f"test -e {file} || {make} -out {file} && cat {file}")
 
     def prepare(self) -> None:
@@ -130,7 +130,7 @@ class Authorities(Service):
         return {f"ca{n}.crt": self.certificate(n) for n in (KEPT, number)}
 
     def grants(self, number: int) -> bool:
-        return self.container.ask(f"openssl verify /root/ca{number}.pem")
+        return self.container.ask(f"openssl verify /srv/ca{number}.pem")
 
 
 class Postfix(Service):
