@@ -68,6 +68,7 @@ class Trial:
             found = re.search(r"^RELOAD='?(.*?)'?\n", text, re.M)
             text = text.replace(found[0], "") if found else text
             text += f"RELOAD='{found[1] if found else 'true'} && ! grep harmful README.md'\n"
+        text += "TIMEOUT=100s\n"  # for a busy machine
         self.container.write(f"/etc/quorumfs/follow/{self.service.name}.conf", text + more)
 
     def note_good(self, number: int) -> None:

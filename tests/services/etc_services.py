@@ -124,7 +124,8 @@ class Authorities(Service):
 
     def prepare(self) -> None:
         self.container.write("/usr/local/share/ca-certificates/local.crt", self.certificate(LOCAL))
-        self.container.run("update-ca-certificates")
+        # With all of Debian's CAs, each reload would start a thousand processes.
+        self.container.run("sed -i '20,$d' /etc/ca-certificates.conf && update-ca-certificates -f")
 
     def files(self, number: int) -> Files:
         return {f"ca{n}.crt": self.certificate(n) for n in (KEPT, number)}
