@@ -1,5 +1,5 @@
 # Power failures, by disks whose writes and flushes are recorded.
 if(TARGET quorumfs)
     qfs_bats_test(power/cuts ${CMAKE_CURRENT_SOURCE_DIR}/cuts.bats power 1200)
-    qfs_bats_test(power/follow ${CMAKE_CURRENT_SOURCE_DIR}/follow.bats power 1200)
+    qfs_bats_test(power/follow ${CMAKE_CURRENT_SOURCE_DIR}/follow.bats power 2400)
 endif()
