@@ -86,9 +86,13 @@ discard_member() {
     flock -w 60 "$QFS_ROOT/of$1/lib/quorumfs/q/lock" rm -r "$QFS_ROOT/of$1/lib/quorumfs/q"
 }
 
-@test "the README makes a cluster, on which files are published, followed and undone" {
-    types README.md#three-machines README.md#quorumfs \
-        history.md#publish-a-directory history.md#see-who-changed-what \
+@test "the README makes a cluster, on which its demonstration is true" {
+    types README.md#three-machines README.md#quorumfs
+}
+
+# With one member, since a busy one among several would show up as "away" in the output of --wait.
+@test "files are published, followed and undone, also with a token" {
+    types guide.md#create-a-cluster history.md#publish-a-directory history.md#see-who-changed-what \
         history.md#read-an-old-version history.md#undo-a-change \
         'ci$ git init -q conf && echo "listen 80;" >conf/site.conf' \
         tokens.md#create-a-token tokens.md#publish-a-git-checkout \
