@@ -199,11 +199,11 @@ static int prepare_serve(struct fs_options *o, struct buf *why)
     status = opts_load(o, why);
     if (status)
         return status;
-    if (!opts_has_door(o)) {
+    if (!o->etcd || !*o->etcd) {
         free(o->etcd);
-        o->etcd = strdup(SERVE_DEFAULT_URL);
+        o->etcd = client_memory(strdup(SERVE_DEFAULT_URL));
     }
-    if (!o->etcd || look_at_dir(o, why) || door_check(o, why))
+    if (look_at_dir(o, why) || door_check(o, why))
         return OPTS_EXIT_FAILED;
     if (o->create && ((*o->listen && replica_may_listen(o->listen, true, why)) ||
                       preflight_make_dir(o->dir, why)))

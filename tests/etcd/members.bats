@@ -34,6 +34,17 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     wait_until 30 has_counted
 }
 
+@test "only a member that votes passes /readyz/voter" {
+    local n
+    n=$(others "$(leader)" | head -1)
+    local -n url=E$n
+    within 60 "$QUORUMFS" control --mount "$M1" "members/$n/role" standby
+    ETCD=$url becomes "the probe" "this machine does not vote" get /readyz/voter
+    ETCD=$url becomes "the plain probe" ok get /readyz
+    within 60 "$QUORUMFS" control --mount "$M1" "members/$n/role" voter
+    ETCD=$url becomes "the probe" ok get /readyz/voter
+}
+
 @test "calls that wait have deadlines and a limit, and are ended when their member stops" {
     member_pause 2
     member_pause 3

@@ -66,6 +66,12 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     fails_with 'etcd-metrics needs' quorumfs mount "$S/other" "$MNT" --etcd-metrics "http://$pages"
 }
 
+@test "serve with --etcd off has its metrics, and not the API at the default port" {
+    serve_start --etcd off --metrics "http://$ETCD"
+    has "$(get /readyz/voter)" ok
+    run ! curl -s http://127.0.0.1:2379/version
+}
+
 @test "a bad setting is refused before a cluster is made" {
     refused 'bad value "127.0.0.1:2379" for etcd' --etcd 127.0.0.1:2379
     refused 'bad value "http://localhost:70000"' --etcd http://localhost:70000

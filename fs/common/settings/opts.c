@@ -280,6 +280,12 @@ static int set_urls(char **out, const char *value)
     return err;
 }
 
+/* "off" differs from nothing only for `serve`, which has a default URL. */
+static int set_urls_or_off(char **out, const char *value)
+{
+    return strcmp(value, "off") ? set_urls(out, value) : set_text(out, value);
+}
+
 /* Addresses with commas or blanks between them. */
 static int set_addresses(char **out, const char *value)
 {
@@ -336,7 +342,7 @@ TEXT_SETTING(seeds, set_addresses)
 TEXT_SETTING(tls_ca, set_path)
 TEXT_SETTING(tls_cert, set_path)
 TEXT_SETTING(tls_key, set_path)
-TEXT_SETTING(etcd, set_urls)
+TEXT_SETTING(etcd, set_urls_or_off)
 TEXT_SETTING(etcd_advertise, set_urls)
 TEXT_SETTING(etcd_metrics, set_urls)
 TEXT_SETTING(metrics, set_urls)
@@ -348,7 +354,7 @@ TEXT_SETTING(etcd_key, set_path)
 
 bool opts_has_door(const struct fs_options *o)
 {
-    return o->etcd && *o->etcd;
+    return o->etcd && *o->etcd && strcmp(o->etcd, "off") != 0;
 }
 
 static const struct opts_row rows[] = {
@@ -374,7 +380,7 @@ static const struct opts_row rows[] = {
     {"tls-ca", "", "the absolute path of a file, or nothing", "CA certificates: members without a certificate from one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},
     {"tls-key", "", "the absolute path of a file, or nothing if it stands in that of tls-cert", "key of that certificate", set_tls_key, show_tls_key},
-    {"etcd", "", "URLs like http://127.0.0.1:2379, https://HOST:PORT or unix:/PATH, or nothing", "where this member serves etcd's API", set_etcd, show_etcd},
+    {"etcd", "", "URLs like http://127.0.0.1:2379, https://HOST:PORT or unix:/PATH, or off", "where this member serves etcd's API", set_etcd, show_etcd},
     {"etcd-advertise", "", "URLs like https://HOST:PORT, or nothing for those of etcd", "where etcd's clients reach this member", set_etcd_advertise,
      show_etcd_advertise},
     {"etcd-metrics", "", "URLs like http://0.0.0.0:2381, or nothing", "where this member serves only metrics and probes", set_etcd_metrics, show_etcd_metrics},

@@ -1,5 +1,6 @@
 /* What probes ask: the pages for health checks, and gRPC's health service. */
 #include <stdio.h>
+#include <string.h>
 
 #include "fs/etcd/admin/admin.h"
 #include "fs/etcd/task.h"
@@ -83,6 +84,18 @@ static void ready(struct rpc_call *call, const ProtobufCMessage *request)
         probe(call, ready_now);
 }
 
+/* A disruption budget counts the ready pods, so a pod that does not vote yet must not be one. */
+static void ready_voter(struct rpc_call *call, const ProtobufCMessage *request)
+{
+    struct replica_status member;
+
+    replica_status(rpc_door(call)->replica, &member);
+    if (!strcmp(member.role, "standby") || !strcmp(member.role, "reader"))
+        rpc_reply_page(call, 503, "this machine does not vote\n");
+    else
+        ready(call, request);
+}
+
 static void live(struct rpc_call *call, const ProtobufCMessage *request)
 {
     (void)request;
@@ -134,6 +147,7 @@ const struct rpc_method admin_probes[] = {
     {.path = "/readyz/linearizable_read", .flags = PAGE, .message = ready},
     {.path = "/readyz/serializable_read", .flags = PAGE, .message = ready_alone},
     {.path = "/readyz/data_corruption", .flags = PAGE, .message = ready_alone},
+    {.path = "/readyz/voter", .flags = PAGE, .message = ready_voter},
     {.path = "/livez", .flags = PAGE | RPC_UNCOUNTED, .message = live},
     {.path = "/livez/serializable_read", .flags = PAGE | RPC_UNCOUNTED, .message = live},
     {.path = "/grpc.health.v1.Health/Check",

@@ -115,7 +115,7 @@ static int resolve_list(struct door_wire *wire, const char *list, bool only_page
 int listeners_resolve(struct door_wire *wire, struct buf *why)
 {
     const struct fs_options *opt = wire->door->opt;
-    int err = resolve_list(wire, opt->etcd, false, why);
+    int err = opts_has_door(opt) ? resolve_list(wire, opt->etcd, false, why) : 0;
 
     if (!err)
         err = resolve_list(wire, opt->etcd_metrics, true, why);
