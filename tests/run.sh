@@ -16,7 +16,7 @@ PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager pu
 
 # examples/quickstart.sh installs what the program needs. Earlier releases need http-parser.
 packages=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
-    libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl
+    libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl jq
     clang-format clang-tidy shellcheck black mypy pyflakes3 man-db groff-base bash-completion
     bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-lmdb python3-yaml systemd
     sqlite3 e2fsprogs iproute2 netbase util-linux mount procps busybox libarchive-tools cpio

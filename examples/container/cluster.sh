@@ -1,25 +1,28 @@
 #!/bin/bash
 # Looks after members in Kubernetes or in the containers of a compose file. It needs kubectl, or
-# podman or docker. See "Kubernetes" and "Containers" in quorumfs(7).
+# podman or docker. See quorumfs-kubernetes(7), and "Containers" in quorumfs(7).
 #
-#   cluster.sh [--podman | --docker] COMMAND [ARGUMENT...]
+#   cluster.sh [-n NAMESPACE] [--name RELEASE] COMMAND [ARGUMENT...]    both are quorumfs by default
+#   cluster.sh --podman|--docker COMMAND [ARGUMENT...]
 #
-#   found [SETTING...]      makes a new, empty tree; refuses if any member has data
-#   mend                    lets each member without data join, as a new member
 #   recover                 makes a new cluster of the newest data, when the majority is lost
 #   backup FILE             writes a verified copy of the tree and its history
-#   restore FILE [OPTION...]    makes a new cluster of such a copy
+#   backups [NAME|latest]   lists the scheduled backups of the Helm chart, or downloads one
+#   restore FILE|NAME|latest [OPTION...]    makes a new cluster of such a copy
 #   publish SRC DEST [OPTION...]    as quorumfs publish, with a SRC of this machine
-#   log, diff, rollback, rollout, status, config, control, invite, remove    as in quorumfs
-#   run COMMAND...          runs it in the tree, like: run ls -l conf
+#   status, log, diff, rollback, rollout, get, ls, put, rm, token, config, member, move-leader,
+#   compact, control, invite, remove    as in quorumfs
+#   found [SETTING...]      makes a new, empty tree, unless there is one; the chart does it by itself
+#   mend                    lets each member without data join, and renews the Secrets of line and readers
 #   line NAMESPACE NAME OPTION...   makes the Secret NAME for sidecars; options as for invite --name
 #   readers [OPTION...]     makes the Secret for readers.yaml; options as for invite --reader, or the last ones
+#   run COMMAND...          runs it in the tree, like: run ls -l conf. In Kubernetes it needs admin.yaml.
 #
 # The Bash of macOS can run it.
 set -euo pipefail
-engine=kubectl
+engine=kubectl release=quorumfs admin=''
 voters=quorumfs mounts=quorumfs-mounts # namespaces
-SUCCESS=211
+SUCCESS=211 REVISION_GAP=1000000000
 
 die() {
     echo "cluster.sh: $*" >&2
@@ -27,7 +30,7 @@ die() {
 }
 
 usage() {
-    sed -n '5,16s/^# \{0,3\}//p' "$0" >&2
+    sed -n '5,18s/^# \{0,3\}//p' "$0" >&2
     exit 2
 }
 
@@ -49,13 +52,20 @@ list_containers() {
     [[ $projects != *$'\n'* ]] || die "several projects have members: set COMPOSE_PROJECT_NAME"
 }
 
+# admin.yaml, and Secrets that name no installation, belong to the one with the default names.
+is_default() { [ "$voters/$release" = quorumfs/quorumfs ]; }
+
 list_members() {
-    if [ "$engine" = kubectl ]; then members=$(list_pods $voters quorumfs); else list_containers; fi
-    [ -n "$members" ] || die "$engine finds no members: start them first"
-    if [ "$engine" = kubectl ]; then
-        admin=$(list_pods $mounts quorumfs-admin)
-        members+=" $admin"
+    if [ "$engine" != kubectl ]; then
+        list_containers
+        [ -n "$members" ] || die "$engine finds no members: start them first"
+        return
     fi
+    members=$(list_pods "$voters" "$release")
+    [ -n "$members" ] || die "there is no StatefulSet \"$release\" with pods in the namespace \"$voters\":" \
+        "install it, or give -n NAMESPACE and --name RELEASE before the command"
+    ! is_default || admin=$(list_pods $mounts quorumfs-admin 2>/dev/null) || true
+    members+=" $admin"
 }
 
 hide_success() {
@@ -113,9 +123,14 @@ survey_all() {
     [ -z "$away" ] || die "nothing was changed, because these members do not run:$away"
 }
 
-# Sets `sound` to a member that reaches a majority.
+# Sets `sound` to a member that reaches a majority. Entering a pod on a dead node can take minutes, so
+# the ready ones come first.
 find_sound() {
-    for sound in $members; do
+    local ready=''
+    [ "$engine" != kubectl ] || ready=$(kubectl get pods -n "$voters" -l "app=$release-member" -o \
+        "jsonpath={range .items[*]}{.status.conditions[?(@.type=='Ready')].status} $voters/{.metadata.name}{'\n'}{end}" |
+        sed -n 's/^True //p')
+    for sound in $ready $members; do
         ! step "$sound" ask control revision >/dev/null 2>&1 || return 0
     done
     return 1
@@ -126,15 +141,13 @@ need_sound() {
         "If most have lost their data, run \"cluster.sh recover\"."
 }
 
-need_mount() {
-    if [ "$engine" != kubectl ]; then
-        need_sound
-    elif [ -z "$admin" ]; then
-        die "this needs the pod of admin.yaml"
-    else
-        sound=$admin
-    fi
+# A member of the chart with another cluster does not start. Others may, after a restore that they missed.
+need_writable() {
+    need_sound
+    manages_itself "$sound" || { survey 0 && need_one_cluster; }
 }
+
+manages_itself() { step "$1" manages_itself 2>/dev/null; }
 
 retry() { # a member counts as dead only after some seconds
     for _ in 1 2 3 4 5 6 7 8 9; do
@@ -153,30 +166,46 @@ secret() { # secret create|replace NAMESPACE NAME KIND LINE [TERMS]
     cluster=$(cluster_id) || return
     kubectl "$1" -f - <<END
 {"apiVersion": "v1", "kind": "Secret",
- "metadata": {"namespace": "$2", "name": "$3",
+ "metadata": {"namespace": "$2", "name": "$3", "annotations": {"quorumfs/owner": "$voters/$release"},
               "labels": {"quorumfs": "$4", "quorumfs-cluster": "$cluster"}},
- "stringData": {"line": "$5", "terms": "${6:-}"}}
+ "stringData": {"line": "$5", "token": "$5", "terms": "${6:-}"}}
 END
 }
 
-# Prints namespace, name and that field of each such Secret. The field is in Base64.
+# Prints namespace, name and that field of each such Secret of this installation. The field is in Base64.
+# Who may not list the Secrets of all namespaces cannot have made any.
 secrets() { # secrets KIND FIELD
-    kubectl get secrets -A -l "quorumfs=$1" -o \
-        "go-template={{range .items}}{{.metadata.namespace}} {{.metadata.name}} {{.data.$2}}{{\"\\n\"}}{{end}}"
+    kubectl auth can-i -q list secrets -A || return 0
+    kubectl get secrets -A -l "quorumfs=$1" -o "jsonpath={range .items[*]}{.metadata.namespace} {.metadata.name}\
+ {.data.$2} {.metadata.annotations.quorumfs/owner}{'\n'}{end}" |
+        awk -v own="$voters/$release" '($4 == "" ? "quorumfs/quorumfs" : $4) == own { print $1, $2, $3 }'
 }
 
 decode() { base64 --decode <<<"$1"; }
 
+works() { decode "$1" | feed "$sound" try_token; } # works BASE64: a member takes that token
+
+# A Secret that works keeps its token, which gets the rights.
 do_line() {
     local line all verb=create
     (($# > 2)) || usage
     need_sound
     all=$(secrets line line)
-    [[ $'\n'$all != *$'\n'"$1 $2 "* ]] || verb=replace
+    line=$(awk -v namespace="$1" -v name="$2" '$1 == namespace && $2 == name { print $3 }' <<<"$all")
+    if [ -n "$line" ] && works "$line"; then
+        set -- "${@/#--only/--read}"
+        set -- "${@/#--write/--announce}"
+        step "$sound" ask token update "$1.$2" "${@:3}"
+        return
+    fi
+    if [ -n "$line" ]; then
+        verb=replace
+        step "$sound" ask token revoke "$1.$2" 2>/dev/null || true # a restored tree may have an older one
+    fi
     line=$(step "$sound" ask invite --name "$1.$2" "${@:3}")
     ! secret $verb "$1" "$2" line "$line" || return 0
-    step "$sound" ask control parts "remove $1.$2"
-    die "the line was withdrawn, since its Secret could not be made"
+    step "$sound" ask token revoke "$1.$2"
+    die "the token was revoked, since its Secret could not be made"
 }
 
 invitations() { step "$sound" ask control invitations | cut -d ' ' -f 1 | sort; }
@@ -207,41 +236,54 @@ do_readers() {
         echo "warning: readers that have joined keep their rights until \"cluster.sh remove NODE\"" >&2
 }
 
-# A line names members by their keys. New pods would not know a member that came later.
+# Such a token names members by their keys. New pods would not know a member that came later.
 renew_lines() {
-    local all namespace name line today known
+    local all namespace name line today
     today=$(step "$sound" ask invite --members)
-    known=$(step "$sound" ask status --parts) || true
     all=$(secrets line line)
     while read -r namespace name line; do
-        [ -n "$name" ] || continue
-        line=$(decode "$line" 2>/dev/null | grep -o 'qfp1[[:alnum:]]*') || line=''
-        if [[ $line =~ ^[[:alnum:]]+$ && $known == *" $namespace.$name "* ]]; then
-            secret replace "$namespace" "$name" line "$line $today"
-        else
-            echo "warning: the tree has no line for the Secret $name in $namespace, so its pods get" \
-                "no files: run \"cluster.sh line $namespace $name --only PATH\"" >&2
-        fi
+        line=$(decode "$line" 2>/dev/null | grep -o 'qfp1[[:alnum:]]*') || continue
+        secret replace "$namespace" "$name" line "$line $today"
     done <<<"$all"
 }
 
+# Only a connection shows that a Secret works.
 check_secrets() {
-    local old
-    old=$(kubectl get secrets -A -o name -l "quorumfs in (line,readers),quorumfs-cluster!=$(cluster_id)")
-    [ -z "$old" ] || die "new pods get no files by these Secrets. \"cluster.sh mend\" renews them," \
-        "or says what to do:" "$old"
+    local all namespace name line status=0
+    all=$(secrets line line)
+    while read -r namespace name line; do
+        if [ -z "$name" ] || works "$line"; then continue; fi
+        echo "new pods get no files by the Secret $namespace/$name. \"cluster.sh mend\" renews it; if that" \
+            "does not help, run \"cluster.sh line $namespace $name --only PATH\"." >&2
+        status=1
+    done <<<"$all"
+    ! manages_itself "$sound" || step "$sound" pod check || status=1
+    return $status
 }
 
 # ---- Members ----
 
+await_data() { # await_data MEMBER
+    local end=$((SECONDS + ${PATIENCE:-300}))
+    until [[ $(step "$1" state 2>/dev/null) = data* ]]; do
+        ((SECONDS < end)) || die "$1 still has no data: its log says why"
+        sleep 1
+    done
+}
+
 # The dead members go first, since no new member gets a vote while a voter is dead.
 join_empty() {
-    local member address line
+    local member address line invited=''
     for member in $empty; do
-        address=$(step "$member" address)
-        retry step "$sound" forget "$address"
+        if manages_itself "$member"; then
+            await_data "$member"
+        else
+            address=$(step "$member" address)
+            retry step "$sound" forget "$address"
+            invited+=" $member"
+        fi
     done
-    for member in $empty; do
+    for member in $invited; do
         line=$(step "$sound" ask invite)
         printf '%s: ' "$member"
         feed "$member" join <<<"$line"
@@ -255,13 +297,13 @@ fill_up() {
     need_one_cluster
     need_sound
     join_empty
-    for member in $full; do retry step "$member" settle; done
+    for member in $full $empty; do retry step "$member" settle; done
     step "$sound" ask status --wait --timeout 2m || status=1
     if [ "$engine" = kubectl ]; then
         renew_lines
         read_terms
         [ -z "$old_id" ] || do_readers
-        check_secrets
+        check_secrets || status=1
     fi
     return $status
 }
@@ -276,16 +318,47 @@ do_mend() {
     fill_up
 }
 
-do_found() {
-    local first
+# The pods of the chart create their tree by themselves, so this only waits for it.
+await_tree() { # await_tree FIRST [--NAME VALUE]...
+    local recorded
+    recorded=$(step "$1" pod recorded cluster)
     survey_all
-    [ -z "$full" ] || die "there is a tree already, on$full: run \"cluster.sh mend\""
-    ((retired == 0)) || die "members keep the data of an earlier tree in DATA.before:" \
-        "restore a backup, or delete their volumes"
-    read -r first _ <<<"$empty"
-    step "$first" found "$@"
-    step "$first" ask status --wait --timeout 2m >/dev/null
+    [[ -n $full || -z $recorded ]] || die "all volumes of the cluster $recorded are lost: restore a backup," \
+        "or for an empty tree delete the volume claims and the Secret $release-state"
+    [ -n "$full" ] || await_data "$1"
+    retry find_sound || need_sound
+    shift
+    while (($#)); do
+        [[ $1 != *=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
+        step "$sound" ask config "${1#--}" "${2:?$1 needs a value}"
+        shift 2
+    done
+}
+
+do_found() {
+    local first=${members%%[[:space:]]*}
+    survey_all
+    if manages_itself "$first"; then
+        await_tree "$first" "$@"
+    else
+        [ -z "$full" ] || die "there is a tree already, on$full: run \"cluster.sh mend\""
+        ((retired == 0)) || die "members keep the data of an earlier tree in DATA.before:" \
+            "restore a backup, or delete their volumes"
+        step "$first" found "$@"
+        step "$first" ask status --wait --timeout 2m >/dev/null
+    fi
     fill_up
+}
+
+# Sets `highest` to the highest revision that a member has, or that Kubernetes has recorded.
+find_highest() {
+    local member
+    highest=$(for member in $members; do
+        step "$member" revision || true
+        ! manages_itself "$member" || step "$member" pod recorded revision || echo unknown
+    done 2>/dev/null | sort -n)
+    [[ $highest != *unknown* ]] || die "nothing was changed, because a pod cannot read the Secret $release-state"
+    highest=${highest##*$'\n'}
 }
 
 hold_all() {
@@ -294,24 +367,32 @@ hold_all() {
     for member in $members; do step "$member" hold; done
 }
 
-# The new cluster starts only when no other member can go on with the old one.
-begin_anew() { # begin_anew FIRST backup|data [OPTION...]
-    local member
-    step "$1" prepare "${@:2}"
+# The new cluster starts only when no other member can go on with the old one. Its revisions begin
+# above all that there have been, so that fencing tokens keep growing.
+begin_anew() { # begin_anew FIRST backup|data REVISION [OPTION...]
+    local member status=0 behind=$((${highest:-0} - ${3:-0}))
+    step "$1" prepare "$2" --bump-revision $((REVISION_GAP + (behind > 0 ? behind : 0))) "${@:4}"
     for member in $members; do [ "$member" = "$1" ] || step "$member" retire; done
     step "$1" adopt
     trap - EXIT
     release_all
     step "$1" ask status --wait --timeout 10m >/dev/null
-    fill_up
+    set +e
+    (set -e && fill_up)
+    status=$?
+    set -e
+    ! manages_itself "$1" || step "$1" pod recorded events
+    return $status
 }
 
 do_recover() {
-    local member end ends='' newest
+    local member end ends='' newest revisions=''
     survey_all
     [ -n "$full" ] || die "no member has data: run \"cluster.sh restore FILE\""
     need_one_cluster
     ! find_sound || die "$sound reaches a majority, so nothing is lost: run \"cluster.sh mend\""
+    find_highest
+    for member in $full; do revisions+="$member $(step "$member" revision 2>/dev/null || true)"$'\n'; done
     hold_all
     clusters=''
     for member in $full; do
@@ -322,19 +403,25 @@ do_recover() {
     need_one_cluster
     read -r _ _ _ newest < <(printf %s "$ends" | sort -k1,1nr -k2,2nr)
     echo "$newest has the newest data"
-    begin_anew "$newest" data
+    begin_anew "$newest" data "$(awk -v member="$newest" '$1 == member { print $2 }' <<<"$revisions")"
 }
 
 do_restore() {
-    local first
+    local first report
     (($# > 0)) || usage
+    if [[ ! -e $1 && $engine = kubectl && $1 =~ ^(latest|quorumfs-.*\.db)$ ]]; then
+        report=$(set -e && do_backups "$1")
+        set -- "$report" "${@:2}"
+    fi
     [ -f "$1" ] || die "\"$1\" is no file"
     survey_all
+    find_highest
     first=${members%%[[:space:]]*}
     trap release_all EXIT
-    feed "$first" receive <"$1"
+    report=$(feed "$first" receive <"$1")
+    echo "$1: ${report#*backup: }"
     hold_all
-    begin_anew "$first" backup "${@:2}"
+    begin_anew "$first" backup "$(sed -n 's/.*: revision \([0-9]*\).*/\1/p' <<<"$report")" "${@:2}"
 }
 
 # ---- Files ----
@@ -354,6 +441,25 @@ do_backup() {
     mv "$temporary" "$1"
 }
 
+# Only a pod can read the volume of the CronJob, so this starts one of its jobs that just waits.
+do_backups() {
+    local names name
+    job=$release-reads-$$
+    trap 'kubectl delete job -n "$voters" "$job" --ignore-not-found --wait=false >/dev/null' EXIT
+    kubectl create job -n "$voters" "$job" --from "cronjob/$release-backup" --dry-run=client -o json |
+        kubectl set env --local -f - HOLD=yes -o json | kubectl create -f - >/dev/null
+    kubectl wait -n "$voters" "job/$job" --for 'jsonpath={.status.ready}=1' --timeout 5m >/dev/null
+    names=$(kubectl exec -n "$voters" "job/$job" -- ls -v /backups | grep '^quorumfs-.*\.db$') ||
+        die "the CronJob has made no backup yet"
+    (($# > 0)) || { echo "$names" && return; }
+    name=$1
+    [ "$name" != latest ] || name=${names##*$'\n'}
+    grep -qxF -- "$name" <<<"$names" || die "there is no backup \"$name\": cluster.sh backups lists them"
+    (umask 077 && kubectl exec -n "$voters" "job/$job" -- gzip -1c "/backups/$name" | gzip -d >"$name.part")
+    mv "$name.part" "$name"
+    echo "$name"
+}
+
 # The archive is whole before it is sent, so a file that cannot be read publishes nothing.
 do_publish() {
     local name=.
@@ -367,14 +473,14 @@ do_publish() {
         name=./$(basename "$1")
         tar -czhf "$temporary" -C "$(dirname "$1")" "$name"
     fi
-    survey 0
-    need_one_cluster
-    need_mount
+    need_writable
     feed "$sound" publish "$name" "${@:2}" <"$temporary"
 }
 
 do_run() {
-    need_mount
+    sound=$admin
+    [ "$engine" = kubectl ] || need_sound
+    [ -n "$sound" ] || die "run needs a mount: apply admin.yaml, and run \"cluster.sh mend\". Or use get, ls, put and rm."
     feed "$sound" run "$@"
 }
 
@@ -388,22 +494,38 @@ do_status() {
     [ "$engine" != kubectl ] || check_secrets
 }
 
-case ${1:-} in --podman | --docker) engine=${1#--} && shift ;; esac
-command=${1:-}
+# The members would replace a secret that is not in the Secret, so the printed one would soon fail.
+do_token() {
+    need_sound
+    if [[ ${1:-} = rotate ]] && manages_itself "$sound" && [[ " $(step "$sound" pod recorded managed) " = *" ${2:-} "* ]]; then
+        die "the token \"$2\" comes from the chart: delete its Secret to rotate it, or revoke it to end the old secret at once"
+    fi
+    [[ " $* " != *" -o "* && " $* " != *" --output"* ]] || die "-o would write into the pod: redirect the output instead"
+    step "$sound" ask token "$@"
+}
+
+while [[ ${1:-} = -* ]]; do
+    case $1 in
+        --podman | --docker) engine=${1#--} ;;
+        -n | --namespace) voters=${2:?needs a namespace} && shift ;;
+        --name) release=${2:?needs the name of the Helm release} && shift ;;
+        *) usage ;;
+    esac
+    shift
+done
+command=${1:-} own=yes
 case $command in
-    found | mend | recover | restore | backup | publish | status) ;;
-    line | readers) [ "$engine" = kubectl ] || die "$command is for Kubernetes: use invite" ;;
-    log | diff | rollback | rollout | run | config | control | invite | remove) ;;
+    found | mend | recover | restore | backup | publish | status | run | token) ;;
+    line | readers | backups) [ "$engine" = kubectl ] || die "$command is for Kubernetes" ;;
+    log | diff | rollback | rollout | get | ls | put | rm | config | member | move-leader | compact) own='' ;;
+    control | invite | remove) own='' ;;
     *) usage ;;
 esac
 shift
 list_members
-case $command in
-    log | diff | rollback | rollout) need_mount ;;
-    config | control | invite | remove) need_sound ;;
-    *)
-        "do_$command" "$@"
-        exit
-        ;;
-esac
-step "$sound" ask "$command" "$@"
+if [ -n "$own" ]; then
+    "do_$command" "$@"
+    exit
+fi
+need_sound
+if [[ $command = put && ! -t 0 ]]; then feed "$sound" ask put "$@"; else step "$sound" ask "$command" "$@"; fi

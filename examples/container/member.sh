@@ -6,6 +6,8 @@
 #   DATA.new     a new cluster, until all other members have given up the old one
 #   DATA.next    the same afterwards, until it has taken the place of DATA
 #   DATA.before  the data that this member had last; older ones get a date behind this name
+#   DATA.made    names a cluster that was made here, until Kubernetes has been told of it
+#   DATA.join    is locked while a pod of the Helm chart joins, or creates a cluster
 #   DATA.turn    is locked by the container that may run the daemon, and names it
 set -euo pipefail
 data=${DATA:-/var/lib/quorumfs/data} mount=${MOUNT:-/mnt/q} program=${QUORUMFS:-quorumfs}
@@ -13,9 +15,18 @@ mount=${mount%/} data=${data%/}
 place=$mount
 [ "${ROLE:-}" != server ] || place=$data
 
+said='' said_at=0
+exec 6>&2 # the log, also while a function's errors are collected
+say() { # repeats itself once a minute
+    [ "$*" != "$said" ] || ((SECONDS - said_at >= 60)) || return 0
+    echo "quorumfs: $*" >&6
+    said=$* said_at=$SECONDS
+}
+
 ask() { "$program" "$1" --mount "$place" "${@:2}"; }
 has_data() { [ -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
 is_damaged() { [ -e "$data/raft" ] && [ ! -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
+cluster_in() { sed -n 's/^cluster //p' "$1/raft/epoch"; }
 this_container() { readlink /proc/self/ns/mnt; }
 has_turn() { [ "$(cat "$data.turn" 2>/dev/null)" = "$(this_container)" ]; }
 
@@ -62,7 +73,14 @@ step_ask() {
 }
 
 # Pods use all kinds of user ids, so the tree must not belong to that of this one.
-step_found() { "$program" init "$data" --closed yes --owner 0:0 "$@"; }
+step_found() {
+    rm -rf "$data.new"
+    "$program" init "$data.new" --closed yes --owner 0:0 "$@" && step_adopt
+}
+
+# The pods of the Helm chart create their cluster, join it and leave it by themselves.
+step_manages_itself() { [ -n "${STATEFULSET:-}" ]; }
+step_pod() { "$(dirname "${BASH_SOURCE[0]}")/kubernetes/pod.sh" "$@"; }
 
 # Removes the member with this address, if there is one.
 step_forget() {
@@ -73,7 +91,7 @@ step_forget() {
     done
 }
 
-# Reads an invitation. The member of an unfinished join has been removed, so that join is dropped.
+# Reads a join token. The member of an unfinished join has been removed, so that join is dropped.
 step_join() {
     has_data || step_retire
     "$program" init "$data" --join -
@@ -96,6 +114,7 @@ step_receive() {
 
 step_hold() {
     touch "$data.hold"
+    flock -w 300 "$data.join" true
     [ ! -e "$data/lock" ] || flock -w 120 "$data/lock" true
 }
 
@@ -113,6 +132,9 @@ step_end() {
         sort -k1,1n -k2,2n | tail -n 1 | tr '\n' ' '
     awk '$1 == "cluster" { print $2 }' <<<"$report"
 }
+
+# The member's own revision needs no majority.
+step_revision() { ask control status | sed -n 's/^revision: //p'; }
 
 # step_prepare backup|data [OPTION...]
 step_prepare() {
@@ -142,8 +164,15 @@ finish_adoption() (
 )
 
 step_adopt() {
-    mv -T "$data.new" "$data.next"
-    finish_adoption
+    cluster_in "$data.new" >"$data.made" && sync "$data.made" &&
+        mv -T "$data.new" "$data.next" && finish_adoption
+}
+
+# Reads an access token, and succeeds if a member takes it. A missing right or path does not count.
+step_try_token() {
+    local status=0
+    "$program" ls --token-file /dev/stdin >/dev/null 2>&1 || status=$?
+    ((status == 0 || status == 1 || status == 4))
 }
 
 # ---- Files go in and out. The checksum of gzip shows a stream that was cut off. ----
@@ -163,7 +192,7 @@ step_publish() {
     trap '' PIPE # the caller may go away, and --undo must still happen
     mkdir "$folder/src"
     tar -xzp --no-same-owner --warning=no-unknown-keyword --warning=no-timestamp -C "$folder/src"
-    cd "$mount"
+    [ "$ROLE" = server ] || cd "$mount"
     ask publish "$folder/src/$1" "${@:2}"
 }
 

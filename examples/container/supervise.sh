@@ -2,7 +2,8 @@
 # Runs the daemon of a container, and starts it again when it ends. It never founds a cluster.
 # entrypoint.sh describes DATA, MOUNT and OPTIONS. ROLE is one of:
 #
-#   server   a member without a mount. While it has no data, it waits for cluster.sh.
+#   server   a member without a mount. While it has no data, it waits for cluster.sh, or in a pod of
+#            the Helm chart for kubernetes/pod.sh.
 #   member   the same with a mount
 #   standby  the same with a mount, and without a vote
 #   reader   a reader with a mount. It joins by itself, with the line in the file INVITATION.
@@ -12,13 +13,7 @@
 # shellcheck source=examples/container/member.sh
 . "$(dirname "$0")/member.sh"
 
-daemon='' joiner='' tried='' said='' has_rival='' said_at=0 start_at=0 join_at=0
-
-say() { # repeats itself once a minute
-    [ "$*" != "$said" ] || ((SECONDS - said_at >= 60)) || return 0
-    echo "quorumfs: $*" >&2
-    said=$* said_at=$SECONDS
-}
+daemon='' joiner='' manager='' tried='' has_rival='' start_at=0 join_at=0
 
 # The directory above the mount point appears only when the mount point is protected. So a pod that
 # waits for that directory never finds a bare one.
@@ -47,9 +42,13 @@ runs() { kill -0 "$1" 2>/dev/null; }
 
 # end_children SIGNAL: after SIGHUP the daemon leaves its mount to the next one.
 end_children() {
+    local kill_at=$((SECONDS + 60))
     [ -z "$joiner" ] || kill "$joiner" 2>/dev/null || true
     [ -z "$daemon" ] || kill "-$1" "$daemon" 2>/dev/null || true
-    while runs "$joiner" || runs "$daemon"; do pause; done
+    while runs "$joiner" || runs "$daemon"; do
+        [ -z "$manager" ] || ((SECONDS < kill_at)) || kill -9 "$daemon" # such a pod has a day to stop
+        pause
+    done
     daemon='' joiner=''
 }
 
@@ -80,7 +79,12 @@ offer_turn_back() {
 }
 
 start_daemon() {
-    local options=nocreate${OPTIONS:+,$OPTIONS}
+    local options=nocreate${OPTIONS:+,$OPTIONS} why
+    if step_manages_itself && ! why=$(step_pod may_start 2>&1); then
+        say "$why"
+        start_at=$((SECONDS + 3))
+        return
+    fi
     if [ "$ROLE" = server ]; then
         "$program" serve -o "$options" "$data" 9>&- &
     else
@@ -124,15 +128,19 @@ join_now_and_then() {
 tend() {
     [ -z "$daemon" ] || runs "$daemon" || reap_daemon
     [ "$ROLE" != reader ] || join_now_and_then
+    if step_manages_itself && ! runs "$manager"; then
+        "$(dirname "$0")/kubernetes/pod.sh" run 9>&- &
+        manager=$!
+    fi
     if [ -e "$data.hold" ]; then
         end_children TERM
         say "cluster.sh has stopped this member. If that command was killed, repeat it."
     elif has_data; then
         [ -n "$daemon" ] || ((SECONDS < start_at)) || start_daemon
-    elif [ "$ROLE" != reader ]; then
+    elif [ "$ROLE" != reader ] && ! step_manages_itself; then
         say "this member has no data, and waits. Run \"cluster.sh mend\" if most members have" \
             "theirs, \"cluster.sh recover\" if some do, \"cluster.sh restore FILE\" if none does," \
-            "or \"cluster.sh found\" for a new tree. See \"Kubernetes\" in quorumfs(7)."
+            "or \"cluster.sh found\" for a new tree. See \"Containers\" in quorumfs(7)."
     fi
 }
 
@@ -142,7 +150,7 @@ case $ROLE in
     reader) : "${INVITATION:?names the file with a line for readers}" && protect ;;
     *) say "bad value \"$ROLE\" for ROLE: allowed are server, member, standby and reader" && exit 2 ;;
 esac
-trap 'trap "" TERM INT; end_children TERM; exit 0' TERM INT
+trap 'trap "" TERM INT; ! runs "$manager" || kill "$manager"; end_children TERM; exit 0' TERM INT
 mkdir -p "${data%/*}"
 exec 9>>"$data.turn"
 flock -n 9 || { has_rival=yes && touch "$data.wanted"; }

@@ -1,11 +1,5 @@
-# A member with a mount and without a vote. cluster.sh publishes and rolls back through it.
-# Kubernetes gives /dev/fuse only to a privileged pod. No other pod needs this one in order to run.
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: quorumfs-mounts
-  labels: {pod-security.kubernetes.io/enforce: privileged}
----
+# A member with a mount and without a vote, for scripts that use "cluster.sh run". Nothing else needs
+# it. It is privileged, because Kubernetes gives /dev/fuse to no other pod. "cluster.sh mend" lets it join.
 apiVersion: v1
 kind: Service
 metadata: {name: admin, namespace: quorumfs-mounts}

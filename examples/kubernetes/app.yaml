@@ -1,5 +1,6 @@
 # An application that gets the directory conf of the tree as /config/live. It needs no privilege,
-# and starts only when the files are there. "cluster.sh line default conf --only conf" makes its Secret.
+# and starts only when the files are there. These values of the chart make its Secret:
+#     tokens: {app: {read: [conf], namespace: default, secret: conf}}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: app}
@@ -18,21 +19,38 @@ spec:
         - name: follow
           restartPolicy: Always # this makes it a sidecar
           image: registry.example/quorumfs:0.6.0
-          command: [quorumfs, follow, conf, /config/live, --line, /etc/quorumfs/line]
-          args: [--check, test -s site.conf]
+          command: [quorumfs, follow, conf, /config/live, --token-file, /etc/quorumfs/token]
+          args:
+            - --check
+            - test -s site.conf
+            - --reload # an application that does not run yet, or has crashed, reads the files when it starts
+            - pid=$(cat /run/app/pid 2>/dev/null) && test -d /proc/$pid || exit 0; kill -HUP $pid
           startupProbe:
             exec: {command: [test, -e, /config/live/..data]}
             periodSeconds: 1
             failureThreshold: 3600
           resources: {requests: {cpu: 5m, memory: 16Mi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-          volumeMounts: [{name: config, mountPath: /config}, {name: line, mountPath: /etc/quorumfs}]
+          volumeMounts:
+            - {name: config, mountPath: /config}
+            - {name: run, mountPath: /run/app, readOnly: true}
+            - {name: token, mountPath: /etc/quorumfs}
       containers:
         - name: app
           image: debian:12
-          command: [sh, -c, "trap exit TERM; while cat /config/live/site.conf; do sleep 5; done"]
+          command:
+            - sh
+            - -c
+            - | # like nginx, it writes a pid file, and reads its files at the start and after SIGHUP
+              load() { echo "loaded: $(cat /config/live/site.conf)"; }
+              trap load HUP
+              trap exit TERM
+              echo $$$$ >/run/app/pid # Kubernetes makes $$ of that
+              load
+              while :; do sleep 1; done
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-          volumeMounts: [{name: config, mountPath: /config, readOnly: true}]
+          volumeMounts: [{name: config, mountPath: /config, readOnly: true}, {name: run, mountPath: /run/app}]
       volumes:
         - {name: config, emptyDir: {}}
-        - {name: line, secret: {secretName: conf}}
+        - {name: run, emptyDir: {}}
+        - {name: token, secret: {secretName: conf}}

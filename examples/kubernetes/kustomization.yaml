@@ -1,4 +1,5 @@
-# Three members, and a pod through which files are published. See "Kubernetes" in quorumfs(7).
+# Three members. Apply setup.yaml first. See quorumfs-kubernetes(7).
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [members.yaml, admin.yaml]
+namespace: quorumfs
+resources: [members.yaml]

@@ -1,5 +1,5 @@
 # A reader on each node, which mounts the tree on /run/quorumfs/shared/tree. app-mount.yaml uses it.
-# Its pods join with the Secret that "cluster.sh readers" makes. See "Kubernetes" in quorumfs(7).
+# Its pods join with the Secret that "cluster.sh readers" makes. It needs setup.yaml. See quorumfs-kubernetes(7).
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: quorumfs-reader, namespace: quorumfs-mounts}

@@ -10,7 +10,7 @@ lacks() { for program in podman podman-compose buildah iptables; do command -v $
 setup_file() {
     local place
     WORLD=$(mktemp -d /var/tmp/quorumfs-world.XXXXXX)
-    export WORLD ENGINE=--podman
+    export WORLD WHERE=--podman
     [ -z "$(lacks)" ] || return 0
     mkdir "$WORLD/image"
     "$BATS_TEST_DIRNAME/image.sh" with "$QUORUMFS" "$WORLD/image"

@@ -4,6 +4,7 @@
 #   image.sh base                  Debian 12, made of its packages
 #   image.sh pause                 what Kubernetes runs in each pod, on that base
 #   image.sh with PROGRAM FOLDER   the Containerfile's image, with a program that is built already
+#                                  A third word names the source tree of its scripts.
 #   image.sh of PACKAGE FOLDER     the Containerfile's image, with the program of that .deb
 #   image.sh prepare               fills the guests' cache, so that the first three need no network
 #   image.sh whole                 a test: builds the Containerfile, runs it, and prints its size
@@ -47,14 +48,16 @@ make_libraries() { build "$1" --target libraries; }
 libraries() { echo "$(cached libraries "$(<"$examples/Containerfile")" make_libraries)/image.tar"; }
 
 with() {
-    local container from
-    from=$(libraries)
+    local container from version
+    from=$(libraries) version=$("$1" --version | awk '{ print $2; exit }')
+    examples=${3:-$source_tree}/examples/container
     mkdir "$2/build" && cd "$2/build"
     container=$(engine from -q "docker-archive:$from")
     engine copy -q "$container" "$1" /usr/bin/quorumfs
     engine copy -q "$container" "$examples"/{entrypoint,supervise,member}.sh /
+    [ ! -e "$examples/kubernetes" ] || engine copy -q "$container" "$examples/kubernetes" /kubernetes
     engine config --entrypoint '["/entrypoint.sh"]' "$container"
-    engine commit -q --rm "$container" "docker-archive:$2/image.tar:registry.example/quorumfs:0.6.0"
+    engine commit -q --rm "$container" "docker-archive:$2/image.tar:registry.example/quorumfs:$version"
     cd "$2"
     rm -rf build
 }
@@ -89,7 +92,7 @@ case ${1:-} in
     prepare) pause && libraries ;;
     whole) whole ;;
     with | of)
-        "$1" "$2" "$3" >&2
+        "$@" >&2
         echo "$3/image.tar"
         ;;
     *) die "usage: image.sh base | pause | prepare | whole | with PROGRAM FOLDER | of PACKAGE FOLDER" ;;

@@ -1,22 +1,21 @@
 #!/usr/bin/env bats
-# The manifests of examples/kubernetes on real kubelets: world.bash and story.bash.
+# A cluster of release 0.5.0 goes over to today's plain manifests, on real kubelets, and the commands of
+# cluster.sh and the readers on the nodes go on working. In the end Helm takes it over.
 # bats file_tags=long
 load ../lib/harness
 load story
+load pods
 
 setup_file() {
+    local old
     WORLD=$(mktemp -d /var/tmp/quorumfs-world.XXXXXX)
-    export WORLD
+    export WORLD OLD
     load world
     [ -z "$(world_lacks)" ] || return 0
-    world_up "$QUORUMFS" 4
-    for volume in {1..9}; do add_volume "volume$volume"; done
-    launch judge python3 -c '
-import socket, sys
-listener = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-listener.bind(("", 9000))
-while True:
-    print(listener.recv(1000).decode(), end="", flush=True)'
+    old=$("$HERE/../lib/release.sh" c1222c0e) || { (($? == 3)) && return; }
+    OLD=${old%/fs/quorumfs}/source
+    mkdir "$WORLD/old"
+    open_world 4 "$("$HERE/image.sh" with "$old" "$WORLD/old" "$OLD")"
 }
 
 teardown_file() {
@@ -28,85 +27,58 @@ teardown_file() {
 setup() {
     load world
     [ -z "$(world_lacks)" ] || skip "this machine lacks $(world_lacks | xargs): see tests/README.md"
+    [ -n "$OLD" ] || skip "this copy of the source has no history, from which 0.5.0 could be built"
     begin_chapter
     K=$EXAMPLES/kubernetes TREE=/run/quorumfs/shared/tree
 }
 
-teardown() {
-    [ -z "${BATS_TEST_SKIPPED:-}" ] || return 0
-    if [ -z "${BATS_TEST_COMPLETED:-}" ]; then
-        touch "$WORLD/failed"
-        kubectl get pods -A -o wide
-        kubectl get pods -A --no-headers | while read -r namespace pod _; do
-            kubectl logs -n "$namespace" "$pod" --all-containers --prefix --tail 8 || true
-        done
-    fi
-    same "bad reads of applications" "$(grep -hs BAD "$WORLD"/{judge.log,node*/mnt/judge} | head)" ""
-}
+teardown() { end_chapter; }
 
-# The line of each pod of a workload that is ready, and is not being deleted.
-ready_pods() { kubectl get pods -A -l "app in ($1)" --no-headers | awk -F '[ /]+' '$3 == $4 && $5 == "Running"'; }
-count_ready() { ready_pods "$1" | wc -l; }
-has_ready() { [ "$(count_ready "$2")" = "$1" ]; }
-members_are_ready() { wait_until 60 has_ready 4 quorumfs-member,quorumfs-admin; }
-logs_of() { kubectl logs -n "$1" "$2" | grep -F "$3"; }
-
-applications_run() {
-    local pod pods
-    pods=$(ready_pods app | awk '{ print $2 }')
-    [ "$(wc -w <<<"$pods")" = 2 ] || return 1
-    for pod in $pods; do grep -q "^$1 $pod " "$WORLD/judge.log" || return 1; done
-}
-
-# The applications that run get a new version, and so do new ones.
-applications_follow() {
-    stop_writer
-    publish_version "$1"
-    wait_until 60 applications_run "$1"
-    kubectl rollout restart -n shop deployment app
-    kubectl rollout status -n shop deployment app --timeout 4m
-    wait_until 60 applications_run "$1"
-    start_writer
-}
-
-lose_volume() {
-    kubectl delete pvc -n quorumfs "data-$1" --wait=false
-    kubectl delete pod -n quorumfs "$1" --grace-period 1
-    wait_until 60 logs_of quorumfs "$1" 'has no data, and waits'
-}
-
+members_are_ready() { wait_until 120 has_ready 4 quorumfs-member,quorumfs-admin; }
 reader_on() { kubectl get pods -n quorumfs-mounts -l app=quorumfs-reader --field-selector "spec.nodeName=node$1" -o name; }
 has_one_reader() { (($(reader_on "$1" | wc -l) == 1)); }
 tree_of_node_has() { [ "$(on_node "$1" timeout 5 cat "$TREE/conf/site.conf")" = "$2" ]; }
 
-@test "members pass the policy restricted, and found no tree until they are told to" {
+@test "a cluster of 0.5.0 goes over to today's manifests, while it is written to and followed" {
+    kubectl apply -k "$OLD/examples/kubernetes"
+    add_namespace shop
+    EXAMPLES=$OLD/examples cluster found
+    EXAMPLES=$OLD/examples cluster line shop conf --only conf
+    EXAMPLES=$OLD/examples publish_version first
+    deploy_application "$OLD/examples/kubernetes/app.yaml"
+    wait_until 120 applications_run first
+    id=$(cluster_id)
+    EXAMPLES=$OLD/examples start_writer
+    kubectl apply -f "$K/setup.yaml"
     run kubectl apply -k "$K"
     [[ $status = 0 && $output != *Warning* ]]
-    for pod in quorumfs-{0,1,2}; do wait_until 60 logs_of quorumfs "$pod" 'cluster.sh found'; done
-    same "ready pods" "$(count_ready quorumfs-member,quorumfs-admin)" 0
-    cluster found
-    members_are_ready
-    fails_with 'there is a tree already' cluster found
-    same "the owner of the tree" "$(cluster run stat -c %u .)" 0
+    kubectl rollout status -n quorumfs statefulset quorumfs --timeout 4m
+    kubectl apply -f "$K/admin.yaml"
+    kubectl rollout status -n quorumfs-mounts statefulset quorumfs-admin --timeout 4m
+    cluster mend
+    all_is_well
+    stop_writer
+    same "the cluster" "$(cluster_id)" "$id"
     address=$(kubectl get pod -n quorumfs quorumfs-1 -o 'jsonpath={.status.podIP}')
     curl -s "http://$address:2381/metrics" | grep -x 'quorumfs_healthy 1'
 }
 
-@test "an application starts only when its files are there, and gets a change within a second" {
-    kubectl create namespace shop
-    kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted
+@test "a pipeline may repeat found and line, and that changes no token" {
+    secret() { kubectl get secret -n shop conf -o 'jsonpath={.data.line}'; }
+    before=$(secret)
     cluster line shop conf --only conf
-    kubectl create --dry-run=client -o json -f "$K/app.yaml" | python3 -c '
-import json, sys
-app = json.load(sys.stdin)
-del app["metadata"]["namespace"]
-script = open(sys.argv[1]).read().replace("seen=", "exec >/dev/udp/10.77.0.254/9000; seen=", 1)
-app["spec"]["template"]["spec"]["containers"][0]["command"] = ["bash", "-c", script, "app", "/config/live"]
-print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n shop -f -
-    wait_until 60 eval "kubectl logs -n shop deployment/app -c follow | grep conf"
-    same "ready applications" "$(count_ready app)" 0
-    publish_version first
-    wait_until 60 applications_run first
+    cluster line shop conf --only conf --only more
+    same "the Secret" "$(secret)" "$before"
+    [[ $(cluster token list) == *'read conf, read more'* ]]
+    id=$(cluster_id)
+    cluster found --quota 3G
+    same "the cluster" "$(cluster_id)" "$id"
+    same "the quota" "$(cluster config quota)" 3G
+}
+
+@test "today's sidecar works with that Secret, and gets a change within a second" {
+    deploy_application "$K/app.yaml"
+    kubectl rollout status -n shop deployment app --timeout 4m
     for n in {1..7}; do
         cluster run bash -c "mkdir -p /tmp/c/more; echo v$n | tee /tmp/c/site.conf >/tmp/c/more/other.conf
             echo v$n \$EPOCHREALTIME; quorumfs publish /tmp/c conf >&2" >>"$WORLD/sent"
@@ -212,26 +184,21 @@ print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n s
     all_is_well
 }
 
-@test "a member that has lost its volume comes back by one command" {
-    lose_volume quorumfs-0
-    writer_goes_on
-    same "ready members" "$(count_ready quorumfs-member)" 2
-    fails_with 'disruption budget' kubectl create --raw /api/v1/namespaces/quorumfs/pods/quorumfs-1/eviction -f - \
-        <<<'{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "quorumfs-1"}}'
-    fails_with 'cluster.sh mend' cluster recover
-    cluster mend
+@test "a member that has lost its volume comes back by itself" {
+    lose_volumes quorumfs quorumfs-0
     members_are_ready
     all_is_well
+    fails_with 'cluster.sh mend' cluster recover
+    cluster mend
     applications_follow mended
 }
 
 @test "when two have lost theirs no pod is ready, and the recipe in the log brings all writes back" {
-    lose_volume quorumfs-2
-    lose_volume quorumfs-1
+    lose_volumes quorumfs quorumfs-2 quorumfs-1
     wait_until 60 has_ready 0 quorumfs-member,quorumfs-admin
-    logs_of quorumfs quorumfs-1 'cluster.sh recover'
+    wait_until 60 logs_of quorumfs quorumfs-1 'quorumfs recover'
     same "applications that go on" "$(count_ready app)" 2
-    fails_with 'there is a tree already' cluster found
+    fails_with 'cluster.sh recover' cluster found
     fails_with 'cluster.sh recover' cluster mend
     cluster recover
     members_are_ready
@@ -250,9 +217,15 @@ print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n s
     ((status == 1))
     has_three_voters
     cluster line shop late --only conf
-    fails_with 'cluster.sh line shop late' cluster restore "$WORLD/backup.db"
-    fails_with secret/late cluster status
+    cluster control parts 'remove shop.conf'
+    cluster line shop conf --only conf # a rotation
+    run cluster restore "$WORLD/backup.db"
+    [[ $status = 1 && $output = *'cluster.sh line shop late'* && $output = *'cluster.sh line shop conf'* ]]
+    [[ $output = *'the token shop.conf was revoked or rotated after the backup'* ]]
+    fails_with shop/late cluster status
     cluster line shop late --only conf
+    cluster line shop conf --only conf
+    cluster status
     has_three_voters
     same "kept copies" "$(kubectl exec -n quorumfs-mounts quorumfs-admin-0 -- sh -c 'ls -d /var/lib/quorumfs/data.before*' | wc -l)" 2
     members_are_ready
@@ -262,4 +235,17 @@ print(json.dumps(app))' "$BATS_TEST_DIRNAME/application.sh" | kubectl apply -n s
     publish_version last
     for n in 1 2 3 4; do wait_until 60 tree_of_node_has $n last; done
     fails_with 'Read-only' on_node 1 touch "$TREE/by-root"
+}
+
+@test "the admin pod goes, and Helm takes the members over" {
+    id=$(cluster_id)
+    cluster remove quorumfs-admin-0
+    kubectl delete -f "$K/admin.yaml"
+    helm install quorumfs "$K/chart" -n quorumfs --set peerService=members,priorityClassName=quorumfs \
+        --set 'tokens.ci.publish={conf}' --take-ownership --force-conflicts --wait
+    wait_until 60 kubectl get secret -n quorumfs quorumfs-ci
+    cluster status
+    same "the cluster" "$(cluster_id)" "$id"
+    publish_version by-helm --wait
+    fails_with admin.yaml cluster run true
 }

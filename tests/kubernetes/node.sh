@@ -41,6 +41,7 @@ join_network() {
     until ip link set eth0 up 2>/dev/null; do sleep 0.05; done
     ip addr add "10.77.0.$n/24" dev eth0
     ip route add 10.88.0.0/16 via 10.77.0.254
+    ip route add 10.96.0.1 via 10.77.0.254
     echo 1 >/proc/sys/net/ipv4/ip_forward
     mkdir -p /run/cni
     cat >/run/cni/pods.conflist <<END

@@ -4,7 +4,8 @@
 
 EXAMPLES=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../examples" && pwd)
 
-cluster() { within 200 "$EXAMPLES/container/cluster.sh" ${ENGINE:+"$ENGINE"} "$@" </dev/null; }
+# shellcheck disable=SC2086 # WHERE has words
+cluster() { within 400 "$EXAMPLES/container/cluster.sh" ${WHERE:-} "$@" </dev/null; }
 
 begin_chapter() { [ ! -e "$WORLD/failed" ] || skip "an earlier test has failed"; }
 
@@ -18,18 +19,23 @@ publish_version() { # publish_version VERSION [OPTION...]
     cluster publish "$WORLD/conf" conf "${@:2}"
 }
 
+# A test may replace these three.
+publish_busy() { cluster publish "$WORLD/busy" conf; }
+write_ledger() { cluster run sh -c "mkdir -p ledger && echo $1 > ledger/$1 && sync ledger/$1"; }
+read_ledger() { cluster run find ledger -type f -exec cat {} +; }
+
 write_all_the_time() {
     local n
     while [ -e "$WORLD/writes" ]; do
         n=$(date +%s%N)
         write_version "$WORLD/busy" "$n"
-        cluster publish "$WORLD/busy" conf || true
-        ! cluster run sh -c "echo $n > ledger/$n && sync ledger/$n" || echo "$n" >>"$WORLD/acknowledged"
+        publish_busy || true
+        ! write_ledger "$n" || echo "$n" >>"$WORLD/acknowledged"
+        sleep 0.5 # leaves the processors to the nodes
     done
 }
 
 start_writer() {
-    cluster run mkdir -p ledger
     touch "$WORLD/writes" "$WORLD/acknowledged"
     (flock 9 && write_all_the_time) 9>"$WORLD/writer" </dev/null >>"$WORLD/writer.log" 2>&1 3>&- &
     disown
@@ -38,7 +44,7 @@ start_writer() {
 
 stop_writer() {
     rm -f "$WORLD/writes"
-    within 200 flock "$WORLD/writer" true
+    within 500 flock "$WORLD/writer" true
 }
 
 has_more_writes_than() { (($(wc -l <"$WORLD/acknowledged") > $1)); }
@@ -48,7 +54,7 @@ writer_goes_on() { wait_until 60 has_more_writes_than $(($(wc -l <"$WORLD/acknow
 nothing_is_lost() {
     local wanted there
     wanted=$(sort "$1")
-    there=$(cluster run find ledger -type f -exec cat {} + | sort)
+    there=$(read_ledger | sort)
     [ -n "$wanted" ] || fail "no write was acknowledged"
     same "lost writes" "$(comm -23 <(echo "$wanted") <(echo "$there"))" ""
 }

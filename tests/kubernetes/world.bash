@@ -1,17 +1,18 @@
 # shellcheck shell=bash
 # A real Kubernetes in the network namespace of the test: control plane, DNS, and nodes with kubelets.
 # WORLD is a directory on a disk. Volumes follow their pods from node to node, as in a cloud.
-# There is no kube-proxy, and no cgroup controller, so requests of resources only count for scheduling.
+# There is no kube-proxy, so only the API and headless Services have an address that works. There is
+# no cgroup controller, so requests of resources only count for scheduling.
 
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 HUB=10.77.0.254
 CGROUP=$(findmnt -n -t cgroup2 -o TARGET | head -n 1)/$(basename "$WORLD")
-export KUBECONFIG=$WORLD/kubeconfig KUBECACHEDIR=$WORLD/cache
+export KUBECONFIG=$WORLD/kubeconfig KUBECACHEDIR=$WORLD/cache HELM_CACHE_HOME=$WORLD/cache
 
 # Says what this machine lacks, if anything.
 world_lacks() {
     local program
-    for program in kubelet kubectl kube-{apiserver,scheduler,controller-manager} coredns; do
+    for program in kubelet kubectl kube-{apiserver,scheduler,controller-manager} coredns helm; do
         command -v "$program" >/dev/null || echo "$program"
     done
     [ -n "$(findmnt -n -t cgroup2)" ] || echo cgroup2
@@ -102,6 +103,7 @@ hub_up() {
     ip addr add $HUB/24 dev hub
     ip link set hub up
     echo 1 >/proc/sys/net/ipv4/ip_forward
+    iptables -t nat -A PREROUTING -d 10.96.0.1 -p tcp --dport 443 -j DNAT --to-destination $HUB:6443
 }
 
 etcd_up() {
@@ -113,7 +115,7 @@ api_server_up() { # api_server_up URL of etcd
     launch api kube-apiserver --etcd-servers="$1" --bind-address=$HUB --advertise-address=$HUB \
         --cert-dir="$WORLD" --service-account-{key,signing-key}-file="$WORLD/accounts.key" \
         --service-account-issuer=https://$HUB --service-cluster-ip-range=10.96.0.0/24 \
-        --token-auth-file="$WORLD/tokens" --allow-privileged --disable-admission-plugins=ServiceAccount \
+        --token-auth-file="$WORLD/tokens" --allow-privileged --authorization-mode=RBAC \
         --kubelet-preferred-address-types=InternalIP
     wait_until 60 kubectl get --raw /readyz
 }
@@ -121,16 +123,18 @@ api_server_up() { # api_server_up URL of etcd
 controllers_up() {
     local client=(--kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port=0)
     launch plane kube-scheduler "${client[@]}"
-    launch plane kube-controller-manager "${client[@]}" --controllers='*,-serviceaccount-token-controller'
+    launch plane kube-controller-manager "${client[@]}" --root-ca-file="$WORLD/apiserver.crt" \
+        --controllers='*,-serviceaccount-token-controller'
     launch plane coredns -conf "$WORLD/Corefile"
 }
 
-world_up() { # world_up PROGRAM NODES
+world_up() { # world_up PROGRAM NODES [IMAGE...]
     local n
     mkdir -p "$WORLD/images" "$WORLD/image"
     ln -s "$("$HERE/image.sh" with "$1" "$WORLD/image")" "$WORLD/images/quorumfs.tar"
     ln -s "$("$HERE/image.sh" base)" "$WORLD/images/debian.tar"
     ln -s "$("$HERE/image.sh" pause)" "$WORLD/images/pause.tar"
+    for n in "${@:3}"; do ln -s "$n" "$WORLD/images/other-$RANDOM.tar"; done
     hub_up
     write_credentials
     etcd_up

@@ -1,0 +1,94 @@
+# shellcheck shell=bash disable=SC2154 # pod.sh and api.bash set the variables
+# What the pod of the cluster's leader does: it makes the members, the settings and the tokens agree
+# with the chart. Each step may be repeated, since the leader can change at any moment.
+
+next_check=0
+
+# Sets `cluster`, `revision`, and `members` to a line "ID STATE POD" for each member in this
+# StatefulSet. The unreachable ones come first, and the leader last.
+load_members() {
+    local json
+    revision=$(ask control revision) || return # which fails without a majority
+    json=$(ask status --json 2>/dev/null) || true
+    json=$(jq -er --arg domain ".$domain" '.cluster, (.members | sort_by(.state != "unreachable", .leader)[] |
+        select(.address | endswith($domain)) | "\(.id) \(.state) \(.address | rtrimstr($domain))")' <<<"$json") || return
+    { read -r cluster && members=$(cat); } <<<"$json"
+}
+
+# A restore adds 1,000,000,000 to the recorded revision, so that need not be exact.
+record_cluster() {
+    [ "${state[cluster]:-$cluster}" = "$cluster" ] || return 1
+    [[ -n ${state[cluster]:-} && -n ${state[revision]:-} ]] && ((revision - state[revision] < 1000000)) && return
+    save_state "cluster=$cluster" "revision=$revision"
+}
+
+asks_to_join() { [[ ${state[$1]:-} =~ ^(empty|retired)$ ]]; }
+
+# A member goes if its pod has lost the data, or is beyond the number of replicas. With 0 replicas
+# the cluster is only stopped.
+remove_members() {
+    local id health pod
+    while read -r id health pod; do
+        if ((replicas > 0 && ${pod##*-} >= replicas)) || { asks_to_join "$pod" && [ "$health" = unreachable ]; }; then
+            ask remove "$id" || return
+            members=$(grep -v "^$id " <<<"$members") || true
+        fi
+    done <<<"$members"
+}
+
+invite_pods() {
+    local i pod token
+    for ((i = 0; i < replicas; i++)); do
+        pod=$STATEFULSET-$i
+        if asks_to_join "$pod" && [[ $members$'\n' != *" $pod"$'\n'* ]]; then
+            token=$(ask invite --for 5m) && save_state "$pod=$token" || return
+        fi
+    done
+}
+
+apply_settings() {
+    local name value status=0
+    while read -r name value; do
+        [ -z "$name" ] || ask config "$name" "$value" || status=1
+    done <<<"$(jq -r '.settings | to_entries[] | "\(.key) \(.value)"' <<<"$config")"
+    return $status
+}
+
+# The members create the claim for backups, so that no way of uninstalling deletes it.
+create_claim() {
+    local name path
+    name=$(jq -r '.claim.metadata.name // empty' <<<"$config")
+    path=/api/v1/namespaces/$NAMESPACE/persistentvolumeclaims/$name
+    [ -n "$name" ] && ! api "$path" >/dev/null || return 0
+    jq .claim <<<"$config" | apply "$path"
+}
+
+config_version() { echo "${state[cluster]:-} $(cksum <<<"$config")"; }
+
+# All that the steps write to standard error is a problem, which `cluster.sh status` shows.
+apply_config() {
+    local version errors=${TMPDIR:-/tmp}/quorumfs-errors.$$ problems
+    version=$(config_version)
+    track_tokens || return
+    [[ ${state[applied]:-} != "$version" || -n $tokens_changed ]] || ((SECONDS >= next_check)) || return 0
+    {
+        [[ ${state[applied]:-} = "$version" && -z ${state[problems]:-} ]] || { apply_settings; create_claim; }
+        apply_tokens
+    } 2>"$errors"
+    problems=$(sed 's/^quorumfs: //' "$errors" | sort -u | paste -s)
+    [[ -z $problems || $problems = "${state[problems]:-}" ]] || say "$problems"
+    next_check=$((SECONDS + 10))
+    save_state "applied=$version" "problems=$problems"
+}
+
+# The state is read before the tree. So it has no token that the tree lacks only by being older.
+lead() {
+    load_statefulset && load_state && load_members || return
+    if ! record_cluster; then
+        say "this member leads the cluster $cluster, but the Secret $STATEFULSET-state has not recorded that one"
+        return 1
+    fi
+    apply_config
+    remove_members
+    invite_pods
+}

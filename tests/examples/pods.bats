@@ -1,0 +1,86 @@
+#!/usr/bin/env bats
+# The scripts of the Helm chart's pods, without containers. A stand-in for curl keeps the objects of
+# Kubernetes in files. The hunt runs the chart on real kubelets: tests/kubernetes/chart.bats.
+load ../lib/harness
+
+setup() {
+    root_file
+    export S=$QFS_ROOT/s PATH=$QFS_ROOT/s/bin:$PATH
+    mkdir -p "$S/bin" "$S/api"
+    cat >"$S/bin/curl" <<'END'
+#!/bin/bash
+url=${*: -1} object=${url%\?*}
+object=$S/api/${object##*/}
+exec 9>>"$S/api.lock" && flock 9
+if [[ $url = *dryRun* ]]; then
+    cat >/dev/null
+elif [[ $* = *apply-patch* && ! -e $object ]]; then
+    cat >"$object"
+elif [ ! -e "$object" ]; then
+    exec printf '{"message": "not found"}404'
+elif [[ $* = *PATCH* ]]; then
+    jq -s '.[0] * .[1] | del(.data[]? | nulls)' "$object" - >"$object.new" && mv "$object.new" "$object"
+else
+    cat "$object"
+fi
+printf 200
+END
+    chmod +x "$S/bin/curl"
+    echo secret >"$S/token"
+    for n in 0 1 2; do echo "127.0.0.1$n q-$n.peers peers"; done >"$S/hosts"
+    mount --bind "$S/hosts" /etc/hosts
+    jq -n '{spec: {replicas: 3}, metadata: {annotations: {"quorumfs/config": ({settings: {quota: "7M"},
+        tokens: [{name: "ci", secret: "q-ci", rights: ["--publish=conf"]}]} | tojson)}}}' >"$S/api/q"
+}
+
+teardown() {
+    local n
+    [ -n "${BATS_TEST_COMPLETED:-}" ] || tail "$S"/log?
+    for n in "${!pids[@]}"; do stop "$n"; done
+    umount /etc/hosts
+    nothing_left
+}
+
+start() {
+    ROLE=server DATA=$S/$1/data STATEFULSET=q NAMESPACE=n POD=q-$1 SERVICE_ACCOUNT=$S TMPDIR=$S PERIOD=0.5 \
+        KUBERNETES_SERVICE_HOST=api.invalid KUBERNETES_SERVICE_PORT=443 QUORUMFS_ETCD=off \
+        QUORUMFS_LISTEN=127.0.0.1$1:7400 QUORUMFS_ADVERTISE=q-$1.peers:7400 \
+        setsid "$QFS_EXAMPLES/container/entrypoint.sh" </dev/null >"$S/log$1" 2>&1 3>&- &
+    pids[$1]=$!
+}
+
+stop() { # as the end of a container does, it ends all of its processes
+    kill -9 -- "-${pids[$1]}"
+    wait "${pids[$1]}" 2>/dev/null || true
+    unset "pids[$1]"
+}
+
+has_voters() { [[ $("$QUORUMFS" status "$S/1/data") == *": healthy, "*"1 more voter may fail"* ]]; }
+ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' "$S/api/q-ci"); }
+
+@test "the pods create one cluster with its token, and none again when all volumes are lost" {
+    for n in 0 1 2; do start $n; done
+    wait_until 60 has_voters
+    ci put conf/k v
+    same "the quota" "$("$QUORUMFS" config quota --mount "$S/1/data")" 7M
+    for n in 0 1 2; do stop $n; done
+    rm -r "$S"/{0,1,2}
+    for n in 1 2; do start $n && wait_until 60 grep 'restore FILE' "$S/log$n"; done
+    start 0
+    wait_until 60 grep 'restore FILE' "$S/log0"
+    absent "$S/0/data"
+}
+
+# bats test_tags=long
+@test "no cluster is created beside data that Kubernetes has no record of" {
+    for n in 0 1 2; do start $n; done
+    wait_until 60 has_voters
+    ci put conf/k v
+    for n in 0 1 2; do stop $n; done
+    rm -r "$S/0" "$S/api/q-state"
+    start 0
+    wait_until 60 grep 'when all pods run' "$S/log0"
+    for n in 1 2; do start $n; done
+    wait_until 60 has_voters
+    same "the value" "$(ci get conf/k)" v
+}
