@@ -23,8 +23,9 @@
 
 /* ---- libfuse, and the wake-up of the loop ---- */
 
-int fuse_reply_err(fuse_req_t req, int error)
+int failure_reply(fuse_req_t req, int error, const char *function) /* fuse_reply_err: see fs.h */
 {
+    (void)function;
     if (!error && req->d->is_frozen)
         world_fail(req->p->m, "a call succeeds after the notebook is frozen");
     programs_answer(req, error);
