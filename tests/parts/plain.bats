@@ -102,14 +102,6 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
     same files "$(files)" './conf:mine ./moved:1 ./other:other'
 }
 
-@test "a follower that starts with a current copy runs its check on it, and warns" {
-    plain "$tree" etc
-    "$QUORUMFS" follow --plain --state state "$tree" etc --check 'cat conf; false' &>>out 3>&- &
-    jobs+=("$!")
-    rollout_says '1 runs it'
-    grep 'is in use already and stays, although the check failed with status 1: 1' out
-}
-
 @test "on a full disk the old files stay" {
     mkdir small && mount -t tmpfs -o size=256k none small && plain "$tree" small
     echo 2 >"$tree/conf" && head -c 500K /dev/zero >"$tree/large"

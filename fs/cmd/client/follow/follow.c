@@ -58,7 +58,6 @@ struct follower {
     int64_t owed_ns;     /* since when it owes that */
     bool awaits_service; /* its first reload has failed */
     bool has_warned_of_parent;
-    bool has_checked; /* any copy, since its start */
 };
 
 static volatile sig_atomic_t ending; /* the signal that asks for the end */
@@ -404,7 +403,6 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
 
     if (!status) {
         survey_warn_of_links(k);
-        f->has_checked = true;
         status = hook_run(f->c, &f->opt.check, client_format(f->c, "%s/%s", m->shelf.path, m->next),
                           rev);
     }
@@ -469,22 +467,6 @@ static int try_older_hurry(struct follower *f)
     return status;
 }
 
-/* The check may be newer than the copy. A slip in it would else show only at the next change, and
- * have that undone. There is no older copy to go back to, so this only warns. */
-static void check_existing_copy(struct follower *f)
-{
-    const struct mirror *m = &f->mirror;
-    struct client *c = f->c;
-
-    if (f->has_checked || c->option[CLIENT_ONCE])
-        return;
-    f->has_checked = true;
-    if (hook_run(c, &f->opt.check, client_format(c, "%s/%s", m->dir, m->good), mirror_revision(m)))
-        client_warn("revision %" PRId64 " is in use already and stays, although %s",
-                    mirror_revision(m), buf_cstr(c->why));
-    buf_clear(c->why);
-}
-
 static void take_or_refuse(struct follower *f, struct comparison *k, int status)
 {
     bool for_good = false;
@@ -510,8 +492,6 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     }
     if (!status && k->changes.n > 0)
         status = take(f, k, f->newest, &for_good);
-    else if (!status)
-        check_existing_copy(f);
     if (!status && f->hurried >= f->newest)
         f->equal_rev = f->hurried;
     f->next_ns = NEVER;
