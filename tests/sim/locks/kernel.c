@@ -23,9 +23,9 @@
 
 /* ---- libfuse, and the wake-up of the loop ---- */
 
-int failure_reply(fuse_req_t req, int error, const char *function) /* fuse_reply_err: see fs.h */
+#undef fuse_reply_err /* of fs.h, whose failure_reply ends here */
+int fuse_reply_err(fuse_req_t req, int error)
 {
-    (void)function;
     if (!error && req->d->is_frozen)
         world_fail(req->p->m, "a call succeeds after the notebook is frozen");
     programs_answer(req, error);
