@@ -82,6 +82,7 @@ add_library(qfs_fs STATIC
     cmd/daemon.c
     cmd/help.c
     cmd/hints.c
+    cmd/hints_search.c
     cmd/hints_table.c
     cmd/init.c
     cmd/joined.c

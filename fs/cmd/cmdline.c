@@ -2,10 +2,12 @@
  * unknown --NAME VALUE as a setting. */
 #include "fs/cmd/cmdline.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/revision.h"
 #include "fs/cmd/hints.h"
 #include "fs/cmd/member_options.h"
 
@@ -43,12 +45,20 @@ static int redirect(struct cmdline *l, const struct command_option *question)
     return REDIRECTED;
 }
 
+/* `get PATH --version 3` does not ask for the version of the program. `next` may be NULL. */
+static bool means_revision(const struct command_option *option, const char *next)
+{
+    return option->id == CLIENT_QUESTION && option->letter == 'V' && next &&
+           isdigit((unsigned char)*next);
+}
+
 static int look_for_question(struct cmdline *l, char *const *args)
 {
     for (; *args && strcmp(*args, "--") != 0; args++)
         for (const struct command_option *q = questions; q < questions + N_QUESTIONS; q++)
-            if (!strcmp(*args, (char[]){'-', q->letter, 0}) ||
-                (!strncmp(*args, "--", 2) && !strcmp(*args + 2, q->name)))
+            if ((!strcmp(*args, (char[]){'-', q->letter, 0}) ||
+                 (!strncmp(*args, "--", 2) && !strcmp(*args + 2, q->name))) &&
+                (l->command || !means_revision(q, args[1])))
                 return redirect(l, q);
     return 0;
 }
@@ -114,6 +124,14 @@ static const char *take_value(struct cmdline *l, const char *attached)
     return attached || !*l->next ? attached : *l->next++;
 }
 
+/* After --since, "1h" can only mean "1h ago". Elsewhere it could be a path or a size. */
+static const char *complete_since(struct client *c, const char *value)
+{
+    const char *ago = client_format(c, "%s ago", value);
+
+    return !revision_is_spelled(c, value) && revision_is_spelled(c, ago) ? ago : value;
+}
+
 static int take_option(struct cmdline *l, const struct command_option *option, const char *typed,
                        const char *attached)
 {
@@ -122,6 +140,9 @@ static int take_option(struct cmdline *l, const struct command_option *option, c
     /* With an unset variable, `init --join "$LINE"` must not make a new cluster. */
     const bool needs_text = option->value && option->name && has_flag(l, COMMAND_SETTINGS);
 
+    if (!has_flag(l, COMMAND_SETTINGS) && means_revision(option, attached ? attached : *l->next))
+        return refuse_option(l, attached ? typed : client_format(c, "%s %s", typed, *l->next),
+                             "--version");
     if (attached && !option->value)
         return refuse_value(c, typed, "takes no value");
     if (!value || (needs_text && !*value))
@@ -133,7 +154,7 @@ static int take_option(struct cmdline *l, const struct command_option *option, c
     if (option->id == CLIENT_EXCLUDE || option->id == CLIENT_ONLY || option->id == CLIENT_WRITE ||
         option->id == CLIENT_TRUST || option->id == CLIENT_HISTORY || option->id == CLIENT_PUBLISH)
         c->repeated[c->n_repeated++] = (struct client_repeated){option->id, value};
-    c->option[option->id] = value;
+    c->option[option->id] = option->id == CLIENT_SINCE ? complete_since(c, value) : value;
     c->option_name[option->id] = option->name;
     return 0;
 }
@@ -279,6 +300,8 @@ static int finish(struct cmdline *l)
 {
     struct client *c = l->c;
 
+    if (hints_refuse_words(c, l->command))
+        return OPTS_EXIT_USAGE;
     if (c->n_words < CLIENT_WORDS_MAX && l->command->needed[c->n_words])
         return advise(l, client_missing(c, l->command->needed[c->n_words]));
     if (has_flag(l, COMMAND_RUNS) && (!c->run || !c->run[0]))
@@ -286,7 +309,7 @@ static int finish(struct cmdline *l)
     if (c->option[CLIENT_TOKEN_FILE])
         c->option[CLIENT_LINE] = c->option[CLIENT_TOKEN_FILE];
     if (has_flag(l, COMMAND_MOUNT_WORD) && c->n_words == l->command->max_words)
-        return shift_mount(c);
+        return shift_mount(c) ? advise(l, OPTS_EXIT_USAGE) : 0;
     if (l->command->arrange && l->command->arrange(c))
         return OPTS_EXIT_USAGE;
     return has_flag(l, COMMAND_SETTINGS) ? member_options_finish(c) : 0;
@@ -343,6 +366,14 @@ static void put_command_first(char **args)
     }
 }
 
+/* The word after the name of the command, behind the options that stood before that name. */
+static const char *second_word(char *const *args)
+{
+    for (args++; *args && leading_option_length(args);)
+        args += leading_option_length(args);
+    return *args;
+}
+
 static int take_command(struct cmdline *l, bool from_mount8)
 {
     const char *name = from_mount8 ? COMMAND_MOUNT_HELPER : *l->next;
@@ -354,7 +385,8 @@ static int take_command(struct cmdline *l, bool from_mount8)
     if ((!l->command || has_flag(l, COMMAND_HELP_FIRST)) && look_for_question(l, l->next))
         return REDIRECTED;
     if (!l->command)
-        return hints_refuse_command(l->c, name, next_word);
+        return hints_refuse_command(
+            l->c, name, name && !commands_is_group(name) ? second_word(l->next) : next_word);
     if (!from_mount8)
         l->next += strchr(l->command->name, ' ') ? 2 : 1;
     l->c->usage = l->command->usage;

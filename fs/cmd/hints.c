@@ -1,12 +1,23 @@
 #include "fs/cmd/hints.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "fs/cmd/hints_search.h"
 #include "fs/common/settings/opts_table.h"
 
 enum { NAME_MAX_LEN = 40, PREFIX_MIN_LEN = 3 };
+/* These say less about the job than the word that follows them. */
 #define GENERAL_VERBS "add|create|delete|describe|list|set|show"
+/* After these commands of ours, a word that they fail on may be what the user asks about. */
+#define ASKING_COMMANDS "status|check"
+/* After those that read the tree, that is only likely of these. */
+#define READING_COMMANDS "get|ls|watch|log"
+#define PLURALS \
+    "members|nodes|peers|readers|followers|locks|leases|tokens|users|backups|snapshots|" \
+    "revisions|settings|metrics"
 
 /* ---- Lists of names ---- */
 
@@ -33,6 +44,54 @@ static const char *look_up(const struct hint *table, const char *name)
     while (table->names && !is_listed(table->names, name))
         table++;
     return table->advice;
+}
+
+static const char *advice_for_pair(struct client *c, const char *word, const char *next_word)
+{
+    return next_word ? look_up(hints_of_commands, client_format(c, "%s %s", word, next_word))
+                     : NULL;
+}
+
+/* For the rows like "show REV" and "lock PATH". */
+static const char *advice_for_form(struct client *c, const char *word, const char *argument)
+{
+    if (!argument || !*argument)
+        return NULL;
+    if (!argument[strspn(argument, "0123456789.")] || is_listed("head|HEAD", argument))
+        return advice_for_pair(c, word, "REV");
+    return strchr(argument, '/') ? advice_for_pair(c, word, "PATH") : NULL;
+}
+
+/* What a word stands for by itself, in the singular or the plural. `noun` may be NULL. */
+static const char *advice_for_noun(struct client *c, const char *noun)
+{
+    const size_t len = noun ? strlen(noun) : 0;
+    const char *advice, *setting;
+
+    if (!len)
+        return NULL;
+    if (commands_is_group(noun))
+        return client_format(c, "see quorumfs help %s", noun);
+    if (commands_find(noun, NULL))
+        return hints_describe(c, commands_find(noun, NULL));
+    advice = look_up(hints_of_commands, noun);
+    setting = opts_is_setting(noun) ? noun : look_up(hints_of_settings, noun);
+    if (!advice && setting)
+        return client_format(c,
+                             "quorumfs config get %s shows that setting, and quorumfs help "
+                             "settings says how to change it",
+                             setting);
+    if (!advice && len > PREFIX_MIN_LEN && noun[len - 1] == 's' && noun[len - 2] != 's')
+        return advice_for_noun(c, client_format(c, "%.*s", (int)len - 1, noun));
+    return advice;
+}
+
+/* Either may be NULL. */
+static const char *both(struct client *c, const char *first, const char *second)
+{
+    if (!first || !second || !strcmp(first, second))
+        return first ? first : second;
+    return client_format(c, "%s. Or: %s", first, second);
 }
 
 /* ---- Typing errors ---- */
@@ -148,6 +207,8 @@ const char *hints_for_option(struct client *c, const struct command *command, co
 
     if (!advice)
         advice = did_you_mean(c, "", same_option(c, command, option));
+    if (!advice && option[1] == '-') /* `backup --verify` means what `backup verify` does */
+        advice = advice_for_pair(c, command->name, option + 2);
     if (!advice)
         advice = advice_for_option(command, option, true);
     if (advice || option[1] != '-')
@@ -155,16 +216,12 @@ const char *hints_for_option(struct client *c, const struct command *command, co
     for (size_t i = 0; (ours = commands_option(command, i)); i++)
         if (ours->name)
             consider(&g, ours->name);
-    return did_you_mean(c, "--", command->flags & COMMAND_SETTINGS ? guess_setting(&g) : g.best);
+    if (command->flags & COMMAND_SETTINGS)
+        return did_you_mean(c, "--", guess_setting(&g));
+    return g.best ? did_you_mean(c, "--", g.best) : advice_for_noun(c, option + 2);
 }
 
 /* ---- Commands ---- */
-
-static const char *advice_for_pair(struct client *c, const char *word, const char *next_word)
-{
-    return next_word ? look_up(hints_of_commands, client_format(c, "%s %s", word, next_word))
-                     : NULL;
-}
 
 static int refuse_subcommand(struct client *c, const char *group, const char *word)
 {
@@ -184,8 +241,9 @@ static int refuse_subcommand(struct client *c, const char *group, const char *wo
                             group);
     if (!advice)
         advice = did_you_mean(c, client_format(c, "%s ", group), g.best);
-    return client_usage(c, "unknown command \"%s %s\": %s", group, word,
-                        advice ? advice : client_format(c, "its subcommands are %s", all));
+    if (!advice)
+        advice = both(c, client_format(c, "its subcommands are %s", all), advice_for_noun(c, word));
+    return client_usage(c, "unknown command \"%s %s\": %s", group, word, advice);
 }
 
 /* One of our commands counts more than an equally near name of another program's. */
@@ -202,18 +260,60 @@ static const char *guess_command(struct client *c, const char *word)
             if (!strchr(name, ' '))
                 consider(&theirs, name);
     if (theirs.best && (!ours.best || theirs.distance < ours.distance))
-        return look_up(hints_of_commands, theirs.best);
+        return client_format(c, "if you mean \"%s\": %s", theirs.best,
+                             look_up(hints_of_commands, theirs.best));
     return did_you_mean(c, "", ours.best);
 }
 
-/* In `create token` and `set-leader`, the noun says more than the verb. `noun` may be NULL. */
-static const char *advice_for_noun(struct client *c, const char *noun)
+/* Whether a form of the usage begins with that word, as "create NAME" does for `token`. */
+static bool has_verb(struct client *c, const struct command *command, const char *verb)
 {
-    if (!noun)
-        return NULL;
-    if (commands_find(noun, NULL) || commands_is_group(noun))
-        return client_format(c, "see quorumfs help %s", noun);
-    return look_up(hints_of_commands, noun);
+    return islower((unsigned char)*verb) &&
+           strstr(client_format(c, "\n%s", command->usage), client_format(c, "\n%s ", verb));
+}
+
+/* For `noun verb`, as a command of ours or as a row. */
+static const char *advice_for_phrase(struct client *c, const char *noun, const char *verb)
+{
+    const struct command *command = commands_find(noun, verb);
+
+    if (command && (commands_is_group(noun) || has_verb(c, command, verb)))
+        return client_format(c, "did you mean \"%s %s\"? See quorumfs help %s", noun, verb, noun);
+    return advice_for_pair(c, noun, verb);
+}
+
+/* For two words in either order, as in `create token` and `lock-list`. Each may be the one that
+ * tells the job, so each gets its answer. */
+static const char *advice_for_words(struct client *c, const char *first, const char *second)
+{
+    const char *advice = advice_for_phrase(c, first, second);
+
+    if (!advice)
+        advice = advice_for_phrase(c, second, first);
+    if (!advice)
+        advice = advice_for_form(c, first, second);
+    if (advice)
+        return advice;
+    advice = advice_for_noun(c, second);
+    return advice && is_listed(GENERAL_VERBS, first) ? advice
+                                                     : both(c, advice_for_noun(c, first), advice);
+}
+
+/* For a word that is no command. `next_word` may be NULL. */
+static const char *advice_for_command(struct client *c, const char *word, const char *next_word)
+{
+    const char *dash = strrchr(word, '-');
+    const char *advice = advice_for_noun(c, word);
+
+    if (advice)
+        return next_word ? advice_for_words(c, word, next_word) : advice;
+    advice = guess_command(c, word);
+    if (!advice && dash)
+        advice =
+            advice_for_words(c, client_format(c, "%.*s", (int)strcspn(word, "-"), word), dash + 1);
+    if (!advice)
+        advice = both(c, advice_for_noun(c, next_word), hints_search(c, word));
+    return advice;
 }
 
 int hints_refuse_command(struct client *c, const char *word, const char *next_word)
@@ -234,38 +334,107 @@ int hints_refuse_command(struct client *c, const char *word, const char *next_wo
     advice = advice_for_pair(c, word, next_word);
     if (advice)
         return client_usage(c, "unknown command \"%s %s\": %s", word, next_word, advice);
-    if (is_listed(GENERAL_VERBS, word))
-        advice = advice_for_noun(c, next_word);
-    if (!advice)
-        advice = look_up(hints_of_commands, word);
-    if (!advice)
-        advice = guess_command(c, word);
-    if (!advice && strchr(word, '-'))
-        advice = advice_for_noun(c, strrchr(word, '-') + 1);
+    advice = advice_for_command(c, word, next_word);
     return client_usage(c, "unknown command \"%s\": %s", word,
                         advice ? advice : "quorumfs help lists the commands");
+}
+
+/* ---- The words of our own commands ---- */
+
+static bool exists(const char *path)
+{
+    struct stat st;
+
+    return lstat(path, &st) == 0;
+}
+
+static bool may_be_program(struct client *c, const char *name)
+{
+    const char *path = getenv("PATH");
+    char *rest = path && !strchr(name, '/') ? client_format(c, "%s", path) : NULL;
+    bool found = !rest;
+
+    for (const char *dir; !found && (dir = strsep(&rest, ":"));)
+        found = exists(client_format(c, "%s/%s", *dir ? dir : ".", name));
+    return found;
+}
+
+/* `lock release db` would take the lock "release", and then fail to run "db". */
+static int refuse_before_program(struct client *c)
+{
+    const char *advice = c->run && c->run[0] ? advice_for_pair(c, c->name, c->words[0]) : NULL;
+
+    return advice && !may_be_program(c, c->run[0])
+               ? client_usage(c, "there is no program \"%s\" to run under the lock \"%s\"; %s",
+                              c->run[0], c->words[0], advice)
+               : 0;
+}
+
+int hints_refuse_words(struct client *c, const struct command *command)
+{
+    const char *output = c->option[CLIENT_OUTPUT];
+    const int n_local = command->flags & COMMAND_MOUNT_WORD ? c->n_words
+                        : command->flags & COMMAND_SETTINGS ? c->n_words > 0
+                                                            : 0;
+
+    for (int i = 0; i < n_local; i++) {
+        const char *word = c->words[i], *advice = advice_for_pair(c, command->name, word);
+
+        if (advice && !exists(word))
+            return client_usage(c, "unknown command \"%s %s\": %s. If you mean a path, write ./%s",
+                                command->name, word, advice, word);
+    }
+    if (output && is_listed("json|yaml", output) && !exists(output))
+        return client_usage(c, "-o takes a file, not a format: %sfor a file, write ./%s",
+                            takes_option(command, "--json") ? "--json prints JSON; " : "", output);
+    return refuse_before_program(c);
 }
 
 /* The words of `config` are a verb, which may be left out, and the name of a setting. */
 static const char *advice_for_config(struct client *c)
 {
-    const char *name = c->words[0] && is_listed("get|set", c->words[0]) ? c->words[1] : c->words[0];
+    const char *word = c->words[0] && is_listed("get|set", c->words[0]) ? c->words[1] : c->words[0];
+    const char *value = word ? strchr(word, '=') : NULL;
+    const char *name = value ? client_format(c, "%.*s", (int)(value - word), word) : word;
     struct guess g = {.typed = name};
+    const char *ours;
 
-    if (!name || opts_is_setting(name) || is_listed("list|level|closed|etcd-keys", name))
+    if (!name)
         return NULL;
-    return did_you_mean(c, "", guess_setting(&g));
+    if (opts_is_setting(name) || is_listed("list|level|closed|etcd-keys", name))
+        ours = name;
+    else if (!look_up(hints_of_settings, name) && look_up(hints_of_commands, name))
+        return advice_for_noun(c, name);
+    else
+        ours = guess_setting(&g);
+    if (ours && value)
+        return did_you_mean(c, "", client_format(c, "config set %s %s", ours, value + 1));
+    return ours == name ? NULL : did_you_mean(c, "", ours);
+}
+
+/* For a word on which the command has failed. It may be NULL. */
+static const char *advice_for_argument(struct client *c, const char *word)
+{
+    const char *advice = advice_for_pair(c, c->name, word);
+
+    if (!advice && word && !exists(word) &&
+        (is_listed(ASKING_COMMANDS, c->name) ||
+         (is_listed(READING_COMMANDS, c->name) && is_listed(PLURALS, word))))
+        advice = advice_for_noun(c, word);
+    return advice;
 }
 
 void hints_add_for_words(struct client *c, bool is_count_wrong)
 {
     const char *advice;
 
-    if (!c->name || !c->why->len)
+    if (!c->name || !c->why->len || c->outage)
         return;
-    advice = advice_for_pair(c, c->name, c->words[0]);
-    if (!advice && c->option[CLIENT_MOUNT]) /* `status health` takes that word for the mount */
-        advice = advice_for_pair(c, c->name, c->option[CLIENT_MOUNT]);
+    advice = advice_for_argument(c, c->words[0]);
+    if (!advice) /* `status health` takes that word for the mount */
+        advice = advice_for_argument(c, c->option[CLIENT_MOUNT]);
+    for (int i = 0; !advice && i < c->n_words; i++)
+        advice = advice_for_form(c, c->name, c->words[i]);
     if (!advice && !strcmp(c->name, "config"))
         advice = advice_for_config(c);
     if (!advice && is_count_wrong)

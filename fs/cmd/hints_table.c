@@ -5,185 +5,318 @@
 
 const struct hint hints_of_commands[] = {
     /* Files and keys. */
-    {"cat|read|show|view|print|head|less|lookup|kv get|kv read",
-     "quorumfs get PATH prints a file, and with --at REV an old version"},
-    {"set|write|create|mk|update|patch|touch|echo|tee|kv put|kv patch",
-     "quorumfs put PATH VALUE writes a file"},
+    {"cat|read|show|view|print|head|less|lookup|kv get|kv read|more|display|value",
+     "quorumfs get PATH prints a file, and with --at REV an old version; quorumfs log -p PATH "
+     "shows its changes, and quorumfs status the cluster"},
+    {"show REV|log REV|describe REV|inspect REV|revision REV|rev REV|changes REV|commit REV|"
+     "cat REV|info REV|whatchanged",
+     "quorumfs diff 4 5 shows what revision 5 has changed, and quorumfs log -p --since 4 also "
+     "who did it; quorumfs log -n 5 shows the last five revisions"},
+    {"set|write|create|mk|update|patch|touch|echo|tee|kv put|kv patch|store|insert|replace PATH",
+     "quorumfs put PATH VALUE writes a file, and quorumfs config set NAME VALUE changes a setting"},
     {"cas|compare-and-swap|swap", "quorumfs put PATH VALUE --if-revision N writes only if nobody "
                                   "has changed the file; quorumfs get PATH --json shows N"},
-    {"ttl|expire|lease grant|lease create|lease add|lease new",
-     "quorumfs put PATH VALUE --ttl 30s writes a file that expires; quorumfs announce keeps one "
-     "while a command runs"},
-    {"keepalive|keep-alive|lease keep-alive|lease keepalive|lease renew",
+    {"append|incr|increment|decr|counter|sequence",
+     "on the mount, use the shell under a lock: flock FILE sh -c 'echo TEXT >> FILE'; without a "
+     "mount, use quorumfs get PATH --json and quorumfs put PATH VALUE --if-revision N"},
+    {"ttl|expire|lease grant|lease create|lease add|lease new|expiry|ephemeral|temp|lease set|"
+     "lease attach|lease put",
+     "quorumfs put PATH VALUE --ttl 30s writes a file that expires, and quorumfs lease list "
+     "shows the time left; quorumfs announce keeps a file while a command runs; quorumfs token "
+     "list shows when tokens expire"},
+    {"keepalive|keep-alive|lease keep-alive|lease keepalive|lease renew|lease extend|"
+     "lease refresh|lease update",
      "quorumfs announce PATH VALUE -- COMMAND renews a lease while COMMAND runs; repeating "
      "quorumfs put with --ttl renews it, too"},
-    {"del|delete|unlink|rmdir|erase|destroy|kv delete|kv del|kv rm|kv destroy",
+    {"del|delete|unlink|rmdir|erase|destroy|kv delete|kv del|kv rm|kv destroy|drop|"
+     "clear|empty|delete-tree|rmtree",
      "quorumfs rm PATH removes a file, and with -r a directory"},
-    {"list|dir|ll|tree|find|keys|kv list|kv ls",
-     "quorumfs ls -r PATH lists files; there are also quorumfs member list, quorumfs token list, "
-     "quorumfs lease list and quorumfs config list"},
-    {"stat|describe|inspect|exists|kv metadata",
-     "quorumfs get PATH --json shows a file with its revision, and quorumfs status the cluster"},
+    {"list|files|dir|ll|tree|keys|kv list|kv ls",
+     "quorumfs ls -r PATH lists files; there are also quorumfs member list, quorumfs token "
+     "list, quorumfs lease list and quorumfs config list"},
+    {"stat|describe|inspect|exists|kv metadata|metadata|meta|attr|xattr|getfattr|info PATH",
+     "quorumfs get PATH --json shows a file with its revision, and fails if it is missing; on "
+     "the mount, use stat FILE and getfattr -n user.quorum FILE; quorumfs status shows the "
+     "cluster"},
     {"kv|key",
-     "quorumfs get, quorumfs put, quorumfs rm, quorumfs ls and quorumfs watch work on keys"},
+     "quorumfs get, quorumfs put, quorumfs rm, quorumfs ls and quorumfs watch work on keys; "
+     "quorumfs member rotate-key replaces the TLS key of a member"},
     {"mkdir|setdir", "quorumfs put PATH VALUE creates the directories above a file; on a mount, "
                      "mkdir works as usual"},
     {"mv|move|rename",
      "use mv on the mount, where it is atomic; quorumfs move-leader moves the leader"},
-    {"ln|link|chmod|chown|chgrp|grep|search|edit|vi|wc",
-     "use the usual program on the files of the mount; without a mount, use quorumfs get and "
-     "quorumfs put"},
-    {"cp|copy|rsync|sync", "quorumfs publish SRC DEST copies into the tree, and quorumfs follow "
-                           "PATH DIR --plain --once out of it"},
-    {"push|commit|add|apply|deploy|upload|import|load|release|kv import",
-     "quorumfs publish SRC DEST copies a directory into the tree in one revision; quorumfs member "
-     "add adds a machine"},
-    {"pull|fetch|clone|checkout|download|mirror|replicate|subscribe|template",
-     "quorumfs follow PATH DIR keeps a local copy; with --plain --once it copies only once"},
-    {"export|dump|archive|bundle|tar|kv export",
-     "quorumfs follow PATH DIR --plain --once copies a directory out; quorumfs backup FILE saves "
-     "the tree with its history"},
-    {"txn|transaction|batch|begin|atomic",
+    {"ln|link|symlink|hardlink", "use ln -s TARGET NAME on the mount; there are no hard links"},
+    {"edit|vi|vim|nano|sed|editor",
+     "use your editor on the file in the mount, where saving is one atomic write; without a "
+     "mount, use quorumfs get and quorumfs put"},
+    {"chmod|chown|chgrp|owner|mode|perms|permission|permissions|setfacl|getfacl|acl|access",
+     "on the mount, use chmod, chown and ls -l as usual, but there are no ACLs; quorumfs token "
+     "create NAME --read PATH gives another machine access to a path, and quorumfs token list "
+     "shows who has that"},
+    {"grep|search|find|locate|query|glob",
+     "on the mount, grep -r TEXT DIR searches the contents, and find DIR -name PATTERN the "
+     "names; quorumfs ls -r PATH lists all names, and quorumfs log -p prints the history for "
+     "grep"},
+    {"cp|copy|rsync|sync|scp|duplicate",
+     "within the mount, use cp -a; quorumfs publish SRC DEST copies into the tree, and quorumfs "
+     "follow PATH DIR --plain --once out of it"},
+    {"push|commit|add|apply|deploy|upload|import|load|release|kv import|seed|ingest|untar|"
+     "extract",
+     "quorumfs publish SRC DEST copies a directory into the tree in one revision; quorumfs "
+     "migrate OLD NEW imports an etcd, and quorumfs restore BACKUP DIR a backup; quorumfs "
+     "member add adds a machine"},
+    {"pull|fetch|clone|checkout|download|mirror|replicate|subscribe|template|deliver|distribute|"
+     "render",
+     "quorumfs follow PATH DIR keeps a local copy; with --plain --once it copies only once; "
+     "quorumfs rollback PATH REV puts an old version back into the tree"},
+    {"export|dump|archive|bundle|tar|kv export|zip",
+     "quorumfs follow PATH DIR --plain --once copies a directory out, and so does tar -C "
+     "MOUNTPOINT -cf FILE PATH; quorumfs backup FILE saves the tree with its history"},
+    {"txn|transaction|batch|begin|atomic|tx|multi",
      "quorumfs publish SRC DEST changes many files at once, and quorumfs put --if-revision N "
-     "writes on a condition; for both together, see .quorum/txn in quorumfs(5)"},
-    {"tail|events|event|monitor|notify|listen",
-     "quorumfs watch PATH prints each change, and quorumfs log -f also who made it"},
-    {"exec-watch|hook|trigger|on-change",
+     "writes on a condition; for both together, mkdir MOUNTPOINT/.quorum/txn/NAME begins a "
+     "transaction, as quorumfs(5) describes"},
+    {"tail|events|event|monitor|notify|listen|stream|observe|inotify",
+     "quorumfs watch PATH prints each change, and quorumfs log -f also who made it; quorumfs "
+     "status and quorumfs control metrics show the cluster"},
+    {"exec-watch|hook|trigger|on-change|webhook|onchange",
      "quorumfs follow PATH DIR --reload COMMAND runs a command after each change"},
+    {"truncate", "quorumfs put PATH '' empties a file, and quorumfs compact REV cuts the history"},
+    {"flush|fsync", "there is no need: a write is on the disks of a majority when close returns"},
 
     /* History. */
-    {"history|blame|annotate|reflog|audit|who|changes|versions|revisions|rollout history|kv "
-     "history",
-     "quorumfs log PATH shows who changed what, and with -p how"},
-    {"undo|revert|reset|undelete|recover|rollout undo|rollout abort|kv rollback|kv undelete",
-     "quorumfs rollback PATH undoes the last change, or goes back to a revision; quorumfs restore "
-     "BACKUP DIR recovers a lost cluster"},
-    {"compare|cmp", "quorumfs diff REV PATH compares revisions; quorumfs publish SRC DEST -n "
-                    "compares with local files"},
-    {"revision|rev|rev-parse", "quorumfs control revision prints the current revision"},
-    {"tag|branch|switch|merge|rebase|stash|cherry-pick|bisect|bookmark|pin",
-     "the history is one line of numbered revisions, which quorumfs log shows; to keep one from "
-     "being compacted, see .quorum/bookmarks in quorumfs(5)"},
-    {"compaction|gc|prune|vacuum|clean|cleanup|trim|truncate|defrag|defragment|shrink",
-     "quorumfs compact REV forgets old history, whose disk space is then used again; the setting "
-     "retain does that by itself"},
-    {"wipe|purge|shred|forget", "quorumfs compact --wipe removes all history from the disks; "
-                                "quorumfs member remove removes a machine"},
-    {"rollout status|rollout show|rollout list|followers|agents",
+    {"oldest|compacted",
+     "quorumfs control status shows up to which revision the history is compacted"},
+    {"history|blame|annotate|reflog|audit|who|changes|versions|revisions|rollout history|"
+     "kv history|author|last|recent|timeline|changelog|deleted|trash|shortlog",
+     "quorumfs log PATH shows who changed or removed what, and with -p how; quorumfs config set "
+     "retain time:30d says how long that is kept"},
+    {"undo|revert|reset|undelete|recover|rollout undo|rollout abort|kv rollback|kv undelete|"
+     "redo|rewind|unrm|restore REV|rollout rollback|rollout revert|rollout cancel|rollback list",
+     "quorumfs rollback PATH undoes the last change, or goes back to a revision; quorumfs "
+     "restore BACKUP DIR recovers a lost cluster"},
+    {"compare|cmp|drift|dry-run|plan|preview",
+     "quorumfs diff REV PATH compares revisions; quorumfs publish SRC DEST -n compares with "
+     "local files"},
+    {"revision|rev|rev-parse|current|index|get revision",
+     "quorumfs control revision prints the current revision, and quorumfs log lists the earlier "
+     "ones"},
+    {"tag|bookmark|pin|label|mark|checkpoint|savepoint",
+     "revisions have numbers, not names: quorumfs control revision prints the current one, and "
+     "quorumfs rollback PATH REV goes back to it; mkdir MOUNTPOINT/.quorum/bookmarks/NAME keeps "
+     "it from being compacted, ls there lists such bookmarks, and rmdir removes one"},
+    {"branch|switch|merge|rebase|stash|cherry-pick|bisect|fork",
+     "there are no branches: copy a directory with cp -a, change the copy, and apply it with "
+     "quorumfs publish SRC DEST; quorumfs log shows the one line of revisions"},
+    {"compaction|gc|prune|vacuum|clean|cleanup|trim|defragment|shrink|defrag|reclaim|"
+     "optimize|compress|compact status",
+     "quorumfs compact REV forgets old history, whose disk space is then used again; only "
+     "quorumfs compact --wipe shrinks the database file, at the cost of all history"},
+    {"retain|retention|keep|autocompact|auto-compact",
+     "quorumfs config get retain shows how much history is kept, and quorumfs config set retain "
+     "time:30d changes that"},
+    {"wipe|history clear|history purge|history delete|log clear|purge|shred|forget|redact|expunge",
+     "after quorumfs rm PATH, quorumfs compact --wipe removes all history from the disks; "
+     "quorumfs member remove removes a machine, and quorumfs rollout PATH --forget its lost "
+     "followers"},
+    {"rollout status|rollout show|rollout list|followers|agents|follower|consumers|subscribers|"
+     "watchers|deployments|rollouts|progress|follow list|follow status|publish status",
      "quorumfs rollout PATH shows which followers have applied the newest revision"},
-    {"rollout start|rollout restart|rollout pause|rollout resume|canary",
+    {"unfollow|unsubscribe|follow stop",
+     "stop the process or the unit that runs quorumfs follow; quorumfs rollout PATH --forget "
+     "then drops it from the list"},
+    {"rollout start|rollout restart|rollout pause|rollout resume|canary|stagger|rollout wait",
      "quorumfs publish SRC DEST --wait --undo rolls a change out; quorumfs follow --delay TIME "
      "makes a machine wait for the others"},
 
     /* The cluster. */
-    {"health|healthy|info|ping|ready|alarm|alarms|doctor|debug|troubleshoot|cluster|cluster-info|"
-     "cluster-health|endpoint|is-active|is-failed|list-units|state|lag|rtt|check health|check "
-     "perf|status health|status cluster",
-     "quorumfs status shows the cluster and what is wrong; an alarm ends by itself when its cause "
-     "is gone"},
-    {"wait|await", "quorumfs status --wait waits until the cluster is healthy, and quorumfs "
-                   "publish --wait for the followers"},
-    {"members|nodes|node|peers|peer|servers|hosts|list-members|list-peers|cluster members|cluster "
-     "list|node list|node ls|member ls|member status|member show|member info|member health|get "
-     "nodes|get members|ls members|status members|status nodes",
+    {"health|healthy|slow|clock|skew|info|ping|ready|alarm|alarms|doctor|troubleshoot|cluster|"
+     "cluster-info|"
+     "cluster-health|endpoint|is-active|is-failed|list-units|state|lag|rtt|check health|"
+     "check perf|status health|status cluster|diagnose|diag|healthz|healthcheck|quorum|majority|"
+     "topology|overview|summary|alerts|warnings|problems|latency|replication|test|selftest|"
+     "serve status|mount status|init status|join status",
+     "quorumfs status shows the cluster and what is wrong; an alarm ends by itself when its "
+     "cause is gone"},
+    {"bench|benchmark|perf|performance|speed|profile",
+     "there is no benchmark command: time your own work on the mount, and read the latencies in "
+     "quorumfs control metrics"},
+    {"uptime|pid|term|id|cluster-id|cluster id|uuid|whereami",
+     "quorumfs control status shows the ids of the cluster and of this member, the term, the "
+     "pid and the uptime"},
+    {"wait|await",
+     "quorumfs status --wait waits until the cluster is healthy, and quorumfs publish --wait for "
+     "the followers; quorumfs watch PATH waits for changes of a file"},
+    {"members|nodes|node|peers|peer|servers|hosts|list-members|list-peers|cluster members|"
+     "cluster list|node list|node ls|member ls|member status|member show|member info|"
+     "member health|get nodes|get members|ls members|status members|status nodes|machines|"
+     "voters|member get|member describe|member count|member version|member versions|member lag",
      "quorumfs member list shows the members; quorumfs member add and quorumfs member remove "
      "change them"},
-    {"readers|reader|replicas|replica|status readers",
-     "quorumfs status --readers lists the readers, and quorumfs member add --reader adds one"},
+    {"readers|reader|replicas|replica|status readers|observer",
+     "quorumfs status --readers lists the readers, quorumfs member add --reader adds one, and "
+     "quorumfs member remove NAME removes one"},
+    {"clients|connections|ps|lsof",
+     "quorumfs status --readers lists the connected readers, quorumfs status --parts the users "
+     "of access tokens, and quorumfs status --locks the holders of locks; fuser -m MOUNTPOINT "
+     "lists the local processes"},
     {"leader|primary|master|status leader|member leader",
      "quorumfs member list shows the leader, and quorumfs move-leader MEMBER changes it"},
-    {"transfer-leader|transfer-leadership|step-down|stepdown|failover|switchover|handover|leader "
-     "transfer|leader move|leader set|operator step-down|member move-leader",
+    {"transfer-leader|transfer-leadership|step-down|stepdown|failover|switchover|handover|"
+     "leader transfer|leader move|leader set|operator step-down|member move-leader|reelect|"
+     "abdicate|transfer|member transfer|member step-down",
      "quorumfs move-leader MEMBER makes another voter the leader"},
     {"operator|raft", "see quorumfs member list, quorumfs member remove and quorumfs move-leader"},
-    {"add-member|add-node|scale|node add|cluster add|member invite|member create",
+    {"add-member|add-node|scale|node add|cluster add|member invite|member create|grow|expand|"
+     "enroll|join-token|member new|token join|join create",
      "quorumfs member add prints a join token; give it to quorumfs join on the new machine"},
     {"member join|node join|cluster join|connect",
      "quorumfs join DIR JOIN-TOKEN joins a cluster; quorumfs member add prints that token on a "
      "member"},
-    {"leave|force-leave|remove-member|remove-peer|remove-node|decommission|evict|kick|node "
-     "remove|node rm|node delete|cluster leave|member rm|member del|member delete|member leave",
+    {"leave|remove node|remove member|remove "
+     "reader|force-leave|remove-member|remove-peer|remove-node|decommission|evict|kick|"
+     "node remove|node rm|node delete|cluster leave|member rm|member del|member delete|"
+     "member leave|expel|retire|member evict|member kick|member forget|member prune|member drop",
      "quorumfs member remove MEMBER removes a machine for good"},
-    {"replace|member replace", "quorumfs member remove MEMBER removes the old machine; then use "
-                               "quorumfs member add and quorumfs join for the new one"},
-    {"promote|demote|learner|standby|voter|member role",
+    {"replace|member replace|rejoin|resync|rebuild|reinit|member rejoin|member reset|"
+     "member resync",
+     "quorumfs member remove MEMBER removes the old machine; then use quorumfs member add and "
+     "quorumfs join for the new one"},
+    {"promote|demote|witness|arbiter|learner|standby|voter|member role",
      "quorumfs member promote MEMBER gives a member a vote, and quorumfs member demote MEMBER "
      "takes it away"},
-    {"member update|member move|member set|member rename",
-     "to change its address, restart the member with another setting listen; see \"Move a member\" "
-     "in quorumfs(7)"},
-    {"drain|cordon|uncordon|maint|maintenance",
+    {"member update|member move|member set|member rename|readdress|member address|member edit",
+     "to change its address, set listen in its quorumfs.conf, and run systemctl restart "
+     "quorumfs@NAME; see \"Move a member\" in quorumfs(7)"},
+    {"force-new-cluster|force-quorum|disaster-recovery|recovery|unsafe-recover|cluster recover|"
+     "cluster reset",
+     "after a majority is lost for good, quorumfs restore OLDDIR DIR creates a new cluster from "
+     "the data of a stopped member, or from a backup"},
+    {"drain|cordon|uncordon|maint|maintenance|member drain|member stop|member pause",
      "quorumfs stop hands the leadership over and stops a member; quorumfs member demote MEMBER "
-     "takes its vote away"},
-    {"upgrade|downgrade|level|self-update",
-     "install the release and restart one member after the other; then quorumfs config set level N "
-     "turns its features on for good; see quorumfs-releases(7)"},
-    {"metrics|stats|top|prometheus",
-     "quorumfs control metrics prints them on a mount; the setting metrics serves them over HTTP"},
-    {"du|df|size|usage|space|quota|count",
-     "quorumfs control status shows the bytes used, the quota and the size of the history; "
-     "quorumfs config set quota SIZE changes the quota"},
-    {"hash|hashkv|checksum|endpoint hashkv",
-     "quorumfs control hash prints the revision and a hash of this machine's tree"},
-    {"logs|journal|journalctl",
-     "quorumfs log shows the history of files. The daemon's log is in journalctl -u quorumfs@NAME "
-     "or in syslog, and quorumfs config set log-level debug adds failed calls"},
-    {"log-level|loglevel|verbose|trace|log level|log debug",
-     "quorumfs config set log-level debug logs each failed call, until the daemon restarts"},
-    {"why|explain|errors", "quorumfs status shows what is wrong; quorumfs config set log-level "
-                           "debug logs why each call fails"},
-    {"settings|setting|configure|options|set-property|config show|config view|config dump|config "
-     "ls|config read|config write|config edit",
+     "takes its vote away; no mode stops the writes of the whole cluster"},
+    {"freeze|unfreeze|thaw|read-only|readonly|ro|pause|resume|suspend|quiesce|lockdown|"
+     "immutable|fence",
+     "there is no read-only mode for the whole cluster. To stop writes on a machine, run "
+     "quorumfs stop and then quorumfs mount DIR MOUNTPOINT -o ro; chmod -R a-w PATH stops all "
+     "users but root, and quorumfs token revoke NAME a token; quorumfs backup FILE needs no "
+     "pause"},
+    {"upgrade|downgrade|level|self-update|features|member upgrade|migrate level",
+     "install the release and run systemctl restart quorumfs@NAME on one member after the "
+     "other; quorumfs status shows their releases; then quorumfs config set level N turns the "
+     "new features on for good, and only before that can you go back"},
+    {"metrics|stats|memory|cpu|top|prometheus|statistics|exporter|telemetry|monitoring|grafana|"
+     "counters|"
+     "dashboard",
+     "quorumfs control metrics prints them on a mount, and the setting metrics serves them over "
+     "HTTP; quorumfs control status shows counts and sizes"},
+    {"du|df|size|usage|space|quota|count|wc|disk|disks|disk-usage|capacity|free|storage|resize|"
+     "db|database|largest",
+     "quorumfs control status shows the number of files, the bytes used, the quota and the size "
+     "of the history; for a directory, use du -sh --apparent-size DIR or find DIR -type f | wc "
+     "-l on the mount; quorumfs config set quota SIZE changes the quota"},
+    {"limit|limits",
+     "quorumfs config list shows the limits; quorumfs config set quota SIZE changes that of the "
+     "tree, and quorumfs config set max-value SIZE that of a file"},
+    {"hash|hashkv|checksum|endpoint hashkv|consistency|consistent|integrity|digest|sha256sum|"
+     "md5sum|fingerprint|member verify|member check|member hash",
+     "quorumfs control hash prints the revision and a hash of the tree, which is the same on "
+     "all members at that revision; for one file, use sha256sum on the mount; quorumfs check "
+     "FILE verifies a backup"},
+    {"logs|journal|journalctl|syslog|dmesg|log daemon",
+     "quorumfs log shows the history of files. The daemon's log is in journalctl -u "
+     "quorumfs@NAME or in syslog, and quorumfs config set log-level debug adds failed calls"},
+    {"log-level|loglevel|verbose|trace|log level|log debug|debug|logging|verbosity",
+     "quorumfs config set log-level debug logs each failed call, until the daemon restarts; "
+     "quorumfs status shows what is wrong"},
+    {"why|explain|errors|error|last-error",
+     "quorumfs status shows what is wrong; quorumfs config set log-level debug logs why each "
+     "call fails"},
+    {"settings|setting|configure|options|set-property|config show|config view|config dump|"
+     "config ls|config read|config write|config edit|conf|cfg|env|sysctl|tune|defaults|params|"
+     "config print|config all",
      "use quorumfs config list, quorumfs config get NAME or quorumfs config set NAME VALUE"},
     {"config unset|config reset|config delete",
      "quorumfs help settings shows the default; set it with quorumfs config set NAME VALUE"},
 
     /* A machine. */
-    {"start|run|up|agent|server|daemon|dev|enable|install",
+    {"start|run|up|agent|server|daemon|dev|enable|install|autostart|boot|systemd|serve start|"
+     "serve run",
      "quorumfs mount DIR MOUNTPOINT starts a member, and quorumfs serve DIR does so without a "
      "mount; with systemd, use systemctl enable --now quorumfs@NAME"},
     {"bootstrap|setup|new|format|mkfs|cluster init|cluster create",
      "quorumfs init DIR --listen HOST creates a cluster"},
-    {"umount|unmount|down|shutdown|kill|quit|exit|halt|disable|uninstall",
+    {"umount|unmount|down|shutdown|kill|quit|exit|halt|disable|uninstall|detach|serve stop",
      "quorumfs stop unmounts, and keeps the data; with systemd, use systemctl disable --now "
      "quorumfs@NAME"},
-    {"restart|reload|daemon-reload|remount|config reload",
+    {"restart|reload|daemon-reload|remount|config reload|reboot|serve restart|serve reload",
      "use systemctl restart quorumfs@NAME, or quorumfs stop and quorumfs mount; quorumfs config "
-     "set needs no restart"},
-    {"mounts", "quorumfs status shows each mount of this machine"},
+     "set needs no restart; quorumfs follow PATH DIR --reload COMMAND reloads a service"},
+    {"mounts|mount list|mount ls|mount show|mountpoint|where|clusters|datadir|data-dir",
+     "quorumfs status shows each mount of this machine, and findmnt -t fuse.quorumfs, too"},
+    {"ui|web|gui|shell|console|repl|browse",
+     "there is none: the mount is the interface, so use cd, ls and cat there; quorumfs status "
+     "shows the cluster"},
     {"completion", "the package installs completion for bash; quorumfs help lists the commands"},
-    {"man|manual|docs|commands",
-     "quorumfs help lists the commands, and the manual begins at quorumfs(7)"},
+    {"man|manual|docs|commands|doc|tutorial|examples|howto",
+     "quorumfs help lists the commands, quorumfs help COMMAND has an example, and the manual "
+     "begins at quorumfs(7)"},
+    {"bugreport|report|support|support-bundle", "collect the output of quorumfs status, quorumfs "
+                                                "control metrics and journalctl -u quorumfs@NAME"},
 
     /* Backups and damage. */
-    {"snapshot|save|snapshot save|snapshot create|backup create|backup save",
-     "quorumfs backup FILE saves the tree, quorumfs check FILE verifies that, and quorumfs restore "
-     "FILE DIR restores it"},
-    {"snapshot restore|backup restore",
-     "quorumfs restore BACKUP DIR creates a new cluster from a backup"},
-    {"snapshot status|snapshot inspect|snapshot verify|backup verify|backup check|backup "
-     "status|backup info",
-     "quorumfs check FILE verifies a backup"},
-    {"verify|validate|fsck|scrub|repair|lint|config check|config validate",
-     "quorumfs check verifies a backup or an unused data directory, and with --settings its "
-     "quorumfs.conf; a running member scrubs and repairs its database by itself"},
-    {"make-mirror|from-etcd|etcd",
-     "quorumfs migrate OLD NEW copies an etcd; quorumfs serve DIR serves etcd's API"},
+    {"snapshot|save|snapshot save|snapshot create|backup create|backup save|snap|backup take|"
+     "backup make|backup run|backup start",
+     "quorumfs backup FILE saves the tree, quorumfs check FILE verifies that, and quorumfs "
+     "restore FILE DIR restores it"},
+    {"snapshot restore|backup restore|backup load|backup import|backup recover|backup extract|"
+     "backup mount",
+     "quorumfs restore BACKUP DIR creates a new cluster from a backup; to get single files, "
+     "then use quorumfs mount DIR MOUNTPOINT and cp"},
+    {"snapshot status|snapshot inspect|snapshot verify|backup verify|backup check|backup status|"
+     "backup info|backup validate|backup inspect|backup show|backup describe|restore verify|"
+     "restore check",
+     "quorumfs check FILE verifies a backup, and shows its revision, time and number of files"},
+    {"schedule|cron|timer|backup schedule|backup enable",
+     "nothing is scheduled by the cluster: let cron or a systemd timer run quorumfs backup DIR, "
+     "or for a job that is to run on one machine quorumfs lock NAME --timeout 0 -- COMMAND"},
+    {"backups|snapshots|backup list|backup ls|backup delete|backup rm|backup remove|"
+     "backup prune|snapshot list|snapshot ls|snapshot delete|snapshot rm|snapshot remove|"
+     "snapshot prune|restore list",
+     "a backup is an ordinary file, of which the cluster keeps no list: use ls and rm where you "
+     "have put them; quorumfs check FILE verifies one, and quorumfs backup DIR writes one with "
+     "the date in its name"},
+    {"verify|validate|fsck|scrub|repair|lint|config check|config validate|corruption|fix",
+     "quorumfs check FILE verifies a backup or an unused data directory, and with --settings "
+     "its quorumfs.conf; quorumfs control hash prints a hash that is the same on all members "
+     "with the same data; a running member scrubs and repairs its database by itself, and "
+     "quorumfs status shows damage"},
+    {"make-mirror|from-etcd|etcd|etcdctl|import etcd|export etcd|gateway|proxy|grpc-proxy|api",
+     "quorumfs migrate OLD NEW copies an etcd, and with --to-etcd back to one; quorumfs serve "
+     "DIR serves etcd's API"},
 
     /* Locks, leases and services. */
-    {"elect|election|campaign|mutex|semaphore|flock|exec|lock acquire",
+    {"elect|election|campaign|mutex|semaphore|flock|exec|lock acquire|acquire|trylock|try-lock|"
+     "with-lock|singleton|once|run-once|lock run|lock take|lock create|lock wait",
      "quorumfs lock NAME -- COMMAND runs COMMAND on one machine at a time, or with --limit N on "
-     "several"},
-    {"locks|holders|lock list|lock ls|lock status|lock show|status locks",
+     "several; quorumfs move-leader MEMBER changes the leader of the cluster"},
+    {"lock PATH",
+     "to lock a file of the mount on all machines, use flock FILE COMMAND; quorumfs lock NAME "
+     "-- COMMAND takes a plain name"},
+    {"locks|holders|holder|who-holds|lock list|lock ls|lock status|lock show|status "
+     "locks|lslocks|waiters|"
+     "lock info|lock who|lock holder|lock holders|lock owner|lock get|lock check",
      "quorumfs status --locks shows who holds each lock"},
-    {"unlock|force-unlock|break-lock|resign|lock break|lock release|lock unlock|lock rm|lock "
-     "delete",
+    {"unlock|force-unlock|break-lock|resign|lock break|lock release|lock unlock|lock rm|"
+     "lock delete|steal|lock remove|lock revoke|lock clear|lock kill|lock steal|lock force|"
+     "lock free",
      "a lock ends with its process, or after session-ttl if its machine is offline; quorumfs "
      "status --locks shows which process to stop"},
-    {"leases|lease ls|lease timetolive|lease ttl|lease show|lease lookup|lease "
-     "status|sessions|session",
+    {"leases|lease ls|lease timetolive|lease ttl|lease show|lease lookup|lease status|sessions|"
+     "session|lease info|lease get|lease inspect|lease remaining|lease keys",
      "quorumfs lease list shows each lease, and when it expires"},
-    {"lease rm|lease delete|lease remove|deregister|unannounce|services deregister",
+    {"lease rm|lease delete|lease remove|deregister|unannounce|services deregister|lease del|"
+     "lease expire|lease cancel|lease end|lease release|unregister|withdraw",
      "quorumfs lease revoke NAME removes a lease with its files; an announcement also ends with "
      "its command"},
     {"register|service|services|catalog|discover|advertise",
@@ -191,27 +324,49 @@ const struct hint hints_of_commands[] = {
      "PATH lists such files"},
 
     /* Access. */
-    {"user|users|role|roles|auth|acl|policy|grant|permission|permissions|useradd|adduser|passwd|"
-     "token add|token new|token issue|token generate",
-     "quorumfs token create NAME --read PATH gives access to a path. On a mount, owners and modes "
-     "count; the users of etcd's API are managed with etcdctl"},
-    {"tokens|whoami|token ls|token show|token lookup|token info|status tokens|invite list",
+    {"user|users|role|roles|auth|policy|grant|useradd|adduser|passwd|token add|token new|"
+     "token issue|token generate|group|rbac|share|allow|apikey|credentials|token make",
+     "quorumfs token create NAME --read PATH gives access to a path. On a mount, owners and "
+     "modes count; the users of etcd's API are managed with etcdctl"},
+    {"token edit|token set|token grant|token modify|token change|token allow",
+     "quorumfs token update NAME --read PATH replaces the rights of an access token"},
+    {"tokens|whoami|token ls|token show|token lookup|token info|status tokens|invite list|"
+     "token get|token inspect|token describe|token status|token verify|token check|token test|"
+     "invites|invitations|invite ls|invite show|invite status",
      "quorumfs token list shows the access tokens and the join tokens"},
-    {"revoke|token delete|token rm|token remove|token del|invite revoke",
+    {"revoke|token delete|token rm|token remove|token del|invite revoke|deny|ban|block|uninvite|"
+     "token disable|token expire|token cancel|invite cancel|invite delete|invite rm",
      "quorumfs token revoke NAME revokes an access token or a join token"},
-    {"renew|token renew|token extend",
-     "quorumfs token update NAME --for TIME extends an access token"},
-    {"rotate|rekey|keyring|keygen|rotate-key|member rekey",
+    {"invite create|invite new|invite add",
+     "quorumfs member add prints a join token, with --reader for a reader"},
+    {"renew|token renew|token extend|extend|token refresh",
+     "quorumfs token update NAME --for TIME extends an access token; repeating quorumfs put "
+     "with --ttl renews a lease; quorumfs member rotate-key replaces the TLS key of a member"},
+    {"rotate|rekey|keyring|keygen|rotate-key|member rekey|key rotate|keys rotate|token reset|"
+     "token regenerate|token rekey",
      "quorumfs token rotate NAME replaces the secret of an access token, and quorumfs member "
      "rotate-key the TLS key of a member"},
     {"login|logout|context|remote", "give commands --token-file FILE, or set QUORUMFS_TOKEN_FILE; "
                                     "quorumfs token create writes such a file"},
-    {"tls|cert|certs|certificate|ssl|encrypt|seal|unseal|secrets",
-     "quorumfs status shows whether members use TLS, and quorumfs config set closed yes turns it "
-     "on; the disk is not encrypted"},
+    {"tls|ssl|mtls|https|secure|security|insecure",
+     "quorumfs status shows whether members use TLS, and quorumfs config set closed yes turns "
+     "it on; no certificate expires unless you use your own CA, and quorumfs member rotate-key "
+     "replaces the key of a member"},
+    {"port|ports|address|firewall",
+     "quorumfs member list shows the address and port of each member; the setting listen in "
+     "quorumfs.conf changes them"},
+    {"encrypt|decrypt|encryption|seal|unseal|secrets|secret|vault",
+     "the disk is not encrypted, so put the data directory on an encrypted one, and guard a "
+     "secret with chmod 600; quorumfs status shows whether members use TLS; quorumfs compact "
+     "--wipe removes a deleted secret from the history"},
+    {"cert|certs|certificate|ca|pki|x509",
+     "no certificate expires unless you use your own CA (the setting tls-cert); then quorumfs "
+     "status warns in time, quorumfs control metrics has the date, and a renewed file is read "
+     "without a restart; quorumfs member rotate-key replaces the key of a member"},
 
     /* Our own commands, with too many or too few words. */
-    {"get", "it takes one PATH, and --at REV for an old version"},
+    {"get", "it takes one PATH, and --at REV for an old version; for several files, use cat on the "
+            "mount"},
     {"ls", "it takes one PATH, and --at REV for an old listing"},
     {"log|watch", "it takes one PATH, and --since REV for where to begin; quorumfs follow --reload "
                   "COMMAND runs a command after a change"},
@@ -226,7 +381,7 @@ const struct hint hints_of_commands[] = {
 };
 
 const struct hint hints_of_same_options[] = {
-    {"--rev|--revision|--version-of|--as-of|--time|--date", "--at|--since"},
+    {"--rev|--revision|--version|--version-of|--as-of|--time|--date", "--at|--since"},
     {"--from|--after|--start|--start-rev|--from-rev", "--since"},
     {"-r|-R|--recurse|--prefix|--all|-a|--tree", "--recursive"},
     {"--max-count|--limit|--lines|--tail|--count|--number|-1|-2|-3|-4|-5|-6|-7|-8|-9", "--last"},
@@ -238,7 +393,8 @@ const struct hint hints_of_same_options[] = {
     {"--out|--file|--output-file", "--output"},
     {"--lease|--expire|--expires|--expiry|--expires-in|--valid-for|--duration|--ttl|--for",
      "--ttl|--for"},
-    {"--cas|--if-version|--if-match|--if-rev|--mod-revision|--modify-index|--prev-index|--if-"
+    {"--cas|--version|--if-version|--if-match|--if-rev|--mod-revision|--modify-index|--prev-index|-"
+     "-if-"
      "absent|--if-not-exists|--create",
      "--if-revision"},
     {"--msg|--comment|--reason", "--message"},
@@ -270,9 +426,11 @@ const struct hint hints_of_same_options[] = {
 
 const struct hint hints_of_settings[] = {
     {"quota-backend-bytes|max-size|size", "quota"},
-    {"max-request-bytes|max-file-size|max-value-size", "max-value"},
+    {"max-request-bytes|max-file-size|file-size|max-file|max-value-size", "max-value"},
     {"auto-compaction-retention|auto-compaction-mode|retention|history|keep", "retain"},
     {"heartbeat-interval", "heartbeat"},
+    {"lock-ttl|lock-timeout|session-timeout", "session-ttl"},
+    {"metrics-port|metrics-addr|prometheus", "metrics"},
     {"listen-peer-urls|bind|address|addr|host|port", "listen"},
     {"initial-advertise-peer-urls|advertise-addr", "advertise"},
     {"listen-client-urls|client", "etcd"},
@@ -285,18 +443,19 @@ const struct hint hints_of_settings[] = {
     {"peer-key-file", "tls-key"},
     {"peer-trusted-ca-file", "tls-ca"},
     {"name|node|node-id", "id"},
-    {"loglevel|verbosity|logging", "log-level"},
+    {"loglevel|verbosity|logging|debug|verbose|log", "log-level"},
     {0},
 };
 
 const struct option_hint hints_of_options[] = {
-    {"get", "--prefix|-r|-R|--recurse|--recursive|--keys|--keys-only|--from-key",
+    {"get", "--all|--prefix|-r|-R|--recurse|--recursive|--keys|--keys-only|--from-key",
      "quorumfs ls -r PATH lists the files below a path, and quorumfs follow PATH DIR --plain "
      "--once copies them"},
     {"get", "--print-value-only|--raw|--field", "get prints only the value"},
     {"get|ls", "-w|--watch|-f|--follow",
      "quorumfs watch PATH prints each change; for JSON, use --json"},
-    {"ls", "-l|--long", "quorumfs ls --json shows more than the names"},
+    {"ls", "-l|--long|-t|-S|--size|--sort|--count",
+     "quorumfs ls --json shows more than the names; on the mount, use ls -l, du and find"},
     {"watch|log|diff|publish|follow|rollback", "--prefix|-r|-R|--recursive|--recurse|-a|--archive",
      "it always covers all that is below the path"},
     {"publish|follow", "--delete|--prune|--mirror",
@@ -304,17 +463,46 @@ const struct option_hint hints_of_options[] = {
     {"rm", "-f|--force", "it never asks; a PATH that is missing gives exit status 4"},
     {"put", "-f|--file|--from-file", "it reads standard input: quorumfs put PATH < FILE"},
     {"put", "-p|--parents", "it always creates the directories above the file"},
-    {"rollback", "--to|--rev|--revision|--to-revision|--at|--hard",
+    {"rollback", "--to|--rev|--revision|--version|--to-revision|--at|--hard",
      "the revision is an argument: quorumfs rollback PATH REV"},
-    {"diff", "--from|--to|--rev|--revision|--since|--at",
+    {"diff", "--from|--to|--rev|--revision|--version|--since|--at",
      "revisions are arguments: quorumfs diff REV..REV PATH"},
     {"compact", "--before|--older-than|--keep|--rev|--revision|--to",
      "the revision or time is an argument: quorumfs compact \"7 days ago\""},
-    {"log", "--author|--user|--grep|--until|--before|--oneline",
-     "filter the output of quorumfs log --json"},
+    {"log",
+     "--author|--user|--by|--host|--member|--token|--grep|-S|--until|--before|--to|--deleted|--"
+     "oneline|--reverse",
+     "filter the output, as in quorumfs log -p | grep TEXT, or give quorumfs log --json to jq; "
+     "quorumfs diff REV..REV shows the changes between two revisions or times"},
+    {"log|diff", "--path|--file", "the path is an argument: quorumfs log PATH"},
+    {"watch", "--exec|--run|--command|--cmd",
+     "quorumfs follow PATH DIR --reload COMMAND runs a command after each change"},
+    {"watch", "--once|-1|-n|--count|--timeout",
+     "use timeout 1m quorumfs watch PATH, or on the mount inotifywait FILE for one change"},
+    {"put", "--mode|--owner|--chmod",
+     "use chmod and chown on the mount; quorumfs publish SRC DEST keeps the mode of SRC"},
+    {"rm", "-n|--dry-run",
+     "quorumfs ls -r PATH lists what it would remove, and quorumfs rollback PATH undoes it"},
+    {"backup", "--compress|--gzip|-z|--encrypt|--incremental|--keep|--path",
+     "a backup is one complete, plain file: use gzip, gpg or rm on it; for a part of the tree, use "
+     "tar on the mount"},
+    {"restore", "--rev|--revision|--at|--to|--path|--time",
+     "quorumfs rollback PATH REV puts files back as they were; quorumfs restore BACKUP DIR takes "
+     "the whole backup"},
+    {"restore", "-n|--dry-run|--test", "quorumfs check FILE verifies a backup by a trial restore"},
+    {"lock", "--shared|-s", "use flock -s FILE COMMAND on the mount, or --limit N"},
+    {"status", "-w|--watch|-f|--follow",
+     "use watch quorumfs status; --wait waits until the cluster is healthy, and --json prints "
+     "JSON"},
     {"log|diff", "--color|--colour|--no-color|--no-colour",
      "a terminal gets colour unless NO_COLOR is set"},
     {"restore", "--from|--file", "the backup is an argument: quorumfs restore BACKUP DIR"},
+    {"token", "--admin|--root|--full",
+     "the widest rights are --publish for the root of the tree, and --backup; no token administers "
+     "the cluster"},
+    {"token", "--all|--expired",
+     "quorumfs token list shows all tokens, and quorumfs token revoke NAME revokes one"},
+    {"stop", "--all|--cluster", "run quorumfs stop on each machine"},
     {"token", "--name", "the name is an argument: quorumfs token create NAME --read PATH"},
     {"backup", "-o|--output|--file|--to", "the file is an argument: quorumfs backup FILE"},
     {"init|join|restore|mount|serve", "--data-dir|--dir|--data",

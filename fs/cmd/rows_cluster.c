@@ -91,7 +91,8 @@ const struct command rows_cluster[] = {
      .summary = "Creates, lists, updates, rotates and revokes access tokens.",
      .text = "With an access token, commands need neither a mount nor root. list and revoke also "
              "cover join tokens.\n"
-             "update replaces the rights, and keeps the secret. rotate does the opposite.\n"
+             "update replaces the rights, and keeps the secret. rotate replaces the secret and "
+             "keeps the rights.\n"
              "In a PATH, %h stands for NAME. Each right with a PATH may be repeated.\n",
      .options = {{CLIENT_ONLY, 0, "read", "PATH",
                   "allows follow, get, ls and watch, for the present state"},

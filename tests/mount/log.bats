@@ -41,6 +41,7 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     same --last "$(revisions d --last 1)" "$(rev)"
     same --since "$(revisions d/b --since $((r + 3)))" $(($(rev) - 1))
     ends_with 1 'is not in the tree' quorumfs log mistyped
+    ends_with 1 'quorumfs diff 4 5' quorumfs log 5
 }
 
 @test "the time that log prints names that revision" {
@@ -235,6 +236,9 @@ Binary files a/$t/binary and b/$t/binary differ
     echo "$before" >"$S/new/.quorum/compact"
     quorumfs log f 2>&1 | tail -1 | grep -q "up to revision $before has been compacted"
     ends_with 1 compacted quorumfs diff $((before - 1))
+    ends_with 1 compacted quorumfs log f --since $((before - 2))
+    quorumfs log f --since 1h 2>&1 | tail -1 | grep -q "up to revision $before has been compacted"
+    same 'what is left' "$(revisions f --since '1 hour ago')" $((before + 1000000001))
     MNT=$S/new daemon_stop
 }
 

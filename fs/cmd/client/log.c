@@ -33,6 +33,7 @@ struct log {
     int64_t left;       /* so many may still be shown */
     int64_t oldest;     /* of the revisions that were found; 0: none */
     int64_t level;      /* of the cluster */
+    bool from_oldest;   /* `since` is where the history begins, and not what was asked for */
     bool counts;        /* revisions are only counted */
     struct known_name users[REMEMBERED], hosts[REMEMBERED];
 };
@@ -357,26 +358,41 @@ static int follow(struct log *l, int64_t head)
     return status;
 }
 
-static int prepare(struct log *l, int64_t *head, int64_t *compacted)
+/* A script that gives the number of a revision relies on the failure to notice a gap. A person who
+ * gives a time wants to see what is left. */
+static bool is_compacted_time(struct client *c, const char *since)
+{
+    return since[strspn(since, "0123456789")] && strncasecmp(since, "head", strlen("head")) != 0 &&
+           revision_is_gone(c, since);
+}
+
+static void note_compacted(const struct log *l)
+{
+    if (l->from_oldest && l->since > 1)
+        client_warn("the history up to revision %" PRId64 " %s", l->since,
+                    l->c->token ? "is not shown to this token" : "has been compacted");
+}
+
+static int prepare(struct log *l, int64_t *head)
 {
     struct client *c = l->c;
+    const char *since = c->option[CLIENT_SINCE];
     int status = client_number(c, CLIENT_LAST, INT32_MAX, &l->left);
 
     if (!status && c->option[CLIENT_PATCH] && c->option[CLIENT_JSON])
         status = client_usage(c, "-p and --json exclude each other");
     if (!status)
         status = place_find_tree(c, c->words[0], false, &l->patch.path);
-    if (!status && c->option[CLIENT_SINCE])
-        status = revision_find(c, c->option[CLIENT_SINCE], true, &l->since);
+    l->from_oldest = !since || (!status && is_compacted_time(c, since));
+    if (!status && !l->from_oldest)
+        status = revision_find(c, since, true, &l->since);
     if (!status)
         status = revision_head(c, head);
-    if (!status)
-        status = place_status(c, "compacted", compacted);
+    if (!status && l->from_oldest)
+        status = place_status(c, "compacted", &l->since);
     if (!status)
         status = place_status(c, "level", &l->level);
-    if (!c->option[CLIENT_SINCE])
-        l->since = *compacted;
-    if (c->option[CLIENT_FOLLOW] && !c->option[CLIENT_SINCE] && !c->option[CLIENT_LAST])
+    if (c->option[CLIENT_FOLLOW] && !since && !c->option[CLIENT_LAST])
         l->left = FOLLOW_LAST;
     return status;
 }
@@ -384,11 +400,13 @@ static int prepare(struct log *l, int64_t *head, int64_t *compacted)
 int client_log(struct client *c)
 {
     struct log l = {.c = c, .patch = {.c = c, .path = ""}, .left = INT64_MAX};
-    int64_t head = 0, compacted = 0;
-    int status = prepare(&l, &head, &compacted);
+    int64_t head = 0;
+    int status = prepare(&l, &head);
 
     if (status)
         return status;
+    if (c->option[CLIENT_FOLLOW] && c->option[CLIENT_SINCE])
+        note_compacted(&l);
     if (c->option[CLIENT_FOLLOW])
         return follow(&l, head);
     status = pager_begin(c);
@@ -396,8 +414,7 @@ int client_log(struct client *c)
         status = go_back(&l, head);
     if (!status && !l.oldest)
         status = revision_knows_path(c, l.patch.path, head);
-    if (!status && compacted > 1 && l.left > 0 && !c->option[CLIENT_SINCE])
-        client_warn("the history up to revision %" PRId64 " %s", compacted,
-                    c->token ? "is not shown to this token" : "has been compacted");
+    if (!status && l.left > 0)
+        note_compacted(&l);
     return status ? status : l.patch.unread ? OPTS_EXIT_FAILED : 0;
 }

@@ -136,6 +136,38 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
         {"join d ''", "JOIN-TOKEN is missing"},
         {"join host1:7400", "DIR is missing"},
         {"restore '' d", "BACKUP is missing"},
+        {"backup verify b.db --mount m", "quorumfs check FILE"},
+        {"backup verify --mount m", "quorumfs check FILE"},
+        {"backup m status", "quorumfs check FILE"},
+        {"backup list", "write ./list"},
+        {"backup restore --mount m", "quorumfs restore BACKUP DIR"},
+        {"backup --verify b.db", "quorumfs check FILE"},
+        {"serve status", "quorumfs status"},
+        {"invite list --mount m", "quorumfs token list"},
+        {"token list -o json", "--json prints JSON"},
+        {"member add -o json", "write ./json"},
+        {"get a --version 3", "did you mean \"--at\"?"},
+        {"get a --version=3", "did you mean \"--at\"?"},
+        {"cat a --version 3", "--at REV"},
+        {"rollback a --version 3", "quorumfs rollback PATH REV"},
+        {"show 5", "quorumfs diff 4 5"},
+        {"verify", "quorumfs control hash"},
+        {"cert status", "no certificate expires unless you use your own CA"},
+        {"cert status", "quorumfs member rotate-key"},
+        {"freeze", "-o ro"},
+        {"set read-only", "no read-only mode"},
+        {"defrag", "quorumfs compact --wipe"},
+        {"lock /mnt/q/job.lock", "flock FILE COMMAND"},
+        {"tag v1", "mkdir MOUNTPOINT/.quorum/bookmarks/NAME"},
+        {"config quota=4G a b c", "did you mean \"config set quota 4G\"?"},
+        {"--mount m show 5", "quorumfs diff 4 5"},
+        {"lock status no-such-program", "quorumfs status --locks"},
+        {"grep x", "grep -r"},
+        {"add member", "did you mean \"member add\"?"},
+        {"list-locks", "quorumfs status --locks"},
+        {"status --certs", "no certificate expires"},
+        {"heartbeat", "quorumfs config get heartbeat"},
+        {"fencing", "quorumfs lock runs a command"},
     };
     struct buf why = {0};
 
@@ -152,12 +184,32 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
     buf_fini(&why);
 }
 
+static void test_what_only_looks_like_a_guess_is_taken(void **state)
+{
+    static const char *const lines[][2] = {
+        {"quorumfs backup ./list", "backup"},     {"quorumfs backup latest", "backup"},
+        {"quorumfs backup m snapshot", "backup"}, {"quorumfs lock release sh", "lock"},
+        {"quorumfs get a --version", "version"},  {"quorumfs token create a -o ./json", "token"},
+    };
+    struct buf why = {0};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        const struct command *command;
+
+        if (parse(lines[i][0], &command, &why) || strcmp(command->name, lines[i][1]) != 0)
+            fail_msg("%s: %s", lines[i][0], buf_cstr(&why));
+    }
+    buf_fini(&why);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_example_is_a_valid_use_of_its_command),
         cmocka_unit_test(test_advice_names_only_what_exists),
         cmocka_unit_test(test_a_wrong_guess_gets_the_right_command),
+        cmocka_unit_test(test_what_only_looks_like_a_guess_is_taken),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
