@@ -350,28 +350,27 @@ static int leading_option_length(char *const *args)
     return !strcmp(*args, "--json") || !strcmp(*args, "--no-pager");
 }
 
-/* Moves the name of the command before such options. */
-static void put_command_first(char **args)
+/* Moves the first argument that is no such option before those that are. */
+static void put_word_first(char **args)
 {
-    size_t at = 0, n_words;
+    size_t at = 0;
+    char *word;
 
     while (args[at] && leading_option_length(args + at))
         at += (size_t)leading_option_length(args + at);
-    n_words = !args[at] ? 0 : commands_is_group(args[at]) && args[at + 1] ? 2 : 1;
-    for (size_t i = 0; i < n_words; i++) {
-        char *word = args[at + i];
-
-        memmove(args + i + 1, args + i, at * sizeof *args);
-        args[i] = word;
-    }
+    word = args[at];
+    if (!word)
+        return;
+    memmove(args + 1, args, at * sizeof *args);
+    args[0] = word;
 }
 
-/* The word after the name of the command, behind the options that stood before that name. */
-static const char *second_word(char *const *args)
+/* A group needs its subcommand next to it, and so do the hints for an unknown command. */
+static void put_command_first(char **args)
 {
-    for (args++; *args && leading_option_length(args);)
-        args += leading_option_length(args);
-    return *args;
+    put_word_first(args);
+    if (args[0] && *args[0] != '-' && !commands_find(args[0], NULL))
+        put_word_first(args + 1);
 }
 
 static int take_command(struct cmdline *l, bool from_mount8)
@@ -385,8 +384,7 @@ static int take_command(struct cmdline *l, bool from_mount8)
     if ((!l->command || has_flag(l, COMMAND_HELP_FIRST)) && look_for_question(l, l->next))
         return REDIRECTED;
     if (!l->command)
-        return hints_refuse_command(
-            l->c, name, name && !commands_is_group(name) ? second_word(l->next) : next_word);
+        return hints_refuse_command(l->c, name, next_word);
     if (!from_mount8)
         l->next += strchr(l->command->name, ' ') ? 2 : 1;
     l->c->usage = l->command->usage;

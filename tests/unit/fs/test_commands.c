@@ -187,9 +187,15 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
 static void test_what_only_looks_like_a_guess_is_taken(void **state)
 {
     static const char *const lines[][2] = {
-        {"quorumfs backup ./list", "backup"},     {"quorumfs backup latest", "backup"},
-        {"quorumfs backup m snapshot", "backup"}, {"quorumfs lock release sh", "lock"},
-        {"quorumfs get a --version", "version"},  {"quorumfs token create a -o ./json", "token"},
+        {"quorumfs member --mount m list", "member list"},
+        {"quorumfs --json lease --mount=m list", "lease list"},
+        {"quorumfs --mount m member list", "member list"},
+        {"quorumfs backup ./list", "backup"},
+        {"quorumfs backup latest", "backup"},
+        {"quorumfs backup m snapshot", "backup"},
+        {"quorumfs lock release sh", "lock"},
+        {"quorumfs get a --version", "version"},
+        {"quorumfs token create a -o ./json", "token"},
     };
     struct buf why = {0};
 
