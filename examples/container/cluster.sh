@@ -147,7 +147,13 @@ need_writable() {
     manages_itself "$sound" || { survey 0 && need_one_cluster; }
 }
 
-manages_itself() { step "$1" manages_itself 2>/dev/null; }
+# Whether it is a pod of the chart, which creates its cluster, joins it and leaves it by itself.
+manages_itself() {
+    local name
+    [ "$engine" = kubectl ] || return 1
+    name=$(kubectl get pod -n "${1%/*}" "${1#*/}" -o "jsonpath={..env[?(@.name=='STATEFULSET')].value}") || exit
+    [ -n "$name" ]
+}
 
 retry() { # a member counts as dead only after some seconds
     for _ in 1 2 3 4 5 6 7 8 9; do
@@ -166,42 +172,59 @@ secret() { # secret create|replace NAMESPACE NAME KIND LINE [TERMS]
     cluster=$(cluster_id) || return
     kubectl "$1" -f - <<END
 {"apiVersion": "v1", "kind": "Secret",
- "metadata": {"namespace": "$2", "name": "$3", "annotations": {"quorumfs/owner": "$voters/$release"},
+ "metadata": {"namespace": "$2", "name": "$3", "annotations": {"quorumfs/installation": "$voters/$release"},
               "labels": {"quorumfs": "$4", "quorumfs-cluster": "$cluster"}},
  "stringData": {"line": "$5", "token": "$5", "terms": "${6:-}"}}
 END
 }
 
-# Prints namespace, name and that field of each such Secret of this installation. The field is in Base64.
-# Who may not list the Secrets of all namespaces cannot have made any.
+may_list_secrets() {
+    case $(kubectl auth can-i list secrets -A || true) in
+        yes*) ;;
+        no*) return 1 ;;
+        *) die "Kubernetes does not say whether you may list Secrets" ;;
+    esac
+}
+
+# Prints namespace, name, that field and the cluster of each such Secret of this installation. The
+# field is in Base64. For who may not list Secrets it prints nothing, which check_secrets reports.
 secrets() { # secrets KIND FIELD
-    kubectl auth can-i -q list secrets -A || return 0
+    may_list_secrets || return 0
     kubectl get secrets -A -l "quorumfs=$1" -o "jsonpath={range .items[*]}{.metadata.namespace} {.metadata.name}\
- {.data.$2} {.metadata.annotations.quorumfs/owner}{'\n'}{end}" |
-        awk -v own="$voters/$release" '($4 == "" ? "quorumfs/quorumfs" : $4) == own { print $1, $2, $3 }'
+ {.data.$2} {.metadata.labels.quorumfs-cluster} {.metadata.annotations.quorumfs/installation}{'\n'}{end}" |
+        awk -v own="$voters/$release" '($5 == "" ? "quorumfs/quorumfs" : $5) == own { print $1, $2, $3, $4 }'
 }
 
 decode() { base64 --decode <<<"$1"; }
 
-works() { decode "$1" | feed "$sound" try_token; } # works BASE64: a member takes that token
+try_token() { decode "$1" | feed "$sound" try_token; } # prints works, refused or unreachable
+line_in() { secrets line line | awk -v namespace="$1" -v name="$2" '$1 == namespace && $2 == name { print $3 }'; }
 
-# A Secret that works keeps its token, which gets the rights.
+# A Secret keeps its token, which gets the rights, unless the members refuse that token.
 do_line() {
-    local line all verb=create
+    local line answer=missing verb=create
     (($# > 2)) || usage
     need_sound
-    all=$(secrets line line)
-    line=$(awk -v namespace="$1" -v name="$2" '$1 == namespace && $2 == name { print $3 }' <<<"$all")
-    if [ -n "$line" ] && works "$line"; then
-        set -- "${@/#--only/--read}"
-        set -- "${@/#--write/--announce}"
-        step "$sound" ask token update "$1.$2" "${@:3}"
-        return
+    line=$(line_in "$1" "$2")
+    [ -z "$line" ] || answer=$(try_token "$line")
+    if [ "$answer" = unreachable ]; then
+        renew_lines
+        line=$(line_in "$1" "$2")
+        answer=$(try_token "$line")
     fi
-    if [ -n "$line" ]; then
-        verb=replace
-        step "$sound" ask token revoke "$1.$2" 2>/dev/null || true # a restored tree may have an older one
-    fi
+    case $answer in
+        works)
+            set -- "${@/#--only/--read}"
+            set -- "${@/#--write/--announce}"
+            step "$sound" ask token update "$1.$2" "${@:3}"
+            return
+            ;;
+        unreachable) die "nothing was changed, because no member answers to the token in the Secret $1/$2" ;;
+        refused)
+            verb=replace
+            step "$sound" ask token revoke "$1.$2" 2>/dev/null || true # a restored tree may have an older one
+            ;;
+    esac
     line=$(step "$sound" ask invite --name "$1.$2" "${@:3}")
     ! secret $verb "$1" "$2" line "$line" || return 0
     step "$sound" ask token revoke "$1.$2"
@@ -213,7 +236,7 @@ invitations() { step "$sound" ask control invitations | cut -d ' ' -f 1 | sort; 
 # Sets `old_id` and `old_options` from the Secret of the readers. The options are one a line, in Base64.
 read_terms() {
     local all
-    all=$(secrets readers terms | sed -n "s/^$mounts invitation //p")
+    all=$(secrets readers terms | awk -v namespace=$mounts '$1 == namespace && $2 == "invitation" { print $3 }')
     read -r old_id old_options <<<"$(decode "$all")"
 }
 
@@ -241,22 +264,33 @@ renew_lines() {
     local all namespace name line today
     today=$(step "$sound" ask invite --members)
     all=$(secrets line line)
-    while read -r namespace name line; do
+    while read -r namespace name line _; do
         line=$(decode "$line" 2>/dev/null | grep -o 'qfp1[[:alnum:]]*') || continue
         secret replace "$namespace" "$name" line "$line $today"
     done <<<"$all"
 }
 
-# Only a connection shows that a Secret works.
-check_secrets() {
-    local all namespace name line status=0
-    all=$(secrets line line)
-    while read -r namespace name line; do
-        if [ -z "$name" ] || works "$line"; then continue; fi
-        echo "new pods get no files by the Secret $namespace/$name. \"cluster.sh mend\" renews it; if that" \
-            "does not help, run \"cluster.sh line $namespace $name --only PATH\"." >&2
-        status=1
+# Prints what is wrong with the Secrets of `line` and `readers`. Only a connection shows that a token works.
+faults_of_secrets() {
+    local all namespace name line cluster
+    if ! may_list_secrets; then # the tokens of `line` are named NAMESPACE.NAME
+        all=$(step "$sound" ask control parts) || return
+        cut -f 1 <<<"$all" | sed -n 's|\(.*\..*\)|the Secret of the token \1 was neither renewed nor tried: that needs the right to list all Secrets|p'
+        return
+    fi
+    all=$(secrets line line) || return
+    while read -r namespace name line _; do
+        [[ -z $name || $(try_token "$line") = works ]] || echo "new pods get no files by the Secret $namespace/$name." \
+            "\"cluster.sh mend\" renews it; if that does not help, run \"cluster.sh line $namespace $name --only PATH\"."
     done <<<"$all"
+    all=$(secrets readers terms) && cluster=$(cluster_id) || return
+    [[ -z $all || ${all##* } = "$cluster" ]] || echo "new readers cannot join: run \"cluster.sh readers\""
+}
+
+check_secrets() {
+    local faults status=0
+    faults=$(faults_of_secrets) || status=1
+    [ -z "$faults" ] || { echo "$faults" >&2 && status=1; }
     ! manages_itself "$sound" || step "$sound" pod check || status=1
     return $status
 }
@@ -370,8 +404,10 @@ hold_all() {
 # The new cluster starts only when no other member can go on with the old one. Its revisions begin
 # above all that there have been, so that fencing tokens keep growing.
 begin_anew() { # begin_anew FIRST backup|data REVISION [OPTION...]
-    local member status=0 behind=$((${highest:-0} - ${3:-0}))
-    step "$1" prepare "$2" --bump-revision $((REVISION_GAP + (behind > 0 ? behind : 0))) "${@:4}"
+    local member status=0 bump=$((${highest:-0} - ${3:-0})) wish=' --bump-revision[ =]([0-9]+) '
+    bump=$((REVISION_GAP + (bump > 0 ? bump : 0)))
+    [[ " ${*:4} " =~ $wish ]] && ((BASH_REMATCH[1] > bump)) && bump=${BASH_REMATCH[1]}
+    step "$1" prepare "$2" "${@:4}" --bump-revision "$bump"
     for member in $members; do [ "$member" = "$1" ] || step "$member" retire; done
     step "$1" adopt
     trap - EXIT
@@ -496,9 +532,14 @@ do_status() {
 
 # The members would replace a secret that is not in the Secret, so the printed one would soon fail.
 do_token() {
+    local managed name
     need_sound
-    if [[ ${1:-} = rotate ]] && manages_itself "$sound" && [[ " $(step "$sound" pod recorded managed) " = *" ${2:-} "* ]]; then
-        die "the token \"$2\" comes from the chart: delete its Secret to rotate it, or revoke it to end the old secret at once"
+    if [[ " $* " = *" rotate "* ]] && manages_itself "$sound"; then
+        managed=$(step "$sound" pod recorded managed)
+        for name in $managed; do
+            [[ " $* " != *" $name "* ]] || die "the token \"$name\" comes from the chart: delete its Secret to" \
+                "rotate it, or revoke it to end the old secret at once"
+        done
     fi
     [[ " $* " != *" -o "* && " $* " != *" --output"* ]] || die "-o would write into the pod: redirect the output instead"
     step "$sound" ask token "$@"

@@ -23,7 +23,7 @@ say() { # repeats itself once a minute
     said=$* said_at=$SECONDS
 }
 
-ask() { "$program" "$1" --mount "$place" "${@:2}"; }
+ask() { "$program" --mount "$place" "$@"; }
 has_data() { [ -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
 is_damaged() { [ -e "$data/raft" ] && [ ! -e "$data/CURRENT" ] && [ ! -e "$data/init" ] && [ ! -e "$data/join" ]; }
 cluster_in() { sed -n 's/^cluster //p' "$1/raft/epoch"; }
@@ -67,8 +67,17 @@ need_daemon() {
     return 1
 }
 
+# Scripts may name a path of the tree as below MOUNT, also where this member has no mount.
 step_ask() {
+    local word words=()
     need_daemon
+    if [[ $ROLE = server && $1 =~ ^(publish|log|diff|rollback|rollout)$ ]]; then
+        for word; do
+            [[ $word != "$mount" && $word != "$mount/" ]] || word=.
+            words+=("${word#"$mount/"}")
+        done
+        set -- "${words[@]}"
+    fi
     ask "$@"
 }
 
@@ -168,11 +177,11 @@ step_adopt() {
         mv -T "$data.new" "$data.next" && finish_adoption
 }
 
-# Reads an access token, and succeeds if a member takes it. A missing right or path does not count.
+# Reads an access token, and prints what becomes of it. A missing right or path does not count.
 step_try_token() {
     local status=0
     "$program" ls --token-file /dev/stdin >/dev/null 2>&1 || status=$?
-    ((status == 0 || status == 1 || status == 4))
+    case $status in 0 | 1 | 4) echo works ;; 2 | 3) echo refused ;; *) echo unreachable ;; esac
 }
 
 # ---- Files go in and out. The checksum of gzip shows a stream that was cut off. ----
@@ -193,7 +202,7 @@ step_publish() {
     mkdir "$folder/src"
     tar -xzp --no-same-owner --warning=no-unknown-keyword --warning=no-timestamp -C "$folder/src"
     [ "$ROLE" = server ] || cd "$mount"
-    ask publish "$folder/src/$1" "${@:2}"
+    step_ask publish "$folder/src/$1" "${@:2}"
 }
 
 step_run() {

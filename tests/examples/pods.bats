@@ -84,3 +84,21 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     wait_until 60 has_voters
     same "the value" "$(ci get conf/k)" v
 }
+
+# bats test_tags=long
+@test "a token that leaves the values stops, and comes back with its secret" {
+    set_config() { jq ".metadata.annotations[] |= (fromjson | $1 | tojson)" "$S/q" >"$S/new" && mv "$S/new" "$S/api/q"; }
+    jq '.spec.replicas = 1' "$S/api/q" >"$S/q"
+    set_config .
+    start 0
+    wait_until 60 ci put conf/k v
+    token=$(jq .data "$S/api/q-ci")
+    set_config '.tokens = []'
+    wait_until 60 fails_with 'do not know this token' ci get conf/k
+    set_config '.tokens[0].rights += ["--read=more"]'
+    wait_until 60 ci get conf/k
+    same "the Secret" "$(jq .data "$S/api/q-ci")" "$token"
+    "$QUORUMFS" token revoke ci --mount "$S/0/data"
+    wait_until 60 grep 'has a new token' "$S/log0"
+    wait_until 60 ci get conf/k
+}

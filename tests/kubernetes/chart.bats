@@ -69,9 +69,10 @@ read_ledger() {
 }
 
 @test "the commands of the manual print what it shows" {
-    type_page() { PATH=$PATH:$EXAMPLES/container:${QUORUMFS%/*} PYTHONPATH=$HERE/../examples python3 -B "$HERE/page.py" "$@"; }
+    type_page() { PATH=$PATH:$EXAMPLES/container:${QUORUMFS%/*} PYTHONPATH=$EXAMPLES/../tests/examples \
+        python3 -B "$EXAMPLES/../tests/kubernetes/page.py" "$@"; }
     cp -r "$K" page && cd page
-    sed -n '/^image: /,/^```/{/```/!p}' "$HERE/../../fs/manual/kubernetes.md" >values.yaml
+    sed -n '/^image: /,/^  app: /p' "$EXAMPLES/../fs/manual/kubernetes.md" >values.yaml
     add_namespace shop
     type_page install
     launch forward kubectl port-forward -n quorumfs service/quorumfs 7400:clients
@@ -139,7 +140,29 @@ read_ledger() {
     "$QUORUMFS" ls conf --token-file y.token
     chart upgrade
     cluster status
-    fails_with 'do not know this token' "$QUORUMFS" ls conf --token-file y.token
+    wait_until 60 fails_with 'do not know this token' "$QUORUMFS" ls conf --token-file y.token
+    chart upgrade --set 'tokens.y.read={conf}'
+    cluster status
+    "$QUORUMFS" ls conf --token-file y.token
+}
+
+@test "what is changed by hand is put back, and a token that was made by hand is left alone" {
+    cluster token create own --read conf >own.token
+    cluster token update ci --publish conf --publish ledger --publish secret
+    cluster config quota 9M
+    kubectl delete pvc -n platform q-backups
+    chart upgrade --set 'tokens.own.read={more}',settings.quota=9G
+    run cluster status
+    [[ $status = 1 && $output = *'token own exists already'* && $output != *8G* ]]
+    [[ $(cluster token list) != *secret* ]]
+    "$QUORUMFS" ls conf --token-file own.token
+    kubectl get pvc -n platform q-backups
+    cluster token revoke own
+    chart upgrade
+    cluster status
+    cluster config quota 9M
+    wait_until 60 eval 'cluster config quota | grep -x 3G'
+    [[ $(cluster member list) == *q-2* ]]
 }
 
 @test "3 members become 5, and 3 again" {
@@ -212,6 +235,9 @@ read_ledger() {
     kubectl apply -k overlay
     WHERE='-n staging' cluster found
     same "the value" "$(WHERE='-n staging' cluster get k)" v
+    mkdir src && echo w >src/k
+    WHERE='-n staging' cluster publish src /mnt/q/d # as scripts for the admin pod have it
+    same "the value" "$(WHERE='-n staging' cluster get d/k)" w
     cluster status
     kubectl delete -k overlay
 }
@@ -255,11 +281,11 @@ read_ledger() {
     wait_until 60 token_differs shop conf "$old"
     cluster token revoke laptop
     cluster status
-    wait_until 60 eval "kubectl get secret -n platform q-state -o 'jsonpath={.data.tokens}' | base64 -d | wc -w | grep -x 4"
+    wait_until 60 eval "kubectl get secret -n platform q-state -o 'jsonpath={.data.tokens}' | base64 -d | wc -w | grep -x 5" # - and four keys
     highest=$(cluster control revision)
     lose_volumes platform q-0 q-1 q-2
     chart upgrade
-    for pod in q-{0,1,2}; do wait_until 120 logs_of platform $pod 'restore FILE'; done
+    for pod in q-{0,1,2}; do wait_until 120 logs_of platform "$pod" 'restore FILE'; done
     fails_with 'restore a backup' cluster found
     run cluster restore latest
     echo "$output"
@@ -272,6 +298,6 @@ read_ledger() {
     applications_follow restored
     stop_writer
     highest=$(cluster control revision)
-    cluster restore latest
+    cluster restore latest --bump-revision 1000
     (($(cluster control revision) > highest))
 }

@@ -60,7 +60,7 @@ tree_of_node_has() { [ "$(on_node "$1" timeout 5 cat "$TREE/conf/site.conf")" = 
     stop_writer
     same "the cluster" "$(cluster_id)" "$id"
     address=$(kubectl get pod -n quorumfs quorumfs-1 -o 'jsonpath={.status.podIP}')
-    curl -s "http://$address:2381/metrics" | grep -x 'quorumfs_healthy 1'
+    curl -s "http://$address:2381/metrics" | grep -x 'quorumfs_healthy{member="2"} 1'
 }
 
 @test "a pipeline may repeat found and line, and that changes no token" {
@@ -74,6 +74,9 @@ tree_of_node_has() { [ "$(on_node "$1" timeout 5 cat "$TREE/conf/site.conf")" = 
     cluster found --quota 3G
     same "the cluster" "$(cluster_id)" "$id"
     same "the quota" "$(cluster config quota)" 3G
+    kubectl create rolebinding -n quorumfs ops --clusterrole admin --user ops
+    sed 's/user: {token/user: {as: ops, token/' "$KUBECONFIG" >"$WORLD/ops"
+    KUBECONFIG=$WORLD/ops fails_with 'shop.conf was neither renewed nor tried' cluster status
 }
 
 @test "today's sidecar works with that Secret, and gets a change within a second" {

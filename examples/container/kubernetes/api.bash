@@ -9,7 +9,7 @@
 #   POD        "empty" or "retired" while that pod asks to join, and then its join token
 #   tokens     the keys of the tree's access tokens, as the leader saw them last
 #   revoked    the keys that have gone since. They are hashes, not secrets.
-#   managed    the names of the tokens that come from the chart
+#   managed    the names of the tokens that come from the chart, or once did
 #   applied    the cluster and the configuration that the leader has last gone through
 #   problems   what it could not do then, with tabs between the sentences
 #   events     what it has done to tokens since the cluster was made, likewise

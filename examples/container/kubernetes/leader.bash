@@ -3,6 +3,7 @@
 # with the chart. Each step may be repeated, since the leader can change at any moment.
 
 next_check=0
+declare -A shown # what `config` prints for "NAME VALUE" of the chart, like 4G for 4096M
 
 # Sets `cluster`, `revision`, and `members` to a line "ID STATE POD" for each member in this
 # StatefulSet. The unreachable ones come first, and the leader last.
@@ -46,12 +47,18 @@ invite_pods() {
     done
 }
 
+# The warnings of a command that succeeds are no problems.
+quietly() {
+    local said
+    { said=$("$@" 2>&1 >&3); } 3>&1 || { echo "${said:-$* has failed}" >&2 && return 1; }
+}
+
 apply_settings() {
-    local name value status=0
+    local name value
     while read -r name value; do
-        [ -z "$name" ] || ask config "$name" "$value" || status=1
+        [[ -n $name && $(ask config "$name") != "${shown[$name $value]:-}" ]] || continue
+        quietly ask config "$name" "$value" && shown[$name $value]=$(ask config "$name")
     done <<<"$(jq -r '.settings | to_entries[] | "\(.key) \(.value)"' <<<"$config")"
-    return $status
 }
 
 # The members create the claim for backups, so that no way of uninstalling deletes it.
@@ -71,10 +78,7 @@ apply_config() {
     version=$(config_version)
     track_tokens || return
     [[ ${state[applied]:-} != "$version" || -n $tokens_changed ]] || ((SECONDS >= next_check)) || return 0
-    {
-        [[ ${state[applied]:-} = "$version" && -z ${state[problems]:-} ]] || { apply_settings; create_claim; }
-        apply_tokens
-    } 2>"$errors"
+    { apply_settings; create_claim; apply_tokens; } 2>"$errors"
     problems=$(sed 's/^quorumfs: //' "$errors" | sort -u | paste -s)
     [[ -z $problems || $problems = "${state[problems]:-}" ]] || say "$problems"
     next_check=$((SECONDS + 10))

@@ -1,8 +1,9 @@
 # shellcheck shell=bash disable=SC2154 # pod.sh, api.bash and leader.bash set the variables
 # The access tokens of the chart, and their Secrets. A token's *key* is the hash by which the tree
-# knows its secret. The annotations of a Secret say whose it is, and its token's key and rights.
+# knows its secret. The annotations of a Secret say whose it is, what its token's key is, and which
+# rights have led to which file in the tree. So the leader notices a change on either side.
 
-declare -A keys key_at_revision
+declare -A keys files file_at_revision
 tokens_changed=''
 
 note_event() {
@@ -10,21 +11,29 @@ note_event() {
     save_state "events=$({ tr '\t' '\n' <<<"${state[events]:-}" && echo "$*"; } | grep . | tail -n 100 | paste -s)"
 }
 
-key_of() { ask get ".quorum-parts/$1" | sed -n 's/^key \(.\{16\}\).*/\1/p'; }
+read_file() { ask get ".quorum-parts/$1"; }
 
-# Fills `keys` with the key of each token in the tree.
+key_in() { # key_in FILE: sets `key`
+    local pattern=$'\nkey (.{16})'
+    key=''
+    [[ ! $'\n'$1 =~ $pattern ]] || key=${BASH_REMATCH[1]}
+}
+
+# Fills `files` and `keys` with the file and the key of each token in the tree.
 load_keys() {
-    local files name at
-    files=$(ask ls .quorum-parts --json 2>/dev/null) || (($? == 4)) || return # 4: there is none yet
-    files=$(jq -r '.entries[] | select(.type == "file") | "\(.mod_revision) \(.path)"' <<<"$files") || return
-    keys=()
+    local listing name at key
+    listing=$(ask ls .quorum-parts --json 2>/dev/null) || (($? == 4)) || return # 4: there is none yet
+    listing=$(jq -r '.entries[] | select(.type == "file") | "\(.mod_revision) \(.path)"' <<<"$listing") || return
+    keys=() files=()
     while read -r at name; do
         name=${name#*/}
         [[ $name =~ ^[[:alnum:]_-][[:alnum:]._-]*$ ]] || continue
         at="$cluster $at $name"
-        [ -n "${key_at_revision[$at]:-}" ] || key_at_revision[$at]=$(key_of "$name") || return
-        keys[$name]=${key_at_revision[$at]}
-    done <<<"$files"
+        [ -n "${file_at_revision[$at]:-}" ] || file_at_revision[$at]=$(read_file "$name") || return
+        files[$name]=${file_at_revision[$at]}
+        key_in "${files[$name]}"
+        keys[$name]=$key
+    done <<<"$listing"
 }
 
 # A restore brings back the secrets that were revoked or rotated after the backup.
@@ -66,46 +75,51 @@ read_secret() { # read_secret NAMESPACE NAME
     held='' held_key='' held_rights=''
     json=$(api "$(secret_path "$1" "$2")") || { (($? == MISSING)) && return; } || return
     { read -r owner && read -r held_key && read -r held_rights && read -r held; } <<<"$(jq -r '
-        .metadata.annotations["quorumfs/owner", "quorumfs/key", "quorumfs/rights"] // "",
+        (.metadata.annotations["quorumfs/owner", "quorumfs/key", "quorumfs/rights"] | . // ""),
         (.data.token // "" | @base64d)' <<<"$json")"
     [ "$owner" != "$NAMESPACE/$STATEFULSET" ] || return 0
-    echo "the Secret $1/$2 belongs to somebody else: give its token another \"secret\" in the values" >&2
+    echo "the Secret $1/$2 belongs to somebody else: delete it, or give its token another \"secret\" in the values" >&2
     return 1
 }
 
-# The warnings of a command that succeeds are no problems.
-quietly() {
-    local said
-    { said=$("$@" 2>&1 >&3); } 3>&1 || { echo "${said:-$* has failed}" >&2 && return 1; }
+# The chart takes over no token that somebody has made by hand, since its holders would be locked out.
+claim_name() {
+    [[ " ${state[managed]:-} " != *" $1 "* ]] || return 0
+    if [[ -n ${keys[$1]:-} && -z $held ]]; then
+        echo "a token $1 exists already: revoke it, or choose another name in the values" >&2
+        return 1
+    fi
+    save_state "managed=${state[managed]:+${state[managed]} }$1"
 }
 
 # apply_token NAME NAMESPACE SECRET RIGHT...: the Secret gets a new token only if it lacks the present one.
 apply_token() {
-    local name=$1 path token key rights="$cluster ${*:4}"
+    local name=$1 path token file key=${keys[$1]:-}
     path=$(secret_path "$2" "$3")
-    read_secret "$2" "$3" || return
-    token=$held key=${keys[$name]:-}
-    [[ -z $key || $held_rights = "$rights" ]] || quietly ask token update "$name" "${@:4}" || return
-    if [[ -z $key || $key != "$held_key" || -z $held ]]; then
-        write_secret "$path" trial '' '' dryRun=All || return # or each try would rotate the token
-        if [ -z "$key" ]; then
-            token=$(quietly ask token create "$name" "${@:4}" --via "$domain") || return
-        else
-            token=$(quietly ask token rotate "$name" --via "$domain") || return
-        fi
-        key=$(key_of "$name") || return
-        [ -z "$held" ] || note_event "the Secret $2/$3 has a new token, so replace the copies that were made of it"
-    elif [ "$held_rights" = "$rights" ]; then
-        return 0
+    read_secret "$2" "$3" && claim_name "$name" || return
+    [[ -z $key || -z $held || $held_rights != "$(cksum <<<"${files[$name]}") ${*:4}" ]] || return 0
+    write_secret "$path" trial '' '' dryRun=All || return # or each try would change the token
+    token=$held
+    if [ -z "$key" ]; then
+        token=$(quietly ask token create "$name" "${@:4}" --via "$domain") || return
+    else
+        quietly ask token update "$name" "${@:4}" --for forever || return
+        [[ $key = "$held_key" && -n $held ]] || token=$(quietly ask token rotate "$name" --via "$domain") || return
     fi
-    write_secret "$path" "$token" "$key" "$rights"
+    file=$(read_file "$name") || return
+    key_in "$file"
+    [[ -z $held || $token = "$held" ]] ||
+        note_event "the Secret $2/$3 has a new token, so replace the copies that were made of it"
+    write_secret "$path" "$token" "$key" "$(cksum <<<"$file") ${*:4}"
 }
 
 # Prints a line for each token of the chart, with tabs between the arguments of apply_token.
 wanted_tokens() { jq -r '.tokens[] | [.name, .namespace // env.NAMESPACE, .secret] + .rights | join("\t")' <<<"$config"; }
 
+# A token that has left the values expires, but is not revoked. So it comes back with its secret after
+# an upgrade that has only forgotten it.
 apply_tokens() {
-    local wanted words name names=' '
+    local wanted words name names=' ' managed=''
     wanted=$(wanted_tokens) || return
     while IFS=$'\t' read -ra words; do
         ((${#words[@]})) || continue
@@ -113,14 +127,12 @@ apply_tokens() {
         apply_token "${words[@]}" || echo "the token ${words[0]} is not as the values describe it" >&2
     done <<<"$wanted"
     for name in ${state[managed]:-}; do
-        [[ $names != *" $name "* && -n ${keys[$name]:-} ]] || continue
-        if ask token revoke "$name"; then
-            say "the token $name is revoked, because the values no longer have it"
-        else
-            names+="$name "
-        fi
+        [[ $names = *" $name "* || -n ${keys[$name]:-} ]] || continue
+        managed+=" $name"
+        [[ $names != *" $name "* && ${files[$name]} != *$'\n'until* ]] || continue
+        quietly ask token update "$name" --for 1s && say "the token $name expires, because the values no longer have it"
     done
-    save_state "managed=${names# }"
+    save_state "managed=${managed# }"
 }
 
 # Tries the token of each Secret by a connection.
@@ -128,7 +140,7 @@ try_secrets() {
     local words status=0
     while IFS=$'\t' read -ra words; do
         ((${#words[@]})) || continue
-        read_secret "${words[1]}" "${words[2]}" && step_try_token <<<"$held" && continue
+        read_secret "${words[1]}" "${words[2]}" && [ "$(step_try_token <<<"$held")" = works ] && continue
         echo "the token in the Secret ${words[1]}/${words[2]} does not work: delete that Secret to get a new one" >&2
         status=1
     done <<<"$(wanted_tokens)"
