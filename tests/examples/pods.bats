@@ -102,3 +102,13 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     wait_until 60 grep 'has a new token' "$S/log0"
     wait_until 60 ci get conf/k
 }
+
+# bats test_tags=long
+@test "a secret that is in the tree and not in the Secret gets no grace period" {
+    jq '.spec.replicas = 1' "$S/api/q" >"$S/q" && mv "$S/q" "$S/api/q"
+    start 0
+    wait_until 60 ci put conf/k v
+    "$QUORUMFS" token rotate ci --mount "$S/0/data" -o "$S/other" # as a restore puts an old one back
+    wait_until 60 grep 'has a new token' "$S/log0"
+    fails_with 'do not know this token' "$QUORUMFS" get conf/k --token-file "$S/other"
+}

@@ -94,7 +94,7 @@ claim_name() {
 
 # apply_token NAME NAMESPACE SECRET RIGHT...: the Secret gets a new token only if it lacks the present one.
 apply_token() {
-    local name=$1 path token file key=${keys[$1]:-}
+    local name=$1 path token file grace=1h key=${keys[$1]:-}
     path=$(secret_path "$2" "$3")
     read_secret "$2" "$3" && claim_name "$name" || return
     [[ -z $key || -z $held || $held_rights != "$(cksum <<<"${files[$name]}") ${*:4}" ]] || return 0
@@ -104,7 +104,9 @@ apply_token() {
         token=$(quietly ask token create "$name" "${@:4}" --via "$domain") || return
     else
         quietly ask token update "$name" "${@:4}" --for forever || return
-        [[ $key = "$held_key" && -n $held ]] || token=$(quietly ask token rotate "$name" --via "$domain") || return
+        [ -z "$held" ] || grace=0 # then the tree's secret is that of a backup, and may have leaked
+        [[ $key = "$held_key" && -n $held ]] ||
+            token=$(quietly ask token rotate "$name" --grace $grace --via "$domain") || return
     fi
     file=$(read_file "$name") || return
     key_in "$file"
