@@ -19,7 +19,7 @@ spec:
         - name: follow
           restartPolicy: Always # this makes it a sidecar
           image: registry.example/quorumfs:0.6.0
-          command: [quorumfs, follow, conf, /config/live, --token-file, /etc/quorumfs/token]
+          command: [quorumfs, follow, conf, /config/live, --state, /config/.state, --token-file, /etc/quorumfs/token]
           args:
             - --check
             - test -s site.conf
