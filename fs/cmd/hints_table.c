@@ -226,9 +226,12 @@ const struct hint hints_of_commands[] = {
     {"logs|journal|journalctl|syslog|dmesg|log daemon",
      "quorumfs log shows the history of files. The daemon's log is in journalctl -u "
      "quorumfs@NAME or in syslog, and quorumfs config set log-level debug adds failed calls"},
-    {"log-level|loglevel|verbose|trace|log level|log debug|debug|logging|verbosity",
+    {"log-level|loglevel|verbose|trace|log level|log debug|logging|verbosity",
      "quorumfs config set log-level debug logs each failed call, until the daemon restarts; "
      "quorumfs status shows what is wrong"},
+    {"debug",
+     "quorumfs config set log-level debug logs each failed call. For a bug report, collect "
+     "quorumfs version, quorumfs status --json, and the log: journalctl -u quorumfs@NAME"},
     {"why|explain|errors|error|last-error",
      "quorumfs status shows what is wrong; quorumfs config set log-level debug logs why each "
      "call fails"},
@@ -330,7 +333,10 @@ const struct hint hints_of_commands[] = {
      "modes count; the users of etcd's API are managed with etcdctl"},
     {"token edit|token set|token grant|token modify|token change|token allow",
      "quorumfs token update NAME --read PATH replaces the rights of an access token"},
-    {"tokens|whoami|token ls|token show|token lookup|token info|status tokens|invite list|"
+    {"whoami|can-i|auth can-i|auth whoami",
+     "on a mount you are your Unix user, whom id shows. A token cannot list its own rights: "
+     "quorumfs token list on a member does"},
+    {"tokens|token ls|token show|token lookup|token info|status tokens|invite list|"
      "token get|token inspect|token describe|token status|token verify|token check|token test|"
      "invites|invitations|invite ls|invite show|invite status",
      "quorumfs token list shows the access tokens and the join tokens"},

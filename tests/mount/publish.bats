@@ -149,6 +149,7 @@ paused_before_commit() {
     ends_with 1 'out of range' quorumfs rollback a 99999999
     ends_with 1 'before the tree was made' quorumfs rollback "$MNT" 2001-01-01
     ends_with 2 'bad revision "b"' quorumfs rollback a b
+    ends_with 2 'publish SRC DEST --dry-run' quorumfs diff /etc a
 }
 
 @test "a user who is not root publishes, announces and rolls back beside a file of root" {

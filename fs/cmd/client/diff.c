@@ -1,5 +1,6 @@
 /* `quorumfs diff`. The log between the two revisions says where to look. */
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/cmd/client/last_change.h"
 #include "fs/cmd/client/pager.h"
@@ -33,6 +34,12 @@ static int take_words(struct client *c, struct diff_words *out)
     if (!take_range(c, words[0], out) && *words[0] &&
         (!words[1] || take_range(c, words[1], &swapped)))
         *out = swapped;
+    if (c->n_words == 2 && out->old_rev && !revision_is_spelled(c, out->old_rev) &&
+        access(words[0], F_OK) == 0)
+        return client_usage(c,
+                            "bad revision \"%s\": to compare it with the tree, use quorumfs "
+                            "publish SRC DEST --dry-run, or diff -ru on the mount",
+                            words[0]);
     if (c->n_words < 3)
         return 0;
     if (out->new_rev)

@@ -98,6 +98,8 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
     static const char *const guesses[][2] = {
         {"stauts", "did you mean \"status\"?"},
         {"STATUS", "did you mean \"status\"?"},
+        {"whoami", "your Unix user"},
+        {"debug", "For a bug report"},
         {"pub a b", "did you mean \"publish\"?"},
         {"member-list", "did you mean \"member list\"?"},
         {"member lsit", "did you mean \"member list\"?"},
