@@ -98,6 +98,9 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
     static const char *const guesses[][2] = {
         {"stauts", "did you mean \"status\"?"},
         {"STATUS", "did you mean \"status\"?"},
+        {"destroy", "to end a cluster"},
+        {"template", "there are no templates"},
+        {"check perf", "no benchmark command"},
         {"whoami", "your Unix user"},
         {"debug", "For a bug report"},
         {"pub a b", "did you mean \"publish\"?"},
