@@ -95,6 +95,16 @@ const struct hint hints_of_commands[] = {
      "the cluster takes any content: quorumfs follow PATH DIR --check COMMAND refuses a bad one on "
      "each machine, and quorumfs publish SRC DEST --wait --undo then takes it back; quorumfs check "
      "verifies a backup, and with --settings a quorumfs.conf"},
+    {"persist|lease detach",
+     "quorumfs put PATH VALUE without --ttl makes a file that expires permanent again"},
+    {"unprotect", "umount MOUNTPOINT ends what quorumfs protect has done, and chattr -i MOUNTPOINT "
+                  "makes it writable again"},
+    {"member cancel|member revoke", "quorumfs token list shows the unused join tokens, and "
+                                    "quorumfs token revoke NAME cancels one"},
+    {"member priority|member prefer|member weight|priority",
+     "members have no priorities: quorumfs move-leader MEMBER makes another voter the leader"},
+    {"member rename|member name", "a member has only its number and the host name of its machine, "
+                                  "which quorumfs member list shows"},
     {"truncate", "quorumfs put PATH '' empties a file, and quorumfs compact REV cuts the history"},
     {"sync", "quorumfs publish SRC DEST copies into the tree, and quorumfs follow PATH DIR out of "
              "it; a member needs no sync, since each read sees all earlier writes, and quorumfs "
@@ -202,7 +212,7 @@ const struct hint hints_of_commands[] = {
     {"promote|demote|witness|arbiter|learner|standby|voter|member role",
      "quorumfs member promote MEMBER gives a member a vote, and quorumfs member demote MEMBER "
      "takes it away"},
-    {"member update|member move|member set|member rename|readdress|member address|member edit",
+    {"member update|member move|member set|readdress|member address|member edit",
      "to change its address, set listen in its quorumfs.conf, and run systemctl restart "
      "quorumfs@NAME; see \"Move a member\" in quorumfs(7)"},
     {"force-new-cluster|force-quorum|disaster-recovery|recovery|unsafe-recover|cluster "

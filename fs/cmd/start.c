@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fs/mount/host/below.h"
+#include "fs/cmd/client/place.h"
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
 #include "fs/mount/host/preflight.h"
@@ -174,6 +175,7 @@ static int cover(struct fs_options *o, struct buf *why)
 int start_protect(struct client *c)
 {
     struct fs_options o = {.protect = OPTS_PROTECT_YES, .foreground = true};
+    const char *path, *tree;
     int status;
 
     if (!*c->words[0])
@@ -182,6 +184,13 @@ int start_protect(struct client *c)
         return client_fail(c, "cannot protect \"%s\": only root may", c->words[0]);
     if (preflight_is_covered(c->words[0]))
         return 0;
+    path = place_resolve(c, c->words[0], false);
+    tree = path ? place_mount_of(c, path) : NULL;
+    if (tree && strcmp(tree, path) != 0)
+        return client_fail(c,
+                           "\"%s\" is inside the tree on \"%s\", and protect is for mount points: "
+                           "to keep users from changing files, use chmod and chown",
+                           c->words[0], tree);
     o.mountpoint = client_memory(strdup(c->words[0]));
     status = cover(&o, c->why);
     free(o.mountpoint);

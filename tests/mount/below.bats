@@ -66,6 +66,13 @@ by_mount8() {
     wait_until 10 flock -n "$DIR/lock" true
 }
 
+@test "protect does not hide a directory of a mounted tree" {
+    daemon_start
+    mkdir "$MNT/app"
+    fails_with 'is inside the tree' quorumfs protect "$MNT/app"
+    touch "$MNT/app/f"
+}
+
 @test "after quorumfs protect, calls fail whenever no tree is mounted" {
     quorumfs protect "$MNT"
     fails_with 'not connected' ls "$MNT"

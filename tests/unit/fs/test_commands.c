@@ -100,7 +100,7 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
         {"STATUS", "did you mean \"status\"?"},
         {"destroy", "to end a cluster"},
         {"template", "there are no templates"},
-        {"check perf", "no benchmark command"},
+        {"persist f", "without --ttl"},
         {"whoami", "your Unix user"},
         {"debug", "For a bug report"},
         {"pub a b", "did you mean \"publish\"?"},
