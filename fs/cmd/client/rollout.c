@@ -350,10 +350,14 @@ static const char *failure_text(struct client *c, const struct follower_report *
         f->uid == 0 || f->uid == geteuid() ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
     char *text = client_format(c, "%s%s: %s", f->host, user,
                                f->state == FOLLOWER_SILENT ? "no answer" : f->why);
+    const char *shown = "";
 
-    for (char *p = text; (p = strpbrk(p, "\n\t"));)
+    for (char *p = text; (p = strpbrk(p, c->columns ? "\n\t" : "\n"));)
         *p = ' ';
-    return client_keep(c, show_escaped(text));
+    for (const char *field; (field = strsep(&text, "\t"));) /* scripts get the check's tabs */
+        shown = client_format(c, "%s%s%s", shown, (char *)client_keep(c, show_escaped(field)),
+                              text ? "\t" : "");
+    return shown;
 }
 
 void rollout_print(const struct rollout *r)
