@@ -38,6 +38,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     local n
     n=$(others "$(leader)" | head -1)
     local -n url=E$n
+    allow_log '2 voters tolerate no more failures'
     within 60 "$QUORUMFS" control --mount "$M1" "members/$n/role" standby
     ETCD=$url becomes "the probe" "this machine does not vote" get /readyz/voter
     ETCD=$url becomes "the plain probe" ok get /readyz
