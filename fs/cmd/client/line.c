@@ -31,9 +31,22 @@ static int parse_file(struct client *c, struct part_line *out, uint64_t *sum, st
     return err;
 }
 
+static const char *setting(const char *name)
+{
+    const char *value = getenv(name);
+
+    return value ? value : "";
+}
+
+/* The only address that the user allows, or "". */
+static const char *only_address(const struct client *c)
+{
+    return c->option[CLIENT_VIA] ? c->option[CLIENT_VIA] : setting("QUORUMFS_VIA");
+}
+
 int line_read(struct line *l)
 {
-    const char *path = l->c->option[CLIENT_LINE];
+    const char *path = l->c->option[CLIENT_LINE], *only = only_address(l->c);
     struct buf why = {0}, members = {0};
     struct part_line read;
     struct stat st;
@@ -42,6 +55,8 @@ int line_read(struct line *l)
     if (strstr(path, "qfp1"))
         return client_usage(l->c,
                             "a token has to be in a file, so that nobody sees the secret in ps");
+    if (*only && !store_address_ok(only))
+        return client_usage(l->c, "bad value \"%s\" for --via: allowed is HOST:PORT", only);
     if (l->is_pipe)
         return 0;
     if (parse_file(l->c, &read, &l->file_sum, &why) || part_members_put(&read.members, &members)) {
@@ -95,13 +110,6 @@ int line_fail(struct line *l, int err, struct buf *why)
     part_close(l->caller);
     l->caller = NULL;
     return explain(l, err, text);
-}
-
-static const char *setting(const char *name)
-{
-    const char *value = getenv(name);
-
-    return value ? value : "";
 }
 
 void line_anchor_files(struct client *c)
@@ -179,15 +187,12 @@ static int try_members(struct line *l, uint32_t failed, struct buf *failures)
 int line_connect(struct line *l)
 {
     enum { VIA_TRIES = 3 }; /* a load balancer may lead to a member that has just failed */
-    const char *only =
-        l->c->option[CLIENT_VIA] ? l->c->option[CLIENT_VIA] : setting("QUORUMFS_VIA");
+    const char *only = only_address(l->c);
     const uint32_t failed = l->failures ? l->member : 0;
     struct part_member via = {.id = 0};
     struct buf failures = {0};
     int err = QE_IO, status;
 
-    if (*only && !store_address_ok(only))
-        return client_usage(l->c, "bad value \"%s\" for --via: allowed is HOST:PORT", only);
     snprintf(via.address, sizeof via.address, "%s", *only ? only : l->line.via);
     for (int i = 0; *via.address && i < VIA_TRIES && !is_final(err); i++) {
         buf_clear(&failures);

@@ -95,11 +95,29 @@ char *show_escaped(const char *text)
     return client_memory(line);
 }
 
+/* Errors quote arguments, and end up in the logs of CI jobs. A token may have been one of them. */
+static void hide_secrets(char *text)
+{
+    enum { SHORTEST = 32 }; /* anything shorter is a name that happens to begin like a token */
+    static const char *const prefixes[] = {"qfp1", "qfs1", "qfr1", "qfskey1-"};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        for (char *at = text; (at = strstr(at, prefixes[i]));) {
+            size_t len;
+
+            at += strlen(prefixes[i]);
+            len = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789");
+            if (len >= SHORTEST)
+                memmove(mempcpy(at, "...", 3), at + len, strlen(at + len) + 1);
+        }
+}
+
 void show_error(const char *sentence)
 {
     char *escaped = show_escaped(sentence);
     struct buf line = {0};
 
+    hide_secrets(escaped);
     client_memory(buf_printf(&line, "quorumfs: %s\n", escaped) ? NULL : escaped);
     terminal_write(stderr, buf_cstr(&line), terminal_width(STDERR_FILENO));
     buf_fini(&line);

@@ -21,7 +21,7 @@ void show_line(const char *line, size_t len);
 /* The text as one line, with the same escapes. The caller frees it. */
 char *show_escaped(const char *text);
 /* Prints "quorumfs: " and the sentence to stderr, as one line unless a terminal is too narrow for
- * it. */
+ * it. Of a token in the sentence, it prints only the prefix. */
 void show_error(const char *sentence);
 /* The local time as `date -Is` writes it. Returns `out`. */
 const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE]);
