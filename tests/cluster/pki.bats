@@ -67,6 +67,23 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
 }
 
 # bats test_tags=long
+@test "a command with a token needs a certificate too, and checks the member's" {
+    local get=("$QUORUMFS" get "$T-f" --token-file "$S/token")
+    allow_log "the token .* is refused"
+    write_on 1 "$T-f" hello
+    "$QUORUMFS" token create "$T" --read "$T-f" -o "$S/token" --mount "$M1"
+    run within 60 "${get[@]}"
+    same 'without a certificate' "$status" 6
+    certificate laptop IP:127.0.0.1
+    export QUORUMFS_TLS_CERT=$QFS_ROOT/laptop.pem
+    same 'with one' "$(QUORUMFS_TLS_CA=$QFS_ROOT/root.pem "${get[@]}")" hello
+    authority foreign
+    QUORUMFS_TLS_CA=$QFS_ROOT/foreign.pem run within 60 "${get[@]}"
+    unset QUORUMFS_TLS_CERT
+    [[ $status = 6 && $output == *certificate* ]] || fail "with another authority: $status $output"
+}
+
+# bats test_tags=long
 @test "a certificate that was renewed is used without a restart, and a broken file changes nothing" {
     local pid=$(on 3 daemon_pid)
     echo 'no certificate' >"$QFS_ROOT/host3.pem"
