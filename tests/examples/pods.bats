@@ -130,3 +130,28 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     wait_until 60 grep 'has a new token' "$S/log0"
     fails_with 'do not know this token' "$QUORUMFS" get conf/k --token-file "$S/other"
 }
+
+# Each round of the pod takes ten minutes here, and q-3 is surplus in all of them.
+@test "a pod that leads again waits the whole time before it removes a member that is down" {
+    cat >"$S/rounds" <<'END'
+. "$QFS_EXAMPLES/container/kubernetes/pod.sh" recorded cluster
+roles=(leader follower leader leader) round=0 replicas=3 members='4 healthy q-3'
+timeout() { printf 'member: 1\nrole: %s\nterm: 1\n' "${roles[round]}"; }
+lead() { if surplus_is_overdue; then echo removes; else echo waits; fi; }
+sleep() { SECONDS=$((SECONDS + 600)) && ((++round < ${#roles[@]})) || exit 0; }
+pod_run
+END
+    same "the leader's rounds" "$(DATA=$S/data STATEFULSET=q NAMESPACE=n POD=q-0 SERVICE_ACCOUNT=$S TMPDIR=$S \
+        KUBERNETES_SERVICE_HOST=api.invalid KUBERNETES_SERVICE_PORT=443 QUORUMFS_ADVERTISE=q-0.peers:7400 \
+        within 20 bash "$S/rounds" | xargs)" 'waits waits removes'
+}
+
+@test "the backup job keeps the newest backups, and refuses to keep none" {
+    job() { KEEP=$1 BACKUPS=$S/backups QUORUMFS=true "$QFS_EXAMPLES/container/kubernetes/backup.sh"; }
+    kept() { (cd "$S/backups" && echo *); }
+    mkdir "$S/backups" && touch "$S"/backups/quorumfs-a-r{8,9,10}.db
+    for keep in 0 ''; do fails_with 'would remove all backups' job "$keep"; done
+    same "after the refusals" "$(kept)" 'quorumfs-a-r10.db quorumfs-a-r8.db quorumfs-a-r9.db'
+    job 2
+    same "the newest" "$(kept)" 'quorumfs-a-r10.db quorumfs-a-r9.db'
+}

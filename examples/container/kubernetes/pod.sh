@@ -83,7 +83,10 @@ pod_run() {
         status=$(timeout -s KILL 10 "$program" control status --mount "$data" 2>/dev/null)
         if [[ $status = *$'\nrole: leader\n'* ]]; then
             lead
-        elif [ -z "$status" ] && flock 7; then
+        else
+            surplus_since='' # another leader may remove those pods
+        fi
+        if [ -z "$status" ] && flock 7; then
             [ -e "$data.hold" ] || seek_cluster
             flock -u 7
         fi
