@@ -106,7 +106,7 @@ enter() { # enter -i|-i=false MEMBER STEP...: runs a step of member.sh
 step() { enter -i=false "$@" </dev/null; }
 feed() { enter -i "$@"; } # the step gets the standard input
 
-# A step that only asks. Entering a pod on a node that hangs never ends by itself.
+# A short step that may fail. Entering a pod on a node that hangs never ends by itself.
 probe() {
     local limit=${PROBE_PATIENCE:-20}
     step "$@" 2>/dev/null
@@ -369,7 +369,7 @@ fill_up() {
 
 release_all() {
     local member
-    for member in $members; do step "$member" release 2>/dev/null || true; done
+    for member in $members; do probe "$member" release || true; done
 }
 
 do_mend() {

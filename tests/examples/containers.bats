@@ -132,3 +132,20 @@ END
     fails_with 'do not run: quorumfs/q-0' pods status
     PATIENCE=9 fails_with ' s for quorumfs/q-0 to run' pods recover
 }
+
+# bats test_tags=long
+@test "mend lets the other pods start although one never answers" {
+    cat >"$S/bin/kubectl" <<'END'
+#!/bin/bash
+[ "$1" != get ] || exec echo 2
+[ "$5" != q-0 ] || exec sleep 1000
+exec podman exec -i 1 "${@:9}"
+END
+    chmod +x "$S/bin/kubectl"
+    touch "$S/1/data.hold" # as an interrupted recover leaves it
+    PROBE_PATIENCE=3 setsid "$SCRIPTS/cluster.sh" --name q mend &>"$S/out" 3>&- &
+    local mend=$! status=0
+    wait_until 20 test ! -e "$S/1/data.hold" || status=$?
+    kill -9 -- "-$mend"
+    wait "$mend" || return "$status"
+}
