@@ -82,8 +82,9 @@ static void warn_of_entries(const struct fs_options *o, DIR *d)
             warn(o,
                  "the mount point \"%s\" is not empty: it holds \"%s\", which is not in the tree "
                  "and is hidden now. Programs may have written there while nothing was mounted: "
-                 "unmount, and move it away",
-                 o->mountpoint, e->d_name);
+                 "unmount, %sand move it away",
+                 o->mountpoint, e->d_name,
+                 is_wanted(o) ? "run chattr -i on the mount point, " : "");
             return;
         }
 }
