@@ -360,9 +360,10 @@ static int warn_of_source(struct copy *p)
 
         if (x->kind == CHANGE_REMOVED || strcmp(slash ? slash + 1 : x->path, ".git") != 0)
             continue;
-        client_warn(
-            "\"%s\" is published too, and may hold credentials; --exclude .git leaves it out",
-            x->path);
+        client_warn("\"%s\" is published too, and may hold credentials; --exclude .git leaves it "
+                    "out. Once it is in the tree, also remove it with quorumfs rm -r, and "
+                    "from the history with quorumfs compact --wipe",
+                    x->path);
         break;
     }
     return status;
