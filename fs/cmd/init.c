@@ -188,7 +188,7 @@ int init_cluster(const struct fs_options *o, struct buf *why)
 
 /* ---- quorumfs init ---- */
 
-#define GET_INVITED "get a join token with \"quorumfs invite\" on a member, and give it to --join"
+#define GET_INVITED "get a join token with \"quorumfs invite\" on a member, and give it in place of the address"
 
 static bool is_beyond_loopback(const char *address)
 {
