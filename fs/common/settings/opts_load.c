@@ -116,7 +116,7 @@ static int conf_pair(void *data, const char *section, const char *name, const ch
     if (row) {
         l->err = apply_member(l->o, row, value, l->path, l->why);
     } else if (opts__cluster_row(name)) {
-        buf_printf(l->why, "%s = %s in \"%s\" is a setting of the whole cluster: give it to init, or run quorumfs config set %s VALUE", name,
+        buf_printf(l->why, "%s = %s in \"%s\" is a setting of the whole cluster: remove that line, and give it to init, or run quorumfs config set %s VALUE", name,
                    value, l->path, name);
         l->err = QE_INVAL;
     } else {
