@@ -12,6 +12,12 @@ if(TARGET quorumfs)
     qfs_bats_test(examples/etcd ${CMAKE_CURRENT_SOURCE_DIR}/etcd.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/manual ${CMAKE_CURRENT_SOURCE_DIR}/manual.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_slow_tests(50 examples/manual)
+    file(GLOB pages CONFIGURE_DEPENDS manual_*.bats)
+    foreach(file ${pages})
+        get_filename_component(name ${file} NAME_WE)
+        qfs_bats_test(examples/${name} ${file} examples 600 ${QFS_EXAMPLES_ENV})
+        qfs_long_tests(examples/${name})
+    endforeach()
 endif()
 
 # Examples that look back.

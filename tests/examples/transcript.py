@@ -2,7 +2,7 @@
 
 A STEP is a page like keys.md, a section like keys.md#put-and-get, or one command with its prompt,
 which prepares what the next section needs. The output of such a command is not compared.
-ROOT is the directory that manual.bats has set up, and SECONDS the deadline of each command.
+ROOT is the directory that lib/manual.bash has set up, and SECONDS the deadline of each command.
 
 In a `console` block, a line like "host1# ls" is a command, and the lines below it are its output.
 Each prompt has its own shell, with "$" as a user without privileges. Further rules:

@@ -65,8 +65,8 @@ for file in README.md fs/manual/*.md; do
     page=${file##*/}
     [ "$page" != kubernetes.md ] || continue
     while read -r anchor; do
-        grep -qE " $page(#$anchor)?( |;|\$)" tests/examples/manual.bats ||
-            complain "tests/examples/manual.bats does not type $page#$anchor"
+        grep -qE " $page(#$anchor)?( |;|\$)" tests/examples/manual*.bats ||
+            complain "no tests/examples/manual*.bats types $page#$anchor"
     done < <(anchors <(awk '/^```/ {fenced = !fenced} !fenced && /^#/ {heading = $0}
         /^```console/ {print heading}' "$file") | uniq)
 done

@@ -7,6 +7,7 @@ while IFS= read -r -d '' file; do
     n=$((n + 1))
     list=$(dirname "$file")/CMakeLists.txt
     name=$(basename "${file%.*}")
+    [[ $file != tests/examples/manual_*.bats ]] || name='manual_\*' # found by a pattern
     short=${name#test_}
     short=${short#fuzz_}
     sed 's/#.*//' "$list" 2>/dev/null | grep -qwE -- "$name|$short" || { echo "$file: not in $list"; bad=1; }
