@@ -28,12 +28,16 @@ from pathlib import Path
 SOURCE = Path(__file__).parents[2]
 PROMPT = re.compile(r"([a-z0-9]+)([#$]) (.*)")
 REPEATED = re.compile(r"^quorumfs (status|rollout|member list)\b|# after ")
-ERROR = re.compile(r"^[\w.-]+: |NOT HEALTHY|did not answer")
+ERROR = re.compile(r"^[\w.-]+: |NOT HEALTHY|did not answer|No such attribute")
 REVISION = r"\b10[4-9]\d\b"
 MASKS = [
     r"\d{4}-\d\d-\d\d[T ]\d\d:[\d:.+]+",  # a time
     r"\d{8}T\d{6}Z-r\d+",  # in the name of a backup
     r"\[\d+\]|\b(?:pid|process|term|index) [\d-]+",
+    r"\bttl-\w{6}\b",  # the lease of put --ttl
+    r"(?<=3600s  )3\d{3}s",  # what is left of that lease
+    r"the other side closed the connection|Connection reset by peer",
+    r"\d+(?= f\.{4} )",  # a pid that fuser lists
     r"\b[0-9a-f]{8,}\b",  # an id, or a revision after a restore
     r"\bfor \d+ s:",  # how long a lock is held
     r"(?:healthy|HEALTHY), revision \d+",
@@ -144,6 +148,7 @@ class Shell:
     def printed(self) -> str:
         text = self.output.read_bytes()[self.offset :].decode()
         text = re.sub(r"(?m)^\[\d+\][-+ ] .*\n", "", text)  # the shell's notes on its jobs
+        text = re.sub(r"(?m)^Cannot stat file /proc/.*\n", "", text)  # fuser, on foreign processes
         return re.sub(r"(?m)^bash: line \d+: ", "bash: ", text)
 
     def clear(self) -> None:
