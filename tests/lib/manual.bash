@@ -24,7 +24,9 @@ setup() {
     chown 54321 "$QFS_ROOT"/home/{ci,web7,web8}
 }
 
-teardown() {
+teardown() { clear_machines; }
+
+clear_machines() {
     local id tree
     for id in 1 2 3 4; do
         for tree in $(at "$id" findmnt -rno TARGET -t fuse.quorumfs); do unmount "$tree" at "$id"; done
