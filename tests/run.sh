@@ -25,7 +25,8 @@ grep -qx VERSION_CODENAME=bookworm /etc/os-release || packages+=(binutils-gold)
 packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
     gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx
     apache2 bind9 bind9-utils dnsmasq-base haproxy mmdebstrap buildah podman podman-compose
-    netavark aardvark-dns iptables containerd runc containernetworking-plugins faketime btrfs-progs)
+    netavark aardvark-dns iptables containerd runc containernetworking-plugins faketime btrfs-progs
+    psmisc)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
