@@ -55,7 +55,8 @@ const struct hint hints_of_commands[] = {
      "shows who has that"},
     {"grep|search|find|locate|query|glob",
      "on the mount, grep -r TEXT DIR searches the contents, and find DIR -name PATTERN the names; "
-     "quorumfs ls -r PATH lists all names, and quorumfs log -p prints the history for grep"},
+     "the mount has old revisions below .quorum/at/REV; quorumfs ls -r PATH lists all names, and "
+     "quorumfs log -p prints the history for grep"},
     {"cp|copy|rsync|scp|duplicate",
      "within the mount, use cp -a; quorumfs publish SRC DEST copies into the tree, and quorumfs "
      "follow PATH DIR --plain --once out of it"},
@@ -68,7 +69,8 @@ const struct hint hints_of_commands[] = {
      "quorumfs rollback PATH REV puts an old version back into the tree"},
     {"export|dump|archive|bundle|tar|kv export|zip",
      "quorumfs follow PATH DIR --plain --once copies a directory out, and so does tar -C "
-     "MOUNTPOINT -cf FILE PATH; quorumfs backup FILE saves the tree with its history"},
+     "MOUNTPOINT -cf FILE PATH; on the mount, .quorum/tar/REV/PATH.tar is an archive of any "
+     "revision; quorumfs backup FILE saves the tree with its history"},
     {"txn|transaction|batch|begin|atomic|tx|multi",
      "quorumfs publish SRC DEST changes many files at once, and quorumfs put --if-revision N "
      "writes on a condition; for both together, mkdir MOUNTPOINT/.quorum/txn/NAME begins a "
@@ -334,11 +336,15 @@ const struct hint hints_of_commands[] = {
      "without a mount"},
 
     /* Locks, leases and services. */
-    {"elect|election|campaign|mutex|semaphore|flock|exec|lock "
+    {"elect|election|campaign|elect leader",
+     "quorumfs lock NAME --value TEXT -- COMMAND runs COMMAND on one machine at a time, and the "
+     "mount's file .quorum/locks/NAME has the TEXT of that one; quorumfs move-leader MEMBER "
+     "changes the leader of the cluster"},
+    {"mutex|semaphore|flock|exec|lock "
      "acquire|acquire|trylock|try-lock|with-lock|singleton|once|run-once|lock run|lock take|lock "
      "create|lock wait",
      "quorumfs lock NAME -- COMMAND runs COMMAND on one machine at a time, or with --limit N on "
-     "several; quorumfs move-leader MEMBER changes the leader of the cluster"},
+     "several"},
     {"lock PATH", "to lock a file of the mount on all machines, use flock FILE COMMAND; quorumfs "
                   "lock NAME -- COMMAND takes a plain name"},
     {"locks|holders|holder|who-holds|lock list|lock ls|lock status|lock show|status "
@@ -495,6 +501,12 @@ const struct option_hint hints_of_options[] = {
      "--once "
      "copies them; on the mount, find DIR -type f | wc -l counts them, and grep -r . DIR prints "
      "them with their values"},
+    {"get|ls", "--consistency|--stale|--serializable|--local",
+     "below .quorum/local, the mount has this machine's own copy of the tree, which needs no "
+     "majority and may be out of date"},
+    {"watch", "--rev|--revision",
+     "--since REV shows the changes after REV, so to begin with revision 5, give --since 4"},
+    {"diff", "--name-only|--name-status|--stat", "--json lists only the names that differ"},
     {"get", "--print-value-only|--raw|--field", "get prints only the value"},
     {"get|ls", "-w|--watch|-f|--follow",
      "quorumfs watch PATH prints each change; for JSON, use --json"},
@@ -536,8 +548,9 @@ const struct option_hint hints_of_options[] = {
      "a backup is one complete, plain file: use gzip, gpg or rm on it; for a part of the tree, use "
      "tar on the mount"},
     {"restore", "--rev|--revision|--at|--to|--path|--time",
-     "quorumfs rollback PATH REV puts files back as they were; quorumfs restore BACKUP DIR takes "
-     "the whole backup"},
+     "quorumfs rollback PATH REV puts files back as they were; for one file of a backup, use "
+     "quorumfs restore BACKUP DIR with a scratch directory, then quorumfs mount DIR MOUNTPOINT, "
+     "and copy the file"},
     {"restore", "-n|--dry-run|--test", "quorumfs check FILE verifies a backup by a trial restore"},
     {"check", "--mount|--data-dir|--dir",
      "its argument is a backup or an unused data directory; for a running cluster, quorumfs status "
@@ -547,7 +560,9 @@ const struct option_hint hints_of_options[] = {
     {"migrate", "--mount", "NEW is the URL in a member's setting etcd"},
     {"migrate", "-f|--force|--overwrite",
      "--replace takes a NEW that has keys or files, and deletes those that OLD lacks"},
-    {"lock", "--try|--nonblock|--no-wait|-n", "--timeout 0 does not wait"},
+    {"lock", "--try|--nonblock|--no-wait|-n",
+     "quorumfs lock NAME --timeout 0 does not wait, and neither does flock -n FILE COMMAND on the "
+     "mount; --limit N allows N holders"},
     {"lock", "--shared|-s", "use flock -s FILE COMMAND on the mount, or --limit N"},
     {"status", "-w|--watch|-f|--follow",
      "use watch quorumfs status; --wait waits until the cluster is healthy, and --json prints "
