@@ -284,7 +284,10 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
         return client_fail(f->c, "there is no %s \"%s\" in the tree%s",
                            f->plain.c ? "file or directory" : "directory",
                            *s->path ? s->path : f->c->words[0],
-                           !error && S_ISREG(st.st_mode) ? "; --plain follows a file" : "");
+                           !error && S_ISREG(st.st_mode)
+                               ? "; --plain follows a file. If DIR is to be that file, first "
+                                 "remove the empty directory that is there now"
+                               : "");
     if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
         warn_of_parent(f, &a->new, st.st_mode);
     status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
