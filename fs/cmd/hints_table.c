@@ -294,7 +294,9 @@ const struct hint hints_of_commands[] = {
     {"ui|web|gui|shell|console|repl|browse",
      "there is none: the mount is the interface, so use cd, ls and cat there; quorumfs status "
      "shows the cluster"},
-    {"completion", "the package installs completion for bash; quorumfs help lists the commands"},
+    {"completion",
+     "completion for bash is installed with the program; if your shell has not loaded it, source "
+     "share/bash-completion/completions/quorumfs, below /usr or /usr/local"},
     {"man|manual|docs|commands|doc|tutorial|examples|howto",
      "quorumfs help lists the commands, quorumfs help COMMAND has an example, and the manual "
      "begins at quorumfs(7)"},
@@ -573,6 +575,9 @@ const struct option_hint hints_of_options[] = {
     {"token", "--write|--rw|--read-write",
      "the right to write is --publish PATH: quorumfs token create NAME gives it to a new token, "
      "and quorumfs token update NAME replaces all rights of an existing one"},
+    {"token", "--remove|--remove-read|--remove-write|--remove-publish|--drop|--deny|--add",
+     "quorumfs token update NAME replaces all rights, so give it those that the token is to have; "
+     "quorumfs token list shows the present ones"},
     {"token", "--admin|--root|--full",
      "the widest rights are --publish PATH for each top directory, and --backup; no token covers "
      "the root of the tree, or administers the cluster"},

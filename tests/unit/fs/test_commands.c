@@ -130,6 +130,7 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
         {"watch conf --rev 42", "--since REV shows the changes after REV"},
         {"get conf/a --consistency=s", ".quorum/local"},
         {"elect leader", "--value TEXT"},
+        {"token update ci --remove app", "replaces all rights"},
         {"archive conf", ".quorum/tar/REV"},
         {"lock -n 2 a -- true", "--limit N"},
         {"diff --name-only 3 6", "--json lists only the names"},
