@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The last release is upgraded, downgraded and upgraded again while its mounts stay. On each member a
-# writer works inside the mount, a program keeps a file open, and inotifywait watches.
+# writer works inside the mount, a program keeps a file open, and inotifywait watches. Followers of
+# the earlier release run all the time: one on a mount, and from 0.5.0 on one with a token.
 # QFS_RELEASE names an earlier release instead.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=long
@@ -12,7 +13,7 @@ setup_file() {
     OLD=$("$QFS_LIB/release.sh" "${QFS_RELEASE:-c1222c0e}") || return 1
     export OLD NEW=$QUORUMFS
     QUORUMFS=$OLD cluster_file 3 && allow_restarts
-    allow_log 'commit: commit of .* failed: (timed out|input/output error)'
+    allow_log 'commit: commit of .* failed: (timed out|input/output error)|parts: '
 }
 teardown_file() { [ -z "${QFS_ROOT:-}" ] || cluster_file_end; }
 setup() { enter_cluster_test && S=$QFS_ROOT/s && mkdir "$S" "$M1/$T" && started=(); }
@@ -41,6 +42,25 @@ all_write_on() {
     for id in $(members); do wait_until 60 has_grown "$id" "$(wc -l <"$S/acknowledged$id")"; done
 }
 
+start_followers() {
+    mkdir "$M1/conf$T" && write_on 1 "conf$T/version" 0
+    copies=("$S/on-mount")
+    "$OLD" follow "$M2/conf$T" "$S/on-mount" >&2 3>&- &
+    started+=("$!")
+    [ -z "${QFS_RELEASE:-}" ] || return 0
+    copies+=("$S/by-token")
+    (umask 077 && "$OLD" invite "$M1" --name web --only "conf$T" >"$S/token")
+    "$OLD" follow "conf$T" "$S/by-token" --line "$S/token" >&2 3>&- &
+    started+=("$!")
+}
+
+all_follow_on() {
+    local copy
+    version=$((${version:-0} + 1))
+    wait_until 60 write_on 1 "conf$T/version" "$version"
+    for copy in "${copies[@]}"; do wait_until 60 grep -qsx "$version" "$copy/version"; done
+}
+
 @test "members go forward, back and forward to the new level, and their mounts stay" {
     local id program devices writers=()
     echo content >"$M1/$T/kept"
@@ -52,19 +72,25 @@ all_write_on() {
         write_until_stopped "$id" 3>&- &
         started+=("$!") writers+=("$!")
     done
+    start_followers
     all_write_on
+    all_follow_on
     devices=$(stat -c %d "$M1" "$M2" "$M3")
     for program in "$NEW" "$OLD" "$NEW"; do
         for id in $(members | shuf); do
             QUORUMFS=$program on "$id" restart HUP
             same "the program" "$(readlink "/proc/$(on "$id" daemon_pid)/exe")" "$program"
             all_write_on
+            all_follow_on
         done
     done
     wait_until 60 sh -c 'echo 7 >"$0/.quorum/config/level"' "$M1"
     for id in $(members); do becomes checksums yes said_by "$id" checksums; done
     all_write_on
+    all_follow_on
     touch "$S/stop" && wait "${writers[@]}"
+    [ ! -e "$S/token" ] ||
+        same "the token, with the new program" "$("$NEW" get "conf$T/version" --token-file "$S/token")" "$version"
 
     same "the mounts" "$(stat -c %d "$M1" "$M2" "$M3")" "$devices"
     echo last >"$M1/$T/last"
