@@ -73,6 +73,14 @@ class Run(NamedTuple):
     output: bytes
 
 
+def chosen_presets() -> list[str]:
+    presets = os.environ.get("PRESETS", "").split() or list(PLAN)
+    for preset in presets:
+        if preset not in PLAN:
+            raise SystemExit(f'PRESETS has "{preset}": allowed are {", ".join(PLAN)}')
+    return presets
+
+
 def tests_of(builds: Path, preset: str) -> list[Test]:
     command = ["ctest", "--test-dir", str(builds / preset), "--show-only=json-v1", *PLAN[preset]]
     listing = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
@@ -133,7 +141,7 @@ class Hunt:
         self.journal.touch()
         lines = self.journal.read_text().splitlines()
         self.turns = collections.Counter(Test(*line.split()[:2]) for line in lines)
-        self.tests = [test for preset in PLAN for test in tests_of(builds, preset)]
+        self.tests = [test for preset in chosen_presets() for test in tests_of(builds, preset)]
         random.shuffle(self.tests)
         self.spent: dict[str, float] = collections.defaultdict(float)  # seconds, by group
         self.runs = 0
@@ -148,6 +156,7 @@ class Hunt:
         reserved = not any(test.name.startswith(RESERVED) for test in running)
         if self.jobs == 1:  # the only job serves both kinds
             reserved = self.runs % 10 == 0
+        reserved = reserved and any(test.name.startswith(RESERVED) for test in self.tests)
         test = min(
             (
                 t
@@ -208,7 +217,7 @@ class Hunt:
 
 def main(arguments: list[str]) -> int:
     if arguments == ["presets"]:
-        print(*PLAN)
+        print(*chosen_presets())
         return 0
     if len(arguments) != 4 or arguments[0] != "run":
         raise SystemExit(__doc__)

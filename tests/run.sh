@@ -6,8 +6,8 @@
 #
 # BUILD_DIR names the directory for the builds (default: build/ in the source tree). JOBS says how
 # many tests run at once (default: three for each processor, since most tests wait a lot).
-# TESTS is a regular expression that chooses among the everyday tests (default: all). The hunt needs
-# Debian 12.
+# TESTS is a regular expression that chooses among the everyday tests (default: all). PRESETS chooses
+# among the builds of the hunt, like "dev fuzz" (default: all). The hunt needs Debian 12.
 set -euo pipefail
 export LC_ALL=C.UTF-8 TZ=UTC
 umask 022
@@ -110,11 +110,12 @@ everyday() {
 }
 
 hunt() {
-    local preset
+    local preset presets
     [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is not a number of hours, like 1 or 0.5"
     install_packages "${packages[@]}" "${packages_of_hunt[@]}"
     choose_tmpdir
-    for preset in $(tests/hunt.py presets); do build "$preset"; done
+    presets=$(tests/hunt.py presets)
+    for preset in $presets; do build "$preset"; done
     tests/etcd/newer.sh # the tests have no network, so these fill the cache
     tests/kubernetes/image.sh prepare
     tests/services/container.sh archive >/dev/null
