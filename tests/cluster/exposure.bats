@@ -63,6 +63,7 @@ only_the_invited_join() {
     fails_with '"host2:7400" is no join token: get a join token with "quorumfs invite"' \
         quorumfs_at 1 init DIR --join host2:7400
     fails_with '--key FILE turns TLS on' quorumfs_at 2 init DIR --cluster 10.77.0.1,10.77.0.2
+    quorumfs_at 1 init "$QFS_ROOT/old" --cluster 10.77.0.1,10.77.0.2 --key "$QFS_ROOT/key"
 }
 
 # bats test_tags=long
@@ -74,6 +75,8 @@ only_the_invited_join() {
     only_the_invited_join
     fails_with '--key FILE turns TLS on' quorumfs_at 1 init "$QFS_ROOT/listed" \
         --from "$QFS_ROOT/old" --cluster 10.77.0.1:7411,10.77.0.2:7411
+    quorumfs_at 1 init "$QFS_ROOT/listed" --key "$QFS_ROOT/listed.key" \
+        --from "$QFS_ROOT"/old/state-*.db --cluster 10.77.0.1:7411,10.77.0.2:7411
 }
 
 @test "a directory that listened on all interfaces does not bring the name of its machine along" {

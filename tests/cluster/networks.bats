@@ -168,6 +168,13 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
         same "the sockets of host$id" "$(listens_at "$id")" "${before[id]}"
     done
     grep -q '"host1" has 2 addresses, and this member listens only on 10.77.0.1' "$QFS_ROOT/d1/log"
+
+    grep -qF 'set advertise = host1:7400, and listen to that address, or to [::]:7400' "$QFS_ROOT/d1/log"
+    restart --advertise host1:7400 --listen 10.77.0.1
+    same "with that address" "$(listens_at 1)" 10.77.0.1:7400
+    restart --advertise host1:7400 --listen '[::]:7400'
+    same "with all interfaces" "$(listens_at 1)" '*:7400'
+    same warnings "$(grep -c 'has 2 addresses' "$QFS_ROOT/d1/log")" 2
 }
 
 # bats test_tags=long

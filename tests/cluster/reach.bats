@@ -158,6 +158,11 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     same "where it waits" "$(waits_at)" 127.0.1.1:7400
     grep -q 'warning: peer: "host1" is a loopback address on this machine.*listen = 0.0.0.0:7400 and advertise = host1:7400' "$QFS_ROOT/d1/log"
     fails_with 'connection refused' quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
+    machine_stop 1
+    sed -i '/^listen /d' "$QFS_ROOT/d1/quorumfs.conf"
+    settings 'listen = 0.0.0.0:7400' 'advertise = host1:7400'
+    mounts 1
+    quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
 }
 
 # bats test_tags=long

@@ -8,6 +8,7 @@ set(QFS_ETCD_TESTS
     keys
     members
     migrate
+    remedies
     roles
     rude
     share

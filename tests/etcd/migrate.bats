@@ -216,6 +216,10 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     ctl user add ann:pw
     fails_with 'use etcd 3.5' migrate "$NEW" "$OLD" --once --to-etcd
     same users "$(old user list)" ''
+    etcd_end && rm -r "$S/etcd"
+    PATH=$("$BATS_TEST_DIRNAME/newer.sh"):$PATH OLD=${OLD#*//} old_start http
+    migrate "$NEW" "$OLD" --once --to-etcd
+    same "the users of etcd 3.5" "$(old user list)" ann
 }
 
 # bats test_tags=long
@@ -236,6 +240,9 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     has "$(ETCD=$OLD post auth/user/grant '{"user":"eve","role":"root\u0000x"}')" header
     fails_with 'user or role "root%00x"' migrate "$OLD" "$NEW" --once
     same users "$(ctl user list)" ''
+    has "$(ETCD=$OLD post auth/role/delete '{"role":"root\u0000x"}')" header
+    migrate "$OLD" "$NEW" --once
+    same "after it was deleted in etcd" "$(ctl user list)" eve
 }
 
 # bats test_tags=long
@@ -308,6 +315,9 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     old user add kube:pw
     fails_with 'has a user "kube", and the new cluster has one with a UID' migrate "$OLD" "$NEW" --once --replace
     holds "$MNT/.etcd-users" 'kube:0:0:*\n'
+    sed -i 's/^kube:/local:/' "$MNT/.etcd-users"
+    migrate "$OLD" "$NEW" --once --replace
+    same "after that line was renamed" "$(cut -d: -f1 "$MNT/.etcd-users" | sort | xargs)" 'kube local'
     daemon_stop
     serve_start
 }
@@ -407,6 +417,10 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     has "$output" '"own" can still log in'
     has "$output" 'authentication stays enabled'
     fails_with 'authentication failed' ctl --user root:temp get /k
+    # Nobody can log in as root now, so etcdctl cannot take the advice.
+    fails_with 'user name is empty' ctl auth disable
+    "$QUORUMFS" rm .etcd-auth --mount "$DIR"
+    ctl get /k
 }
 
 # bats test_tags=long
@@ -419,6 +433,8 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     fails_with 'hides keys from this user' setpriv --reuid=1500 --regid=1500 --clear-groups \
         "$QFS_ROOT/bin/quorumfs" migrate "$NEW" "$OLD" --once --replace --to-etcd
     same "the etcd's key" "$(old get /k --print-value-only)" v
+    migrate "$NEW" "$OLD" --once --replace --to-etcd
+    same "after a move as root" "$(keys_of old)" "$(keys_of ctl)"
 }
 
 # bats test_tags=long

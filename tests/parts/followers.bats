@@ -133,6 +133,9 @@ coming_and_going() {
     chmod 751 "$M1/$T/db" && wait_until 60 eval '[ "$(stat -Lc %a live/db)" = 751 ]'
     same 'warnings of a lost access' "$(grep -c 'now keeps other users out' "$S/out")" 0
     chmod 750 "$M1/$T/db" && wait_until 60 grep 'db" now keeps other users out' "$S/out"
+    fails_with 'Permission denied' setpriv --reuid 1234 --regid 1234 --clear-groups cat live/db/password
+    chmod o+x "$M1/$T/db"
+    wait_until 60 setpriv --reuid 1234 --regid 1234 --clear-groups cat live/db/password
     mkdir src && echo 2 >src/conf && rm "$M1/$T/db/password"
     quorumfs publish src "$M1/$T/nginx" --wait
     same files "$(cat live/nginx/conf live/db/password | xargs)" '2 hunter2'

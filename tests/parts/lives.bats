@@ -40,7 +40,13 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     local report="web:/etc/live\tlost\t$T/nginx\t1\t1\t1\t0\t0\t\n"
     setpriv --reuid 1234 sh -c "printf '$report' >$M1/.quorum/followers"
     fails_with '1 did not answer' quorumfs rollout "$M1/$T"
-    [ "$CLUSTER_SIZE" = 1 ] || fails_with 'write that name to' quorumfs rollout "$M2/$T" --forget
+    if [ "$CLUSTER_SIZE" != 1 ]; then
+        fails_with '"web:/etc/live": there, as root, write that name to' quorumfs rollout "$M2/$T" --forget
+        echo web:/etc/live >"$M1/.quorum/followers"
+        quorumfs rollout "$M2/$T" | grep 'nobody follows it'
+        setpriv --reuid 1234 sh -c "printf '$report' >$M1/.quorum/followers"
+        fails_with '1 did not answer' quorumfs rollout "$M1/$T"
+    fi
     quorumfs rollout "$M1/$T" --forget
     quorumfs rollout "$M1/$T" | grep 'nobody follows it'
 }

@@ -152,6 +152,8 @@ teardown() { leave_parts_test; }
     quorumfs publish src "$M1/$T/up/old" >/dev/null
     fails_with 'remove the empty ones' bash -c 'for i in {1..6}; do "$@" announce "$0/$i/'"$way"'f" x --line line -- true || exit; done' \
         "$T/up" "$QUORUMFS"
+    find "$M1/$T/up" -mindepth 1 -type d -empty -delete
+    quorumfs announce "$T/up/7/${way}f" x --line line -- true
 }
 
 # bats test_tags=long
