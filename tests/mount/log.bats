@@ -101,26 +101,6 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     same lines "$(grep -E '^[-+][0-9]' "$S/out" | xargs)" '-1 +2 -2 +3 -3 +4'
 }
 
-@test "watch and log -f go on when the history is compacted while their path is quiet" {
-    local pids=() before
-    before=$(rev)
-    echo 1 >first
-    "$QUORUMFS" watch . --since "$before" >"$S/watch" 2>&1 3>&- &
-    pids+=($!)
-    "$QUORUMFS" log -f . >"$S/log" 2>&1 3>&- &
-    pids+=($!)
-    for out in watch log; do wait_until 10 grep -q first "$S/$out"; done
-    exec 8<"$MNT/.quorum/watch/beside-$t/.events"
-    echo 1 >"$MNT/beside-$t"
-    within 10 head -n 1 <&8 # the streams have passed that revision
-    exec 8<&-
-    quorumfs compact head
-    echo 1 >second
-    for out in watch log; do wait_until 10 grep -qE 'second|compacted' "$S/$out"; done
-    kill "${pids[@]}" || true
-    same "outputs with the change" "$(grep -l second "$S/watch" "$S/log" | wc -l)" 2
-}
-
 @test "a name .events has a log, too" {
     mkdir d && echo 1 >d/.events && echo 1 >d/other
     same revisions "$(revisions d/.events)" $((r + 2))
@@ -272,4 +252,25 @@ Binary files a/$t/binary and b/$t/binary differ
     git -C "$S/linked" apply -p2 "$S/patch"
     [ ! -L "$S/linked/d" ]
     holds "$S/linked/d/f" '1\n'
+}
+
+# This test is the last, since the others need the history that it compacts.
+@test "watch and log -f go on when the history is compacted while their path is quiet" {
+    local pids=() before
+    before=$(rev)
+    echo 1 >first
+    "$QUORUMFS" watch . --since "$before" >"$S/watch" 2>&1 3>&- &
+    pids+=($!)
+    "$QUORUMFS" log -f . >"$S/log" 2>&1 3>&- &
+    pids+=($!)
+    for out in watch log; do wait_until 10 grep -q first "$S/$out"; done
+    exec 8<"$MNT/.quorum/watch/beside-$t/.events"
+    echo 1 >"$MNT/beside-$t"
+    within 10 head -n 1 <&8 # the streams have passed that revision
+    exec 8<&-
+    quorumfs compact head
+    echo 1 >second
+    for out in watch log; do wait_until 10 grep -qE 'second|compacted' "$S/$out"; done
+    kill "${pids[@]}" || true
+    same "outputs with the change" "$(grep -l second "$S/watch" "$S/log" | wc -l)" 2
 }
