@@ -48,7 +48,7 @@ static void find_alarm(struct replica *r, char *out, size_t size)
     if (atomic_load(&r->dir_removed))
         snprintf(out, size, "the data directory is deleted: writes are refused; copy the files out of the mount now");
     else if (atomic_load(&r->submit.displaced))
-        snprintf(out, size, "another machine runs with a copy of this reader's directory: writes fail here; let each machine join by itself");
+        snprintf(out, size, "another machine runs with a copy of this reader's directory: writes fail here; stop this reader, remove its data directory, and join again");
     else if (!r->id.is_reader && store_damage(r->store) != STORE_SOUND)
         tell_damage(r, out, size);
     else if (atomic_load(&r->disk_paused))

@@ -207,8 +207,8 @@ static int check_meaning(struct store_reader *reader, int64_t at, const char *pa
               !view_find(reader, at, buf_cstr(&meant), NULL, &attr);
     buf_fini(&meant);
     if (is_slip)
-        buf_printf(why, "a path has quotes or a comment: remove them, or begin the file with the "
-                        "line " PART_EXTENSION "syntax 2");
+        buf_printf(why, "a path has quotes or a comment: remove them, or set the rights again with "
+                        "quorumfs token update");
     return is_slip ? QE_INVAL : 0;
 }
 

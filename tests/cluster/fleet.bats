@@ -283,7 +283,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     wait_until 30 says r7 'a copy of this reader'
     fails_with 'Stale file handle' mkdir "$QFS_ROOT/mr7/$T.e"
     wait_until 30 file_is r7 "$T" second
-    says r7 'let each machine join by itself'
+    says r7 'remove its data directory, and join again'
     readers_end r7
     rm -r "$QFS_ROOT/dr7"
     reader_join r7 "$(reader_line --leaf)" >/dev/null

@@ -276,22 +276,22 @@ to_full_disk() { "$@" >/dev/full; }
     published
     quorumfs token create ci --publish conf -o conf/token --mount "$M1"
     { cat conf/token && echo; } >"$M1/conf/token"
-    says 0 'is a token, remove and rotate it' quorumfs publish conf conf --token-file conf/token
+    says 0 'end its secret with quorumfs token rotate NAME --grace 0s' quorumfs publish conf conf --token-file conf/token
     quorumfs rm conf/token --token-file conf/token
     quorumfs token rotate ci --grace 0s -o new --mount "$M1"
     wait_until 30 says 3 '' quorumfs get conf/a --token-file conf/token
     is_quiet quorumfs publish conf conf --token-file new --exclude token
 }
 
-@test "a comment in a token's file: syntax 2" {
+@test "a comment in a token's file: token update" {
     local file=$M1/.quorum-parts/t
     allow_log 'parts: |control: '
     one_with_tls
     published
     (umask 077 && quorumfs invite "$M1" --name t --only conf >token)
     sed -i 's/^read conf/& # ticket 12/' "$file"
-    wait_until 30 says 0 'remove them, or begin the file with the line' cat "$M1/.quorum/health"
-    sed -i "1i $(advised 'with the line (#!syntax 2)')" "$file"
+    wait_until 30 says 0 'set the rights again with quorumfs token update' cat "$M1/.quorum/health"
+    quorumfs token update t --read conf --mount "$M1"
     is_healthy "$M1"
     same "the file" "$(quorumfs get conf/a --token-file token)" one
 }

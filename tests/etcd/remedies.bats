@@ -131,7 +131,7 @@ both_have_the_same() { cmp <(ctl get --prefix '') <(theirs get --prefix ''); }
     ctl user add root:top && ctl user grant-role root root && ctl user add own:pw && ctl auth enable
     said=$(move_in --to-user root:top 2>&1)
     has "$said" 'delete that user if it is not needed'
-    has "$said" 'etcdctl auth disable lets them in as before'
+    has "$said" 'etcdctl auth disable, or removing the file .etcd-auth'
     ctl --user root:top user delete own
     fails_with 'authentication failed' ctl --user own:pw get /k
     fails_with 'user name is empty' ctl get /k

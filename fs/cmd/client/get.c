@@ -118,8 +118,10 @@ int client_get(struct client *c)
     if (!status && (error = side_content(&r.entry, r.st.st_mode, &value)))
         status = cannot_read(&r, error);
     if (!status && S_ISLNK(r.st.st_mode))
-        status = client_fail(c, "\"%s\" is a symbolic link to \"%s\": name that path", c->words[0],
-                             buf_cstr(&value));
+        status = client_fail(c,
+                             "\"%s\" is a symbolic link to \"%s\": name that path, which starts at "
+                             "the link's directory if it is relative",
+                             c->words[0], buf_cstr(&value));
     if (!status && c->option[CLIENT_JSON])
         print_json(&r, &value);
     else if (!status)

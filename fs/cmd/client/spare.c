@@ -92,7 +92,8 @@ static void spare_token(struct comparison *k, const char *top)
         x->spared = true;
         client_warn("\"%s\" is left out, because it is the token of this command%s", x->path,
                     x->kind == CHANGE_CHANGED
-                        ? "; if the tree's file of that name is a token, remove and rotate it"
+                        ? "; if the tree's file of that name is a token, remove it, and end its "
+                          "secret with quorumfs token rotate NAME --grace 0s"
                         : "");
     }
 }

@@ -158,6 +158,7 @@ void rights_tell_differences(const struct move *m)
     }
     if (m->copy.auth_is_enabled && !m->image.auth_is_enabled)
         client_warn("warning: authentication stays enabled on %s, so clients without a name are "
-                    "refused; etcdctl auth disable lets them in as before",
+                    "refused; etcdctl auth disable, or removing the file .etcd-auth from the tree, "
+                    "lets them in as before",
                     m->new.side);
 }

@@ -185,7 +185,7 @@ static int unmount_dead(const char *path, struct buf *why)
     }
     if (child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0)
         return 0;
-    buf_printf(why, "a mount whose daemon died is on \"%s\" and cannot be taken away: run umount -l on it", path);
+    buf_printf(why, "a mount whose daemon died is on \"%s\" and cannot be taken away: run umount -l on it as root", path);
     return QE_BUSY;
 }
 
