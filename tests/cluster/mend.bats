@@ -73,12 +73,14 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
 @test "a running reader that meets damage fetches another database, and keeps its mount" {
     local at pid i
     allow_log 'damaged|corrupt'
-    write_on "$A" value "$(printf 'VALUE%.0s' {1..20})"
+    write_on "$A" value "$(printf '%020000d%020000d' 0 0 | sed 's/0/MIDDLE/20000')"
     readers_add "$R"
     readers_end "$R"
-    at=$(grep -abo VALUEVALUE "$(database_of "$R")" | head -1 | cut -d: -f1)
-    printf x | dd of="$(database_of "$R")" bs=1 seek="$at" conv=notrunc status=none
     readers_start "$R"
+    # The first scrub must not find the damage before the read does. No cache has the middle of the file.
+    becomes scrubs 1 said_by "$R" scrubs
+    at=$(grep -abo MIDDLE "$(database_of "$R")" | cut -d: -f1)
+    printf x | dd of="$(database_of "$R")" bs=1 seek="$at" conv=notrunc status=none
     pid=$(on "$R" daemon_pid)
     fails_with 'Input/output error' cat "$QFS_ROOT/m$R/value"
     wait_until 30 file_is "$R" value "$(cat "$QFS_ROOT/m$A/value")"
