@@ -185,9 +185,9 @@ END
     [[ $(cluster token list) != *secret* ]]
     "$QUORUMFS" ls conf --token-file own.token
     kubectl get pvc -n platform q-backups
-    cluster token revoke own
     chart upgrade
     cluster status
+    cluster token revoke own # only now, or the members could create a token of that name
     cluster config quota 9M
     wait_until 60 eval 'cluster config quota | grep -x 3G'
     [[ $(cluster member list) == *q-2* ]]
