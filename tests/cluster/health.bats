@@ -72,7 +72,7 @@ calls() {
     wait_until 30 "${probe[@]}"
     member_kill 2
     wait_until 30 health_has 1 'no leader'
-    run "${probe[@]}"
-    ((status != 0))
+    # A read lease may last for a fraction of a second after the leader is known to be gone.
+    wait_until 5 fails_with 'timed out' "${probe[@]}"
     members_start 2 3
 }
