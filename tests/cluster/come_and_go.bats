@@ -277,8 +277,8 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     line=$(reader_line --read-only --reads local --uses 2)
     said=$(again "$line")
     has "$said" 'invited with "--reader" and stays so, but the join token was made with "--reader --read-only"'
-    has "$said" 'keeps reads = "leased", but the line gives "local"'
-    has "$said" 'keeps forget-after = "3600s", but the line gives ""'
+    has "$said" 'keeps reads = "leased", but the join token gives "local"'
+    has "$said" 'keeps forget-after = "3600s", but the join token gives ""'
     has "$said" 'run "quorumfs remove 2" on a member'
     q remove 2 --mount "$M"
     has "$(again "$line")" 'joined the cluster as reader 3'
@@ -296,7 +296,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     fails_with 'MEMBER is missing' q remove --mount "$M"
     same "a warning" "$(reader_line --leaf --uses 128 2>&1 >/dev/null)" ''
     has "$(reader_line --leaf --uses 129 2>&1 >/dev/null)" 'can relay changes to about 128 readers'
-    has "$(reader_join "$R" "$(reader_line --forget-after 1h)")" 'offline for 3600s'
+    has "$(reader_join "$R" "$(reader_line --forget-after 1h)")" 'away for 3600s'
     [[ $(cat "$M/.quorum/readers-seen") == "2 "[1-9]*" 0 3600" ]]
 }
 
