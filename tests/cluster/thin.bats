@@ -39,12 +39,17 @@ write_much() {
     for i in {1..60}; do write_on "$1" "$T" "$(head -c 6000 /dev/urandom | base64) $i"; done
 }
 
-# was_sent_once N DIR: the link to N has carried at most 1.2 times the database in DIR.
+# A broken link loses the piece that is under way, which takes up to two seconds at 1mbit. A copy that
+# began anew would lose 600,000 bytes or more.
+PIECE=262144
+
+# was_sent_once N DIR [LOST]: the link to N has carried at most 1.2 times the database in DIR, and
+# LOST bytes more.
 was_sent_once() {
     local size
     size=$(stat -c %s "$2"/state-*.db | sort -n | tail -1)
     echo "# $(bytes_to "$1") bytes were sent for a copy of $size" >&3
-    (($(bytes_to "$1") * 10 <= size * 12))
+    (($(bytes_to "$1") <= size * 12 / 10 + ${3:-0}))
 }
 
 # break_link N SECONDS: for so long no packet passes.
@@ -76,7 +81,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     wait_until 30 has_got 4 600000
     break_link 4 8
     wait_until 60 has_copies $((before + 1))
-    was_sent_once 4 "$QFS_ROOT/dr4"
+    was_sent_once 4 "$QFS_ROOT/dr4" "$PIECE"
 }
 
 @test "a join goes on where it broke off" {
@@ -88,7 +93,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     wait_until 30 has_got 4 600000
     break_link 4 5
     wait "$join"
-    was_sent_once 4 "$QFS_ROOT/drnew"
+    was_sent_once 4 "$QFS_ROOT/drnew" "$PIECE"
 }
 
 @test "a member's copy goes on where it broke off" {
@@ -108,7 +113,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     wait_until 30 has_got "$id" 800000
     break_link "$id" 32
     wait_until 60 grep -q 'is installed' "$QFS_ROOT/m$id.log"
-    was_sent_once "$id" "$QFS_ROOT/d$id"
+    was_sent_once "$id" "$QFS_ROOT/d$id" "$PIECE"
     rm "$QFS_ROOT/m$lead/$T"
 }
 
