@@ -155,6 +155,19 @@ what_cannot_go_on_fails() { # SIGNAL
     mounted "$T/inside"
 }
 
+@test "a daemon that leaves waits for an answer that another of its threads is about to give" {
+    needs_failpoints
+    local before
+    away HUP
+    QUORUMFS_FAILPOINTS=fs.pending.reply=stall:500@1 back
+    before=$(setting_of "$Q/status" revision)
+    mv "$T/f" "$T/g" 3>&- &
+    started=($!)
+    becomes revision $((before + 1)) setting_of "$Q/status" revision
+    restart HUP
+    wait "${started[0]}"
+}
+
 mounts_anew() { # mounts_anew REASON [OPTION...]
     actor_start A
     A open 3 "$T/f" r

@@ -72,6 +72,7 @@ struct pending_queue {
     struct pending *done, **done_tail; /* under lock: the mailbox, in order */
     atomic_bool has_done;              /* the mailbox is not empty */
     atomic_int awaited;                /* not 0: each completion wakes the loop */
+    atomic_int replying;               /* calls of `done` that have yet to return */
 
     /* FUSE loop only. */
     struct pending *live; /* all that are not settled */
@@ -121,9 +122,10 @@ int pending_fd(struct fs *fs)
     return fs->pending->fd;
 }
 
+/* Nothing wakes the loop when the last reply is out, but one that stops looks again by itself. */
 bool pending_none(struct fs *fs)
 {
-    return !fs->pending->live;
+    return !fs->pending->live && !atomic_load(&fs->pending->replying);
 }
 
 bool pending_has_older(struct fs *fs, int64_t ns)
@@ -229,11 +231,17 @@ void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
         q->hooks->timed_out(p->fs);
     if (mine)
         fuse_req_interrupt_func(call.req, NULL, NULL);
+    /* The loop may settle `p` before the reply is out. A daemon that stops must not end then. */
+    if (done)
+        atomic_fetch_add(&q->replying, 1);
     /* A caller that is answered here brings the loop to settle by its next request; nobody else
      * does. */
     mailbox_push(q, p, !done || call.wake);
-    if (done)
-        call.done(call.req, err, ino, call.arg);
+    if (!done)
+        return;
+    (void)FAILPOINT("fs.pending.reply");
+    call.done(call.req, err, ino, call.arg);
+    atomic_fetch_sub(&q->replying, 1);
 }
 
 /* Replica's thread. */
