@@ -106,7 +106,8 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     wait_until 30 says "$R" 'this reader relays changes to no others'
     readers_end rfirst
     becomes "health" ok health_of "$R"
-    readers_add rbelow
+    # One that can relay would take the reader's place, until the member has heard of its port.
+    QUORUMFS_FEEDS=0 readers_add rbelow
     becomes "the parent" "$(reader_id "$R")" said_by rbelow parent
 }
 
