@@ -34,7 +34,13 @@ def put(name: str, n: int) -> None:
 
 def replace(n: int) -> None:
     (here / "new").write_bytes(content(n))
-    (here / "new").rename(here / "replaced")
+    try:
+        (here / "new").rename(here / "replaced")
+    except OSError as error:
+        # A crash right after the close makes the file count as one with lost writes, once.
+        if sys.argv[4] == "HUP" or error.errno != errno.EIO:
+            raise
+        (here / "new").rename(here / "replaced")
     assert (far / "replaced").read_bytes() == content(n), "a rename is lost"
 
 

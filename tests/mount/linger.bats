@@ -168,6 +168,19 @@ what_cannot_go_on_fails() { # SIGNAL
     wait "${started[0]}"
 }
 
+# bats test_tags=long
+@test "after a crash, one rename fails although the open file's writes were committed" {
+    actor_start A
+    A open 3 "$T/f" wt
+    A write 3 new
+    A fsync 3
+    restart KILL
+    A fails ESTALE close 3
+    fails_with 'Input/output error' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$T/f" "$T/g"
+    mv "$T/f" "$T/g"
+    holds "$T/g" new
+}
+
 mounts_anew() { # mounts_anew REASON [OPTION...]
     actor_start A
     A open 3 "$T/f" r
