@@ -1,5 +1,6 @@
 /* `quorumfs config` and `quorumfs control`: cat and echo for control files, also without a mount.
  */
+#include <assert.h>
 #include <errno.h>
 #include <json-c/json.h>
 #include <stdio.h>
@@ -122,6 +123,7 @@ int client_config(struct client *c)
         return fail(c, name ? name : "config", NULL, errno);
     if (name && !is_among(names, name))
         return client_usage(c, "there is no setting \"%s\": quorumfs config lists them", name);
+    assert(name || !value);
     return value ? change_setting(c, name, value) : show_settings(c, names, name);
 }
 

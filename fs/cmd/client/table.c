@@ -19,6 +19,7 @@ static size_t count_columns(const struct table *t)
 
 static size_t width_of(const char *cell)
 {
+    assert(cell);
     return terminal_columns_of(cell, strlen(cell));
 }
 

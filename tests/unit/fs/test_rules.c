@@ -1,6 +1,7 @@
 /* Each cell of the table in fs/mount/commit/README.md. A writer has edits or a commit on its way,
  * and a caller in each relation makes each operation. The test looks at what becomes of the edits.
  */
+#include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -71,8 +72,10 @@ static void begin(struct scene *s, enum operation op, enum relation relation, en
     *s = (struct scene){.writer = open_name("f", MAKER, O_WRONLY)};
     if (!rows[op].by_name)
         s->used = relation == REL_OWN ? s->writer : open_name("f", tid, O_WRONLY);
-    if (relation == REL_THREAD)
+    if (relation == REL_THREAD) {
+        assert(s->used); /* the table has no such cell for a call by name */
         s->writer->apart = s->used->apart = true;
+    }
     s->lock = (struct file_lock){.h = s->writer};
     if (relation == REL_HOLDER || relation == REL_UNLOCKED)
         s->writer->in->locks = &s->lock;
