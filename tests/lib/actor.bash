@@ -26,10 +26,10 @@ actor_pipes() { # actor_pipes NAME: both ends opened for reading and writing, so
 # actor_start NAME [setsid|as UID]: in a session of its own, or as another user.
 actor_start() {
     local how=(env)
+    [ "$QFS_TEST_UID" = 0 ] || how=(setpriv --reuid="$QFS_TEST_UID" --regid="$QFS_TEST_UID" --clear-groups)
     case ${2:-} in
-        setsid) how=(setsid) ;;
+        setsid) how=(setsid "${how[@]}") ;;
         as) how=(setpriv --reuid="$3" --regid="$3" --clear-groups) ;;
-        *) [ "$QFS_TEST_UID" = 0 ] || how=(setpriv --reuid="$QFS_TEST_UID" --regid="$QFS_TEST_UID" --clear-groups) ;;
     esac
     actor_pipes "$1"
     # A background process of a script would ignore the signals of the keyboard.
