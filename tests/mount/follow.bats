@@ -266,7 +266,7 @@ follow_large_directory() {
 
 @test "follow takes no directory of somebody else, mends an edited copy, and works without root" {
     mkdir -p "$live" && touch "$live/mine"
-    ends_with 1 'needs a new or empty directory' once
+    ends_with 1 'needs a new or empty directory, unless you give --plain' once
     ends_with 2 'has to be a local directory' quorumfs follow --once "$T" "$T/copy"
     rm "$live/mine" && chown 1234 "$live"
     mkdir "$T/d" && echo 1 >"$T/d/f" && chmod 4755 "$T/d/f" && chmod 555 "$T/d" "$T"

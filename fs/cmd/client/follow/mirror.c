@@ -83,8 +83,10 @@ static int refuse_foreign(void *data, int dir, const char *name)
         !strncmp(name, MIRROR_MEMBERS, strlen(MIRROR_MEMBERS)) || !strcmp(name, "lost+found") ||
         !strcmp(name, MIRROR_BUILT) || top_links_has(m, name))
         return 0;
-    client_explain(m->c, "\"%s\" has \"%s\" in it: follow needs a new or empty directory", m->dir,
-                   name);
+    client_explain(m->c,
+                   "\"%s\" has \"%s\" in it: follow needs a new or empty directory, unless you "
+                   "give --plain (PLAIN=yes in a follower's configuration file)",
+                   m->dir, name);
     return ENOTEMPTY;
 }
 
