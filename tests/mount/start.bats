@@ -169,6 +169,14 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     done
 }
 
+@test "SIGTERM does not wait for a rename that has been answered" {
+    daemon_start --timeout 2m
+    touch "$MNT/f"
+    mv "$MNT/f" "$MNT/g"
+    kill -TERM "$(daemon_pid)"
+    daemon_gone 0
+}
+
 @test "SIGTERM with a dirty file: what was not committed is lost, and logged" {
     daemon_start
     echo old >"$MNT/f"

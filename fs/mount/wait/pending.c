@@ -140,6 +140,7 @@ bool pending_has_older(struct fs *fs, int64_t ns)
 void pending_stopping(struct fs *fs)
 {
     pending_awaited(fs, 1);
+    eventfd_write(fs->pending->wake, 1); /* what was answered before waits for a next request, and none may come */
 }
 
 void pending_awaited(struct fs *fs, int change)
