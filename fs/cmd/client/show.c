@@ -96,7 +96,7 @@ char *show_escaped(const char *text)
 }
 
 /* Errors quote arguments, and end up in the logs of CI jobs. A token may have been one of them. */
-static void hide_secrets(char *text)
+void show_hide_secrets(char *text)
 {
     enum { SHORTEST = 32 }; /* anything shorter is a name that happens to begin like a token */
     static const char *const prefixes[] = {"qfp1", "qfs1", "qfr1", "qfskey1-"};
@@ -117,7 +117,7 @@ void show_error(const char *sentence)
     char *escaped = show_escaped(sentence);
     struct buf line = {0};
 
-    hide_secrets(escaped);
+    show_hide_secrets(escaped);
     client_memory(buf_printf(&line, "quorumfs: %s\n", escaped) ? NULL : escaped);
     terminal_write(stderr, buf_cstr(&line), terminal_width(STDERR_FILENO));
     buf_fini(&line);

@@ -20,6 +20,8 @@ void show_for_shell(const char *name);
 void show_line(const char *line, size_t len);
 /* The text as one line, with the same escapes. The caller frees it. */
 char *show_escaped(const char *text);
+/* Shortens each token in the text to its prefix. */
+void show_hide_secrets(char *text);
 /* Prints "quorumfs: " and the sentence to stderr, as one line unless a terminal is too narrow for
  * it. Of a token in the sentence, it prints only the prefix. */
 void show_error(const char *sentence);

@@ -240,6 +240,10 @@ static void print_json(struct client *c, const struct report *r)
 /* The report of a mount that cannot be looked at. */
 static void print_failure(struct client *c, const char *sentence)
 {
+    char *mount = client_keep(c, strdup(c->mount));
+
+    show_hide_secrets(mount);
+    c->mount = mount;
     if (c->option[CLIENT_JSON])
         print_json(c, &(struct report){.problems = sentence});
     else
