@@ -20,7 +20,7 @@
 #
 # The Bash of macOS can run it.
 set -euo pipefail
-engine=kubectl release=quorumfs admin='' limit=''
+engine=kubectl release=quorumfs admin='' admin_unknown='' limit=''
 voters=quorumfs mounts=quorumfs-mounts # namespaces
 SUCCESS=211 REVISION_GAP=1000000000
 
@@ -64,7 +64,7 @@ list_members() {
     members=$(list_pods "$voters" "$release")
     [ -n "$members" ] || die "there is no StatefulSet \"$release\" with pods in the namespace \"$voters\":" \
         "install it, or give -n NAMESPACE and --name RELEASE before the command"
-    ! is_default || admin=$(list_pods $mounts quorumfs-admin 2>/dev/null) || true
+    ! is_default || admin=$(list_pods $mounts quorumfs-admin 2>/dev/null) || admin_unknown=yes
     members+=" $admin"
 }
 
@@ -140,10 +140,20 @@ need_one_cluster() {
         "or restore a backup."$'\n'"$clusters"
 }
 
+# The admin pod is a member too. Who may use only the namespace of the voters can go on without it.
+check_admin_lookup() {
+    [ -n "$admin_unknown" ] || return 0
+    [[ $(kubectl auth can-i get statefulsets -n $mounts || true) = no* ]] ||
+        die "nothing was changed, because Kubernetes does not say whether there is an admin pod: try again"
+    echo "warning: you may not look into the namespace $mounts. If there is an admin pod," \
+        "$command leaves it out, although it may have the newest data." >&2
+}
+
 # A member that does not run may have the only copy, or may go on with the old cluster.
 survey_all() {
     local remedy='Start them.'
     [ "$engine" != kubectl ] || remedy='A pod on a node that is off for good is replaced only after "kubectl delete node NODE".'
+    check_admin_lookup
     survey "${PATIENCE:-300}"
     [ -z "$away" ] || die "nothing was changed, because these members do not run:$away."$'\n'"$remedy"
 }
@@ -428,14 +438,16 @@ hold_all() {
 }
 
 # The new cluster starts only when no other member can go on with the old one. Its revisions begin
-# above all that there have been, so that fencing tokens keep growing.
+# above all that there have been, so that fencing tokens keep growing. The member `newest`, whose data
+# FIRST has copied, keeps it until FIRST has the new cluster, so that a repeated command finds it.
 begin_anew() { # begin_anew FIRST backup|data REVISION [OPTION...]
     local member status=0 bump=$((${highest:-0} - ${3:-0})) wish=' --bump-revision[ =]([0-9]+) '
     bump=$((REVISION_GAP + (bump > 0 ? bump : 0)))
     [[ " ${*:4} " =~ $wish ]] && ((BASH_REMATCH[1] > bump)) && bump=${BASH_REMATCH[1]}
     step "$1" prepare "$2" "${@:4}" --bump-revision "$bump"
-    for member in $members; do [ "$member" = "$1" ] || step "$member" retire; done
+    for member in $members; do [[ $member = "$1" || $member = "${newest:-}" ]] || step "$member" retire; done
     step "$1" adopt
+    [ "${newest:-$1}" = "$1" ] || step "$newest" retire
     trap - EXIT
     release_all
     step "$1" ask status --wait --timeout 10m >/dev/null

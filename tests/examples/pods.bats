@@ -37,15 +37,21 @@ teardown() {
     local n
     [ -n "${BATS_TEST_COMPLETED:-}" ] || tail "$S"/log?
     for n in "${!pids[@]}"; do stop "$n"; done
+    force_unmount "$S/mnt/q"
     umount /etc/hosts
     nothing_left
 }
 
+# exec_in_pod N COMMAND...: number 5 is the pod of admin.yaml, and the others are the chart's.
+exec_in_pod() {
+    local role=(ROLE=server STATEFULSET=q NAMESPACE=n POD="q-$1" SERVICE_ACCOUNT="$S" PERIOD=0.5
+        KUBERNETES_SERVICE_HOST=api.invalid KUBERNETES_SERVICE_PORT=443 QUORUMFS_ADVERTISE="q-$1.peers:7400")
+    (($1 != 5)) || role=(ROLE=standby MOUNT="$S/mnt/q")
+    exec env "${role[@]}" DATA="$S/$1/data" TMPDIR="$S" QUORUMFS_ETCD=off QUORUMFS_LISTEN="127.0.0.1$1:7400" "${@:2}"
+}
+
 start() {
-    ROLE=server DATA=$S/$1/data STATEFULSET=q NAMESPACE=n POD=q-$1 SERVICE_ACCOUNT=$S TMPDIR=$S PERIOD=0.5 \
-        KUBERNETES_SERVICE_HOST=api.invalid KUBERNETES_SERVICE_PORT=443 QUORUMFS_ETCD=off \
-        QUORUMFS_LISTEN=127.0.0.1$1:7400 QUORUMFS_ADVERTISE=q-$1.peers:7400 \
-        setsid "$QFS_EXAMPLES/container/entrypoint.sh" </dev/null >"$S/log$1" 2>&1 3>&- &
+    exec_in_pod "$1" setsid "$QFS_EXAMPLES/container/entrypoint.sh" </dev/null >"$S/log$1" 2>&1 3>&- &
     pids[$1]=$!
 }
 
@@ -129,6 +135,42 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     "$QUORUMFS" token rotate ci --mount "$S/0/data" -o "$S/other" # as a restore puts an old one back
     wait_until 60 grep 'has a new token' "$S/log0"
     fails_with 'do not know this token' "$QUORUMFS" get conf/k --token-file "$S/other"
+}
+
+# The stand-in for kubectl fails each call that contains the text in $S/broken.
+# bats test_tags=long
+@test "recover keeps what only the admin pod has, also after a failed try" {
+    cat >"$S/bin/kubectl" <<'END'
+#!/bin/bash
+[[ ! -e $S/broken || $* != *"$(cat "$S/broken")"* ]] || exit 1
+case $* in
+    'get statefulset '*-admin*) echo 1 ;;
+    'get statefulset '*) echo 3 ;;
+    'get pod '*) [[ $5 = *-admin-0 ]] || echo q ;;
+    'auth can-i '*) echo yes ;;
+    exec*-admin-0*) exec_in_pod 5 "$QFS_EXAMPLES/container$9" "${@:10}" ;;
+    exec*) exec_in_pod "${5##*-}" "$QFS_EXAMPLES/container$9" "${@:10}" ;;
+esac
+END
+    chmod +x "$S/bin/kubectl"
+    export -f exec_in_pod
+    cluster() { within 60 "$QFS_EXAMPLES/container/cluster.sh" "$@" 3>&-; }
+    for n in 0 1 2 5; do start $n; done
+    cluster found
+    wait_until 60 has_voters
+    stop 0
+    wait_until 60 "$QUORUMFS" put newest v --mount "$S/1/data"
+    wait_until 60 test -e "$S/mnt/q/newest"
+    stop 1 && stop 2
+    rm -r "$S"/{1,2}
+    for n in 0 1 2; do start $n; done
+    echo 'quorumfs-admin --ignore-not-found' >"$S/broken"
+    fails_with 'does not say whether there is an admin pod' cluster recover
+    echo ' adopt' >"$S/broken"
+    fails_with 'quorumfs-admin-0 has the newest data' cluster recover
+    rm "$S/broken"
+    cluster recover
+    same "the last change" "$("$QUORUMFS" get newest --mount "$S/0/data")" v
 }
 
 # Each round of the pod takes ten minutes here, and q-3 is surplus in all of them.
