@@ -302,6 +302,8 @@ static void take_info(struct replica *r, const Qfs__CopyInfo *m)
         return;
     if (!err && !r->id.is_reader && m->applied < in->needed)
         err = QE_STALE;
+    if (err && err != QE_BUSY && (m->err || err == QE_STALE))
+        in->refuser = in->from;
     if (!err && !leaves_room(r))
         err = QE_DISKFULL;
     if (err && in->fetch.copy)
@@ -442,8 +444,10 @@ void install_tick(struct replica *r, int64_t now_ns)
             member_fail(r, "failpoint after an install");
     }
     atomic_store(&in->is_needed, in->at != INSTALL_IDLE || r->up->needs_copy(r));
-    if (!atomic_load(&in->is_needed))
+    if (!atomic_load(&in->is_needed)) {
         atomic_store(&in->failure, 0);
+        in->refuser = 0;
+    }
 }
 
 void install_fini(struct replica *r)

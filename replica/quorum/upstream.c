@@ -28,12 +28,29 @@ static int send_on(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, co
     return r->hooks->send(r, to, m, payload, len);
 }
 
+/* The sound member with the next id, so that each gets a try. 0: none is heard. */
+static uint32_t member_after(struct replica *r, uint32_t id)
+{
+    struct standing_peer peers[GUARD_MEMBERS_MAX];
+    const unsigned n = standing_peers(r, peers);
+    uint32_t next = 0;
+
+    for (const struct standing_peer *p = peers; p < peers + n; p++)
+        if (!p->damaged && !p->installing && (!next || p->id - id - 1 < next - id - 1))
+            next = p->id; /* the differences wrap around, so `id` itself comes last */
+    return next;
+}
+
+/* A leader may have too small a disk for a copy, while another member has room for one. */
 static uint32_t donor(struct replica *r)
 {
     const uint32_t leader = atomic_load(&r->leader);
+    const uint32_t other = r->install.refuser ? member_after(r, r->install.refuser) : 0;
 
     if (r->install.mends)
         return r->mend.donor;
+    if (other)
+        return other;
     return leader == r->id.member_id ? 0 : leader;
 }
 

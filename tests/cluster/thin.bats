@@ -148,6 +148,30 @@ fetch_slowly() { # fetch_slowly [RATE]
     grep 'is installed' "$QFS_ROOT/mr4.log" | tail -1 | grep -q "member $(leader) "
 }
 
+@test "a member gets its copy from another one if the leader cannot make one" {
+    local lead id donor
+    needs_failpoints
+    allow_log 'has not been heard|behind|could not be made|fetching the database from member . failed'
+    lead=$(leader)
+    read -r id donor < <(others "$lead" | xargs)
+    member_end "$lead"
+    QUORUMFS_FAILPOINTS="replica.copy.make=while:$QFS_ROOT/no-copies" members_start "$lead"
+    wait_all_follow
+    hand_over "$lead"
+    member_end "$id"
+    write_much "$lead"
+    echo wipe >"$QFS_ROOT/m$lead/.quorum/compact" # else the leader keeps its log for that member
+    write_on "$lead" "$T" last
+    wait_until 30 eval '! grep -q wip "$QFS_ROOT/m$lead/.quorum/health"'
+    touch "$QFS_ROOT/no-copies"
+    on "$id" daemon_launch
+    wait_until 15 grep -q "the database of member $donor is installed" "$QFS_ROOT/m$id.log"
+    grep "fetching the database from member $lead failed" "$QFS_ROOT/m$id.log"
+    rm "$QFS_ROOT/no-copies"
+    wait_until 30 file_is "$id" "$T" last
+    wait_all_follow
+}
+
 @test "a put that travels for longer than an election timeout costs the leader nothing" {
     local id lead term
     allow_log 'commit of .* failed: timed out'

@@ -157,7 +157,13 @@ void commands_result(struct member *m, const struct store_result *result)
     submit_result(r, result);
 }
 
-/* ---- What propose.c uses of the rest of a member ---- */
+/* ---- What propose.c and upstream.c use of the rest of a member ---- */
+
+unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBERS_MAX])
+{
+    (void)r, (void)out;
+    return 0; /* only a fetch of the database asks, and none is simulated */
+}
 
 bool disk_room_is_coming(struct replica *r)
 {
