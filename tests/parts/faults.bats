@@ -57,6 +57,22 @@ change_some() {
     same "files with the secret" "$(grep -rl hunter2 "$S/out" "$live" 2>&1)" ''
 }
 
+@test "publish --wait waits for the only follower, whose member has just fallen silent" {
+    local id other status=0
+    invite --only "$T/nginx"
+    start_stranger follow "$T/nginx" live --line line
+    has conf 1
+    id=$(member_of "$job") && other=$(others "$id" | head -1)
+    hand_over "$other"
+    mkdir src && echo 2 >src/conf
+    member_pause "$id"
+    within 60 "$QUORUMFS" publish src "$QFS_ROOT/m$other/$T/nginx" --wait 3>&- || status=$?
+    member_resume "$id"
+    same "the status" "$status" 0
+    holds "$live/conf" '2\n'
+    wait_all_follow
+}
+
 @test "a member that lags sends nothing that was written after the revocation" {
     local id other
     needs_failpoints

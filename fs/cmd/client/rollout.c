@@ -24,6 +24,9 @@ static const int64_t RECENT_REVISIONS = 20000;
 static const int64_t GRACE_NS = 2000000000; /* for the followers of a member that has just started,
                                                and those that connect anew */
 
+/* The reports of followers with a token are lost with their member, and they wait 10 s for it. */
+static const int64_t FAILOVER_NS = 20000000000;
+
 /* A follower with a line has the machine 0, and the line's name as its host. */
 static int by_follower(const void *a, const void *b)
 {
@@ -588,6 +591,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
                   int64_t timeout_ns)
 {
     const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
+    const int64_t first_ns = lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+    const int64_t first_until_ns = clock_boottime_ns() + first_ns;
     const struct follower_reports before = r->known;
     const bool shows = r->c->columns > 0;
     const size_t mark = client_mark(r->c);
@@ -604,8 +609,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
                 lines_away(r, clock_realtime_ns() / SECOND - JUST_LEFT_S) > 0;
         ask_again(r, &before);
         judge_all(r, rev, is_new);
-        waits = waits ||
-                (!first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < began_ns + GRACE_NS);
+        waits =
+            waits || (!first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < first_until_ns);
         for (size_t i = 0; i < r->known.n; i++)
             waits = waits || is_awaited(r, &r->known.list[i]) ||
                     may_come(r, &r->known.list[i], began_ns);
