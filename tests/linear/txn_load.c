@@ -267,6 +267,12 @@ static enum client_outcome txn_commit(struct client *c, const struct txn *t, cha
     return o;
 }
 
+/* The last one is the status of a commit that has waited for `timeout` before it was proposed. */
+static bool says_not_done(const char *status)
+{
+    return !strncmp(status, "conflict ", 9) || !strcmp(status, "open\n") || !strcmp(status, "failed it timed out before its turn came\n");
+}
+
 static void txn_end(struct worker *w, struct txn *t)
 {
     struct client *c = &w->c;
@@ -276,7 +282,7 @@ static void txn_end(struct worker *w, struct txn *t)
     long rev = 0;
 
     errno = EINVAL;
-    if (*text && (o == CLIENT_DONE ? sscanf(text, "committed %ld\n", &rev) != 1 : strncmp(text, "conflict ", 9) && strcmp(text, "open\n")))
+    if (*text && (o == CLIENT_DONE ? sscanf(text, "committed %ld\n", &rev) != 1 : !says_not_done(text)))
         client_fault(c, text, "is no status");
     if (o == CLIENT_NOT_DONE)
         fprintf(c->out, "# %" PRIu64 " %" PRIu64 "%s not done: %s", start, client_now_ns(), t->writes.text, *text ? text : "the member is gone\n");
