@@ -50,6 +50,7 @@ has_bytes() { grep -rqa "$2" "$QFS_ROOT/d$1"; }
 
 @test "an entry that is not committed does not leave the leader" {
     local writer
+    readers_end rchild # two readers would change places, and nobody finds a parent without a majority
     hand_over 1
     becomes "the leader" 1 said_by rparent leader
     write_on 1 "$T" committed

@@ -76,7 +76,7 @@ begin_closed() {
     quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
     second daemon_start
     allow_log 'the data directory .* is deleted: remove this member'
-    rm -rf "$DIR.2"
+    wait_until 10 rm -rf "$DIR.2" # the daemon may create a file meanwhile
     second daemon_gone 1
 }
 
