@@ -92,7 +92,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     same "the last acknowledged file" "$(wc -c <"$MNT/f$((n - 1))")" 1048576
     fails_with 'No space left' put_large more
     health_has 'disk'
-    wait_until 30 rm "$MNT/f0"
+    wait_until 30 rm "$MNT/f0" || fail "$(rm "$MNT/f0" 2>&1; btrfs qgroup show disk; cat "$MNT.log")"
     btrfs qgroup limit 1G disk
     wait_until 30 put_large more
     wait_until 30 health_has '^ok$'

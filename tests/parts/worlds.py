@@ -6,6 +6,7 @@ that of the part. A second client may publish there, and makes each kind of requ
 
 import contextlib
 import ctypes
+import itertools
 import os
 import random
 import shutil
@@ -175,6 +176,14 @@ def change_alike(rng: random.Random) -> Callable[[Path], object]:
     return rng.choice(changes)
 
 
+def compare_records(worlds: list[World], step: int) -> None:
+    for notes in itertools.zip_longest(*(world.record for world in worlds)):
+        assert MARKER not in repr(notes), f"step {step}: the outside has leaked"
+        assert notes.count(notes[0]) == len(notes), f"step {step}: the records differ: {notes!r}"
+    for world in worlds:
+        world.record.clear()
+
+
 def main() -> None:
     worlds, rng = [World(mount, i) for i, mount in enumerate(MOUNTS)], random.Random(SEED)
     for step in range(STEPS):
@@ -191,8 +200,7 @@ def main() -> None:
                 world.listing == world.part()
             ), f"step {step}: the listing is not that of the part"
             world.remove_far_names()
-    assert MARKER not in repr([world.record for world in worlds]), "the outside has leaked"
-    assert all(world.record == worlds[0].record for world in worlds), "the records differ"
+        compare_records(worlds, step)
 
 
 main()
