@@ -83,9 +83,9 @@ class World:
             self.listing[path] = mode, b"".join(wire.texts(got, 1) or wire.texts(entry, 7))
             self.record.append(got)
 
-    def catch_up(self, step: int) -> None:
+    def catch_up(self, step: str) -> None:
         """The client asks only when a second one has seen the step, so it gets one listing."""
-        (self.mount / "tick/step").write_text(str(step))
+        (self.mount / "tick/step").write_text(step)
         watcher = wire.Connection(self.connection.line)
         assert watcher.hello(b"tick")[0] == wire.WELCOME  # that comes after a barrier and a round
         kind, fields = self.connection.ask(3000)
@@ -193,9 +193,11 @@ def main() -> None:
             with contextlib.suppress(OSError):  # then it fails in both worlds
                 change(world.mount)
             world.change_outside()
+            # Else a name that goes and comes back is listed only if a round falls in between.
+            world.catch_up(f"{step}a")
             world.try_to_change(random.Random(f"{SEED} {step}"))
             world.ask_all()
-            world.catch_up(step)
+            world.catch_up(f"{step}b")
             assert (
                 world.listing == world.part()
             ), f"step {step}: the listing is not that of the part"
