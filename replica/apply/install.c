@@ -22,6 +22,8 @@ static void give_up(struct replica *r, const char *what, int err)
     log_warn("replica", "fetching the database from member %" PRIu32 " failed: %s: %s", in->from, what, qfs_strerror(err));
     in->wants_bytes = err == QE_DISKFULL ? (int64_t)in->fetch.bytes : 0;
     in->failures += err != QE_BUSY;
+    if (in->refuser) /* once the members are asked by turns, any failure ends a turn */
+        in->refuser = in->from;
     if (err != QE_BUSY)
         atomic_store(&in->failure, err);
     fetch_fini(&in->fetch, false);
@@ -302,7 +304,7 @@ static void take_info(struct replica *r, const Qfs__CopyInfo *m)
         return;
     if (!err && !r->id.is_reader && m->applied < in->needed)
         err = QE_STALE;
-    if (err && err != QE_BUSY && (m->err || err == QE_STALE))
+    if (m->err && err != QE_BUSY)
         in->refuser = in->from;
     if (!err && !leaves_room(r))
         err = QE_DISKFULL;

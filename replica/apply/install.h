@@ -36,7 +36,7 @@ struct install {
     bool replaces;          /* the database may have shown wrong things: the copy takes its place, however far both are */
     bool mends;             /* a member wants the copy although its log is whole: quorum/mend.h */
     uint32_t from;          /* whose database */
-    uint32_t refuser;       /* the last member that could not make a copy, while is_needed; or 0 */
+    uint32_t refuser;       /* if a donor could not make a copy: the last one that has failed since; else 0 */
     struct fetch fetch;     /* from ASKING to SWITCHING */
     uint64_t tickets;       /* given out */
     int64_t asked_ns;       /* when we last asked for something */

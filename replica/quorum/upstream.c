@@ -36,7 +36,7 @@ static uint32_t member_after(struct replica *r, uint32_t id)
     uint32_t next = 0;
 
     for (const struct standing_peer *p = peers; p < peers + n; p++)
-        if (!p->damaged && !p->installing && (!next || p->id - id - 1 < next - id - 1))
+        if (!p->unable && !p->installing && (!next || p->id - id - 1 < next - id - 1))
             next = p->id; /* the differences wrap around, so `id` itself comes last */
     return next;
 }
