@@ -73,6 +73,17 @@ change_some() {
     wait_all_follow
 }
 
+@test "a token without a follower does not make --undo wait until a short delay is over" {
+    invite --only "$T/nginx"
+    quorumfs token create "$T-spare" --read "$T/nginx" --mount "$M1" -o spare
+    start_stranger follow "$T/nginx" live --line line --delay 15s
+    has conf 1
+    rollout_says '1 runs it'
+    mkdir src && echo 2 >src/conf
+    fails_with 'has undone it' quorumfs publish src "$M1/$T/nginx" --wait --undo
+    holds "$live/conf" '1\n'
+}
+
 @test "a member that lags sends nothing that was written after the revocation" {
     local id other
     needs_failpoints

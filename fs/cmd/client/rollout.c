@@ -576,6 +576,16 @@ static bool may_come(const struct rollout *r, const struct follower_report *f, i
     return f->life == FOLLOWER_STARTING && decides(r, f) && !first_in(r, FOLLOWER_RUNS, false);
 }
 
+/* How long to wait if nobody answers. A follower's delay must not end meanwhile, or it would take a
+ * change that nobody has tried. */
+static int64_t first_answer_ns(struct rollout *r)
+{
+    for (size_t i = 0; !r->c->option[CLIENT_NOW] && i < r->known.n; i++)
+        if (r->known.list[i].delay_s > 0 && r->known.list[i].delay_s < 2 * FAILOVER_NS / SECOND)
+            return GRACE_NS;
+    return lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+}
+
 /* A line that wraps could not be erased, so it is cut. */
 static void show_progress(const struct rollout *r)
 {
@@ -591,7 +601,7 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
                   int64_t timeout_ns)
 {
     const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
-    const int64_t first_ns = lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+    const int64_t first_ns = first_answer_ns(r);
     const int64_t first_until_ns = clock_boottime_ns() + first_ns;
     const struct follower_reports before = r->known;
     const bool shows = r->c->columns > 0;
