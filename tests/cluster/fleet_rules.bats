@@ -8,6 +8,8 @@ load ../lib/readers
 
 setup_file() {
     export CLUSTER_SIZE=3 QUORUMFS_TIMEOUT=10s
+    # shellcheck disable=SC2034 # for cluster_init
+    PATIENT=(--session-ttl 1h --election-timeout 10s) # in the hunt too: the leader must outlast a pause
     root_file && allow_coming_and_going && allow_readers && cluster_init || return 1
     echo 'feeds = 1' >>"$QFS_ROOT/d1/quorumfs.conf"
     echo 'feeds = 0' | tee -a "$QFS_ROOT"/d{2,3}/quorumfs.conf >/dev/null
@@ -50,7 +52,9 @@ has_bytes() { grep -rqa "$2" "$QFS_ROOT/d$1"; }
 
 @test "an entry that is not committed does not leave the leader" {
     local writer
-    readers_end rchild # two readers would change places, and nobody finds a parent without a majority
+    # Two readers would change places, and nobody finds a parent without a majority.
+    readers_end rchild
+    within 60 "$QUORUMFS" remove rchild --mount "$M1"
     hand_over 1
     becomes "the leader" 1 said_by rparent leader
     write_on 1 "$T" committed
