@@ -23,6 +23,8 @@ end_chapter() {
     if [ -z "${BATS_TEST_COMPLETED:-}" ]; then
         touch "$WORLD/failed"
         kubectl get pods -A -o wide
+        kubectl get nodes
+        kubectl get events -A --field-selector type=Warning | tail -n 20
         kubectl get pods -A --no-headers | while read -r namespace pod _; do
             timeout 10 kubectl logs -n "$namespace" "$pod" --all-containers --prefix --tail 12 || true
         done
