@@ -117,6 +117,18 @@ static void cap_commit(struct guard *g, struct raft_append_entries *ae)
         ae->leader_commit = ae->prev_log_index + ae->n_entries;
 }
 
+/* libraft's indexes cannot tell: after a restart, each older configuration that it applies takes
+ * the place of the newest in `configuration_index`. */
+static bool has_configuration_from(const struct guard *g, uint64_t first)
+{
+    const struct raft_entry *e;
+
+    for (uint64_t i = first; (e = guard_entry_at(g, i)) != NULL; i++)
+        if (e->type == RAFT_CHANGE)
+            return true;
+    return false;
+}
+
 /* libraft knows which configuration to go back to only if the newest one is marked as
  * uncommitted, which it is not after a restart, and only if the entry of the older one is still
  * in the log. (Dissertation 4.1: if the entry of a configuration is removed from the log, the
@@ -128,7 +140,7 @@ static int undo_configuration(struct guard *g, const struct raft_append_entries 
     uint64_t first = rule(g, GUARD_CONFIGURATION) ? first_replaced(g, ae) : 0, index;
     int rv;
 
-    if (first == 0 || first <= r->commit_index || (r->configuration_index < first && r->configuration_uncommitted_index < first))
+    if (first == 0 || first <= r->commit_index || !has_configuration_from(g, first))
         return 0;
     rv = guard_configuration_at(g, first - 1, &conf, &index);
     if (rv)

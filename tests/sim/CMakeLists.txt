@@ -64,6 +64,8 @@ qfs_sim_test(slewed -l -D -s 60079 -n 1 -t 12000)
 # Standbys are far behind a lone voter that proposes several entries in a row.
 qfs_sim_test(lease_given_back -l -d -s 80287 -n 1 -t 12000)
 qfs_sim_test(catch_up -m 1 -s 998825783 -n 1)
+# A member restarts with an uncommitted configuration, applies an older one, and has to undo the first.
+qfs_sim_test(undo_after_restart -m 5 -s 94583934 -n 1)
 
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
 if(QFS_FAILPOINTS)
