@@ -561,8 +561,10 @@ static int guard_put(struct raft_io *io, unsigned trailing, struct raft_io_snaps
     g->put_cb = cb;
     g->own_put.data = g;
     g->snapshotting = true;
-    if (trailing == 0)
+    if (trailing == 0) { /* the leader's snapshot replaces the log */
         overtake_writes(g, 0);
+        g->raft->configuration_uncommitted_index = 0; /* libraft would wait for that entry for ever */
+    }
     if (g->truncating && rule(g, GUARD_TRUNCATE)) {
         g->trailing = trailing;
         g->waiting_put = snapshot;

@@ -67,6 +67,15 @@ static void check_committed(struct member *m)
     m->seen_commit = commit;
 }
 
+/* If the entry is gone, nothing ever ends the change, and as a leader it can begin no other. */
+static void check_pending_change(struct member *m)
+{
+    const uint64_t index = m->raft->configuration_uncommitted_index;
+
+    if (index && index <= guard_snapshot_index(m->guard))
+        world_fail(m, "configuration %" PRIu64 " counts as uncommitted, although a snapshot has replaced it", index);
+}
+
 void check_member(struct member *m)
 {
     if (m->is_reader)
@@ -78,6 +87,7 @@ void check_member(struct member *m)
     }
     check_committed(m);
     check_leader(m);
+    check_pending_change(m);
     if (m->lives)
         wishes_look(m);
     if (raft_state(m->raft) == RAFT_UNAVAILABLE)
