@@ -22,7 +22,7 @@ static void give_up(struct replica *r, const char *what, int err)
     log_warn("replica", "fetching the database from member %" PRIu32 " failed: %s: %s", in->from, what, qfs_strerror(err));
     in->wants_bytes = err == QE_DISKFULL ? (int64_t)in->fetch.bytes : 0;
     in->failures += err != QE_BUSY;
-    if (in->refuser) /* once the members are asked by turns, any failure ends a turn */
+    if (err != QE_BUSY || in->refuser) /* only a busy leader is asked again at once */
         in->refuser = in->from;
     if (err != QE_BUSY)
         atomic_store(&in->failure, err);
@@ -304,8 +304,6 @@ static void take_info(struct replica *r, const Qfs__CopyInfo *m)
         return;
     if (!err && !r->id.is_reader && m->applied < in->needed)
         err = QE_STALE;
-    if (m->err && err != QE_BUSY)
-        in->refuser = in->from;
     if (!err && !leaves_room(r))
         err = QE_DISKFULL;
     if (err && in->fetch.copy)

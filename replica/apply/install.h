@@ -7,7 +7,7 @@
  *   SWITCHING  the store thread: CURRENT names it, the store goes on with it, readers follow
  *   RELEASING  libraft gets the message, and drops its log for the marker
  *
- * If the leader cannot make a copy, the other members are asked by turns: quorum/upstream.c.
+ * If a fetch from the leader fails, the other members are asked by turns: quorum/upstream.c.
  * A newer InstallSnapshot, another leader, a broken connection: the fetch goes on where it was, if its donor answers and its copy
  * will do. Else it begins anew. A crash at any
  * moment leaves a member that comes up and is sent the message again; once CURRENT names the copy, that will do at once. */
@@ -36,7 +36,7 @@ struct install {
     bool replaces;          /* the database may have shown wrong things: the copy takes its place, however far both are */
     bool mends;             /* a member wants the copy although its log is whole: quorum/mend.h */
     uint32_t from;          /* whose database */
-    uint32_t refuser;       /* if a donor could not make a copy: the last one that has failed since; else 0 */
+    uint32_t refuser;       /* the donor of the last fetch that has failed; or 0 */
     struct fetch fetch;     /* from ASKING to SWITCHING */
     uint64_t tickets;       /* given out */
     int64_t asked_ns;       /* when we last asked for something */

@@ -148,14 +148,14 @@ fetch_slowly() { # fetch_slowly [RATE]
     grep 'is installed' "$QFS_ROOT/mr4.log" | tail -1 | grep -q "member $(leader) "
 }
 
-@test "a member gets its copy from another one if the leader cannot make one" {
+fetches_despite() { # fetches_despite FAILPOINT of the leader
     local lead id donor
     needs_failpoints
     allow_log 'has not been heard|behind|could not be made|fetching the database from member . failed'
     lead=$(leader)
     read -r id donor < <(others "$lead" | xargs)
     member_end "$lead"
-    QUORUMFS_FAILPOINTS="replica.copy.make=while:$QFS_ROOT/leader-cannot" members_start "$lead"
+    QUORUMFS_FAILPOINTS="$1=while:$QFS_ROOT/leader-cannot" members_start "$lead"
     wait_all_follow
     hand_over "$lead"
     member_end "$id"
@@ -170,6 +170,14 @@ fetch_slowly() { # fetch_slowly [RATE]
     rm "$QFS_ROOT/leader-cannot"
     wait_until 30 file_is "$id" "$T" last
     wait_all_follow
+}
+
+@test "a member gets its copy from another one if the leader cannot make one" {
+    fetches_despite replica.copy.make
+}
+
+@test "and if the leader cannot read the copy that it has made" {
+    fetches_despite replica.copy.piece
 }
 
 @test "a put that travels for longer than an election timeout costs the leader nothing" {
