@@ -84,6 +84,25 @@ change_some() {
     holds "$live/conf" '1\n'
 }
 
+@test "nor does a delayed follower that connects only during the wait" {
+    local id publisher
+    invite --only "$T/nginx"
+    start_stranger follow "$T/nginx" live --line line --delay 15s
+    has conf 1
+    id=$(member_of "$job")
+    kill -STOP "$job"
+    member_kill "$id" # the follower's report is lost with it
+    members_start "$id"
+    wait_all_follow
+    mkdir src && echo 2 >src/conf
+    fails_with 'has undone it' quorumfs publish src "$M1/$T/nginx" --wait --undo 3>&- &
+    publisher=$!
+    wait_until 30 grep -qx 2 "$M1/$T/nginx/conf"
+    kill -CONT "$job"
+    wait "$publisher"
+    holds "$live/conf" '1\n'
+}
+
 @test "a member that lags sends nothing that was written after the revocation" {
     local id other
     needs_failpoints

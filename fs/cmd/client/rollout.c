@@ -576,14 +576,14 @@ static bool may_come(const struct rollout *r, const struct follower_report *f, i
     return f->life == FOLLOWER_STARTING && decides(r, f) && !first_in(r, FOLLOWER_RUNS, false);
 }
 
-/* How long to wait if nobody answers. A follower's delay must not end meanwhile, or it would take a
- * change that nobody has tried. */
-static int64_t first_answer_ns(struct rollout *r)
+/* Whether a follower's delay could end during the wait for a failover. That follower would then
+ * take a change that nobody has tried. */
+static bool has_short_delay(const struct rollout *r)
 {
     for (size_t i = 0; !r->c->option[CLIENT_NOW] && i < r->known.n; i++)
         if (r->known.list[i].delay_s > 0 && r->known.list[i].delay_s < 2 * FAILOVER_NS / SECOND)
-            return GRACE_NS;
-    return lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+            return true;
+    return false;
 }
 
 /* A line that wraps could not be erased, so it is cut. */
@@ -601,8 +601,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
                   int64_t timeout_ns)
 {
     const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
-    const int64_t first_ns = first_answer_ns(r);
-    const int64_t first_until_ns = clock_boottime_ns() + first_ns;
+    int64_t first_answer_ns = lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+    const int64_t asked_ns = clock_boottime_ns(); /* a silent member has delayed lines_away */
     const struct follower_reports before = r->known;
     const bool shows = r->c->columns > 0;
     const size_t mark = client_mark(r->c);
@@ -619,8 +619,10 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
                 lines_away(r, clock_realtime_ns() / SECOND - JUST_LEFT_S) > 0;
         ask_again(r, &before);
         judge_all(r, rev, is_new);
-        waits =
-            waits || (!first_in(r, FOLLOWER_RUNS, false) && clock_boottime_ns() < first_until_ns);
+        if (has_short_delay(r))
+            first_answer_ns = GRACE_NS;
+        waits = waits || (!first_in(r, FOLLOWER_RUNS, false) &&
+                          clock_boottime_ns() < asked_ns + first_answer_ns);
         for (size_t i = 0; i < r->known.n; i++)
             waits = waits || is_awaited(r, &r->known.list[i]) ||
                     may_come(r, &r->known.list[i], began_ns);
