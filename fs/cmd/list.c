@@ -226,6 +226,10 @@ int list_read_key(struct member_list *l, const struct fs_options *o, struct buf 
     ssize_t n = -1;
     int fd, err = 0;
 
+    if (missing && !strncmp(o->key, KEY_PREFIX, strlen(KEY_PREFIX))) {
+        buf_printf(why, "--key takes the name of a file, not the key itself: save the key in a file");
+        return QE_INVAL;
+    }
     if (missing && l->self != 0) {
         buf_printf(why, "\"%s\" is missing: %s makes it, with the same command; copy it from there", o->key, l->members[0].address);
         return QE_INVAL;

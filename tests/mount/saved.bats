@@ -78,6 +78,13 @@ cluster_of() { # cluster_of FILE [OPTION...]: the id of the cluster that init ma
     fails_with UTF-16 cluster_of "$S/wide"
 }
 
+@test "a key in place of its file is refused, and not printed" {
+    cluster_of "$S/key"
+    cd "$S"
+    fails_with 'takes the name of a file' cluster_of "$(<key)"
+    same "lines with the key" "$(cluster_of "$(<key)" 2>&1 | grep -cFf key)" 0
+}
+
 # ---- Certificates ----
 
 certificate() { # certificate NAME [KEY]: $S/NAME.pem and .key, signed by itself
