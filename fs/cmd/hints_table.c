@@ -602,8 +602,8 @@ const struct option_hint hints_of_options[] = {
     {"member add|invite", "--peer-urls|--address|--host",
      "the new machine tells its address when it runs quorumfs join"},
     {"member add|invite", "--learner|--standby",
-     "a new member votes only once it has caught up; quorumfs member demote MEMBER keeps it from "
-     "voting"},
+     "a new member votes once it has caught up, and quorumfs member demote MEMBER then takes its "
+     "vote away; quorumfs member add --reader is for a machine that never votes"},
     {"member list", "--readers|--all|-a", "quorumfs status --readers lists the readers, too"},
     {"status", "--members|--cluster|--leader|--health|--all|-a",
      "status always shows all members, and the leader"},
