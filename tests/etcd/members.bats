@@ -6,7 +6,10 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/door
 
-setup_file() { QUORUMFS_READS=linearizable door_cluster_file 3; }
+setup_file() {
+    PATIENT+=(--election-timeout 10s) # in the hunt too: calls wait only while there is a leader
+    QUORUMFS_READS=linearizable door_cluster_file 3
+}
 teardown_file() { cluster_file_end; }
 setup() { enter_cluster_test; }
 teardown() { leave_cluster_test; }

@@ -34,7 +34,12 @@ history_stays() {
     for n in 1 2; do fill_disk $n $((120 << 20)); done
     history_stays
     write_on 1 small fits
-    for n in 2 3; do fill_disk $n 0; done
+    # Filling takes a while. A member that looked meanwhile would see a disk on which forgetting helps.
+    for n in 2 3; do
+        member_pause $n
+        fill_disk $n 0
+        member_resume $n
+    done
     wait_until 30 refuses_writes 1
     history_stays
 }
