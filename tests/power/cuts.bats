@@ -16,6 +16,7 @@ setup() {
     # These tests write too little for a checkpoint beside commits. Even seeds make such ones early.
     ((QFS_SEED % 2)) || export QFS_TEST_FAILPOINTS=store.round.early=error
     allow_coming_and_going
+    allow_log 'the disk of the data directory is slow' # it is, since one Python process serves all disks
     allow_log 'commit: (commit of .* failed|uncommitted changes to .* are lost)'
 }
 

@@ -227,6 +227,7 @@ static int session_body(void *arg)
         wait_until(cluster_status(&c, leader).free_bytes < 8 << 20);
         saying = say_to(said, sizeof said);
         member_up(&c.m[other]);
+        wait_until(i == 0 || lines_with(said, "there is no session yet") > 0); /* the start may give up before the answer */
         assert_true(dup2(saying, STDERR_FILENO) >= 0 && close(saying) == 0);
     }
     times = lines_with(said, "there is no session yet");
