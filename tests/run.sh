@@ -5,7 +5,8 @@
 #   tests/run.sh long [HOURS]   the hunt: all tests in all builds, with new seeds (default: 1 hour)
 #
 # BUILD_DIR names the directory for the builds (default: build/ in the source tree). JOBS says how
-# many tests run at once (default: three for each processor, since most tests wait a lot).
+# many tests run at once (default: three for each processor, since most tests wait a lot; in the hunt
+# two, since its tests compute more and have shorter timeouts).
 # TESTS is a regular expression that chooses among the everyday tests (default: all). PRESETS chooses
 # among the builds of the hunt, like "dev fuzz" (default: all). The hunt needs Debian 12.
 set -euo pipefail
@@ -32,7 +33,6 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
 export PKG_CONFIG_PATH=$build/libraft${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH} # for earlier releases
-jobs=${JOBS:-$((3 * $(nproc)))}
 
 die() {
     echo "tests/run.sh: $*" >&2
@@ -98,6 +98,7 @@ say_failures() {
 }
 
 everyday() {
+    local jobs=${JOBS:-$((3 * $(nproc)))}
     install_packages "${packages[@]}"
     choose_tmpdir
     # The guest's kernel comes while the compiler works. The guest's test reports a failure of that.
@@ -110,7 +111,7 @@ everyday() {
 }
 
 hunt() {
-    local preset presets
+    local preset presets jobs=${JOBS:-$((2 * $(nproc)))}
     [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is not a number of hours, like 1 or 0.5"
     install_packages "${packages[@]}" "${packages_of_hunt[@]}"
     choose_tmpdir
