@@ -6,7 +6,8 @@ load ../lib/cluster
 load ../lib/door
 load ../lib/etcd
 
-setup_file() { door_file; }
+# One call deletes 25,000 keys. With a small share of a processor, that outlasts the default timeout.
+setup_file() { door_file --timeout 60s; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
