@@ -47,7 +47,7 @@ EVERYDAY = ("shipped", "coverage")  # these builds run the everyday tests as the
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.
 RESERVED = ("power/", "guest/", "kubernetes/")
 # These tests limit times and need all processors. No other test runs beside them.
-ALONE = ("cluster/budget", "cluster/canaries", "cluster/fleet")
+ALONE = ("cluster/budget", "cluster/busy", "cluster/canaries", "cluster/fleet")
 
 
 class Test(NamedTuple):
