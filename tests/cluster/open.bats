@@ -107,6 +107,64 @@ lags() {
         "$M1/$T" "$M2/$T" "$M3/$T" "$M1/$T" "$M2/$T"
 }
 
+# late_sizes: member 2 tells inotify of no change, so its kernel learns a size only when a program asks.
+late_sizes() {
+    needs_failpoints
+    needs_shared_mappings
+    export QUORUMFS_TEST_INJECT=$QFS_ROOT/inject
+    member_stop 2
+    members_start 2
+    wait_all_serve
+    inject hold
+}
+
+# maps_behind_append FILE: actor B on member 2 has mapped "ab", and locked the second byte. Then
+# actor A on member 1 has appended "tail" under a lock on the first byte.
+maps_behind_append() {
+    printf ab >"$M1/$1"
+    A open 3 "$M1/$1" +
+    B open 3 "$M2/$1" +
+    B mmap 3 0 s 4096
+    B lockw 3 w 1 1
+    A lockw 3 w 0 1
+    A pwrite 3 2 tail
+    A close 3
+    cat "$M2/.quorum/revision" # member 2 has applied it
+}
+
+zeroes() { # zeroes OFFSET of B's mapping; a word of the shell cannot have that byte
+    printf 'mwrite\t0\t%s\t\\x00\n' "$1" >&"${ACTOR_IN[B]}"
+    actor_end B
+}
+
+@test "a mapped page keeps what another member has appended, unless a program zeroes it" {
+    local call
+    late_sizes
+    actor_start A
+    actor_start B
+    for call in 'size 3' 'end 3' 'lockw 3 w 0 1'; do
+        maps_behind_append "$T.$call"
+        B mwrite 0 1 x
+        B pread 3 0 1 # the kernel writes the page back, and zeroes it behind the old size
+        B mwrite 0 1 y
+        # shellcheck disable=SC2086 # its words are arguments
+        B $call
+        B lock 3 u 0 2
+        holds "$M3/$T.$call" aytail
+        B munmap 0
+        B close 3
+    done
+    maps_behind_append "$T"
+    B mwrite 0 1 x
+    B lockw 3 w 0 1
+    zeroes 5
+    B pwrite 3 6 own
+    zeroes 8
+    B lock 3 u 0 2
+    holds "$M3/$T" 'axtai\0ow\0'
+    inject go
+}
+
 # bats test_tags=long
 @test "of two members that cannot see their callers, only one renames a file" {
     local id program=$QFS_ROOT/unseeing

@@ -29,6 +29,7 @@ struct file_lock;
 /* What is known of the size that the kernel has for a node. Only size.c changes it. */
 struct kernel_size {
     int64_t told;    /* the size of the last answer */
+    int64_t given;   /* the same, or a larger one that a write has given it since */
     bool is_taken;   /* the kernel has that size for certain */
     uint64_t doubts; /* how often it may have got another one */
 };
@@ -65,6 +66,7 @@ struct inode {
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */
     struct buf mirror;            /* of the kernel's pages: mirror.h */
     size_t mirror_counted;        /* what content_count knows of it */
+    off_t zeroed_from, zeroed_to; /* the bytes of it that the kernel may have zeroed: mirror.h */
     struct content *program;      /* a reference; the content that its pages show, or NULL: program.h */
     bool runs;                    /* that content is executed or mapped */
     bool stands_in;               /* an alias that lookups get while `real` runs an old content */

@@ -1,8 +1,10 @@
 #include "fs/mount/file/mirror.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/mount/file/holder.h"
+#include "fs/mount/file/pages.h"
 
 static bool may_be_written(const struct inode *in)
 {
@@ -12,13 +14,15 @@ static bool may_be_written(const struct inode *in)
     return false;
 }
 
-int mirror_note(struct handle *h, off_t off, size_t size, const void *data, size_t len)
+static int note(struct handle *h, off_t off, size_t size, const void *data, size_t len)
 {
     struct inode *in = h->in;
     struct buf *mirror = &in->mirror;
     const size_t end = (size_t)off + len;
     int err = 0;
 
+    if (off <= in->zeroed_from && in->zeroed_from < off + (off_t)size)
+        in->zeroed_from = in->zeroed_to = 0;
     if (!may_be_written(in))
         return 0;
     if (len && end > mirror->len)
@@ -32,8 +36,40 @@ int mirror_note(struct handle *h, off_t off, size_t size, const void *data, size
     return err;
 }
 
+/* The kernel takes `size` for the end of the file. It never reads the pages behind that one. */
+static void expect_zeros(struct inode *in, off_t size)
+{
+    const off_t page = getpagesize();
+
+    in->zeroed_from = size;
+    in->zeroed_to = (size + page - 1) / page * page;
+}
+
+int mirror_note_read(struct handle *h, off_t off, size_t size, const void *data, size_t len)
+{
+    const off_t given = pages_given_size(h->fs, h->in);
+    const int err = note(h, off, size, data, len);
+
+    if (holder_locks(h->in) && off < given && given < off + (off_t)len)
+        expect_zeros(h->in, given);
+    return err;
+}
+
+/* The kernel writes a part of a page only where it takes the file to end. */
+int mirror_note_written(struct handle *h, off_t off, const void *data, size_t size)
+{
+    const off_t end = off + (off_t)size;
+    const int err = note(h, off, size, data, size);
+
+    if (end % getpagesize() != 0 && (size_t)end < h->in->mirror.len)
+        expect_zeros(h->in, end);
+    return err;
+}
+
 static bool is_changed(const struct inode *in, size_t at, uint8_t byte)
 {
+    if (byte == 0 && in->zeroed_from <= (off_t)at && (off_t)at < in->zeroed_to)
+        return false;
     return byte != (at < in->mirror.len ? in->mirror.data[at] : 0);
 }
 

@@ -6,14 +6,21 @@
  * O_RDWR, which a shared mapping needs for writing; such an open makes the kernel drop the pages
  * that it had.
  *
+ * A page can have bytes behind the size that the kernel knows, if another member has just appended
+ * them. The kernel zeroes these when it writes the page back, or takes that size from an answer.
+ * Such zeros are no change by a program. Programs can use these bytes only when the kernel has
+ * learnt the new size, and then it reads the page again.
+ *
  * FUSE loop only. */
 #ifndef QFS_FS_MIRROR_H
 #define QFS_FS_MIRROR_H
 
 #include "fs/mount/file/handle.h"
 
-/* The kernel has these bytes at `off` now, and zeros from there up to `size`. 0 or QE_NOMEM. */
-int mirror_note(struct handle *h, off_t off, size_t size, const void *data, size_t len);
+/* The kernel has read these bytes at `off`, and zeros from there up to `size`. 0 or QE_NOMEM. */
+int mirror_note_read(struct handle *h, off_t off, size_t size, const void *data, size_t len);
+/* The kernel has written these bytes back. 0 or QE_NOMEM. */
+int mirror_note_written(struct handle *h, off_t off, const void *data, size_t size);
 /* Writes through `h` what the pages at `off` have changed against the mirror of `in`. 0 or QE_*. */
 int mirror_write_changes(const struct inode *in, struct handle *h, off_t off, const void *pages,
                          size_t size);

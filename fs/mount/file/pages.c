@@ -15,6 +15,7 @@ struct mapped {
     size_t n, cap;
     int64_t dropped_rev; /* the pages were dropped for this revision */
     int64_t lost_size;   /* a writer's size that the kernel has forgotten; or 0 */
+    int64_t raised_size; /* the kernel has got it without an answer, or is about to; or 0 */
     UT_hash_handle hh;
 };
 
@@ -143,6 +144,19 @@ void pages_ended(struct fs *fs, const struct inode *in, int64_t end)
     pthread_mutex_unlock(&fs->pages->lock);
 }
 
+int64_t pages_given_size(struct fs *fs, const struct inode *in)
+{
+    int64_t size = in->kernel_size.given;
+    struct mapped *m;
+
+    pthread_mutex_lock(&fs->pages->lock);
+    HASH_FIND(hh, fs->pages->mapped, &in->ino, sizeof in->ino, m);
+    if (m && size < m->raised_size)
+        size = m->raised_size;
+    pthread_mutex_unlock(&fs->pages->lock);
+    return size;
+}
+
 /* Whether the kernel may take the file for shorter than the change has made it. Then a mapping would
  * get SIGBUS, and an lseek(2) whose answer the drop has voided would find a wrong end. Under a lock the
  * kernel has the holder's size, which may be newer still (size.h). */
@@ -171,6 +185,8 @@ static bool has_old_pages(struct pages *c, const struct store_change *change)
     has = m && m->dropped_rev < change->rev;
     if (has)
         m->dropped_rev = change->rev;
+    if (has && (!change->fenced || change->size < m->raised_size)) /* see needs_size */
+        m->raised_size = change->size;
     pthread_mutex_unlock(&c->lock);
     return has;
 }

@@ -19,6 +19,9 @@ void pages_mapped(struct fs *fs, struct inode *in);
 /* A READ of pages is about to be answered with less than it has asked for. The kernel takes `end` for
  * the size of the file then, also if a writer has made it longer. FUSE loop. */
 void pages_ended(struct fs *fs, const struct inode *in, int64_t end);
+/* The newest size that the kernel has been given, in whichever way. The file is longer if another
+ * member has appended to it under a lock, until an answer tells the kernel. FUSE loop. */
+int64_t pages_given_size(struct fs *fs, const struct inode *in);
 /* The open file that holds changed pages of the file, or NULL. The kernel writes pages through any open
  * file, and they have to stay in order. So further ones go to this one. */
 struct handle *pages_writer(const struct inode *in);

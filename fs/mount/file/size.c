@@ -48,7 +48,7 @@ static int64_t note_told(struct inode *in, int64_t size)
 {
     if (size != in->kernel_size.told)
         doubt(in);
-    in->kernel_size.told = size;
+    in->kernel_size.told = in->kernel_size.given = size;
     return size;
 }
 
@@ -90,11 +90,13 @@ void size_taken(struct inode *in, uint64_t doubts)
  * would displace the answer for an lseek. The kernel voids such answers by itself, but only for the
  * node through which the size changes. A node that was told nothing is left alone, because a drop
  * would also void the answer for an lseek of another thread. */
-void size_changed(struct fs *fs, struct inode *in)
+void size_changed(struct fs *fs, struct inode *in, int64_t end)
 {
     struct inode *real = in->real ? in->real : in;
 
     doubt(in);
+    if (in->kernel_size.given < end)
+        in->kernel_size.given = end;
     if (!real->locks || !real->next_alias)
         return;
     for (struct inode *node = real; node; node = node->next_alias) {

@@ -459,7 +459,7 @@ static int file_read_page(struct handle *mapper, size_t size, off_t off, const v
         err = program_read_page(h, size, off, data, len);
     if (!err && *len < size)
         pages_ended(h->fs, mapper->in, off + (off_t)*len);
-    return err ? err : mirror_note(mapper, off, size, *data, *len);
+    return err ? err : mirror_note_read(mapper, off, size, *data, *len);
 }
 
 static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t off, const void **data, size_t *len)
@@ -555,7 +555,7 @@ static void file_put_page(fuse_req_t req, struct handle *mapper, const void *dat
     if (!err)
         err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : draft_write(h, data, file_part_of(h, size, off), off, true);
     if (!err)
-        err = mirror_note(mapper, off, size, data, size);
+        err = mirror_note_written(mapper, off, data, size);
     if (err) {
         h->draft.has_pages = true;
         draft_lose(h, err); /* no call of the program is told of a page */
