@@ -601,7 +601,7 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
                   int64_t timeout_ns)
 {
     const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
-    int64_t first_answer_ns = lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+    int64_t first_answer_ns = !has_short_delay(r) && lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
     const int64_t asked_ns = clock_boottime_ns(); /* a silent member has delayed lines_away */
     const struct follower_reports before = r->known;
     const bool shows = r->c->columns > 0;
