@@ -155,7 +155,7 @@ fetches_despite() { # fetches_despite FAILPOINT of the leader
     lead=$(leader)
     read -r id donor < <(others "$lead" | xargs)
     member_end "$lead"
-    QUORUMFS_FAILPOINTS="$1=while:$QFS_ROOT/leader-cannot" members_start "$lead"
+    QUORUMFS_FAILPOINTS="$1=while:$QFS_ROOT/$1" members_start "$lead"
     wait_all_follow
     hand_over "$lead"
     member_end "$id"
@@ -163,11 +163,11 @@ fetches_despite() { # fetches_despite FAILPOINT of the leader
     echo wipe >"$QFS_ROOT/m$lead/.quorum/compact" # else the leader keeps its log for that member
     write_on "$lead" "$T" last
     wait_until 30 eval '! grep -q wip "$QFS_ROOT/m$lead/.quorum/health"'
-    touch "$QFS_ROOT/leader-cannot"
+    touch "$QFS_ROOT/$1"
     on "$id" daemon_launch
     wait_until 15 grep -q "the database of member $donor is installed" "$QFS_ROOT/m$id.log"
     grep "fetching the database from member $lead failed" "$QFS_ROOT/m$id.log"
-    rm "$QFS_ROOT/leader-cannot"
+    rm "$QFS_ROOT/$1"
     wait_until 30 file_is "$id" "$T" last
     wait_all_follow
 }
