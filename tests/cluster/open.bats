@@ -137,7 +137,14 @@ zeroes() { # zeroes OFFSET of B's mapping; a word of the shell cannot have that 
     actor_end B
 }
 
-@test "a mapped page keeps what another member has appended, unless a program zeroes it" {
+has_written() { # has_written FILE TEXT: what another member reads when B is done
+    B lock 3 u 0 2
+    holds "$M3/$1" "$2"
+    B munmap 0
+    B close 3
+}
+
+@test "a mapped page keeps what another member has appended" {
     local call
     late_sizes
     actor_start A
@@ -149,19 +156,38 @@ zeroes() { # zeroes OFFSET of B's mapping; a word of the shell cannot have that 
         B mwrite 0 1 y
         # shellcheck disable=SC2086 # its words are arguments
         B $call
-        B lock 3 u 0 2
-        holds "$M3/$T.$call" aytail
-        B munmap 0
-        B close 3
+        has_written "$T.$call" aytail
     done
-    maps_behind_append "$T"
+    inject go
+}
+
+@test "a program's zeros count, however the kernel has learnt the size" {
+    late_sizes
+    actor_start A
+    actor_start B
+    maps_behind_append "$T.lock"
     B mwrite 0 1 x
     B lockw 3 w 0 1
     zeroes 5
     B pwrite 3 6 own
     zeroes 8
-    B lock 3 u 0 2
-    holds "$M3/$T" 'axtai\0ow\0'
+    has_written "$T.lock" 'axtai\0ow\0'
+
+    maps_behind_append "$T.write"
+    B pwrite 3 2 TA
+    zeroes 3
+    has_written "$T.write" 'abT\0il'
+
+    maps_behind_append "$T.other-page"
+    B mwrite 0 1 x
+    B pread 3 0 1
+    B pwrite 3 70000 z
+    B lockw 3 w 0 1
+    B mread 0 0 6
+    same mapping "$(said)" axtail
+    zeroes 3
+    B ftruncate 3 6
+    has_written "$T.other-page" 'axt\0il'
     inject go
 }
 

@@ -142,7 +142,7 @@ static int add_truncation(struct handle *h, int64_t size)
     if (err)
         return err;
     cursor_truncate(h, size);
-    size_changed(h->fs, h->in, 0);
+    size_changed(h->fs, h->in);
     d->cuts = true;
     d->size_crossed = false;
     if (size == 0) {
@@ -224,7 +224,7 @@ static int add_write(struct handle *h, const void *data, size_t size, off_t off,
         return err;
     cursor_write(h, data, size, off, appends);
     if (end != h->size)
-        size_changed(h->fs, h->in, end);
+        size_changed(h->fs, h->in);
     end_edit(h, end);
     return 0;
 }

@@ -66,6 +66,11 @@ int mirror_note_written(struct handle *h, off_t off, const void *data, size_t si
     return err;
 }
 
+bool mirror_expects_zeros(const struct inode *in)
+{
+    return in->zeroed_from < in->zeroed_to;
+}
+
 static bool is_changed(const struct inode *in, size_t at, uint8_t byte)
 {
     if (byte == 0 && in->zeroed_from <= (off_t)at && (off_t)at < in->zeroed_to)

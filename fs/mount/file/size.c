@@ -86,17 +86,21 @@ void size_taken(struct inode *in, uint64_t doubts)
         in->kernel_size.is_taken = true;
 }
 
+void size_written(struct inode *in, int64_t end)
+{
+    if (in->kernel_size.given < end)
+        in->kernel_size.given = end;
+}
+
 /* The kernel takes an answer only when its caller runs again. By then the size may be old, and it
  * would displace the answer for an lseek. The kernel voids such answers by itself, but only for the
  * node through which the size changes. A node that was told nothing is left alone, because a drop
  * would also void the answer for an lseek of another thread. */
-void size_changed(struct fs *fs, struct inode *in, int64_t end)
+void size_changed(struct fs *fs, struct inode *in)
 {
     struct inode *real = in->real ? in->real : in;
 
     doubt(in);
-    if (in->kernel_size.given < end)
-        in->kernel_size.given = end;
     if (!real->locks || !real->next_alias)
         return;
     for (struct inode *node = real; node; node = node->next_alias) {

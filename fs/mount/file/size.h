@@ -28,8 +28,9 @@ bool size_is_taken(struct inode *in, int64_t committed);
 /* The kernel has taken an answer. `doubts` is what inode.kernel_size had before it was asked. */
 void size_taken(struct inode *in, uint64_t doubts);
 /* Has to be called when a request changes the size of a file, before that request is answered. If
- * the file is locked, the kernel takes no earlier answer from then on, for any of its nodes.
- * `end` is the new size after a write, and 0 after a truncation, whose answer tells the size. */
-void size_changed(struct fs *fs, struct inode *in, int64_t end);
+ * the file is locked, the kernel takes no earlier answer from then on, for any of its nodes. */
+void size_changed(struct fs *fs, struct inode *in);
+/* A write through this node has ended at `end`. The kernel takes the file for at least so long. */
+void size_written(struct inode *in, int64_t end);
 
 #endif

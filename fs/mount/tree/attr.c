@@ -242,7 +242,7 @@ static void attr_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
 
     (void)rev, (void)ino;
     if (req && in && sent->cut.node)
-        size_changed(fs, in, 0);
+        size_changed(fs, in);
     drops_wait_end(fs, &sent->cut);
     /* The file was deleted meanwhile, and what was set with it: on a disk that is no error. */
     if (req && err == QE_STALE && attr_is_gone(fs, inode_ino(fs, sent->node)))

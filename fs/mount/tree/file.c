@@ -519,8 +519,10 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
         err = file_refuse_append(h);
     if (!err)
         err = draft_write(h, data, size, off, false);
-    if (!err)
+    if (!err) {
         draft_written_by(h, fuse_req_ctx(req)->uid);
+        size_written(used->in, off + (off_t)size);
+    }
     if (err) {
         draft_write_failed(h, err);
         if (draft_untold(&h->draft))
