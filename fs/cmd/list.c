@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/cmd/client/show.h"
 #include "fs/common/settings/value.h"
 #include "store/base/crc32c.h"
 #include "store/base/err.h"
@@ -220,22 +221,14 @@ static void check_secret(struct buf *s, const char *path, struct buf *why)
         buf_printf(why, "\"%s\" is too short for a secret: it has %zu bytes, and needs %d", path, s->len, SECRET_MIN);
 }
 
-/* Whether it is a key, or much of one. A name like qfskey1-prod is not. */
-static bool is_key_text(const char *text)
-{
-    const size_t n = strlen(KEY_PREFIX);
-
-    return !strncmp(text, KEY_PREFIX, n) && strspn(text + n, "0123456789abcdef") >= SECRET_MIN;
-}
-
 int list_read_key(struct member_list *l, const struct fs_options *o, struct buf *why)
 {
     bool missing = access(o->key, F_OK) != 0 && errno == ENOENT;
     ssize_t n = -1;
     int fd, err = 0;
 
-    if (missing && is_key_text(o->key)) {
-        buf_printf(why, "--key takes the name of a file, not the key itself: save the key in a file");
+    if (missing && show_has_secret(o->key)) {
+        buf_printf(why, "--key takes the name of a file, not a key or a token itself: save the key in a file");
         return QE_INVAL;
     }
     if (missing && l->self != 0) {

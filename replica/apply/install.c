@@ -403,7 +403,7 @@ static void ask_again(struct replica *r, uint32_t donor)
 
     if (donor && donor != in->from && in->tries > 0)
         turn_to(r, donor);
-    else if (donor && ++in->tries > INSTALL_TRIES && (r->id.is_reader || in->at == INSTALL_ASKING)) /* a member has no other donor */
+    else if (donor && ++in->tries > INSTALL_TRIES && (r->id.is_reader || in->at == INSTALL_ASKING)) /* a member keeps what it has fetched */
         give_up(r, "it", QE_TIMEDOUT);
     else if (in->at == INSTALL_ASKING)
         ask_for_copy(r);

@@ -83,6 +83,7 @@ cluster_of() { # cluster_of FILE [OPTION...]: the id of the cluster that init ma
     cd "$S"
     fails_with 'takes the name of a file' cluster_of "$(<key)"
     same "lines with the key" "$(cluster_of "$(<key)" 2>&1 | grep -cFf key)" 0
+    fails_with 'takes the name of a file' cluster_of "./$(<key)"
     cluster_of qfskey1-prod
     [ -s qfskey1-prod ]
 }

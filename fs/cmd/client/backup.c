@@ -43,15 +43,6 @@ static bool is_backup(const char *path)
     return whole && !memcmp(head, "SQLite format 3", 16) && !memcmp(head + 68, "qfs1", 4);
 }
 
-/* As the name of a backup, a token would be printed, and could be read in the directory. */
-static bool is_token(struct client *c, const char *typed)
-{
-    char *hidden = client_format(c, "%s", typed);
-
-    show_hide_secrets(hidden);
-    return strcmp(hidden, typed) != 0;
-}
-
 static int find_target(struct backup *b, const char *typed)
 {
     struct client *c = b->c;
@@ -61,7 +52,7 @@ static int find_target(struct backup *b, const char *typed)
 
     if (!*typed || !strcmp(typed, "-"))
         return client_usage(c, "FILE has to be a file or a directory, not \"%s\"", typed);
-    if (is_token(c, typed))
+    if (show_has_secret(typed))
         return client_usage(c, "\"%s\" is a token, and not a FILE: use --token-file", typed);
     path = place_resolve(c, typed, true);
     if (!path)

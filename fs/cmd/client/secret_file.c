@@ -10,6 +10,7 @@
 
 #include "fs/cmd/client/cleanup.h"
 #include "fs/cmd/client/place.h"
+#include "fs/cmd/client/show.h"
 #include "store/base/fds.h"
 
 /* A follower may run as the owner of the old file. 0 or an errno. */
@@ -37,6 +38,8 @@ int secret_file_prepare(struct client *c, const char *text, struct secret_file *
     *out = (struct secret_file){.text = client_format(c, "%s\n", text)};
     if (!typed || !strcmp(typed, "-") || !strcmp(typed, "/dev/stdout"))
         return 0;
+    if (show_has_secret(typed))
+        return client_usage(c, "bad value \"%s\" for -o: it is a token, and not a FILE", typed);
     out->path = place_resolve(c, typed, true);
     if (!out->path)
         return client_fail(c, "cannot write \"%s\": %s", typed, strerror(errno));

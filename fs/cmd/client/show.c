@@ -96,20 +96,35 @@ char *show_escaped(const char *text)
 }
 
 /* Errors quote arguments, and end up in the logs of CI jobs. A token may have been one of them. */
-void show_hide_secrets(char *text)
+/* Finds a token or a key. Returns what follows its prefix, which has `*len` bytes; or NULL. */
+static char *find_secret(const char *text, size_t *len)
 {
     enum { SHORTEST = 32 }; /* anything shorter is a name that happens to begin like a token */
     static const char *const prefixes[] = {"qfp1", "qfs1", "qfr1", "qfskey1-"};
 
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
-        for (char *at = text; (at = strstr(at, prefixes[i]));) {
-            size_t len;
-
+        for (char *at = strstr(text, prefixes[i]); at; at = strstr(at, prefixes[i])) {
             at += strlen(prefixes[i]);
-            len = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789");
-            if (len >= SHORTEST)
-                memmove(mempcpy(at, "...", 3), at + len, strlen(at + len) + 1);
+            *len = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789");
+            if (*len >= SHORTEST)
+                return at;
         }
+    return NULL;
+}
+
+void show_hide_secrets(char *text)
+{
+    size_t len;
+
+    for (char *at; (at = find_secret(text, &len));)
+        memmove(mempcpy(at, "...", 3), at + len, strlen(at + len) + 1);
+}
+
+bool show_has_secret(const char *text)
+{
+    size_t len;
+
+    return find_secret(text, &len) != NULL;
 }
 
 void show_error(const char *sentence)

@@ -22,6 +22,8 @@ void show_line(const char *line, size_t len);
 char *show_escaped(const char *text);
 /* Shortens each token in the text to its prefix. */
 void show_hide_secrets(char *text);
+/* Whether the text has a token or a key in it. As the name of a file, others could read it. */
+bool show_has_secret(const char *text);
 /* Prints "quorumfs: " and the sentence to stderr, as one line unless a terminal is too narrow for
  * it. Of a token in the sentence, it prints only the prefix. */
 void show_error(const char *sentence);
