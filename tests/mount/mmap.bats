@@ -216,3 +216,24 @@ with open(sys.argv[1], "rb") as f, mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVA
     daemon_stop
     daemon_start
 }
+
+@test "under a lock a mapping shows and changes what a descriptor for writing only has appended" {
+    local size
+    for size in 100 4096; do
+        head -c $size /dev/zero >f
+        actor_start A
+        A open 3 f +
+        A mmap 3 1 s 8192 2>/dev/null || shared_or_skip A 3
+        A open 4 f wa
+        A lockw 3 w
+        A write 4 AAAA
+        A mread 1 $size 4
+        same mapping "$(said)" AAAA
+        A mwrite 1 $size BB
+        A msync 1
+        A write 4 CC
+        A lock 3 u
+        same end "$(tail -c +$((size + 1)) f)" BBAACC
+        A exit
+    done
+}

@@ -26,7 +26,7 @@ struct handle *locked_pager(struct handle *h, bool writes)
 {
     struct handle *writer = holder_writer(h->in);
 
-    if (!writer || !writer->readable || writer->released)
+    if (!writer || writer->released)
         return h;
     return writes || writer->draft.has_pages || holder_lock_of(h) ? writer : h;
 }
