@@ -12,6 +12,8 @@ READERS=64
 setup_file() {
     netns_file 2 && cluster_file 1 && allow_readers || return 1
     allow_log 'serving .* before it has caught up'
+    # A member keeps two copies for readers, and shares each for 10 s. Readers that start later wait.
+    allow_log 'fetching the database from member 1 failed: its copy: in use'
 }
 teardown_file() { netns_cluster_end; }
 teardown() { throttle 2 && readers_end && log_check; }
