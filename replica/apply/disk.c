@@ -108,11 +108,12 @@ static void find_quota(struct replica *r)
         return;
     while (left > 0 && exceeds_quota(r, left))
         left -= SEGMENT;
-    if (left < PROBE_BYTES && !atomic_exchange(&r->disk.quota, taken_bytes(r) + left))
+    if ((left < PROBE_BYTES || atomic_load(&r->disk.quota)) && !atomic_exchange(&r->disk.quota, taken_bytes(r) + left))
         log_warn("replica", "a quota of the file system leaves no disk space in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
 }
 
-/* Looks for a quota when the database could not be written, and for its end while there is one. */
+/* Looks for a quota when the database could not be written, and for its end while there is one.
+ * btrfs counts freed space only later. So a quota that seems too small even to delete is measured again. */
 static void look_at_quota(struct replica *r, int64_t now)
 {
     const bool is_known = atomic_load(&r->disk.quota) != 0;
@@ -121,11 +122,11 @@ static void look_at_quota(struct replica *r, int64_t now)
         return;
     r->disk.probed_ns = now;
     r->disk.looked_ns = 0;
-    if (!is_known) {
-        find_quota(r);
-    } else if (!exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
+    if (is_known && !exceeds_quota(r, disk_free_bytes(r, NULL) + OWN_BYTES)) {
         atomic_store(&r->disk.quota, 0);
         log_info("replica", "the quota of the file system leaves disk space in \"%s\" again", r->dir.pin.name);
+    } else if (!is_known || disk_free_bytes(r, NULL) < NEXT_BYTES) {
+        find_quota(r);
     }
 }
 

@@ -90,12 +90,33 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     daemon_start
     expect_log 'a quota of the file system leaves no disk space'
     same "the last acknowledged file" "$(wc -c <"$MNT/f$((n - 1))")" 1048576
-    fails_with 'No space left' put_large more
+    # btrfs may have refused a write while it held space in reserve, so a few more can fit.
+    for n in {1..48}; do put_large "more$n" 2>"$S/err" || break; done
+    grep 'No space left' "$S/err"
+    daemon_alive
     health_has 'disk'
     wait_until 30 rm "$MNT/f0" || fail "$(rm "$MNT/f0" 2>&1; btrfs qgroup show disk; cat "$MNT.log")"
     btrfs qgroup limit 1G disk
     wait_until 30 put_large more
     wait_until 30 health_has '^ok$'
+}
+
+# bats test_tags=long
+@test "deletions work again when a used-up quota has become a little larger" {
+    truncate -s 2G image && mkfs.btrfs -q image >/dev/null && mkdir disk && mount -o loop image disk
+    btrfs quota enable disk
+    start_on_disk
+    save "$MNT/f" old
+    daemon_stop
+    allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|no session yet'
+    rm "$DIR/ballast"
+    btrfs filesystem sync "$S/disk"
+    btrfs qgroup limit 14M "$S/disk"
+    daemon_start
+    expect_log 'a quota of the file system leaves no disk space'
+    fails_with 'No space left' rm "$MNT/f"
+    btrfs qgroup limit 90M "$S/disk"
+    wait_until 30 rm "$MNT/f"
 }
 
 # Member 2 is a standby with a small disk.
