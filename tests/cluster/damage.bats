@@ -153,6 +153,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
 @test "a member keeps the last copy of writes that the disk of another one has lost" {
     local status=0
     allow_log 'the leader lacks committed'
+    readers_end # one that has got the lost write stops by itself: see fleet.bats
     hand_over 1
     member_stop 3
     member_pause 2 && cp -a "$QFS_ROOT/d2" "$QFS_ROOT/before" && member_resume 2
