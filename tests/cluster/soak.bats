@@ -3,7 +3,8 @@
 #
 # Some caches have limits, but take long to reach them. SQLite's and the log in memory are made small
 # here. The table of store/db/recent.h becomes resident page by page, so MALLOC_PERTURB_ has it all
-# touched at once. QFS_SOAK_ROUNDS makes the test longer.
+# touched at once. A machine with a busy mount still needs up to eight rounds to reach its size, so
+# the second half of sixteen counts. QFS_SOAK_ROUNDS makes the test longer.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=long
 load ../lib/harness
@@ -29,5 +30,5 @@ teardown() { leave_cluster_test; }
     needs_failpoints
     ((QFS_TIME_SCALE == 1)) || skip "a sanitizer keeps freed memory"
     for name in 1 2 3 r1; do pids+=("$(on "$name" daemon_pid)"); done
-    within 900 python3 -B "$BATS_TEST_DIRNAME/soak.py" "${QFS_SOAK_ROUNDS:-8}" "$M1" "$QFS_ROOT/mr1" "$ETCD" "${pids[@]}" >&3
+    within 900 python3 -B "$BATS_TEST_DIRNAME/soak.py" "${QFS_SOAK_ROUNDS:-16}" "$M1" "$QFS_ROOT/mr1" "$ETCD" "${pids[@]}" >&3
 }
