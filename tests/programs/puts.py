@@ -91,6 +91,7 @@ class Put:
         self.rivals: list[bytes] = []  # the contents of threads, of which any may win
         self.is_open = self.is_whole = self.is_killed = self.has_time = False
         self.is_taken = False  # the stranger has made f
+        self.has_rival = False  # the stranger has made the file that is written, under any name
         self.may_lose = False  # a fault has met the script
 
     # ---- Calls ----
@@ -101,12 +102,20 @@ class Put:
         self.log.append(f"{who}: {' '.join(map(str, words))}: {seen}")
         if state := state_of(self.reference / self.name):
             self.states.add(state)
+        self.may_lose |= words[0] in ("close", "fsync") and seen == "EACCES" and self.would_leak()
         is_owed = words[0] == "fsync" and self.has_lost and not self.is_whole
         if seen != wanted and not self.may_lose and not is_owed:
             raise Difference(f"the reference says {wanted}")
         if seen != wanted and careful:
             raise Stopped
         self.meddle()
+
+    def would_leak(self) -> bool:
+        """The script has given the stranger's file to a user who cannot read the script's own."""
+        own = state_of(self.reference / self.name)
+        if not own or not self.has_rival or own.mode & stat.S_IROTH:
+            return False
+        return (self.place / self.name).stat().st_uid not in (0, own.uid)
 
     def finish(self) -> None:
         """The writer means what it has written so far."""
@@ -162,6 +171,7 @@ class Put:
         if self.is_open and not (self.place / self.name).exists():
             self.strange("open", 3, self.name, "wc")
             self.strange("close", 3)
+            self.has_rival = True
             self.is_taken |= self.name == "f"
 
     def lock(self) -> None:
