@@ -37,7 +37,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     ends_with 2 'bad value "a b" for --via' stranger get "$T/nginx/conf" --via 'a b'
     ends_with 2 'one argument too many: "qfp1..."' stranger get "$T/nginx/conf" "$(head -1 token)"
     ends_with 1 'qfp1...: no quorumfs is mounted there' quorumfs status "$(head -1 token)"
-    ends_with 2 '"qfp1..." is a token, and not a FILE' quorumfs backup "$M1" "$(head -1 token)"
+    ends_with 2 '"qfp1..." is a token or key' quorumfs backup "$M1" "$(head -1 token)"
     ends_with 2 '"qfp1..." for -o' quorumfs token rotate "$T" --mount "$M1" -o "$(head -1 token)"
 }
 

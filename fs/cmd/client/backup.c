@@ -53,7 +53,9 @@ static int find_target(struct backup *b, const char *typed)
     if (!*typed || !strcmp(typed, "-"))
         return client_usage(c, "FILE has to be a file or a directory, not \"%s\"", typed);
     if (show_has_secret(typed))
-        return client_usage(c, "\"%s\" is a token, and not a FILE: use --token-file", typed);
+        return client_usage(
+            c, "\"%s\" is a token or key, and not a FILE: --token-file takes a token's file",
+            typed);
     path = place_resolve(c, typed, true);
     if (!path)
         return client_fail(c, "cannot look at \"%s\": %s", typed, client_strerror(errno));
