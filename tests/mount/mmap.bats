@@ -237,3 +237,39 @@ with open(sys.argv[1], "rb") as f, mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVA
         A exit
     done
 }
+
+@test "appends, truncations and a mapping of one lock owner stay in order" {
+    needs_shared_mappings
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/appends.py" "$QFS_SEED" \
+        "$(rounds_of 15 300)" "$T"
+}
+
+# killed_writer FLAGS: as under flock(1), A changes a mapping while B has written. B is killed.
+killed_writer() {
+    put f count=0
+    actor_start L
+    L open 3 f r
+    L flock 3 x
+    actor_start A
+    A open 3 f +
+    shared_or_skip A 3
+    actor_start B
+    B open 3 f "$1"
+    B write 3 log
+    A mwrite 1 6 1
+    actor_signal B KILL
+}
+
+@test "a killed writer that could not map the file leaves another process its mapped changes" {
+    needs_quorumfs
+    killed_writer wa
+    A msync 1
+    holds f count=1
+}
+
+@test "one that could takes them with it, and the other process is told" {
+    needs_quorumfs
+    allow_log 'commit: '
+    killed_writer +a
+    A fails EIO msync 1
+}

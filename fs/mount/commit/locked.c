@@ -22,13 +22,34 @@ bool locked_refuses_cut(const struct inode *in, pid_t tid)
     return locked_has_lost(in, proc_session(tid)) && !holder_is_thread(in, tid, true);
 }
 
+/* Whether an open file for writing only can serve the pages that `h` maps. It has no content of its
+ * own, so the newest version and its edits must be all there is. It must be of the same process, or
+ * its death would take that one's changes with it. */
+static bool can_page_for(const struct handle *writer, const struct handle *h)
+{
+    struct store_attr attr;
+
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (o != writer && holder_has_written(o))
+            return false;
+    return writer->tgid > 0 && writer->tgid == h->tgid && !writer->draft.lent &&
+           !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+}
+
 struct handle *locked_pager(struct handle *h, bool writes)
 {
     struct handle *writer = holder_writer(h->in);
 
     if (!writer || writer->released)
         return h;
-    return writes || writer->draft.has_pages || holder_lock_of(h) ? writer : h;
+    if (!writes && !writer->draft.has_pages && !holder_lock_of(h))
+        return h;
+    if (writer->readable || draft_has_pages(&writer->draft))
+        return writer;
+    if (!can_page_for(writer, h))
+        return h;
+    writer->draft.has_pages = true; /* a page that has shown its appends must come back to it */
+    return writer;
 }
 
 int locked_truncate(struct handle *h, int64_t size)

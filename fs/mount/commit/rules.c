@@ -71,7 +71,9 @@ static bool comes_first(enum rule_first first, const struct call *c, struct hand
     case FIRST_SEND:
         if (o != c->h && draft_is_dirty(d) && !o->released)
             commit_idle(o);
-        return d->in_flight && (first == FIRST_COMMIT || (o != c->h && draft_is_dirty(d)));
+        /* Before the first page is read, locked_truncate does not keep the edits together. */
+        return d->in_flight &&
+               (first == FIRST_COMMIT || (o != c->h && (draft_is_dirty(d) || !c->in->mapped)));
     }
     return false;
 }

@@ -76,14 +76,21 @@ bool holder_excludes(const struct inode *in, off_t off, size_t size)
     return false;
 }
 
+/* Under a lock it has to take part in one that another open file has, as that of flock(1). */
+static bool may_have_changed_pages(const struct handle *h)
+{
+    const struct file_lock *l = h->n_locks ? NULL : holder_lock_of(h);
+
+    return h->readable && h->writable && (!holder_locks(h->in) || (l && l->exclusive));
+}
+
 void holder_pages_lost(const struct handle *h, int err)
 {
     for (const struct file_lock *l = h->draft.has_pages ? holder_locks(h->in) : NULL; l;
          l = l->next)
         if (l->exclusive && l->h != h && !draft_untold(&l->h->draft))
             draft_refuse(l->h, err, false);
-    for (struct handle *o = h->draft.has_pages && !holder_locks(h->in) ? h->in->handles : NULL; o;
-         o = o->next)
-        if (o != h && o->readable && o->writable && !draft_untold(&o->draft))
+    for (struct handle *o = h->draft.has_pages ? h->in->handles : NULL; o; o = o->next)
+        if (o != h && may_have_changed_pages(o) && !draft_untold(&o->draft))
             draft_refuse(o, err, false);
 }
