@@ -99,9 +99,13 @@ static int begin_with_room(struct replica *r, struct store_export *x, bool (*go_
     int err = begin(r, x, go_on, data);
 
     for (bool helps = true; !err && helps && !fits_well(r, x) && can_history_help(r, x);) {
+        const bool was_compacting = x->compacts;
+
         end(r, x);
         helps = await_smaller(r, x, go_on, data);
         err = begin(r, x, go_on, data);
+        /* The rest of a compaction may have freed little. The next one can still free more. */
+        helps = helps || (was_compacting && !x->compacts);
     }
     return err;
 }

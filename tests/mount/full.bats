@@ -75,6 +75,21 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     quorumfs backup "$MNT" "$S/backup.db"
 }
 
+# bats test_tags=long
+@test "a backup that begins at the end of a compaction still makes history go" {
+    local small
+    needs_failpoints
+    small_disk size=400m
+    QUORUMFS_FAILPOINTS=store.compact=stall:200 start_on_disk
+    allow_log 'is filling up'
+    for i in {1..600}; do echo "$i" >"$MNT/f"; done
+    small=$(rev)
+    for _ in {1..120}; do put_large f; done
+    fill_disk $((130 << 20))
+    echo "$small" >"$MNT/.quorum/compact"
+    quorumfs backup "$MNT" "$S/backup.db"
+}
+
 # statvfs does not show the quota of a subvolume. If the log meets it first, the member stops.
 # bats test_tags=long
 @test "a used-up quota is a full disk: the member starts, refuses writes, and goes on with a larger one" {
