@@ -273,3 +273,35 @@ killed_writer() {
     killed_writer +a
     A fails EIO msync 1
 }
+
+@test "a killed lock holder leaves an idle process of its session able to write" {
+    put f count=0
+    allow_log 'commit: '
+    actor_start A
+    A open 3 f +
+    shared_or_skip A 3
+    actor_start B
+    B open 3 f +
+    A flock 3 x
+    A mwrite 1 0 C
+    actor_signal A KILL
+    B flockw 3 x
+    B pwrite 3 6 1
+    B close 3
+    same count "$(tail -c 1 f)" 1
+}
+
+@test "a locked file that is deleted keeps its pages beside a descriptor for writing only" {
+    needs_shared_mappings
+    head -c 800000 /dev/zero | tr '\0' a >f
+    within 30 python3 - <<'END'
+import fcntl, mmap, os
+both, appender = os.open("f", os.O_RDWR), os.open("f", os.O_WRONLY | os.O_APPEND)
+pages = mmap.mmap(both, 800000)
+fcntl.flock(both, fcntl.LOCK_EX)
+os.write(appender, b"more")
+assert pages[:4] == b"aaaa"
+os.unlink("f")
+assert pages[700000:700004] == b"aaaa"
+END
+}

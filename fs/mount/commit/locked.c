@@ -29,11 +29,14 @@ static bool can_page_for(const struct handle *writer, const struct handle *h)
 {
     struct store_attr attr;
 
+    if (store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr))
+        return false;
+    if (draft_has_pages(&writer->draft))
+        return true;
     for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
         if (o != writer && holder_has_written(o))
             return false;
-    return writer->tgid > 0 && writer->tgid == h->tgid && !writer->draft.lent &&
-           !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+    return h->writable && writer->tgid > 0 && writer->tgid == h->tgid && !writer->draft.lent;
 }
 
 struct handle *locked_pager(struct handle *h, bool writes)
@@ -44,7 +47,7 @@ struct handle *locked_pager(struct handle *h, bool writes)
         return h;
     if (!writes && !writer->draft.has_pages && !holder_lock_of(h))
         return h;
-    if (writer->readable || draft_has_pages(&writer->draft))
+    if (writer->readable)
         return writer;
     if (!can_page_for(writer, h))
         return h;

@@ -76,12 +76,23 @@ bool holder_excludes(const struct inode *in, off_t off, size_t size)
     return false;
 }
 
-/* Under a lock it has to take part in one that another open file has, as that of flock(1). */
-static bool may_have_changed_pages(const struct handle *h)
+static bool can_change_pages(const struct handle *h)
 {
-    const struct file_lock *l = h->n_locks ? NULL : holder_lock_of(h);
+    return h->readable && h->writable;
+}
 
-    return h->readable && h->writable && (!holder_locks(h->in) || (l && l->exclusive));
+/* Whether the lock is like that of flock(1), which a process holds for others. The lock of a
+ * process that changes pages itself says nothing about the idle open files of its session. */
+static bool is_for_others(const struct file_lock *l, const struct handle *loser)
+{
+    return l && l->whole && l->exclusive && !can_change_pages(l->h) &&
+           !covers(l, loser->tgid, loser->session, false);
+}
+
+static bool shares_loss(const struct handle *h, const struct handle *loser)
+{
+    return h != loser && can_change_pages(h) &&
+           (!holder_locks(h->in) || (!h->n_locks && is_for_others(holder_lock_of(h), loser)));
 }
 
 void holder_pages_lost(const struct handle *h, int err)
@@ -91,6 +102,6 @@ void holder_pages_lost(const struct handle *h, int err)
         if (l->exclusive && l->h != h && !draft_untold(&l->h->draft))
             draft_refuse(l->h, err, false);
     for (struct handle *o = h->draft.has_pages ? h->in->handles : NULL; o; o = o->next)
-        if (o != h && may_have_changed_pages(o) && !draft_untold(&o->draft))
+        if (shares_loss(o, h) && !draft_untold(&o->draft))
             draft_refuse(o, err, false);
 }
