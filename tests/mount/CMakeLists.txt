@@ -62,4 +62,8 @@ if(TARGET quorumfs)
         qfs_long_tests(mount/edit-container)
         unset(QFS_TEST_WRAPPER)
     endif()
+    # In the hunt, each of these needs two minutes of a processor that it shares with others.
+    get_property(random_programs DIRECTORY PROPERTY TESTS)
+    list(FILTER random_programs INCLUDE REGEX "^mount/programs")
+    set_tests_properties(${random_programs} PROPERTIES TIMEOUT 2400)
 endif()
