@@ -71,9 +71,7 @@ static bool comes_first(enum rule_first first, const struct call *c, struct hand
     case FIRST_SEND:
         if (o != c->h && draft_is_dirty(d) && !o->released)
             commit_idle(o);
-        /* Before the first page is read, locked_truncate does not keep the edits together. */
-        return d->in_flight &&
-               (first == FIRST_COMMIT || (o != c->h && (draft_is_dirty(d) || !c->in->mapped)));
+        return d->in_flight && (first == FIRST_COMMIT || (o != c->h && draft_is_dirty(d)));
     }
     return false;
 }

@@ -31,7 +31,7 @@ enum rule_first {
     FIRST_APPENDS, /* it commits edits that only append */
     FIRST_OLD,     /* it commits edits of an old content */
     FIRST_COMMIT,  /* it commits all edits, except the call's own */
-    FIRST_SEND,    /* the same; of a mapped file it waits only until they are sent */
+    FIRST_SEND,    /* the same, but it waits only until they are sent */
 };
 
 /* What the operation itself does. */
