@@ -106,10 +106,13 @@ actor_signal() { # actor_signal NAME SIGNAL: and waits until it is gone
     kill -"$2" "${ACTOR_PID[$1]}" && wait_until 10 actor_is_gone "$1"
 }
 
+# The pid of an actor that has ended may belong to a process of another test by now.
+actor_may_be() { [[ ! -e /proc/$1/ns/mnt || /proc/$1/ns/mnt -ef /proc/$$/ns/mnt ]]; }
+
 actors_end() {
     local name
     for name in "${!ACTOR_PID[@]}"; do
-        kill -9 "${ACTOR_PID[$name]}" 2>/dev/null
+        ! actor_may_be "${ACTOR_PID[$name]}" || kill -9 "${ACTOR_PID[$name]}" 2>/dev/null
     done
     ACTOR_PID=()
     return 0
