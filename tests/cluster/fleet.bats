@@ -316,6 +316,7 @@ has_more_lapses() { (($(lapses) > $1)); }
         done
     done
     allow_log 'commit of .* failed: timed out'
+    allow_log 'replay: replaced a worker that was stuck' # it waits in the kernel behind such writers
     for i in "${writers[@]}"; do wait "$i"; done
     for name in "$M1/$T".r*; do cmp "$QFS_ROOT/value" "$name" && rm "$name"; done
     same term "$(said_by 1 term)" "$term"
