@@ -15,10 +15,12 @@
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/file/noted.h"
+#include "fs/mount/file/mirror.h"
 #include "fs/mount/file/size.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/inotify/replay.h"
+#include "fs/mount/wait/work.h"
 #include "fs/mount/wait/pending.h"
 
 /* ---- libfuse, and the wake-up of the loop ---- */
@@ -197,6 +199,12 @@ void kernel_drop_attributes(struct fs *fs, fuse_ino_t node)
     (void)fs, (void)node;
 }
 
+bool mirror_expects_zeros(const struct inode *in)
+{
+    (void)in;
+    return false; /* no program here maps a file */
+}
+
 /* ---- What only files with a content need ---- */
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
@@ -209,7 +217,9 @@ void draft_lose(struct handle *h, int err) NEVER
 void handle_check(struct fs *fs, uint64_t node) NEVER
 const struct file_lock *holder_lock_of(const struct handle *h) NEVER
 struct inode *inode_find(struct fs *fs, uint64_t node) NEVER
+bool kernel_drop_file(struct fs *fs, fuse_ino_t node) NEVER
 bool locked_has_lost(const struct inode *in, pid_t session) NEVER
 void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb done, void *data) NEVER
 bool size_is_taken(struct inode *in, int64_t committed) NEVER
 void size_taken(struct inode *in, uint64_t doubts) NEVER
+void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data) NEVER
