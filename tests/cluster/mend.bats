@@ -95,6 +95,14 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     same "its process" "$(on "$R" daemon_pid)" "$pid"
 }
 
+# A reader that comes before the member has heard of the port stays with the member. It asks again
+# only when it starts again.
+is_placed_below() {
+    [ "$(said_by rbelow parent)" != "$(reader_id "$1")" ] || return 0
+    readers_end rbelow && QUORUMFS_FEEDS=0 readers_start rbelow
+    return 1
+}
+
 # bats test_tags=long
 @test "a reader takes its port when that is free again, and is named to others" {
     export QUORUMFS_FEEDS=1
@@ -108,7 +116,7 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     becomes "health" ok health_of "$R"
     # One that can relay would take the reader's place, until the member has heard of its port.
     QUORUMFS_FEEDS=0 readers_add rbelow
-    becomes "the parent" "$(reader_id "$R")" said_by rbelow parent
+    wait_until 30 is_placed_below "$R"
 }
 
 # replace_member [ADDRESS]: another member takes the place of the only one, in the end at that address.
