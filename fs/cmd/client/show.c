@@ -95,7 +95,6 @@ char *show_escaped(const char *text)
     return client_memory(line);
 }
 
-/* Errors quote arguments, and end up in the logs of CI jobs. A token may have been one of them. */
 /* Finds a token or a key. Returns what follows its prefix, which has `*len` bytes; or NULL. */
 static char *find_secret(const char *text, size_t *len)
 {
@@ -112,6 +111,7 @@ static char *find_secret(const char *text, size_t *len)
     return NULL;
 }
 
+/* Errors quote arguments, and end up in the logs of CI jobs. A token may have been one of them. */
 void show_hide_secrets(char *text)
 {
     size_t len;
