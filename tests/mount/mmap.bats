@@ -244,24 +244,29 @@ with open(sys.argv[1], "rb") as f, mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVA
         "$(rounds_of 15 300)" "$T"
 }
 
-# killed_writer FLAGS: as under flock(1), A changes a mapping while B has written. B is killed.
-killed_writer() {
+# under_flock FLAGS: L locks f as flock(1) does, and has the children A and B. A maps the file.
+under_flock() {
     put f count=0
     actor_start L
-    L open 3 f r
+    L open 3 f "$1"
     L flock 3 x
-    actor_start A
-    A open 3 f +
-    shared_or_skip A 3
-    actor_start B
-    B open 3 f "$1"
-    B write 3 log
+    actor_fork L A
+    actor_fork L B
+    A open 4 f +
+    shared_or_skip A 4
+}
+
+# killed_writer FLAGS: A changes its mapping while B has written. B is killed.
+killed_writer() {
+    B open 4 f "$1"
+    B write 4 log
     A mwrite 1 6 1
     actor_signal B KILL
 }
 
 @test "a killed writer that could not map the file leaves another process its mapped changes" {
     needs_quorumfs
+    under_flock r
     killed_writer wa
     A msync 1
     holds f count=1
@@ -270,8 +275,75 @@ killed_writer() {
 @test "one that could takes them with it, and the other process is told" {
     needs_quorumfs
     allow_log 'commit: '
+    under_flock r
     killed_writer +a
     A fails EIO msync 1
+}
+
+@test "it is told too if the lock's descriptor is open for reading and writing" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock +
+    killed_writer +a
+    A fails EIO msync 1
+}
+
+@test "a job that is killed under flock(1) leaves another job of the session able to write" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock r
+    actor_start C
+    C open 3 f +
+    killed_writer +a
+    L fails EIO flock 3 u
+    C flockw 3 x
+    C pwrite 3 6 2
+    C close 3
+    holds f count=2
+}
+
+# appender_that_maps: B appends through a descriptor for writing only, and reads that by a mapping.
+appender_that_maps() {
+    B open 4 f +
+    B mmap 4 1 s 4096
+    B open 5 f wa
+    B write 5 log
+    B mread 1 7 3
+    same mapping "$(said)" log
+}
+
+@test "a killed appender that has only read its mapping makes no other process fail" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock r
+    appender_that_maps
+    actor_signal B KILL
+    A pwrite 4 6 1
+    A close 4
+    L flock 3 u
+    same count "$(head -c 7 f)" count=1
+}
+
+@test "the close of a mapped file commits its changes, whichever descriptor has appended" {
+    allow_log 'commit: '
+    under_flock r
+    appender_that_maps
+    A mwrite 1 6 1
+    A munmap 1
+    A close 4
+    actor_signal B KILL
+    holds f count=1log
+}
+
+@test "a process that is killed commits neither its mapped changes nor its appends" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock r
+    appender_that_maps
+    B mwrite 1 6 1
+    actor_signal B KILL
+    A fails EIO close 4
+    holds f count=0
 }
 
 @test "a killed lock holder leaves an idle process of its session able to write" {

@@ -16,7 +16,8 @@
  *   4. The look does not end in time: as in 3, but close(2) fails with ETIMEDOUT.
  *
  * A process that has fcntl locks on the file loses them by any close of it, as POSIX has it. So before
- * that, whoever closes, all that this process has written to the file is committed. */
+ * that, whoever closes, all that this process has written to the file is committed. The opener's
+ * close does the same if changes to its mapping have gone to another open file (locked.h). */
 #include "fs/mount/commit/close.h"
 
 #include <stdlib.h>
@@ -198,6 +199,8 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
         draft_refuse(h, QE_SHUTDOWN, false); /* nothing can be committed any more */
     if (seen.err == QE_TIMEDOUT)
         close_undecided(c->req, h, c->owner);
+    else if (c->by_opener && !killed && seen.table != PROC_UNKNOWN && locked_has_pages_elsewhere(h))
+        close_locked(c->req, h, c->owner, false);
     else
         close_decided(c->req, h, c->owner, due, killed);
     handle_unref(h);
@@ -221,7 +224,8 @@ static struct look_for what_to_look_for(const struct handle *h, pid_t tid, bool 
 void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 {
     const pid_t tid = fuse_req_ctx(req)->pid;
-    const bool matters = draft_is_dirty(&h->draft) || flock_has_ranges(h, owner);
+    const bool matters = draft_is_dirty(&h->draft) || flock_has_ranges(h, owner) ||
+                         locked_has_pages_elsewhere(h);
     const bool by_opener = matters && proc_is_in(tid, h->tgid);
     struct look_for what;
     struct close_call *c;

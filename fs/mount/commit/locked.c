@@ -22,6 +22,12 @@ bool locked_refuses_cut(const struct inode *in, pid_t tid)
     return locked_has_lost(in, proc_session(tid)) && !holder_is_thread(in, tid, true);
 }
 
+/* A page that has shown an open file's appends must come back to that open file. */
+static bool serves_pages(const struct handle *writer)
+{
+    return writer->draft.has_pages || writer->draft.is_in_pages;
+}
+
 /* Whether an open file for writing only can serve the pages that `h` maps. It has no content of its
  * own, so the newest version and its edits must be all there is. It must be of the same process, or
  * its death would take that one's changes with it. */
@@ -31,7 +37,7 @@ static bool can_page_for(const struct handle *writer, const struct handle *h)
 
     if (store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr))
         return false;
-    if (draft_has_pages(&writer->draft))
+    if (serves_pages(writer))
         return true;
     for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
         if (o != writer && holder_has_written(o))
@@ -45,14 +51,21 @@ struct handle *locked_pager(struct handle *h, bool writes)
 
     if (!writer || writer->released)
         return h;
-    if (!writes && !writer->draft.has_pages && !holder_lock_of(h))
+    if (!writes && !serves_pages(writer) && !holder_lock_of(h))
         return h;
     if (writer->readable)
         return writer;
     if (!can_page_for(writer, h))
         return h;
-    writer->draft.has_pages = true; /* a page that has shown its appends must come back to it */
+    writer->draft.is_in_pages = true;
     return writer;
+}
+
+bool locked_has_pages_elsewhere(const struct handle *h)
+{
+    const struct handle *writer = handle_can_change_pages(h) ? holder_writer(h->in) : NULL;
+
+    return writer && !writer->readable && writer->draft.has_pages && holder_lock_of(h);
 }
 
 int locked_truncate(struct handle *h, int64_t size)

@@ -20,6 +20,9 @@ bool locked_refuses_cut(const struct inode *in, pid_t tid);
  * file share its pages, and the kernel takes any open file for them. They cannot wait for a commit.
  * So they go to the open file that has written last, and stay in order with its edits. */
 struct handle *locked_pager(struct handle *h, bool writes);
+/* Whether changes to mappings of `h` may be among the edits of an open file for writing only. Then
+ * a close of `h` has to commit these, as it would if they were its own. */
+bool locked_has_pages_elsewhere(const struct handle *h);
 /* Truncates through an open file. Of a mapped file the truncation goes the way of its pages, since
  * only one open file can show these. 0 or QE_*. */
 int locked_truncate(struct handle *h, int64_t size);

@@ -310,6 +310,7 @@ void draft_settled(struct handle *h, struct draft_commit *k)
     if (d->rights.are_sent)
         d->rights = (struct rights){0};
     d->cuts = d->cuts && draft_is_pending(d);
+    d->is_in_pages = d->is_in_pages && draft_is_pending(d);
     cursor_settled(h);
 }
 
@@ -322,6 +323,7 @@ void draft_drop(struct handle *h)
     take_edits(h, &edits);
     edits_fini(&edits);
     h->draft.rights = (struct rights){0};
+    h->draft.is_in_pages = h->draft.is_in_pages && draft_is_pending(&h->draft);
 }
 
 void draft_void(struct handle *h)

@@ -61,6 +61,7 @@ struct draft {
     struct sent_edits *sent;         /* borrowed from those that keep their edits; oldest first */
     bool cuts;                       /* they, or the edits, may have a truncation */
     bool has_pages;                  /* they, or the edits, have pages of a shared mapping */
+    bool is_in_pages; /* it is for writing only, and a mapping has read these or the edits */
 };
 
 /* ---- Questions ---- */

@@ -67,6 +67,11 @@ struct handle *handle_dirty_of(struct inode *in, pid_t tid);
 const struct handle *handle_maker(const struct inode *in, pid_t tid, pid_t *session);
 /* The open file whose edits the thread's session is shown; NULL: it is shown what is committed. */
 const struct handle *handle_made(const struct inode *in, pid_t tid);
+/* Whether a shared mapping of it can be written. */
+static inline bool handle_can_change_pages(const struct handle *h)
+{
+    return h->readable && h->writable;
+}
 /* Whether it can read, and shows nothing but a committed version. */
 bool handle_is_clean_reader(const struct handle *h);
 /* Asserts the states of the open files of a node. It does nothing in a build without failpoints. */

@@ -1,5 +1,6 @@
 #include "fs/mount/file/holder.h"
 
+#include "fs/mount/file/relation.h"
 #include "fs/mount/host/proc.h"
 
 const struct file_lock *holder_locks(const struct inode *in)
@@ -76,23 +77,22 @@ bool holder_excludes(const struct inode *in, off_t off, size_t size)
     return false;
 }
 
-static bool can_change_pages(const struct handle *h)
+/* Whether `h` works under a lock that its process or an ancestor holds through another open file,
+ * as the command of flock(1) does. Other processes of the session may be idle, or wait for the
+ * lock. So may the children of a lock's owner that has lost its own changes. */
+static bool is_under_lock_of_script(const struct handle *h, const struct handle *loser)
 {
-    return h->readable && h->writable;
-}
+    const struct file_lock *l = h->n_locks || h->flocks ? NULL : holder_lock_of(h);
+    const struct call c = call_by(h, h->tgid);
 
-/* Whether the lock is like that of flock(1), which a process holds for others. The lock of a
- * process that changes pages itself says nothing about the idle open files of its session. */
-static bool is_for_others(const struct file_lock *l, const struct handle *loser)
-{
-    return l && l->whole && l->exclusive && !can_change_pages(l->h) &&
-           !covers(l, loser->tgid, loser->session, false);
+    return l && l->whole && l->exclusive && !covers(l, loser->tgid, loser->session, false) &&
+           relation_is_script(&c, l->h);
 }
 
 static bool shares_loss(const struct handle *h, const struct handle *loser)
 {
-    return h != loser && can_change_pages(h) &&
-           (!holder_locks(h->in) || (!h->n_locks && is_for_others(holder_lock_of(h), loser)));
+    return h != loser && handle_can_change_pages(h) &&
+           (!holder_locks(h->in) || is_under_lock_of_script(h, loser));
 }
 
 void holder_pages_lost(const struct handle *h, int err)

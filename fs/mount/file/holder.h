@@ -54,7 +54,7 @@ struct handle *holder_writer(const struct inode *in);
 bool holder_excludes(const struct inode *in, off_t off, size_t size);
 /* The edits of `h` are lost. If pages of a mapping are among them, any holder of an exclusive lock
  * may have changed these. So their unlocks and closes fail, too. That also holds of each open file
- * that can be mapped for writing, if it is under the lock of flock(1) or the file has none. */
+ * that can be mapped for writing, if the command of flock(1) has opened it, or the file has no lock. */
 void holder_pages_lost(const struct handle *h, int err);
 
 #endif

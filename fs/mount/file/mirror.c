@@ -9,7 +9,7 @@
 static bool may_be_written(const struct inode *in)
 {
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->readable && h->writable)
+        if (handle_can_change_pages(h))
             return true;
     return false;
 }
@@ -47,10 +47,10 @@ static void expect_zeros(struct inode *in, off_t size)
 
 int mirror_note_read(struct handle *h, off_t off, size_t size, const void *data, size_t len)
 {
-    const off_t given = pages_given_size(h->fs, h->in);
+    const off_t given = holder_locks(h->in) ? pages_given_size(h->fs, h->in) : 0;
     const int err = note(h, off, size, data, len);
 
-    if (holder_locks(h->in) && off < given && given < off + (off_t)len)
+    if (off < given && given < off + (off_t)len)
         expect_zeros(h->in, given);
     return err;
 }
