@@ -288,6 +288,41 @@ killed_writer() {
     A fails EIO msync 1
 }
 
+@test "what it changes after the loss is stored, and its closes fail until an msync has told it" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock r
+    A open 5 f +
+    killed_writer +a
+    A mwrite 1 0 C
+    A fails EIO close 5
+    A fails EIO msync 1
+    same begin "$(head -c 6 f)" Count=
+    A mwrite 1 1 O
+    A munmap 1
+    A close 4
+    same begin "$(head -c 6 f)" COunt=
+}
+
+@test "a descriptor that a script had open before its lock is not told" {
+    needs_quorumfs
+    allow_log 'commit: '
+    put f count=0
+    actor_start L
+    actor_fork L A
+    A open 4 f +
+    L open 3 f r
+    L flock 3 x
+    actor_fork L B
+    B open 4 f +
+    shared_or_skip B 4
+    B mwrite 1 6 1
+    actor_signal B KILL
+    A pwrite 4 6 2
+    A close 4
+    holds f count=2
+}
+
 @test "a job that is killed under flock(1) leaves another job of the session able to write" {
     needs_quorumfs
     allow_log 'commit: '
@@ -331,6 +366,37 @@ appender_that_maps() {
     A mwrite 1 6 1
     A munmap 1
     A close 4
+    actor_signal B KILL
+    holds f count=1log
+}
+
+@test "so does the end of a mapping whose descriptor was closed before" {
+    allow_log 'commit: '
+    under_flock r
+    A close 4
+    B open 4 f +
+    B mmap 4 1 s 4096
+    B close 4
+    B open 5 f wa
+    B write 5 log
+    B mwrite 1 6 1
+    B munmap 1
+    B nlink 5
+    actor_signal B KILL
+    wait_until 20 holds f count=1log
+}
+
+@test "a new content stays private at the close of a mapping whose changes are committed" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock r
+    appender_that_maps
+    B mwrite 1 6 1
+    B msync 1
+    B munmap 1
+    B ftruncate 5 0
+    B write 5 half
+    B close 4
     actor_signal B KILL
     holds f count=1log
 }

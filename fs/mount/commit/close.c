@@ -68,6 +68,14 @@ static bool is_last_of_others(struct look seen)
     return seen.table == PROC_NO_WRITER || (seen.table == PROC_GONE && !seen.killed);
 }
 
+/* What a close returns if its own commit has not failed. */
+static int earlier_error(const struct handle *h)
+{
+    const int untold = draft_untold(&h->draft);
+
+    return !untold && h->lost_pages ? QE_IO : untold;
+}
+
 /* ---- Closes that end fcntl locks ---- */
 
 struct close_unlock {
@@ -84,7 +92,7 @@ static void unlocked(struct fs *fs, void *data, int err)
     struct close_unlock *u = data;
 
     (void)fs, (void)err;
-    fuse_reply_err(u->req, fs_errno(u->err ? u->err : draft_untold(&u->h->draft)));
+    fuse_reply_err(u->req, fs_errno(u->err ? u->err : earlier_error(u->h)));
     handle_unref(u->h);
     free(u);
 }
@@ -139,14 +147,15 @@ static bool is_awaited(const struct handle *h, pid_t tid)
 static void close_decided(fuse_req_t req, struct handle *h, uint64_t owner, bool due, bool killed)
 {
     const struct commit_call call = {.req = req, .kind = COMMIT_CLOSE};
+    const struct commit_call failing = {.kind = COMMIT_FSYNC, .then = commit_reply_lost_pages, .data = req};
 
     if (flock_has_ranges(h, owner)) {
         close_locked(req, h, owner, killed);
     } else if (due || is_awaited(h, fuse_req_ctx(req)->pid)) {
         h->draft.wrote = false;
-        commit_start(h, &call);
+        commit_start(h, h->lost_pages ? &failing : &call);
     } else {
-        fuse_reply_err(req, fs_errno(draft_untold(&h->draft)));
+        fuse_reply_err(req, fs_errno(earlier_error(h)));
     }
 }
 
@@ -284,6 +293,8 @@ void close_release(struct handle *h)
     h->released = true;
     if (!h->flushed && !h->draft.wrote)
         commit_abandon(h); /* no process ever had it: open(2) failed, or was killed, after this request */
+    else if (locked_has_pages_elsewhere(h))
+        commit_idle(holder_writer(h->in)); /* its mapping has outlived its descriptor */
     replay_released(h->fs, (uint64_t)(uintptr_t)h);
     h->late = draft_is_dirty(&h->draft);
     if (h->late)

@@ -591,6 +591,11 @@ static void reply_synced(struct fs *fs, void *req, int err)
     fuse_reply_err(req, fs_errno(err));
 }
 
+void commit_reply_lost_pages(struct fs *fs, void *req, int err)
+{
+    reply_synced(fs, req, err ? err : QE_IO);
+}
+
 void commit_fsync(fuse_req_t req, struct handle *h)
 {
     const struct call c = call_by(h, fuse_req_ctx(req)->pid);
@@ -598,6 +603,9 @@ void commit_fsync(fuse_req_t req, struct handle *h)
 
     if (flock_refuses(h)) {
         fuse_reply_err(req, ESTALE);
+    } else if (!untold && h->lost_pages) {
+        h->lost_pages = false;
+        rules_commit(OP_FSYNC, &c, c.tid, commit_reply_lost_pages, req);
     } else if (!untold && rules_commit_others(OP_FSYNC, &c)) {
         rules_commit(OP_FSYNC, &c, c.tid, reply_synced, req);
     } else if (draft_is_pending(&h->draft)) {

@@ -277,6 +277,13 @@ static void take_edits(struct handle *h, struct edits *out)
     become(h, d->error ? DRAFT_LOST : d->state == DRAFT_PRIMED ? DRAFT_PRIMED : DRAFT_EMPTY);
 }
 
+/* The next edits have nothing to do with the pages of earlier ones. */
+static void forget_pages(struct draft *d)
+{
+    if (!draft_is_pending(d))
+        d->has_pages = d->is_in_pages = false;
+}
+
 void draft_send(struct handle *h, const struct draft_commit *k, struct edits *out)
 {
     h->draft.in_flight++;
@@ -310,7 +317,7 @@ void draft_settled(struct handle *h, struct draft_commit *k)
     if (d->rights.are_sent)
         d->rights = (struct rights){0};
     d->cuts = d->cuts && draft_is_pending(d);
-    d->is_in_pages = d->is_in_pages && draft_is_pending(d);
+    forget_pages(d);
     cursor_settled(h);
 }
 
@@ -323,7 +330,7 @@ void draft_drop(struct handle *h)
     take_edits(h, &edits);
     edits_fini(&edits);
     h->draft.rights = (struct rights){0};
-    h->draft.is_in_pages = h->draft.is_in_pages && draft_is_pending(&h->draft);
+    forget_pages(&h->draft);
 }
 
 void draft_void(struct handle *h)

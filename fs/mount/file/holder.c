@@ -77,31 +77,31 @@ bool holder_excludes(const struct inode *in, off_t off, size_t size)
     return false;
 }
 
-/* Whether `h` works under a lock that its process or an ancestor holds through another open file,
- * as the command of flock(1) does. Other processes of the session may be idle, or wait for the
- * lock. So may the children of a lock's owner that has lost its own changes. */
+/* Whether `h` was opened under a lock that its process or an ancestor holds through another open
+ * file, as by the command of flock(1). Other open files of the session may be idle, or wait for the
+ * lock. So may those of the children of a lock's owner that has lost its own changes. */
 static bool is_under_lock_of_script(const struct handle *h, const struct handle *loser)
 {
     const struct file_lock *l = h->n_locks || h->flocks ? NULL : holder_lock_of(h);
     const struct call c = call_by(h, h->tgid);
 
-    return l && l->whole && l->exclusive && !covers(l, loser->tgid, loser->session, false) &&
-           relation_is_script(&c, l->h);
-}
-
-static bool shares_loss(const struct handle *h, const struct handle *loser)
-{
-    return h != loser && handle_can_change_pages(h) &&
-           (!holder_locks(h->in) || is_under_lock_of_script(h, loser));
+    return l && l->whole && l->exclusive && h->opened_ns >= l->granted_ns &&
+           !covers(l, loser->tgid, loser->session, false) && relation_is_script(&c, l->h);
 }
 
 void holder_pages_lost(const struct handle *h, int err)
 {
-    for (const struct file_lock *l = h->draft.has_pages ? holder_locks(h->in) : NULL; l;
-         l = l->next)
+    if (!h->draft.has_pages)
+        return;
+    for (const struct file_lock *l = holder_locks(h->in); l; l = l->next)
         if (l->exclusive && l->h != h && !draft_untold(&l->h->draft))
             draft_refuse(l->h, err, false);
-    for (struct handle *o = h->draft.has_pages ? h->in->handles : NULL; o; o = o->next)
-        if (shares_loss(o, h) && !draft_untold(&o->draft))
+    for (struct handle *o = h->in->handles; o; o = o->next) {
+        if (o == h || !handle_can_change_pages(o) || draft_untold(&o->draft))
+            continue;
+        if (!holder_locks(h->in))
             draft_refuse(o, err, false);
+        else if (is_under_lock_of_script(o, h))
+            o->lost_pages = true;
+    }
 }

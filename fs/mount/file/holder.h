@@ -53,8 +53,9 @@ struct handle *holder_writer(const struct inode *in);
 /* Whether one exclusive lock of this member covers `size` bytes at `off`. */
 bool holder_excludes(const struct inode *in, off_t off, size_t size);
 /* The edits of `h` are lost. If pages of a mapping are among them, any holder of an exclusive lock
- * may have changed these. So their unlocks and closes fail, too. That also holds of each open file
- * that can be mapped for writing, if the command of flock(1) has opened it, or the file has no lock. */
+ * may have changed these. So their unlocks and closes fail, too. Without a lock, that holds of each
+ * open file that can be mapped for writing. Such an open file of the command of flock(1) is only
+ * told, and goes on taking writes: it may not even be mapped yet, and a refused page is silent. */
 void holder_pages_lost(const struct handle *h, int err);
 
 #endif
