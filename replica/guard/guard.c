@@ -51,6 +51,16 @@ static bool is_disk_full(const struct guard *g, int status)
     return status == RAFT_NOSPACE || (number && fds_is_full((int)-strtol(number, NULL, 10)));
 }
 
+/* libraft keeps the cause of a snapshot's failed write to itself. */
+static const char *cause_of(const struct guard *g, int status)
+{
+    if (is_disk_full(g, status))
+        return "no space left; " DIR_REMEDY_ROOM;
+    if (status == RAFT_IOERR && !g->raft->io->errmsg[0])
+        return "I/O error, or no space left on the disk or in its quota";
+    return raft_strerror(status);
+}
+
 /* After a failed write nobody knows what the disk holds: libraft would go on with a log in
  * memory that differs from it, and may give one (index, term) to two entries. So nothing passes
  * any more, in either direction. */
@@ -60,8 +70,7 @@ static int guard_fail(struct guard *g, const char *what, int status)
 
     if (!g->failed && rule(g, GUARD_FAIL_STOP)) {
         g->failed = true;
-        snprintf(text, sizeof text, "%s failed: %s%s%s", what, is_disk_full(g, status) ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status),
-                 g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
+        snprintf(text, sizeof text, "%s failed: %s%s%s", what, cause_of(g, status), g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
         g->hooks.fail(g->hooks.data, text);
     }
     return status;
