@@ -323,6 +323,18 @@ killed_writer() {
     holds f count=2
 }
 
+@test "neither is one that takes the lock itself afterwards" {
+    needs_quorumfs
+    allow_log 'commit: '
+    under_flock r
+    killed_writer +a
+    L fails EIO flock 3 u
+    A flockw 4 x
+    A pwrite 4 0 C
+    A close 4
+    same begin "$(head -c 6 f)" Count=
+}
+
 @test "a job that is killed under flock(1) leaves another job of the session able to write" {
     needs_quorumfs
     allow_log 'commit: '

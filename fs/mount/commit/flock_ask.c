@@ -215,6 +215,8 @@ static void granted(struct file_lock *l, const struct lock_grant *grant)
     fuse_req_t req = take_request(l);
 
     l->granted_ns = clock_boottime_ns();
+    if (l->whole)
+        h->lost_pages = false; /* it has not been working under another's lock */
     for (const struct file_lock *held = in->locks; held;
          held = held->next) /* those who take part in that one stay */
         if (held->owner == l->owner && held->whole == l->whole && held->exclusive &&
