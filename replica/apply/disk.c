@@ -112,6 +112,15 @@ static void find_quota(struct replica *r)
         log_warn("replica", "a quota of the file system leaves no disk space in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
 }
 
+/* The quota may have been raised by enough for writes, but by too little to be forgotten. */
+static void try_larger_quota(struct replica *r)
+{
+    const int64_t more = SEGMENT - room(r);
+
+    if (more > SEGMENT && !exceeds_quota(r, atomic_load(&r->disk.free) + more))
+        atomic_fetch_add(&r->disk.quota, more);
+}
+
 /* Looks for a quota when the database could not be written, and for its end while there is one.
  * btrfs counts freed space only later. So a quota that seems too small even to delete is measured again. */
 static void look_at_quota(struct replica *r, int64_t now)
@@ -127,6 +136,8 @@ static void look_at_quota(struct replica *r, int64_t now)
         log_info("replica", "the quota of the file system leaves disk space in \"%s\" again", r->dir.pin.name);
     } else if (!is_known || disk_free_bytes(r, NULL) < NEXT_BYTES) {
         find_quota(r);
+    } else {
+        try_larger_quota(r);
     }
 }
 

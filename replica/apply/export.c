@@ -13,6 +13,7 @@
 enum { PAUSE_MS = 10, TRIES = 3 };
 static const int64_t BEGIN_NS = INT64_C(10) * 1000000000; /* a reader or an older copy is waited for */
 static const int64_t HISTORY_NS = INT64_C(10) * 1000000000; /* for the database to become smaller */
+static const int64_t COMPACTION_NS = 250000000;             /* between two looks at a compaction */
 
 static void pause_a_moment(void)
 {
@@ -61,51 +62,61 @@ static void end(struct replica *r, const struct store_export *x)
     (void)applier_push(r, &item); /* a checkpoint may be due; without this it comes with the next write */
 }
 
-/* Whether a copy of this size fits, even if the log takes another segment before it begins. */
-static bool fits_well(struct replica *r, const struct store_export *x)
+/* Whether a copy of this size fits, with `margin` bytes more. */
+static bool fits(struct replica *r, const struct store_export *x, int64_t margin)
 {
     const int64_t free_bytes = disk_free_bytes(r, NULL);
 
-    return free_bytes < 0 || free_bytes >= x->bytes * (x->compacts ? 2 : 1) + COPY_SPARE_BYTES + MEMBER_SEGMENT_BYTES;
+    return free_bytes < 0 || free_bytes >= x->bytes * (x->compacts ? 2 : 1) + COPY_SPARE_BYTES + margin;
 }
 
-/* History must not go in vain, nor for the sake of other copies, which end by themselves. */
+/* History must not go in vain, nor for the sake of other copies, which end by themselves. A short one goes only if the
+ * copy does not fit at all. The last STORE_COMPACT_HALF_MIN of it always stay. */
 static bool can_history_help(struct replica *r, const struct store_export *x)
 {
     const int64_t tree = disk_tree_bytes(r);
+    struct store_glance g;
 
-    return !r->id.is_reader && !atomic_load(&r->disk.passing) && !disk_lacks_copy(r) &&
-           (x->compacts || x->bytes > tree + COPY_SPARE_BYTES / 4);
+    if (r->id.is_reader || atomic_load(&r->disk.passing) || disk_free_bytes(r, NULL) < tree + COPY_SPARE_BYTES + STORE_COMPACT_HALF_MIN)
+        return false;
+    store_glance(r->store, &g);
+    return x->compacts || x->bytes > tree + COPY_SPARE_BYTES / 4 || (!fits(r, x, 0) && g.hist_bytes >= STORE_COMPACT_HALF_MIN);
 }
 
-/* The leader forgets half of the history at a time, for as long as a copy waits (quorum/room.c). False: the database
- * becomes no smaller. */
-static bool await_smaller(struct replica *r, const struct store_export *x, bool (*go_on)(void *), void *data)
+static bool is_smaller(int64_t bytes, int64_t before)
 {
-    const int64_t until = clock_boottime_ns() + HISTORY_NS, was = atomic_load(&r->disk.used);
-    bool is_smaller = false;
-
-    atomic_fetch_add(&r->disk.copies_waiting, !x->compacts);
-    while (!is_smaller && clock_boottime_ns() < until && (!go_on || go_on(data))) {
-        pause_a_moment();
-        is_smaller = atomic_load(&r->disk.used) < was - STORE_COMPACT_HALF_MIN / 4;
-    }
-    atomic_fetch_sub(&r->disk.copies_waiting, !x->compacts);
-    return is_smaller;
+    return bytes < before - STORE_COMPACT_HALF_MIN / 4;
 }
 
+/* The leader forgets half of the history at a time, for as long as a copy waits (quorum/room.c). A compaction that is
+ * under way may end without freeing more, and only a new beginning shows that. */
+static void await_smaller(struct replica *r, const struct store_export *x, int64_t until, bool (*go_on)(void *), void *data)
+{
+    const int64_t was = atomic_load(&r->disk.used);
+
+    if (x->compacts)
+        until = clock_boottime_ns() + COMPACTION_NS;
+    atomic_fetch_add(&r->disk.copies_waiting, !x->compacts);
+    while (!is_smaller(atomic_load(&r->disk.used), was) && clock_boottime_ns() < until && (!go_on || go_on(data)))
+        pause_a_moment();
+    atomic_fetch_sub(&r->disk.copies_waiting, !x->compacts);
+}
+
+/* The copy should fit even if the log takes another segment before it begins. */
 static int begin_with_room(struct replica *r, struct store_export *x, bool (*go_on)(void *), void *data)
 {
     int err = begin(r, x, go_on, data);
+    int64_t until = clock_boottime_ns() + HISTORY_NS;
 
-    for (bool helps = true; !err && helps && !fits_well(r, x) && can_history_help(r, x);) {
-        const bool was_compacting = x->compacts;
+    while (!err && clock_boottime_ns() < until && !fits(r, x, MEMBER_SEGMENT_BYTES) && can_history_help(r, x)) {
+        const struct store_export before = *x;
 
         end(r, x);
-        helps = await_smaller(r, x, go_on, data);
+        await_smaller(r, x, until, go_on, data);
         err = begin(r, x, go_on, data);
         /* The rest of a compaction may have freed little. The next one can still free more. */
-        helps = helps || (was_compacting && !x->compacts);
+        if (!err && (is_smaller(x->bytes, before.bytes) || (before.compacts && !x->compacts)))
+            until = clock_boottime_ns() + HISTORY_NS;
     }
     return err;
 }

@@ -90,6 +90,20 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     quorumfs backup "$MNT" "$S/backup.db"
 }
 
+# The copy fits only if less than a fifth of the history stays.
+# bats test_tags=long
+@test "a backup makes history go until its copy fits, also if little is left of it" {
+    small_disk size=400m
+    start_on_disk
+    allow_log 'is filling up'
+    for _ in {1..24}; do put_large f; done
+    daemon_stop # the log and the WAL then have their lasting sizes
+    daemon_start
+    save "$MNT/f" small
+    fill_disk $((70 << 20))
+    quorumfs backup "$MNT" "$S/backup.db"
+}
+
 # statvfs does not show the quota of a subvolume. If the log meets it first, the member stops.
 # bats test_tags=long
 @test "a used-up quota is a full disk: the member starts, refuses writes, and goes on with a larger one" {
@@ -117,7 +131,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
 }
 
 # bats test_tags=long
-@test "deletions work again when a used-up quota has become a little larger" {
+@test "deletions and then writes work again when a used-up quota is raised in small steps" {
     truncate -s 2G image && mkfs.btrfs -q image >/dev/null && mkdir disk && mount -o loop image disk
     btrfs quota enable disk
     start_on_disk
@@ -132,6 +146,9 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     fails_with 'No space left' rm "$MNT/f"
     btrfs qgroup limit 90M "$S/disk"
     wait_until 30 rm "$MNT/f"
+    fails_with 'No space left' mkdir "$MNT/d"
+    btrfs qgroup limit 140M "$S/disk"
+    wait_until 30 mkdir "$MNT/d"
 }
 
 # Member 2 is a standby with a small disk.
