@@ -112,12 +112,14 @@ static void find_quota(struct replica *r)
         log_warn("replica", "a quota of the file system leaves no disk space in \"%s\": raise it, or lower `retain`", r->dir.pin.name);
 }
 
-/* The quota may have been raised by enough for writes, but by too little to be forgotten. */
+/* The quota may have been raised, but by too little to be forgotten. That matters while some write would be refused. */
 static void try_larger_quota(struct replica *r)
 {
-    const int64_t more = SEGMENT - room(r);
+    int64_t more = room(r) < TRANSACTION_BYTES ? TRANSACTION_BYTES : 0;
 
-    if (more > SEGMENT && !exceeds_quota(r, atomic_load(&r->disk.free) + more))
+    while (more >= SEGMENT && exceeds_quota(r, disk_free_bytes(r, NULL) + more))
+        more /= 2;
+    if (more >= SEGMENT)
         atomic_fetch_add(&r->disk.quota, more);
 }
 

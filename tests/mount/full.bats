@@ -137,7 +137,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     start_on_disk
     save "$MNT/f" old
     daemon_stop
-    allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|no session yet'
+    allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
     rm "$DIR/ballast"
     btrfs filesystem sync "$S/disk"
     btrfs qgroup limit 14M "$S/disk"
@@ -149,6 +149,9 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     fails_with 'No space left' mkdir "$MNT/d"
     btrfs qgroup limit 140M "$S/disk"
     wait_until 30 mkdir "$MNT/d"
+    for n in {1..100}; do put_large "f$n" 2>/dev/null || break; done
+    btrfs qgroup limit 200M "$S/disk"
+    for n in {1..20}; do wait_until 30 put_large "more$n"; done
 }
 
 # Member 2 is a standby with a small disk.
