@@ -244,6 +244,14 @@ with open(sys.argv[1], "rb") as f, mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVA
         "$(rounds_of 15 300)" "$T"
 }
 
+# In this program the daemon makes the kernel write a page back while an append is being committed.
+@test "a mapping sees the next append after its page was written back during a commit" {
+    needs_shared_mappings
+    for _ in 1 2 3; do
+        within 60 python3 -B "$BATS_TEST_DIRNAME/../programs/appends.py" 43955099 1 "$T"
+    done
+}
+
 # under_flock FLAGS: L locks f as flock(1) does, and has the children A and B. A maps the file.
 under_flock() {
     put f count=0

@@ -549,7 +549,9 @@ static void file_put_page(fuse_req_t req, struct handle *mapper, const void *dat
 {
     struct handle *h = file_pager(mapper, true);
     const bool locked = holder_locks(h->in);
-    int err = file_may_write(h, fuse_req_ctx(req)->pid);
+    /* The sender is whoever makes the kernel write pages back, often a thread of ours. It must not count as another
+     * writer of a descriptor for writing only, or mappings would miss that one's next edits (locked_pager). */
+    int err = file_may_write(h, h->readable ? fuse_req_ctx(req)->pid : 0);
 
     if (!err && locked)
         err = cursor_catch_up(h); /* it takes part from now on */
