@@ -36,7 +36,7 @@ MASKS = [
     r"\[\d+\]|\b(?:pid|process|term|index) [\d-]+",
     r"\bttl-\w{6}\b",  # the lease of put --ttl
     r"(?<=3600s  )3\d{3}s",  # what is left of that lease
-    r"the other side closed the connection|Connection reset by peer",
+    r"the other side closed the connection|Connection reset by peer|the connection has broken",
     r"\d+(?= f\.{4} )",  # a pid that fuser lists
     r"\b[0-9a-f]{8,}\b",  # an id, or a revision after a restore
     r"\bfor \d+ s:",  # how long a lock is held
