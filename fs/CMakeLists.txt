@@ -165,6 +165,7 @@ add_library(qfs_fs STATIC
     service/request/wait.c
     mount/commit/close.c
     mount/commit/commit.c
+    mount/commit/extend.c
     mount/commit/flock.c
     mount/commit/flock_ask.c
     mount/commit/flock_held.c

@@ -351,6 +351,11 @@ E
     within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 20 300)" "$T"
 }
 
+@test "appended bytes stay while the holders of other ranges write their page back" {
+    needs_shared_mappings
+    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/growing.py" "$(rounds_of 1 6)" "$T"
+}
+
 @test "a symbolic link that is replaced is never missing" {
     put target v
     ln -s target link

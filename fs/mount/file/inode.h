@@ -67,6 +67,8 @@ struct inode {
     struct buf mirror;            /* of the kernel's pages: mirror.h */
     size_t mirror_counted;        /* what content_count knows of it */
     off_t zeroed_from, zeroed_to; /* the bytes of it that the kernel may have zeroed: mirror.h */
+    size_t n_writing;             /* writes whose bytes no page can change yet: mirror.h */
+    off_t writing_from, writing_to; /* these bytes */
     struct content *program;      /* a reference; the content that its pages show, or NULL: program.h */
     bool runs;                    /* that content is executed or mapped */
     bool stands_in;               /* an alias that lookups get while `real` runs an old content */

@@ -1,5 +1,6 @@
 #include "fs/mount/file/mirror.h"
 
+#include <assert.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -71,8 +72,27 @@ bool mirror_expects_zeros(const struct inode *in)
     return in->zeroed_from < in->zeroed_to;
 }
 
+void mirror_begin_write(struct inode *in, off_t off, size_t size)
+{
+    const off_t end = off + (off_t)size;
+
+    if (!in->n_writing || off < in->writing_from)
+        in->writing_from = off;
+    if (!in->n_writing || in->writing_to < end)
+        in->writing_to = end;
+    in->n_writing++;
+}
+
+void mirror_end_write(struct inode *in)
+{
+    assert(in->n_writing > 0);
+    in->n_writing--;
+}
+
 static bool is_changed(const struct inode *in, size_t at, uint8_t byte)
 {
+    if (in->n_writing && in->writing_from <= (off_t)at && (off_t)at < in->writing_to)
+        return false;
     if (byte == 0 && in->zeroed_from <= (off_t)at && (off_t)at < in->zeroed_to)
         return false;
     return byte != (at < in->mirror.len ? in->mirror.data[at] : 0);

@@ -1,5 +1,7 @@
 #include "fs/mount/file/size.h"
 
+#include <assert.h>
+
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/program.h"
 #include "fs/mount/host/kernel.h"
@@ -52,6 +54,16 @@ static int64_t note_told(struct inode *in, int64_t size)
     return size;
 }
 
+/* A caller that brings the kernel a new size zeroes the page behind it, and may get to that only
+ * after the next append. So the size of an unanswered write must not come by such an answer
+ * (commit/extend.h). No lseek can be waiting for it, because the writer has locked the inode. */
+static void void_answer(struct inode *in)
+{
+    assert(in->handles); /* the writer's */
+    doubt(in);
+    kernel_drop_attributes(in->handles->fs, in->node);
+}
+
 /* Under a lock only the holder's size counts. Without a lock the replayer must not undo what the
  * kernel has learnt from the last write: a program that is alone with its file would find a wrong
  * end. */
@@ -68,6 +80,8 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
             h->draft.size_crossed || (draft_is_dirty(&h->draft) && h->size != size);
     if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
         in->size_told = true;
+    if (whom != SIZE_FOR_PROGRAM && in->n_writing)
+        void_answer(in);
     size = size_of_pages(in, size);
     return whom == SIZE_FOR_PROGRAM ? size : note_told(in, size);
 }

@@ -12,6 +12,7 @@
 
 #include "fs/mount/commit/close.h"
 #include "fs/mount/commit/commit.h"
+#include "fs/mount/commit/extend.h"
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
@@ -506,10 +507,20 @@ static int file_refuse_append(struct handle *h)
     return QE_IO;
 }
 
+/* Whether a write of `size` bytes at `off` makes the file longer, for `h` or for the kernel. An append does not count if the
+ * kernel expects it at another place. */
+static bool file_is_extended(const struct handle *used, const struct handle *h, size_t size, off_t off)
+{
+    const int64_t end = off + (off_t)size;
+
+    return size > 0 && (h->append ? off == h->size : end > h->size || end > used->in->kernel_size.given);
+}
+
 /* Writes, and replies. `sync`: when it is committed. */
 static void file_put(fuse_req_t req, struct handle *used, const void *data, size_t size, off_t off, bool sync)
 {
     struct handle *h = used;
+    bool extends;
     int err = file_may_write(used, fuse_req_ctx(req)->pid);
 
     if (!err)
@@ -517,6 +528,7 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
     h->append = used->append; /* each WRITE says anew whether it appends */
     if (!err && h->append && !draft_is_new_content(&h->draft) && loss_take(h->fs, h->in->ino, LOSS_APPEND, fuse_req_ctx(req)))
         err = file_refuse_append(h);
+    extends = file_is_extended(used, h, size, off);
     if (!err)
         err = draft_write(h, data, size, off, false);
     if (!err) {
@@ -528,6 +540,9 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
         if (draft_untold(&h->draft))
             order_break(h, err);
         fuse_reply_err(req, fs_errno(err));
+    } else if (extends && extend_must_wait(used)) {
+        extend_answer(&(struct extension){.req = req, .used = used, .writer = h, .off = off, .size = size,
+                                          .last_byte = ((const uint8_t *)data)[size - 1], .sync = sync});
     } else if (sync) {
         commit_write(req, h, size);
     } else {
