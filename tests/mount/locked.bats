@@ -356,6 +356,34 @@ E
     within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/growing.py" "$(rounds_of 1 6)" "$T"
 }
 
+@test "the pages that went to a closed file do not overwrite later ones" {
+    needs_quorumfs
+    needs_failpoints
+    needs_shared_mappings
+    put f 0
+    for name in A B C; do
+        actor_start $name setsid
+        $name open 3 f +
+    done
+    A lock 3 w
+    A mmap 3 1 s 1
+    B mmap 3 1 s 1 # the kernel writes pages back through the file that was mapped last
+    B close 3
+    A mwrite 1 0 1
+    touch "$QFS_ROOT/commits"
+    actor_begin C fsync 3
+    waits "${ACTOR_PID[C]}"
+    A mwrite 1 0 2
+    B munmap 1 # the commit of this page waits for the first one
+    A mwrite 1 0 3
+    actor_begin A lock 3 u
+    waits "${ACTOR_PID[A]}"
+    rm "$QFS_ROOT/commits"
+    actor_end C
+    actor_end A
+    others_see f 3
+}
+
 @test "a symbolic link that is replaced is never missing" {
     put target v
     ln -s target link

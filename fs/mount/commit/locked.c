@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "fs/mount/commit/rules.h"
+#include "fs/mount/file/pages.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/wait/work.h"
@@ -49,7 +50,7 @@ struct handle *locked_pager(struct handle *h, bool writes)
 {
     struct handle *writer = holder_writer(h->in);
 
-    if (!writer || writer->released)
+    if (!writer || !pages_can_go_to(writer))
         return h;
     if (!writes && !serves_pages(writer) && !holder_lock_of(h))
         return h;

@@ -111,11 +111,16 @@ void pages_unmapped(struct fs *fs, const struct inode *in)
     pthread_mutex_unlock(&fs->pages->lock);
 }
 
+bool pages_can_go_to(const struct handle *h)
+{
+    return !h->released || draft_is_dirty(&h->draft);
+}
+
 struct handle *pages_writer(const struct inode *in)
 {
     struct handle *h = in->handles;
 
-    while (h && (h->released || !draft_has_pages(&h->draft)))
+    while (h && (!pages_can_go_to(h) || !draft_has_pages(&h->draft)))
         h = h->next;
     return h;
 }

@@ -22,6 +22,9 @@ void pages_ended(struct fs *fs, const struct inode *in, int64_t end);
 /* The newest size that the kernel has been given, in whichever way. The file is longer if another
  * member has appended to it under a lock, until an answer tells the kernel. FUSE loop. */
 int64_t pages_given_size(struct fs *fs, const struct inode *in);
+/* Whether the open file will still send a commit. That of its RELEASE may be waiting for an earlier one. If
+ * newer pages went to another open file meanwhile, they could be committed first, and then be overwritten. */
+bool pages_can_go_to(const struct handle *h);
 /* The open file that holds changed pages of the file, or NULL. The kernel writes pages through any open
  * file, and they have to stay in order. So further ones go to this one. */
 struct handle *pages_writer(const struct inode *in);
