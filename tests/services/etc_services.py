@@ -2,6 +2,7 @@
 
 Each revision grants KEPT and one number of its own. LOCAL comes from a file of the machine."""
 
+import socket
 import time
 
 from container import Container
@@ -42,9 +43,10 @@ class Service:
 
 class Ssh(Service):
     name, has_gaps = "ssh", True
+    taken_port = 2222
     config = "AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/keys/%u\n"
     broken = {"sshd_config.d/fleet.conf": config + "NoSuchOption yes\n"}
-    harmful = {"sshd_config.d/fleet.conf": config + "ListenAddress 127.0.0.1:25\n"}  # Postfix's
+    harmful = {"sshd_config.d/fleet.conf": config + f"ListenAddress 127.0.0.1:{taken_port}\n"}
 
     def key(self, number: int) -> str:
         file = f"/srv/key{number}"
@@ -52,6 +54,8 @@ class Ssh(Service):
         return self.container.run(f"test -e {file} || {make} && cat {file}.pub")
 
     def prepare(self) -> None:
+        # A follower retries a failed revision at boot, when the container's own ports are free.
+        self.listener = socket.create_server(("127.0.0.1", self.taken_port))
         self.container.write("/srv/alice/.ssh/authorized_keys", self.key(LOCAL))
 
     def files(self, number: int) -> Files:
