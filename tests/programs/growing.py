@@ -31,8 +31,8 @@ def count(path: str, counter: int, started: Barrier, done: Event) -> None:
     fd = os.open(path, os.O_RDWR)
     fcntl.lockf(fd, fcntl.LOCK_EX, SIZE, counter * SIZE)
     counters = memoryview(mmap.mmap(fd, HEADER)).cast("Q")
+    steps = counters[counter]
     started.wait()
-    steps = 0
     while not done.is_set() and os.getppid() == parent:
         if steps > STEPS_PER_APPEND * appends.value:
             done.wait(0.001)  # a stat waits until no changed page is left to commit
@@ -54,6 +54,8 @@ def look(path: str, done: Event) -> None:
 
 def append(path: str, started: Barrier) -> bytes:
     """Returns what the file has to contain behind its header."""
+    source = os.open(path + ".source", os.O_RDWR | os.O_CREAT)
+    os.write(source, b".")
     fd = os.open(path, os.O_RDWR)
     fcntl.lockf(fd, fcntl.LOCK_EX, 0, HEADER)
     # The module mmap refuses a mapping that is longer than the file.
@@ -65,13 +67,17 @@ def append(path: str, started: Barrier) -> bytes:
     for step in range(APPENDS_PER_FILE):
         end = HEADER + step
         appends.value = step + 1
-        os.pwritev(fd, [b"."], end, os.RWF_DSYNC if step % 7 == 0 else 0)
+        if step % 5 == 4:
+            assert os.copy_file_range(source, fd, 1, 0, end) == 1
+        else:
+            os.pwritev(fd, [b"."], end, os.RWF_DSYNC if step % 7 == 0 else 0)
         expected += b"."
         if step % 3 == 0:
             assert page[end] == ord("."), f"the mapping has {page[end]} at {end}"
             page[end] = expected[-1] = 0
     libc.munmap(ctypes.c_void_p(address), mmap.PAGESIZE)
     os.close(fd)
+    os.close(source)
     return bytes(expected)
 
 

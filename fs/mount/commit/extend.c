@@ -12,24 +12,27 @@
 struct waiting {
     struct extension write; /* `used` is a reference */
     fuse_ino_t node;
+    int steps_left; /* telling the kernel, and the commit of a synchronous write */
+    int err;        /* of the first step that has failed */
 };
 
-/* A mapping shows only at its first access, and a second lock owner may be about to make it. */
-bool extend_must_wait(const struct handle *used)
+/* A mapping shows only at its first access, which a second lock owner may be about to make. */
+bool extend_must_wait(const struct inode *in)
 {
-    const struct file_lock *first = holder_locks(used->in);
-
-    for (const struct file_lock *l = first; l; l = l->next)
-        if (used->in->mapped || l->owner != first->owner)
-            return true;
-    return false;
+    return holder_locks(in) && (in->mapped || holder_has_several(in)) && mirror_is_kept(in);
 }
 
-static void finish(struct waiting *w, int err)
+static void step_done(struct fs *fs, void *data, int err)
 {
-    mirror_end_write(w->write.used->in);
-    if (err)
-        fuse_reply_err(w->write.req, fs_errno(err));
+    struct waiting *w = data;
+
+    (void)fs;
+    if (!w->err)
+        w->err = err;
+    if (--w->steps_left > 0)
+        return;
+    if (w->err)
+        fuse_reply_err(w->write.req, fs_errno(w->err));
     else
         fuse_reply_write(w->write.req, w->write.size);
     handle_unref(w->write.used);
@@ -51,33 +54,28 @@ static int tell_kernel(struct fs *fs, struct store_reader *reader, void *data)
 static void told_kernel(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
                         void *data)
 {
-    (void)fs, (void)req, (void)rev, (void)ino;
-    finish(data, err == QE_SHUTDOWN ? 0 : err);
-}
+    struct waiting *w = data;
 
-static void written(struct fs *fs, void *data, int err)
-{
-    if (err || fs->stage == FS_STOPPED)
-        finish(data, err);
-    else
-        work_start(fs, tell_kernel, NULL, told_kernel, data);
+    (void)req, (void)rev, (void)ino;
+    mirror_end_write(w->write.used->in);
+    step_done(fs, w, err == QE_SHUTDOWN ? 0 : err);
 }
 
 void extend_answer(const struct extension *write)
 {
     struct waiting *w = malloc(sizeof *w);
-    const struct commit_call commit = {.kind = COMMIT_FSYNC, .then = written, .data = w};
+    const struct commit_call commit = {.kind = COMMIT_FSYNC, .then = step_done, .data = w};
 
     if (!w) {
         draft_lose(write->writer, QE_NOMEM);
         fuse_reply_err(write->req, ENOMEM);
         return;
     }
-    *w = (struct waiting){.write = *write, .node = write->used->in->node};
+    *w = (struct waiting){
+        .write = *write, .node = write->used->in->node, .steps_left = write->sync ? 2 : 1};
     handle_ref(write->used);
     mirror_begin_write(write->used->in, write->off, write->size);
     if (write->sync)
         commit_start(write->writer, &commit);
-    else
-        written(write->used->fs, w, 0);
+    work_start(write->used->fs, tell_kernel, NULL, told_kernel, w);
 }

@@ -5,7 +5,7 @@
  * time. Afterwards these zeros could not be told from those that the writer stores itself.
  *
  * So the write is answered only when the kernel has the new size and has dropped these pages.
- * Meanwhile no page can change the written bytes (file/mirror.h). FUSE loop only. */
+ * Until then no page can change the written bytes (file/mirror.h). FUSE loop only. */
 #ifndef QFS_FS_EXTEND_H
 #define QFS_FS_EXTEND_H
 
@@ -22,8 +22,8 @@ struct extension {
     bool sync; /* it has to be committed before the answer */
 };
 
-/* Whether a write through `used` that extends the file has to be answered by extend_answer. */
-bool extend_must_wait(const struct handle *used);
+/* Whether a write through this node that extends the file has to be answered by extend_answer. */
+bool extend_must_wait(const struct inode *in);
 /* Answers the request, now or later. */
 void extend_answer(const struct extension *write);
 

@@ -8,6 +8,16 @@ const struct file_lock *holder_locks(const struct inode *in)
     return in->real ? in->real->locks : in->locks;
 }
 
+bool holder_has_several(const struct inode *in)
+{
+    const struct file_lock *first = holder_locks(in);
+
+    for (const struct file_lock *l = first; l; l = l->next)
+        if (l->owner != first->owner)
+            return true;
+    return false;
+}
+
 /* The owner is the process that took the lock, or that opened the file. Writers of its session take
  * part in an exclusive lock, too: the command of flock(1) opens the file by itself. */
 static bool covers(const struct file_lock *l, pid_t tgid, pid_t session, bool writes)

@@ -39,6 +39,8 @@ struct file_lock {
 
 /* The locks that processes of this member hold on the file, or NULL. */
 const struct file_lock *holder_locks(const struct inode *in);
+/* Whether they belong to more than one owner. */
+bool holder_has_several(const struct inode *in);
 /* The lock in which an open file takes part; its own lock, if it has one. NULL: there is none. */
 const struct file_lock *holder_lock_of(const struct handle *h);
 /* Whether it takes part, or is a writer of the session of any lock. Its process may have inherited

@@ -7,7 +7,7 @@
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/pages.h"
 
-static bool may_be_written(const struct inode *in)
+bool mirror_is_kept(const struct inode *in)
 {
     for (const struct handle *h = in->handles; h; h = h->next)
         if (handle_can_change_pages(h))
@@ -24,7 +24,7 @@ static int note(struct handle *h, off_t off, size_t size, const void *data, size
 
     if (off <= in->zeroed_from && in->zeroed_from < off + (off_t)size)
         in->zeroed_from = in->zeroed_to = 0;
-    if (!may_be_written(in))
+    if (!mirror_is_kept(in))
         return 0;
     if (len && end > mirror->len)
         err = content_admit(h->fs, end - mirror->len, h->uid);

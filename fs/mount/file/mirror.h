@@ -18,6 +18,8 @@
 
 #include "fs/mount/file/handle.h"
 
+/* Whether any open file of the node could change its pages. */
+bool mirror_is_kept(const struct inode *in);
 /* The kernel has read these bytes at `off`, and zeros from there up to `size`. 0 or QE_NOMEM. */
 int mirror_note_read(struct handle *h, off_t off, size_t size, const void *data, size_t len);
 /* The kernel has written these bytes back. 0 or QE_NOMEM. */

@@ -540,7 +540,7 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
         if (draft_untold(&h->draft))
             order_break(h, err);
         fuse_reply_err(req, fs_errno(err));
-    } else if (extends && extend_must_wait(used)) {
+    } else if (extends && extend_must_wait(used->in)) {
         extend_answer(&(struct extension){.req = req, .used = used, .writer = h, .off = off, .size = size,
                                           .last_byte = ((const uint8_t *)data)[size - 1], .sync = sync});
     } else if (sync) {
@@ -617,6 +617,12 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     size_t len = 0;
     int err = file_may_read(h);
 
+    /* After a copy the kernel discards the target's pages, with what the holders of other ranges have just changed in them.
+     * After this error it copies by ordinary writes instead. */
+    if (file_handle(to)->in->mapped && holder_has_several(file_handle(to)->in)) {
+        fuse_reply_err(req, EOPNOTSUPP);
+        return;
+    }
     reread_note(h, fuse_req_ctx(req)->pid);
     file_handle(to)->append = false; /* the kernel refuses a copy to a file with O_APPEND, so fcntl(2) has cleared it */
     if (!err)
