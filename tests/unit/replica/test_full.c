@@ -94,7 +94,7 @@ static int say_to(char *path, size_t size)
     int fd, before = dup(STDERR_FILENO);
 
     snprintf(path, size, "%s/said", c.m[1].parent);
-    fd = open(path, O_CREAT | O_WRONLY | O_APPEND, 0600);
+    fd = open(path, O_CREAT | O_TRUNC | O_WRONLY | O_APPEND, 0600);
     assert_true(fd >= 0 && dup2(fd, STDERR_FILENO) >= 0);
     close(fd);
     return before;
@@ -223,8 +223,7 @@ static int session_body(void *arg)
     c.m[other].timeout_ms = 3000;
     for (int i = 0; i < 2; i++) { /* the first time the leader gives up its ballast for it */
         member_down(&c.m[other]);
-        fill(leader, 6 << 20);
-        wait_until(cluster_status(&c, leader).free_bytes < 8 << 20);
+        wait_until((fill(leader, 6 << 20), cluster_status(&c, leader).free_bytes < 8 << 20)); /* its ballast may go even before */
         saying = say_to(said, sizeof said);
         member_up(&c.m[other]);
         wait_until(i == 0 || lines_with(said, "there is no session yet") > 0); /* the start may give up before the answer */
