@@ -607,6 +607,12 @@ static bool file_is_cut(const struct handle *h, int64_t end)
     return !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr) && attr.size == end && attr.size < h->size;
 }
 
+/* After a copy the kernel discards the target's pages, with what the holders of other ranges have just changed in them. */
+static bool file_copy_loses_pages(const struct inode *target)
+{
+    return target->mapped && holder_has_several(target) && mirror_is_kept(target);
+}
+
 /* copy_file_range(2). Without it the kernel would copy page by page, which may be of several
  * versions. After EINVAL programs copy by read and write. */
 void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, struct fuse_file_info *to, off_t to_off, size_t size)
@@ -617,14 +623,10 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     size_t len = 0;
     int err = file_may_read(h);
 
-    /* After a copy the kernel discards the target's pages, with what the holders of other ranges have just changed in them.
-     * After this error it copies by ordinary writes instead. */
-    if (file_handle(to)->in->mapped && holder_has_several(file_handle(to)->in)) {
-        fuse_reply_err(req, EOPNOTSUPP);
-        return;
-    }
     reread_note(h, fuse_req_ctx(req)->pid);
     file_handle(to)->append = false; /* the kernel refuses a copy to a file with O_APPEND, so fcntl(2) has cleared it */
+    if (!err && file_copy_loses_pages(file_handle(to)->in))
+        err = QE_INVAL;
     if (!err)
         err = cursor_read(h, SIZE_MAX, from_off, &data, &len);
     if (!err && size < len)
