@@ -67,6 +67,7 @@ struct search {
     uint64_t done[OPS_MAX / 64]; /* which operations are linearized */
     XXH128_hash_t *cache;        /* open addressing; {0,0}: free */
     size_t n_cache;
+    const struct op *longest;    /* of the answered reads of the list; or NULL */
 };
 
 /* ---- Reading ------------------------------------------------------------------------------------------------------------------ */
@@ -205,6 +206,22 @@ static bool apply(struct state *s, const struct op *op)
 
 /* ---- The search ---------------------------------------------------------------------------------------------------------------- */
 
+/* A list only grows, so its longest read tells the order of the appends. Without this, all orders of concurrent ones are tried. */
+static bool may_come_next(const struct search *s, const struct op *op)
+{
+    return op->kind != APPEND || !s->longest || s->state.n >= s->longest->n_values || s->longest->values[s->state.n] == op->a;
+}
+
+static const struct op *longest_read(const struct op *ops, size_t n)
+{
+    const struct op *longest = NULL;
+
+    for (size_t i = 0; i < n; i++)
+        if (ops[i].kind == LIST && ops[i].end != UINT64_MAX && (!longest || ops[i].n_values > longest->n_values))
+            longest = &ops[i];
+    return longest;
+}
+
 /* The configuration is new: it was not tried before. */
 static bool remember(struct search *s, size_t words)
 {
@@ -304,7 +321,7 @@ static int search(struct search *s, struct event *head, int left, size_t words, 
         save(&s->state, &step, is_list);
         step.call = e;
         toggle(s, e->number);
-        if (apply(&s->state, e->op) && remember(s, words)) {
+        if (may_come_next(s, e->op) && apply(&s->state, e->op) && remember(s, words)) {
             if (s->n_cache > CACHE_MAX)
                 return STATUS_UNKNOWN;
             stack[depth++] = step;
@@ -362,6 +379,7 @@ static int check_group(const struct op *ops, size_t n)
     bool is_list = ops[0].kind == APPEND || ops[0].kind == LIST;
     s.state.n = is_list ? 0 : NAMES;
     s.n_cache = 0;
+    s.longest = longest_read(ops, n);
     if (!s.cache)
         s.cache = malloc(2 * CACHE_MAX * sizeof *s.cache);
     if (!s.cache)

@@ -55,6 +55,15 @@ expect 1 "lines in two orders" <<'H'
 1 3 40 50 list 5,6
 1 3 60 70 list 6,5
 H
+concurrent_appends=$(for client in {2..13}; do echo "1 $client $client 50 append $client"; done)
+expect 0 "twelve appends that waited together may land in any order" <<H
+$concurrent_appends
+1 1 60 70 list $(seq -s , 13 -1 2)
+H
+expect 1 "but none of them may be missing" <<H
+$concurrent_appends
+1 1 60 70 list $(seq -s , 13 -1 3)
+H
 expect 0 "one of two creators wins" <<'H'
 1 1 10 30 excl 0 ok
 1 2 10 30 excl 0 exists
