@@ -145,3 +145,21 @@ for text in 'a=1' 'import os' 'def f(a):\n    return a'; do
     printf '%b\n' "$text" >"$tree/tests/new.py"
     finds format.sh "in a new file of Python: $text"
 done
+
+# A commit counts as passed although fs/f.c is not formatted, which shows whether that is checked.
+passed_commit() {
+    echo 'int  f;' >"$tree/fs/f.c"
+    git -C "$tree" init -q -b main
+    git -C "$tree" add .
+    git -C "$tree" -c user.name=test -c user.email=test@example.com commit -qm passed
+    git -C "$tree" rev-parse HEAD >"$tree/tests/lint/passed"
+}
+passed_commit
+QFS_LONG=0 "$here/format.sh" "$tree" || { echo "format.sh checks a file that has passed"; exit 1; }
+QFS_LONG=1 finds format.sh 'in the hunt, a fault in a file that has passed'
+for change in 'echo "int g;" >>fs/f.c' 'cp fs/f.c fs/g.c' 'git mv fs/f.c fs/g.c' 'rm -r .git' \
+    'echo fs/d.c >>tests/lint/unformatted'; do
+    passed_commit
+    (cd "$tree" && eval "$change")
+    QFS_LONG=0 finds format.sh "a file that is not formatted, after: $change"
+done
