@@ -143,3 +143,23 @@ assert seen == b"half and half", seen'
     expect_log 'kernel: inotify may miss changes'
     grep -q 'inotify may miss changes' "$MNT/.quorum/health"
 }
+
+@test "appends beside another lock owner are stored once, and a private mapping gets them" {
+    within 60 python3 - <<'END'
+import fcntl, mmap, os, struct
+def lock(fd, byte):
+    fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, byte, 1, 0))
+with open("f", "wb") as new:
+    new.write(expected := b"..")
+lock(os.open("f", os.O_RDWR), 0)
+for flags in os.O_APPEND, os.O_APPEND | os.O_SYNC:
+    lock(fd := os.open("f", os.O_RDWR | flags), 1)
+    for piece in b"a", b"b" * 5000, b"c":
+        assert os.write(fd, piece) == len(piece)
+        expected += piece
+        with mmap.mmap(fd, 0, mmap.MAP_PRIVATE) as mapping:
+            assert mapping[:] == expected
+    os.close(fd)
+    assert open("f", "rb").read() == expected
+END
+}

@@ -41,7 +41,8 @@ def count(path: str, counter: int, started: Barrier, done: Event) -> None:
         assert counters[counter] == steps, f"the mapping has {counters[counter]}, not {steps}"
         counters[counter] += 1
         steps += 1
-        libc.sync_file_range(fd, ctypes.c_int64(0), ctypes.c_int64(0), SYNC_FILE_RANGE_WRITE)
+        zero = ctypes.c_int64(0)
+        assert libc.sync_file_range(fd, zero, zero, SYNC_FILE_RANGE_WRITE) == 0
     fcntl.lockf(fd, fcntl.LOCK_UN, SIZE, counter * SIZE)
     stored = int.from_bytes(os.pread(os.open(path, os.O_RDONLY), SIZE, counter * SIZE), "little")
     assert stored == steps, (counter, stored, steps)
@@ -78,7 +79,9 @@ def append(path: str, started: Barrier) -> bytes:
         end = HEADER + step
         appends.value = step + 1
         if step % 5 != 4 or not copy_byte(source, fd, end):
+            fcntl.fcntl(fd, fcntl.F_SETFL, os.O_APPEND if step % 2 else 0)
             os.pwritev(fd, [b"."], end, os.RWF_DSYNC if step % 7 == 0 else 0)
+            fcntl.fcntl(fd, fcntl.F_SETFL, 0)
         expected += b"."
         if step % 3 == 0:
             assert page[end] == ord("."), f"the mapping has {page[end]} at {end}"
