@@ -21,8 +21,8 @@ function(qfs_fleet_range name first everyday long)
     qfs_long_tests(sim/fleet/${name}-long)
 endfunction()
 
-qfs_fleet_range(histories 1 6 300)
-qfs_fleet_range(thousand 1 1 10 -r 1000)
+qfs_fleet_range(histories 1 3 300)
+qfs_fleet_range(thousand 1 0 10 -r 1000)
 foreach(scene placing halving blackout election leaves orphans forgotten removal siblings
         slow_parent repeats large far_behind cut_off_donor)
     qfs_fleet_range(${scene} 1 1 5 ${scene})
@@ -43,6 +43,7 @@ qfs_fleet_range(blackout_1000 1 0 3 -r 1000 blackout)
 function(qfs_fleet_without rule says)
     qfs_fleet_test(without/${rule} -w ${rule} -s 1 -n 20 ${ARGN})
     set_tests_properties(sim/fleet/without/${rule} PROPERTIES PASS_REGULAR_EXPRESSION "${says}")
+    qfs_long_tests(sim/fleet/without/${rule})
 endfunction()
 
 qfs_fleet_without(chain "has lost entries")
