@@ -463,3 +463,45 @@ os.unlink("f")
 assert pages[700000:700004] == b"aaaa"
 END
 }
+
+@test "a changed page that is written back during an open with O_TRUNC does not undo that" {
+    needs_quorumfs
+    needs_failpoints
+    needs_shared_mappings
+    daemon_stop
+    QUORUMFS_FAILPOINTS=fs.open=hold:$S/hold daemon_start
+    cd "$T"
+    within 60 python3 - "$S/hold" "/proc/$(daemon_pid)/wchan" <<'END'
+import ctypes, fcntl, itertools, mmap, os, pathlib, sys
+hold, wchan = map(pathlib.Path, sys.argv[1:])
+SYNC_FILE_RANGE_WRITE, zero, wrong = 2, ctypes.c_int64(0), []
+cases = itertools.product([None, fcntl.flock, fcntl.lockf], [os.O_WRONLY, os.O_RDWR, "shell"], [b"", b"new"])
+for number, (lock, access, new) in enumerate(cases):
+    file = pathlib.Path(f"f{number}")
+    file.write_bytes(b"the old content")
+    mapped = os.open(file, os.O_RDWR)
+    if lock:
+        lock(mapped, fcntl.LOCK_EX)
+    mapping = mmap.mmap(mapped, 0)
+    mapping[4:7] = b"OLD"
+    hold.touch()
+    if os.fork() == 0:
+        while "nanosleep" not in wchan.read_text():  # until the daemon has truncated the file
+            os.sched_yield()
+        status = ctypes.CDLL(None).sync_file_range(mapped, zero, zero, SYNC_FILE_RANGE_WRITE)
+        hold.unlink()
+        os._exit(status)
+    if access == "shell":
+        assert os.system(f"printf '{new.decode()}' > {file}") == 0
+    else:
+        emptied = os.open(file, access | os.O_TRUNC)
+        os.write(emptied, new)
+        os.close(emptied)
+    assert os.wait()[1] == 0
+    mapping.close()
+    os.close(mapped)
+    if file.read_bytes() != new:
+        wrong.append((lock, access, new, file.read_bytes()))
+assert not wrong, wrong
+END
+}

@@ -559,6 +559,15 @@ static size_t file_part_of(const struct handle *h, size_t size, off_t off)
     return left <= 0 ? 0 : (uint64_t)left < size ? (size_t)left : size;
 }
 
+/* The kernel drops its pages only after the answer to an open with O_TRUNC. Until then it can still write old ones back,
+ * which would undo the truncation. */
+static bool file_page_is_cut_off(struct handle *pager)
+{
+    struct handle *holder = holder_writer(pager->in);
+
+    return size_of_pages(pager->in, 0) == 0 && order_is_emptied(holder ? holder : pager);
+}
+
 /* Pages of a shared mapping. Under a lock only the bytes that were changed in them are written. */
 static void file_put_page(fuse_req_t req, struct handle *mapper, const void *data, size_t size, off_t off)
 {
@@ -571,7 +580,7 @@ static void file_put_page(fuse_req_t req, struct handle *mapper, const void *dat
     if (!err && locked)
         err = cursor_catch_up(h); /* it takes part from now on */
     order_outdate(&(struct call){.in = h->in, .h = h, .tid = h->tgid});
-    if (!err)
+    if (!err && !file_page_is_cut_off(h))
         err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : draft_write(h, data, file_part_of(h, size, off), off, true);
     if (!err)
         err = mirror_note_written(mapper, off, data, size);
