@@ -103,7 +103,7 @@ struct fs {
     int64_t expire_ns;               /* grant.c: when it looks for old grants; 0: there are none */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
     uint64_t n_lines;                /* order.c: so many were begun */
-    uint64_t n_stand_ins;            /* program.c: so many were made */
+    uint64_t n_stand_ins;            /* inode.c: so many were made */
     struct replay *replay;           /* what inotify must be told: replay.h */
     struct pages *pages;
     struct drops *drops;

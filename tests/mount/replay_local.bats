@@ -267,6 +267,33 @@ END
     sees $'a2 DELETE\nb CREATE\nb ATTRIB\nb CLOSE_WRITE\na DELETE\nb2 CREATE\nb2 CLOSE_WRITE'
 }
 
+@test "the old name of a rename is told as deleted if a local rename has moved the file on" {
+    touch a
+    mkdir d
+    record "$S/events" "$T" "$T/a" "$T/d"
+    remote $'hold\nrename a b\nrename d e'
+    mv b c
+    mv e f
+    remote go; told
+    chmod 600 c
+    mkdir f/below
+    sees $'b MOVED_FROM #1\nc MOVED_TO #1\ne MOVED_FROM,ISDIR #2\nf MOVED_TO,ISDIR #2\na DELETE\nd DELETE,ISDIR\nc ATTRIB'
+    same "watches that have ended" "$(grep -c 'DELETE_SELF\|IGNORED' "$S/events")" 0
+    grep -P '^2\t.*ATTRIB' "$S/events"
+    grep -P '^3\tbelow\tCREATE' "$S/events"
+}
+
+@test "one name of an exchange is told as created if a local operation has changed the other" {
+    for name in a b c d; do put $name $name; done
+    record "$S/events" "$T"
+    remote $'hold\nexchange a b\nexchange c d'
+    rm a d
+    remote go; told
+    sees $'a DELETE\nd DELETE\nb CREATE\nb MODIFY\nb CLOSE_WRITE\nc CREATE\nc MODIFY\nc CLOSE_WRITE'
+    holds b a
+    holds c d
+}
+
 @test "a local rename carries waiting contents along" {
     touch f
     record "$S/events" "$T"

@@ -10,6 +10,7 @@
 #include "fs/mount/file/pages.h"
 #include "fs/mount/file/program.h"
 #include "fs/mount/host/kernel.h"
+#include "fs/mount/host/notebook.h"
 #include "store/base/clock.h"
 
 int inode_open_table(struct fs *fs)
@@ -191,4 +192,11 @@ uint64_t inode_ino(struct fs *fs, uint64_t node)
     const struct inode *in = inode_find(fs, node);
 
     return in ? in->ino : node;
+}
+
+/* The store's inode numbers end just above 2^47. The bit COPY_NODE (control/copy.h) means nothing
+ * in this view. */
+fuse_ino_t inode_new_stand_in(struct fs *fs, enum store_kind kind)
+{
+    return (UINT64_C(3) << 46) + 4 * (notebook_first_number(fs) + fs->n_stand_ins++) + kind;
 }

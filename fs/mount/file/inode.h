@@ -128,6 +128,8 @@ void inode_unused(struct fs *fs, struct inode *in); /* frees it if nothing needs
 void inode_keep(struct inode *in, const struct store_attr *attr);
 /* The inode number in the store for a node id. */
 uint64_t inode_ino(struct fs *fs, uint64_t node);
+/* A new node id of the live tree, which only this mount knows. */
+fuse_ino_t inode_new_stand_in(struct fs *fs, enum store_kind kind);
 /* The node stands for inode `ino` of the store from now on. It must not be an alias. */
 void inode_bind(struct fs *fs, struct inode *in, uint64_t ino);
 /* The store has the file by another number than the kernel. */

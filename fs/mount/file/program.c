@@ -2,13 +2,7 @@
 
 #include <string.h>
 
-#include "fs/mount/host/notebook.h"
-
 enum { OPEN_FOR_EXEC = 040 }; /* the kernel's __FMODE_EXEC: execve(2) opens the file */
-
-/* Stand-ins have node ids of the live tree that only this mount knows. The store's inode numbers
- * end just above 2^47. The bit COPY_NODE (control/copy.h) means nothing in this view. */
-#define STAND_IN_FIRST (UINT64_C(3) << 46)
 
 bool program_is_elf(const struct buf *content)
 {
@@ -41,10 +35,7 @@ struct inode *program_node(struct fs *fs, struct inode *in)
     for (alias = in->real ? NULL : in->next_alias; alias; alias = alias->next_alias)
         if (alias->stands_in && (needed || alias->runs) && !is_outdated(fs, alias))
             return alias;
-    alias =
-        needed ? inode_add(fs, STAND_IN_FIRST +
-                                   4 * (notebook_first_number(fs) + fs->n_stand_ins++) + STORE_FILE)
-               : NULL;
+    alias = needed ? inode_add(fs, inode_new_stand_in(fs, STORE_FILE)) : NULL;
     if (!alias)
         return in;
     inode_bind(fs, alias, in->ino);

@@ -134,12 +134,23 @@ static int frame_add_way(struct replay *r, struct replay_frame *f, uint64_t dir,
 /* What is told of an item. */
 struct plan {
     enum replay_kind kind;
-    uint64_t parent, old_parent;
+    uint64_t ino, parent, old_parent;
     const char *name, *old_name;
     bool alive;             /* the store has the inode now */
     bool empty;             /* and it has no content */
     struct buf hold;        /* memory for `name` */
 };
+
+static int plan_inode(struct replay *r, uint64_t ino, struct plan *p)
+{
+    struct store_attr attr;
+    const int err = store_getattr(r->fs->reader, STORE_HEAD, ino, &attr);
+
+    p->ino = ino;
+    p->alive = err == 0;
+    p->empty = p->alive && attr.size == 0;
+    return err == QE_NOENT ? 0 : err;
+}
 
 static enum replay_kind removal_of(uint64_t ino)
 {
@@ -162,7 +173,7 @@ bool replay__in_the_making(struct replay *r, uint64_t dir, const char *name)
 }
 
 /* If a local operation has changed one name of a rename, only the other one is told: the old one as
- * removed, or the new one as made. */
+ * removed, or the new one as made. Of an exchange either name is told as made. */
 static int plan_rename(struct replay *r, const struct replay_item *item, struct plan *p)
 {
     bool old = replay__overtaken(r, item->old_parent, item->old_name, item->rev) ||
@@ -171,13 +182,19 @@ static int plan_rename(struct replay *r, const struct replay_item *item, struct 
 
     if (!old && !new)
         return 0;
-    if ((old && new) || item->kind == REPLAY_EXCHANGE || (new && p->alive) || (old && !p->alive))
-        return QE_CANCELED;
-    p->kind = new ? removal_of(item->ino) : making_of(item->ino);
-    if (new) {
-        p->parent = item->old_parent;
-        p->name = item->old_name;
+    if (old) {
+        p->kind = making_of(item->ino);
+        return new || !p->alive ? QE_CANCELED : 0;
     }
+    p->parent = item->old_parent;
+    p->name = item->old_name;
+    if (item->kind == REPLAY_EXCHANGE) {
+        p->kind = making_of(item->other);
+        return plan_inode(r, item->other, p);
+    }
+    p->kind = removal_of(item->ino);
+    if (p->alive) /* its own removal would end its watches */
+        p->ino = inode_new_stand_in(r->fs, store_ino_kind(item->ino));
     return 0;
 }
 
@@ -317,16 +334,14 @@ static int frame_add_own(struct replay_frame *f, const struct plan *p)
 static int plan_all(struct replay *r, struct replay_item *item, struct plan *p, struct replay_frame *f, struct buf *order)
 {
     struct buf paths[2] = {{0}, {0}};
-    struct store_attr attr;
     bool two;
-    int err = store_getattr(r->fs->reader, STORE_HEAD, item->ino, &attr);
+    int err = plan_inode(r, item->ino, p);
 
-    if (err && err != QE_NOENT)
+    if (err)
         return err;
-    p->alive = err == 0;
-    p->empty = p->alive && attr.size == 0;
     err = plan_kind(r, item, p);
     f->kind = p->kind;
+    f->ino = p->ino;
     two = p->kind == REPLAY_RENAME || p->kind == REPLAY_EXCHANGE;
     if (!err)
         err = frame_add_own(f, p);

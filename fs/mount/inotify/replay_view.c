@@ -280,11 +280,18 @@ void replay_view_make(fuse_req_t req, fuse_ino_t parent, const char *name)
         reply_entry(req, f, f->ino);
 }
 
+/* Whether a stand-in is to be removed, of which the kernel was never told. The kernel has then kept
+ * the name, and would remove the real file. */
+static bool misses_stand_in(const struct replay_frame *f)
+{
+    return f->item && f->ino != f->item->ino && f->most_size < 0;
+}
+
 void replay_view_remove(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct replay_frame *f = frame_of(req);
 
-    if (f->kind != REPLAY_UNLINK && f->kind != REPLAY_RMDIR)
+    if ((f->kind != REPLAY_UNLINK && f->kind != REPLAY_RMDIR) || misses_stand_in(f))
         fuse_reply_err(req, ECANCELED);
     else if (begin(req, f, parent, name))
         fuse_reply_err(req, 0);
