@@ -505,3 +505,21 @@ for number, (lock, access, new) in enumerate(cases):
 assert not wrong, wrong
 END
 }
+
+@test "a page that another program changes after an open with O_TRUNC is stored" {
+    needs_quorumfs
+    needs_shared_mappings
+    put f oldoldol
+    for name in B A; do # the kernel writes pages back through the file that was mapped last
+        actor_start $name setsid
+        $name open 3 f +
+        $name mmap 3 1 s 8
+        $name mread 1 0 1
+    done
+    B flock 3 x
+    A open 4 f wt
+    B end 3
+    B mwrite 1 2 NEW
+    B fsync 3
+    others_see f olNEWdol
+}

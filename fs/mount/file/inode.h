@@ -52,6 +52,7 @@ struct inode {
     enum creation_state making;   /* creation.h; only creation.c changes it */
     struct creation *creation;    /* owned; LOCAL, SENT: the file in the making, else NULL */
     int gone_err;                 /* GONE: what commits are told; 0: not gone, or unlinked, which is no failure */
+    bool pages_are_cut;           /* the kernel has read no page since an open with O_TRUNC */
     bool mapped;                  /* a program has mapped it: the kernel may have pages */
     bool emptied;                 /* opened with O_TRUNC, and not looked up since: tree/file.c */
     struct file_lock *locks;      /* held on the file */

@@ -108,6 +108,7 @@ int file_open_handle(struct fs *fs, struct inode *in, int flags, const struct fu
     }
     if (!err) {
         h->makes = made;
+        in->pages_are_cut = in->pages_are_cut || (flags & O_TRUNC);
         *out = h;
     }
     return err == QE_NOENT ? QE_STALE : err; /* after ESTALE the kernel looks the name up again */
@@ -455,6 +456,7 @@ static int file_read_page(struct handle *mapper, size_t size, off_t off, const v
     struct handle *h = file_pager(mapper, false);
     int err = file_may_read(h);
 
+    mapper->in->pages_are_cut = false;
     reread_note(h, mapper->tgid);
     if (!err)
         err = program_read_page(h, size, off, data, len);
@@ -561,11 +563,11 @@ static size_t file_part_of(const struct handle *h, size_t size, off_t off)
 
 /* The kernel drops its pages only after the answer to an open with O_TRUNC. Until then it can still write old ones back,
  * which would undo the truncation. */
-static bool file_page_is_cut_off(struct handle *pager)
+static bool file_page_is_cut_off(const struct inode *in, struct handle *pager)
 {
-    struct handle *holder = holder_writer(pager->in);
+    struct handle *holder = holder_writer(in);
 
-    return size_of_pages(pager->in, 0) == 0 && order_is_emptied(holder ? holder : pager);
+    return in->pages_are_cut && size_of_pages(in, 0) == 0 && order_is_emptied(holder ? holder : pager);
 }
 
 /* Pages of a shared mapping. Under a lock only the bytes that were changed in them are written. */
@@ -580,7 +582,7 @@ static void file_put_page(fuse_req_t req, struct handle *mapper, const void *dat
     if (!err && locked)
         err = cursor_catch_up(h); /* it takes part from now on */
     order_outdate(&(struct call){.in = h->in, .h = h, .tid = h->tgid});
-    if (!err && !file_page_is_cut_off(h))
+    if (!err && !file_page_is_cut_off(mapper->in, h))
         err = locked ? mirror_write_changes(mapper->in, h, off, data, size) : draft_write(h, data, file_part_of(h, size, off), off, true);
     if (!err)
         err = mirror_note_written(mapper, off, data, size);
