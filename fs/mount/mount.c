@@ -649,8 +649,10 @@ static int mount_turn(struct mount *m)
     struct pollfd fds[N] = {{m->is_gone || fs->has_left ? -1 : fuse_session_fd(fs->se), POLLIN, 0}, {pending_fd(fs), POLLIN, 0},
                             {m->signals, POLLIN, 0}, {m->fatal, POLLIN, 0}, {replay_fd(fs), POLLIN, 0}, {linger_fd(fs), POLLIN, 0},
                             {m->moves ? -1 : m->superseded, POLLIN, 0}};
+    const int wait_ms = mount_tick(fs);
 
-    if (poll(fds, N, mount_tick(fs)) < 0 && errno != EINTR)
+    pending_set_prompt(fs, replay_is_blocked(fs));
+    if (poll(fds, N, wait_ms) < 0 && errno != EINTR)
         return 1;
     if (fds[FATAL].revents && !eventfd_read(m->fatal, &(eventfd_t){0})) /* the read orders this behind the writes of the reason */
         return mount_failed(m);

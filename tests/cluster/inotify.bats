@@ -227,3 +227,17 @@ skipped_more() { (($(metric_on "$1" replay_skipped_total) >= $2)); }
     same closed "$(grep -c 'CLOSE_WRITE' "$S/events")" "$n"
     grep -q $'1\tf\tDELETE' "$S/events"
 }
+
+@test "a member whose last call was a change of its own reports another member's next change" {
+    local change started=() here=$M2/quiet there=$M1/quiet
+    mkdir "$here"
+    for change in 'rename a b' 'unlink a' 'rmdir d'; do
+        touch "$there/a"
+        mkdir -p "$there/d"
+        watch "$QFS_ROOT/heard" -e create --include "${change%% *}" --format %f "$here"
+        (cd "$here" && python3 -c 'import os, sys; getattr(os, sys.argv[1])(*sys.argv[2:])' $change)
+        mkdir "$there/${change%% *}"
+        becomes "the event" "${change%% *}" cat "$QFS_ROOT/heard"
+    done
+    wait "${started[@]}"
+}

@@ -78,6 +78,7 @@ struct pending_queue {
     struct pending *live; /* all that are not settled */
     bool look;            /* one was marked since the last look */
     bool timer_armed;
+    bool is_prompt;       /* pending_set_prompt */
 };
 
 int pending_open(struct fs *fs, const struct pending_hooks *hooks)
@@ -146,6 +147,18 @@ void pending_stopping(struct fs *fs)
 void pending_awaited(struct fs *fs, int change)
 {
     atomic_fetch_add(&fs->pending->awaited, change);
+}
+
+void pending_set_prompt(struct fs *fs, bool is_prompt)
+{
+    struct pending_queue *q = fs->pending;
+
+    if (is_prompt == q->is_prompt)
+        return;
+    q->is_prompt = is_prompt;
+    pending_awaited(fs, is_prompt ? 1 : -1);
+    if (is_prompt && atomic_load(&q->has_done))
+        eventfd_write(q->wake, 1);
 }
 
 void pending_done_err(fuse_req_t req, int err, uint64_t ino, uint64_t arg)
