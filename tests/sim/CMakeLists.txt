@@ -66,6 +66,9 @@ qfs_sim_test(lease_given_back -l -d -s 80287 -n 1 -t 12000)
 qfs_sim_test(catch_up -m 1 -s 998825783 -n 1)
 # A member restarts with an uncommitted configuration, applies an older one, and has to undo the first.
 qfs_sim_test(undo_after_restart -m 5 -s 94583934 -n 1)
+# A leader resumes after a pause and begins a change, while its successor has granted a read lease.
+qfs_sim_test(deposed_changes -p -d -s 636148979 -n 1 -t 12000)
+qfs_long_tests(sim/deposed_changes)
 
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
 if(QFS_FAILPOINTS)

@@ -276,11 +276,13 @@ static void check_healthy_majority(struct member *m, uint32_t voters)
         world_fail(m, "the leader takes its own vote away");
 }
 
-/* With that rule switched off, it is for the readers to show the harm. */
+/* With that rule switched off, it is for the readers to show the harm. A lease of a later term
+ * does not count: a majority has left this leader's term, so its change can never be committed. */
 static void check_no_read_lease(struct member *m)
 {
     for (unsigned i = 0; i < MEMBERS_MAX && !(world.opt.fresh_off & FRESH_CHANGE); i++) {
-        if (!members[i].alive || &members[i] == m)
+        if (!members[i].alive || &members[i] == m ||
+            lives_replica(&members[i])->fresh.term > guard_term(m->guard))
             continue;
         world_read_clock_of(&members[i]);
         if (clock_boottime_ns() < atomic_load(&lives_replica(&members[i])->fresh.until_ns))
