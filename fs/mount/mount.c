@@ -605,7 +605,7 @@ static int mount_tick(struct fs *fs)
     for (size_t i = 0; i < sizeof ticks / sizeof *ticks; i++)
         if (ticks[i] >= 0 && (wait_ms < 0 || ticks[i] < wait_ms))
             wait_ms = ticks[i];
-    return replay_tick(fs, wait_ms);
+    return pending_tick(fs, replay_tick(fs, wait_ms));
 }
 
 static void mount_signaled(struct mount *m)
@@ -649,10 +649,8 @@ static int mount_turn(struct mount *m)
     struct pollfd fds[N] = {{m->is_gone || fs->has_left ? -1 : fuse_session_fd(fs->se), POLLIN, 0}, {pending_fd(fs), POLLIN, 0},
                             {m->signals, POLLIN, 0}, {m->fatal, POLLIN, 0}, {replay_fd(fs), POLLIN, 0}, {linger_fd(fs), POLLIN, 0},
                             {m->moves ? -1 : m->superseded, POLLIN, 0}};
-    const int wait_ms = mount_tick(fs);
 
-    pending_set_prompt(fs, replay_is_blocked(fs));
-    if (poll(fds, N, wait_ms) < 0 && errno != EINTR)
+    if (poll(fds, N, mount_tick(fs)) < 0 && errno != EINTR)
         return 1;
     if (fds[FATAL].revents && !eventfd_read(m->fatal, &(eventfd_t){0})) /* the read orders this behind the writes of the reason */
         return mount_failed(m);
@@ -660,6 +658,8 @@ static int mount_turn(struct mount *m)
         return OPTS_EXIT_FAILED;
     if (fds[PENDING].revents)
         pending_woken(fs);
+    else if (!fds[REQUESTS].revents)
+        pending_drain(fs);
     look_tell(fs, fds[REQUESTS].revents);
     late_serve(fs);
     if (fds[REPLAY].revents)

@@ -228,16 +228,30 @@ skipped_more() { (($(metric_on "$1" replay_skipped_total) >= $2)); }
     grep -q $'1\tf\tDELETE' "$S/events"
 }
 
-@test "a member whose last call was a change of its own reports another member's next change" {
-    local change started=() here=$M2/quiet there=$M1/quiet
-    mkdir "$here"
-    for change in 'rename a b' 'unlink a' 'rmdir d'; do
-        touch "$there/a"
-        mkdir -p "$there/d"
-        watch "$QFS_ROOT/heard" -e create --include "${change%% *}" --format %f "$here"
-        (cd "$here" && python3 -c 'import os, sys; getattr(os, sys.argv[1])(*sys.argv[2:])' $change)
-        mkdir "$there/${change%% *}"
-        becomes "the event" "${change%% *}" cat "$QFS_ROOT/heard"
-    done
-    wait "${started[@]}"
+@test "events come although no program uses the mount after a rename, an fsync or a close" {
+    within 60 python3 - "$M2/$T" "$M1/$T" <<'END'
+import ctypes, os, subprocess, sys
+here, there = sys.argv[1:]
+IN_CLOSE_WRITE, IN_CREATE = 0x8, 0x100
+def watch(mask):
+    libc = ctypes.CDLL(None)
+    assert libc.inotify_add_watch(fd := libc.inotify_init(), here.encode(), mask) > 0
+    return fd
+def hear(fd, name):
+    print("waiting for", name, flush=True)
+    while name.encode() not in os.read(fd, 4096):
+        pass
+
+created = watch(IN_CREATE)
+os.rename(f"{here}/d", f"{here}/e")
+os.mkdir(f"{there}/remote")
+hear(created, "remote")
+for commit in os.fsync, os.close:
+    fd = os.open(f"{here}/{commit.__name__}", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+    with subprocess.Popen("cat", stdin=subprocess.PIPE, pass_fds=[fd]):  # it keeps the file open
+        closed = watch(IN_CLOSE_WRITE)
+        os.write(fd, b"new")
+        commit(fd)
+        hear(closed, commit.__name__)
+END
 }

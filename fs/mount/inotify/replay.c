@@ -537,11 +537,6 @@ void replay_let_go(struct fs *fs, struct pending_hold *hold)
         replay__dispatch(fs->replay);
 }
 
-bool replay_is_blocked(const struct fs *fs)
-{
-    return fs->replay->queue.n > 0 && !fs->replay->crew.n_busy;
-}
-
 bool replay_will_delete(struct fs *fs, uint64_t ino)
 {
     struct replay *r = fs->replay;

@@ -65,8 +65,6 @@ void replay_hold(struct fs *fs, struct pending_hold *hold, const struct store_co
  * and drop the newer answer for the lseek. */
 void replay_hold_node(struct fs *fs, struct pending_hold *hold, fuse_ino_t node);
 void replay_let_go(struct fs *fs, struct pending_hold *hold);
-/* Whether items wait while no worker is busy. They may be waiting for replay_let_go. */
-bool replay_is_blocked(const struct fs *fs);
 /* A close has committed. A worker causes IN_MODIFY, since the kernel's came before the commit. The
  * kernel tells of the close with the release of the open file, which comes at once unless another
  * process has inherited the file. If no release comes soon, a worker tells of that too.

@@ -31,7 +31,7 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
-enum { LOOK_AGAIN_MS = 100 };
+enum { LOOK_AGAIN_MS = 100, SETTLE_MS = 10 };
 
 struct pending {
     /* Set before submitting. */
@@ -76,9 +76,9 @@ struct pending_queue {
 
     /* FUSE loop only. */
     struct pending *live; /* all that are not settled */
+    size_t n_with_done;   /* of these; their completion may not wake the loop */
     bool look;            /* one was marked since the last look */
     bool timer_armed;
-    bool is_prompt;       /* pending_set_prompt */
 };
 
 int pending_open(struct fs *fs, const struct pending_hooks *hooks)
@@ -123,6 +123,11 @@ int pending_fd(struct fs *fs)
     return fs->pending->fd;
 }
 
+int pending_tick(const struct fs *fs, int wait_ms)
+{
+    return fs->pending->n_with_done && (wait_ms < 0 || wait_ms > SETTLE_MS) ? SETTLE_MS : wait_ms;
+}
+
 /* Nothing wakes the loop when the last reply is out, but one that stops looks again by itself. */
 bool pending_none(struct fs *fs)
 {
@@ -147,18 +152,6 @@ void pending_stopping(struct fs *fs)
 void pending_awaited(struct fs *fs, int change)
 {
     atomic_fetch_add(&fs->pending->awaited, change);
-}
-
-void pending_set_prompt(struct fs *fs, bool is_prompt)
-{
-    struct pending_queue *q = fs->pending;
-
-    if (is_prompt == q->is_prompt)
-        return;
-    q->is_prompt = is_prompt;
-    pending_awaited(fs, is_prompt ? 1 : -1);
-    if (is_prompt && atomic_load(&q->has_done))
-        eventfd_write(q->wake, 1);
 }
 
 void pending_done_err(fuse_req_t req, int err, uint64_t ino, uint64_t arg)
@@ -248,8 +241,8 @@ void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
     /* The loop may settle `p` before the reply is out. A daemon that stops must not end then. */
     if (done)
         atomic_fetch_add(&q->replying, 1);
-    /* A caller that is answered here brings the loop to settle by its next request; nobody else
-     * does. */
+    /* A caller that is answered here brings the loop to settle by its next request. If there is
+     * none, pending_tick does. */
     mailbox_push(q, p, !done || call.wake);
     if (!done)
         return;
@@ -269,6 +262,8 @@ static void pending_free(struct pending *p)
     p->fs->pending->hooks->let_go(p->fs, &p->hold);
     if (!p->posted)
         DL_DELETE(p->fs->pending->live, p);
+    if (p->call.done)
+        p->fs->pending->n_with_done--;
     free(p);
 }
 
@@ -418,6 +413,8 @@ struct pending *pending_wait(struct fs *fs, const struct pending_call *call)
     p->request.data = p;
     p->request.cb = pending_complete;
     DL_PREPEND(fs->pending->live, p);
+    if (call->done)
+        fs->pending->n_with_done++;
     if (call->req)
         fuse_req_interrupt_func(call->req, pending_interrupted, p);
     return p;

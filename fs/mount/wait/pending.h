@@ -106,9 +106,9 @@ bool pending_none(struct fs *fs);      /* nothing waits */
 bool pending_has_older(struct fs *fs, int64_t ns); /* settles; a command or barrier from before that time is left */
 void pending_stopping(struct fs *fs);  /* from now on each completion wakes the loop, which waits for pending_none */
 void pending_awaited(struct fs *fs, int change); /* one more (1), or less (-1), for whom each completion wakes the loop */
-/* A call that `done` has answered is settled only at the next request, which may never come. While
- * this is set, it wakes the loop instead, also if it was answered before. */
-void pending_set_prompt(struct fs *fs, bool is_prompt);
+/* Shortens the loop's sleep of `wait_ms` (-1: no limit) while a call may be answered by `done`. That
+ * does not wake the loop, and the events of inotify must not wait for a next request. */
+int pending_tick(const struct fs *fs, int wait_ms);
 /* The member has stopped: settles all without a request. Callers to whom settle would have replied
  * are told the error, or ETIMEDOUT if their command took effect. */
 void pending_end(struct fs *fs);
