@@ -10,7 +10,8 @@
 # TESTS is a regular expression that chooses among the everyday tests (default: all). PRESETS chooses
 # among the builds of the hunt, like "dev fuzz" (default: all). The hunt needs Debian 12.
 set -euo pipefail
-export LC_ALL=C.UTF-8 TZ=UTC
+unset LANG LANGUAGE "${!LC_@}"
+export LC_CTYPE=C.UTF-8 TZ=UTC # with LC_ALL, each of the many short processes would load twelve files
 umask 022
 unset CDPATH QFS_LONG QFS_SEED
 PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager puts before them
@@ -105,8 +106,8 @@ everyday() {
     { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
     build asan
     echo "== test"
-    ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" --output-on-failure \
-        --no-tests=error || { say_failures; exit 1; }
+    tests/lib/huge_tmpdir.sh ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" \
+        --output-on-failure --no-tests=error || { say_failures; exit 1; }
     echo "== passed in $SECONDS s"
 }
 

@@ -5,6 +5,8 @@
 if [[ ${BATS_VERSION:-} == 1.8.* && ${BATS_TRACE_LEVEL:-0} == 0 ]]; then
     bats_debug_trap() { trap - DEBUG; }
 
+    get_mills_since_epoch() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); } # the original starts date(1)
+
     bats_error_trap() {
         bats_check_status_from_trap
         [ -n "$BATS_DEBUG_LAST_STACK_TRACE_IS_VALID" ] || bats_capture_stack_trace
