@@ -85,6 +85,7 @@ for i in range(50):
 END
 }
 
+# bats test_tags=long
 @test "the planted stale read: without the barrier a member that lags shows what was" {
     needs_failpoints
     local f

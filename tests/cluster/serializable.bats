@@ -4,6 +4,7 @@
 #
 # QFS_SEED repeats a run's clients and faults (not the instants at which they meet); QFS_ROUNDS is how many histories (1), QFS_OPS how long
 # each is (400).
+# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns
@@ -36,20 +37,14 @@ rounds() {
 }
 
 @test "without faults" { rounds; }
-# bats test_tags=long
 @test "members are killed" { rounds kill leader-kill; }
-# bats test_tags=long
 @test "members are paused" { rounds pause leader-pause; }
-# bats test_tags=long
 @test "members lose their network" { rounds unplug leader-unplug; }
-# bats test_tags=long
 @test "members end and come back" { rounds stop leader-stop; }
-# bats test_tags=long
 @test "a member is slow to apply" {
     needs_failpoints
     with_slow_member 2 rounds
 }
-# bats test_tags=long
 @test "all of it" { rounds kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }
 
 # ---- What becomes of a commit that timed out ------------------------------------------------------------------------------------
@@ -85,7 +80,6 @@ is_refused() { # in the end: nothing of it is there
     rmdir "$X"
 }
 
-# bats test_tags=long
 @test "a follower that cannot reach the leader does not know, and learns that it was committed" {
     local f
     f=$(others "$(wait_leader)" | head -1)
@@ -96,7 +90,6 @@ is_refused() { # in the end: nothing of it is there
     is_committed
 }
 
-# bats test_tags=long
 @test "a follower that cannot reach the leader does not know, and learns that others were first" {
     local l f
     l=$(wait_leader)
@@ -109,7 +102,6 @@ is_refused() { # in the end: nothing of it is there
     is_refused
 }
 
-# bats test_tags=long
 @test "a leader that is cut off does not know, and learns that others were first" {
     local l n
     l=$(wait_leader)
@@ -122,7 +114,6 @@ is_refused() { # in the end: nothing of it is there
     is_refused
 }
 
-# bats test_tags=long
 @test "a leader that is cut off does not know, and its transaction is committed under the next one" {
     local l
     l=$(wait_leader)
@@ -134,7 +125,6 @@ is_refused() { # in the end: nothing of it is there
     is_committed
 }
 
-# bats test_tags=long
 @test "the leader is killed with the commit in hand" {
     local l f
     l=$(wait_leader)
@@ -149,7 +139,6 @@ is_refused() { # in the end: nothing of it is there
 }
 
 has_no_leader() { ! [[ $(said_by "$1" leader) =~ ^[1-9] ]]; }
-# bats test_tags=long
 @test "without a leader it is not begun: the transaction is open still" {
     local l f
     l=$(wait_leader)

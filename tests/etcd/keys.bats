@@ -23,6 +23,7 @@ entries() { find . -mindepth 1 | wc -l; }
 # bats test_tags=long
 @test "a watcher that is slow, or begins in the past, gets each event once" { keys slow; }
 
+# bats test_tags=long
 @test "random requests get the answers and events of a model of etcd, and the tree keeps its past" {
     local before
     before=$(cat "$MNT/.quorum/compact")

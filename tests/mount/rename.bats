@@ -185,6 +185,7 @@ teardown() { leave_test; }
     same target "$(readlink d/l)" g
 }
 
+# bats test_tags=long
 @test "a directory of many files is renamed in one revision" {
     mkdir d
     (cd d && for i in {1..200}; do echo $i >f$i; done)
