@@ -106,8 +106,8 @@ everyday() {
     { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
     build asan
     echo "== test"
-    tests/lib/huge_tmpdir.sh ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" \
-        --output-on-failure --no-tests=error || { say_failures; exit 1; }
+    ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" --output-on-failure \
+        --no-tests=error || { say_failures; exit 1; }
     echo "== passed in $SECONDS s"
 }
 
