@@ -49,6 +49,7 @@ serve_start() {
     rm -f "$MNT.log.seen"
     (
         set +e
+        check_leaks
         # shellcheck disable=SC2086 # $AS has words
         ${AS:-} "$program" serve "$DIR" --etcd "http://$ETCD" "$@" </dev/null >>"$MNT.log" 2>&1 &
         echo $! >"$MNT.pid"

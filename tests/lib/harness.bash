@@ -224,6 +224,11 @@ check_machine() {
     [ -z "$why" ] || fail "$why"
 }
 
+# The check for leaks takes a third of the time of a short command. So the everyday run checks only
+# the daemons, whose subshells call check_leaks. The hunt checks every process.
+NO_LEAK_CHECK=detect_leaks=0:malloc_context_size=0:
+check_leaks() { ASAN_OPTIONS=${ASAN_OPTIONS//"$NO_LEAK_CHECK"/}; }
+
 # daemon_launch [OPTION...]: starts `quorumfs mount $DIR $MNT -f` in the background. $MNT.pid, .log and .exit are about it.
 daemon_launch() {
     mounted || mkdir -p "$MNT"
@@ -231,6 +236,7 @@ daemon_launch() {
     (
         set +e
         umask 022
+        check_leaks
         [ -z "${QFS_TEST_FAILPOINTS-}" ] || export QUORUMFS_FAILPOINTS=$QFS_TEST_FAILPOINTS${QUORUMFS_FAILPOINTS:+,$QUORUMFS_FAILPOINTS}
         [ "${QFS_FAILPOINTS:-1}" = 1 ] || unset QUORUMFS_FAILPOINTS # such a build would warn of the name
         # A background process of a script ignores Ctrl-C unless it is told not to.
@@ -368,6 +374,7 @@ root_file() {
         [ "$QFS_TIME_SCALE" = 1 ] || [ "${QFS_TIMEOUTS:-}" = wanted ] || export QUORUMFS_TIMEOUT=$((5 * QFS_TIME_SCALE))s
     else
         export QUORUMFS_TIMEOUT=60s
+        ASAN_OPTIONS=$NO_LEAK_CHECK$ASAN_OPTIONS
         allow_busy_machine
     fi
     guard $$ bash "$QFS_LIB/cleanup.bash" "$QFS_ROOT" </dev/null >/dev/null 2>&1 3>&-
