@@ -71,13 +71,18 @@ for file in README.md fs/manual/*.md; do
         /^```console/ {print heading}' "$file") | uniq)
 done
 
+declare -A anchors_of
+has_anchor() { # has_anchor FILE NAME
+    [[ $'\n'${anchors_of[$1]=$(anchors "$1")}$'\n' == *$'\n'"$2"$'\n'* ]]
+}
+
 while IFS=: read -r file link; do
     link=${link:2:-1}
-    target=$(dirname "$file")/${link%%#*}
+    target=${file%"${file##*/}"}${link%%#*}
     [[ $link != '#'* ]] || target=$file
     if [ ! -e "$target" ]; then
         complain "$file: the link $link leads to no file"
-    elif [[ $link == *'#'* ]] && ! grep -qxF -- "${link#*#}" <<<"$(anchors "$target")"; then
+    elif [[ $link == *'#'* ]] && ! has_anchor "$target" "${link#*#}"; then
         complain "$file: the link $link leads to no heading"
     fi
 done < <(grep -roE --include='*.md' '\]\([^):]+\)' README.md .github examples fs replica store tests)

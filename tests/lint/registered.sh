@@ -5,8 +5,9 @@ cd "$1"
 bad=0 n=0
 while IFS= read -r -d '' file; do
     n=$((n + 1))
-    list=$(dirname "$file")/CMakeLists.txt
-    name=$(basename "${file%.*}")
+    list=${file%/*}/CMakeLists.txt
+    name=${file##*/}
+    name=${name%.*}
     [[ $file != tests/examples/manual_*.bats ]] || name='manual_\*' # found by a pattern
     short=${name#test_}
     short=${short#fuzz_}
