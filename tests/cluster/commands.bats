@@ -43,6 +43,7 @@ teardown() { leave_cluster_test; }
     wait_until 30 grep -qv "$key" "$M2/.quorum/members/2/key"
 }
 
+# bats test_tags=long
 @test "remove takes a dead member by its address, and refuses what would cost the majority" {
     local address
     quorumfs status --wait "$M1"

@@ -86,6 +86,7 @@ only_the_invited_join() {
     ! grep -s host1 "$QFS_ROOT/d2/quorumfs.conf" || fail "it advertises the other machine"
 }
 
+# bats test_tags=long
 @test "the directory of a dead machine is restored on another one, without its address" {
     quorumfs_at 1 init DIR --listen 10.77.0.1 --reads local
     begin_alone

@@ -104,6 +104,7 @@ megabytes() {
     all_agree
 }
 
+# bats test_tags=long
 @test "a member that becomes the leader gives its readers away" {
     local id
     for id in $(others "$(leader)"); do [ "$(said_by "$id" readers_direct)" = 0 ] || break; done

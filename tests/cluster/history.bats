@@ -26,6 +26,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     DIR=$QFS_ROOT/dnew MNT=$NEW daemon_stop
 }
 
+# bats test_tags=long
 @test "a revision that was written on one member can be read on each other at once" {
     local i id other r
     for i in 1 2 3; do

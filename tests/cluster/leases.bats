@@ -49,6 +49,7 @@ make_leader() {
 
 # ---- What all see ---------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "a lease that one member grants is there on each other at once, with its files" {
     local id
     for id in $(members); do

@@ -81,6 +81,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 
 # ---- Growing and shrinking ------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "one grows to three while somebody writes, and shrinks back, and no write fails" {
     begin_alone
     writing 1 3>&- &

@@ -48,6 +48,7 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
     done
 }
 
+# bats test_tags=long
 @test "with reads=local what is written goes to the file that has the name now" {
     needs_failpoints
     local f

@@ -137,6 +137,7 @@ copy_running_member() {
     is_replaced "$id"
 }
 
+# bats test_tags=long
 @test "a directory that was copied before and after a stop has each entry of its log once" {
     local id
     allow_log 'earlier copy of a closed segment'

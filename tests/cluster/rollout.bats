@@ -157,6 +157,7 @@ wait_through() {
     grep 'may not have been tried .*old" was made since' "$S/said"
 }
 
+# bats test_tags=long
 @test "--undo puts back an announced file that it has overwritten, and leaves a later directory" {
     mkdir "$M1/.quorum/leases/$T" && echo up >"$M1/.quorum/leases/$T/keys/$T/address"
     follow 2 --check "! grep typo conf || { mkdir -p $M2/$T/later; false; }"

@@ -100,6 +100,7 @@ for line in sys.stdin: print(m[int(line)])' "$M2/$T/data"
     done
 }
 
+# bats test_tags=long
 @test "a program that runs from a bound file keeps its bytes, and the file is new when it has ended" {
     : >"$S/bound"
     cp /bin/cat "$S/src/p"

@@ -94,7 +94,7 @@ teardown() { leave_cluster_test; }
 
 @test "what was acknowledged survives the kill of all members at once" {
     local i id
-    for i in 1 2 3; do
+    for i in $(seq "$(rounds_of 1 3)"); do
         for id in $(members); do write_on "$id" "$T.$i.$id" "$i $id"; done
         all_killed
         members_start

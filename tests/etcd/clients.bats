@@ -131,6 +131,7 @@ assert not lock.is_acquired()
 END
 }
 
+# bats test_tags=long
 @test "a new cluster can begin above the revision of an etcd, whose watchers then list anew" {
     local keys DIR MNT ETCD
     for keys in "at its first start" "from the beginning"; do

@@ -62,6 +62,7 @@ with_own_door() (
     QUORUMFS_TEST_ETCD_PATIENCE_MS=1000 with_own_door rude stall
 }
 
+# bats test_tags=long
 @test "connections leave descriptors to the mount, and silent ones make room" {
     printf '#!/bin/sh\nexec prlimit --nofile=1024 "%s" "$@"\n' "$QUORUMFS" >"$S/limited"
     chmod +x "$S/limited"

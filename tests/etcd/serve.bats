@@ -160,6 +160,7 @@ first_of_watch() {
     same "with an earlier file" "$(first_of_watch)" compact_revision
 }
 
+# bats test_tags=long
 @test "an administrator's commands work beside serve, and the level debug logs failed calls without values" {
     local lease
     serve_start

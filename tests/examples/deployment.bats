@@ -71,6 +71,7 @@ E
     wait_until 20 flock -n "$S/data/lock" true
 }
 
+# bats test_tags=long
 @test "the unit and the container serve without a mount" {
     export QUORUMFS_ETCD=unix:$S/socket
     fails_with "does not exist" env DATA="$S/data" "$QFS_EXAMPLES/container/entrypoint.sh" serve

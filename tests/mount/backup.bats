@@ -47,6 +47,7 @@ load ../lib/commands
     umount to
 }
 
+# bats test_tags=long
 @test "a backup of another cluster or of a later revision is kept under a second name" {
     local id file=$S/to/b.db
     mkdir "$S/to"
@@ -149,6 +150,7 @@ load ../lib/commands
     ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
 }
 
+# bats test_tags=long
 @test "join takes the token of member add as a word or in a file, before or after DIR" {
     local port
     port=$(next_ports)

@@ -154,6 +154,7 @@ END
     holds f '399'
 }
 
+# bats test_tags=long
 @test "what is replaced all the time can be used by name without a failure, whether there are others or not" {
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 4 40)"
     off shared

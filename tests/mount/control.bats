@@ -155,6 +155,7 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
 
 # ---- Second law --------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=long
 @test "nothing can be made, removed, renamed or linked" {
     local before=$(state) path
     while read -r path _; do

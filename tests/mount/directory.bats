@@ -96,6 +96,7 @@ begin_closed() {
     fails_with 'did not finish: repeat' quorumfs mount "$DIR" "$MNT"
 }
 
+# bats test_tags=long
 @test "a join that was killed goes on with the same line, as the same member" {
     needs_failpoints
     begin_closed

@@ -155,6 +155,7 @@ leave_room() { # leave_room SIZE: the quota is that much above what is used; it 
     same size "$(stat -c %s mine)" 1048576
 }
 
+# bats test_tags=long
 @test "the contents of one user's open files leave room for root, and for small files" {
     needs_quorumfs
     needs_failpoints

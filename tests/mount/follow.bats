@@ -360,6 +360,7 @@ follow_large_directory() {
     fails_with "revision $(($(rev) - 1)) is refused" once --delay 1h "${hooks[@]}"
 }
 
+# bats test_tags=long
 @test "the followers of other users do not decide a wait" {
     report() { setpriv --reuid 1234 sh -c "printf 'n\t$1\t${T#"$MNT/"}\t1\t1\t99999\t0\t0\tno\n' >$MNT/.quorum/followers"; }
     mkdir src && echo 2 >src/conf

@@ -115,6 +115,7 @@ shown_in_history() {
     fails_with 'Permission denied' as_nobody "ls $Q/history/${T##*/}/e"
 }
 
+# bats test_tags=long
 @test "what one user has open leaves room for others" {
     needs_failpoints
     daemon_stop
@@ -510,6 +511,7 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     x "echo revisions:100000,bytes:2G > $Q/config/retain"
 }
 
+# bats test_tags=long
 @test "a bookmark holds compaction back, up to twice what is retained" {
     local r
     mkdir "$Q/bookmarks/slow"

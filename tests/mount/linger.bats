@@ -193,6 +193,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     A _exit
 }
 
+# bats test_tags=long
 @test "with other mount options the tree is mounted anew" {
     mounts_anew "other mount options" -o noexec
     daemon_stop && daemon_start
@@ -222,6 +223,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     daemon_stop && daemon_start
 }
 
+# bats test_tags=long
 @test "the keeper ends with the mount, or after linger; health tells of one that SIGTERM has ended" {
     local pid
     pid=$(keeper)
@@ -303,6 +305,7 @@ while True:
     daemon_stop && daemon_start
 }
 
+# bats test_tags=long
 @test "rollback reads a revision that the kernel knows from before the restart" {
     local before
     before=$(<"$Q/revision")

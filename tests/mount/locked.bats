@@ -68,6 +68,7 @@ for i in range(100):
     holds f 'one|two|'
 }
 
+# bats test_tags=long
 @test "so it does while what it wrote through the other descriptor is being committed" {
     within 120 python3 -c '
 import fcntl, os

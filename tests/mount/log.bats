@@ -69,6 +69,7 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     absent g
 }
 
+# bats test_tags=long
 @test "names outlive a restore on another host and a renamed user; status says how far history reaches" {
     local began=$EPOCHSECONDS
     echo 1 >f && mv f g
@@ -221,6 +222,7 @@ Binary files a/$t/binary and b/$t/binary differ
     mkdir "$S/empty" && quorumfs publish "$S/empty" . >/dev/null
 }
 
+# bats test_tags=long
 @test "log and diff go over the gap of a restore, and stop where history is compacted" {
     local before
     echo 1 >f && echo 2 >f

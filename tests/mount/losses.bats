@@ -85,6 +85,7 @@ each_call_fails_once() { # HOW ERROR
     grep -q 'the rename of .* fails once' "$MNT.log"
 }
 
+# bats test_tags=long
 @test "and after a crash" {
     each_call_fails_once KILL "Stale file"
 }

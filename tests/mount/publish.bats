@@ -416,6 +416,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     same files "$(cd "$T/part" && echo ./*)" './f ./g ./h'
 }
 
+# bats test_tags=long
 @test "each command has help, and refuses wrong arguments with one line" {
     local name
     for name in status publish follow rollout log diff rollback lock announce backup remove config control migrate stop; do

@@ -143,6 +143,7 @@ E
     same "files in DIR" "$(ls "$DIR" | grep -c snapshot)" 0
 }
 
+# bats test_tags=long
 @test "a data directory whose file system has no files without names" {
     needs_failpoints
     cd /
@@ -279,6 +280,7 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
 }
 
 # A byte that the disk has changed.
+# bats test_tags=long
 @test "a damaged log of a data directory is refused, with what can be done" {
     local N segment
     DIR=$S/old MNT=$QFS_ROOT/old daemon_start

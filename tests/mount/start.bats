@@ -205,6 +205,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     daemon_gone 0
 }
 
+# bats test_tags=long
 @test "a mount follows at once on an umount" {
     local i
     for i in 1 2 3 4 5; do
@@ -347,6 +348,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     absent "$DIR"
 }
 
+# bats test_tags=long
 @test "help and version are understood as words, and help about one command is short" {
     same version "$(quorumfs version)" "$(quorumfs --version)"
     same help "$(quorumfs help)" "$(quorumfs --help)"
@@ -692,6 +694,7 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     done
 }
 
+# bats test_tags=long
 @test "check looks at a directory where nothing can be written, with a WAL and without one" {
     local revision
     daemon_start

@@ -929,6 +929,7 @@ P
     fails_with 'Stale file handle' cat "$X/f"
 }
 
+# bats test_tags=long
 @test "one that nobody uses ends" {
     needs_failpoints
     begin a

@@ -38,6 +38,7 @@ teardown() { leave_parts_test; }
     ! grep -F "$(head -c 30 line | tail -c 24)" out "$M1.log" "$M2.log" || false
 }
 
+# bats test_tags=long
 @test "rollout, --wait, --undo and --now count followers with a line" {
     invite --only "$T/nginx" --only "$T/hosts"
     quorumfs invite "$M1" --name "$T-away" --only "$T/nginx" >/dev/null

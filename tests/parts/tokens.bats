@@ -61,6 +61,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     ends_with 1 'there is no token' token revoke "$T"
 }
 
+# bats test_tags=long
 @test "a rotation that would leave too many old secrets says so" {
     create --read "$T/nginx"
     for _ in {1..7}; do token rotate "$T" -o token; done
@@ -118,6 +119,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     wait_until 60 says 1 '^ok$'
 }
 
+# bats test_tags=long
 @test "a lasting address leads to members that the token never knew, but to no other cluster" {
     local address name
     address=127.0.0.1:$(free_port)

@@ -123,6 +123,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
+# bats test_tags=long
 @test "a start on a full disk fails with a sentence, or serves what is there" {
     small_disk 128M
     daemon_start
@@ -330,6 +331,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     within 30 "$QUORUMFS" check "$DIR"
 }
 
+# bats test_tags=long
 @test "a copy whose database is ahead of its log is refused with the way that brings its files back" {
     daemon_start
     echo one >"$MNT/f"
@@ -364,6 +366,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
+# bats test_tags=long
 @test "an init that was killed is completed by the next" {
     needs_failpoints
     local point

@@ -30,6 +30,8 @@ endfunction()
 
 qfs_member_test(test_begin)
 qfs_member_test(test_inbox)
+qfs_long_tests(replica/test_inbox/readers_beyond_the_limit_are_not_served
+    replica/test_inbox/the_place_of_a_silent_sender_goes_to_a_new_one)
 target_link_libraries(test_inbox PRIVATE PkgConfig::PROTOBUFC)
 foreach(program test_copy test_reports test_turns) # each stands in for the rest of a member
     qfs_member_test(${program})
@@ -49,6 +51,7 @@ qfs_member_test(test_hostile peer_fixture.c)
 qfs_member_test(test_change cluster_fixture.c LONG_BUT leadership_is_handed_over)
 qfs_member_test(test_peer peer_fixture.c)
 qfs_member_test(test_salvage cluster_fixture.c)
+qfs_long_tests(replica/test_salvage/log_that_was_cut_goes_on_from_its_marker)
 qfs_member_test(test_recent)
 target_link_libraries(test_recent PRIVATE PkgConfig::PROTOBUFC)
 qfs_member_test(test_steady)
