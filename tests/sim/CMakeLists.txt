@@ -47,6 +47,8 @@ function(qfs_sim_range name first everyday long)
     qfs_sim_test(${name} ${ARGN} -s ${first} -n ${everyday})
     qfs_sim_test(${name}-long ${ARGN} -n ${long})
     qfs_long_tests(sim/${name}-long)
+    # It needs up to five minutes of a processor, and gets little of one beside a test of Kubernetes.
+    set_tests_properties(sim/${name}-long PROPERTIES TIMEOUT 2400)
 endfunction()
 
 qfs_sim_range(three 1 20 1500 -m 3)
