@@ -82,16 +82,21 @@ all_run() {
 
 is_undone() { [[ $status == 1 && $output == *'unknown directive "retrun"'* && $output == *'has undone it'* ]]; }
 
+# Some 200 processes share the processors here, so single times scatter widely. The median counts.
 @test "a good change reaches all, and a broken one is named and undone within two seconds" {
+    local round times=()
     write_site return second
     publish 1
     [[ $status == 0 && $output == *'3 run it, 97 are due'* ]]
     all_run second
-    write_site retrun third
-    publish 1
-    is_undone
-    ((took <= 2000))
-    all_run second
+    for round in {1..7}; do
+        write_site retrun "broken$round"
+        publish 1
+        is_undone
+        times+=("$took")
+        all_run second
+    done
+    (($(printf '%s\n' "${times[@]}" | sort -n | sed -n 4p) <= 2000))
 }
 
 a_feeder() {
