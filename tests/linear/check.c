@@ -212,6 +212,20 @@ static bool may_come_next(const struct search *s, const struct op *op)
     return op->kind != APPEND || !s->longest || s->state.n >= s->longest->n_values || s->longest->values[s->state.n] == op->a;
 }
 
+/* Equal operations of unknown outcome can take each other's place, so only the earliest one that is left has to be tried. Without
+ * this, all subsets of them are. */
+static bool has_earlier_equal(const struct event *call)
+{
+    const struct op *op = call->op;
+
+    if (call->answer)
+        return false;
+    for (const struct event *e = call->prev; e->is_call; e = e->prev)
+        if (!e->answer && e->op->kind == op->kind && e->op->a == op->a && e->op->b == op->b)
+            return true;
+    return false;
+}
+
 static const struct op *longest_read(const struct op *ops, size_t n)
 {
     const struct op *longest = NULL;
@@ -321,7 +335,7 @@ static int search(struct search *s, struct event *head, int left, size_t words, 
         save(&s->state, &step, is_list);
         step.call = e;
         toggle(s, e->number);
-        if (may_come_next(s, e->op) && apply(&s->state, e->op) && remember(s, words)) {
+        if (!has_earlier_equal(e) && may_come_next(s, e->op) && apply(&s->state, e->op) && remember(s, words)) {
             if (s->n_cache > CACHE_MAX)
                 return STATUS_UNKNOWN;
             stack[depth++] = step;

@@ -91,6 +91,13 @@ expect 1 "a file under two names" <<'H'
 1 1 50 60 get 0 7
 1 1 70 80 get 1 7
 H
+vanishing() { # vanishing COUNT: thirty unlinks time out, and a file disappears so many times
+    local i
+    for i in {1..30}; do echo "1 $i $i 0 unlink 0 -"; done
+    for ((i = 1; i <= $1; i++)); do printf '%s\n' "1 0 ${i}00 ${i}10 put 0 5" "1 0 ${i}20 ${i}30 get 0 0"; done
+}
+expect 0 "each of many equal operations of unknown outcome may come" < <(vanishing 30)
+expect 1 "but each only once" < <(vanishing 31)
 expect 1 "one bad group among good ones" <<'H'
 1 1 10 20 put 0 5
 2 1 10 20 put 0 5
