@@ -168,16 +168,19 @@ what_cannot_go_on_fails() { # SIGNAL
     wait "${started[0]}"
 }
 
+# The daemon notes a commit up to 10 ms after its answer. If it dies before, it reports a loss once.
 # bats test_tags=long
-@test "after a crash, one rename fails although the open file's writes were committed" {
+@test "after a crash right after fsync, close and one rename both fail or both succeed" {
     actor_start A
     A open 3 "$T/f" wt
     A write 3 new
     A fsync 3
     restart KILL
-    A fails ESTALE close 3
-    fails_with 'Input/output error' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$T/f" "$T/g"
-    mv "$T/f" "$T/g"
+    if ! A close 3; then
+        same "the error of close" "$SAID" ESTALE
+        fails_with 'Input/output error' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$T/f" "$T/g"
+    fi
+    python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$T/f" "$T/g"
     holds "$T/g" new
 }
 
