@@ -106,6 +106,8 @@ everyday() {
     { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
     build asan
     echo "== test"
+    # By default, a process touches 256 MB of new pages before it reuses freed memory.
+    export ASAN_OPTIONS=quarantine_size_mb=16:${ASAN_OPTIONS:-}
     ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" --output-on-failure \
         --no-tests=error || { say_failures; exit 1; }
     echo "== passed in $SECONDS s"

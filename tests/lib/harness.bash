@@ -392,8 +392,7 @@ left_behind() { # processes and mounts that name our directory; guard waits for 
 # nothing_left: everything of this file is gone; else says what is left, takes it away, and fails.
 nothing_left() {
     local left
-    wait_until 2 eval '[ -z "$(left_behind)" ]' 2>/dev/null || true
-    left=$(left_behind) || true
+    wait_until 2 eval 'left=$(left_behind); [ -z "$left" ]' 2>/dev/null || true
     cleanup "$QFS_ROOT"
     [ -z "$left" ] || fail "left behind: $left"
 }

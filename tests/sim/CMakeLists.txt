@@ -14,11 +14,11 @@ foreach(target qfs_sim_raft qfs_sim_members sim sim_rules sim_scenes)
 endforeach()
 
 add_test(NAME sim/rules COMMAND sim_rules)
-set_tests_properties(sim/rules PROPERTIES TIMEOUT 600 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+set_tests_properties(sim/rules PROPERTIES TIMEOUT 600 ENVIRONMENT "LSAN_OPTIONS=detect_leaks=0")
 
 foreach(list leases writes changes wishes)
     add_test(NAME sim/scenes/${list} COMMAND sim_scenes ${list})
-    set_tests_properties(sim/scenes/${list} PROPERTIES LABELS sim TIMEOUT 600 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+    set_tests_properties(sim/scenes/${list} PROPERTIES LABELS sim TIMEOUT 600 ENVIRONMENT "LSAN_OPTIONS=detect_leaks=0")
     if(EXISTS /dev/shm) # where the stores are made
         set_tests_properties(sim/scenes/${list} PROPERTIES WORKING_DIRECTORY /dev/shm)
     endif()
@@ -29,7 +29,7 @@ qfs_long_tests(sim/scenes/leases) # it lets timeouts run, with each rule and wit
 function(qfs_sim_test name)
     add_test(NAME sim/${name} COMMAND sim ${ARGN})
     # The label, since that of the folder is lost with another working directory; no leaks, since crashed members leave their memory.
-    set_tests_properties(sim/${name} PROPERTIES LABELS sim TIMEOUT 900 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+    set_tests_properties(sim/${name} PROPERTIES LABELS sim TIMEOUT 900 ENVIRONMENT "LSAN_OPTIONS=detect_leaks=0")
     if(name MATCHES "^without/")
         qfs_long_tests(sim/${name})
     endif()
