@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # What is compacted is gone from copies, and what is wiped is gone from every data directory.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
@@ -36,6 +35,7 @@ follow_recipe() {
     within 60 bash -ec "$recipe" 3>&-
 }
 
+# bats test_tags=long
 @test "a backup and a new reader get nothing that is compacted, and are as small as the tree" {
     write_secrets
     rm "$M1/app/password"
@@ -70,6 +70,7 @@ follow_recipe() {
     same "the hash" "$(cat "$QFS_ROOT/mr1/.quorum/hash")" "$(cat "$M2/.quorum/hash")"
 }
 
+# bats test_tags=long
 @test "a member that is killed in a wipe finishes it after its start, and all start again" {
     local id
     write_secrets
