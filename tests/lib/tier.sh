@@ -7,11 +7,11 @@ set -eu
 # shellcheck disable=SC2317 # bats calls it
 bats-preprocess() {
     local result=$BATS_RUN_TMPDIR/${1##*/}.translated
-    if [ ! -e "$result" ]; then
-        LC_ALL=C CHECK_BATS_COMMENT_COMMANDS=1 command bats-preprocess "$@" >"$result.new" || return
-        mv "$result.new" "$result"
-    fi
-    cat "$result"
+    [ -e "$result" ] ||
+        LC_ALL=C CHECK_BATS_COMMENT_COMMANDS=1 command bats-preprocess "$@" >"$result" ||
+        touch "$result.failed"
+    cat "$result" # after an error too: bats ignores the first status, and would pass with no tests
+    [ ! -e "$result.failed" ]
 }
 export -f bats-preprocess
 
