@@ -5,10 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/cmd/client/cleanup.h"
-#include "fs/cmd/client/show.h"
-#include "fs/cmd/client/terminal.h"
+#include "fs/cmd/base/cleanup.h"
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/base/terminal.h"
 #include "fs/cmd/cmdline.h"
+#include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/hints.h"
 #include "fs/mount/supervisor.h"
 
@@ -53,6 +54,7 @@ int main(int argc, char *argv[])
     cleanup_all();
     if (status && why.len)
         show_error(buf_cstr(&why));
+    endpoint_close(&c);
     client_end(&c);
     buf_fini(&why);
     return status;

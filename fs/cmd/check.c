@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/cmd/client/verify.h"
+#include "fs/cmd/admin/verify.h"
 #include "fs/mount/host/preflight.h"
 #include "fs/common/progress.h"
 #include "replica/replica.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_CHECK_H
 #define QFS_FS_CHECK_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 
 int check_run(struct client *c); /* returns the exit status */
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/cmd/client/place.h"
-#include "fs/cmd/client/revision.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/hints.h"
 #include "fs/cmd/member_options.h"
 
@@ -216,7 +216,7 @@ static int shift_mount(struct client *c)
 static bool names_mount(const struct cmdline *l, const char *word)
 {
     return has_flag(l, COMMAND_USES_MOUNT) && !has_flag(l, COMMAND_MOUNT_WORD) &&
-           !l->c->option[CLIENT_MOUNT] && place_is_member(l->c, word);
+           !l->c->option[CLIENT_MOUNT] && endpoint_is_named_by(l->c, word);
 }
 
 /* Takes the next word if it names the mount, or makes space for it if an earlier word does. Among

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_COMMANDS_H
 #define QFS_FS_COMMANDS_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 
 enum command_flag {
     COMMAND_USES_MOUNT = 1 << 0,   /* it takes --mount MOUNTPOINT */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/cmd/client/terminal.h"
+#include "fs/cmd/base/terminal.h"
 #include "fs/cmd/commands.h"
 #include "fs/cmd/hints.h"
 #include "fs/cmd/member_options.h"

@@ -3,7 +3,7 @@
 #ifndef QFS_FS_HELP_H
 #define QFS_FS_HELP_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 
 int help_run(struct client *c);
 int help_version(struct client *c);

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_INIT_H
 #define QFS_FS_INIT_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 
 /* Makes a cluster of one with the loaded options, and says so on stdout. 0 or QE_* with a
  * sentence. */

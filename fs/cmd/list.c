@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/cmd/client/show.h"
+#include "fs/cmd/base/show.h"
 #include "fs/common/settings/value.h"
 #include "store/base/crc32c.h"
 #include "store/base/err.h"

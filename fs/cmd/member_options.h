@@ -3,7 +3,7 @@
 #ifndef QFS_FS_MEMBER_OPTIONS_H
 #define QFS_FS_MEMBER_OPTIONS_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 
 void member_options_begin(struct client *c, bool from_mount8);
 /* `where` is for messages, as "--timeout". */

@@ -8,14 +8,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/mount/host/below.h"
-#include "fs/cmd/client/place.h"
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/base/trees.h"
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
-#include "fs/mount/host/preflight.h"
-#include "fs/etcd/door.h"
-#include "fs/mount/mount.h"
 #include "fs/cmd/serve.h"
+#include "fs/etcd/door.h"
+#include "fs/mount/host/below.h"
+#include "fs/mount/host/preflight.h"
+#include "fs/mount/mount.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
@@ -184,8 +185,8 @@ int start_protect(struct client *c)
         return client_fail(c, "cannot protect \"%s\": only root may", c->words[0]);
     if (preflight_is_covered(c->words[0]))
         return 0;
-    path = place_resolve(c, c->words[0], false);
-    tree = path ? place_mount_of(c, path) : NULL;
+    path = path_resolve(c, c->words[0], false);
+    tree = path ? trees_mount_of(c, path) : NULL;
     if (tree && strcmp(tree, path) != 0)
         return client_fail(c,
                            "\"%s\" is inside the tree on \"%s\", and protect is for mount points: "

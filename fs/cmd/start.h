@@ -2,7 +2,7 @@
 #ifndef QFS_FS_START_H
 #define QFS_FS_START_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 
 /* These return the exit status when the member has ended. */
 int start_mount(struct client *c);

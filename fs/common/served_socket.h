@@ -17,6 +17,9 @@
 #define SERVED_CALL "call 1\n"
 #define SERVED_TTL_LEASE "ttl-" /* how the leases of `put --ttl` begin */
 
+/* A commit ends so many of those whose files it has removed. The others expire. */
+enum { SERVED_TTL_LEASES_DROPPED = 64 };
+
 /* The address of the socket in an open directory. It is short, however long the path is. */
 struct sockaddr_un served_address(int dir_fd);
 

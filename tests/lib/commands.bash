@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# For tests of the commands in fs/cmd/client. Loaded behind the harness.
+# For tests of the commands in fs/cmd. Loaded behind the harness.
 
 quorumfs() { within 30 "$QUORUMFS" "$@" 3>&-; }
 

@@ -44,6 +44,11 @@ hits=$(for room in store replica fs; do includes $room; done | awk -F: '$3 ~ /_(
 }')
 [ -z "$hits" ] || { echo "$hits"; bad=1; }
 
+# A command sees one endpoint. These files speak a released protocol that only one kind of endpoint has, and the list may only shrink.
+one_way='run/(lock|announce|announce_token)|follow/(mounted|remote)|files/watch'
+hits=$(includes fs | grep -E ':fs/cmd/endpoint/.*/|^fs/cmd/.*/request\.pb-c\.h$' | grep -vE "^fs/cmd/(endpoint/|($one_way)\.c:)" || true)
+[ -z "$hits" ] || { echo "$hits" | sed 's|$|: only fs/cmd/endpoint knows how a member is reached|'; bad=1; }
+
 [ ! -d replica/dir ] || forbid replica/dir 'replica/member\.h' 'replica/dir knows no member'
 [ ! -d replica/net ] || forbid replica/net 'replica/member\.h' 'replica/net knows no member'
 [ ! -d replica/relay ] || forbid replica/relay 'replica/member\.h|uv\.h' 'replica/relay knows no member and no sockets'

@@ -64,7 +64,8 @@ for line in 'store/a.c:replica/replica.h' 'store/a.c:raft.h' 'store/base/b.c:sto
     printf '#  include "%s"\n' "${line#*:}" >>"$tree/${line%%:*}"
     finds layers.sh "$line"
 done
-for line in 'fs/mount/tree/t.c:fs/mount/wait/w_parts.h' 'replica/dir/d.c:replica/member.h'; do
+for line in 'fs/mount/tree/t.c:fs/mount/wait/w_parts.h' 'replica/dir/d.c:replica/member.h' \
+    'fs/cmd/files/f.c:fs/cmd/endpoint/mount/mount.h' 'fs/cmd/admin/a.c:fs/common/request.pb-c.h'; do
     mkdir -p "$tree/$(dirname "${line%%:*}")"
     printf '#include "%s"\n' "${line#*:}" >"$tree/${line%%:*}"
     finds layers.sh "$line"

@@ -2,7 +2,6 @@
 # The same commands on a mount, beside `serve`, and with a token. All three have to print the same.
 # The last two run as an unknown user without a mount or /dev/fuse.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -30,6 +29,9 @@ q() {
 }
 
 revision() { q ls --json | json 'j["revision"]'; }
+
+# A token may not list leases, so its member is asked.
+lease_count() { way=${way/token/mount} && q control leases | wc -l; }
 
 by_each_way() {
     local way
@@ -92,20 +94,47 @@ history() {
 leases() {
     local watcher first
     first=$(revision)
-    q put app/stays 1 --ttl 3s && q put app/stays 2
-    q put app/goes 1 --ttl 1h && q put app/goes 2 --ttl 3s
+    q put app/stays 1 --ttl 1h
+    q put app/stays 2
+    q put app/goes 1 --ttl 1h
+    q put app/goes 2 --ttl 3s
     # shellcheck disable=SC2317
     (within() { exec "${@:2}"; } && q watch app/goes --since "$first") >watched 3>&- &
     watcher=$! jobs+=("$!")
     wait_until 60 grep -q delete watched
     kill "$watcher"
     same events "$(cut -d' ' -f2- watched | xargs)" 'put app/goes put app/goes delete app/goes'
-    same left "$(q ls app) $(ls "$M1/.quorum/leases")" 'app/stays '
+    same left "$(q ls app) $(lease_count)" 'app/stays 0'
     q backup "$way.db" >/dev/null && quorumfs check "$way.db" >/dev/null
 }
 
-# bats test_tags=long
 @test "put --ttl, watch and backup" { by_each_way leases; }
+
+removed_leases() {
+    local name
+    for name in k d/a d/b; do q put "app/$name" 1 --ttl 1h; done
+    q rm app/k
+    same 'leases after rm' "$(lease_count)" 2
+    q rm -r app/d
+    same 'leases after rm -r' "$(lease_count)" 0
+}
+
+@test "rm ends the leases of put --ttl" { by_each_way removed_leases; }
+
+links_and_errors() {
+    mkdir src/d && echo 1 >src/d/f && ln -s d src/link
+    q publish src app
+    ends_with 1 'symbolic link to "d"' q get app/link --at head
+    q rm app/link/ --json
+    q get app/d/f
+    ends_with 1 '"app/d/f" is not a directory' q put app/d/f/k 1
+    ends_with 1 'put writes only files' q put app/d 1
+    ends_with 1 'out of range' q get app/d/f --at 999999
+    ends_with 1 'is not in the tree' q log app/never
+    ends_with 2 'allowed are' q put app/k 1 -m "$(seq 999)"
+}
+
+@test "links and errors" { by_each_way links_and_errors; }
 
 increment() {
     local seen status=5
@@ -137,5 +166,4 @@ crowd() {
     same 'count and names' "$(q get app/n) $(q ls app | wc -l)" '20 25'
 }
 
-# bats test_tags=long
 @test "writers at the same time lose nothing" { by_each_way crowd; }

@@ -14,7 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 #include "store/base/hex.h"
 
 enum {

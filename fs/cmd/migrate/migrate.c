@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/cmd/client/place.h"
+#include "fs/cmd/base/path.h"
 #include "fs/cmd/migrate/migrate_parts.h"
 
 enum { WALKS_MAX = 4, ROOM_FOR_REVISIONS = 1000000000 };
@@ -13,7 +13,7 @@ enum { WALKS_MAX = 4, ROOM_FOR_REVISIONS = 1000000000 };
 
 static const char *path_of(struct client *c, enum client_option option)
 {
-    const char *path = c->option[option], *absolute = path ? place_absolute(c, path) : NULL;
+    const char *path = c->option[option], *absolute = path ? path_absolute(c, path) : NULL;
 
     return absolute ? absolute : path;
 }

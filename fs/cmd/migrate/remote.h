@@ -3,7 +3,7 @@
 #ifndef QFS_FS_MIGRATE_REMOTE_H
 #define QFS_FS_MIGRATE_REMOTE_H
 
-#include "fs/cmd/client/client.h"
+#include "fs/cmd/base/client.h"
 #include "fs/cmd/migrate/channel.h"
 #include "replica/replica.h"
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/common/served_socket.h"
 #include "fs/service/names.h"
 #include "fs/service/request/commit.h"
 #include "fs/service/txn/txn_take.h"
@@ -16,7 +17,8 @@ struct changer {
     struct store_command as;
     struct txn t;
     struct txn_take take;
-    uint64_t old_lease, new_lease; /* of a put or a removal */
+    uint64_t new_lease, old_leases[SERVED_TTL_LEASES_DROPPED]; /* of a put or a removal */
+    size_t n_old_leases;
 };
 
 struct found {
@@ -55,8 +57,8 @@ static void note_lease(struct changer *c, uint64_t ino)
 {
     struct store_attr a;
 
-    if (!txn_attr_unread(&c->t, ino, &a) && a.lease)
-        c->old_lease = a.lease;
+    if (!txn_attr_unread(&c->t, ino, &a) && a.lease && c->n_old_leases < SERVED_TTL_LEASES_DROPPED)
+        c->old_leases[c->n_old_leases++] = a.lease;
 }
 
 static int remove_name(struct changer *c, const struct found *f)
@@ -197,7 +199,7 @@ static int set_lease(struct changer *c, const struct found *f)
     note_lease(c, f->ino);
     if (!err && c->change->ttl_ms)
         err = commit_grant_lease(c->r, &c->as, c->change->ttl_ms, &c->new_lease);
-    if (err || (!c->old_lease && !c->new_lease))
+    if (err || (!c->n_old_leases && !c->new_lease))
         return err;
     return txn_setattr(
         &c->t, &(struct store_op){.ino = f->ino, .valid = STORE_ATTR_LEASE, .lease = c->new_lease});
@@ -320,8 +322,10 @@ int request_change(struct request *r, const Qfr__Change *change)
         buf_move(&r->why, &c.t.reason);
     if ((err == QE_NOSPC || err == QE_DISKFULL) && !r->why.len) /* both become ENOSPC */
         buf_printf(&r->why, "%s", qfs_strerror(err));
-    if (err != QE_TIMEDOUT)
-        commit_drop_lease(r, &c.as, err ? c.new_lease : c.old_lease);
+    if (err && err != QE_TIMEDOUT)
+        commit_drop_lease(r, &c.as, c.new_lease);
+    for (size_t i = 0; !err && i < c.n_old_leases; i++)
+        commit_drop_lease(r, &c.as, c.old_leases[i]);
     txn_take_fini(&c.take);
     txn_fini(&c.t);
     return err ? err : request_reply(r, &reply);

@@ -1,0 +1,414 @@
+/* `quorumfs token`, and its older form `invite --name`. They change the files in .quorum-parts by
+ * way of .quorum/parts. The members never get a secret. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/cmd/admin/members.h"
+#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/readers.h"
+#include "fs/cmd/admin/secret_file.h"
+#include "fs/cmd/admin/token_list.h"
+#include "fs/cmd/admin/token_rules.h"
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/open.h"
+#include "replica/lines.h"
+#include "store/base/hex.h"
+#include "store/base/units.h"
+
+/* An older member would call the token revoked. */
+static int check_release(struct client *c, const char *needed)
+{
+    struct listed_members all;
+
+    (void)members_list(c, &all); /* after an error the list is empty */
+    for (const struct listed_member *m = all.list; m && m < all.list + all.n; m++)
+        if (members_is_reached(m) && strverscmp(m->release, needed) < 0 && *m->release)
+            return client_fail(c, "member %" PRId64 " runs release %s: this needs %s.0 on all",
+                               m->id, m->release, needed);
+    return 0;
+}
+
+static int check_cluster(struct client *c)
+{
+    const char *closed = endpoint_read(c, "config/closed");
+    const bool has_new_rights =
+        token_rules_has_history(c) || c->option[CLIENT_BACKUP] || c->option[CLIENT_SINCE];
+    int64_t level = 0;
+
+    if (closed && strcmp(closed, "yes") != 0)
+        return client_fail(c,
+                           "the cluster runs without TLS, and an access token needs TLS: turn it "
+                           "on first, with %s",
+                           endpoint_how_to_set(c, "closed", "yes"));
+    if (has_new_rights && !endpoint_status(c, "level", &level) && level < STORE_CONFINE_LEVEL)
+        return client_fail(
+            c, "these rights need level 7, and the cluster is at level %" PRId64 ": type %s", level,
+            endpoint_how_to_set(c, "level", "7"));
+    return check_release(c, has_new_rights || c->option[CLIENT_VIA] ? "0.6" : "0.5");
+}
+
+static int read_members(struct client *c, const char **text, struct part_members *out)
+{
+    *text = endpoint_read(c, "members-line");
+    if (!*text)
+        return errno == ENOENT
+                   ? endpoint_too_old(c)
+                   : client_fail(c, "cannot list the members: %s", readers_strerror(errno));
+    return part_members_take(*text, out)
+               ? 0
+               : client_fail(c, "no member has an address that others can reach: start one with "
+                                "the setting listen");
+}
+
+/* `out` gets NULL if there is no such token. */
+static int look_up(struct token_rules *r, const struct listed_part **out)
+{
+    struct listed_parts all;
+    const int error = parts_list(r->c, &all);
+
+    *out = parts_find(&all, r->name);
+    return error ? client_fail(r->c, "cannot list the tokens: %s", readers_strerror(error)) : 0;
+}
+
+static int find(struct token_rules *r, const struct listed_part **out)
+{
+    const int status = look_up(r, out);
+
+    return status || *out
+               ? status
+               : client_fail(r->c, "there is no token \"%s\": quorumfs token list shows all",
+                             r->name);
+}
+
+static int write_parts(struct token_rules *r, const char *verb)
+{
+    struct client *c = r->c;
+    const char *rules = buf_cstr(&r->text);
+    const int error = endpoint_write(
+        c, "parts",
+        client_format(c, "%s %s%s%s", verb, r->name, *rules ? " " : "", rules + (*rules != 0)));
+
+    if (!error)
+        return 0;
+    endpoint_ask_why(c, "parts");
+    if ((error == EEXIST || error == ECANCELED) && !strcmp(verb, "new"))
+        return client_fail(c,
+                           "there is a token \"%s\" already: quorumfs token update changes its "
+                           "rights, and token rotate its secret",
+                           r->name);
+    return client_fail(c, "cannot change the token \"%s\": %s%s", r->name,
+                       c->reason ? c->reason : readers_strerror(error),
+                       error == ETIMEDOUT ? "; it may still take effect" : "");
+}
+
+/* Adds the lines of a new secret to the rules. */
+static int make_secret(struct token_rules *r, const char *via, struct secret_file *file)
+{
+    uint8_t key[STORE_KEY_SIZE] = {0}, proof[STORE_KEY_SIZE] = {0};
+    char hex[HEX_SIZE(STORE_KEY_SIZE)];
+    struct part_line line;
+    struct buf text = {0};
+    const char *members;
+    int status = read_members(r->c, &members, &line.members), err;
+
+    if (status)
+        return status;
+    snprintf(line.name, sizeof line.name, "%s", r->name);
+    snprintf(line.via, sizeof line.via, "%s",
+             r->c->option[CLIENT_VIA] ? r->c->option[CLIENT_VIA] : via);
+    err = part_line_make_secret(&line, key);
+    if (!err)
+        err = part_proof_of(&line, proof);
+    if (!err)
+        err = part_line_put(&line, &text);
+    part_line_forget(&line);
+    hex_put(key, sizeof key, hex);
+    buf_printf(&r->text, "\tkey %s", hex);
+    hex_put(proof, sizeof proof, hex);
+    if (!r->is_literal)
+        buf_printf(&r->text, "\t" PART_EXTENSION "proof %s", hex);
+    status = err ? client_fail(r->c, "cannot make a secret: %s", qfs_strerror(err))
+                 : secret_file_prepare(r->c, buf_cstr(&text), file);
+    buf_fini(&text);
+    return status;
+}
+
+/* The member judges the new file. It is invalid if others may write to its directory, for example.
+ */
+static int check_is_valid(struct token_rules *r)
+{
+    const struct listed_part *token;
+
+    if (look_up(r, &token))
+        buf_clear(r->c->why); /* the token exists, so its secret must not be lost */
+    if (!token || strcmp(token->state, "void") != 0)
+        return 0;
+    client_explain(r->c, "\"%s\" would grant nothing: %s", r->name, token->rules);
+    buf_clear(&r->text);
+    (void)write_parts(r, "remove");
+    return OPTS_EXIT_FAILED;
+}
+
+/* ---- The verbs ---- */
+
+static int create(struct token_rules *r)
+{
+    struct client *c = r->c;
+    struct secret_file file;
+    int status = token_rules_has_rights(c)
+                     ? check_cluster(c)
+                     : client_usage(c, "a token needs a right: --read, --announce, --history or "
+                                       "--publish with a path, or --backup");
+
+    if (!status)
+        status = make_secret(r, "", &file);
+    if (!status)
+        status = token_rules_add_rights(r);
+    if (!status)
+        status = token_rules_add_limits(r, false);
+    if (status)
+        return status;
+    (void)endpoint_write(c, "parts",
+                         "begin"); /* another command may just have made the directory */
+    status = write_parts(r, "new");
+    if (!status)
+        status = check_is_valid(r);
+    if (!status)
+        token_rules_warn(r);
+    return status ? status : secret_file_deliver(c, &file);
+}
+
+/* The next path with a right to history, of rules that tabs separate. NULL: there is none. */
+static const char *next_history_path(char **rules)
+{
+    for (char *rule; (rule = strsep(rules, "\t"));) {
+        const char *word = strsep(&rule, " ");
+
+        if (rule && (!strcmp(word, "history") || !strcmp(word, "publish")))
+            return rule;
+    }
+    return NULL;
+}
+
+/* All paths share one `since`. A further path must not show the secrets that it had before. */
+static bool keeps_since(struct token_rules *r, const struct listed_part *token)
+{
+    char *wanted = client_format(r->c, "%s", buf_cstr(&r->text));
+
+    for (const char *path; token->since && (path = next_history_path(&wanted));) {
+        char *had = client_format(r->c, "%s", token->rules);
+        const char *top = next_history_path(&had);
+
+        while (top && !path_is_within(path, top))
+            top = next_history_path(&had);
+        if (!top && !r->c->option[CLIENT_SINCE])
+            client_warn("since \"%s\" is new, the token's history begins now for all paths; "
+                        "--since changes that",
+                        path);
+        if (!top)
+            return false;
+    }
+    return token->since != 0;
+}
+
+static int set(struct token_rules *r, const struct listed_part *token)
+{
+    const char *time = r->c->option[CLIENT_FOR];
+    int status = check_cluster(r->c);
+
+    if (!status)
+        status = token_rules_add_rights(r);
+    if (!status)
+        status = token_rules_add_limits(r, keeps_since(r, token));
+    if (time && !strcmp(time, "forever"))
+        buf_printf(&r->text, "\tuntil never");
+    if (!status && !r->text.len)
+        return client_usage(r->c, "give all rights that \"%s\" is to have, or --for", r->name);
+    if (!status)
+        status = write_parts(r, "set");
+    if (!status)
+        token_rules_warn(r);
+    return status;
+}
+
+/* A follower removes the files of a path that its token has lost, so that is said. */
+static int update(struct token_rules *r)
+{
+    const struct listed_part *before, *after;
+    int status = find(r, &before);
+
+    if (!status)
+        status = set(r, before);
+    if (!status)
+        status = find(r, &after);
+    if (status)
+        return status;
+    if (!strcmp(after->state, "void"))
+        return client_fail(r->c, "the file of \"%s\" is still invalid: %s", r->name, after->rules);
+    for (char *rest = strcmp(before->state, "void") ? client_format(r->c, "%s", before->rules)
+                                                    : NULL;
+         rest;) {
+        const char *rule = strsep(&rest, "\t");
+
+        if (!strstr(client_format(r->c, "\t%s\t", after->rules),
+                    client_format(r->c, "\t%s\t", rule)))
+            client_warn("the token no longer has the right \"%s\"", rule);
+    }
+    return 0;
+}
+
+static int rotate(struct token_rules *r)
+{
+    struct client *c = r->c;
+    int64_t grace_ns = 3600 * SECOND;
+    const struct listed_part *token;
+    struct secret_file file;
+    int status = client_time(c, CLIENT_GRACE, &grace_ns);
+
+    if (!status)
+        status = find(r, &token);
+    if (status)
+        return status;
+    if (!strcmp(token->state, "void"))
+        return client_fail(c, "the file of \"%s\" is invalid: %s", r->name, token->rules);
+    if (!strcmp(token->state, "ended") && !c->option[CLIENT_FOR])
+        return client_usage(c, "\"%s\" has expired: give --for too", r->name);
+    buf_printf(&r->text, "\tgrace %" PRId64, grace_ns / SECOND);
+    status = check_release(c, "0.6");
+    if (!status)
+        status = make_secret(r, token->via, &file);
+    if (!status)
+        status = set(r, token);
+    if (!status && token->until_s && !c->option[CLIENT_FOR])
+        client_warn("the token still expires at %s; --for changes that",
+                    parts_time_text(c, token->until_s));
+    return status ? status : secret_file_deliver(c, &file);
+}
+
+static int revoke_token(struct token_rules *r)
+{
+    struct client *c = r->c;
+    const char *id = token_list_join_id(c, r->name);
+    const struct listed_part *token;
+    int error;
+
+    if (!id)
+        return find(r, &token) ? OPTS_EXIT_FAILED : write_parts(r, "remove");
+    error = endpoint_write(c, "invitations", client_format(c, "revoke %s", id));
+    return error ? client_fail(c, "cannot revoke \"%s\": %s", r->name, readers_strerror(error)) : 0;
+}
+
+static int list(struct token_rules *r)
+{
+    return token_list(r->c);
+}
+
+static int print_members(struct token_rules *r)
+{
+    struct part_members members;
+    const char *text;
+    int status = check_cluster(r->c);
+
+    if (!status)
+        status = read_members(r->c, &text, &members);
+    if (!status)
+        puts(text);
+    return status;
+}
+
+/* ---- The commands ---- */
+
+static int check_name(struct client *c, const char *name)
+{
+    return part_name_ok(name) ? 0
+                              : client_usage(c,
+                                             "bad name \"%s\": allowed are up to %d letters, "
+                                             "digits, \".\", \"-\" and \"_\", and no dot at first",
+                                             name, PART_NAME_MAX);
+}
+
+static int run(struct token_rules *r, int (*verb)(struct token_rules *r))
+{
+    int status;
+
+    if (readers_is_this_one(r->c))
+        return client_fail(r->c, "cannot manage tokens: %s", readers_strerror(EPERM));
+    (void)endpoint_read(r->c, "revision"); /* then this member knows the newest tokens */
+    status = verb(r);
+    buf_fini(&r->text);
+    return status;
+}
+
+int client_token(struct client *c)
+{
+#define RIGHTS " read announce history publish backup since for "
+    static const struct verb {
+        const char *name;
+        int (*run)(struct token_rules *r);
+        const char *options; /* each between spaces */
+    } verbs[] = {{"create", create, RIGHTS "via output "},
+                 {"list", list, " json "},
+                 {"update", update, RIGHTS},
+                 {"rotate", rotate, " grace for via output "},
+                 {"revoke", revoke_token, ""},
+                 {0}};
+    const struct verb *verb = verbs;
+    int status;
+
+    while (verb->name && strcmp(verb->name, c->words[0]) != 0)
+        verb++;
+    if (!verb->name)
+        return client_usage(
+            c, "unknown command \"token %s\": allowed are create, list, update, rotate and revoke",
+            c->words[0]);
+    for (int i = CLIENT_MOUNT + 1; i < CLIENT_OPTIONS; i++)
+        if (c->option[i] && !strstr(verb->options, client_format(c, " %s ", c->option_name[i])))
+            return client_usage(c, "token %s takes no --%s; see quorumfs help token", verb->name,
+                                c->option_name[i]);
+    if (verb->run == list && c->words[1])
+        c->option[CLIENT_MOUNT] = c->words[1];
+    status = verb->run == list ? 0
+             : c->words[1]
+                 ? check_name(c, c->words[1])
+                 : client_usage(c, "NAME is missing; usage: quorumfs token %s NAME", verb->name);
+    if (!status)
+        status = endpoint_open_member(c);
+    return status ? status : run(&(struct token_rules){.c = c, .name = c->words[1]}, verb->run);
+}
+
+int parts_check_options(struct client *c)
+{
+    static const enum client_option others[] = {CLIENT_READER, CLIENT_USES,
+                                                CLIENT_LEAF,   CLIENT_READ_ONLY,
+                                                CLIENT_READS,  CLIENT_FORGET_AFTER};
+    const char *name = c->option[CLIENT_NAME];
+    struct token_rules rules = {.c = c, .name = name, .is_literal = true};
+    int status;
+
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (c->option[others[i]])
+            return client_usage(
+                c, "--%s is for machines that join, and one with an access token does not",
+                c->option_name[others[i]]);
+    if (c->option[CLIENT_MEMBERS])
+        return name || c->n_repeated || c->option[CLIENT_FOR]
+                   ? client_usage(
+                         c, "--members takes no other option: it is the same for all access tokens")
+                   : 0;
+    if (!name || c->n_repeated == 0)
+        return client_usage(c, name ? "--name needs --only or --write"
+                                    : "an access token needs --name");
+    status = check_name(c, name);
+    if (!status)
+        status = token_rules_add_rights(&rules);
+    buf_fini(&rules.text);
+    return status;
+}
+
+int parts_invite(struct client *c)
+{
+    return run(&(struct token_rules){.c = c, .name = c->option[CLIENT_NAME], .is_literal = true},
+               c->option[CLIENT_MEMBERS] ? print_members : create);
+}

@@ -1,0 +1,356 @@
+/* The wrapper sends the keeper the number of each signal that it gets. The keeper sends the wrapper
+ * one struct outcome.
+ *
+ * A signal for the whole process group, or for a whole unit of systemd, reaches COMMAND by itself.
+ * It must not be passed on as well. The keeper recognizes such a signal by getting it, too. */
+#include "fs/cmd/base/child.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/cleanup.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+#define KEEPER_NAME "qfs-keeper"
+
+enum { CANNOT_RUN = 126, NOT_FOUND = 127, BY_SIGNAL = 128, ASKED_MAX = 1024 };
+
+static const int64_t LOOK_NS = 20000000; /* between two looks for orphans */
+/* A sender that goes from one process to the next reaches all three within this time. */
+static const int64_t TOGETHER_NS = 100000000;
+/* The wrapper tells of a signal within this time, if it has got it. */
+static const int64_t TOLD_NS = 5000000000;
+
+struct outcome {
+    int status;  /* as waitpid(2) tells it */
+    bool leaves; /* the keeper ends now */
+};
+
+/* ---- COMMAND ---- */
+
+static _Noreturn void become(char *const argv[], pid_t parent, int held, const sigset_t *mask)
+{
+    int error;
+
+    cleanup_forget(CLEANUP_CONTROL); /* that is the keeper's */
+    if (parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent))
+        _exit(OPTS_EXIT_FAILED);
+    (void)fcntl(held, F_SETFD, 0);
+    sigprocmask(SIG_SETMASK, mask, NULL);
+    execvp(argv[0], argv);
+    error = errno;
+    client_warn("cannot run \"%s\": %s", argv[0], strerror(error));
+    _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
+}
+
+int child_check(struct client *c)
+{
+    const char *name = c->run[0], *path = getenv("PATH");
+    char *dirs = client_format(c, "%s", strchr(name, '/') ? "" : path ? path : "/bin:/usr/bin");
+
+    for (const char *dir; (dir = strsep(&dirs, ":"));)
+        if (!access(client_format(c, "%s%s%s", dir, *dir ? "/" : "", name), F_OK))
+            return 0;
+    client_explain(c, "cannot run \"%s\": %s", name, strerror(errno));
+    return NOT_FOUND;
+}
+
+/* ---- The keeper ---- */
+
+/* `pkill quorumfs` must not reach the keeper, which would take that for a signal to the group. */
+static void change_name(char *const argv[])
+{
+    size_t size = 0;
+
+    for (int i = 0; argv[i] == argv[0] + size; i++)
+        size += strlen(argv[i]) + 1;
+    memset(argv[0], 0, size);
+    snprintf(argv[0], size, "%s", KEEPER_NAME);
+    (void)prctl(PR_SET_NAME, KEEPER_NAME);
+}
+
+static void silence(int fd)
+{
+    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+    if (null < 0 || null == fd)
+        return;
+    (void)dup2(null, fd);
+    close(null);
+}
+
+/* The keeper must not keep the user's pipes open, nor a directory in use. Its own descriptors are
+ * those that close on exec. */
+static void let_go(void)
+{
+    DIR *all = opendir("/proc/self/fd");
+
+    for (const struct dirent *e; all && (e = readdir(all));) {
+        const int fd = (int)strtol(e->d_name, NULL, 10);
+
+        if (e->d_name[0] != '.' && fd != STDERR_FILENO && fcntl(fd, F_GETFD) == 0)
+            silence(fd);
+    }
+    if (all)
+        closedir(all);
+    if (chdir("/"))
+        client_warn("cannot leave the working directory: %s", strerror(errno));
+}
+
+static void part_from_wrapper(struct child *child)
+{
+    close(child->wrapper);
+    child->wrapper = -1;
+    silence(STDERR_FILENO);
+}
+
+static void tell_wrapper(struct child *child, int status, bool leaves)
+{
+    struct outcome outcome;
+
+    if (child->wrapper < 0)
+        return;
+    memset(&outcome, 0, sizeof outcome);
+    outcome.status = status;
+    outcome.leaves = leaves;
+    (void)send(child->wrapper, &outcome, sizeof outcome, MSG_NOSIGNAL);
+    part_from_wrapper(child);
+}
+
+/* False: there are no children any more. */
+static bool reap(struct child *child)
+{
+    int status;
+    pid_t pid;
+
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+        if (pid != child->pid)
+            continue;
+        child->pid = 0;
+        child->status = status;
+    }
+    return pid == 0;
+}
+
+static void note_signals(struct child *child)
+{
+    struct signalfd_siginfo info;
+
+    while (read(child->signals, &info, sizeof info) == sizeof info)
+        child->seen_ns[info.ssi_signo] = clock_boottime_ns();
+}
+
+/* timeout(1) signals the wrapper and then the group, so the wrapper may tell of it twice. */
+static bool went_to_all(struct child *child, int number)
+{
+    const struct timespec patience = {0, (long)TOGETHER_NS};
+    const int64_t now_ns = clock_boottime_ns(), seen_ns = child->seen_ns[number];
+    sigset_t one;
+
+    child->seen_ns[number] = 0;
+    if (now_ns < child->delivered_ns[number])
+        return true;
+    sigemptyset(&one);
+    sigaddset(&one, number);
+    if ((!seen_ns || now_ns - seen_ns > TOLD_NS) && sigtimedwait(&one, NULL, &patience) != number)
+        return false;
+    child->delivered_ns[number] = clock_boottime_ns() + TOGETHER_NS;
+    return true;
+}
+
+static void hear_wrapper(struct child *child)
+{
+    int number;
+
+    if (recv(child->wrapper, &number, sizeof number, 0) != sizeof number) {
+        part_from_wrapper(child);
+        if (child->guarded && child->pid)
+            kill(child->pid, SIGKILL);
+    } else if (child->pid && (getpgid(child->pid) != getpgrp() || !went_to_all(child, number))) {
+        kill(child->pid, number);
+    }
+}
+
+/* Returns when something has happened, or the time is over. */
+static void await_news(struct child *child, int64_t ns)
+{
+    struct pollfd fds[] = {{child->signals, POLLIN, 0}, {child->wrapper, POLLIN, 0}};
+
+    (void)poll(fds, 2, (int)(ns / MS) + 1);
+    note_signals(child);
+    if (fds[1].revents)
+        hear_wrapper(child);
+}
+
+bool child_wait(struct child *child, int64_t ns)
+{
+    const int64_t until = clock_boottime_ns() + ns;
+
+    while (reap(child)) {
+        if (!child->pid)
+            tell_wrapper(child, child->status, false);
+        ns = until - clock_boottime_ns();
+        if (ns <= 0)
+            return false;
+        await_news(child, ns);
+    }
+    return true;
+}
+
+struct asked { /* the processes that have got SIGTERM */
+    pid_t list[ASKED_MAX];
+    size_t n;
+};
+
+static void signal_one(pid_t pid, struct asked *asked)
+{
+    if (!asked) {
+        kill(pid, SIGKILL);
+        return;
+    }
+    for (size_t i = 0; i < asked->n; i++)
+        if (asked->list[i] == pid)
+            return;
+    if (asked->n < ASKED_MAX)
+        asked->list[asked->n++] = pid;
+    kill(pid, SIGTERM);
+}
+
+/* Sends SIGTERM to each child that is not in `asked`, or, without that, SIGKILL to all. */
+static void signal_children(const struct child *child, struct asked *asked)
+{
+    FILE *children = fopen("/proc/thread-self/children", "re");
+    int pid;
+
+    if (child->pid > 0)
+        signal_one(child->pid, asked);
+    while (children && fscanf(children, "%d", &pid) == 1)
+        signal_one(pid, asked);
+    if (children)
+        fclose(children);
+}
+
+/* A process that waits for a stopped member cannot end, so this gives up after another second. */
+void child_end(struct child *child)
+{
+    const int64_t kill_ns = clock_boottime_ns() + SECOND;
+    struct asked asked = {0};
+
+    while (reap(child) && clock_boottime_ns() < kill_ns + SECOND) {
+        signal_children(child, clock_boottime_ns() < kill_ns ? &asked : NULL);
+        await_news(child, LOOK_NS);
+    }
+}
+
+static void start_command(struct client *c, struct child *child, int held, const sigset_t *mask)
+{
+    const pid_t parent = child->guarded ? getpid() : 0;
+
+    change_name(c->argv);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    child->pid = fork();
+    if (child->pid == 0)
+        become(c->run, parent, held, mask);
+    if (child->pid < 0) {
+        client_warn("cannot start a process: %s", strerror(errno));
+        child->pid = 0;
+        child->status = W_EXITCODE(OPTS_EXIT_FAILED, 0);
+    }
+    note_signals(child);
+    memset(child->seen_ns, 0, sizeof child->seen_ns); /* COMMAND was not there to get these */
+    let_go();
+}
+
+/* ---- The wrapper ---- */
+
+static void raise_unblocked(int number)
+{
+    sigset_t one;
+
+    sigemptyset(&one);
+    sigaddset(&one, number);
+    raise(number);
+    sigprocmask(SIG_UNBLOCK, &one, NULL);
+    sigprocmask(SIG_BLOCK, &one, NULL);
+}
+
+static void pass_signals(int signals, int keeper)
+{
+    struct signalfd_siginfo info;
+
+    while (read(signals, &info, sizeof info) == sizeof info) {
+        const int number = (int)info.ssi_signo;
+
+        if (number != SIGCHLD)
+            (void)send(keeper, &number, sizeof number, MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (number == SIGTSTP || number == SIGTTIN || number == SIGTTOU)
+            raise_unblocked(number); /* a shell waits until this process has stopped */
+    }
+}
+
+static int wrap(struct client *c, pid_t pid, int keeper, int signals)
+{
+    struct pollfd fds[] = {{keeper, POLLIN, 0}, {signals, POLLIN, 0}};
+    struct outcome outcome;
+    ssize_t n;
+
+    while (poll(fds, 2, -1) < 0 || !fds[0].revents)
+        pass_signals(signals, keeper);
+    do /* the error says only that the keeper has left a signal unread */
+        n = recv(keeper, &outcome, sizeof outcome, 0);
+    while (n < 0 && errno == ECONNRESET);
+    if (n != sizeof outcome)
+        return client_fail(c, "the process %s, which looks after \"%s\", was killed", KEEPER_NAME,
+                           c->run[0]);
+    if (outcome.leaves)
+        (void)waitpid(pid, NULL, 0);
+    if (WIFEXITED(outcome.status))
+        return WEXITSTATUS(outcome.status);
+    /* A shell ends its loop after Ctrl-C only if its child has died of it. */
+    (void)prctl(PR_SET_DUMPABLE, 0);
+    signal(WTERMSIG(outcome.status), SIG_DFL);
+    raise_unblocked(WTERMSIG(outcome.status));
+    return BY_SIGNAL + WTERMSIG(outcome.status);
+}
+
+int child_run(struct client *c, int held, bool guarded, child_keep_cb keep, void *data)
+{
+    struct child child = {.guarded = guarded};
+    sigset_t all, before;
+    int pair[2] = {-1, -1}, status;
+    pid_t pid = -1;
+
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    child.signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (child.signals >= 0 && !socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+        pid = fork();
+    if (pid == 0) {
+        close(pair[0]);
+        child.wrapper = pair[1];
+        start_command(c, &child, held, &before);
+        status = keep(&child, data);
+        tell_wrapper(&child, status ? W_EXITCODE(status, 0) : child.status, true);
+        _exit(0);
+    }
+    if (pid < 0)
+        return client_fail(c, "cannot start a process: %s", strerror(errno));
+    cleanup_forget(CLEANUP_CONTROL);
+    close(held);
+    close(pair[1]);
+    status = wrap(c, pid, pair[0], child.signals);
+    close(pair[0]);
+    close(child.signals);
+    return status;
+}

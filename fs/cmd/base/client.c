@@ -1,0 +1,146 @@
+#include "fs/cmd/base/client.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cmd/base/cleanup.h"
+#include "fs/cmd/base/show.h"
+#include "fs/common/settings/value.h"
+
+/* ---- Memory and errors ---- */
+
+void *client_memory(void *memory)
+{
+    if (memory)
+        return memory;
+    cleanup_all();
+    fputs("quorumfs: out of memory\n", stderr);
+    _Exit(OPTS_EXIT_FAILED);
+}
+
+void *client_keep(struct client *c, void *memory)
+{
+    client_memory(memory);
+    client_memory(buf_append(&c->kept, &memory, sizeof memory) ? NULL : memory);
+    return memory;
+}
+
+size_t client_mark(const struct client *c)
+{
+    return c->kept.len / sizeof(void *);
+}
+
+void client_release(struct client *c, size_t mark)
+{
+    void **kept = (void **)c->kept.data;
+
+    for (size_t i = mark; i < client_mark(c); i++)
+        free(kept[i]);
+    c->kept.len = mark * sizeof *kept;
+}
+
+void client_end(struct client *c)
+{
+    client_release(c, 0);
+    buf_fini(&c->kept);
+    opts_free(&c->member);
+}
+
+__attribute__((format(printf, 1, 0))) static char *format_list(const char *format, va_list list)
+{
+    char *text;
+
+    return client_memory(vasprintf(&text, format, list) < 0 ? NULL : text);
+}
+
+char *client_format(struct client *c, const char *format, ...)
+{
+    va_list list;
+    char *text;
+
+    va_start(list, format);
+    text = format_list(format, list);
+    va_end(list);
+    return client_keep(c, text);
+}
+
+void client_explain(struct client *c, const char *format, ...)
+{
+    va_list list;
+    char *text;
+
+    va_start(list, format);
+    text = format_list(format, list);
+    va_end(list);
+    if (!c->why->len)
+        buf_printf(c->why, "%s", text);
+    free(text);
+}
+
+int client_missing(struct client *c, const char *what)
+{
+    return client_usage(c, "%s is missing; usage: quorumfs %s %.*s", what, c->name,
+                        (int)strcspn(c->usage, "\n"), c->usage);
+}
+
+void client_warn(const char *format, ...)
+{
+    va_list list;
+    char *text;
+
+    va_start(list, format);
+    text = format_list(format, list);
+    va_end(list);
+    show_error(text);
+    free(text);
+}
+
+const char *client_strerror(int error)
+{
+    switch (error) {
+    case ETIMEDOUT:
+        return "timed out: the cluster is overloaded, or no majority of the members answers (see "
+               "quorumfs status)";
+    case ENOTCONN:
+    case ECONNABORTED:
+    case ESHUTDOWN:
+        return "the member has ended";
+    case ESRCH:
+        return "no quorumfs serve runs on this data directory; name a mounted member by its mount "
+               "point";
+    default:
+        return strerror(error);
+    }
+}
+
+/* ---- Values ---- */
+
+int client_number(struct client *c, enum client_option option, int64_t max, int64_t *out)
+{
+    const char *text = c->option[option];
+    const int min = option == CLIENT_MAX_DELETE || option == CLIENT_IF_REVISION ? 0 : 1;
+    int64_t n;
+
+    if (!text)
+        return 0;
+    n = strtoll(text, NULL, 10);
+    if (!*text || text[strspn(text, "0123456789")] || n < min || n > max)
+        return client_usage(c, "bad value \"%s\" for --%s: allowed is a number from %d to %" PRId64,
+                            text, c->option_name[option], min, max);
+    *out = n;
+    return 0;
+}
+
+int client_time(struct client *c, enum client_option option, int64_t *out_ns)
+{
+    const char *text = c->option[option];
+
+    if (!text || (value_time(text, out_ns) && *out_ns < INT64_MAX / 2))
+        return 0;
+    return client_usage(c, "bad value \"%s\" for --%s: allowed is a time, like 30s or 5m", text,
+                        c->option_name[option]);
+}

@@ -1,0 +1,200 @@
+/* A command that is running: its arguments, its memory and its error. See fs/cmd/README.md. */
+#ifndef QFS_FS_CMD_BASE_CLIENT_H
+#define QFS_FS_CMD_BASE_CLIENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "fs/common/settings/opts.h"
+
+/* The rows of fs/cmd/rows_*.c say how each option is spelled. */
+enum client_option {
+    CLIENT_MOUNT,
+    CLIENT_DRY_RUN,
+    CLIENT_JSON,
+    CLIENT_FOLLOW,
+    CLIENT_PATCH,
+    CLIENT_LAST,
+    CLIENT_SINCE,
+    CLIENT_LIMIT,
+    CLIENT_VALUE,
+    CLIENT_TTL,
+    CLIENT_WAIT,
+    CLIENT_TIMEOUT,
+    CLIENT_MAJORITY,
+    CLIENT_SETTINGS,
+    CLIENT_LOCKS,
+    CLIENT_READERS,
+    CLIENT_READER,
+    CLIENT_AWAY_FOR,
+    CLIENT_MESSAGE,
+    CLIENT_EXCLUDE,
+    CLIENT_MAX_DELETE,
+    CLIENT_LEASED,
+    CLIENT_CHECK,
+    CLIENT_RELOAD,
+    CLIENT_DELAY,
+    CLIENT_FILE,
+    CLIENT_NOW,
+    CLIENT_LINE,
+    CLIENT_NAME,
+    CLIENT_ONLY,
+    CLIENT_WRITE,
+    CLIENT_MEMBERS,
+    CLIENT_PARTS,
+    CLIENT_UNDO,
+    CLIENT_TRUST,
+    CLIENT_KEEP_MOUNT,
+    CLIENT_ONCE,
+    CLIENT_CACERT,
+    CLIENT_CERT,
+    CLIENT_KEY,
+    CLIENT_USER,
+    CLIENT_TO_CACERT,
+    CLIENT_TO_CERT,
+    CLIENT_TO_KEY,
+    CLIENT_TO_USER,
+    CLIENT_TO_ETCD,
+    CLIENT_REPLACE,
+    CLIENT_LEAF,
+    CLIENT_READ_ONLY,
+    CLIENT_READS,
+    CLIENT_FORGET_AFTER,
+    CLIENT_FOR,
+    CLIENT_USES,
+    CLIENT_CLUSTER,
+    CLIENT_TOKEN,
+    CLIENT_JOIN,
+    CLIENT_JOIN_FILE,
+    CLIENT_CLOSED,
+    CLIENT_FROM,
+    CLIENT_BUMP_REVISION,
+    CLIENT_OWNER,
+    CLIENT_FOREGROUND,
+    CLIENT_FAKE,
+    CLIENT_NAMESPACE,
+    CLIENT_MOUNT_OPTIONS,
+    CLIENT_IGNORED,
+    CLIENT_QUESTION, /* --help and --version */
+    /* The following ones do not make the abbreviation of an earlier one ambiguous. */
+    CLIENT_TOKEN_FILE,
+    CLIENT_VIA,
+    CLIENT_AT,
+    CLIENT_RECURSIVE,
+    CLIENT_IF_REVISION,
+    CLIENT_HISTORY,
+    CLIENT_PUBLISH,
+    CLIENT_BACKUP,
+    CLIENT_OUTPUT,
+    CLIENT_GRACE,
+    CLIENT_FILE_OWNER,
+    CLIENT_PLAIN,
+    CLIENT_STATE,
+    CLIENT_MODE,
+    CLIENT_FORGET,
+    CLIENT_NO_PAGER,
+    CLIENT_WIPE,
+    CLIENT_OPTIONS
+};
+
+enum { CLIENT_WORDS_MAX = 3 };
+
+enum { /* exit statuses besides those of opts.h; only get, ls, put, rm and watch have the last three
+        */
+       CLIENT_EXIT_TOKEN = 3, /* the members do not know the token */
+       CLIENT_EXIT_MISSING,
+       CLIENT_EXIT_CONDITION,
+       CLIENT_EXIT_UNREACHABLE,
+};
+
+struct client {
+    const char *name, *usage;            /* of the command */
+    char *const *argv;                   /* of the process; all else points into a copy of it */
+    const char *words[CLIENT_WORDS_MAX]; /* the arguments that are no options; NULL: not given */
+    int n_words;
+    char *const *run;                   /* the COMMAND of lock and announce */
+    const char *option[CLIENT_OPTIONS]; /* NULL: not given; "": given, and it has no value */
+    struct client_repeated {
+        enum client_option option;
+        const char *value;
+    } * repeated; /* each --exclude and --trust, or each right of a token */
+    size_t n_repeated;
+    const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
+    struct fs_options member;                /* for a command that takes settings */
+    struct buf *why;
+
+    /* terminal_detect fills these in. */
+    size_t columns; /* of the terminal; 0: stdout is none, or gets JSON */
+    bool has_colour;
+
+    /* The functions of fs/cmd/endpoint fill these in. */
+    struct endpoint *endpoint; /* NULL: none is open */
+    int outage; /* why the last request got no answer: CLIENT_EXIT_TOKEN, CLIENT_EXIT_UNREACHABLE or
+                   0 */
+    const char *reason; /* that the member gave when it refused the last request; NULL: none */
+
+    struct buf kept; /* pointers that client_end frees */
+};
+
+void client_end(struct client *c);
+
+/* These put a sentence into c->why, unless it has one, and return an exit status. */
+#define client_fail(c, ...) (client_explain(c, __VA_ARGS__), (int)OPTS_EXIT_FAILED)
+#define client_usage(c, ...) (client_explain(c, __VA_ARGS__), (int)OPTS_EXIT_USAGE)
+void client_explain(struct client *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Says that an argument is missing, and shows the usage. Returns the exit status. */
+int client_missing(struct client *c, const char *what);
+/* Prints a sentence to stderr at once. */
+void client_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* strerror, but in words that say what an error means on this file system. */
+const char *client_strerror(int error);
+
+/* Ends the program if memory has run out, which NULL says. */
+void *client_memory(void *memory) __attribute__((returns_nonnull));
+/* Memory that lives until client_end. */
+void *client_keep(struct client *c, void *memory) __attribute__((returns_nonnull));
+/* A command that runs for long frees what it has kept since a mark. */
+size_t client_mark(const struct client *c);
+void client_release(struct client *c, size_t mark);
+char *client_format(struct client *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3), returns_nonnull));
+
+/* The value of an option. If it was not given, `out` stays. 0 or an exit status. */
+int client_number(struct client *c, enum client_option option, int64_t max, int64_t *out);
+int client_time(struct client *c, enum client_option option, int64_t *out_ns);
+
+int client_announce(struct client *c);
+int client_announce_by_token(struct client *c);
+int client_backup(struct client *c);
+int client_compact(struct client *c);
+int client_config(struct client *c);
+int client_control(struct client *c);
+int client_diff(struct client *c);
+int client_follow(struct client *c);
+int client_get(struct client *c);
+int client_invite(struct client *c);
+int client_lease_list(struct client *c);
+int client_lease_revoke(struct client *c);
+int client_lock(struct client *c);
+int client_log(struct client *c);
+int client_ls(struct client *c);
+int client_member_demote(struct client *c);
+int client_member_list(struct client *c);
+int client_member_promote(struct client *c);
+int client_member_rotate_key(struct client *c);
+int client_migrate(struct client *c); /* fs/cmd/migrate */
+int client_move_leader(struct client *c);
+int client_publish(struct client *c);
+int client_put(struct client *c);
+int client_remove(struct client *c);
+int client_rm(struct client *c);
+int client_rollback(struct client *c);
+int client_arrange_rollback(struct client *c); /* REV may come before PATH */
+int client_rollout(struct client *c);
+int client_status(struct client *c);
+int client_stop(struct client *c);
+int client_token(struct client *c);
+int client_watch(struct client *c);
+
+#endif

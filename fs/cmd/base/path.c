@@ -1,0 +1,125 @@
+#include "fs/cmd/base/path.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+bool path_is_within(const char *path, const char *top)
+{
+    const size_t len = strlen(top);
+
+    return len == 0 || (!strncmp(path, top, len) && (!path[len] || path[len] == '/'));
+}
+
+bool path_is_anchored(const char *path)
+{
+    const size_t dots = strspn(path, ".");
+
+    return dots <= 2 && (path[dots] == '/' || !path[dots]);
+}
+
+char *path_concat(const char *dir, const char *name)
+{
+    char *path;
+
+    return client_memory(asprintf(&path, "%s%s%s", dir, *dir && *name ? "/" : "", name) < 0 ? NULL
+                                                                                            : path);
+}
+
+/* Takes ".", ".." and needless slashes out of an absolute path, in place. */
+static char *normalize(char *path)
+{
+    char *to = path;
+
+    for (const char *from = path + strspn(path, "/"); *from; from += strspn(from, "/")) {
+        const size_t len = strcspn(from, "/");
+
+        if (len == 2 && !strncmp(from, "..", 2)) {
+            while (to > path && *--to != '/')
+                ;
+        } else if (len != 1 || *from != '.') {
+            *to++ = '/';
+            to = (char *)memmove(to, from, len) + len;
+        }
+        from += len;
+    }
+    if (to == path)
+        *to++ = '/';
+    *to = 0;
+    return path;
+}
+
+/* NULL: errno says why the working directory has no path. */
+static char *from_root(struct client *c, const char *path)
+{
+    char *here = *path == '/' ? strdup("") : getcwd(NULL, 0);
+
+    return here ? client_format(c, "%s/%s", (char *)client_keep(c, here), path) : NULL;
+}
+
+const char *path_absolute(struct client *c, const char *path)
+{
+    char *all = from_root(c, path);
+
+    return all ? normalize(all) : NULL;
+}
+
+const char *path_resolve(struct client *c, const char *path, bool follow)
+{
+    const char *all = from_root(c, path);
+    const char *rest;
+
+    if (!all)
+        return NULL;
+    rest = follow ? all + strlen(all) : strrchr(all, '/');
+    while (rest) {
+        char *real = realpath(client_format(c, "/%.*s", (int)(rest - all), all), NULL);
+
+        if (real)
+            return normalize(client_format(c, "%s/%s", (char *)client_keep(c, real), rest));
+        if (errno != ENOENT && errno != ENOTDIR)
+            break;
+        rest = memrchr(all, '/', (size_t)(rest - all));
+    }
+    return NULL;
+}
+
+int path_read_all(int fd, struct buf *out)
+{
+    for (;;) {
+        ssize_t n;
+
+        client_memory(buf_reserve(out, 64 << 10) ? NULL : out);
+        n = read(fd, out->data + out->len, out->cap - out->len - 1);
+        if (n == 0 || (n < 0 && errno != EINTR))
+            return n ? errno : 0;
+        out->len += n > 0 ? (size_t)n : 0;
+    }
+}
+
+const char *path_take_text(struct client *c, int fd)
+{
+    struct buf text = {0};
+    const char *kept = NULL;
+    int error;
+
+    if (fd < 0)
+        return NULL;
+    error = path_read_all(fd, &text);
+    close(fd);
+    if (text.len > 0 && text.data[text.len - 1] == '\n')
+        text.len--;
+    if (!error)
+        kept = client_format(c, "%s", buf_cstr(&text));
+    buf_fini(&text);
+    errno = error;
+    return kept;
+}
+
+const char *path_read_text(struct client *c, const char *dir, const char *name)
+{
+    return path_take_text(c, open(client_format(c, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC));
+}

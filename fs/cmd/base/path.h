@@ -1,0 +1,28 @@
+/* Users type relative paths, with dots and through links, and often of names that do not exist yet.
+ * These functions bring such paths into one form, and read local files. */
+#ifndef QFS_FS_CMD_BASE_PATH_H
+#define QFS_FS_CMD_BASE_PATH_H
+
+#include "fs/cmd/base/client.h"
+
+/* Whether a path is `top` or below it. Every path is within "". */
+bool path_is_within(const char *path, const char *top);
+/* Whether a path says where it begins: with "/", "." or "..". */
+bool path_is_anchored(const char *path);
+/* "a/b" of "a" and "b". Either may be "". The caller frees it. */
+char *path_concat(const char *dir, const char *name);
+/* The absolute path, by its text alone. NULL: errno says why not. */
+const char *path_absolute(struct client *c, const char *path);
+/* The absolute path without symbolic links, as far as it exists. A link at its end stays unless
+ * `follow` is set. NULL: errno says why not. */
+const char *path_resolve(struct client *c, const char *path, bool follow);
+
+/* Appends all that can be read from a descriptor. 0 or an errno. */
+int path_read_all(int fd, struct buf *out);
+/* Reads and closes what an open has just returned, which may be -1. Returns the text without its
+ * last newline. NULL: errno says why not. */
+const char *path_take_text(struct client *c, int fd);
+/* The same for a file of this machine. */
+const char *path_read_text(struct client *c, const char *dir, const char *name);
+
+#endif

@@ -1,0 +1,232 @@
+#include "fs/cmd/base/show.h"
+
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/client.h"
+#include "fs/cmd/base/terminal.h"
+#include "store/base/hex.h"
+#include "store/base/units.h"
+#include "store/base/utf8.h"
+
+/* The length of the character at `text`, if a terminal just shows it; else 0. The ranges are
+ * control characters, and marks that break a line or change the direction of writing. */
+static size_t harmless(const char *text, size_t left)
+{
+    uint32_t c = 0;
+    const size_t len = utf8_decode(text, left, &c);
+    const bool acts = c < 0x20 || (c >= 0x7F && c < 0xA0) || (c >= 0x2028 && c <= 0x202E) ||
+                      (c >= 0x2066 && c <= 0x2069);
+
+    return acts ? 0 : len;
+}
+
+static bool is_harmless(const char *text)
+{
+    size_t left = strlen(text), len;
+
+    for (; left > 0 && (len = harmless(text, left)) > 0; left -= len)
+        text += len;
+    return left == 0;
+}
+
+/* The characters in `kept` stay as they are. Those in `quoted` get a backslash. */
+static void put_escaped(FILE *out, const char *text, size_t left, const char *kept,
+                        const char *quoted)
+{
+    while (left > 0) {
+        size_t len = *text && strchr(kept, *text) ? 1 : harmless(text, left);
+
+        if (len > 0 && strchr(quoted, *text))
+            putc('\\', out);
+        if (len > 0)
+            fwrite(text, 1, len, out);
+        else if (*text == '\n' || *text == '\t' || *text == '\r')
+            fputs(*text == '\n' ? "\\n" : *text == '\t' ? "\\t" : "\\r", out);
+        else
+            fprintf(out, "\\%03o", (unsigned char)*text);
+        len = len ? len : 1;
+        text += len;
+        left -= len;
+    }
+}
+
+void show_name(const char *prefix, const char *name, const char *suffix)
+{
+    const char *quote = is_harmless(name) && !strpbrk(name, " \"\\") ? "" : "\"";
+
+    printf("%s%s", quote, prefix);
+    put_escaped(stdout, name, strlen(name), "", "\"\\");
+    printf("%s%s", suffix, quote);
+}
+
+char *show_for_shell(const char *name)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,";
+    char *word = NULL;
+    size_t size = 0;
+    FILE *out = client_memory(open_memstream(&word, &size));
+
+    if (*name && !name[strspn(name, plain)]) {
+        fputs(name, out);
+    } else if (is_harmless(name) && !strchr(name, '\'')) {
+        fprintf(out, "'%s'", name);
+    } else {
+        fputs("$'", out);
+        put_escaped(out, name, strlen(name), "", "'\\");
+        putc('\'', out);
+    }
+    fclose(out);
+    return client_memory(word);
+}
+
+void show_line(const char *line, size_t len)
+{
+    put_escaped(stdout, line, len, "\t\n", "");
+}
+
+char *show_escaped(const char *text)
+{
+    char *line = NULL;
+    size_t size = 0;
+    FILE *out = client_memory(open_memstream(&line, &size));
+
+    put_escaped(out, text, strlen(text), "", "");
+    fclose(out);
+    return client_memory(line);
+}
+
+/* Finds a token or a key. Returns what follows its prefix, which has `*len` bytes; or NULL. */
+static char *find_secret(const char *text, size_t *len)
+{
+    enum { SHORTEST = 32 }; /* anything shorter is a name that happens to begin like a token */
+    static const char *const prefixes[] = {"qfp1", "qfs1", "qfr1", "qfskey1-"};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        for (char *at = strstr(text, prefixes[i]); at; at = strstr(at, prefixes[i])) {
+            at += strlen(prefixes[i]);
+            *len = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789");
+            if (*len >= SHORTEST)
+                return at;
+        }
+    return NULL;
+}
+
+/* Errors quote arguments, and end up in the logs of CI jobs. A token may have been one of them. */
+void show_hide_secrets(char *text)
+{
+    size_t len;
+
+    for (char *at; (at = find_secret(text, &len));)
+        memmove(mempcpy(at, "...", 3), at + len, strlen(at + len) + 1);
+}
+
+bool show_has_secret(const char *text)
+{
+    size_t len;
+
+    return find_secret(text, &len) != NULL;
+}
+
+void show_error(const char *sentence)
+{
+    char *escaped = show_escaped(sentence);
+    struct buf line = {0};
+
+    show_hide_secrets(escaped);
+    client_memory(buf_printf(&line, "quorumfs: %s\n", escaped) ? NULL : escaped);
+    terminal_write(stderr, buf_cstr(&line), terminal_width(STDERR_FILENO));
+    buf_fini(&line);
+    free(escaped);
+}
+
+static const char *write_time(int64_t ns, bool exact, char out[SHOW_TIME_SIZE])
+{
+    const time_t seconds = (time_t)(ns / SECOND);
+    struct tm tm = {0};
+    size_t len;
+
+    localtime_r(&seconds, &tm);
+    len = strftime(out, SHOW_TIME_SIZE, "%Y-%m-%dT%H:%M:%S", &tm);
+    if (exact)
+        len += (size_t)snprintf(out + len, SHOW_TIME_SIZE - len, ".%09d", (int)(ns % SECOND));
+    snprintf(out + len, SHOW_TIME_SIZE - len, "%c%02d:%02d", tm.tm_gmtoff < 0 ? '-' : '+',
+             (int)(labs(tm.tm_gmtoff) / 3600 % 100), (int)(labs(tm.tm_gmtoff) / 60 % 60));
+    return out;
+}
+
+const char *show_time(int64_t ns, char out[SHOW_TIME_SIZE])
+{
+    return write_time(ns, false, out);
+}
+
+const char *show_exact_time(int64_t ns, char out[SHOW_TIME_SIZE])
+{
+    return write_time(ns, true, out);
+}
+
+/* ---- JSON ---- */
+
+struct json_object *show_json_object(void)
+{
+    return client_memory(json_object_new_object());
+}
+
+struct json_object *show_json_array(void)
+{
+    return client_memory(json_object_new_array());
+}
+
+void show_json_set(struct json_object *object, const char *key, struct json_object *value)
+{
+    client_memory(json_object_object_add(object, key, client_memory(value)) ? NULL : object);
+}
+
+void show_json_append(struct json_object *array, struct json_object *value)
+{
+    client_memory(json_object_array_add(array, client_memory(value)) ? NULL : array);
+}
+
+void show_json_number(struct json_object *object, const char *key, int64_t number)
+{
+    show_json_set(object, key, json_object_new_int64(number));
+}
+
+void show_json_text(struct json_object *object, const char *key, const char *text)
+{
+    const size_t size = strlen(text);
+    char *made = client_memory(malloc(3 * size + 1)), *to = made, hex_key[64];
+    bool replaced = false;
+
+    for (size_t at = 0; at < size;) {
+        uint32_t code;
+        const size_t len = utf8_decode(text + at, size - at, &code);
+
+        to = len ? mempcpy(to, text + at, len) : mempcpy(to, "\xEF\xBF\xBD", 3);
+        replaced = replaced || !len;
+        at += len ? len : 1;
+    }
+    *to = 0;
+    show_json_set(object, key, json_object_new_string(made));
+    if (replaced) {
+        hex_put(text, size, made);
+        snprintf(hex_key, sizeof hex_key, "%s_hex", key);
+        show_json_set(object, hex_key, json_object_new_string(made));
+    }
+    free(made);
+}
+
+void show_json(struct json_object *object)
+{
+    const char *text = json_object_to_json_string_ext(object, JSON_C_TO_STRING_NOSLASHESCAPE);
+
+    if (text)
+        puts(text);
+    else
+        client_memory(NULL);
+    json_object_put(object);
+}

@@ -1,0 +1,23 @@
+/* The symbolic links that lie on a local path. */
+#ifndef QFS_FS_CMD_BASE_SYMLINKS_H
+#define QFS_FS_CMD_BASE_SYMLINKS_H
+
+#include "fs/cmd/base/client.h"
+
+enum { SYMLINKS_MAX = 40 }; /* on one path, as the kernel has it */
+
+/* Follows an absolute path, and calls `each` for each link that it meets. Returns where the path
+ * ends; the root is "". */
+const char *symlinks_follow(struct client *c, const char *absolute,
+                            void (*each)(struct client *c, const char *link, void *data),
+                            void *data);
+
+/* As path_resolve, for a directory that is to be written. Each link on the way has to belong to
+ * root, to this user, or to the owner of that directory. 0 or an exit status. */
+int symlinks_resolve_trusted(struct client *c, const char *absolute, const char **out);
+
+/* Opens the directory above such a resolved path with O_PATH, and makes the missing ones. It
+ * follows no link that has been put there since. -1: errno says why not. */
+int symlinks_open_parent(struct client *c, const char *resolved);
+
+#endif

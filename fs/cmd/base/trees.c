@@ -1,0 +1,105 @@
+#include "fs/cmd/base/trees.h"
+
+#include <string.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/common/mounts.h"
+
+struct search {
+    struct client *c;
+    const char *path;
+    struct mount_line found; /* its strings are the client's; point NULL: nothing yet */
+    int n_trees;
+};
+
+static void keep(struct search *s, const struct mount_line *m)
+{
+    s->found = *m;
+    s->found.point = client_format(s->c, "%s", m->point);
+    s->found.root = client_format(s->c, "%s", m->root);
+}
+
+static bool is_whole_tree(const struct mount_line *m)
+{
+    return !strcmp(m->type, MOUNTS_OUR_TYPE) && !strcmp(m->root, "/");
+}
+
+static bool note_innermost(void *data, const struct mount_line *m)
+{
+    struct search *s = data;
+
+    if (path_is_within(s->path, strcmp(m->point, "/") ? m->point : "") &&
+        (!s->found.point || strlen(m->point) >= strlen(s->found.point)))
+        keep(s, m);
+    return false;
+}
+
+static bool note_same_tree(void *data, const struct mount_line *m)
+{
+    struct search *s = data;
+
+    if (!is_whole_tree(m) || m->major != s->found.major || m->minor != s->found.minor)
+        return false;
+    keep(s, m);
+    return true;
+}
+
+/* A tree that is bound to several places counts once. */
+static bool count_trees(void *data, const struct mount_line *m)
+{
+    struct search *s = data;
+
+    if (!is_whole_tree(m) || (s->n_trees > 0 && m->minor == s->found.minor))
+        return false;
+    keep(s, m);
+    return ++s->n_trees > 1;
+}
+
+const char *trees_locate(struct client *c, const char *absolute, const char **inside)
+{
+    struct search s = {.c = c, .path = absolute};
+
+    if (mounts_each(note_innermost, &s) || !s.found.point ||
+        strcmp(s.found.type, MOUNTS_OUR_TYPE) != 0)
+        return NULL;
+    *inside =
+        path_absolute(c, client_format(c, "%s/%s", s.found.root, absolute + strlen(s.found.point)));
+    ++*inside;
+    if (!is_whole_tree(&s.found))
+        (void)mounts_each(note_same_tree, &s);
+    return is_whole_tree(&s.found) ? s.found.point : NULL;
+}
+
+const char *trees_mount_of(struct client *c, const char *absolute)
+{
+    const char *inside;
+
+    return trees_locate(c, absolute, &inside);
+}
+
+const char *trees_strip_mount(struct client *c, const char *path)
+{
+    const char *inside;
+
+    if (*path != '/' || !trees_locate(c, path_absolute(c, path), &inside))
+        return path;
+    return *inside ? inside : ".";
+}
+
+bool trees_are_same(struct client *c, const char *a, const char *b)
+{
+    struct search one = {.c = c, .path = a}, other = {.c = c, .path = b};
+
+    return !mounts_each(note_innermost, &one) && !mounts_each(note_innermost, &other) &&
+           one.found.minor == other.found.minor;
+}
+
+int trees_count(struct client *c, const char **one)
+{
+    struct search s = {.c = c};
+
+    if (mounts_each(count_trees, &s))
+        return -1;
+    *one = s.found.point;
+    return s.n_trees;
+}

@@ -1,0 +1,85 @@
+/* What mount/ and request/ have to provide. Each function stands behind the public one of a like
+ * name, and returns 0 or an errno unless that one says otherwise. */
+#ifndef QFS_FS_CMD_ENDPOINT_ENDPOINT_INTERNAL_H
+#define QFS_FS_CMD_ENDPOINT_ENDPOINT_INTERNAL_H
+
+#include "fs/cmd/endpoint/endpoint.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/endpoint/update.h"
+
+struct endpoint_ops {
+    int (*open_file)(struct client *c, const char *file);
+    int (*write)(struct client *c, const char *file, const char *text);
+    const char *(*list)(struct client *c, const char *dir); /* a line for each name */
+    int (*remove)(struct client *c, const char *dir);
+    void (*ask_why)(struct client *c, const char *file); /* NULL: a refusal comes with its reason */
+
+    /* `name` is one that .quorum/at knows. These two return an errno. */
+    int (*find_revision)(struct client *c, const char *name, int64_t *out);
+    int (*open_revision)(struct client *c, struct revision_query *query, struct side *out);
+    void (*preload)(struct client *c, struct side *s, int64_t rev,
+                    const char *path); /* may be NULL */
+
+    /* The lines of .quorum/log. NULL: errno says why not. */
+    const char *(*read_log)(struct client *c, const char *path, int64_t after, int64_t last);
+    bool log_is_exact; /* it has no lines about other paths */
+    /* Returns a descriptor, or -1 with errno. NULL: there are no streams. */
+    int (*open_stream)(struct client *c, const char *path, int64_t after);
+
+    const struct update_ops *update;
+    const char *how_to_restart;
+};
+
+struct update_ops {
+    int (*begin)(struct update *u, uint32_t depth);
+    int (*mkdir)(struct update *u, const char *path);
+    int (*touch)(struct update *u);
+    int (*put)(struct update *u, const struct update_value *value);
+    bool (*needs_same)(struct update *u, const struct changes *changes);
+    int (*stage)(struct update *u, struct comparison *k);
+    int (*commit)(struct update *u, struct patience *patience, int64_t *rev);
+    void (*end)(struct update *u);
+    /* These two are NULL if `stage` makes exactly the changes that it is given. */
+    int (*put_back)(struct update *u, struct comparison *k, struct side *before);
+    void (*drop_unchanged)(struct update *u, int64_t rev, struct changes *changes);
+};
+
+struct exchange;
+struct token_conn;
+
+struct endpoint {
+    const struct endpoint_ops *ops;
+    struct endpoint_rules rules;
+    char *name, *control; /* owned; on a mount they are the paths of the root and of .quorum */
+
+    /* Only request/ sets these. The last three may be NULL. */
+    int (*carry)(struct client *c, struct exchange *x);
+    int (*download)(struct client *c, const char *file, int to);
+    void (*close)(struct token_conn *token);
+    struct token_conn *token;
+};
+
+/* Replaces the client's endpoint. The caller fills in the rest. */
+struct endpoint *endpoint_make(struct client *c, const struct endpoint_ops *ops, const char *name,
+                               const char *control);
+const struct endpoint_ops *endpoint_ops(const struct client *c);
+/* Sets c->outage for an errno or 0, and returns that. */
+int endpoint_note_outage(struct client *c, int error);
+
+/* ---- What both kinds of update use ---- */
+
+struct update_source { /* a name of k->new, with the owner and time that it is to get */
+    struct stat st;
+    struct buf content, xattrs;
+};
+
+/* 0 or an exit status. */
+int update_read_source(struct update *u, struct comparison *k, const struct change *x,
+                       struct update_source *out);
+/* The message with the mark of --now. NULL: it is too long, as c->why says. */
+const char *update_message(struct client *c);
+/* The revision in which that pid has changed u->path; 0: there is none; -1: the log cannot tell.
+ * Unless `member` is 0, it has to be a process of this user there. */
+int64_t update_find_commit(struct update *u, int64_t member, int64_t pid, int64_t head);
+
+#endif

@@ -1,0 +1,237 @@
+#include "fs/cmd/endpoint/events.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/endpoint_internal.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "store/base/units.h"
+
+/* The columns of a line. The names of the author follow, unless the member is an older one. */
+enum { REV, TIME, WHAT, PATH, OLD_PATH, MEMBER, UID, PID, COMMAND, CAUSE, COLUMNS };
+
+/* Undoes the escapes of a column, in place. */
+char *events_unescape(char *text)
+{
+    char *to = text;
+
+    for (const char *p = text; *p; p++) {
+        if (*p == '\\' && p[1]) {
+            p++;
+            *to++ = (char)(*p == 'n' ? '\n' : *p == 't' ? '\t' : *p);
+        } else {
+            *to++ = *p;
+        }
+    }
+    *to = 0;
+    return text;
+}
+
+static bool parse(const char *line, struct event *e)
+{
+    char *rest = client_memory(strdup(line)), *column[COLUMNS], *fraction;
+
+    *e = (struct event){.line = rest};
+    for (int i = 0; i < COLUMNS; i++)
+        if (!(column[i] = strsep(&rest, "\t")))
+            return false;
+    e->rev = strtoll(column[REV], NULL, 10);
+    e->time_ns = strtoll(column[TIME], &fraction, 10) * SECOND;
+    e->time_ns += *fraction ? strtoll(fraction + 1, NULL, 10) : 0;
+    e->what = column[WHAT];
+    e->path = strcmp(column[PATH], ".") ? events_unescape(column[PATH]) : "";
+    e->old_path = *column[OLD_PATH] ? events_unescape(column[OLD_PATH]) : NULL;
+    e->has_writer = *column[MEMBER];
+    e->member = strtoll(column[MEMBER], NULL, 10);
+    e->uid = strtoll(column[UID], NULL, 10);
+    e->pid = strtoll(column[PID], NULL, 10);
+    e->command = events_unescape(column[COMMAND]);
+    e->cause = column[CAUSE];
+    for (int i = 0; i < STORE_AUTHOR_NAMES; i++)
+        e->author.name[i] = rest ? events_unescape(strsep(&rest, "\t")) : "";
+    return true;
+}
+
+static bool concerns(const struct event *e, const char *path)
+{
+    return path_is_within(e->path, path) ||
+           (e->old_path && (path_is_within(e->old_path, path) ||
+                            path_is_within(path, e->old_path) || path_is_within(path, e->path)));
+}
+
+/* Returns the revision of the line "end"; -1: the text is not understood. */
+static int64_t take_lines(char *text, const char *path, struct events *out)
+{
+    for (char *line; (line = strsep(&text, "\n"));) {
+        struct event e;
+        bool understood;
+
+        if (!strncmp(line, "end\t", 4))
+            return strtoll(line + 4, NULL, 10);
+        understood = parse(line, &e);
+        if (understood && concerns(&e, path)) {
+            client_memory(ARRAY_RESERVE(out->list, out->cap, out->n + 1) ? NULL : out);
+            out->list[out->n++] = e;
+        } else {
+            free(e.line);
+        }
+        if (!understood)
+            break;
+    }
+    return -1;
+}
+
+static int explain(struct client *c, int64_t after, int error)
+{
+    if (error == ENOENT)
+        return endpoint_too_old(c);
+    if (error == ESTALE)
+        return client_fail(c, "the changes after revision %" PRId64 " have been compacted", after);
+    return client_fail(c, "cannot read %s/log: %s", endpoint_control_name(c),
+                       client_strerror(error));
+}
+
+int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
+                     struct events *out)
+{
+    const size_t mark = client_mark(c);
+    const struct endpoint_ops *ops = endpoint_ops(c);
+    const char *text = ops->read_log(c, path, *after, last);
+    int error = text ? 0 : errno;
+    int64_t end = -1;
+
+    if (text) {
+        end = take_lines(client_format(c, "%s", text), ops->log_is_exact ? "" : path, out);
+        error = end > *after || end == last ? 0 : EBADMSG;
+    }
+    c->reason = NULL;
+    client_release(c, mark);
+    if (error)
+        return explain(c, *after, error);
+    *after = end;
+    return 0;
+}
+
+int events_open_stream(struct client *c, const char *path, int64_t after, int *stream)
+{
+    *stream = -1;
+    if (!endpoint_ops(c)->open_stream)
+        return 0;
+    *stream = endpoint_ops(c)->open_stream(c, path, after);
+    return *stream < 0 ? explain(c, after, errno) : 0;
+}
+
+/* Without a mount there is no stream, so it asks again and again, also through an outage. */
+static int poll_head(struct client *c, int64_t *rev)
+{
+    enum { POLL_MS = 100, OUTAGE_MS = 1000 };
+    const int64_t before = *rev;
+    const size_t mark = client_mark(c);
+
+    for (bool was_out = false; *rev == before; was_out = c->outage) {
+        int status;
+
+        (void)poll(NULL, 0, was_out ? OUTAGE_MS : POLL_MS);
+        status = revision_head(c, rev);
+        if (status && c->outage != CLIENT_EXIT_UNREACHABLE)
+            return status;
+        if (status && !was_out)
+            client_warn("waiting for the cluster: %s", buf_cstr(c->why));
+        buf_clear(c->why);
+        client_release(c, mark);
+    }
+    return 0;
+}
+
+/* The cluster may have been restored meanwhile. What has gone back by that makes no event, so the
+ * revision that was seen last has to exist still. */
+static int await_by_polling(struct client *c, int64_t *rev)
+{
+    const size_t mark = client_mark(c);
+    int64_t seen = *rev;
+    int status = poll_head(c, rev);
+
+    if (!status && *rev != seen + 1)
+        status = revision_find(c, client_format(c, "%" PRId64, seen), false, &seen);
+    if (!status)
+        client_release(c, mark);
+    return status;
+}
+
+/* The revision of the first line of a stream's text; 0: the text begins within a line. */
+static int64_t first_revision(const char *lines)
+{
+    char *end;
+    const int64_t rev = strtoll(lines, &end, 10);
+
+    return *end == '\t' ? rev : 0;
+}
+
+/* The lines of the stream lack the time and the writer, so they only say where to read the log. */
+int events_await(struct client *c, const char *path, int *stream, int64_t *after, int64_t *rev)
+{
+    char lines[64 << 10] = "";
+    const ssize_t n = *stream < 0 ? 0 : read(*stream, lines, sizeof lines - 1);
+    const int64_t first = first_revision(lines);
+    const size_t mark = client_mark(c);
+    int status = 0;
+
+    if (*stream < 0)
+        return await_by_polling(c, rev);
+    if (n < 0 && endpoint_has_restarted(errno)) {
+        close(*stream);
+        status = events_open_stream(c, path, *rev, stream);
+    } else if (n <= 0) {
+        c->outage = CLIENT_EXIT_UNREACHABLE;
+        return client_fail(c, "cannot follow any more: %s", client_strerror(n ? errno : ENOTCONN));
+    }
+    if (!status)
+        status = endpoint_status(c, "revision", rev);
+    if (first > *after && first <= *rev)
+        *after = first - 1;
+    client_release(c, mark);
+    return status;
+}
+
+size_t events_end_of_revision(const struct events *e, size_t first)
+{
+    size_t end = first;
+
+    while (end < e->n && e->list[end].rev == e->list[first].rev)
+        end++;
+    return end;
+}
+
+size_t events_start_of_revision(const struct events *e, size_t end)
+{
+    size_t first = end - 1;
+
+    while (first > 0 && e->list[first - 1].rev == e->list[first].rev)
+        first--;
+    return first;
+}
+
+/* The first revision after a restore names the last one before it. */
+int64_t events_revision_before(const struct event *e)
+{
+    static const char restored[] = "restored ";
+
+    return strncmp(e->cause, restored, strlen(restored))
+               ? e->rev - 1
+               : strtoll(e->cause + strlen(restored), NULL, 10);
+}
+
+void events_free(struct events *e)
+{
+    for (size_t i = 0; i < e->n; i++)
+        free(e->list[i].line);
+    free(e->list);
+    *e = (struct events){0};
+}

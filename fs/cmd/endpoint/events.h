@@ -1,0 +1,43 @@
+/* Reads .quorum/log: the changes of a path between two revisions. */
+#ifndef QFS_FS_CMD_ENDPOINT_EVENTS_H
+#define QFS_FS_CMD_ENDPOINT_EVENTS_H
+
+#include "fs/cmd/base/client.h"
+#include "store/store.h"
+
+struct event {
+    char *line; /* owned; the other strings point into it */
+    int64_t rev;
+    int64_t time_ns;      /* 0: unknown */
+    const char *what;     /* "put", "delete" and so on */
+    const char *path;     /* from the root of the tree, which is "" */
+    const char *old_path; /* of a rename; else NULL */
+    const char *cause;    /* "": a plain call */
+    bool has_writer;
+    int64_t member, uid, pid;
+    const char *command;
+    struct store_author author; /* a name that is not known is "" */
+};
+
+struct events {
+    struct event *list; /* owned; oldest first */
+    size_t n, cap;
+};
+
+/* Appends the events of whole revisions behind *after, and moves *after on. It may stop before
+ * `last`. Returns 0 or an exit status. */
+int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
+                     struct events *out);
+/* Opens the stream of what happens behind a revision, for events_await. */
+int events_open_stream(struct client *c, const char *path, int64_t after, int *stream);
+/* Waits until something has happened behind *after. `rev` gets a revision that is not before it.
+ * *after may move on over revisions without events, which need not be in the history any more. */
+int events_await(struct client *c, const char *path, int *stream, int64_t *after, int64_t *rev);
+/* The index behind the last event of the revision that begins at `first`. */
+size_t events_end_of_revision(const struct events *e, size_t first);
+size_t events_start_of_revision(const struct events *e, size_t end); /* the other way round */
+int64_t events_revision_before(const struct event *e);
+char *events_unescape(char *text);  /* a name as control files show it; in place */
+void events_free(struct events *e); /* it is empty afterwards */
+
+#endif

@@ -1,0 +1,13 @@
+/* Transactions, leases and locks are directories and open files, which only a mount has. Their
+ * users need the local paths of control files. */
+#ifndef QFS_FS_CMD_ENDPOINT_MOUNT_CONTROL_H
+#define QFS_FS_CMD_ENDPOINT_MOUNT_CONTROL_H
+
+#include "fs/cmd/base/client.h"
+
+const char *mount_control(const struct client *c); /* the path of .quorum */
+/* As endpoint_read and endpoint_write, for a directory whose path begins with that. */
+const char *mount_read(struct client *c, const char *dir, const char *name);
+int mount_write(struct client *c, const char *dir, const char *name, const char *line);
+
+#endif

@@ -1,0 +1,109 @@
+/* Finds the mount that a command is about. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/base/trees.h"
+#include "fs/cmd/endpoint/endpoint_internal.h"
+#include "fs/cmd/endpoint/mount/mount.h"
+
+static int settle(struct client *c, const char *mount, const char *typed)
+{
+    if (!mount)
+        return client_fail(c, "\"%s\" is not on a quorumfs mount", typed);
+    mount_open_root(c, mount);
+    return 0;
+}
+
+static int find_default(struct client *c)
+{
+    const char *here = path_absolute(c, ".");
+    const char *mount = here ? trees_mount_of(c, here) : NULL;
+    int n_trees;
+
+    if (mount)
+        return settle(c, mount, ".");
+    n_trees = trees_count(c, &mount);
+    if (n_trees < 0)
+        return client_fail(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
+    if (n_trees == 0) {
+        c->outage = CLIENT_EXIT_UNREACHABLE;
+        return client_fail(c, "no quorumfs is mounted on this machine");
+    }
+    if (n_trees > 1)
+        return client_usage(c,
+                            "more than one quorumfs is mounted: name one with --mount MOUNTPOINT");
+    return settle(c, mount, "");
+}
+
+int mount_open(struct client *c, const char *path)
+{
+    const char *absolute, *mount;
+
+    path = path ? path : c->option[CLIENT_MOUNT];
+    if (!path)
+        return find_default(c);
+    if (!*path)
+        return client_usage(c, "the mount point is an empty word");
+    absolute = path_absolute(c, path);
+    mount = absolute ? trees_mount_of(c, absolute) : NULL;
+    if (mount && !strcmp(mount, absolute))
+        return settle(c, mount, path);
+    absolute = path_resolve(c, path, true);
+    if (!absolute || access(absolute, F_OK))
+        return client_fail(c, "cannot look at \"%s\": %s", path,
+                           client_strerror(endpoint_note_outage(c, errno)));
+    return settle(c, trees_mount_of(c, absolute), path);
+}
+
+/* For an absolute path that may be meant as a key, like "/app/k". It is not taken for one: with a
+ * mistyped or unmounted mount point, the command would then use a wrong path, or another tree. */
+static const char *suggest_key(struct client *c, const char *path)
+{
+    const char *here = path_absolute(c, "."), *mount = NULL, *key = path + strspn(path, "/");
+
+    if (c->endpoint)
+        mount = endpoint_name(c);
+    else if (trees_count(c, &mount) != 1)
+        return "";
+    if (*path != '/' ||
+        path_is_within(mount + 1, client_format(c, "%.*s", (int)strcspn(key, "/"), key)))
+        return "";
+    if (here && trees_mount_of(c, here)) /* a relative path would start there */
+        key = client_format(c, "%s/%s", mount, key);
+    return client_format(c, "; did you mean \"%s\"?", key);
+}
+
+int mount_open_path(struct client *c, const char *path, bool follow, const char **out)
+{
+    const char *absolute, *mount;
+    int status = c->option[CLIENT_MOUNT] ? mount_open(c, NULL) : 0;
+
+    if (status)
+        return status;
+    if (!*path) /* an unset variable must not mean the whole tree */
+        return client_usage(c, "the path is an empty word");
+    absolute = path_resolve(c, path, follow);
+    mount = absolute ? trees_locate(c, absolute, out) : NULL;
+    if (mount && c->endpoint && !trees_are_same(c, mount, endpoint_name(c)))
+        mount = NULL;
+    if (!mount && !path_is_anchored(path)) {
+        status = c->endpoint ? 0 : find_default(c);
+        if (status)
+            return status;
+        absolute = path_resolve(c, client_format(c, "%s/%s", endpoint_name(c), path), follow);
+        mount = absolute ? trees_locate(c, absolute, out) : NULL;
+    }
+    if (!absolute)
+        return client_fail(c, "cannot look at \"%s\": %s", path,
+                           client_strerror(endpoint_note_outage(c, errno)));
+    if (!mount && c->option[CLIENT_MOUNT])
+        return client_fail(c, "\"%s\" is a local path, and is not in the tree at %s%s", path,
+                           endpoint_name(c), suggest_key(c, path));
+    if (!mount)
+        return client_fail(c, "\"%s\" is not on a quorumfs mount%s", path, suggest_key(c, path));
+    if (path_is_within(*out, ".quorum"))
+        return client_fail(c, "\"%s\" is in .quorum, which is no part of the tree", path);
+    return settle(c, mount, path);
+}

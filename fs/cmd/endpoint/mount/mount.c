@@ -1,0 +1,151 @@
+#include "fs/cmd/endpoint/mount/mount.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/mount/control.h"
+#include "fs/cmd/endpoint/mount/preload.h"
+#include "fs/cmd/endpoint/mount/txn.h"
+
+/* ---- Control files ---- */
+
+static const char *path_of(struct client *c, const char *file)
+{
+    return client_format(c, "%s/%s", mount_control(c), file);
+}
+
+static int open_file(struct client *c, const char *file)
+{
+    return open(path_of(c, file), O_RDONLY | O_CLOEXEC);
+}
+
+static int write_file(struct client *c, const char *file, const char *text)
+{
+    const int fd = open(path_of(c, file), O_WRONLY | O_CLOEXEC);
+    const int error = fd < 0 || write(fd, text, strlen(text)) < 0 ? errno : 0;
+
+    if (fd < 0)
+        c->reason = client_strerror(error); /* .quorum/why knows only of writes */
+    else
+        close(fd);
+    return error;
+}
+
+static int remove_directory(struct client *c, const char *dir)
+{
+    return rmdir(path_of(c, dir)) ? errno : 0;
+}
+
+static void ask_why(struct client *c, const char *file)
+{
+    const char *why = endpoint_read(c, "why");
+    const char *head = client_format(c, "%s: ", file);
+
+    if (why && !strncmp(why, head, strlen(head)))
+        c->reason = why + strlen(head);
+}
+
+static int is_visible(const struct dirent *entry)
+{
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
+/* A line for each name. NULL: errno says why not. */
+static const char *read_directory(struct client *c, const char *dir)
+{
+    struct dirent **entries;
+    const int n = scandir(path_of(c, dir), &entries, is_visible, NULL);
+    struct buf names = {0};
+    const char *lines;
+
+    if (n < 0)
+        return NULL;
+    for (int i = 0; i < n; i++) {
+        client_memory(buf_printf(&names, "%s\n", entries[i]->d_name) ? NULL : c);
+        free(entries[i]);
+    }
+    free(entries);
+    lines = client_format(c, "%s", buf_cstr(&names));
+    buf_fini(&names);
+    return lines;
+}
+
+/* ---- Revisions and the log ---- */
+
+/* A number is a directory and no link. The kernel remembers it after it has been compacted. */
+static int find_revision(struct client *c, const char *name, int64_t *out)
+{
+    char target[32] = "";
+    int64_t oldest = 0;
+
+    if (readlink(client_format(c, "%s/at/%s", mount_control(c), name), target, sizeof target - 1) >=
+        0) {
+        *out = strtoll(target, NULL, 10);
+        return 0;
+    }
+    if (errno != EINVAL || name[strspn(name, "0123456789")])
+        return errno;
+    if (endpoint_status(c, "compacted", &oldest))
+        return EIO;
+    *out = strtoll(name, NULL, 10);
+    return *out < oldest ? ESTALE : 0;
+}
+
+static int open_revision(struct client *c, struct revision_query *query, struct side *out)
+{
+    if (!query->rev && revision_head(c, &query->rev))
+        return EIO; /* c->why has the cause */
+    out->root = open(client_format(c, "%s/at/%" PRId64, mount_control(c), query->rev),
+                     O_PATH | O_DIRECTORY | O_CLOEXEC);
+    return out->root < 0 ? errno : 0;
+}
+
+/* A name `.events` cannot be a part of the path in log/. So the directory above it is asked for,
+ * and events.c leaves out what is too much. */
+static int askable_length(const char *path)
+{
+    for (const char *p = path; *p; p = strchrnul(p + 1, '/'))
+        if (path_is_within(p + (*p == '/'), ".events"))
+            return (int)(p - path);
+    return (int)strlen(path);
+}
+
+static const char *read_log(struct client *c, const char *path, int64_t after, int64_t last)
+{
+    return endpoint_read(c, client_format(c, "log/%" PRId64 "..%" PRId64 "/%.*s/.events", after,
+                                          last, askable_length(path), path));
+}
+
+static int open_stream(struct client *c, const char *path, int64_t after)
+{
+    return open_file(
+        c, client_format(c, "since/%" PRId64 "/%.*s/.events", after, askable_length(path), path));
+}
+
+void mount_open_root(struct client *c, const char *root)
+{
+    static const struct endpoint_ops ops = {
+        .open_file = open_file,
+        .write = write_file,
+        .list = read_directory,
+        .remove = remove_directory,
+        .ask_why = ask_why,
+        .find_revision = find_revision,
+        .open_revision = open_revision,
+        .preload = preload,
+        .read_log = read_log,
+        .open_stream = open_stream,
+        .update = &mount_update_ops,
+        .how_to_restart = "unmount it and mount it again",
+    };
+    struct endpoint *e = endpoint_make(c, &ops, root, client_format(c, "%s/.quorum", root));
+
+    e->rules =
+        (struct endpoint_rules){.root = e->name, .caller = geteuid(), .knows_local_users = true};
+}

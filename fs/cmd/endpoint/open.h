@@ -1,0 +1,26 @@
+/* Chooses the endpoint of a command, by its options, its path and the environment. Nothing else
+ * makes that choice. Functions that return an int return 0 or an exit status. */
+#ifndef QFS_FS_CMD_ENDPOINT_OPEN_H
+#define QFS_FS_CMD_ENDPOINT_OPEN_H
+
+#include "fs/cmd/endpoint/endpoint.h"
+
+/* For a command about a path, which need not exist. `out` gets it from the root of the tree, as
+ * "a/b"; the root is "", which is also what a NULL `path` means. `follow`: if it ends in a symbolic
+ * link, the target is meant. Only a mount follows links. */
+int endpoint_open(struct client *c, const char *path, bool follow, const char **out);
+/* For a command that takes no token. --mount may name a data directory. */
+int endpoint_open_member(struct client *c);
+/* For a command about the whole cluster that takes a token too. */
+int endpoint_open_cluster(struct client *c);
+/* Opens a data directory, or else takes `path` for a mount point. The member is not asked. */
+void endpoint_open_unchecked(struct client *c, const char *path);
+
+/* Whether a word is a mount point or a data directory. A word without a slash is none, since it is
+ * more likely a name. */
+bool endpoint_is_named_by(struct client *c, const char *word);
+/* Whether the command is to use an access token; its file is c->option[CLIENT_LINE] then.
+ * QUORUMFS_TOKEN_FILE counts unless --mount is given, or `path` (may be NULL) lies on a mount. */
+bool endpoint_takes_token(struct client *c, const char *path);
+
+#endif

@@ -1,0 +1,233 @@
+#include "fs/cmd/endpoint/request/token_conn.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/cmd/base/path.h"
+#include "store/base/units.h"
+
+enum { PATIENCE_MS = 10000, HANDSHAKE_MS = 1000, REFUSED_MS = 30000 };
+
+static uint32_t at_most(const struct token_conn *conn, uint32_t ms)
+{
+    return conn->most_ms && conn->most_ms < ms ? (uint32_t)conn->most_ms : ms;
+}
+
+static int parse_file(struct client *c, struct part_line *out, uint64_t *sum, struct buf *why)
+{
+    const char *path = c->option[CLIENT_LINE];
+    struct buf text = {0}, fault = {0};
+    int err = opts_read_text(path, &text, why);
+
+    if (!err && (err = part_line_take(buf_cstr(&text), out, &fault)))
+        buf_printf(why, "\"%s\" has no token: %s", path, buf_cstr(&fault));
+    *sum = part_hash(text.data, text.len);
+    if (text.data)
+        explicit_bzero(text.data, text.len);
+    buf_fini(&text);
+    buf_fini(&fault);
+    return err;
+}
+
+static const char *setting(const char *name)
+{
+    const char *value = getenv(name);
+
+    return value ? value : "";
+}
+
+/* The only address that the user allows, or "". */
+static const char *only_address(const struct client *c)
+{
+    return c->option[CLIENT_VIA] ? c->option[CLIENT_VIA] : setting("QUORUMFS_VIA");
+}
+
+int token_conn_read(struct token_conn *conn)
+{
+    const char *path = conn->c->option[CLIENT_LINE], *only = only_address(conn->c);
+    struct buf why = {0}, members = {0};
+    struct part_line read;
+    struct stat st;
+    int status = 0;
+
+    if (strstr(path, "qfp1"))
+        return client_usage(conn->c,
+                            "a token has to be in a file, so that nobody sees the secret in ps");
+    if (*only && !store_address_ok(only))
+        return client_usage(conn->c, "bad value \"%s\" for --via: allowed is HOST:PORT", only);
+    if (conn->is_pipe)
+        return 0;
+    if (parse_file(conn->c, &read, &conn->file_sum, &why) ||
+        part_members_put(&read.members, &members)) {
+        status = client_usage(conn->c, "%s", buf_cstr(&why));
+    } else {
+        if (conn->members_sum == part_hash(members.data, members.len))
+            read.members = conn->token.members;
+        conn->members_sum = part_hash(members.data, members.len);
+        conn->token = read;
+        conn->is_pipe = !stat(path, &st) && !S_ISREG(st.st_mode);
+    }
+    part_line_forget(&read);
+    buf_fini(&members);
+    buf_fini(&why);
+    return status;
+}
+
+bool token_conn_has_new_secret(const struct token_conn *conn)
+{
+    struct part_line read;
+    struct buf why = {0};
+    uint64_t sum;
+    const bool is_new = !conn->is_pipe && !parse_file(conn->c, &read, &sum, &why) &&
+                        memcmp(read.secret, conn->token.secret, sizeof read.secret) != 0;
+
+    part_line_forget(&read);
+    buf_fini(&why);
+    return is_new;
+}
+
+static int explain(struct token_conn *conn, int err, const char *failures)
+{
+    conn->err = err;
+    conn->failures++;
+    if (err == QE_ACCES)
+        return client_fail(conn->c, "\"%s\" is outside the paths of the token %s", conn->typed,
+                           conn->token.name);
+    if (err != QE_NOENT)
+        return client_fail(conn->c, "%s", failures);
+    client_explain(conn->c,
+                   "the members do not know this token: it was revoked, has expired, or its "
+                   "file on the members is invalid");
+    return CLIENT_EXIT_TOKEN;
+}
+
+int token_conn_fail(struct token_conn *conn, int err, struct buf *why)
+{
+    const char *text = conn->member
+                           ? client_format(conn->c, "member %u: %s", conn->member, buf_cstr(why))
+                           : client_format(conn->c, "the member: %s", buf_cstr(why));
+
+    buf_fini(why);
+    part_close(conn->caller);
+    conn->caller = NULL;
+    return explain(conn, err, text);
+}
+
+void token_conn_anchor_files(struct client *c)
+{
+    static const char *const names[] = {"QUORUMFS_TLS_CA", "QUORUMFS_TLS_CERT", "QUORUMFS_TLS_KEY"};
+    const char *path = path_absolute(c, c->option[CLIENT_LINE]);
+
+    c->option[CLIENT_LINE] = path ? path : c->option[CLIENT_LINE];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        path = *setting(names[i]) ? path_absolute(c, setting(names[i])) : NULL;
+        if (path && setenv(names[i], path, true))
+            client_memory(NULL);
+    }
+}
+
+/* A member answers after a barrier, so its refusal is that of all. */
+static bool is_final(int err)
+{
+    return !err || err == QE_NOENT || err == QE_ACCES || err == QE_INTR;
+}
+
+static int try_member(struct token_conn *conn, const struct part_member *member, int handshake_ms,
+                      struct buf *failures)
+{
+    const struct replica_tls tls = {setting("QUORUMFS_TLS_CA"), setting("QUORUMFS_TLS_CERT"),
+                                    setting("QUORUMFS_TLS_KEY")};
+    const struct part_waiting waiting = {conn->cancel_fd, (int)at_most(conn, PATIENCE_MS),
+                                         handshake_ms};
+    struct buf why = {0};
+    const int err =
+        part_connect(&conn->token, member, &tls, conn->follows, waiting, &conn->caller, &why);
+
+    conn->member = member->id;
+    if (err != QE_AGAIN)
+        buf_printf(failures, "%s%s: %s",
+                   failures->len ? "; " : "no member serves this token: ", member->address,
+                   buf_cstr(&why));
+    buf_fini(&why);
+    return err;
+}
+
+/* The member that has just failed may hang, so it comes last. */
+static struct part_member *pick_member(const struct token_conn *conn, struct part_members *untried,
+                                       uint32_t failed)
+{
+    size_t pick = arc4random() % untried->n;
+
+    for (size_t i = 0; i < untried->n; i++)
+        if (untried->list[i].id == conn->preferred)
+            return &untried->list[i];
+    if (untried->list[pick].id == failed && untried->n > 1)
+        pick = (pick + 1 + arc4random() % (untried->n - 1)) % untried->n;
+    return &untried->list[pick];
+}
+
+/* A command asks the other members before it waits for one whose handshake is slow. Followers do
+ * not, since they come in crowds, which make all handshakes slow. */
+static int try_members(struct token_conn *conn, uint32_t failed, struct buf *failures)
+{
+    struct part_members untried = conn->token.members, slow = {.n = 0};
+    const bool hurries = !conn->follows && !conn->most_ms && untried.n > 1;
+    int err = QE_IO;
+
+    while (untried.n > 0 && !is_final(err)) {
+        struct part_member *pick = pick_member(conn, &untried, failed);
+
+        err = try_member(conn, pick, hurries ? HANDSHAKE_MS : 0, failures);
+        if (err == QE_AGAIN)
+            slow.list[slow.n++] = *pick;
+        *pick = untried.list[--untried.n];
+    }
+    for (size_t i = 0; i < slow.n && !is_final(err); i++)
+        err = try_member(conn, &slow.list[i], 0, failures);
+    return err;
+}
+
+int token_conn_connect(struct token_conn *conn)
+{
+    enum { VIA_TRIES = 3 }; /* a load balancer may lead to a member that has just failed */
+    const char *only = only_address(conn->c);
+    const uint32_t failed = conn->failures ? conn->member : 0;
+    struct part_member via = {.id = 0};
+    struct buf failures = {0};
+    int err = QE_IO, status;
+
+    snprintf(via.address, sizeof via.address, "%s", *only ? only : conn->token.via);
+    for (int i = 0; *via.address && i < VIA_TRIES && !is_final(err); i++) {
+        buf_clear(&failures);
+        err = try_member(conn, &via, 0, &failures);
+    }
+    if (!*only && !is_final(err))
+        err = try_members(conn, failed, &failures);
+    status = err ? explain(conn, err, buf_cstr(&failures)) : 0;
+    buf_fini(&failures);
+    return status;
+}
+
+bool token_conn_is_refused(const struct token_conn *conn)
+{
+    return conn->err == QE_NOENT || conn->err == QE_ACCES;
+}
+
+/* Chance keeps the followers of a member that has died from coming all at once. */
+int64_t token_conn_pause_ns(const struct token_conn *conn)
+{
+    const uint32_t most_ms = at_most(conn, 250U << (conn->failures < 5 ? conn->failures : 5));
+
+    if (token_conn_is_refused(conn))
+        return at_most(conn, REFUSED_MS) * MS;
+    return (most_ms / 8 + arc4random() % (most_ms - most_ms / 8)) * MS;
+}
+
+void token_conn_close(struct token_conn *conn)
+{
+    part_close(conn->caller);
+    conn->caller = NULL;
+    part_line_forget(&conn->token);
+}

@@ -1,0 +1,96 @@
+/* One side of a comparison or of a copy: a directory of this machine, a revision in .quorum/at, or
+ * the tree of a transaction. Its names are reached without following a symbolic link. A link that
+ * somebody has put into the tree would otherwise lead a command of root out of it. */
+#ifndef QFS_FS_CMD_ENDPOINT_SIDE_H
+#define QFS_FS_CMD_ENDPOINT_SIDE_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+#include "replica/lines.h"
+#include "store/base/buf.h"
+
+#define OWNER_ANY UINT32_MAX /* as for chown(2): whatever a name has is right */
+
+struct owner {
+    uint32_t uid, gid;
+};
+
+struct side {
+    int root;           /* owned; -1: none */
+    const char *top;    /* the path of the tree that `root` stands for, */
+    const char *name;   /* or, if this is not NULL, that this name in `root` stands for */
+    const char *said;   /* what messages call `top`; NULL: its path in the tree */
+    bool may_have_acls; /* side_stat then gives the rights of the group, not the mask of an ACL */
+    bool met_acl;
+    bool limits_writers; /* side_stat leaves only the owner to write what everybody may write */
+    bool met_open_mode;
+    const struct owner *owner; /* side_stat gives this one to all names; may be NULL */
+
+    mode_t file_mode; /* and this one to all files, unless it is 0 */
+    bool
+        is_open_to_owner; /* and rights with which the owner can read all, and change directories */
+
+    /* If this is not NULL, it is all that the side has. `fetch` gives an entry its content, and
+     * returns 0 or an errno. */
+    struct part_listing *listing;
+    int (*fetch)(void *data, struct part_entry *e);
+    void *fetch_data;
+    void (*release)(void *fetch_data); /* for side_close; NULL: the listing is borrowed */
+
+    char *dir; /* owned; the directory that was opened last, */
+    int dir_fd;
+    struct side_known *known; /* owned; see side_remember */
+};
+
+#define SIDE_EMPTY ((struct side){.root = -1, .top = "", .listing = &(struct part_listing){0}})
+
+struct side_entry {
+    int dir;                        /* borrowed until the side is used again */
+    const char *name;               /* in it; "." for the root */
+    const struct side_known *known; /* if this is not NULL, the two above are not set */
+    struct part_entry *listed;      /* likewise */
+    struct side *side;              /* of `listed` */
+};
+
+/* From now on side_stat answers for this path from memory. Its entry serves only side_content and
+ * side_xattrs, and has no attributes. Returns the bytes that this takes. */
+size_t side_remember(struct side *s, const char *path, const struct stat *st,
+                     const struct buf *content);
+
+/* A path of the tree as it is from the top of the side, which is "". */
+const char *side_below(const struct side *s, const char *path);
+
+/* All of these return 0 or an errno. */
+
+/* Opens the directory in which a path of the tree lies. ENOENT: there is none. */
+int side_find(struct side *s, const char *path, struct side_entry *out);
+/* ENOENT: there is no such name. */
+int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st);
+/* Opens a file or a directory for reading. Returns the descriptor, or -1 with errno. */
+int side_open(const struct side_entry *e);
+/* Replaces `out` by the content of a file, or the target of a symbolic link. */
+int side_content(const struct side_entry *e, mode_t mode, struct buf *out);
+/* Replaces `out` by the user.* attributes. side_next_xattr takes them apart. */
+int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out);
+
+/* The revision of its last change; 0: a token may not know that. It needs a side of the tree. */
+int side_mod_revision(const struct side_entry *e, int64_t *out);
+
+int side_has_lease(const struct side_entry *e, bool *leased); /* it needs such a side too */
+
+struct side_xattr {
+    const char *name;
+    const void *value;
+    size_t len;
+};
+/* `at` begins with 0. False: there are no more. */
+bool side_next_xattr(const struct buf *xattrs, size_t *at, struct side_xattr *out);
+/* Finds the attribute of that name. */
+bool side_find_xattr(const struct buf *xattrs, const char *name, struct side_xattr *out);
+
+/* To be called when directories were removed or replaced. */
+void side_forget(struct side *s);
+void side_close(struct side *s);
+
+#endif

@@ -1,0 +1,62 @@
+/* A command reads a path, decides, and changes it. Nobody else may change it in between, and the
+ * changes have to be one revision. An update is that transaction, at any endpoint.
+ *
+ * Functions that return an int return 0 or an exit status. */
+#ifndef QFS_FS_CMD_ENDPOINT_UPDATE_H
+#define QFS_FS_CMD_ENDPOINT_UPDATE_H
+
+#include "fs/cmd/endpoint/compare.h"
+#include "fs/cmd/endpoint/patience.h"
+
+struct update {
+    struct client *c;
+    const char *path;  /* that it is about */
+    struct side tree;  /* its view */
+    int64_t seen;      /* a revision that is not before the one at which it began */
+    int64_t max_value; /* the setting */
+    bool has_conflict; /* it has failed because of other transactions, so another try may work */
+    bool conflicts_with_siblings; /* a new name conflicts with each other new name beside it */
+
+    /* The caller may set these. */
+    int64_t time_ns;  /* that all which is sent gets as its mtime; 0: that of the source */
+    int64_t from_rev; /* of a rollback; else 0 */
+
+    union { /* the endpoint's own */
+        struct mount_update *txn;
+        struct request_update *change;
+    };
+};
+
+struct update_value {
+    struct buf content;
+    int64_t ttl_ns; /* 0: the file is permanent */
+};
+
+/* Its view has at least `path`, with so many levels below it. update_end follows, also after a
+ * failure. */
+int update_begin(struct client *c, const char *path, uint32_t depth, struct update *u);
+/* Makes the directory as mkdir(1) does. */
+int update_mkdir(struct update *u, const char *path);
+int update_touch(struct update *u);
+/* Makes u->path a file with that content, and without the lease that it had. */
+int update_put(struct update *u, const struct update_value *value);
+
+/* Whether update_stage needs `same` to be set in these changes. Otherwise it is quicker to leave
+ * that comparison to the member. */
+bool update_needs_same(struct update *u, const struct changes *changes);
+/* Removes what is to be removed, and takes the rest from k->new. */
+int update_stage(struct update *u, struct comparison *k);
+/* Completes the staging of a rollback. `before` is the revision u->seen. */
+int update_put_back(struct update *u, struct comparison *k, struct side *before);
+
+/* `rev` gets the revision of the commit. If nothing has changed, it is an older one. If an outage
+ * hides the result, it waits for as long as `patience` lasts, which may be NULL. */
+int update_commit(struct update *u, struct patience *patience, int64_t *rev);
+/* After the commit, it takes out the staged changes that the member has found to be none. */
+void update_drop_unchanged(struct update *u, int64_t rev, struct changes *changes);
+/* Says that a step with a path of the tree has failed. */
+int update_fail(struct update *u, const char *doing, const char *path, int error);
+/* Abandons the transaction, or forgets a finished one. */
+void update_end(struct update *u);
+
+#endif

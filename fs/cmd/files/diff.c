@@ -1,0 +1,110 @@
+/* `quorumfs diff`. The log between the two revisions says where to look. */
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/pager.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/files/last_change.h"
+#include "fs/cmd/files/patch.h"
+
+struct diff_words {
+    const char *old_rev; /* NULL: the revision before the last change of the path */
+    const char *new_rev; /* NULL: the newest */
+    const char *path;    /* NULL: the whole tree */
+};
+
+/* Takes REV or REV..REV, and says whether the word begins with a revision. */
+static bool take_range(struct client *c, const char *word, struct diff_words *out)
+{
+    const char *dots = strstr(word, "..");
+
+    out->old_rev = dots ? client_format(c, "%.*s", (int)(dots - word), word) : word;
+    out->new_rev = dots && dots[2] ? dots + 2 : NULL;
+    return revision_is_spelled(c, out->old_rev);
+}
+
+/* A first word that can be a revision is one. */
+static int take_words(struct client *c, struct diff_words *out)
+{
+    const char *const *words = c->words;
+    struct diff_words swapped = {.path = words[0]};
+
+    *out = (struct diff_words){.path = c->n_words > 1 ? words[c->n_words - 1] : NULL};
+    if (!take_range(c, words[0], out) && *words[0] &&
+        (!words[1] || take_range(c, words[1], &swapped)))
+        *out = swapped;
+    if (c->n_words == 2 && out->old_rev && !revision_is_spelled(c, out->old_rev) &&
+        access(words[0], F_OK) == 0)
+        return client_usage(c,
+                            "bad revision \"%s\": to compare it with the tree, use quorumfs "
+                            "publish SRC DEST --dry-run, or diff -ru on the mount",
+                            words[0]);
+    if (c->n_words < 3)
+        return 0;
+    if (out->new_rev)
+        return client_usage(c, "one argument too many: \"%s\"; see quorumfs help diff", words[2]);
+    out->new_rev = words[out->path == words[0] ? 2 : 1];
+    return 0;
+}
+
+static int find_range(struct client *c, const struct diff_words *w, const char *path,
+                      int64_t *old_rev, int64_t *new_rev)
+{
+    int status = w->old_rev ? revision_find(c, w->old_rev, true, old_rev)
+                            : last_change_find(c, path, old_rev);
+
+    if (!status && !w->old_rev && !*old_rev)
+        return client_usage(c,
+                            "bad revision \"%s\", and the history has no change of such a path "
+                            "either; see quorumfs help diff",
+                            w->path);
+    return status ? status : revision_find(c, w->new_rev ? w->new_rev : "head", true, new_rev);
+}
+
+/* Notes in `p` what has changed between the two revisions. */
+static int find_changes(struct patch *p, int64_t old_rev, int64_t new_rev)
+{
+    const int64_t last = old_rev < new_rev ? new_rev : old_rev;
+    int status = 0;
+
+    for (int64_t at = old_rev < new_rev ? old_rev : new_rev; !status && at < last;) {
+        struct events events = {0};
+
+        status = events_read_some(p->c, p->path, &at, last, &events);
+        for (size_t i = 0; i < events.n; i++)
+            patch_touch(p, &events.list[i]);
+        events_free(&events);
+    }
+    return status;
+}
+
+int client_diff(struct client *c)
+{
+    struct patch p = {.c = c, .path = ""};
+    struct diff_words w;
+    int64_t old_rev = 0, new_rev = 0;
+    int status = take_words(c, &w);
+
+    if (!status)
+        status = endpoint_open(c, w.path, false, &p.path);
+    if (!status)
+        status = find_range(c, &w, p.path, &old_rev, &new_rev);
+    if (!status)
+        status = find_changes(&p, old_rev, new_rev);
+    if (!status && !p.touched && (status = revision_knows_path(c, p.path, old_rev)) &&
+        w.path == c->words[1] && w.path && !w.new_rev && revision_is_spelled(c, w.path)) {
+        /* `diff 40 43`: there is no file of that name, so it is the second revision. */
+        buf_clear(c->why);
+        p.path = "";
+        status = revision_find(c, w.path, true, &new_rev);
+        if (!status)
+            status = find_changes(&p, old_rev, new_rev);
+    }
+    if (!status)
+        status = pager_begin(c);
+    if (!status)
+        status = patch_print(&p, old_rev, new_rev);
+    patch_clear(&p);
+    return status ? status : p.unread ? OPTS_EXIT_FAILED : 0;
+}

@@ -1,0 +1,178 @@
+/* `quorumfs get` and `quorumfs ls`. Both read one revision. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "store/base/hex.h"
+
+struct reading {
+    struct client *c;
+    struct revision_scope scope;
+    struct revision_query query;
+    struct side tree;
+    struct side_entry entry; /* of the path */
+    struct stat st;
+};
+
+static int cannot_read(struct reading *r, int error)
+{
+    return client_fail(r->c, "cannot read \"%s\": %s", r->scope.path, client_strerror(error));
+}
+
+/* "Missing" would be wrong for a path that leads through a link. */
+static int explain_missing(struct reading *r)
+{
+    const char *path = r->scope.path;
+
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        const char *above = client_format(r->c, "%.*s", (int)(slash - path), path);
+
+        if (!side_stat(&r->tree, above, &r->entry, &r->st) && S_ISLNK(r->st.st_mode))
+            return client_fail(r->c, "\"%s\" is a symbolic link, which only a mount follows",
+                               above);
+    }
+    client_explain(r->c, "there is no \"%s\" at revision %" PRId64, path, r->query.rev);
+    return CLIENT_EXIT_MISSING;
+}
+
+static int open_path(struct client *c, uint32_t depth, enum revision_detail detail,
+                     struct reading *r)
+{
+    const char *at = c->option[CLIENT_AT];
+    int status, error;
+
+    *r = (struct reading){.c = c,
+                          .scope.depth = depth,
+                          .query = {.scopes = &r->scope, .n_scopes = 1, .detail = detail},
+                          .tree = {.root = -1, .top = ""}};
+    status = endpoint_open(c, c->words[0], !at, &r->scope.path);
+    if (!status && at)
+        status = revision_find(c, at, false, &r->query.rev);
+    if (!status)
+        status = revision_open_some(c, &r->query, &r->tree);
+    error = status ? 0 : side_stat(&r->tree, r->scope.path, &r->entry, &r->st);
+    return error == ENOENT ? explain_missing(r) : error ? cannot_read(r, error) : status;
+}
+
+/* The revision is left out if the caller may not know it. The kernel tells none of a link. */
+static struct json_object *entry_json(const char *path, const struct side_entry *e,
+                                      const struct stat *st)
+{
+    struct json_object *one = show_json_object();
+    int64_t rev = 0;
+    char mode[8];
+
+    snprintf(mode, sizeof mode, "%04o", st->st_mode & 07777);
+    show_json_text(one, "path", path);
+    show_json_text(one, "type", changes_type_name(st->st_mode));
+    show_json_number(one, "size", S_ISDIR(st->st_mode) ? 0 : st->st_size);
+    show_json_text(one, "mode", mode);
+    show_json_number(one, "uid", st->st_uid);
+    show_json_number(one, "gid", st->st_gid);
+    if (!S_ISLNK(st->st_mode) && !side_mod_revision(e, &rev) && rev)
+        show_json_number(one, "mod_revision", rev);
+    return one;
+}
+
+static void print_json(struct reading *r, struct buf *value)
+{
+    struct json_object *all = entry_json(r->scope.path, &r->entry, &r->st);
+
+    if (strlen(buf_cstr(value)) == value->len) {
+        show_json_text(all, "value", buf_cstr(value));
+    } else {
+        char *hex = client_keep(r->c, malloc(HEX_SIZE(value->len)));
+
+        hex_put(value->data, value->len, hex);
+        show_json_text(all, "value_hex", hex);
+    }
+    show_json_number(all, "revision", r->query.rev);
+    show_json(all);
+}
+
+static void print_value(struct buf *value)
+{
+    if (!isatty(STDOUT_FILENO)) {
+        fwrite(buf_cstr(value), 1, value->len, stdout);
+        return;
+    }
+    show_line(buf_cstr(value), value->len);
+    if (value->len && value->data[value->len - 1] != '\n')
+        putchar('\n');
+}
+
+int client_get(struct client *c)
+{
+    struct buf value = {0};
+    struct reading r;
+    int status = open_path(c, 0, REVISION_CONTENTS, &r), error;
+
+    if (!status && S_ISDIR(r.st.st_mode))
+        status = client_fail(c, "\"%s\" is a directory: quorumfs ls lists it", c->words[0]);
+    if (!status && (error = side_content(&r.entry, r.st.st_mode, &value)))
+        status = cannot_read(&r, error);
+    if (!status && S_ISLNK(r.st.st_mode))
+        status = client_fail(c,
+                             "\"%s\" is a symbolic link to \"%s\": name that path, which starts at "
+                             "the link's directory if it is relative",
+                             c->words[0], buf_cstr(&value));
+    if (!status && c->option[CLIENT_JSON])
+        print_json(&r, &value);
+    else if (!status)
+        print_value(&value);
+    buf_fini(&value);
+    side_close(&r.tree);
+    return status;
+}
+
+static void print_names(struct reading *r, struct comparison *k)
+{
+    struct json_object *list = r->c->option[CLIENT_JSON] ? show_json_array() : NULL, *all;
+
+    for (size_t i = S_ISDIR(r->st.st_mode); i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        struct side_entry e;
+        struct stat st;
+
+        if (!list) {
+            show_name("", x->path, x->type == S_IFDIR ? "/" : "");
+            putchar('\n');
+        } else if (!side_stat(&r->tree, x->path, &e, &st)) {
+            show_json_append(list, entry_json(x->path, &e, &st));
+        } else {
+            (void)compare_unreadable(k, &r->tree, x->path, EACCES);
+        }
+    }
+    if (!list)
+        return;
+    all = show_json_object();
+    show_json_number(all, "revision", r->query.rev);
+    show_json_set(all, "entries", list);
+    show_json(all);
+}
+
+int client_ls(struct client *c)
+{
+    struct reading r;
+    struct comparison k = {.c = c,
+                           .old = &SIDE_EMPTY,
+                           .new = &r.tree,
+                           .is_shallow = !c->option[CLIENT_RECURSIVE],
+                           .lenient = true};
+    int status = open_path(c, k.is_shallow ? 1 : REVISION_DEEP, REVISION_NAMES, &r);
+
+    if (!status)
+        status = compare(&k, r.scope.path, true);
+    if (!status)
+        print_names(&r, &k);
+    compare_fini(&k);
+    side_close(&r.tree);
+    return status ? status : k.unread ? OPTS_EXIT_FAILED : 0;
+}

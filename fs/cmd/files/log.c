@@ -1,0 +1,422 @@
+/* `quorumfs log`. .quorum/log is read forwards, and the newest revision is to come first. So the
+ * history is read in windows of revisions, from its end. A window grows while it is quick to read,
+ * and shrinks where the revisions are large. */
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/pager.h"
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/base/terminal.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/files/patch.h"
+
+enum {
+    FOLLOW_LAST = 10, /* revisions that -f begins with */
+    WINDOW_READS = 3, /* a window that takes more reads is too large */
+    WINDOW_SHRINKS = 8,
+    REMEMBERED = 16, /* names of users, and of hosts */
+};
+
+struct known_name {
+    int64_t id;
+    const char *name; /* NULL: the place is free; "": the id has no name */
+};
+
+struct log {
+    struct client *c;
+    struct patch patch; /* it has the path */
+    int64_t since;      /* only revisions behind it are shown */
+    int64_t left;       /* so many may still be shown */
+    int64_t oldest;     /* of the revisions that were found; 0: none */
+    int64_t level;      /* of the cluster */
+    bool from_oldest;   /* `since` is where the history begins, and not what was asked for */
+    bool counts;        /* revisions are only counted */
+    struct known_name users[REMEMBERED], hosts[REMEMBERED];
+};
+
+/* ---- One revision ---- */
+
+static const char *user_today(struct log *l, int64_t uid)
+{
+    struct known_name *k = &l->users[(uint64_t)uid % REMEMBERED];
+
+    if (!k->name || k->id != uid) {
+        const struct passwd *user = getpwuid((uid_t)uid);
+
+        *k = (struct known_name){uid, user ? client_format(l->c, "%s", user->pw_name) : ""};
+    }
+    return k->name;
+}
+
+static bool is_by_token(const struct event *e)
+{
+    return !strcmp(e->author.name[STORE_AUTHOR_USER], STORE_AUTHOR_TOKEN);
+}
+
+static const char *user_of(struct log *l, const struct event *e)
+{
+    const char *kept = e->author.name[STORE_AUTHOR_USER];
+
+    return *kept && !is_by_token(e) ? kept : user_today(l, e->uid);
+}
+
+/* Below level 6 a revision has only the number of its member, so today's name is shown. A restore
+ * gives the numbers to other machines, but it also raises the level. */
+static const char *host_of(struct log *l, const struct event *e)
+{
+    struct known_name *k = &l->hosts[(uint64_t)e->member % REMEMBERED];
+
+    if (l->level >= STORE_AUTHOR_LEVEL || endpoint_rules(l->c)->is_confined ||
+        *e->author.name[STORE_AUTHOR_HOST])
+        return e->author.name[STORE_AUTHOR_HOST];
+    if (!k->name || k->id != e->member) {
+        const char *host =
+            endpoint_read(l->c, client_format(l->c, "members/%" PRId64 "/host", e->member));
+
+        *k = (struct known_name){e->member, host ? host : ""};
+    }
+    return k->name;
+}
+
+static const char *role_of(const struct event *e)
+{
+    return strcmp(e->author.name[STORE_AUTHOR_ROLE], "reader") ? "member" : "reader";
+}
+
+/* Prints nothing for a name that is not known. */
+static void print_name(const char *before, const char *name, const char *after)
+{
+    if (!*name)
+        return;
+    fputs(before, stdout);
+    show_name("", name, "");
+    fputs(after, stdout);
+}
+
+static void print_writer(struct log *l, const struct event *e)
+{
+    const char *const *names = e->author.name;
+
+    if (is_by_token(e)) {
+        print_name("token ", names[STORE_AUTHOR_LOGIN], "");
+        print_name(" via ", host_of(l, e), "");
+        print_name(", ", e->command, "");
+        return;
+    }
+    print_name("", names[STORE_AUTHOR_LOGIN], " as ");
+    if (strcmp(names[STORE_AUTHOR_ETCD_USER], user_of(l, e)) != 0)
+        print_name("", names[STORE_AUTHOR_ETCD_USER], " as ");
+    print_name("", user_of(l, e), "");
+    if (!*user_of(l, e))
+        printf("uid %" PRId64, e->uid);
+    print_name(" from ", names[STORE_AUTHOR_ETCD_ADDRESS], "");
+    print_name(" on ", host_of(l, e), "");
+    printf(*host_of(l, e) ? " (%s %" PRId64 "), " : " on %s %" PRId64 ", ", role_of(e), e->member);
+    show_name("", e->command, "");
+    printf("[%" PRId64 "]", e->pid);
+}
+
+/* Each line is marked, so that a message cannot pass for an event or a revision. */
+static void print_message(const char *text)
+{
+    while (*text) {
+        const size_t len = strcspn(text, "\n");
+
+        printf("    # ");
+        show_line(text, len);
+        putchar('\n');
+        text += len + (text[len] == '\n');
+    }
+}
+
+static void print_event(const struct event *e)
+{
+    printf("    %-8s ", e->what);
+    if (e->old_path) {
+        show_name("", e->old_path, "");
+        printf(" -> ");
+    }
+    show_name("", *e->path ? e->path : ".", "");
+    putchar('\n');
+}
+
+/* All events of a revision come from one command. */
+static const struct event *writer_among(const struct event *events, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (events[i].has_writer)
+            return &events[i];
+    return NULL;
+}
+
+static int64_t time_among(const struct event *events, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (events[i].time_ns)
+            return events[i].time_ns;
+    return 0;
+}
+
+/* The lease of an announcement with an access token is named "line-...". That it was revoked says
+ * nothing about the token. */
+static const char *cause_text(const char *cause)
+{
+    if (!strncmp(cause, "revoked line-", strlen("revoked line-")))
+        return "announcement withdrawn";
+    return strncmp(cause, "expired line-", strlen("expired line-")) ? cause
+                                                                    : "announcement expired";
+}
+
+/* A terminal gets whole seconds, and the writer on a line of its own. */
+static void print_heading(struct log *l, const struct event *events, size_t n)
+{
+    const struct event *writer = writer_among(events, n);
+    const int64_t time_ns = time_among(events, n);
+    const char *cause = cause_text(events->cause);
+    char time[SHOW_TIME_SIZE];
+
+    terminal_set_colour(l->c, TERMINAL_YELLOW);
+    printf("revision %" PRId64, events->rev);
+    terminal_set_colour(l->c, TERMINAL_PLAIN);
+    if (time_ns)
+        printf("  %s", (l->c->columns ? show_time : show_exact_time)(time_ns, time));
+    if (writer) {
+        printf("%s", l->c->columns ? "\n  by " : "  ");
+        print_writer(l, writer);
+    }
+    if (*cause) {
+        printf("%s(", l->c->columns ? "\n  " : "  ");
+        show_line(cause, strlen(cause));
+        putchar(')');
+    }
+    putchar('\n');
+}
+
+static void print_text(struct log *l, const struct event *events, size_t n)
+{
+    const struct event *writer = writer_among(events, n);
+
+    print_heading(l, events, n);
+    if (writer)
+        print_message(writer->author.name[STORE_AUTHOR_MESSAGE]);
+    for (size_t i = 0; i < n; i++)
+        print_event(&events[i]);
+}
+
+static void set_if_known(struct json_object *object, const char *key, const char *text)
+{
+    if (*text)
+        show_json_text(object, key, text);
+}
+
+static struct json_object *writer_json(struct log *l, const struct event *e)
+{
+    struct json_object *writer = show_json_object();
+
+    show_json_number(writer, "member", e->member);
+    show_json_text(writer, "host", host_of(l, e));
+    show_json_text(writer, "role", role_of(e));
+    show_json_number(writer, "uid", e->uid);
+    show_json_text(writer, "user", user_of(l, e));
+    show_json_number(writer, "pid", e->pid);
+    show_json_text(writer, "command", e->command);
+    set_if_known(writer, "login", e->author.name[STORE_AUTHOR_LOGIN]);
+    set_if_known(writer, "token", is_by_token(e) ? e->author.name[STORE_AUTHOR_LOGIN] : "");
+    set_if_known(writer, "etcd_user", e->author.name[STORE_AUTHOR_ETCD_USER]);
+    set_if_known(writer, "etcd_address", e->author.name[STORE_AUTHOR_ETCD_ADDRESS]);
+    return writer;
+}
+
+static void print_json(struct log *l, const struct event *events, size_t n)
+{
+    struct json_object *all = show_json_object(), *changes = show_json_array();
+    const struct event *writer = writer_among(events, n);
+    const int64_t time_ns = time_among(events, n);
+    char time[SHOW_TIME_SIZE];
+
+    show_json_number(all, "revision", events->rev);
+    if (time_ns)
+        show_json_text(all, "time", show_exact_time(time_ns, time));
+    if (writer)
+        show_json_set(all, "writer", writer_json(l, writer));
+    set_if_known(all, "cause", events->cause);
+    set_if_known(all, "message", writer ? writer->author.name[STORE_AUTHOR_MESSAGE] : "");
+    for (const struct event *e = events; e < events + n; e++) {
+        struct json_object *one = show_json_object();
+
+        show_json_text(one, "event", e->what);
+        show_json_text(one, "path", *e->path ? e->path : ".");
+        if (e->old_path)
+            show_json_text(one, "old_path", e->old_path);
+        show_json_append(changes, one);
+    }
+    show_json_set(all, "events", changes);
+    show_json(all);
+}
+
+static int print_revision(struct log *l, const struct event *events, size_t n)
+{
+    size_t mark;
+    int status;
+
+    if (l->c->option[CLIENT_JSON])
+        print_json(l, events, n);
+    else
+        print_text(l, events, n);
+    if (ferror(stdout))
+        return OPTS_EXIT_FAILED;
+    if (!l->c->option[CLIENT_PATCH])
+        return 0;
+    for (size_t i = 0; i < n; i++)
+        patch_touch(&l->patch, &events[i]);
+    mark = client_mark(l->c);
+    status = patch_print(&l->patch, events_revision_before(events), events->rev);
+    client_release(l->c, mark);
+    patch_clear(&l->patch);
+    putchar('\n');
+    return status;
+}
+
+/* ---- Backwards ---- */
+
+static int print_backwards(struct log *l, const struct events *events)
+{
+    int status = 0;
+
+    for (size_t end = events->n, first; !status && end > 0 && l->left > 0; end = first) {
+        first = events_start_of_revision(events, end);
+        l->left--;
+        l->oldest = events->list[first].rev;
+        status = l->counts ? 0 : print_revision(l, &events->list[first], end - first);
+    }
+    fflush(stdout);
+    return status;
+}
+
+static int go_back(struct log *l, int64_t last)
+{
+    int64_t window = 1;
+    int status = 0;
+
+    while (!status && last > l->since && l->left > 0) {
+        const int64_t first = last - window > l->since ? last - window : l->since;
+        struct events events = {0};
+        int64_t at = first;
+        int reads = 0;
+
+        for (; !status && at < last && reads < WINDOW_READS; reads++)
+            status = events_read_some(l->c, l->patch.path, &at, last, &events);
+        if (!status && at == last) {
+            status = print_backwards(l, &events);
+            window = (last - first) * (reads == 1 ? 2 : 1);
+            last = first;
+        } else {
+            window = (last - first) / WINDOW_SHRINKS + 1;
+        }
+        events_free(&events);
+    }
+    return status;
+}
+
+/* ---- Forwards ---- */
+
+static int go_on(struct log *l, int64_t *at, int64_t last)
+{
+    int status = 0;
+
+    while (!status && *at < last) {
+        struct events events = {0};
+
+        status = events_read_some(l->c, l->patch.path, at, last, &events);
+        for (size_t first = 0, end; !status && first < events.n; first = end) {
+            end = events_end_of_revision(&events, first);
+            status = print_revision(l, &events.list[first], end - first);
+        }
+        events_free(&events);
+    }
+    return status ? status : fflush(stdout) ? OPTS_EXIT_FAILED : 0;
+}
+
+static int follow(struct log *l, int64_t head)
+{
+    struct client *c = l->c;
+    int64_t at;
+    int stream = -1, status;
+
+    l->counts = true;
+    status = l->left == INT64_MAX ? 0 : go_back(l, head);
+    at = l->left == 0 ? l->oldest - 1 : l->since;
+    if (!status)
+        status = events_open_stream(c, l->patch.path, head, &stream);
+    while (!status && !(status = go_on(l, &at, head)))
+        status = events_await(c, l->patch.path, &stream, &at, &head);
+    if (stream >= 0)
+        close(stream);
+    return status;
+}
+
+/* A script that gives the number of a revision relies on the failure to notice a gap. A person who
+ * gives a time wants to see what is left. */
+static bool is_compacted_time(struct client *c, const char *since)
+{
+    return since[strspn(since, "0123456789")] && strncasecmp(since, "head", strlen("head")) != 0 &&
+           revision_is_gone(c, since);
+}
+
+static void note_compacted(const struct log *l)
+{
+    if (l->from_oldest && l->since > 1)
+        client_warn("the history up to revision %" PRId64 " %s", l->since,
+                    endpoint_rules(l->c)->is_confined ? "is not shown to this token"
+                                                      : "has been compacted");
+}
+
+static int prepare(struct log *l, int64_t *head)
+{
+    struct client *c = l->c;
+    const char *since = c->option[CLIENT_SINCE];
+    int status = client_number(c, CLIENT_LAST, INT32_MAX, &l->left);
+
+    if (!status && c->option[CLIENT_PATCH] && c->option[CLIENT_JSON])
+        status = client_usage(c, "-p and --json exclude each other");
+    if (!status)
+        status = endpoint_open(c, c->words[0], false, &l->patch.path);
+    l->from_oldest = !since || (!status && is_compacted_time(c, since));
+    if (!status && !l->from_oldest)
+        status = revision_find(c, since, true, &l->since);
+    if (!status)
+        status = revision_head(c, head);
+    if (!status && l->from_oldest)
+        status = endpoint_status(c, "compacted", &l->since);
+    if (!status)
+        status = endpoint_status(c, "level", &l->level);
+    if (c->option[CLIENT_FOLLOW] && !since && !c->option[CLIENT_LAST])
+        l->left = FOLLOW_LAST;
+    return status;
+}
+
+int client_log(struct client *c)
+{
+    struct log l = {.c = c, .patch = {.c = c, .path = ""}, .left = INT64_MAX};
+    int64_t head = 0;
+    int status = prepare(&l, &head);
+
+    if (status)
+        return status;
+    if (c->option[CLIENT_FOLLOW] && c->option[CLIENT_SINCE])
+        note_compacted(&l);
+    if (c->option[CLIENT_FOLLOW])
+        return follow(&l, head);
+    status = pager_begin(c);
+    if (!status)
+        status = go_back(&l, head);
+    if (!status && !l.oldest)
+        status = revision_knows_path(c, l.patch.path, head);
+    if (!status && l.left > 0)
+        note_compacted(&l);
+    return status ? status : l.patch.unread ? OPTS_EXIT_FAILED : 0;
+}

@@ -1,0 +1,69 @@
+#include "fs/cmd/files/owner.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static bool take_number(const char *text, uint32_t *out)
+{
+    const unsigned long long number = *text ? strtoull(text, NULL, 10) : OWNER_ANY;
+
+    *out = (uint32_t)number;
+    return !text[strspn(text, "0123456789")] && number <= OWNER_ANY;
+}
+
+int owner_parse(struct client *c, const char *text, struct owner *out)
+{
+    char *group = client_format(c, "%s", strcmp(text, "keep") ? text : "");
+    const char *user = strsep(&group, ":");
+    const struct passwd *account;
+    const struct group *team;
+
+    if (!*text)
+        return client_usage(c, "--owner is empty: allowed are USER:GROUP and keep");
+    if (!take_number(user, &out->uid)) {
+        account = getpwnam(user);
+        if (!account)
+            return client_usage(c, "bad value \"%s\" for --owner: this machine has no user \"%s\"",
+                                text, user);
+        out->uid = account->pw_uid;
+    }
+    if (take_number(group ? group : "", &out->gid) || !group)
+        return 0;
+    team = getgrnam(group);
+    if (!team)
+        return client_usage(c, "bad value \"%s\" for --owner: this machine has no group \"%s\"",
+                            text, group);
+    out->gid = team->gr_gid;
+    return 0;
+}
+
+void owner_warn_of_changes(struct comparison *k, struct side *before, const char *top)
+{
+    const char *first = NULL;
+    struct stat of_top, was, is;
+    struct side_entry e;
+    size_t n = 0;
+
+    if (side_stat(before, top, &e, &of_top))
+        of_top = (struct stat){0};
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+
+        was = of_top;
+        if (x->kind == CHANGE_REMOVED || !part_is_within(x->path, top) ||
+            side_stat(k->new, x->path, &e, &is) ||
+            (x->kind == CHANGE_CHANGED && side_stat(before, x->path, &e, &was)))
+            continue;
+        if ((was.st_uid != is.st_uid || (x->kind == CHANGE_CHANGED && was.st_gid != is.st_gid)) &&
+            n++ == 0)
+            first =
+                client_format(k->c, "\"%s\" gets the owner %u:%u of its source instead of %u:%u",
+                              x->path, is.st_uid, is.st_gid, was.st_uid, was.st_gid);
+    }
+    if (first)
+        client_warn("%s%s; --owner keep prevents that", first,
+                    n > 1 ? client_format(k->c, ", and %zu more change theirs", n - 1) : "");
+}

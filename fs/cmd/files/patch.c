@@ -1,0 +1,357 @@
+/* The output has the form of git, which patch(1) and `git apply` read. diff(1) compares the lines.
+ * What that form cannot say stands on lines that begin with #. */
+#include "fs/cmd/files/patch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/base/terminal.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "fs/common/hash.h"
+
+/* ---- What was touched ---- */
+
+struct touched {
+    bool deep; /* what is below it may differ, too */
+    UT_hash_handle hh;
+    char path[];
+};
+
+static void touch(struct patch *p, const char *path, bool deep)
+{
+    struct touched *t;
+
+    if (!path_is_within(path, p->path)) {
+        if (!deep || !path_is_within(p->path, path))
+            return;
+        path = p->path; /* a directory above it was renamed */
+    }
+    HASH_FIND_STR(p->touched, path, t);
+    if (!t) {
+        t = client_memory(calloc(1, sizeof *t + strlen(path) + 1));
+        strcpy(t->path, path);
+        HASH_ADD_STR(p->touched, path, t);
+        client_memory(t->hh.tbl);
+    }
+    t->deep = t->deep || deep;
+}
+
+void patch_touch(struct patch *p, const struct event *e)
+{
+    touch(p, e->path, strcmp(e->what, "attrib") != 0);
+    if (e->old_path)
+        touch(p, e->old_path, true);
+}
+
+void patch_clear(struct patch *p)
+{
+    struct touched *t = p->touched;
+
+    HASH_CLEAR(hh, p->touched);
+    while (t) {
+        struct touched *next = t->hh.next;
+
+        free(t);
+        t = next;
+    }
+}
+
+/* A slash sorts first, so that all below a directory follows it at once. */
+static int by_path(const struct touched *a, const struct touched *b)
+{
+    const unsigned char *x = (const unsigned char *)a->path, *y = (const unsigned char *)b->path;
+
+    while (*x && *x == *y)
+        x++, y++;
+    return (*x == '/' ? 1 : *x * 2) - (*y == '/' ? 1 : *y * 2);
+}
+
+/* Leaves out what lies below a deep one. The caller frees them. */
+static struct revision_scope *scopes_of(struct patch *p, size_t *n)
+{
+    struct revision_scope *scopes =
+        client_memory(calloc(HASH_COUNT(p->touched) + 1, sizeof *scopes));
+
+    *n = 0;
+    HASH_SORT(p->touched, by_path);
+    for (const struct touched *t = p->touched; t; t = t->hh.next)
+        if (*n == 0 || !scopes[*n - 1].depth || !path_is_within(t->path, scopes[*n - 1].path))
+            scopes[(*n)++] = (struct revision_scope){t->path, t->deep ? REVISION_DEEP : 0};
+    return scopes;
+}
+
+int patch_open(struct patch *p, int64_t rev, struct side *out)
+{
+    struct revision_query query = {.rev = rev, .detail = REVISION_HASHES};
+    struct revision_scope *scopes = scopes_of(p, &query.n_scopes);
+    int status;
+
+    query.scopes = scopes;
+    status = revision_open_some(p->c, &query, out);
+    free(scopes);
+    return status;
+}
+
+int patch_compare(struct patch *p, struct comparison *k)
+{
+    size_t n;
+    struct revision_scope *scopes = scopes_of(p, &n);
+    int status = 0;
+
+    for (size_t i = 0; !status && i < n; i++)
+        status = compare(k, scopes[i].path, scopes[i].depth > 0);
+    free(scopes);
+    return status;
+}
+
+/* ---- The lines of one file ---- */
+
+/* Returns a descriptor with these bytes, or -1 with errno. */
+static int memory_file(const struct buf *bytes)
+{
+    const int fd = memfd_create("quorumfs", MFD_CLOEXEC);
+
+    for (size_t at = 0; fd >= 0 && at < bytes->len;) {
+        const ssize_t n = pwrite(fd, bytes->data + at, bytes->len - at, (off_t)at);
+
+        if (n < 0) {
+            close(fd);
+            return -1;
+        }
+        at += (size_t)n;
+    }
+    return fd;
+}
+
+/* Runs diff(1) with the old content, the new one and its output in fds. 0 or an errno. */
+static int spawn_diff(const int fds[3])
+{
+    char old[32], new[32];
+    char *const argv[] = {"diff", "-a", "-u", old, new, NULL};
+    char *const envp[] = {"LC_ALL=C", NULL};
+    posix_spawn_file_actions_t actions;
+    int error = posix_spawn_file_actions_init(&actions), status = 0;
+    pid_t pid = 0;
+
+    if (error)
+        return error;
+    snprintf(old, sizeof old, "/proc/self/fd/%d", fds[0]);
+    snprintf(new, sizeof new, "/proc/self/fd/%d", fds[1]);
+    for (int i = 0; !error && i < 3; i++) /* onto itself: it stays open in the child */
+        error = posix_spawn_file_actions_adddup2(&actions, fds[i], i < 2 ? fds[i] : STDOUT_FILENO);
+    if (!error)
+        error = posix_spawnp(&pid, "diff", &actions, NULL, argv, envp);
+    posix_spawn_file_actions_destroy(&actions);
+    if (!error && waitpid(pid, &status, 0) < 0)
+        error = errno;
+    return error ? error : WIFEXITED(status) && WEXITSTATUS(status) <= 1 ? 0 : EIO;
+}
+
+static int run_diff(const struct buf *old, const struct buf *new, struct buf *out)
+{
+    const int fds[3] = {memory_file(old), memory_file(new), memory_file(out)};
+    int error = fds[0] < 0 || fds[1] < 0 || fds[2] < 0 ? errno : spawn_diff(fds);
+
+    if (!error)
+        error = lseek(fds[2], 0, SEEK_SET) < 0 ? errno : path_read_all(fds[2], out);
+    for (int i = 0; i < 3; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+    return error;
+}
+
+static void show_hunks(const struct client *c, const char *text, size_t left)
+{
+    while (left > 0) {
+        const char *end = memchr(text, '\n', left);
+        const size_t len = end ? (size_t)(end - text) : left;
+        const enum terminal_colour colour = *text == '+'   ? TERMINAL_GREEN
+                                            : *text == '-' ? TERMINAL_RED
+                                            : *text == '@' ? TERMINAL_CYAN
+                                                           : TERMINAL_PLAIN;
+
+        terminal_set_colour(c, colour);
+        show_line(text, len);
+        terminal_set_colour(c, TERMINAL_PLAIN);
+        putchar('\n');
+        text += len + (end != NULL);
+        left -= len + (end != NULL);
+    }
+}
+
+/* diff(1) names the files in its first two lines, which are left out. */
+static int print_hunks(struct comparison *k)
+{
+    struct buf out = {0};
+    const int error = run_diff(&k->old_bytes, &k->new_bytes, &out);
+    const char *hunks = error ? NULL : memmem(out.data, out.len, "\n@@", 3);
+
+    if (hunks) {
+        const size_t len = out.len - (size_t)(++hunks - (const char *)out.data);
+
+        if (k->c->columns)
+            show_hunks(k->c, hunks, len);
+        else
+            fwrite(hunks, 1, len, stdout);
+    }
+    buf_fini(&out);
+    return error ? client_fail(k->c, "cannot run the program diff: %s", strerror(error)) : 0;
+}
+
+static void print_label(const char *before, const char *prefix, const char *path, bool exists,
+                        const char *after)
+{
+    fputs(before, stdout);
+    if (exists)
+        show_name(prefix, path, "");
+    else
+        fputs("/dev/null", stdout);
+    fputs(after, stdout);
+}
+
+static bool is_binary(const struct buf *bytes)
+{
+    return bytes->len > 0 && memchr(bytes->data, 0, bytes->len);
+}
+
+static unsigned git_mode(const struct stat *st)
+{
+    return S_ISLNK(st->st_mode) ? S_IFLNK : st->st_mode;
+}
+
+/* `was` or `is` is NULL if the file is not there. The contents are in k. */
+static int print_file(struct comparison *k, const char *path, const struct stat *was,
+                      const struct stat *is, bool same_content)
+{
+    const bool binary = is_binary(&k->old_bytes) || is_binary(&k->new_bytes);
+
+    terminal_set_colour(k->c, TERMINAL_BOLD);
+    print_label("diff --git ", "a/", path, true, " ");
+    print_label("", "b/", path, true, "");
+    terminal_set_colour(k->c, TERMINAL_PLAIN);
+    putchar('\n');
+    if (was && is && was->st_mode != is->st_mode)
+        printf("old mode %06o\nnew mode %06o\n", git_mode(was), git_mode(is));
+    else if (is && !was)
+        printf("new file mode %06o\n", git_mode(is));
+    else if (was && !is)
+        printf("deleted file mode %06o\n", git_mode(was));
+    else if (was && S_ISLNK(was->st_mode))
+        printf("index 1111111..2222222 %06o\n", git_mode(was)); /* only this says "a link" */
+    if (was && !is && same_content)
+        printf("index e69de29..0000000\n"); /* git's name of an empty file; patch(1) needs it */
+    if (same_content)
+        return 0;
+    print_label(binary ? "Binary files " : "--- ", "a/", path, was, binary ? " and " : "\n");
+    print_label(binary ? "" : "+++ ", "b/", path, is, binary ? " differ\n" : "\n");
+    if (binary && !strcmp(k->c->name, "diff"))
+        client_warn("this diff will not apply: it lacks the content of the binary file \"%s\"",
+                    path);
+    return binary ? 0 : print_hunks(k);
+}
+
+/* ---- One change ---- */
+
+static void begin_note(const struct change *x)
+{
+    printf("# ");
+    show_name("", *x->path ? x->path : ".", x->type == S_IFDIR ? "/" : "");
+    printf(": ");
+}
+
+static void print_notes(const struct change *x, const struct stat *was, const struct stat *is,
+                        bool same_content)
+{
+    const bool same_owner = was->st_uid == is->st_uid && was->st_gid == is->st_gid;
+
+    if (!same_owner) {
+        begin_note(x);
+        printf("owner %u:%u -> %u:%u\n", was->st_uid, was->st_gid, is->st_uid, is->st_gid);
+    }
+    if (x->type == S_IFDIR && was->st_mode != is->st_mode) {
+        begin_note(x);
+        printf("mode %04o -> %04o\n", was->st_mode & 07777, is->st_mode & 07777);
+    }
+    if (same_owner && same_content && was->st_mode == is->st_mode) {
+        begin_note(x);
+        printf("extended attributes differ\n");
+    }
+}
+
+static int read_side(struct side *s, const struct change *x, struct stat *st, struct buf *content)
+{
+    struct side_entry e;
+    int error = side_stat(s, x->path, &e, st);
+
+    return error || x->type == S_IFDIR ? error : side_content(&e, st->st_mode, content);
+}
+
+static int print_change(struct comparison *k, const struct change *x)
+{
+    const bool had = x->kind != CHANGE_ADDED, has = x->kind != CHANGE_REMOVED;
+    struct buf *old = &k->old_bytes, *new = &k->new_bytes;
+    struct stat was = {0}, is = {0};
+    bool same;
+    int error;
+
+    buf_clear(old);
+    buf_clear(new);
+    error = had ? read_side(k->old, x, &was, old) : 0;
+    if (!error && has)
+        error = read_side(k->new, x, &is, new);
+    if (error)
+        return compare_unreadable(k, k->new, x->path, error);
+    same = old->len == new->len && (old->len == 0 || !memcmp(old->data, new->data, old->len));
+    if (had && has)
+        print_notes(x, &was, &is, same);
+    if (x->type == S_IFDIR && had != has) {
+        begin_note(x);
+        printf(has ? "new directory\n" : "deleted directory\n");
+    }
+    if (x->type == S_IFDIR || (had && has && same && was.st_mode == is.st_mode))
+        return 0;
+    return print_file(k, x->path, had ? &was : NULL, has ? &is : NULL, same);
+}
+
+static void print_json(const struct comparison *k, int64_t old_rev, int64_t new_rev)
+{
+    struct json_object *all = show_json_object();
+
+    show_json_number(all, "from_revision", old_rev);
+    show_json_number(all, "revision", new_rev);
+    show_json_set(all, "changes", changes_json(&k->changes));
+    show_json(all);
+}
+
+int patch_print(struct patch *p, int64_t old_rev, int64_t new_rev)
+{
+    struct side old = {.root = -1, .top = ""}, new = old;
+    struct comparison k = {
+        .c = p->c, .old = &old, .new = &new, .owners = true, .lost_xattrs = true, .lenient = true};
+    const bool json = p->c->option[CLIENT_JSON];
+    int status = patch_open(p, old_rev, &old);
+
+    if (!status)
+        status = patch_open(p, new_rev, &new);
+    if (!status)
+        status = patch_compare(p, &k);
+    changes_prefetch(&old, &k.changes);
+    changes_prefetch(&new, &k.changes);
+    for (size_t i = 0; !status && !json && i < k.changes.n; i++)
+        status = print_change(&k, &k.changes.list[i]);
+    if (!status && json)
+        print_json(&k, old_rev, new_rev);
+    p->unread += k.unread;
+    compare_fini(&k);
+    side_close(&old);
+    side_close(&new);
+    return status;
+}

@@ -1,0 +1,644 @@
+/* `quorumfs rollout`, and the waiting of `publish --wait`. A report says up to which revision its
+ * follower has read the log. So it is about the newest state of a path only if the path has not
+ * changed since then. */
+#include "fs/cmd/files/rollout.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/base/terminal.h"
+#include "fs/cmd/endpoint/events.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { ASK_AGAIN_MS = 200, JUST_LEFT_S = 5 };
+
+static const int64_t RECENT_REVISIONS = 20000;
+static const int64_t GRACE_NS = 2000000000; /* for the followers of a member that has just started,
+                                               and those that connect anew */
+
+/* The reports of followers with a token are lost with their member, and they wait 10 s for it. */
+static const int64_t FAILOVER_NS = 20000000000;
+
+/* A follower with a line has the machine 0, and the line's name as its host. */
+static int by_follower(const void *a, const void *b)
+{
+    const struct follower_report *x = a, *y = b;
+    const int order = x->machine ? 0 : strcmp(x->host, y->host);
+
+    if (x->machine != y->machine)
+        return x->machine < y->machine ? -1 : 1;
+    if (x->uid != y->uid)
+        return x->uid < y->uid ? -1 : 1;
+    return order ? order : strcmp(x->name, y->name);
+}
+
+/* Such a follower has a report for each path of its part. Any other has one, whose path may change.
+ */
+static int by_report(const void *a, const void *b)
+{
+    const struct follower_report *x = a, *y = b;
+    const int order = by_follower(a, b);
+
+    return order || x->machine ? order : strcmp(x->path, y->path);
+}
+
+/* Clones of a machine share a line and a name. A follower that restarts keeps both, too. So only
+ * reports that are there at the same time are told apart by their process. */
+static int then_by_process(int order, const struct follower_report *x,
+                           const struct follower_report *y)
+{
+    return order ? order : (x->process > y->process) - (x->process < y->process);
+}
+
+static int by_report_and_process(const void *a, const void *b)
+{
+    return then_by_process(by_report(a, b), a, b);
+}
+
+static int by_follower_and_process(const void *a, const void *b)
+{
+    return then_by_process(by_follower(a, b), a, b);
+}
+
+static int by_path(const struct follower_report *x, const struct follower_report *y)
+{
+    const int order = strcmp(x->path, y->path);
+
+    return order ? order : strcmp(x->links, y->links);
+}
+
+static int by_path_and_follower(const void *a, const void *b)
+{
+    return by_path(a, b) ? by_path(a, b) : by_follower(a, b);
+}
+
+static bool decides(const struct rollout *r, const struct follower_report *f)
+{
+    return trust_includes(r->trust, f->uid);
+}
+
+/* `tokens` is read when it is first needed. */
+static bool is_revoked(struct client *c, struct listed_parts *tokens,
+                       const struct follower_report *f)
+{
+    if (f->machine || (!tokens->list && parts_list(c, tokens))) {
+        buf_clear(c->why);
+        return false;
+    }
+    return !parts_find(tokens, f->host);
+}
+
+/* Of two reports of one process. The member that a follower has left may not know yet. */
+static bool is_newer(const struct follower_report *x, const struct follower_report *y)
+{
+    if (x->life == FOLLOWER_DEPARTED || y->life == FOLLOWER_DEPARTED)
+        return x->life == FOLLOWER_DEPARTED;
+    return (x->life == FOLLOWER_LOST) != (y->life == FOLLOWER_LOST) ? y->life == FOLLOWER_LOST
+                                                                    : x->age_s < y->age_s;
+}
+
+/* A lost one that has come back, was forgotten, or whose token is revoked, has departed. The
+ * reports are sorted. */
+static void settle_lost(struct rollout *r)
+{
+    struct follower_report *all = r->known.list;
+    struct listed_parts tokens = {0};
+
+    for (size_t first = 0, end; first < r->known.n; first = end) {
+        for (end = first; end < r->known.n && !by_follower(&all[end], &all[first]);)
+            end++;
+        for (size_t i = first; i < end; i++) {
+            bool is_settled = all[i].life != FOLLOWER_LOST || is_revoked(r->c, &tokens, &all[i]);
+
+            for (size_t j = first; !is_settled && j < end; j++)
+                is_settled = follower_supersedes(all[j].life, all[j].age_s, all[i].age_s);
+            if (!is_settled || all[i].life != FOLLOWER_LOST)
+                continue;
+            all[i].life = FOLLOWER_DEPARTED;
+            all[i].age_s = INT32_MAX; /* so it says nothing of the others */
+        }
+    }
+}
+
+int rollout_begin(struct client *c, const char *path, const struct trust *trust, struct rollout *r)
+{
+    struct follower_report *all;
+    size_t kept = 0;
+    int status;
+
+    *r = (struct rollout){.c = c, .path = path, .trust = trust};
+    status = reports_collect(c, path, &r->known);
+    if (status)
+        return status;
+    all = r->known.list;
+    qsort(all, r->known.n, sizeof *all, by_report_and_process);
+    for (size_t i = 0; i < r->known.n; i++)
+        if (kept == 0 || by_report_and_process(&all[kept - 1], &all[i]))
+            all[kept++] = all[i];
+        else if (is_newer(&all[i], &all[kept - 1]))
+            all[kept - 1] = all[i];
+    r->known.n = kept;
+    settle_lost(r);
+    return 0;
+}
+
+/* Counts the lines that may read the path and have no follower, if they were in use at that time or
+ * later. */
+static size_t lines_away(struct rollout *r, int64_t since_s)
+{
+    const char *root = endpoint_rules(r->c)->root;
+    struct listed_parts all = {0};
+    size_t n = 0;
+
+    if ((!root || !access(client_format(r->c, "%s/" STORE_PARTS, root), F_OK)) &&
+        parts_list(r->c, &all))
+        buf_clear(r->c->why); /* the list is empty then */
+    for (size_t i = 0; i < all.n; i++)
+        n += all.list[i].connections == 0 && all.list[i].used_s >= since_s &&
+             !strcmp(all.list[i].state, "ok") && parts_concern(r->c, &all.list[i], r->path);
+    return n;
+}
+
+/* The last change of a path behind `after`, up to `last`; 0: there is none. If the log cannot tell,
+ * `last` may be one. */
+static int64_t last_change(struct client *c, const char *path, int64_t after, int64_t last)
+{
+    int64_t rev = 0;
+
+    while (after < last) {
+        struct events events = {0};
+
+        if (events_read_some(c, path, &after, last, &events)) {
+            buf_clear(c->why);
+            after = rev = last;
+        } else if (events.n > 0) {
+            rev = events.list[events.n - 1].rev;
+        }
+        events_free(&events);
+    }
+    return rev;
+}
+
+/* The same for a follower's path and the links that lead there. The log is read only from `floor`
+ * on. A follower that is further behind counts as behind a change. */
+static int64_t last_change_for(struct client *c, const struct follower_report *f, int64_t after,
+                               int64_t floor, int64_t last)
+{
+    char *rest = client_format(c, "%s", f->links);
+    int64_t rev = after < floor ? floor : 0;
+
+    for (const char *path = f->path; rest; path = strsep(&rest, "\n")) {
+        const int64_t one = last_change(c, path, after < floor ? floor : after, last);
+
+        rev = one > rev ? one : rev;
+    }
+    return rev;
+}
+
+/* A follower that lives reads the log every few seconds. */
+static int64_t oldest_believed(struct client *c, int64_t head)
+{
+    int64_t rev = head;
+
+    if (head <= RECENT_REVISIONS)
+        return 0;
+    if (revision_find(c, "2m ago", true, &rev))
+        buf_clear(c->why);
+    return rev < head - RECENT_REVISIONS ? rev : head - RECENT_REVISIONS;
+}
+
+/* Makes the state of a report the state of the change `rev`, which is 0 if the follower has seen
+ * all changes. With --now, `head` is the revision that says so. */
+static void judge(struct rollout *r, struct follower_report *f, int64_t rev, int64_t head)
+{
+    if (f->seen < rev) {
+        f->state = f->delay_s && !r->c->option[CLIENT_NOW] ? FOLLOWER_DUE : FOLLOWER_BUSY;
+        f->due_in_s = f->delay_s + f->age_s;
+        f->why = "";
+    } else if (f->state == FOLLOWER_DUE && r->c->option[CLIENT_NOW]) {
+        f->state = f->runs >= head ? FOLLOWER_RUNS : FOLLOWER_BUSY;
+    }
+    if ((f->age_s > FOLLOWER_SILENT_AFTER_S && f->seen < rev) ||
+        (f->is_cut_off && f->state != FOLLOWER_RUNS))
+        f->life = FOLLOWER_LOST;
+    if (f->life == FOLLOWER_LOST)
+        f->state = FOLLOWER_SILENT;
+    f->due_in_s = f->state == FOLLOWER_DUE && f->due_in_s > f->age_s ? f->due_in_s - f->age_s : 0;
+    r->due_in_s = f->due_in_s > r->due_in_s ? f->due_in_s : r->due_in_s;
+}
+
+static int how_far_behind(const struct follower_report *f)
+{
+    static const int ranks[FOLLOWER_STATES] = {
+        [FOLLOWER_DUE] = 1, [FOLLOWER_BUSY] = 2, [FOLLOWER_SILENT] = 3, [FOLLOWER_REFUSED] = 4};
+
+    return ranks[f->state];
+}
+
+/* Each follower counts once, by its worst report. */
+static void count_followers(struct rollout *r)
+{
+    struct follower_report *all = r->known.list;
+    size_t kept = 0;
+
+    if (all)
+        qsort(all, r->known.n, sizeof *all, by_follower_and_process);
+    for (size_t i = 0; all && i < r->known.n; i++)
+        if (kept == 0 || by_follower_and_process(&all[kept - 1], &all[i]))
+            all[kept++] = all[i];
+        else if (how_far_behind(&all[i]) > how_far_behind(&all[kept - 1]))
+            all[kept - 1] = all[i];
+    r->known.n = kept;
+    memset(r->n, 0, sizeof r->n);
+    for (size_t i = 0; i < kept; i++)
+        r->n[all[i].state]++;
+}
+
+/* Judges all by the tree at `head`. `only_changed`: leaves out whose path `head` has not changed.
+ */
+static void judge_all(struct rollout *r, int64_t head, bool only_changed)
+{
+    struct follower_report *all = r->known.list;
+    const int64_t floor = only_changed ? 0 : oldest_believed(r->c, head);
+    size_t kept = 0;
+
+    for (size_t i = 0; all && i < r->known.n; i++)
+        if (all[i].life != FOLLOWER_DEPARTED)
+            all[kept++] = all[i];
+    r->known.n = kept;
+    kept = 0;
+    if (all)
+        qsort(all, r->known.n, sizeof *all, by_path_and_follower);
+    r->due_in_s = r->rev = 0;
+    for (size_t i = 0, end; i < r->known.n; i = end) {
+        int64_t seen = head, newest = head, rev;
+
+        for (end = i; end < r->known.n && !by_path(&all[end], &all[i]); end++)
+            seen = all[end].seen < seen && all[end].life != FOLLOWER_LOST ? all[end].seen : seen;
+        rev = last_change_for(r->c, &all[i], only_changed ? head - 1 : seen, floor, head);
+        for (size_t j = i; j < end && (rev || !only_changed); j++) {
+            newest =
+                all[j].newest < newest && all[j].life != FOLLOWER_LOST ? all[j].newest : newest;
+            judge(r, &all[j], rev, head);
+            all[kept++] = all[j];
+        }
+        rev = rev && rev != floor ? rev : newest;
+        r->rev = rev > r->rev ? rev : r->rev;
+    }
+    r->known.n = kept;
+    count_followers(r);
+    r->rev = r->rev && !only_changed ? r->rev : head;
+}
+
+/* ---- Printing ---- */
+
+static const char *span(struct client *c, int64_t s)
+{
+    if (s < 120)
+        return client_format(c, "%" PRId64 " s", s);
+    return s < 7200 ? client_format(c, "%" PRId64 " min", (s + 30) / 60)
+                    : client_format(c, "%" PRId64 " h", (s + 1800) / 3600);
+}
+
+/* NULL: none of the followers that decide is in that state, and with `or_other` no other one. */
+static const struct follower_report *first_in(const struct rollout *r, enum follower_state state,
+                                              bool or_other)
+{
+    const struct follower_report *other = NULL;
+
+    for (size_t i = 0; i < r->known.n; i++) {
+        const struct follower_report *f = &r->known.list[i];
+
+        if (f->state == state && decides(r, f))
+            return f;
+        other = f->state == state && or_other && !other ? f : other;
+    }
+    return other;
+}
+
+static void put_counts(const struct rollout *r, struct buf *out)
+{
+    const size_t *n = r->n;
+
+    buf_printf(out, "revision %" PRId64 ": ", r->rev);
+    if (r->known.n == 0)
+        buf_printf(out, "nobody follows it");
+    else
+        buf_printf(out, "%zu run%s it", n[FOLLOWER_RUNS], n[FOLLOWER_RUNS] == 1 ? "s" : "");
+    if (n[FOLLOWER_BUSY])
+        buf_printf(out, ", %zu %s taking it", n[FOLLOWER_BUSY],
+                   n[FOLLOWER_BUSY] == 1 ? "is" : "are");
+    if (n[FOLLOWER_DUE])
+        buf_printf(out, ", %zu %s due in %s", n[FOLLOWER_DUE], n[FOLLOWER_DUE] == 1 ? "is" : "are",
+                   span(r->c, r->due_in_s));
+    if (n[FOLLOWER_SILENT])
+        buf_printf(out, ", %zu did not answer", n[FOLLOWER_SILENT]);
+    if (n[FOLLOWER_REFUSED])
+        buf_printf(out, ", %zu refused", n[FOLLOWER_REFUSED]);
+    if (r->known.n_away)
+        buf_printf(out, " (%zu machine%s away)", r->known.n_away,
+                   r->known.n_away == 1 ? " is" : "s are");
+}
+
+static const char *failure_text(struct client *c, const struct follower_report *f)
+{
+    const char *user =
+        f->uid == 0 || f->uid == geteuid() ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
+    char *text = client_format(c, "%s%s: %s", f->host, user,
+                               f->state == FOLLOWER_SILENT ? "no answer" : f->why);
+    const char *shown = "";
+
+    for (char *p = text; (p = strpbrk(p, c->columns ? "\n\t" : "\n"));)
+        *p = ' ';
+    for (const char *field; (field = strsep(&text, "\t"));) /* scripts get the check's tabs */
+        shown = client_format(c, "%s%s%s", shown, (char *)client_keep(c, show_escaped(field)),
+                              text ? "\t" : "");
+    return shown;
+}
+
+void rollout_print(const struct rollout *r)
+{
+    const struct follower_report *failed = NULL;
+    struct buf line = {0};
+
+    put_counts(r, &line);
+    for (int or_other = 0; !failed && or_other < 2; or_other++) {
+        failed = first_in(r, FOLLOWER_REFUSED, or_other);
+        failed = failed ? failed : first_in(r, FOLLOWER_SILENT, or_other);
+    }
+    buf_printf(&line, "%s%s\n", failed ? ". " : "", failed ? failure_text(r->c, failed) : "");
+    terminal_write(stdout, buf_cstr(&line), r->c->columns);
+    buf_fini(&line);
+}
+
+struct json_object *rollout_json(const struct rollout *r)
+{
+    struct json_object *all = show_json_object(), *list = show_json_array();
+
+    show_json_number(all, "revision", r->rev);
+    for (enum follower_state state = FOLLOWER_RUNS; state < FOLLOWER_STATES; state++)
+        show_json_number(all, reports_state_name(state), (int64_t)r->n[state]);
+    show_json_number(all, "machines_away", (int64_t)r->known.n_away);
+    for (size_t i = 0; i < r->known.n; i++) {
+        const struct follower_report *f = &r->known.list[i];
+        struct json_object *one = show_json_object();
+
+        show_json_number(one, "id", f->machine);
+        show_json_text(one, "host", f->host);
+        show_json_number(one, "uid", f->uid);
+        show_json_text(one, "name", f->name);
+        show_json_text(one, "path", *f->path ? f->path : ".");
+        show_json_text(one, "state", reports_state_name(f->state));
+        show_json_text(one, "life", follower_life_name(f->life));
+        show_json_number(one, "copy_revision", f->runs);
+        show_json_number(one, "due_in_seconds", f->due_in_s);
+        show_json_text(one, "why", f->why);
+        show_json_append(list, one);
+    }
+    show_json_set(all, "followers", list);
+    return all;
+}
+
+/* Only its own machine has the report of a follower on a mount. */
+static int forget_lost(struct rollout *r)
+{
+    int64_t self = 0;
+
+    if (endpoint_rules(r->c)->is_confined)
+        return client_fail(r->c, "--forget needs a mount or a data directory of a member");
+    if (endpoint_status(r->c, "member", &self))
+        return OPTS_EXIT_FAILED;
+    for (struct follower_report *f = r->known.list; f < r->known.list + r->known.n; f++) {
+        int error;
+
+        if (f->life != FOLLOWER_LOST)
+            continue;
+        if (f->machine && f->machine != self) {
+            client_warn("only %s can forget \"%s\": there, as root, write that name to "
+                        ".quorum/followers in the mount",
+                        f->host, f->name);
+            continue;
+        }
+        error = reports_forget(r->c, f);
+        if (error)
+            return client_fail(r->c, "cannot forget \"%s\": %s", f->name, client_strerror(error));
+        f->life = FOLLOWER_DEPARTED;
+    }
+    return 0;
+}
+
+int client_rollout(struct client *c)
+{
+    const struct trust trust = {0};
+    struct rollout r;
+    const char *path = "";
+    int64_t head = 0;
+    int status = endpoint_open(c, c->words[0], true, &path);
+
+    if (!status)
+        status = revision_head(c, &head);
+    if (!status)
+        status = rollout_begin(c, path, &trust, &r);
+    if (!status && r.known.n == 0)
+        status = revision_knows_path(c, path, head);
+    if (status)
+        return status;
+    if (c->option[CLIENT_FORGET] && forget_lost(&r))
+        return OPTS_EXIT_FAILED;
+    judge_all(&r, head, false);
+    r.known.n_away += lines_away(&r, 0);
+    if (c->option[CLIENT_JSON])
+        show_json(rollout_json(&r));
+    else
+        rollout_print(&r);
+    for (size_t i = 0; !c->option[CLIENT_JSON] && i < r.known.n; i++) {
+        const struct follower_report *f = &r.known.list[i];
+
+        if (f->state < FOLLOWER_REFUSED && !*f->why)
+            continue;
+        printf("  ");
+        show_name("", f->name, "");
+        if (c->columns)
+            terminal_write(stdout, client_format(c, "\n    on %s\n", failure_text(c, f)),
+                           c->columns);
+        else
+            printf(" on %s\n", failure_text(c, f));
+    }
+    return r.n[FOLLOWER_REFUSED] || r.n[FOLLOWER_SILENT] ? OPTS_EXIT_FAILED : 0;
+}
+
+/* ---- Waiting ---- */
+
+/* `last` is from before the change, and outlives `now`. One that has run the change is done,
+ * whatever becomes of it. */
+static void remember(struct follower_report *last, struct follower_report *now)
+{
+    if (now->life == FOLLOWER_DEPARTED) {
+        last->life = FOLLOWER_DEPARTED;
+    } else if (now->life == FOLLOWER_LOST && last->life == FOLLOWER_RUNNING) {
+        *now = *last;
+        now->is_cut_off = true;
+    } else if (now->life == FOLLOWER_RUNNING && now->state == FOLLOWER_RUNS) {
+        last->state = now->state;
+        last->seen = now->seen;
+        last->runs = now->runs;
+        last->age_s = now->age_s;
+        last->why = "";
+    }
+    now->was_running = last->life == FOLLOWER_RUNNING;
+}
+
+/* Asks again. Who was there before the change and does not answer keeps the last report. */
+static void ask_again(struct rollout *r, const struct follower_reports *before)
+{
+    struct follower_report *all;
+    struct listed_parts tokens = {0};
+    size_t n;
+
+    if (rollout_begin(r->c, r->path, r->trust, r))
+        buf_clear(r->c->why); /* the member may be restarting; the time limit still holds */
+    n = r->known.n;
+    all = client_keep(r->c, calloc(n + before->n + 1, sizeof *all));
+    if (n > 0)
+        memcpy(all, r->known.list, n * sizeof *all);
+    for (size_t i = 0; i < before->n; i++) {
+        struct follower_report *last = &before->list[i];
+        struct follower_report *now = bsearch(last, all, n, sizeof *all, by_report_and_process);
+
+        if (last->life == FOLLOWER_DEPARTED)
+            continue;
+        now = now ? now : bsearch(last, all, n, sizeof *all, by_report);
+        if (now) {
+            remember(last, now);
+        } else {
+            all[r->known.n] = *last;
+            r->known.n += !is_revoked(r->c, &tokens, last);
+        }
+    }
+    r->known.list = all;
+}
+
+static bool is_awaited(const struct rollout *r, const struct follower_report *f)
+{
+    return decides(r, f) &&
+           (f->life == FOLLOWER_RUNNING || (f->life == FOLLOWER_LOST && f->was_running)) &&
+           (f->delay_s == 0 || r->c->option[CLIENT_NOW]) &&
+           (f->state == FOLLOWER_BUSY || f->state == FOLLOWER_SILENT);
+}
+
+static int conclude(struct rollout *r)
+{
+    const bool refused = first_in(r, FOLLOWER_REFUSED, false);
+    const struct follower_report *other = NULL;
+    size_t late = 0, deciding = 0;
+
+    for (size_t i = 0; i < r->known.n; i++) {
+        struct follower_report *f = &r->known.list[i];
+
+        deciding += decides(r, f);
+        if (!decides(r, f) && (!other || f->state == FOLLOWER_RUNS))
+            other = f;
+        if (refused || !is_awaited(r, f))
+            continue;
+        late++;
+        r->n[f->state]--;
+        f->state = FOLLOWER_SILENT;
+        r->n[f->state]++;
+    }
+    if (refused || late)
+        return client_fail(r->c, "revision %" PRId64 " %s", r->rev,
+                           refused ? "was refused" : "was not taken in time");
+    if (first_in(r, FOLLOWER_RUNS, false))
+        return 0;
+    if (other && (!deciding || other->state == FOLLOWER_RUNS))
+        return client_fail(r->c,
+                           "revision %" PRId64
+                           " is not confirmed (only other users follow it%s: add --trust %" PRId64
+                           " to count that user)",
+                           r->rev, deciding ? " without a delay" : "", other->uid);
+    return client_fail(r->c, "revision %" PRId64 " runs nowhere (no follower %s has answered)",
+                       r->rev, deciding ? "without a delay" : "of these files");
+}
+
+/* One that has just lost its connection may be connecting again. One that starts matters if it is
+ * the only one. */
+static bool may_come(const struct rollout *r, const struct follower_report *f, int64_t began_ns)
+{
+    if (f->life == FOLLOWER_LOST)
+        return f->age_s <= JUST_LEFT_S && clock_boottime_ns() < began_ns + GRACE_NS;
+    return f->life == FOLLOWER_STARTING && decides(r, f) && !first_in(r, FOLLOWER_RUNS, false);
+}
+
+/* Whether a follower's delay could end during the wait for a failover. That follower would then
+ * take a change that nobody has tried. */
+static bool has_short_delay(const struct rollout *r)
+{
+    for (size_t i = 0; !r->c->option[CLIENT_NOW] && i < r->known.n; i++)
+        if (r->known.list[i].delay_s > 0 && r->known.list[i].delay_s < 2 * FAILOVER_NS / SECOND)
+            return true;
+    return false;
+}
+
+/* A line that wraps could not be erased, so it is cut. */
+static void show_progress(const struct rollout *r)
+{
+    struct buf line = {0};
+
+    buf_printf(&line, "waiting for the followers, ");
+    put_counts(r, &line);
+    printf("\r\033[K%.*s", (int)r->c->columns - 1, buf_cstr(&line));
+    buf_fini(&line);
+}
+
+int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
+                  int64_t timeout_ns)
+{
+    const int64_t began_ns = clock_boottime_ns(), until_ns = began_ns + timeout_ns;
+    int64_t first_answer_ns = !has_short_delay(r) && lines_away(r, 0) > 0 ? FAILOVER_NS : GRACE_NS;
+    const int64_t asked_ns = clock_boottime_ns(); /* a silent member has delayed lines_away */
+    const struct follower_reports before = r->known;
+    const bool shows = r->c->columns > 0;
+    const size_t mark = client_mark(r->c);
+    bool is_over = false;
+
+    patience_hold_signals();
+    while (!is_over && !patience->signal) {
+        bool waits;
+
+        client_release(r->c, mark);
+        /* A change of its line ends a follower's connection. One that is back by now has its report
+         * below. */
+        waits = clock_boottime_ns() < began_ns + GRACE_NS &&
+                lines_away(r, clock_realtime_ns() / SECOND - JUST_LEFT_S) > 0;
+        ask_again(r, &before);
+        judge_all(r, rev, is_new);
+        if (has_short_delay(r))
+            first_answer_ns = GRACE_NS;
+        waits = waits || (!first_in(r, FOLLOWER_RUNS, false) &&
+                          clock_boottime_ns() < asked_ns + first_answer_ns);
+        for (size_t i = 0; i < r->known.n; i++)
+            waits = waits || is_awaited(r, &r->known.list[i]) ||
+                    may_come(r, &r->known.list[i], began_ns);
+        is_over = !waits || first_in(r, FOLLOWER_REFUSED, false) || clock_boottime_ns() >= until_ns;
+        if (shows && !is_over)
+            show_progress(r);
+        fflush(stdout);
+        (void)patience_pause(patience, is_over ? 0 : ASK_AGAIN_MS);
+    }
+    if (shows)
+        printf("\r\033[K");
+    if (is_over) {
+        r->known.n_away += lines_away(r, 0);
+        return conclude(r);
+    }
+    return client_fail(r->c, "revision %" PRId64 " was published before a signal ended the wait",
+                       r->rev);
+}

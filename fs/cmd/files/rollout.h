@@ -1,0 +1,36 @@
+/* How far a change has got with the followers of a path. */
+#ifndef QFS_FS_CMD_FILES_ROLLOUT_H
+#define QFS_FS_CMD_FILES_ROLLOUT_H
+
+#include "fs/cmd/endpoint/patience.h"
+#include "fs/cmd/files/reports.h"
+#include "fs/cmd/files/trust.h"
+
+struct json_object;
+
+struct rollout {
+    struct client *c;
+    const char *path;
+    const struct trust *trust;
+    struct follower_reports known; /* all that have answered since rollout_begin */
+    int64_t rev;                   /* that they are to run */
+    size_t n[FOLLOWER_STATES];
+    int64_t due_in_s; /* of the last one that is due */
+};
+
+/* These return 0 or an exit status. */
+
+/* Asks who follows. Called before a change, it shows who stops answering afterwards. */
+int rollout_begin(struct client *c, const char *path, const struct trust *trust, struct rollout *r);
+/* Waits until all followers of trusted users run `rev`; without --now only those without a
+ * delay. It fails at the first refusal, when the time is over, if nobody runs `rev` in the end, and
+ * at SIGINT, SIGTERM or SIGHUP. `is_new`: `rev` has just changed the path; followers of parts that
+ * it has not changed do not count. */
+int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
+                  int64_t timeout_ns);
+
+/* Prints one line. */
+void rollout_print(const struct rollout *r);
+struct json_object *rollout_json(const struct rollout *r);
+
+#endif

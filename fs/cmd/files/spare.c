@@ -1,0 +1,137 @@
+#include "fs/cmd/files/spare.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "fs/cmd/base/path.h"
+#include "store/store.h"
+
+static int find(struct side *s, const char *path, struct side_entry *out)
+{
+    struct stat st;
+
+    return s->listing ? side_stat(s, path, out, &st) : side_find(s, path, out);
+}
+
+static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased)
+{
+    struct side_entry e;
+    int error = find(s, path, &e);
+
+    if (error)
+        return compare_unreadable(k, s, path, error);
+    error = side_has_lease(&e, leased);
+    if (error == EACCES)
+        client_warn("you may not read \"%s\", so it counts as a file without a lease", path);
+    else if (error)
+        return compare_unreadable(k, s, path, error);
+    return 0;
+}
+
+/* publish writes what SRC has, so only its removals count. */
+static int touches_lease(struct comparison *k, const struct change *x, struct side *now,
+                         bool *leased)
+{
+    const bool rolls_back = now != NULL;
+    int status = 0;
+
+    if (x->kind == CHANGE_REMOVED)
+        status = has_lease(k, k->old, x->path, leased);
+    else if (rolls_back && x->kind == CHANGE_CHANGED)
+        status = has_lease(k, now, x->path, leased);
+    if (!status && !*leased && rolls_back && x->kind != CHANGE_REMOVED)
+        status = has_lease(k, k->new, x->path, leased);
+    return status;
+}
+
+static bool is_among(const struct changes *changes, const char *path)
+{
+    for (size_t i = 0; changes && i < changes->n; i++)
+        if (!strcmp(changes->list[i].path, path))
+            return true;
+    return false;
+}
+
+/* A CI job writes its token into the checkout. All who read DEST could then change it. */
+static void spare_token(struct comparison *k, const char *top)
+{
+    struct stat token, st;
+    struct side_entry e;
+
+    if (!k->c->option[CLIENT_LINE] || stat(k->c->option[CLIENT_LINE], &token))
+        return;
+    for (size_t i = 0; i < k->changes.n; i++) {
+        struct change *x = &k->changes.list[i];
+
+        if (x->kind == CHANGE_REMOVED || x->type != S_IFREG || !strcmp(x->path, top) ||
+            side_stat(k->new, x->path, &e, &st) || st.st_dev != token.st_dev ||
+            st.st_ino != token.st_ino)
+            continue;
+        x->spared = true;
+        client_warn("\"%s\" is left out, because it is the token of this command%s", x->path,
+                    x->kind == CHANGE_CHANGED
+                        ? "; if the tree's file of that name is a token, remove it, and end its "
+                          "secret with quorumfs token rotate NAME --grace 0s"
+                        : "");
+    }
+}
+
+/* The list is read from its end, so a directory comes after what is in it. */
+int spare_changes(struct comparison *k, const char *top, struct side *now,
+                  const struct changes *undone, size_t *leased)
+{
+    const char *stays = NULL; /* the last name of the old side that was spared */
+    const char *added = NULL; /* the last name that is added */
+    int status = 0;
+
+    if (!now)
+        spare_token(k, top);
+    for (size_t i = k->changes.n; !status && i-- > 0;) {
+        struct change *x = &k->changes.list[i];
+
+        x->spared = x->spared || (!*top && path_is_within(x->path, STORE_PARTS));
+        if (!x->spared && !x->same && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
+            strcmp(x->path, top) != 0) {
+            status = touches_lease(k, x, now, &x->spared);
+            x->spared = x->spared && !is_among(undone, x->path);
+            *leased += x->spared;
+        }
+        if (undone && x->kind == CHANGE_REMOVED && x->type == S_IFDIR && !is_among(undone, x->path))
+            x->spared = true;
+        if (x->kind == CHANGE_ADDED && !x->spared)
+            added = x->path;
+        if (x->kind != CHANGE_REMOVED)
+            continue;
+        if (x->spared)
+            stays = x->path;
+        x->spared = stays && path_is_within(stays, x->path);
+        if (x->spared && added && !strcmp(added, x->path))
+            status = client_fail(k->c,
+                                 "nothing was changed: \"%s\" is to change its type, but \"%s\" is "
+                                 "excluded or has a lease (see --leased)",
+                                 x->path, stays);
+    }
+    changes_drop_spared(&k->changes);
+    return status;
+}
+
+void spare_warn_of_leases(const struct changes *changes, struct side *before)
+{
+    int error = 0;
+
+    for (size_t i = 0; (!error || error == EACCES) && i < changes->n; i++) {
+        const struct change *x = &changes->list[i];
+        struct side_entry e;
+        bool leased = false;
+
+        if (x->kind != CHANGE_CHANGED || x->type != S_IFREG)
+            continue;
+        error = find(before, x->path, &e);
+        if (!error)
+            error = side_has_lease(&e, &leased);
+        if (leased)
+            client_warn("\"%s\" keeps its lease, and is removed when that ends; quorumfs put "
+                        "makes a file permanent",
+                        x->path);
+    }
+}

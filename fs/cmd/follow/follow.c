@@ -1,0 +1,776 @@
+/* `quorumfs follow`. Each round learns from its source which names of PATH have changed, and
+ * compares them with the local copy. If they differ, it prepares a new copy, checks it, switches
+ * and reloads (mirror.h).
+ *
+ * After a start, a refusal, a local edit or a loss of the source, all of PATH is compared. So
+ * nothing depends on what revision numbers meant before. It is also compared while the copy has
+ * something that the reload has built (built.h). */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/follow/built.h"
+#include "fs/cmd/follow/hook.h"
+#include "fs/cmd/follow/mirror.h"
+#include "fs/cmd/follow/options.h"
+#include "fs/cmd/follow/plain.h"
+#include "fs/cmd/follow/source.h"
+#include "fs/cmd/follow/survey.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+static const int64_t QUIET_NS = 100 * MS;    /* without a change end a burst */
+static const int64_t REMOVAL_NS = 1000 * MS; /* the same after a removal: it may be `rm -r` */
+static const int64_t BURST_NS = 1000 * MS;   /* the longest that other changes put a switch off */
+static const int64_t ROUND_NS = 10000 * MS;  /* between two rounds while nothing happens */
+static const int64_t RETRY_NS = 30000 * MS;
+static const int64_t STARTING_NS =
+    120 * SECOND; /* for which a service may start after its first files */
+static const int64_t DEPARTING_NS = 3 * SECOND; /* by which it may end before its follower */
+static const int64_t NEVER = INT64_MAX;
+
+struct follower {
+    struct client *c;
+    struct source *source;
+    struct mirror mirror;
+    struct plain plain; /* all zeros without --plain */
+    struct follow_options opt;
+    const char *name; /* in its reports */
+
+    int64_t newest;       /* the last change of the path, or a later revision */
+    int64_t changed_ns;   /* when that was made, by clock_boottime_ns */
+    bool is_removal;      /* as in source_news */
+    int64_t hurried;      /* a revision with --now that is still to be tried; 0: none */
+    int64_t equal_rev;    /* the last such revision that the good copy was found to equal */
+    int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
+    struct buf refusal;   /* of `newest`; empty: none */
+    uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
+    bool owes_reload;     /* the good copy is back, and its reload has failed */
+    int64_t reported_ns;
+    int64_t started_ns;
+    int64_t owed_ns;     /* since when it owes that */
+    bool awaits_service; /* its first reload has failed */
+    bool has_warned_of_parent;
+};
+
+static volatile sig_atomic_t ending; /* the signal that asks for the end */
+
+static void note_signal(int number)
+{
+    ending = number;
+}
+
+static int64_t due_ns(const struct follower *f)
+{
+    return *f->mirror.good && f->hurried < f->newest ? f->changed_ns + f->opt.delay_ns : 0;
+}
+
+/* A later change waits for its delay, and must not hold up one that was published with --now. */
+static bool has_older_hurry(const struct follower *f)
+{
+    return f->hurried > mirror_revision(&f->mirror) && clock_boottime_ns() < due_ns(f);
+}
+
+static bool is_starting(const struct follower *f)
+{
+    return !*f->mirror.good && (!f->refusal.len || f->awaits_service) &&
+           clock_boottime_ns() - f->started_ns < STARTING_NS;
+}
+
+/* If even the good copy cannot be reloaded, the service may just have been stopped, and the
+ * follower may be next. */
+static bool may_be_departing(const struct follower *f)
+{
+    return f->owes_reload && clock_boottime_ns() < f->owed_ns + DEPARTING_NS;
+}
+
+/* `departs`: this follower is stopped on purpose, so nobody is to wait for it. */
+static void report(struct follower *f, bool departs)
+{
+    const int64_t second = 1000 * MS, left_ns = due_ns(f) - clock_boottime_ns();
+    const int64_t runs = mirror_revision(&f->mirror);
+    const bool is_due = f->opt.delay_ns && left_ns > 0 && !has_older_hurry(f);
+    /* After a loss of the source it is not known yet whether an earlier refusal still holds. */
+    const bool refuses =
+        f->refusal.len && !may_be_departing(f) && (!f->refused_sum || f->next_ns == NEVER);
+    const struct follower_report r = {.name = f->name,
+                                      .state = refuses               ? FOLLOWER_REFUSED
+                                               : f->next_ns == NEVER ? FOLLOWER_RUNS
+                                               : is_due              ? FOLLOWER_DUE
+                                                                     : FOLLOWER_BUSY,
+                                      .life = departs          ? FOLLOWER_DEPARTED
+                                              : is_starting(f) ? FOLLOWER_STARTING
+                                                               : FOLLOWER_RUNNING,
+                                      .path = f->source->path,
+                                      .links = f->source->links,
+                                      .runs = runs > f->equal_rev ? runs : f->equal_rev,
+                                      .newest = f->newest,
+                                      .seen = f->source->seen,
+                                      .delay_s = (f->opt.delay_ns + second - 1) / second,
+                                      .due_in_s = is_due ? left_ns / second + 1 : 0,
+                                      .why = refuses ? buf_cstr(&f->refusal) : ""};
+
+    if (r.path)
+        f->source->kind->report(f->source, &r);
+    f->reported_ns = clock_boottime_ns();
+}
+
+/* ---- Learning what has changed ---- */
+
+static void note_news(struct follower *f, const struct source_news *news)
+{
+    f->newest = news->rev;
+    f->next_ns = clock_boottime_ns();
+    f->changed_ns = f->next_ns - news->age_ns;
+    f->is_removal = news->is_removal;
+    if (news->hurried || news->has_moved)
+        f->hurried = news->hurried;
+}
+
+/* A revision whose reload has failed stays refused, if the same files are found again. */
+static int begin(struct follower *f)
+{
+    struct source_news news = {0};
+    const int status = f->source->kind->begin(f->source, mirror_revision(&f->mirror), &news);
+
+    if (status)
+        return status;
+    source_forget_touched(f->source, true);
+    news.has_moved = true;
+    f->equal_rev = 0;
+    note_news(f, &news);
+    if (!f->refused_sum)
+        buf_clear(&f->refusal);
+    return 0;
+}
+
+static int await(struct follower *f, int64_t until_ns, struct source_news *news)
+{
+    int status;
+
+    *news = (struct source_news){0};
+    status = ending ? 0 : f->source->kind->await(f->source, until_ns, news);
+    if (status || !news->rev)
+        return status;
+    /* A revision with --now that cannot be opened any more is part of the newest one. */
+    if (f->source->opens_only_newest && f->hurried >= f->newest && f->next_ns != NEVER &&
+        !f->refusal.len)
+        news->hurried = news->rev;
+    note_news(f, news);
+    buf_clear(&f->refusal);
+    f->refused_sum = 0;
+    return 0;
+}
+
+/* Removals alone come to an end, since the names run out. */
+static int await_quiet(struct follower *f)
+{
+    const int64_t until_ns = clock_boottime_ns() + BURST_NS;
+    const size_t mark = client_mark(f->c);
+    struct source_news news = {0};
+    int status = 0;
+
+    while (!status && !ending) {
+        const int64_t quiet_ns = f->changed_ns + (f->is_removal ? REMOVAL_NS : QUIET_NS);
+        const int64_t now_ns = clock_boottime_ns();
+
+        if (now_ns >= quiet_ns || (now_ns >= until_ns && (!f->is_removal || news.has_others)))
+            break;
+        if (now_ns - f->reported_ns > ROUND_NS)
+            report(f, false);
+        status = await(f, quiet_ns, &news);
+        client_release(f->c, mark);
+    }
+    return status;
+}
+
+/* ---- Taking a revision ---- */
+
+struct attempt {
+    struct side old, new;
+    struct comparison k;
+    struct part_listing one_file;
+};
+
+static bool keeps_built(const struct follower *f)
+{
+    return !f->plain.c && f->opt.reload.command && built_exists(&f->mirror);
+}
+
+/* Makes the new side a directory that has only this file. */
+static int wrap_file(struct follower *f, struct attempt *a, const struct side_entry *e,
+                     const struct stat *st, const char *name)
+{
+    struct buf *content = &a->k.new_bytes;
+    const int error = side_content(e, st->st_mode, content);
+    const struct part_entry dir = {.path = client_format(f->c, "%s", f->source->path),
+                                   .mode = S_IFDIR | 0755};
+    const struct part_entry file = {.path = client_keep(f->c, path_concat(dir.path, name)),
+                                    .mode = st->st_mode,
+                                    .uid = st->st_uid,
+                                    .gid = st->st_gid,
+                                    .size = content->len,
+                                    .hash = part_hash(content->data, content->len),
+                                    .content = content->data};
+
+    if (error)
+        return compare_unreadable(&a->k, &a->new, dir.path, error);
+    client_memory(part_listing_add(&a->one_file, &dir));
+    client_memory(part_listing_add(&a->one_file, &file));
+    side_close(&a->new);
+    a->new.listing = &a->one_file;
+    return 0;
+}
+
+/* The copy lacks the directories above PATH. */
+static void warn_of_parent(struct follower *f, struct side *tree, mode_t mode)
+{
+    const char *path = f->source->path;
+
+    for (const char *slash = strchr(path, '/');
+         slash && !f->has_warned_of_parent && mode & (S_ISDIR(mode) ? S_IXOTH : S_IROTH);
+         slash = strchr(slash + 1, '/')) {
+        const char *above = client_format(f->c, "%.*s", (int)(slash - path), path);
+        struct side_entry e;
+        struct stat st;
+
+        f->has_warned_of_parent = !side_stat(tree, above, &e, &st) && !(st.st_mode & S_IXOTH);
+        if (f->has_warned_of_parent)
+            client_warn("in the tree, \"%s\" keeps other users out of \"%s\", but the copy "
+                        "lacks that directory: use --mode, or put \"%s\" into a private one",
+                        above, path, f->c->words[1]);
+    }
+}
+
+/* Release 0.5.0 left the directories above a token's paths open in its copies. So an upgrade can
+ * lock a service out, although nobody has changed the tree. */
+static void warn_of_closing(struct attempt *a)
+{
+    for (size_t i = 0; i < a->k.changes.n; i++) {
+        const struct change *x = &a->k.changes.list[i];
+        struct side_entry e;
+        struct stat was, now;
+
+        if (x->type == S_IFDIR && !side_stat(&a->new, x->path, &e, &now) && e.listed &&
+            e.listed->is_way && !(now.st_mode & S_IXOTH) &&
+            !side_stat(&a->old, x->path, &e, &was) && was.st_mode & S_IXOTH)
+            client_warn("the copy of \"%s\" now keeps other users out, as the tree does; if a "
+                        "service needs the files below, give it chmod o+x in the tree",
+                        *x->path ? x->path : ".");
+    }
+}
+
+static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct source *s = f->source;
+    int status = s->kind->open(s, rev, source_compares_all(s), &a->new), error;
+    const char *name = NULL;
+    struct side_entry e;
+    struct stat st;
+
+    if (status)
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st);
+    if (error && error != ENOENT)
+        return compare_unreadable(&a->k, &a->new, s->path, error);
+    if (error || !(S_ISDIR(st.st_mode) || (f->plain.c && S_ISREG(st.st_mode))))
+        return client_fail(f->c, "there is no %s \"%s\" in the tree%s",
+                           f->plain.c ? "file or directory" : "directory",
+                           *s->path ? s->path : f->c->words[0],
+                           !error && S_ISREG(st.st_mode)
+                               ? "; --plain follows a file. If DIR is to be that file, first "
+                                 "remove the empty directory that is there now"
+                               : "");
+    if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
+        warn_of_parent(f, &a->new, st.st_mode);
+    status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
+    if (status || !S_ISREG(st.st_mode))
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st); /* an entry lasts only until the next lookup */
+    return error ? compare_unreadable(&a->k, &a->new, s->path, error)
+                 : wrap_file(f, a, &e, &st, name);
+}
+
+static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct source *s = f->source;
+    struct side_entry e;
+    struct stat st;
+    int status;
+
+    if (source_compares_all(s))
+        mirror_begin_anew(&f->mirror);
+    *a = (struct attempt){.old = mirror_side(&f->mirror, s->path),
+                          .new = {.root = -1,
+                                  .top = "",
+                                  .owner = f->opt.keeps_owners ? NULL : &f->opt.owner,
+                                  .file_mode = f->opt.file_mode,
+                                  .is_open_to_owner = geteuid() != 0}};
+    a->k = (struct comparison){
+        .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
+    if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
+        source_forget_touched(s, true);
+        return find_changes(f, rev, a);
+    }
+    status = open_tree(f, rev, a);
+    if (!status)
+        status = source_compares_all(s) ? compare(&a->k, s->path, true)
+                                        : patch_compare(&s->touched, &a->k);
+    if (!status && s->kind->keep_vanished)
+        s->kind->keep_vanished(s, &a->new, &a->k.changes);
+    if (!status && source_compares_all(s) && keeps_built(f))
+        built_filter(&f->mirror, &a->k);
+    if (!status && a->new.listing)
+        warn_of_closing(a);
+    changes_prefetch(&a->new, &a->k.changes);
+    return status;
+}
+
+static void attempt_fini(struct attempt *a)
+{
+    compare_fini(&a->k);
+    side_forget(&a->old);
+    side_close(&a->new);
+    part_listing_fini(&a->one_file);
+}
+
+static int install(struct follower *f, bool *has_changed)
+{
+    *has_changed = false;
+    return f->plain.c ? plain_install(&f->plain, &f->mirror, has_changed) : 0;
+}
+
+static int reload(struct follower *f, int64_t rev)
+{
+    const char *root = f->plain.manifest.root;
+
+    return hook_run(f->c, &f->opt.reload, root ? root : f->mirror.dir, rev);
+}
+
+static int reload_good(struct follower *f)
+{
+    struct mirror *m = &f->mirror;
+    bool has_changed;
+    int status = install(f, &has_changed);
+
+    if (!status)
+        status = reload(f, mirror_revision(m));
+    f->owed_ns = f->owes_reload ? f->owed_ns : clock_boottime_ns();
+    f->owes_reload = status != 0;
+    if (status)
+        return status;
+    plain_confirm(&f->plain);
+    mirror_has_gone_back(m);
+    return 0;
+}
+
+/* With --plain, local edits are in DIR and not in the good copy. */
+static int repair(struct follower *f)
+{
+    bool has_changed;
+    const int status = install(f, &has_changed);
+
+    if (status || f->plain.manifest.is_dirty)
+        return status ? status : reload_good(f);
+    plain_confirm(&f->plain);
+    return 0;
+}
+
+/* There is no good copy. True: DIR is as it was before, and is reloaded. If that reload fails too,
+ * the service may need the new files to start, so they stay unless they replace others. */
+static bool go_back_to_originals(struct follower *f)
+{
+    bool has_changed, has_restored;
+
+    if (!f->plain.c || plain_uninstall(&f->plain, &has_changed, &has_restored) || !has_changed)
+        return false;
+    if (!reload(f, 0))
+        return true;
+    if (!has_restored)
+        (void)install(f, &has_changed);
+    return false;
+}
+
+/* True: the good copy is in use and reloaded. The first failure stays in c->why. */
+static bool go_back(struct follower *f, const struct comparison *k)
+{
+    struct mirror *m = &f->mirror;
+    const bool needs_reload =
+        !k || (f->plain.c ? f->plain.manifest.is_dirty : mirror_has_switched(m));
+
+    if (!*m->good)
+        return go_back_to_originals(f);
+    if (mirror_go_back(m, k))
+        return false;
+    if (needs_reload)
+        return !reload_good(f);
+    if (!f->owes_reload)
+        mirror_has_gone_back(m);
+    return false;
+}
+
+/* A failed reload disturbs the service. So it is tried again only if the good copy could not be
+ * reloaded either: then the revision is not to blame. */
+static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
+{
+    struct mirror *m = &f->mirror;
+    bool has_changed;
+    int status = mirror_prepare(m, k, rev);
+
+    if (!status) {
+        survey_warn_of_links(k);
+        status = hook_run(f->c, &f->opt.check, client_format(f->c, "%s/%s", m->shelf.path, m->next),
+                          rev);
+    }
+    if (status)
+        return status;
+    status = mirror_switch(m, k);
+    if (!status)
+        status = install(f, &has_changed);
+    if (status) {
+        (void)go_back(f, k);
+        return status;
+    }
+    status = reload(f, rev);
+    if (!status && f->opt.reload.command && !f->plain.c)
+        built_record(m, k);
+    if (!status)
+        status = mirror_confirm(m);
+    if (status) {
+        *for_good = go_back(f, k);
+        f->awaits_service = !*m->good && !*for_good;
+        return status;
+    }
+    plain_confirm(&f->plain);
+    f->owes_reload = false;
+    printf("revision %" PRId64 " is in use\n", rev);
+    return 0;
+}
+
+static void refuse(struct follower *f, int64_t rev, bool for_good)
+{
+    if (f->refusal.len == 0 && !f->c->option[CLIENT_ONCE])
+        client_warn("revision %" PRId64 " is refused: %s", rev, buf_cstr(f->c->why));
+    buf_fini(&f->refusal);
+    buf_move(&f->refusal, f->c->why);
+    f->next_ns = for_good ? NEVER
+                          : clock_boottime_ns() +
+                                (is_starting(f) ? SECOND + (clock_boottime_ns() - f->started_ns) / 4
+                                                : RETRY_NS);
+}
+
+/* Its refusal stands until the newest revision is due. */
+static int try_older_hurry(struct follower *f)
+{
+    struct attempt a;
+    bool for_good = false;
+    int status;
+
+    source_forget_touched(f->source, true);
+    status = find_changes(f, f->hurried, &a);
+    if (!status && a.k.changes.n > 0)
+        status = take(f, &a.k, f->hurried, &for_good);
+    attempt_fini(&a);
+    mirror_sweep(&f->mirror);
+    if (status) {
+        refuse(f, f->hurried, for_good);
+        f->next_ns = f->next_ns < due_ns(f) ? f->next_ns : due_ns(f);
+    }
+    if (!status)
+        f->equal_rev = f->hurried;
+    if (!status || for_good)
+        f->hurried = 0;
+    return status;
+}
+
+static void take_or_refuse(struct follower *f, struct comparison *k, int status)
+{
+    bool for_good = false;
+
+    f->awaits_service = false;
+    if (!status && f->refused_sum && f->refused_sum == survey_sum(k)) {
+        f->next_ns = NEVER;
+        return;
+    }
+    if (!status && f->refused_sum)
+        buf_clear(&f->refusal);
+    if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
+        status = reload_good(f);
+    else if (!status && f->plain.c && *f->mirror.good &&
+             (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
+        status = repair(f);
+    if (!status && k->changes.n > 0 && clock_boottime_ns() < due_ns(f)) {
+        f->next_ns = due_ns(f);
+        printf("revision %" PRId64 " is due in %" PRId64 " s\n", f->newest,
+               (f->next_ns - clock_boottime_ns()) / (1000 * MS) + 1);
+        buf_clear(&f->refusal);
+        return;
+    }
+    if (!status && k->changes.n > 0)
+        status = take(f, k, f->newest, &for_good);
+    if (!status && f->hurried >= f->newest)
+        f->equal_rev = f->hurried;
+    f->next_ns = NEVER;
+    f->refused_sum = for_good ? survey_sum(k) : 0;
+    source_forget_touched(f->source, status != 0 || keeps_built(f));
+    if (status)
+        refuse(f, f->newest, for_good);
+    else
+        buf_clear(&f->refusal);
+}
+
+/* The search may be long, so it is made only if a change would have to wait. */
+static bool finds_hurried(struct follower *f)
+{
+    struct source *s = f->source;
+    const int64_t rev = s->kind->find_hurried && clock_boottime_ns() < due_ns(f)
+                            ? s->kind->find_hurried(s, mirror_revision(&f->mirror))
+                            : 0;
+
+    f->hurried = rev ? rev : f->hurried;
+    return rev != 0;
+}
+
+/* The path is at `seen` as it was at `newest`, and that revision is not compacted so soon. */
+static void try_newest(struct follower *f)
+{
+    struct attempt a;
+    int status;
+
+    if (has_older_hurry(f) && !f->refused_sum && try_older_hurry(f))
+        return;
+    status = find_changes(f, f->source->seen, &a);
+    if (!status && a.k.changes.n > 0 && finds_hurried(f)) {
+        attempt_fini(&a);
+        try_newest(f);
+        return;
+    }
+    take_or_refuse(f, &a.k, status);
+    fflush(stdout);
+    attempt_fini(&a);
+}
+
+/* ---- Rounds ---- */
+
+static bool is_in_place(const struct follower *f)
+{
+    return mirror_is_in_place(&f->mirror, f->plain.c ? f->plain.copies : f->c->words[1]);
+}
+
+static const char *dir_of(const struct follower *f)
+{
+    return f->plain.c ? f->plain.dir : f->mirror.dir;
+}
+
+/* The look for local edits takes no time of its own: a burst has to end anyway. */
+static int follow_round(struct follower *f)
+{
+    struct source *s = f->source;
+    struct source_news news;
+    int64_t until_ns;
+    int status;
+
+    if (clock_boottime_ns() >= f->next_ns && !source_compares_all(s) &&
+        mirror_is_edited(&f->mirror))
+        source_forget_touched(s, true);
+    if (f->plain.manifest.root && !f->refusal.len && access(f->plain.manifest.root, F_OK))
+        f->next_ns = 0; /* somebody has removed DIR */
+    status = await_quiet(f);
+    if (!status && !is_in_place(f))
+        status = client_fail(f->c, "somebody has removed or replaced it");
+    if (status || ending)
+        return status;
+    if (clock_boottime_ns() >= f->next_ns) {
+        report(f, false);
+        try_newest(f);
+    }
+    if (!ending) /* a check that the signal has ended is no refusal */
+        report(f, false);
+    mirror_sweep(&f->mirror);
+    if (!ending && !source_compares_all(s))
+        mirror_make_draft(&f->mirror);
+    until_ns = may_be_departing(f) ? f->owed_ns + DEPARTING_NS : clock_boottime_ns() + ROUND_NS;
+    return await(f, f->next_ns < until_ns ? f->next_ns : until_ns, &news);
+}
+
+static int open_mirror(struct follower *f)
+{
+    struct client *c = f->c;
+    bool interrupted = false;
+    const int status = f->plain.c ? plain_open(&f->plain, &f->mirror, &interrupted)
+                                  : mirror_open(c, c->words[1], &f->mirror, &interrupted);
+
+    f->refused_sum = 0;
+    if (!status && interrupted && !go_back(f, NULL)) {
+        client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
+        buf_clear(c->why);
+    }
+    return status;
+}
+
+/* Only a person can mend such a failure. So it is logged, even if another one was before it. */
+static bool is_lasting(const struct follower *f, int status)
+{
+    return f->source->is_refused || status == OPTS_EXIT_USAGE;
+}
+
+static void pause_source(struct source *s)
+{
+    for (int64_t left_ns = s->retry_ns; left_ns > 0 && !ending; left_ns -= SECOND) {
+        (void)poll(NULL, 0, (int)((left_ns < SECOND ? left_ns : SECOND) / MS));
+        if (s->kind->is_renewed && s->kind->is_renewed(s))
+            break;
+    }
+}
+
+static int follow_for_ever(struct follower *f)
+{
+    struct client *c = f->c;
+    bool has_departed = false, lost = false;
+    int refusal = 0; /* the status of the last lasting failure since the source was lost */
+
+    while (!ending) {
+        size_t before, mark;
+        int status = 0;
+
+        if (!is_in_place(f)) {
+            mirror_close(&f->mirror);
+            status = open_mirror(f);
+        }
+        if (status)
+            return status;
+        before = client_mark(c);
+        status = begin(f);
+        mark = client_mark(c);
+        if (status && f->source->is_hopeless)
+            return status;
+        if (!status && lost)
+            client_warn("\"%s\" is followed again", c->words[0]);
+        lost = lost && status;
+        while (!status && !ending) {
+            client_release(c, mark);
+            status = follow_round(f);
+        }
+        if (ending)
+            report(f, true);
+        has_departed = ending;
+        if ((!lost || (is_lasting(f, status) && status != refusal)) && !ending)
+            client_warn("\"%s\" stays as it is for now: %s", dir_of(f), buf_cstr(c->why));
+        if (!lost || is_lasting(f, status))
+            refusal = is_lasting(f, status) ? status : 0;
+        lost = true;
+        buf_clear(c->why);
+        client_release(c, before);
+        if (!ending)
+            pause_source(f->source);
+    }
+    if (!has_departed && c->option[CLIENT_LINE])
+        report(f, true);
+    mirror_drop_draft(&f->mirror);
+    mirror_sweep(&f->mirror);
+    return 0;
+}
+
+static int follow_once(struct follower *f)
+{
+    int status = begin(f);
+
+    if (!status && f->is_removal)
+        status = await_quiet(f);
+    if (status)
+        return status;
+    try_newest(f);
+    mirror_sweep(&f->mirror);
+    if (f->refusal.len == 0)
+        return f->source->vanished
+                   ? client_fail(f->c, "there is no \"%s\" in the tree: its last copy stays",
+                                 f->source->vanished)
+                   : 0;
+    return client_fail(f->c, "revision %" PRId64 " is refused: %s",
+                       has_older_hurry(f) ? f->hurried : f->newest, buf_cstr(&f->refusal));
+}
+
+/* ---- The start ---- */
+
+/* --once says little, because cron mails each word. */
+static void introduce(struct follower *f)
+{
+    const struct mirror *m = &f->mirror;
+    const bool once = f->c->option[CLIENT_ONCE];
+
+    if (!once) {
+        hook_introduce(&f->opt.check);
+        hook_introduce(&f->opt.reload);
+    }
+    if (!f->plain.c && m->shelf.is_beside && !m->shelf.trouble &&
+        (f->c->option[CLIENT_STATE] || (!once && f->opt.reload.command)))
+        client_warn("old copies lie in \"%s\", where a reload that searches all of that parent "
+                    "finds them: give --state on the same file system, or use --plain",
+                    m->shelf.path);
+    if (m->shelf.trouble && (!once || f->opt.check.command || f->opt.reload.command))
+        client_warn("unchecked and old copies have to lie inside \"%s\" (%s): a service that reads "
+                    "all below it needs the path \"%s/" MIRROR_DATA "/\"",
+                    m->dir, m->shelf.trouble, m->dir);
+}
+
+/* A report replaces the last one of the same name, and with --plain followers may share DIR. */
+static const char *name_of(const struct follower *f)
+{
+    struct utsname machine = {0};
+
+    (void)uname(&machine);
+    return f->plain.c
+               ? client_format(f->c, "%s:%s from %s", machine.nodename, dir_of(f), f->plain.from)
+               : client_format(f->c, "%s:%s", machine.nodename, dir_of(f));
+}
+
+static int start(struct follower *f)
+{
+    struct client *c = f->c;
+    int status = follow_options_take(c, &f->opt);
+
+    signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
+    f->started_ns = clock_boottime_ns();
+    if (!status && c->option[CLIENT_PLAIN])
+        status = plain_begin(c, f->opt.keeps_owners ? NULL : &f->opt.owner, &f->plain);
+    if (!status && c->option[CLIENT_LINE])
+        status = source_of_token(c, &f->mirror, &f->source);
+    else if (!status)
+        f->source = source_of_mount(c, f->opt.delay_ns);
+    if (!status)
+        status = open_mirror(f);
+    if (status)
+        return status;
+    f->source->ending = &ending;
+    f->name = name_of(f);
+    introduce(f);
+    return 0;
+}
+
+int client_follow(struct client *c)
+{
+    const struct sigaction action = {.sa_handler = note_signal};
+    struct follower f = {.c = c, .mirror = {.fd = -1}};
+    int status = start(&f);
+
+    sigaction(SIGTERM, &action, NULL);
+    sigaction(SIGINT, &action, NULL);
+    if (!status)
+        status = c->option[CLIENT_ONCE] ? follow_once(&f) : follow_for_ever(&f);
+    if (f.source)
+        f.source->kind->close(f.source);
+    buf_fini(&f.refusal);
+    mirror_close(&f.mirror);
+    manifest_fini(&f.plain.manifest);
+    if (ending) {
+        signal(ending, SIG_DFL);
+        raise(ending);
+    }
+    return status;
+}

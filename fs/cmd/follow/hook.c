@@ -1,0 +1,171 @@
+/* The output goes to a pipe. A daemon that the command starts would die of SIGPIPE later, so a
+ * small process then takes the pipe over. */
+#include "fs/cmd/follow/hook.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "store/base/clock.h"
+#include "store/base/fds.h"
+
+enum { LOOK_MS = 10, OUTPUT_MAX = 16 << 20, SHOWN_MAX = 16 << 10, QUOTED_MAX = 360 };
+
+struct output {
+    int fd; /* -1: nobody writes any more */
+    size_t total;
+    struct buf last; /* SHOWN_MAX bytes at most */
+};
+
+/* One read takes all that a pipe holds. */
+static void take_output(struct output *o)
+{
+    char bytes[64 << 10];
+    const ssize_t n = o->fd < 0 ? -1 : read(o->fd, bytes, sizeof bytes);
+
+    if (n == 0) {
+        close(o->fd);
+        o->fd = -1;
+    }
+    if (n <= 0)
+        return;
+    o->total += (size_t)n;
+    client_memory(buf_append(&o->last, bytes, (size_t)n) ? NULL : o);
+    if (o->last.len > SHOWN_MAX) {
+        memmove(o->last.data, o->last.data + o->last.len - SHOWN_MAX, SHOWN_MAX);
+        o->last.len = SHOWN_MAX;
+    }
+}
+
+/* The relay lives as long as the writers do. After --once it discards, since cron and $(...) wait
+ * until the output is closed. */
+static void start_relay(struct client *c, int pipe)
+{
+    const pid_t pid = fork();
+    int null;
+
+    if (pid != 0) {
+        if (pid < 0 || waitpid(pid, NULL, 0) < 0)
+            client_warn("what the command has started may lose its output: %s", strerror(errno));
+        return;
+    }
+    null = open("/dev/null", O_WRONLY);
+    if (fork() == 0 && setsid() >= 0 && !chdir("/") && !fcntl(pipe, F_SETFL, 0) &&
+        dup2(pipe, STDIN_FILENO) >= 0 &&
+        dup2(c->option[CLIENT_ONCE] ? null : STDERR_FILENO, STDOUT_FILENO) >= 0 &&
+        dup2(null, STDERR_FILENO) >= 0) {
+        fds_close(STDERR_FILENO + 1, ~0U);
+        execl("/bin/sh", "sh", "-c", "cat || exec cat >/dev/null", (char *)NULL);
+    }
+    _exit(0);
+}
+
+static _Noreturn void become(const char *command, const char *dir, const char *rev, int output)
+{
+    const int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+
+    if (setpgid(0, 0) || prctl(PR_SET_PDEATHSIG, SIGKILL) || dup2(null, STDIN_FILENO) < 0 ||
+        dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 || chdir(dir) ||
+        setenv("PWD", dir, 1) || setenv("QUORUMFS_REVISION", rev, 1) ||
+        signal(SIGPIPE, SIG_DFL) == SIG_ERR || execl("/bin/sh", "sh", "-c", command, (char *)NULL))
+        client_warn("cannot run it in \"%s\": %s", dir, strerror(errno));
+    _exit(OPTS_EXIT_FAILED);
+}
+
+/* NULL: it has succeeded. Else what has happened. */
+static const char *await_end(struct client *c, const struct hook *h, pid_t pid, struct output *o)
+{
+    const int64_t until_ns = clock_boottime_ns() + h->timeout_ns;
+    const char *killed = NULL;
+
+    int status = 0;
+
+    while (!killed && waitpid(pid, &status, WNOHANG) == 0) {
+        if (poll(&(struct pollfd){o->fd, POLLIN, 0}, 1, LOOK_MS) < 0)
+            killed = "was interrupted";
+        else if (clock_boottime_ns() > until_ns)
+            killed = client_format(c, "did not end within %g s", (double)h->timeout_ns / 1e9);
+        else if (o->total > OUTPUT_MAX)
+            killed = "printed more than 16 MiB";
+        take_output(o);
+    }
+    if (killed) {
+        kill(-pid, SIGKILL);
+        kill(pid, SIGKILL); /* it may not have its group yet */
+        (void)waitpid(pid, NULL, 0);
+        return killed;
+    }
+    if (WIFSIGNALED(status))
+        return client_format(c, "died of signal %d", WTERMSIG(status));
+    return status ? client_format(c, "failed with status %d", WEXITSTATUS(status)) : NULL;
+}
+
+/* Prints the last lines of the output, and joins them in `all`. */
+static void pass_on(const struct hook *h, struct buf *output, struct buf *all)
+{
+    char *text = *buf_cstr(output) ? (char *)output->data : NULL, *rest = NULL;
+
+    if (!text)
+        return;
+    for (char *line = strtok_r(text, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
+        client_warn("%s: %s", h->name, line);
+        buf_printf(all, "%s%s", all->len ? "; " : ": ", line);
+    }
+}
+
+static const char *run(struct client *c, const struct hook *h, const char *dir, int64_t rev,
+                       struct buf *said)
+{
+    struct output o = {0};
+    const char *failure;
+    int ends[2];
+    pid_t pid;
+
+    if (pipe2(ends, O_CLOEXEC))
+        return client_format(c, "cannot be started: %s", strerror(errno));
+    o.fd = ends[0];
+    pid = fcntl(o.fd, F_SETFL, O_NONBLOCK) ? -1 : fork();
+    if (pid == 0)
+        become(h->command, dir, client_format(c, "%" PRId64, rev), ends[1]);
+    failure = pid < 0 ? client_format(c, "cannot be started: %s", strerror(errno)) : NULL;
+    close(ends[1]);
+    failure = failure ? failure : await_end(c, h, pid, &o);
+    take_output(&o);
+    take_output(&o); /* that finds the end */
+    pass_on(h, &o.last, said);
+    buf_fini(&o.last);
+    if (o.fd >= 0) {
+        start_relay(c, o.fd);
+        close(o.fd);
+    }
+    return failure;
+}
+
+int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev)
+{
+    struct buf said = {0};
+    const char *failure = h->command ? run(c, h, dir, rev, &said) : NULL;
+
+    if (failure && said.len > QUOTED_MAX)
+        client_explain(c, "the %s %s%.*s ... %s", h->name, failure, QUOTED_MAX / 2, buf_cstr(&said),
+                       buf_cstr(&said) + said.len - QUOTED_MAX / 2);
+    else if (failure)
+        client_explain(c, "the %s %s%s", h->name, failure, buf_cstr(&said));
+    buf_fini(&said);
+    return failure ? OPTS_EXIT_FAILED : 0;
+}
+
+void hook_introduce(const struct hook *h)
+{
+    if (h->command && *h->command)
+        client_warn("the %s is: %s", h->name, h->command);
+    else
+        client_warn("there is no %s", h->name);
+}

@@ -1,0 +1,20 @@
+/* Runs the commands of --check and --reload. */
+#ifndef QFS_FS_CMD_FOLLOW_HOOK_H
+#define QFS_FS_CMD_FOLLOW_HOOK_H
+
+#include "fs/cmd/base/client.h"
+
+struct hook {
+    const char *name;    /* for messages */
+    const char *command; /* for sh -c; NULL: there is none, which counts as success */
+    int64_t timeout_ns;
+};
+
+/* Runs it in `dir`, and passes its output on to stderr. If it takes too long, or this process gets
+ * a signal that has a handler, its process group is killed. 0, or an exit status with a short
+ * sentence that quotes the output. */
+int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev);
+/* Logs the command, or that there is none. */
+void hook_introduce(const struct hook *h);
+
+#endif

@@ -1,0 +1,38 @@
+/* The names that `follow --plain` has put into its directory. A name is listed before it is made,
+ * so no crash leaves one that is not listed. */
+#ifndef QFS_FS_CMD_FOLLOW_MANIFEST_H
+#define QFS_FS_CMD_FOLLOW_MANIFEST_H
+
+#include <sys/types.h>
+
+#include "fs/cmd/base/client.h"
+#include "fs/common/hash.h"
+
+struct manifest_entry {
+    UT_hash_handle hh;
+    bool is_directory;
+    bool is_wanted; /* the copy that is being installed has it; this is not saved */
+    /* edits_stamp of the copy's file and of the installed one, when both were last right; or 0 */
+    uint64_t source, target;
+    int64_t saved; /* the folder in saved/ that has what was there before; or 0 */
+    char path[];   /* below the root, which is "" */
+};
+
+struct manifest {
+    char *root;    /* owned; absolute; NULL: nothing was installed yet */
+    bool is_dirty; /* files may have changed since the last good reload */
+    struct manifest_entry *entries;
+};
+
+/* These return 0 or an errno. `state` is the state directory. EBADMSG: the file is damaged. */
+int manifest_load(struct client *c, const char *state, struct manifest *out);
+int manifest_save(struct client *c, const char *state,
+                  const struct manifest *m); /* atomically and durably */
+
+struct manifest_entry *manifest_find(const struct manifest *m, const char *path);
+struct manifest_entry *manifest_add(struct manifest *m, const char *path); /* or finds it */
+void manifest_remove(struct manifest *m, struct manifest_entry *e);
+void manifest_sort(struct manifest *m); /* a directory comes after what is in it */
+void manifest_fini(struct manifest *m);
+
+#endif

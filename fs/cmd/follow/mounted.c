@@ -1,0 +1,359 @@
+/* A mount as the source of a follower. It reads the log of the path, and of each symbolic link that
+ * leads there. A stream only says when there is more to read. */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/base/symlinks.h"
+#include "fs/cmd/base/trees.h"
+#include "fs/cmd/endpoint/endpoint.h"
+#include "fs/cmd/endpoint/mount/mount.h"
+#include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/follow/source.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+struct mounted {
+    struct source source;
+    int64_t delay_ns;
+    int64_t ahead_ns;   /* of this machine's clock, beside the cluster's */
+    char *path, *links; /* owned; `source` shows them */
+    int report_error;   /* of the last one */
+};
+
+/* ---- The way to the path ---- */
+
+/* Appends a link if it is one of the tree. */
+static void note_link(struct client *c, const char *link, void *links)
+{
+    const char *in_tree;
+
+    if (trees_mount_of(c, link) && !mount_open_path(c, link, false, &in_tree))
+        buf_printf(links, "%s\n", in_tree);
+}
+
+/* PATH is taken from the working directory if that leads into a tree, and else from the mount. */
+static void find_links(struct client *c, struct buf *links)
+{
+    const char *typed = c->words[0];
+    char *cwd = *typed == '/' ? NULL : getcwd(NULL, 0);
+
+    if (cwd)
+        typed = client_format(c, "%s/%s", (char *)client_keep(c, cwd), typed);
+    if (trees_mount_of(c, symlinks_follow(c, typed, note_link, links)))
+        return;
+    buf_clear(links);
+    symlinks_follow(c, client_format(c, "%s/%s", endpoint_rules(c)->root, c->words[0]), note_link,
+                    links);
+}
+
+/* The copy lacks the directories above the path. So a user's link must not lead behind one that
+ * keeps this user out. */
+static int check_link(struct client *c, const char *link, const char *path)
+{
+    struct stat st, dir;
+
+    if (lstat(client_format(c, "%s/%s", endpoint_rules(c)->root, link), &st) || st.st_uid == 0 ||
+        st.st_uid == geteuid() ||
+        (!lstat(client_format(c, "%s/%s", endpoint_rules(c)->root, path), &dir) &&
+         dir.st_uid == st.st_uid))
+        return 0;
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        const char *above = client_format(c, "%.*s", (int)(slash - path), path);
+
+        if (!path_is_within(link, above) &&
+            !lstat(client_format(c, "%s/%s", endpoint_rules(c)->root, above), &dir) &&
+            dir.st_uid != st.st_uid && !(dir.st_mode & S_IXOTH))
+            return client_fail(c,
+                               "the link \"%s\" of uid %u leads into \"%s\", which others may "
+                               "not enter: make it as root",
+                               link, st.st_uid, above);
+    }
+    return 0;
+}
+
+/* `has_moved`: PATH leads to another place than before. */
+static int resolve(struct mounted *m, bool *has_moved)
+{
+    struct source *s = &m->source;
+    const char *path;
+    struct buf links = {0};
+    int status = mount_open_path(s->c, s->c->words[0], true, &path);
+
+    if (!status)
+        find_links(s->c, &links);
+    for (const char *p = buf_cstr(&links), *end; !status && (end = strchr(p, '\n')); p = end + 1)
+        status = check_link(s->c, client_format(s->c, "%.*s", (int)(end - p), p), path);
+    if (status) {
+        buf_fini(&links);
+        return status;
+    }
+    free(m->links);
+    s->links = m->links = client_memory(strdup(buf_cstr(&links)));
+    buf_fini(&links);
+    *has_moved = !m->path || strcmp(m->path, path) != 0;
+    if (*has_moved) {
+        free(m->path);
+        s->path = m->path = client_memory(strdup(path));
+        source_forget_touched(s, true);
+    }
+    return 0;
+}
+
+/* ---- The log ---- */
+
+static bool is_removal(const struct events *events, size_t first, size_t end)
+{
+    const struct event *e = &events->list[first];
+
+    return end == first + 1 && !*e->cause &&
+           (!strcmp(e->what, "delete") || !strcmp(e->what, "rmdir"));
+}
+
+static void note_revision(const struct mounted *m, const struct events *events, size_t first,
+                          size_t end, struct source_news *news)
+{
+    const struct event *e = &events->list[first];
+    const int64_t age_ns = e->time_ns ? clock_realtime_ns() - m->ahead_ns - e->time_ns : 0;
+
+    news->has_others = news->has_others || !is_removal(events, first, end);
+    if (e->rev > news->hurried && store_is_hurried(e->author.name[STORE_AUTHOR_MESSAGE]))
+        news->hurried = e->rev;
+    if (e->rev < news->rev)
+        return;
+    news->rev = e->rev;
+    news->age_ns = age_ns > 0 ? age_ns : 0;
+    news->is_removal = is_removal(events, first, end);
+}
+
+static int read_log(struct source *s, const char *path, int64_t after, int64_t last,
+                    struct source_news *news)
+{
+    int status = 0;
+
+    while (!status && after < last) {
+        struct events events = {0};
+
+        status = events_read_some(s->c, path, &after, last, &events);
+        for (size_t i = 0; i < events.n; i++)
+            source_touch(s, events.list[i].path, events.list[i].old_path);
+        for (size_t i = 0, end; i < events.n; i = end) {
+            end = events_end_of_revision(&events, i);
+            note_revision((struct mounted *)s, &events, i, end, news);
+        }
+        events_free(&events);
+    }
+    return status;
+}
+
+/* Reads up to the newest revision. `last_link` gets the last change of a link, or 0. */
+static int read_logs(struct source *s, struct source_news *news, int64_t *last_link)
+{
+    struct source_news of_links = {0};
+    int64_t head = 0;
+    int status = revision_head(s->c, &head);
+
+    if (!status && head < s->seen)
+        return client_fail(s->c, "the tree has gone back to revision %" PRId64, head);
+    for (const char *p = s->links, *end; !status && (end = strchr(p, '\n')); p = end + 1)
+        status =
+            read_log(s, client_format(s->c, "%.*s", (int)(end - p), p), s->seen, head, &of_links);
+    *last_link = of_links.rev;
+    if (of_links.rev)
+        *news = of_links; /* it counts more than all that was before */
+    if (!status)
+        status = read_log(s, s->path, s->seen, head, news);
+    if (news->hurried < of_links.rev) /* at that revision PATH led to another place */
+        news->hurried = 0;
+    if (!status)
+        s->seen = head;
+    return status;
+}
+
+/* The path is resolved at the newest revision, and the log is read up to a later one. The two fit
+ * together if nothing has changed the way in between. */
+static int catch_up(struct mounted *m, struct source_news *news)
+{
+    struct source *s = &m->source;
+    int status = 0;
+
+    for (int tries = 0; !status && tries < SYMLINKS_MAX; tries++) {
+        int64_t last_link = 0;
+        bool has_moved = false;
+
+        status = read_logs(s, news, &last_link);
+        if (!status)
+            status = resolve(m, &has_moved);
+        if (!status && !has_moved)
+            return 0;
+        if (last_link) /* the log of the new place is read from there on */
+            s->seen = last_link;
+        else
+            *news = (struct source_news){.rev = s->seen, .has_others = true};
+        news->has_moved = true;
+        news->hurried = news->hurried == last_link ? last_link : 0;
+    }
+    return status ? status : client_fail(s->c, "the links in \"%s\" do not rest", s->c->words[0]);
+}
+
+/* ---- The functions of a source ---- */
+
+/* What has happened from `after` up to now. It is nothing if the log cannot tell. */
+static struct source_news look_back(struct source *s, int64_t after)
+{
+    const int64_t seen = s->seen;
+    struct source_news news = {0};
+    int64_t compacted = 0, last_link;
+    int status = endpoint_status(s->c, "compacted", &compacted);
+
+    s->seen = after > compacted ? after : compacted;
+    status = status ? status : read_logs(s, &news, &last_link);
+    s->seen = seen;
+    buf_clear(s->c->why);
+    return status ? (struct source_news){0} : news;
+}
+
+/* A change that is not due yet may hide one that was published with --now before. And a follower
+ * may start in the middle of `rm -r`. */
+static void look_further_back(struct mounted *m, int64_t runs, struct source_news *news)
+{
+    struct source *s = &m->source;
+    struct source_news older = {0};
+    int64_t after;
+
+    if (m->delay_ns && runs && news->age_ns < m->delay_ns && !news->hurried)
+        older = look_back(s, runs);
+    else if (!m->delay_ns && runs && !revision_find(s->c, "1s ago", true, &after))
+        older = look_back(s, after);
+    buf_clear(s->c->why);
+    if (m->delay_ns && older.hurried && older.hurried <= s->seen)
+        news->hurried = older.hurried;
+    if (!m->delay_ns && older.is_removal) {
+        news->is_removal = true;
+        news->age_ns = older.age_ns;
+    }
+}
+
+/* A clock that is ahead would shorten the delay. One that is behind only makes it longer. */
+static int read_clock_error(struct mounted *m)
+{
+    struct client *c = m->source.c;
+    int64_t head, error_s = 0;
+    const int status = revision_head(c, &head); /* without a leader the error is not known */
+
+    if (!status && endpoint_status(c, "clock_error", &error_s))
+        buf_clear(c->why); /* a daemon before 0.6.0 knows only its own clock */
+    m->ahead_ns = error_s > 0 ? (error_s + 1) * SECOND : 0;
+    return status;
+}
+
+/* The changes were made before this follower looked, so their times in the log count. */
+static int begin(struct source *s, int64_t runs, struct source_news *news)
+{
+    struct mounted *m = (struct mounted *)s;
+    struct client *c = s->c;
+    const char *then;
+    bool has_moved;
+    int status;
+
+    endpoint_close(c);
+    status = resolve(m, &has_moved);
+    s->is_hopeless = status == OPTS_EXIT_USAGE;
+    if (!status && m->delay_ns)
+        status = read_clock_error(m);
+    then = client_format(c, "%" PRId64 "ms ago", (m->delay_ns + m->ahead_ns) / MS);
+    *news = (struct source_news){.age_ns = m->delay_ns, .has_others = true};
+    if (!status && (!m->delay_ns || revision_find(c, then, true, &s->seen))) {
+        buf_clear(c->why); /* if the history does not reach so far, the delay begins now */
+        news->age_ns = 0;
+        status = revision_head(c, &s->seen);
+    }
+    if (status)
+        return status;
+    news->rev = s->seen;
+    status = catch_up(m, news);
+    if (!status)
+        look_further_back(m, runs, news);
+    return status;
+}
+
+/* Only this machine's clock counts for a change that it sees coming. */
+static int await(struct source *s, int64_t until_ns, struct source_news *news)
+{
+    struct pollfd streams[1 + SYMLINKS_MAX];
+    const int64_t left_ns = until_ns - clock_boottime_ns();
+    char *rest = client_format(s->c, "%s", s->links);
+    bool has_ended = false;
+    nfds_t n = 0;
+    int status = 0;
+
+    for (const char *path = s->path; !status && rest; path = strsep(&rest, "\n")) {
+        streams[n] = (struct pollfd){.events = POLLIN};
+        status = events_open_stream(s->c, path, s->seen, &streams[n].fd);
+        n += !status;
+        if (n == sizeof streams / sizeof *streams)
+            break;
+    }
+    if (!status && left_ns > 0)
+        (void)poll(streams, n, (int)(left_ns / MS) + 1);
+    while (n-- > 0) {
+        has_ended = has_ended || streams[n].revents & (POLLERR | POLLHUP);
+        close(streams[n].fd);
+    }
+    if (has_ended)
+        return client_fail(s->c, "the member at %s has ended", endpoint_rules(s->c)->root);
+    if (!status)
+        status = catch_up((struct mounted *)s, news);
+    news->age_ns = 0;
+    return status;
+}
+
+static int open_revision(struct source *s, int64_t rev, bool whole, struct side *out)
+{
+    const int status = revision_open(s->c, rev, s->path, REVISION_DEEP, out);
+    struct side_entry e;
+    struct stat st;
+
+    if (!status && whole && !side_stat(out, s->path, &e, &st) && S_ISDIR(st.st_mode))
+        revision_preload(s->c, out, rev, s->path);
+    return status;
+}
+
+static void report(struct source *s, const struct follower_report *r)
+{
+    struct mounted *m = (struct mounted *)s;
+    const int error = s->c->endpoint ? reports_send(s->c, r) : 0;
+
+    if (error && error != m->report_error)
+        client_warn("quorumfs rollout will not know of this follower: %s",
+                    error == ENOSPC   ? "this machine has too many"
+                    : error == ENOENT ? "the mount is gone, or is of an older release"
+                                      : client_strerror(error));
+    m->report_error = error;
+}
+
+static void close_source(struct source *s)
+{
+    struct mounted *m = (struct mounted *)s;
+
+    patch_clear(&s->touched);
+    free(m->path);
+    free(m->links);
+    free(m);
+}
+
+struct source *source_of_mount(struct client *c, int64_t delay_ns)
+{
+    static const struct source_kind kind = {begin,  await,        open_revision, NULL,
+                                            report, close_source, NULL,          NULL};
+    struct mounted *m = client_memory(calloc(1, sizeof *m));
+
+    m->source = (struct source){
+        .kind = &kind, .c = c, .links = "", .touched = {.c = c}, .retry_ns = 500 * MS};
+    m->delay_ns = delay_ns;
+    return &m->source;
+}

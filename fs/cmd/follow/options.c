@@ -1,0 +1,109 @@
+#include "fs/cmd/follow/options.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/files/owner.h"
+#include "fs/cmd/follow/unit_file.h"
+#include "fs/common/settings/value.h"
+#include "store/base/units.h"
+
+static int take_plain(struct client *c)
+{
+    const char *text = c->option[CLIENT_PLAIN];
+    bool is_on = text;
+
+    if (text && *text && !value_yes(text, &is_on))
+        return client_usage(c, "bad value \"%s\" for PLAIN: allowed are yes and no", text);
+    c->option[CLIENT_PLAIN] = is_on ? "" : NULL;
+    return c->option[CLIENT_STATE] && !*c->option[CLIENT_STATE]
+               ? client_usage(c, "--state is empty")
+               : 0;
+}
+
+/* The place in a span comes from the machine's name and id, and from DIR. So it is the same at each
+ * start. */
+static int take_delay(struct client *c, struct follow_options *out)
+{
+    const char *text = c->option[CLIENT_DELAY], *dots = text ? strstr(text, "..") : NULL, *id, *dir,
+               *key;
+    struct utsname machine = {0};
+    int64_t first_ns, last_ns;
+
+    if (!dots)
+        return client_time(c, CLIENT_DELAY, &out->delay_ns);
+    if (!value_time(client_format(c, "%.*s", (int)(dots - text), text), &first_ns) ||
+        !value_time(dots + 2, &last_ns) || first_ns > last_ns || last_ns >= INT64_MAX / 2)
+        return client_usage(
+            c, "bad value \"%s\" for --delay: allowed is a time, or a span like 1m..10m", text);
+    (void)uname(&machine);
+    id = path_read_text(c, "/etc", "machine-id");
+    dir = path_absolute(c, c->words[1]);
+    key = client_format(c, "%s %s %s", machine.nodename, id ? id : "", dir ? dir : "");
+    out->delay_ns =
+        first_ns +
+        (int64_t)(part_hash(key, strlen(key)) % (uint64_t)((last_ns - first_ns) / MS + 1)) * MS;
+    if (!c->option[CLIENT_ONCE])
+        client_warn("the delay of this follower is %.1f s", (double)out->delay_ns / (double)SECOND);
+    return 0;
+}
+
+static int take_owner(struct client *c, struct follow_options *out)
+{
+    const char *text = c->option[CLIENT_FILE_OWNER];
+    struct owner *o = &out->owner;
+
+    out->keeps_owners = text ? !strcmp(text, "keep") : geteuid() == 0 && !c->option[CLIENT_PLAIN];
+    if (owner_parse(c, text ? text : "keep", o))
+        return OPTS_EXIT_USAGE;
+    if (geteuid() == 0) {
+        *o = (struct owner){o->uid == OWNER_ANY ? 0 : o->uid,
+                            o->gid == OWNER_ANY ? getegid() : o->gid};
+        return 0;
+    }
+    if (out->keeps_owners || (o->uid != OWNER_ANY && o->uid != geteuid()) ||
+        (o->gid != OWNER_ANY && o->gid != getegid() && !group_member(o->gid)))
+        return client_usage(c, "only root can give files the owner \"%s\"", text);
+    return 0;
+}
+
+static int take_mode(struct client *c, struct follow_options *out)
+{
+    const char *text = c->option[CLIENT_MODE];
+    const unsigned long mode = text ? strtoul(text, NULL, 8) : 0;
+
+    if (text && (text[strspn(text, "01234567")] || mode > 0777 || !(mode & S_IRUSR)))
+        return client_usage(c,
+                            "bad value \"%s\" for --mode: allowed is an octal mode that lets the "
+                            "owner read, like 640",
+                            text);
+    out->file_mode = (mode_t)mode;
+    return 0;
+}
+
+int follow_options_take(struct client *c, struct follow_options *out)
+{
+    int64_t timeout_ns = 30000 * MS;
+    const int status = c->option[CLIENT_FILE] ? unit_file_take(c) : 0;
+
+    if (status)
+        return status;
+    if (!c->words[0] || !c->words[1])
+        return client_missing(c, c->words[0] ? "DIR" : "PATH");
+    if (take_plain(c) || take_delay(c, out) || take_owner(c, out) || take_mode(c, out) ||
+        client_time(c, CLIENT_TIMEOUT, &timeout_ns))
+        return OPTS_EXIT_USAGE;
+    if (timeout_ns == 0)
+        return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",
+                            c->option[CLIENT_TIMEOUT]);
+    if (endpoint_takes_token(c, c->words[0]) && c->option[CLIENT_ONCE] && out->delay_ns)
+        return client_usage(c, "with a token, --delay counts from when the follower first saw a "
+                               "change, so --once cannot have it");
+    out->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
+    out->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};
+    return 0;
+}

@@ -1,0 +1,20 @@
+/* The options of `follow`, from its command line and its file. */
+#ifndef QFS_FS_CMD_FOLLOW_OPTIONS_H
+#define QFS_FS_CMD_FOLLOW_OPTIONS_H
+
+#include "fs/cmd/endpoint/side.h"
+#include "fs/cmd/follow/hook.h"
+
+struct follow_options {
+    struct hook check, reload;
+    int64_t delay_ns;
+    bool keeps_owners; /* those of the tree; else all names get `owner` */
+    struct owner owner;
+    mode_t file_mode; /* 0: that of the tree */
+};
+
+/* Afterwards c->option[CLIENT_PLAIN] and c->option[CLIENT_LINE] say whether these are in use. 0 or
+ * an exit status. */
+int follow_options_take(struct client *c, struct follow_options *out);
+
+#endif

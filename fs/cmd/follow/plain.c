@@ -1,0 +1,657 @@
+/* An installation saves the files that were there before, lists the new names in the manifest, and
+ * writes each changed file under a temporary name. Only when all of that is on the disk does it
+ * rename and remove. */
+#include "fs/cmd/follow/plain.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/base/symlinks.h"
+#include "fs/cmd/base/trees.h"
+#include "fs/cmd/follow/clone.h"
+#include "fs/cmd/follow/edits.h"
+#include "fs/cmd/follow/plain_internal.h"
+#include "fs/cmd/follow/state_dir.h"
+#include "fs/cmd/follow/walk.h"
+#include "store/base/failpoint.h"
+
+#define ACL_XATTR "system.posix_acl_access"
+
+enum { OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_CLOEXEC };
+
+/* ---- The start ---- */
+
+/* Tells followers of one DIR apart. What "." means depends on the token, or on the working
+ * directory. */
+static const char *source_name(struct client *c)
+{
+    const char *from = path_absolute(c, client_format(c, "/%s", c->words[0]));
+    const char *token = c->option[CLIENT_LINE],
+               *meant = path_absolute(c, token ? token : c->words[0]);
+
+    return meant && (token ? !strcmp(from, "/") : trees_mount_of(c, meant) != NULL) ? meant : from;
+}
+
+int plain_begin(struct client *c, const struct owner *owner, struct plain *p)
+{
+    *p = (struct plain){
+        .c = c, .owner = owner, .dir = *c->words[1] ? path_absolute(c, c->words[1]) : NULL};
+    if (!p->dir)
+        return client_usage(c, "bad directory \"%s\"", c->words[1]);
+    p->from = source_name(c);
+    p->state = state_dir_path(c, p->dir, p->from);
+    if (!p->state)
+        return client_usage(c, "this user has no home for the follower's state: give --state DIR");
+    p->copies = client_format(c, "%s/copy", p->state);
+    return 0;
+}
+
+int plain_open(struct plain *p, struct mirror *m, bool *interrupted)
+{
+    struct client *c = p->c;
+    const int cause = state_dir_make_parents(c, p->state, 0711);
+    struct stat st;
+    int error;
+
+    if ((mkdir(p->state, 0700) && errno != EEXIST) || lstat(p->state, &st))
+        return client_fail(c, "cannot make \"%s\": %s; --state names another place", p->state,
+                           strerror(errno == ENOENT && cause ? cause : errno));
+    if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid())
+        return client_fail(c, "\"%s\" is no directory of this user; --state names another place",
+                           p->state);
+    if (mirror_open(c, p->copies, m, interrupted))
+        return OPTS_EXIT_FAILED;
+    manifest_fini(&p->manifest);
+    error = manifest_load(c, p->state, &p->manifest);
+    if (error && error != ENOENT)
+        return client_fail(c, "cannot read \"%s/manifest\": %s; removing it deletes no files",
+                           p->state, strerror(error));
+    return 0;
+}
+
+/* As for cp(1), DIR names the file itself unless it is a directory, or ends with a slash. */
+int plain_find_root(struct plain *p, bool is_file, const char **name)
+{
+    struct client *c = p->c;
+    struct stat st;
+    const bool is_named = is_file && c->words[1][strlen(c->words[1]) - 1] != '/' &&
+                          (stat(p->dir, &st) || !S_ISDIR(st.st_mode));
+    const char *root = NULL;
+
+    *name =
+        strrchr(is_named ? p->dir : path_absolute(c, client_format(c, "/%s", c->words[0])), '/') +
+        1;
+    if (symlinks_resolve_trusted(
+            c, is_named ? path_absolute(c, client_format(c, "%s/..", p->dir)) : p->dir, &root))
+        return OPTS_EXIT_FAILED;
+    if (trees_mount_of(c, root))
+        return client_fail(c, "\"%s\" is in a quorumfs: DIR has to be a local directory", root);
+    if (!lstat(client_format(c, "%s/" MIRROR_DATA, root), &st))
+        return client_fail(c, "\"%s\" was filled without --plain: remove it first", root);
+    if (p->manifest.entries && strcmp(p->manifest.root, root) != 0)
+        return client_fail(c,
+                           "the files went to \"%s\" so far, and would now go to \"%s\": if that "
+                           "is right, remove \"%s\"",
+                           p->manifest.root, root, p->state);
+    if (is_file && manifest_find(&p->manifest, "")) /* the tree has no mode for that directory */
+        manifest_remove(&p->manifest, manifest_find(&p->manifest, ""));
+    free(p->manifest.root);
+    p->manifest.root = client_memory(strdup(root));
+    return 0;
+}
+
+/* ---- Single names. These return 0 or an errno. ---- */
+
+/* Services skip a name with a dot in front and a tilde at the end. */
+static const char *temporary_name(struct install *in, const char *path)
+{
+    return client_format(in->p->c, ".quorumfs-%016" PRIx64 "~",
+                         part_hash(path, strlen(path)) ^
+                             part_hash(in->p->state, strlen(in->p->state)));
+}
+
+static const char *saved_path(struct install *in, int64_t saved, const char *path)
+{
+    return client_format(in->p->c, "%s/saved/%" PRId64 "/%s", in->p->state, saved, path);
+}
+
+/* Not each file system has attributes. Only root may set one without the right to write. */
+static void set_attribute(const struct side_entry *e, const char *name, const void *value,
+                          size_t len)
+{
+    const int fd = side_open(e);
+    struct stat st;
+
+    if (fd < 0)
+        return;
+    if (fsetxattr(fd, name, value, len, 0) && errno == EACCES && !fstat(fd, &st) &&
+        !fchmod(fd, st.st_mode | S_IWUSR)) {
+        (void)fsetxattr(fd, name, value, len, 0);
+        (void)fchmod(fd, st.st_mode);
+    }
+    close(fd);
+}
+
+/* Returns its length, or -1. `value` has XATTR_SIZE_MAX bytes. */
+static ssize_t get_attribute(const struct side_entry *e, const char *name, char *value)
+{
+    const int fd = side_open(e);
+    const ssize_t len = fd < 0 ? -1 : fgetxattr(fd, name, value, XATTR_SIZE_MAX);
+
+    if (fd >= 0)
+        close(fd);
+    return len;
+}
+
+/* `cp -a` copies the mark, also with a whole directory, so it says which path it is meant for. */
+static uint64_t mark_of(struct install *in, const char *path)
+{
+    const char *root = in->p->manifest.root;
+
+    return part_hash(root, strlen(root)) ^ part_hash(path, strlen(path));
+}
+
+static void mark(struct install *in, const struct side_entry *e, const char *path)
+{
+    const uint64_t hash = mark_of(in, path);
+
+    set_attribute(e, PLAIN_XATTR, in->p->state, strlen(in->p->state));
+    set_attribute(e, PLAIN_PATH_XATTR, &hash, sizeof hash);
+}
+
+/* Whether some follower has written the file under this path. */
+static bool is_marked(struct install *in, const struct side_entry *e, const char *path)
+{
+    const uint64_t hash = mark_of(in, path);
+    char value[XATTR_SIZE_MAX];
+
+    return get_attribute(e, PLAIN_PATH_XATTR, value) == sizeof hash &&
+           !memcmp(value, &hash, sizeof hash);
+}
+
+static int copy_file(struct install *in, const struct side_entry *from, const struct side_entry *to,
+                     const struct stat *st)
+{
+    const int error = side_content(from, st->st_mode, &in->content);
+
+    return error ? error : clone_put(to, st, &in->content);
+}
+
+/* With its owner, as far as this user may give it. */
+static int stat_original(const struct side_entry *e, struct stat *st)
+{
+    if (fstatat(e->dir, e->name, st, AT_SYMLINK_NOFOLLOW))
+        return errno;
+    if (geteuid() != 0) {
+        st->st_uid = OWNER_ANY;
+        st->st_gid = group_member(st->st_gid) ? st->st_gid : OWNER_ANY;
+    }
+    return 0;
+}
+
+/* Without an ACL to set, this removes the one that the file may have inherited. */
+static int set_acl(const struct side_entry *e, const char *acl, ssize_t len)
+{
+    const int fd = side_open(e);
+    const int error =
+        len > 0 && (fd < 0 || fsetxattr(fd, ACL_XATTR, acl, (size_t)len, 0)) ? errno : 0;
+
+    if (fd >= 0 && len <= 0)
+        (void)fremovexattr(fd, ACL_XATTR);
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+/* With an ACL, the group's bits of the mode are its mask. So the copy is closed until it has the
+ * ACL, which also sets the mode. */
+static int copy_original(struct install *in, const struct side_entry *from,
+                         const struct side_entry *to)
+{
+    static const char *const marks[] = {PLAIN_XATTR, PLAIN_PATH_XATTR};
+    char value[XATTR_SIZE_MAX];
+    ssize_t len = get_attribute(from, ACL_XATTR, value);
+    struct stat st;
+    int error = stat_original(from, &st);
+
+    if (!error && len > 0)
+        st.st_mode &= ~(mode_t)(S_IRWXG | S_IRWXO);
+    if (!error)
+        error = copy_file(in, from, to, &st);
+    if (!error)
+        error = set_acl(to, value, len);
+    for (size_t i = 0; !error && i < sizeof marks / sizeof *marks; i++) {
+        len = get_attribute(from, marks[i], value);
+        if (len > 0)
+            set_attribute(to, marks[i], value, (size_t)len);
+    }
+    return error;
+}
+
+static bool is_saved(struct install *in, const char *path, int64_t saved)
+{
+    const struct side_entry to = {.dir = AT_FDCWD, .name = saved_path(in, saved, path)};
+    struct side_entry from;
+    struct stat st, found;
+
+    return !side_find(&in->target, path, &from) && !stat_original(&from, &st) &&
+           !lstat(to.name, &found) && plain_is_same(in, &from, &to, &st, &found);
+}
+
+static int save_original(struct install *in, const char *path, int64_t saved)
+{
+    const struct side_entry to = {.dir = AT_FDCWD, .name = saved_path(in, saved, path)};
+    struct side_entry from;
+    const int error = side_find(&in->target, path, &from);
+
+    state_dir_make_parents(in->p->c, to.name, 0700);
+    return error ? error : copy_original(in, &from, &to);
+}
+
+static int flush_name(int dir, const char *name, bool with_file_system)
+{
+    const int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const int error = fd < 0 || (with_file_system ? syncfs(fd) : fsync(fd)) ? errno : 0;
+
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+static int restore_original(struct install *in, const struct manifest_entry *x,
+                            const struct side_entry *e)
+{
+    const struct side_entry temporary = {.dir = e->dir, .name = temporary_name(in, x->path)};
+    int error = copy_original(
+        in, &(struct side_entry){.dir = AT_FDCWD, .name = saved_path(in, x->saved, x->path)},
+        &temporary);
+
+    if (!error)
+        error = flush_name(e->dir, temporary.name, false);
+    if (error && error != ELOOP)
+        return error;
+    return renameat(e->dir, temporary.name, e->dir, e->name) ? errno : 0;
+}
+
+/* A directory with other files in it stays, and so does a name that somebody has given another
+ * type. */
+static int remove_name(struct install *in, const struct manifest_entry *x)
+{
+    struct side_entry e;
+    int error = side_find(&in->target, x->path, &e);
+
+    if (!error && x->saved && !x->is_directory && !is_marked(in, &e, x->path) &&
+        is_saved(in, x->path, x->saved))
+        return 0; /* the original was never replaced, and a full disk has no space for a copy */
+    if (!error && x->saved && !x->is_directory &&
+        !faccessat(AT_FDCWD, saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW)) {
+        client_warn("\"%s/%s\" gets back what it had before it was followed", in->p->manifest.root,
+                    x->path);
+        return restore_original(in, x, &e);
+    }
+    if (!error && *x->path && unlinkat(e.dir, e.name, x->is_directory ? AT_REMOVEDIR : 0))
+        error = errno;
+    return error == ENOENT || error == ENOTEMPTY || error == EEXIST || error == EISDIR ||
+                   error == ENOTDIR
+               ? 0
+               : error;
+}
+
+static int stage(struct install *in, const struct step *s)
+{
+    struct side_entry from, to;
+    int error = side_find(&in->target, s->path, &to);
+
+    if (error)
+        return error;
+    if (S_ISDIR(s->wanted.st_mode))
+        return s->found && !S_ISDIR(s->found) && unlinkat(to.dir, to.name, 0)
+                   ? errno
+                   : clone_put(&to, &s->wanted, NULL);
+    to.name = temporary_name(in, s->path);
+    error = side_find(&in->copy, s->path, &from);
+    if (!error)
+        error = copy_file(in, &from, &to, &s->wanted);
+    if (!error)
+        mark(in, &to, s->path);
+    return error;
+}
+
+/* A service that has loaded the old file a moment ago has to find the new one newer. */
+static int rename_into_place(struct install *in, const struct step *s)
+{
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+    struct side_entry e;
+    const int error = side_find(&in->target, s->path, &e);
+
+    if (error || S_ISDIR(s->wanted.st_mode))
+        return error;
+    (void)FAILPOINT("plain.rename");
+    if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
+        renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
+        return errno;
+    clock_gettime(CLOCK_REALTIME, &times[1]);
+    (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW);
+    return 0;
+}
+
+/* ---- All names ---- */
+
+static void remove_temporaries(struct install *in)
+{
+    struct side_entry e;
+
+    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+        if (!side_find(&in->target, x->path, &e))
+            (void)unlinkat(e.dir, temporary_name(in, x->path), 0);
+}
+
+/* A few names are flushed one by one, since the file system may hold much of other programs. */
+struct flush {
+    size_t n;
+    dev_t device; /* that was flushed whole */
+};
+
+static int flush_path(struct install *in, struct flush *f, const char *path, bool is_staged)
+{
+    enum { FEW = 8 };
+    struct side_entry e;
+    struct stat st;
+
+    if (side_find(&in->target, path, &e) || fstat(e.dir, &st) ||
+        (f->n > FEW && st.st_dev == f->device))
+        return 0;
+    if (f->n++ < FEW)
+        return flush_name(e.dir, is_staged ? temporary_name(in, path) : ".", false);
+    f->device = st.st_dev;
+    return flush_name(e.dir, ".", true);
+}
+
+static int take_steps(struct install *in, int (*take)(struct install *in, const struct step *s))
+{
+    struct flush flush = {0};
+
+    for (int flushes = 0; flushes < 2; flushes++) {
+        side_forget(&in->target);
+        for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+            const int error = s->is_same ? 0
+                              : !flushes ? take(in, s)
+                                         : flush_path(in, &flush, s->path,
+                                                      take == stage && S_ISREG(s->wanted.st_mode));
+
+            if (error)
+                return plain_fail(in, "write", s->path, error);
+        }
+    }
+    return 0;
+}
+
+static int remove_unwanted(struct install *in)
+{
+    struct manifest *m = &in->p->manifest;
+    struct flush flush = {0};
+
+    manifest_sort(m);
+    for (int flushes = 0; flushes < 2; flushes++) {
+        for (struct manifest_entry *x = m->entries, *next; x; x = next) {
+            const int error = x->is_wanted ? 0
+                              : flushes    ? flush_path(in, &flush, x->path, false)
+                                           : remove_name(in, x);
+
+            next = x->hh.next;
+            if (error)
+                return plain_fail(in, "remove", x->path, error);
+            if (flushes && !x->is_wanted)
+                manifest_remove(m, x);
+        }
+    }
+    return 0;
+}
+
+static int note_newest(void *data, int dir, const char *name)
+{
+    const int64_t saved = strtoll(name, NULL, 10);
+    int64_t *newest = data;
+
+    (void)dir;
+    *newest = saved > *newest ? saved : *newest;
+    return 0;
+}
+
+/* A revision may be tried again and again. The newest folder if it has all the originals; else 0.
+ */
+static int64_t find_saved(struct install *in)
+{
+    int64_t newest = 0;
+
+    (void)walk_entries(AT_FDCWD, client_format(in->p->c, "%s/saved", in->p->state), note_newest,
+                       &newest);
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++)
+        if (s->is_foreign && s->found && !is_saved(in, s->path, newest))
+            return 0;
+    return newest;
+}
+
+/* `saved` gets the folder that has them, which is named by the time. */
+static int save_originals(struct install *in, int64_t *saved)
+{
+    const int64_t earlier = find_saved(in);
+    size_t n_replaced = 0, n = 0;
+    int error;
+
+    *saved = earlier ? earlier : time(NULL);
+    while (!earlier && !access(saved_path(in, *saved, ""), F_OK))
+        ++*saved;
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+        if (!s->is_foreign || !s->found)
+            continue;
+        if (!earlier && (error = save_original(in, s->path, *saved))) {
+            (void)clone_remove(AT_FDCWD, saved_path(in, *saved, ""));
+            return plain_fail(in, "save", s->path, error);
+        }
+        n++;
+        n_replaced += !s->is_same;
+    }
+    if (n && (error = flush_name(AT_FDCWD, in->p->state, true)))
+        return plain_fail(in, "save the files of", "", error);
+    if (n_replaced)
+        client_warn("the files that are replaced are saved in \"%s\"", saved_path(in, *saved, ""));
+    return 0;
+}
+
+static int save_manifest(struct plain *p)
+{
+    const int error = manifest_save(p->c, p->state, &p->manifest);
+
+    return error ? client_fail(p->c, "cannot write to \"%s\": %s", p->state, strerror(error)) : 0;
+}
+
+/* The way back adds no name, so it needs no disk space here. */
+static int claim_names(struct install *in, bool changes)
+{
+    struct manifest *m = &in->p->manifest;
+    bool must_save = changes && !m->is_dirty;
+    int64_t saved;
+
+    if (plain_check_claims(in) || save_originals(in, &saved))
+        return OPTS_EXIT_FAILED;
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+        struct manifest_entry *x = manifest_add(m, s->path);
+
+        must_save = must_save || s->is_foreign || x->is_directory != S_ISDIR(s->wanted.st_mode);
+        x->is_wanted = true;
+        x->is_directory = S_ISDIR(s->wanted.st_mode);
+        x->source = s->source;
+        x->target = 0;
+        x->saved = s->is_foreign && s->found ? saved : x->saved;
+    }
+    m->is_dirty = m->is_dirty || changes;
+    if (!must_save || !save_manifest(in->p))
+        return 0;
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++)
+        if (s->is_foreign)
+            manifest_remove(m, manifest_find(m, s->path));
+    return OPTS_EXIT_FAILED;
+}
+
+/* Followers with the same place for their state claim names one after the other. Another program's
+ * lock there only delays them. */
+static int claim_in_turn(struct install *in, bool changes)
+{
+    enum { TRIES = 200, PAUSE_MS = 10 };
+    const int lock = open(client_format(in->p->c, "%s/..", in->p->state), OPEN_DIRECTORY);
+    int status;
+
+    for (int i = 0; i < TRIES && flock(lock, LOCK_EX | LOCK_NB) && errno == EAGAIN; i++)
+        (void)poll(NULL, 0, PAUSE_MS);
+    status = claim_names(in, changes);
+    if (lock >= 0)
+        close(lock);
+    return status;
+}
+
+static bool changes_anything(const struct install *in)
+{
+    for (size_t i = 0; i < in->n_steps; i++)
+        if (!in->steps[i].is_same)
+            return true;
+    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+        if (!x->is_wanted)
+            return true;
+    return false;
+}
+
+/* ---- An installation ---- */
+
+static int install_begin(struct plain *p, struct install *in)
+{
+    const char *root = p->manifest.root, *name = strrchr(root, '/') + 1;
+
+    *in = (struct install){
+        .p = p, .copy = {.root = -1, .top = ""}, .target = {.top = "", .name = *name ? name : "."}};
+    in->target.root = symlinks_open_parent(p->c, root);
+    for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
+        x->is_wanted = false;
+    return in->target.root < 0 ? plain_fail(in, "make", "", errno) : 0;
+}
+
+static void install_end(struct install *in)
+{
+    for (size_t i = 0; i < in->n_steps; i++)
+        free(in->steps[i].path);
+    free(in->steps);
+    side_close(&in->copy);
+    side_close(&in->target);
+    buf_fini(&in->content);
+    buf_fini(&in->other);
+}
+
+int plain_install(struct plain *p, const struct mirror *m, bool *has_changed)
+{
+    struct install in;
+    bool changes;
+    int status;
+
+    if (!p->manifest.root)
+        return 0;
+    status = install_begin(p, &in);
+    if (!status && p->manifest.is_dirty)
+        remove_temporaries(&in);
+    if (!status && (in.copy.root = openat(m->fd, MIRROR_DATA, OPEN_DIRECTORY)) < 0)
+        status = client_fail(p->c, "cannot read \"%s\": %s", m->dir, strerror(errno));
+    if (!status)
+        status = plain_plan(&in);
+    changes = !status && changes_anything(&in);
+    if (!status)
+        status = claim_in_turn(&in, changes);
+    if (!status)
+        status = take_steps(&in, stage);
+    *has_changed = !status && changes;
+    if (!status)
+        status = remove_unwanted(&in);
+    if (!status)
+        status = take_steps(&in, rename_into_place);
+    if (status)
+        remove_temporaries(&in);
+    install_end(&in);
+    return status;
+}
+
+static int find_foreign(void *data, int dir, const char *name)
+{
+    (void)dir;
+    return manifest_find(data, name) ? 0 : EEXIST;
+}
+
+int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
+{
+    struct install in;
+    int status;
+
+    *has_restored = false;
+    for (const struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
+        *has_restored = *has_restored || x->saved;
+    *has_changed = *has_restored ||
+                   (p->manifest.entries &&
+                    walk_entries(AT_FDCWD, p->manifest.root, find_foreign, &p->manifest) == EEXIST);
+    if (!*has_changed)
+        return 0;
+    status = install_begin(p, &in);
+    if (!status)
+        status = remove_unwanted(&in);
+    install_end(&in);
+    return status ? status : save_manifest(p);
+}
+
+/* An original that a follower has written, or that equals the tree's file, has come from the same
+ * source. So a removal in the tree is meant for it too. */
+static bool has_same_source(struct install *in, const struct manifest_entry *x,
+                            const struct side_entry *e, mode_t mode)
+{
+    const struct side_entry saved = {.dir = AT_FDCWD, .name = saved_path(in, x->saved, x->path)};
+
+    if (is_marked(in, &saved, x->path))
+        return true;
+    return !S_ISDIR(mode) && !side_content(e, mode, &in->content) &&
+           !side_content(&saved, mode, &in->other) && in->content.len == in->other.len &&
+           !memcmp(buf_cstr(&in->content), buf_cstr(&in->other), in->other.len);
+}
+
+/* If the manifest cannot be written, the next start only compares and reloads once more. */
+void plain_confirm(struct plain *p)
+{
+    struct install in;
+    bool differs = p->manifest.is_dirty;
+    int error;
+
+    if (!p->manifest.root)
+        return;
+    (void)install_begin(p, &in);
+    for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next) {
+        struct side_entry e;
+        struct stat st;
+        const uint64_t stamp =
+            side_stat(&in.target, x->path, &e, &st) ? 0 : edits_stamp(x->path, &st);
+
+        if (x->saved && stamp && !x->target && has_same_source(&in, x, &e, st.st_mode))
+            x->saved = 0;
+        differs = differs || x->target != stamp;
+        x->target = stamp;
+    }
+    install_end(&in);
+    p->manifest.is_dirty = false;
+    if (differs && (error = manifest_save(p->c, p->state, &p->manifest)))
+        client_warn("cannot write to \"%s\": %s", p->state, strerror(error));
+}

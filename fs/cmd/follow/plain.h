@@ -1,0 +1,38 @@
+/* `follow --plain`. The follower keeps its copies in the state directory, as mirror.h describes.
+ * After each switch there, this makes DIR have the files of the copy in use. That can be repeated,
+ * so it is also the way back, and what follows a crash.
+ *
+ * Functions that return an int return 0 or an exit status. */
+#ifndef QFS_FS_CMD_FOLLOW_PLAIN_H
+#define QFS_FS_CMD_FOLLOW_PLAIN_H
+
+#include "fs/cmd/follow/manifest.h"
+#include "fs/cmd/follow/mirror.h"
+
+struct plain {
+    struct client *c;
+    const char *state;  /* absolute */
+    const char *copies; /* the mirror's directory, in there */
+    const char *dir;    /* DIR, absolute; its last name may be a link */
+    const char *from;   /* PATH, spelled the same at each start */
+    const struct owner *owner;
+    struct manifest manifest;
+};
+
+int plain_begin(struct client *c, const struct owner *owner, struct plain *p);
+/* Makes the state directory, and opens the mirror in it, as mirror_open does. */
+int plain_open(struct plain *p, struct mirror *m, bool *interrupted);
+
+/* Settles the directory that gets the files. If PATH is a file, `name` gets what it is called
+ * there. */
+int plain_find_root(struct plain *p, bool is_file, const char **name);
+
+/* `has_changed`: a name in DIR was changed, also if it has failed after that. */
+int plain_install(struct plain *p, const struct mirror *m, bool *has_changed);
+/* For a first revision that has failed: removes its files, and puts back those that it has
+ * replaced. If DIR had none of its own, all stays. */
+int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
+/* After a good reload. What that has changed in the files stays until they change in the tree. */
+void plain_confirm(struct plain *p);
+
+#endif

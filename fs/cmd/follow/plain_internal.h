@@ -1,0 +1,37 @@
+/* One installation of a copy: plain_plan.c finds its steps, and plain.c takes them. */
+#ifndef QFS_FS_CMD_FOLLOW_PLAIN_INTERNAL_H
+#define QFS_FS_CMD_FOLLOW_PLAIN_INTERNAL_H
+
+#include "fs/cmd/follow/plain.h"
+
+#define PLAIN_XATTR "user.quorumfs.follower"  /* of an installed file: the state directory */
+#define PLAIN_PATH_XATTR "user.quorumfs.path" /* and a hash of DIR and its path there */
+
+struct step {
+    char *path; /* owned */
+    struct stat wanted;
+    mode_t found;    /* the type of what is there; 0: nothing */
+    bool is_foreign; /* the manifest lacks the name */
+    bool is_same;    /* the name only has to be listed */
+    uint64_t source;
+};
+
+struct install {
+    struct plain *p;
+    struct side copy, target;
+    struct step *steps; /* owned; a directory comes before what is in it */
+    size_t n_steps, cap_steps;
+    struct buf content, other;
+};
+
+/* Changes nothing but the manifest in memory. 0 or an exit status. */
+int plain_plan(struct install *in);
+/* Fails if another follower has one of the new names. */
+int plain_check_claims(struct install *in);
+
+/* Whether `to` has the content of `from`, and the wanted mode and owner. */
+bool plain_is_same(struct install *in, const struct side_entry *from, const struct side_entry *to,
+                   const struct stat *wanted, const struct stat *found);
+int plain_fail(struct install *in, const char *doing, const char *path, int error);
+
+#endif

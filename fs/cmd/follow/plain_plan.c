@@ -1,0 +1,214 @@
+/* Compares the copy in use with DIR. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/follow/edits.h"
+#include "fs/cmd/follow/plain_internal.h"
+#include "fs/cmd/follow/state_dir.h"
+#include "fs/cmd/follow/walk.h"
+
+static const char *full_path(struct install *in, const char *path)
+{
+    const char *root = in->p->manifest.root;
+
+    return client_format(in->p->c, "%s%s%s", root, *path && root[1] ? "/" : "", path);
+}
+
+int plain_fail(struct install *in, const char *doing, const char *path, int error)
+{
+    return client_fail(in->p->c, "cannot %s \"%s\": %s", doing, full_path(in, path),
+                       strerror(error));
+}
+
+/* ---- The steps ---- */
+
+struct level {
+    struct install *in;
+    const char *dir;
+    mode_t denied; /* rights that the names in it lose */
+};
+
+bool plain_is_same(struct install *in, const struct side_entry *from, const struct side_entry *to,
+                   const struct stat *wanted, const struct stat *found)
+{
+    if (wanted->st_mode != found->st_mode ||
+        (wanted->st_uid != OWNER_ANY && wanted->st_uid != found->st_uid) ||
+        (wanted->st_gid != OWNER_ANY && wanted->st_gid != found->st_gid))
+        return false;
+    return S_ISDIR(found->st_mode) ||
+           (wanted->st_size == found->st_size &&
+            !side_content(from, wanted->st_mode, &in->content) &&
+            !side_content(to, found->st_mode, &in->other) && in->content.len == in->other.len &&
+            !memcmp(buf_cstr(&in->content), buf_cstr(&in->other), in->other.len));
+}
+
+/* A directory that was there before keeps its mode: it may be /etc. If the tree's is more closed,
+ * the names in it are closed instead. */
+static mode_t denied_below(const struct stat *wanted, const struct stat *found)
+{
+    const bool others_enter = found->st_mode & S_IXOTH;
+
+    return (others_enter && !(wanted->st_mode & S_IXOTH) ? S_IRWXO : 0) |
+           ((others_enter || found->st_mode & S_IXGRP) && !(wanted->st_mode & S_IXGRP) ? S_IRWXG
+                                                                                       : 0);
+}
+
+static int check_type(struct install *in, const char *path, const struct step *s)
+{
+    const bool is_plain = S_ISREG(s->found) || S_ISLNK(s->found);
+
+    if (!s->found || !s->is_foreign || (S_ISDIR(s->wanted.st_mode) ? S_ISDIR(s->found) : is_plain))
+        return 0;
+    return client_fail(in->p->c,
+                       "\"%s\" was made by somebody else, and is in the way of a %s: remove it",
+                       full_path(in, path), changes_type_name(s->wanted.st_mode));
+}
+
+/* `denied` gets what the names below it lose. */
+static int plan_one(struct install *in, const char *path, mode_t *denied, bool *is_directory)
+{
+    struct manifest_entry *known = manifest_find(&in->p->manifest, path);
+    const struct owner *owner = in->p->owner;
+    struct step s = {.is_foreign = !known};
+    struct side_entry from, to;
+    struct stat found;
+    int error = side_stat(&in->copy, path, &from, &s.wanted);
+
+    if (error || ((error = side_stat(&in->target, path, &to, &found)) && error != ENOENT))
+        return plain_fail(in, "look at", path, error);
+    if (*path && !part_path_is_plain(path))
+        return plain_fail(in, "make", path, ENAMETOOLONG);
+    if (owner) {
+        s.wanted.st_uid = owner->uid;
+        s.wanted.st_gid = owner->gid;
+    }
+    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->c->option[CLIENT_MODE] ? ~0U : ~*denied;
+    s.source = edits_stamp(path, &s.wanted);
+    s.found = error ? 0 : found.st_mode & S_IFMT;
+    *is_directory = S_ISDIR(s.wanted.st_mode);
+    *denied = !known && S_ISDIR(s.found) ? denied_below(&s.wanted, &found) : 0;
+    if (check_type(in, path, &s))
+        return OPTS_EXIT_FAILED;
+    if (known)
+        known->is_wanted = true;
+    if (known ? s.found && known->source == s.source && known->target == edits_stamp(path, &found)
+              : S_ISDIR(s.found))
+        return 0;
+    s.is_same = s.found && plain_is_same(in, &from, &to, &s.wanted, &found);
+    s.path = client_memory(strdup(path));
+    client_memory(ARRAY_RESERVE(in->steps, in->cap_steps, in->n_steps + 1) ? NULL : in);
+    in->steps[in->n_steps++] = s;
+    return 0;
+}
+
+static int plan_name(void *data, int dir, const char *name)
+{
+    const struct level *above = data;
+    char *path = path_concat(above->dir, *above->dir || dir != above->in->copy.root ? name : "");
+    struct level below = {above->in, path, above->denied};
+    bool is_directory = false;
+    int error = plan_one(below.in, path, &below.denied, &is_directory) ? ECANCELED : 0;
+    const size_t n_steps = below.in->n_steps;
+
+    if (!error && is_directory)
+        error = walk_entries(dir, name, plan_name, &below);
+    if (below.denied && below.in->n_steps > n_steps && !below.in->p->c->option[CLIENT_MODE])
+        client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
+                    "narrower modes; --mode overrides that",
+                    full_path(below.in, path));
+    free(path);
+    return error;
+}
+
+int plain_plan(struct install *in)
+{
+    const int error = plan_name(&(struct level){in, "", 0}, in->copy.root, ".");
+
+    return error ? plain_fail(in, "fill", "", error) : 0;
+}
+
+/* ---- Other followers. They are found beside this one's state, and by an attribute of their files.
+ * ---- */
+
+static bool is_new_file(const struct step *s)
+{
+    return s->is_foreign && !S_ISDIR(s->wanted.st_mode);
+}
+
+static int check_follower(struct install *in, const char *state)
+{
+    struct client *c = in->p->c;
+    struct manifest other = {0};
+    int status = 0;
+
+    if (!strcmp(state, in->p->state) || manifest_load(c, state, &other))
+        return 0;
+    for (size_t i = 0; !status && i < in->n_steps; i++) {
+        const char *root = other.root[1] ? other.root : "",
+                   *path = full_path(in, in->steps[i].path);
+
+        if (!is_new_file(&in->steps[i]) || !path_is_within(path, root) || !path[strlen(root)] ||
+            !manifest_find(&other, path + strlen(root) + 1))
+            continue;
+        if (state_dir_is_same_follower(state, in->p->state))
+            status = client_fail(c,
+                                 "this follower had its state in \"%s\" so far: stop it, and put "
+                                 "that directory in the place of \"%s\"",
+                                 state, in->p->state);
+        else
+            status = client_fail(c,
+                                 "\"%s\" belongs to another follower; if that one is retired, "
+                                 "remove \"%s/manifest\"",
+                                 path, state);
+    }
+    manifest_fini(&other);
+    return status;
+}
+
+static int check_sibling(void *data, int dir, const char *name)
+{
+    struct install *in = data;
+    const char *own = in->p->state;
+    struct stat st;
+
+    if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISDIR(st.st_mode) ||
+        st.st_uid != geteuid())
+        return 0;
+    return check_follower(
+               in, client_format(in->p->c, "%.*s/%s", (int)(strrchr(own, '/') - own), own, name))
+               ? ECANCELED
+               : 0;
+}
+
+int plain_check_claims(struct install *in)
+{
+    char last[PATH_MAX] = "";
+    bool has_new = false;
+
+    for (size_t i = 0; i < in->n_steps; i++) {
+        char state[PATH_MAX] = "";
+
+        if (!is_new_file(&in->steps[i]))
+            continue;
+        has_new = true;
+        if (!S_ISREG(in->steps[i].found) ||
+            lgetxattr(full_path(in, in->steps[i].path), PLAIN_XATTR, state, sizeof state - 1) <=
+                0 ||
+            !strcmp(state, last))
+            continue;
+        if (check_follower(in, memcpy(last, state, sizeof last)))
+            return OPTS_EXIT_FAILED;
+    }
+    return has_new && walk_entries(AT_FDCWD, client_format(in->p->c, "%s/..", in->p->state),
+                                   check_sibling, in) == ECANCELED
+               ? OPTS_EXIT_FAILED
+               : 0;
+}

@@ -1,0 +1,402 @@
+/* A member as the source of a follower that has a line. The member sends the listing of the part,
+ * and the follower fetches those contents that its copy lacks. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/endpoint.h"
+#include "fs/cmd/endpoint/request/exchange.h"
+#include "fs/cmd/endpoint/request/listed.h"
+#include "fs/cmd/endpoint/request/request.h"
+#include "fs/cmd/endpoint/request/token_conn.h"
+#include "fs/cmd/follow/mirror.h"
+#include "fs/cmd/follow/source.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { WAIT_MS = 3000 };
+
+struct remote {
+    struct source source;
+    struct token_conn conn;
+
+    const struct mirror *mirror;
+    struct part_listing listing;
+    size_t fetched_from, fetched_to; /* the entries of the last batch */
+    uint64_t state_sum;              /* of the listing */
+    int64_t state_ns;                /* when it was first seen so */
+    struct token_conn
+        requests;    /* a second connection, for a revision with --now that is not the newest */
+    int64_t hurried; /* the last such revision that is known */
+    bool may_hide_hurried;
+    uint64_t missing;    /* as in parts.proto */
+    uint32_t process;    /* random; in its reports */
+    uint64_t report_sum; /* of the last one that this member has got */
+};
+
+static int fail(struct remote *r, int err, struct buf *why)
+{
+    const int status = token_conn_fail(&r->conn, err, why);
+
+    r->source.retry_ns = token_conn_pause_ns(&r->conn);
+    return status;
+}
+
+/* ---- The members that were learnt. They count for as long as the file names the same ones. ----
+ */
+
+static void load_members(struct remote *r)
+{
+    struct client *c = r->source.c;
+    const char *text = path_read_text(c, r->mirror->shelf.path, MIRROR_MEMBERS);
+    char *rest = NULL;
+    const uint64_t sum = text ? strtoull(text, &rest, 16) : 0;
+    struct part_members members;
+
+    /* 0.5.0 has saved the sum of the whole file. */
+    if (rest && *rest && (sum == r->conn.members_sum || sum == r->conn.file_sum) &&
+        part_members_take(rest + 1, &members))
+        r->conn.token.members = members;
+}
+
+/* Without this file only the members of the line are known after a start. */
+static void save_members(struct remote *r)
+{
+    const int shelf = r->mirror->shelf.fd;
+    const char *saved = path_read_text(r->source.c, r->mirror->shelf.path, MIRROR_MEMBERS);
+    struct buf text = {0};
+    size_t head;
+    int fd = -1;
+
+    buf_printf(&text, "%016" PRIx64 " ", r->conn.members_sum);
+    head = text.len;
+    if (!part_members_put(&r->conn.token.members, &text) &&
+        (saved ? strcmp(saved, buf_cstr(&text)) != 0
+               : part_hash(text.data + head, text.len - head) != r->conn.members_sum))
+        fd = openat(shelf, MIRROR_MEMBERS ".new",
+                    O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd >= 0 && (write(fd, text.data, text.len) != (ssize_t)text.len || fsync(fd) ||
+                    renameat(shelf, MIRROR_MEMBERS ".new", shelf, MIRROR_MEMBERS)))
+        client_warn("cannot note the members in \"%s\": %s", r->mirror->shelf.path,
+                    strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    buf_fini(&text);
+}
+
+static int connect_anew(struct remote *r)
+{
+    const uint64_t members_sum = r->conn.members_sum;
+    int status = token_conn_read(&r->conn);
+
+    part_close(r->conn.caller);
+    r->conn.caller = NULL;
+    r->source.is_hopeless = status && !r->state_ns;
+    if (!status && (!r->state_ns || members_sum != r->conn.members_sum))
+        load_members(r);
+
+    if (!status)
+        status = token_conn_connect(&r->conn);
+    if (!status)
+        save_members(r);
+    r->source.retry_ns = token_conn_pause_ns(&r->conn);
+    r->source.is_refused = status && (token_conn_is_refused(&r->conn) || r->conn.err == QE_PERM);
+    r->report_sum = r->missing = 0;
+    return status;
+}
+
+/* ---- Listings ---- */
+
+static uint64_t sum_of(const struct part_listing *conn)
+{
+    uint64_t sum = 1;
+
+    for (const struct part_entry *e = conn->list; e && e < conn->list + conn->n; e++) {
+        const uint64_t facts[] = {part_hash(e->path, strlen(e->path)), e->mode, e->uid, e->gid,
+                                  e->hash};
+
+        sum += part_hash(facts, sizeof facts);
+    }
+    return sum;
+}
+
+static void note_touched(void *data, const char *path)
+{
+    source_touch(data, path, NULL);
+}
+
+/* A token that cannot get an older revision takes what has come right after one with --now, too. */
+static bool is_hurried(const struct remote *r, const struct part_news *got)
+{
+    return got->hurried_rev ? got->hurried_rev > mirror_revision(r->mirror)
+                            : got->is_hurried && !got->shows_hurried;
+}
+
+static int ask(struct remote *r, int wait_ms, struct source_news *news)
+{
+    struct source *s = &r->source;
+    struct part_news got;
+    struct buf why = {0};
+    const int err = part_ask(r->conn.caller, wait_ms, &r->listing, note_touched, s, &got, &why);
+
+    if (err)
+        return fail(r, err, &why);
+    if (!got.rev) { /* a member that ends each connection at once must not be called at once */
+        r->conn.failures = 0;
+        return 0;
+    }
+    r->fetched_from = r->fetched_to = 0;
+    s->seen = got.rev;
+    if (got.is_whole)
+        source_forget_touched(s, true);
+    if (r->state_sum != sum_of(&r->listing))
+        r->state_ns = clock_boottime_ns();
+    r->state_sum = sum_of(&r->listing);
+    *news = (struct source_news){.rev = got.rev,
+                                 .age_ns = clock_boottime_ns() - r->state_ns,
+                                 .is_removal = got.is_removal,
+                                 .has_others = !got.is_removal,
+                                 .hurried = is_hurried(r, &got) ? got.rev : 0,
+                                 .has_moved = !got.shows_hurried};
+    s->opens_only_newest = !got.shows_hurried;
+    r->hurried = news->hurried ? got.hurried_rev : r->hurried;
+    r->may_hide_hurried = got.shows_hurried && !got.hurried_rev &&
+                          (r->may_hide_hurried || got.is_whole || got.is_hurried);
+    return 0;
+}
+
+static int begin(struct source *s, int64_t runs, struct source_news *news)
+{
+    struct remote *r = (struct remote *)s;
+    const int status = connect_anew(r);
+
+    (void)runs;
+    return status ? status : ask(r, 0, news);
+}
+
+static int await(struct source *s, int64_t until_ns, struct source_news *news)
+{
+    struct remote *r = (struct remote *)s;
+    int status = r->conn.caller ? 0 : client_fail(s->c, "the connection has broken");
+
+    part_close(r->requests.caller);
+    r->requests.caller = NULL;
+    if (!status && token_conn_has_new_secret(&r->conn))
+        return client_fail(s->c, "the token file has a new secret, so the follower connects again");
+    while (!status) {
+        const int64_t left_ms = (until_ns - clock_boottime_ns()) / MS + 1;
+
+        status = ask(r, left_ms > WAIT_MS ? WAIT_MS : left_ms > 0 ? (int)left_ms : 0, news);
+        if (news->rev || clock_boottime_ns() >= until_ns || *s->ending)
+            break;
+    }
+    return status;
+}
+
+/* ---- An older revision with --now ---- */
+
+static void prepare_requests(struct remote *r)
+{
+    part_close(r->requests.caller);
+    r->requests = r->conn;
+    r->requests.caller = NULL;
+    r->requests.follows = NULL;
+    token_open_with(r->source.c, &r->requests);
+}
+
+static int64_t find_hurried(struct source *s, int64_t runs)
+{
+    struct remote *r = (struct remote *)s;
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Log log = QFR__LOG__INIT;
+    int64_t found = 0;
+    Qfr__Reply *reply;
+
+    if (!r->may_hide_hurried)
+        return 0;
+    prepare_requests(r);
+    log.path = client_format(s->c, "%s", s->path);
+    log.after = runs;
+    log.last = s->seen;
+    request.kind_case = QFR__REQUEST__KIND_HURRIED;
+    request.hurried = &log;
+    while (log.after < log.last && !*s->ending && !exchange_call(s->c, &request, &reply, NULL)) {
+        found = reply->hurried ? reply->hurried : found;
+        log.after = reply->revision > log.after ? reply->revision : log.last;
+        qfr__reply__free_unpacked(reply, NULL);
+    }
+    if (log.after < log.last)
+        client_warn("cannot learn whether a change was published with --now: %s",
+                    buf_cstr(s->c->why));
+    buf_clear(s->c->why);
+    r->may_hide_hurried = false;
+    r->hurried = found ? found : r->hurried;
+    return found;
+}
+
+static int open_hurried(struct remote *r, struct side *out)
+{
+    struct revision_query query = {.rev = r->hurried,
+                                   .scopes =
+                                       &(struct revision_scope){r->source.path, REVISION_DEEP},
+                                   .n_scopes = 1,
+                                   .detail = REVISION_HASHES,
+                                   .purpose = REVISION_TO_HURRY};
+    int error;
+
+    prepare_requests(r);
+    error = listed_open(r->source.c, &query, out);
+    return error ? client_fail(r->source.c, "cannot get revision %" PRId64 ": %s", r->hurried,
+                               client_strerror(error))
+                 : 0;
+}
+
+/* ---- Contents ---- */
+
+static int fetch_content(void *data, struct part_entry *e)
+{
+    struct remote *r = data;
+    const size_t first = (size_t)(e - r->listing.list);
+    struct buf why = {0};
+    int err;
+
+    for (size_t i = r->fetched_from; i < r->fetched_to; i++) {
+        if (!S_ISREG(r->listing.list[i].mode))
+            continue;
+        free(r->listing.list[i].content);
+        r->listing.list[i].content = NULL;
+    }
+    r->fetched_from = r->fetched_to = first;
+    if (!r->conn.caller)
+        return ECONNRESET;
+    err = part_get(r->conn.caller, &r->listing, first, &r->fetched_to, &why);
+    return err && fail(r, err, &why) ? ECONNRESET : 0;
+}
+
+static int open_listing(struct source *s, int64_t rev, bool whole, struct side *out)
+{
+    struct remote *r = (struct remote *)s;
+
+    (void)whole;
+    if (!r->conn.caller)
+        return client_fail(s->c, "the connection has broken");
+    if (rev != s->seen)
+        return open_hurried(r, out);
+    for (size_t i = 0; i < r->listing.n; i++)
+        r->listing.list[i].is_wanted = false;
+    out->listing = &r->listing;
+    out->fetch = fetch_content;
+    out->fetch_data = r;
+    return 0;
+}
+
+static void keep_vanished(struct source *s, const struct side *tree, struct changes *changes)
+{
+    struct remote *r = (struct remote *)s;
+    char *const *tops = r->conn.caller ? part_paths(r->conn.caller) : NULL;
+
+    s->vanished = NULL;
+    for (size_t i = 0; tops && tops[i]; i++) {
+        const uint64_t bit = UINT64_C(1) << i;
+        const bool is_there = part_listing_find(tree->listing, tops[i]);
+        bool has_copy = false;
+
+        for (size_t j = 0; !is_there && j < changes->n; j++)
+            has_copy = has_copy || !strcmp(changes->list[j].path, tops[i]);
+        for (struct change *x = changes->list; has_copy && x < changes->list + changes->n; x++)
+            x->spared = x->spared ||
+                        (x->kind == CHANGE_REMOVED &&
+                         (path_is_within(x->path, tops[i]) || path_is_within(tops[i], x->path)));
+        if (has_copy && !(r->missing & bit) && !s->c->option[CLIENT_ONCE])
+            client_warn("there is no \"%s\" in the tree: its last copy stays", tops[i]);
+        r->missing = is_there ? r->missing & ~bit : has_copy ? r->missing | bit : r->missing;
+        s->vanished = r->missing & bit ? client_format(s->c, "%s", tops[i]) : s->vanished;
+    }
+    changes_drop_spared(changes);
+}
+
+/* ---- The rest ---- */
+
+/* The signal has ended the connection, so that member takes this follower for lost. Another member
+ * can say otherwise only while it runs, and not in release 0.5.0. */
+static bool reconnect_to_depart(struct remote *r, const struct follower_report *f)
+{
+    enum { PATIENCE_MS = 2000 };
+
+    if (f->life != FOLLOWER_DEPARTED || !r->state_ns)
+        return false;
+    r->conn.most_ms = PATIENCE_MS;
+    r->conn.preferred = r->conn.member;
+    return !token_conn_connect(&r->conn);
+}
+
+/* The member knows by the connection that the follower lives, so nothing is repeated. */
+static void report(struct source *s, const struct follower_report *f)
+{
+    struct remote *r = (struct remote *)s;
+    const char *line = r->conn.caller || reconnect_to_depart(r, f) ? reports_line(s->c, f) : NULL;
+    const char *why_field = line ? strrchr(line, '\t') : NULL;
+    struct buf why = {0};
+    int err;
+
+    if (!line || r->report_sum == part_hash(line, strlen(line)) + r->missing)
+        return;
+    r->report_sum = part_hash(line, strlen(line)) + r->missing;
+    err = part_send_report(
+        r->conn.caller,
+        &(struct part_report){.name = client_format(s->c, "%.*s", (int)strcspn(line, "\t"), line),
+                              .process = r->process,
+                              .state = reports_word(f),
+                              .missing = r->missing,
+                              .why = why_field ? why_field + 1 : "",
+                              .runs = f->runs,
+                              .newest = f->newest,
+                              .seen = f->seen,
+                              .delay_s = f->delay_s,
+                              .due_in_s = f->due_in_s},
+        &why);
+    if (err && fail(r, err, &why))
+        buf_clear(s->c->why); /* the next `await` fails */
+}
+
+static bool is_renewed(struct source *s)
+{
+    return token_conn_has_new_secret(&((struct remote *)s)->conn);
+}
+
+static void close_source(struct source *s)
+{
+    struct remote *r = (struct remote *)s;
+
+    token_conn_close(&r->conn);
+    token_conn_close(&r->requests);
+    endpoint_close(s->c);
+    part_listing_fini(&r->listing);
+    patch_clear(&s->touched);
+
+    free(r);
+}
+
+int source_of_token(struct client *c, const struct mirror *mirror, struct source **out)
+{
+    static const struct source_kind kind = {begin,  await,        open_listing, keep_vanished,
+                                            report, close_source, is_renewed,   find_hurried};
+    struct remote *r = client_memory(calloc(1, sizeof *r));
+    int status;
+
+    r->source = (struct source){
+        .kind = &kind, .c = c, .links = "", .touched = {.c = c}, .opens_only_newest = true};
+    r->conn = (struct token_conn){.c = c, .typed = c->words[0], .cancel_fd = -1};
+    status = token_parse_path(c, &r->conn, c->words[0], &r->source.path);
+    r->conn.follows = r->source.path;
+    r->mirror = mirror;
+    r->process = arc4random();
+    token_conn_anchor_files(c);
+    *out = &r->source;
+    return status;
+}

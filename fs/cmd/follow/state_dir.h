@@ -1,0 +1,19 @@
+/* Where a follower keeps what its service must not see. */
+#ifndef QFS_FS_CMD_FOLLOW_STATE_DIR_H
+#define QFS_FS_CMD_FOLLOW_STATE_DIR_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "fs/cmd/base/client.h"
+
+/* An absolute path that belongs to `dir` and to `name`, below --state or its default. NULL: this
+ * user has no home. */
+const char *state_dir_path(struct client *c, const char *dir, const char *name);
+/* Whether `other` is what state_dir_path gives in place of `own` with another --state. */
+bool state_dir_is_same_follower(const char *other, const char *own);
+/* Makes the missing directories above an absolute path. Returns 0 or the first errno, which says
+ * why making the path then fails with ENOENT. */
+int state_dir_make_parents(struct client *c, const char *path, mode_t mode);
+
+#endif

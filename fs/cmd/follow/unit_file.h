@@ -1,0 +1,11 @@
+/* The file of `follow --file`: /etc/quorumfs/follow/NAME.conf. */
+#ifndef QFS_FS_CMD_FOLLOW_UNIT_FILE_H
+#define QFS_FS_CMD_FOLLOW_UNIT_FILE_H
+
+#include "fs/cmd/base/client.h"
+
+/* Fills in the words and options that the command line lacks. Other variables go into the
+ * environment. 0 or an exit status. */
+int unit_file_take(struct client *c);
+
+#endif

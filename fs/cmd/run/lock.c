@@ -1,0 +1,298 @@
+/* `quorumfs lock`. A process holds .quorum/locks/NAME while it has that file open for writing.
+ *
+ * With --limit N there are N places, the locks NAME.1 to NAME.N. A process holds NAME.queue while
+ * it looks for a free place, so places are given in the order of arrival. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/file.h>
+#include <sys/inotify.h>
+#include <sys/time.h>
+#include <sys/xattr.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/child.h"
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/endpoint/endpoint.h"
+#include "fs/cmd/endpoint/mount/control.h"
+#include "fs/cmd/endpoint/mount/mount.h"
+#include "fs/common/progress.h"
+#include "fs/common/settings/value.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum {
+    PLACES_MAX = 9999,
+    TICK_MS = 100,        /* between two looks at the lock */
+    LOOK_AGAIN_MS = 1000, /* for a free place: a release by flock(2) causes no event here */
+    VALUE_MAX = 4095,     /* a newline follows */
+};
+
+struct lock {
+    struct client *c;
+    const char *name;
+    int64_t places;     /* 0: no --limit */
+    int64_t timeout_ns; /* -1: none */
+    int64_t deadline_ns;
+    int64_t session_ttl_ns;
+    int fd;
+    int done; /* an eventfd that ends the watcher */
+    _Atomic bool lost;
+    _Atomic unsigned answers; /* how often the member has answered the watcher */
+};
+
+/* ---- Taking it ---- */
+
+static void on_alarm(int number)
+{
+    (void)number; /* it only interrupts the wait */
+}
+
+/* The alarm is repeated, since the first one may come between two calls. */
+static void set_alarm(int64_t ns)
+{
+    const struct itimerval timer = {
+        .it_value = {(time_t)(ns / SECOND), ns ? (long)(ns % SECOND / 1000) | 1 : 0},
+        .it_interval = {0, ns ? TICK_MS * 1000 : 0}};
+
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
+    setitimer(ITIMER_REAL, &timer, NULL);
+}
+
+static bool is_late(const struct lock *l)
+{
+    return l->timeout_ns >= 0 && clock_boottime_ns() >= l->deadline_ns;
+}
+
+/* Returns the descriptor, or -1 with errno. EAGAIN: another process holds the lock. */
+static int open_lock(const struct lock *l, const char *suffix, bool waits)
+{
+    const size_t mark = client_mark(l->c);
+    const char *path = client_format(l->c, "%s/locks/%s%s", mount_control(l->c), l->name, suffix);
+    int fd, error;
+
+    do
+        fd = open(path, O_WRONLY | O_CLOEXEC | (waits && l->timeout_ns != 0 ? 0 : O_NONBLOCK));
+    while (fd < 0 && errno == EINTR && !is_late(l));
+    error = errno == EINTR ? EAGAIN : errno;
+    client_release(l->c, mark);
+    errno = error;
+    return fd;
+}
+
+static int open_free_place(const struct lock *l)
+{
+    for (int64_t i = 1; i <= l->places; i++) {
+        char suffix[32];
+        int fd;
+
+        snprintf(suffix, sizeof suffix, ".%" PRId64, i);
+        fd = open_lock(l, suffix, false);
+        if (fd >= 0 || errno != EAGAIN)
+            return fd;
+    }
+    errno = EAGAIN;
+    return -1;
+}
+
+/* Returns when a lock with our name in its own may have been released. */
+static void await_release(const struct lock *l, int watch)
+{
+    const int64_t until = clock_boottime_ns() + LOOK_AGAIN_MS * MS;
+    char events[4096];
+    int64_t left;
+
+    while (!is_late(l) && (left = until - clock_boottime_ns()) > 0) {
+        ssize_t n = 0;
+
+        if (poll(&(struct pollfd){watch, POLLIN, 0}, 1, (int)(left / MS) + 1) > 0)
+            n = read(watch, events, sizeof events);
+        if (n > 0 && memmem(events, (size_t)n, l->name, strlen(l->name)))
+            return;
+    }
+}
+
+/* Without inotify a free place is found by the next look. */
+static int open_place(const struct lock *l)
+{
+    const int queue = open_lock(l, ".queue", true);
+    int watch, fd, error;
+
+    if (queue < 0)
+        return -1;
+    watch = inotify_init1(IN_CLOEXEC);
+    (void)inotify_add_watch(watch, client_format(l->c, "%s/locks", mount_control(l->c)),
+                            IN_CLOSE_WRITE);
+    while ((fd = open_free_place(l)) < 0 && errno == EAGAIN && !is_late(l))
+        await_release(l, watch);
+    error = errno;
+    if (watch >= 0)
+        close(watch);
+    close(queue);
+    errno = error;
+    return fd;
+}
+
+static int take(struct lock *l)
+{
+    const char *name = client_keep(l->c, show_escaped(l->name));
+    struct progress progress = {.doing = client_format(l->c, "waiting for the lock \"%s\"", name)};
+    int error;
+
+    progress_begin(&progress);
+    l->deadline_ns = clock_boottime_ns() + l->timeout_ns;
+    if (l->timeout_ns > 0)
+        set_alarm(l->timeout_ns);
+    l->fd = l->places ? open_place(l) : open_lock(l, "", true);
+    error = errno;
+    if (l->timeout_ns > 0)
+        set_alarm(0);
+    progress_end(&progress);
+    /* A busy queue does not mean that all places are taken. */
+    if (l->places && l->fd < 0 && error == EAGAIN) {
+        l->fd = open_free_place(l);
+        error = errno;
+    }
+    if (l->fd >= 0)
+        return 0;
+    if (error != EAGAIN)
+        return client_fail(l->c, "cannot take the lock \"%s\": %s", l->name,
+                           client_strerror(error));
+    client_explain(l->c, "the lock \"%s\" is held by another process", l->name);
+    return EX_TEMPFAIL;
+}
+
+/* If the lock was lost before the token was read, that is the token of the next holder. So the
+ * lock is looked at afterwards. */
+static int prepare(struct lock *l)
+{
+    const char *value = l->c->option[CLIENT_VALUE];
+    const char *ttl = endpoint_read(l->c, "config/session-ttl");
+    char token[32] = "";
+
+    if (!ttl || !value_time(ttl, &l->session_ttl_ns))
+        return client_fail(l->c, "cannot read the setting session-ttl: %s", client_strerror(errno));
+    if (value && write(l->fd, client_format(l->c, "%s\n", value), strlen(value) + 1) < 0)
+        return client_fail(l->c, "cannot set the value of the lock \"%s\": %s", l->name,
+                           client_strerror(errno));
+    if (fgetxattr(l->fd, "user.quorum.token", token, sizeof token - 1) < 0 ||
+        flock(l->fd, LOCK_EX | LOCK_NB))
+        return client_fail(l->c, "the lock \"%s\" is lost: %s", l->name, client_strerror(errno));
+    client_memory(setenv("QUORUMFS_TOKEN", token, 1) ? NULL : l);
+    return 0;
+}
+
+/* ---- Holding it ---- */
+
+/* A thread, because poll(2) does not return while the member is stopped. */
+static void *watch_lock(void *data)
+{
+    struct lock *l = data;
+    struct pollfd fds[] = {{l->fd, 0, 0}, {l->done, POLLIN, 0}};
+
+    while (!l->lost && !fds[1].revents) {
+        l->lost = poll(fds, 2, TICK_MS) > 0 && fds[0].revents;
+        l->answers++;
+    }
+    return NULL;
+}
+
+/* Returns why the lock is lost, or NULL when the job has ended. A member renews its session
+ * after a third of session-ttl, so one that is silent for half of it has the lock still. Ticks are
+ * counted, not time: this process may have been stopped itself. */
+static const char *hold(struct lock *l, struct child *child)
+{
+    const int64_t tick_ns = TICK_MS * MS;
+    unsigned answers = l->answers;
+    int64_t silent = 0;
+
+    while (!child_wait(child, tick_ns)) {
+        silent = l->answers == answers ? silent + 1 : 0;
+        answers = l->answers;
+        if (l->lost)
+            return "the member has ended, or was cut off from the others";
+        if (silent * tick_ns >= l->session_ttl_ns / 2)
+            return "the member does not answer";
+    }
+    return NULL;
+}
+
+static int keep(struct child *child, void *data)
+{
+    struct lock *l = data;
+    pthread_t watcher = 0;
+    const char *lost;
+    int error;
+
+    l->done = eventfd(0, EFD_CLOEXEC);
+    error = l->done < 0 ? errno : pthread_create(&watcher, NULL, watch_lock, l);
+    lost = error ? strerror(error) : hold(l, child);
+    if (lost) {
+        client_warn("the lock \"%s\" is lost, so \"%s\" is ended: %s", l->name, l->c->run[0], lost);
+        child_end(child);
+    }
+    if (!error) {
+        (void)eventfd_write(l->done, 1);
+        pthread_join(watcher, NULL);
+    }
+    if (l->done >= 0)
+        close(l->done);
+    close(l->fd);
+    return lost ? OPTS_EXIT_FAILED : 0;
+}
+
+/* ---- Arguments ---- */
+
+/* NAME may be the path of a file in .quorum/locks. */
+static int find_lock(struct lock *l)
+{
+    static const char locks[] = ".quorum/locks";
+    struct client *c = l->c;
+    const char *word = c->words[0], *slash = strrchr(word, '/'), *dir = NULL;
+    const char *suffix = l->places ? ".queue" : "";
+
+    l->name = slash ? slash + 1 : word;
+    if (slash)
+        dir = path_resolve(c, client_format(c, "%.*s/", (int)(slash - word), word), true);
+    if (slash && !dir)
+        return client_fail(c, "cannot look at \"%s\": %s", word, client_strerror(errno));
+    if (!store_lock_name_ok(client_format(c, "%s%s", l->name, suffix),
+                            strlen(l->name) + strlen(suffix)) ||
+        (dir && (strlen(dir) <= strlen(locks) || strcmp(dir + strlen(dir) - strlen(locks), locks))))
+        return client_usage(c,
+                            "bad name \"%s\" for a lock: allowed are up to %zu bytes, "
+                            "without a slash, and without a dot at the beginning",
+                            word, 200 - strlen(suffix));
+    return mount_open(c, dir);
+}
+
+int client_lock(struct client *c)
+{
+    struct lock l = {.c = c, .timeout_ns = -1, .fd = -1};
+    int status = client_number(c, CLIENT_LIMIT, PLACES_MAX, &l.places);
+
+    if (!status)
+        status = client_time(c, CLIENT_TIMEOUT, &l.timeout_ns);
+    if (!status && c->option[CLIENT_VALUE] && strlen(c->option[CLIENT_VALUE]) > VALUE_MAX)
+        status = client_usage(c, "--value is too long: allowed are %d bytes", VALUE_MAX);
+    if (!status)
+        status = find_lock(&l);
+    if (!status)
+        status = take(&l);
+    if (!status)
+        status = prepare(&l);
+    if (!status)
+        return child_run(c, l.fd, true, keep, &l);
+    if (l.fd >= 0)
+        close(l.fd);
+    return status;
+}
