@@ -148,6 +148,8 @@ struct store {
     struct lock_kept *lock_kept; /* owned; what lock_thing.c keeps of the last command; NULL: nothing */
     struct store_result *results; /* owned; of the batch under way */
     size_t n_results, cap_results;
+    size_t n_known_results;      /* while a batch runs a second time: those of its first run, which it overwrites one by one */
+    bool spill_was_undone;       /* the batch under way has rolled back a savepoint whose pages were in the WAL */
     struct buf scratch;          /* content under construction */
     struct buf scratch2;         /* xattrs under construction */
     struct arena *arena;         /* owned; decoded command */

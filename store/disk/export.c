@@ -147,6 +147,7 @@ int store_export_copy(struct store *s, struct store_export *x, int fd, bool (*go
 
     if (!err)
         err = copy_rows(&c, x->compacts ? first_fd : fd);
+    (void)FAILPOINT("store.export.copied");
     if (!err && x->compacts)
         err = copy_compacted(&c, first_fd, fd);
     if (first_fd >= 0)

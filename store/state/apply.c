@@ -198,11 +198,22 @@ static bool needs_savepoint(const struct store *s, const struct store_command *c
     return cmd->ops[0].kind == STORE_OP_STAGED || (cmd->ops[0].kind == STORE_OP_RENAME && s->st.kv_from);
 }
 
+/* Whether SQLite has spilled pages to the WAL since the last call. */
+static bool has_spilled(struct store *s)
+{
+    int pages = 0, unused;
+    const int rc = sqlite3_db_status(s->conn.db, SQLITE_DBSTATUS_CACHE_SPILL, &pages, &unused, true);
+
+    invariant(rc == SQLITE_OK);
+    return pages != 0;
+}
+
 int savepoint_take(struct store *s, struct txn *t)
 {
     if (t->has_savepoint)
         return 0;
     t->has_savepoint = true;
+    (void)has_spilled(s);
     return conn_do(&s->conn, STMT_SAVEPOINT);
 }
 
@@ -226,6 +237,7 @@ static int run_group(struct store *s, struct txn *t, uint64_t *ino, uint64_t *at
     if (answer) {
         invariant(t->has_savepoint || sqlite3_total_changes(s->conn.db) == rows_written);
         err = t->has_savepoint ? conn_do(&s->conn, STMT_ROLLBACK_TO) : 0;
+        s->spill_was_undone = s->spill_was_undone || (t->has_savepoint && has_spilled(s));
         s->wal_is_bloated = s->wal_is_bloated || s->st.written - before.written > MUCH_BYTES;
         s->st = before;
         s->changes.n = n_changes;
@@ -256,7 +268,12 @@ static int run_command(struct store *s, struct txn *t, uint64_t *ino)
         answer = run_ops(s, t, cmd->ops, 1, ino, &at);
         return answer ? answer : kv_follow(s, t, n_changes, false);
     }
-    answer = run_group(s, t, ino, &at);
+    if (s->n_results < s->n_known_results && s->results[s->n_results].err) { /* see apply_again */
+        answer = s->results[s->n_results].err;
+        at = s->results[s->n_results].ino;
+    } else {
+        answer = run_group(s, t, ino, &at);
+    }
     if (answer)
         *ino = at;
     if (staged && !err_is_fatal(answer))
@@ -453,11 +470,32 @@ void store_abort(struct store *s)
 
 static int apply_all(struct store *s, const struct store_entry *entries, size_t n, bool may_stop)
 {
-    int err = 0;
+    int err = store_begin(s);
 
+    s->changes.n = s->changes.names.len = s->n_results = 0;
+    s->members_changed = s->level_raised = s->spill_was_undone = false;
+    events_clear(&s->events);
     for (size_t i = 0; !err && i < n && !(may_stop && s->st.written - s->before.written > MUCH_BYTES); i++)
         if (entries[i].index > s->st.applied)
             err = apply_entry(s, &entries[i]);
+    return err;
+}
+
+/* If a savepoint is rolled back after a spill, SQLite before 3.50.2 may commit WAL frames without
+ * checksums. Recovery would drop that commit and all later ones. So the whole transaction is rolled
+ * back, and runs once more. The commands that were undone only repeat their results then.
+ *
+ * Forbidding spills would take memory without a limit, since a short command can write gigabytes. */
+static int apply_again(struct store *s, const struct store_entry *entries, size_t n, bool may_stop)
+{
+    const struct state first = s->st;
+    int err;
+
+    store_abort(s);
+    s->n_known_results = s->n_results;
+    err = apply_all(s, entries, n, may_stop);
+    s->n_known_results = 0;
+    invariant(err || (!s->spill_was_undone && s->st.applied == first.applied && s->st.hash == first.hash));
     return err;
 }
 
@@ -503,12 +541,9 @@ int store_apply(struct store *s, const struct store_entry *entries, size_t n, co
     }
     if (err || n == 0)
         return err;
-    s->changes.n = s->changes.names.len = s->n_results = 0;
-    s->members_changed = s->level_raised = false;
-    events_clear(&s->events);
-    err = store_begin(s);
-    if (!err)
-        err = apply_all(s, entries, n, sink && sink->may_stop);
+    err = apply_all(s, entries, n, sink && sink->may_stop);
+    if (!err && s->spill_was_undone)
+        err = apply_again(s, entries, n, sink && sink->may_stop);
     if (!err)
         err = store_commit(s);
     let_go(&s->scratch);

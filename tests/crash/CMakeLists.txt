@@ -10,6 +10,7 @@ set_tests_properties(crash/cluster PROPERTIES LABELS crash TIMEOUT 900)
 qfs_long_tests(crash/cluster)
 
 if(TARGET quorumfs)
+    qfs_bats_test(crash/refused ${CMAKE_CURRENT_SOURCE_DIR}/refused.bats crash 900)
     qfs_script_env(env)
     set(rounds 200)
     if(QFS_SANITIZE)

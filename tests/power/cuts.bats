@@ -7,6 +7,7 @@
 # shellcheck disable=SC2119 # members_start starts all
 load ../lib/harness
 load ../lib/cluster
+load ../crash/refused
 load disks
 
 setup() {
@@ -110,6 +111,25 @@ survives_cuts() {
     done
 }
 
+survives_cut_of_refusal() { # survives_cut_of_refusal STATE ARGUMENT of `disks cut`...
+    power_returns "${@:2}"
+    nothing_is_lost "$1"
+    all_is_sound
+    unplug
+}
+
+# The power fails at the moment of the kill, and then at earlier ones.
+survives_cuts_of_refusal() { # survives_cuts_of_refusal FUNCTION of refused.bash
+    local length round
+    allow_log quota
+    DISK_SIZE=1G QUORUMFS_TIMEOUT=120s cluster_on ext4 1
+    "$1"
+    length=$(stat -c %s record)
+    recording_ends
+    survives_cut_of_refusal state "$QFS_SEED" --at "$length"
+    for round in $(seq "${QFS_CUTS:-4}"); do survives_cut_of_refusal cut/state "$QFS_SEED.$round"; done
+}
+
 # ---- Tests ----
 
 @test "one member on ext4 keeps what it has acknowledged" {
@@ -125,6 +145,15 @@ survives_cuts() {
 @test "three members that lose power at once keep what they have acknowledged" {
     cluster_on ext4 3
     survives_cuts
+}
+
+@test "a power failure around a refused publish damages nothing" {
+    survives_cuts_of_refusal killed_in_checkpoint_after_refusal
+}
+
+@test "a power failure during a backup loses no write that followed a refused publish" {
+    backups_can_be_held
+    survives_cuts_of_refusal killed_in_backup_after_refusal
 }
 
 @test "the control: with a disk that ignores flushes, the check finds lost writes" {
