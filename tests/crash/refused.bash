@@ -19,9 +19,10 @@ prepare_refusal() {
 
 # The checkpoint after the refusal has filled the database file, and is about to empty the WAL.
 killed_in_checkpoint_after_refusal() {
-    local tracer
+    local tracer thread
     prepare_refusal
-    strace -f -p "$(on 1 daemon_pid)" -P "$QFS_ROOT"/d1/*-wal -e trace=ftruncate \
+    thread=$(grep -lx qfs-store "/proc/$(on 1 daemon_pid)"/task/*/comm | cut -d/ -f5)
+    strace -p "$thread" -P "$QFS_ROOT"/d1/*-wal -e trace=ftruncate \
         -e inject=ftruncate:error=EIO:signal=KILL -o /dev/null 2>traced 3>&- &
     tracer=$!
     wait_until 10 grep -q attached traced
