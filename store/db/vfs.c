@@ -71,12 +71,28 @@ static int read_part(struct file *f, uint8_t *to, int len, sqlite3_int64 offset)
     return rc;
 }
 
-/* SQLite checks the headers and whole frames of a WAL by itself. It reads the header of a database
+/* Recovery reads whole frames. A frame's checksum does not depend on that of its page, so SQLite
+ * would accept a frame of which a power failure has lost only that. A wrong salt makes recovery end
+ * there, as at any other torn frame. SQLite's other reads of whole frames ignore the salt. */
+static int read_frame(sqlite3_file *file, uint8_t *frame, sqlite3_int64 offset)
+{
+    enum { SALT_AT = 8, SALT_BYTES = 8 };
+    const int rc = read_as_is(file, frame, FRAME_HEADER_BYTES + PAGE, offset);
+    uint8_t page[PAGE];
+
+    if (!rc && !page_sum_take(memcpy(page, frame + FRAME_HEADER_BYTES, PAGE), 0))
+        memset(frame + SALT_AT, 0, SALT_BYTES);
+    return rc;
+}
+
+/* SQLite checks the headers of a WAL by itself. It reads the header of a database
  * without a lock, and reads it again as a part of the first page. */
 static int file_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
 {
     struct file *f = (struct file *)file;
 
+    if (f->database->has_sums && is_wal(f) && len == FRAME_HEADER_BYTES + PAGE)
+        return read_frame(file, to, offset);
     if (!f->database->has_sums || (is_wal(f) ? len != PAGE : offset + len <= HEADER_BYTES))
         return read_as_is(file, to, len, offset);
     if (is_wal(f) || (len == PAGE && offset % PAGE == 0))

@@ -1,7 +1,9 @@
-/* A command that is undone after SQLite has spilled its pages to the WAL. */
+/* What SQLite recovers from the WAL after a crash. */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stddef.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -27,7 +29,7 @@ static struct store_op make_directory(struct kit *k, const char *name)
                              .new_ino = kit_ino(k, STORE_DIR)};
 }
 
-static void its_neighbours_and_its_result_outlive_a_crash(void **state)
+static void commits_outlive_a_command_that_spilled_and_failed(void **state)
 {
     struct kit *k = *state;
     const struct store_edit grow = {.kind = STORE_EDIT_TRUNCATE, .off = 500000};
@@ -61,9 +63,29 @@ static void its_neighbours_and_its_result_outlive_a_crash(void **state)
     kit_assert_list(k, STORE_HEAD, STORE_ROOT_INO, "a b c m n");
 }
 
+/* The last sector of a commit has not reached the disk. It had only zeros and the page's checksum.
+ */
+static void a_commit_that_lacks_only_a_page_checksum_is_torn(void **state)
+{
+    static const uint8_t zeros[PAGE_SUM_BYTES];
+    struct kit *k = *state;
+    char *wal = wal_path(k->s->path);
+    const int fd = open(wal, O_WRONLY | O_CLOEXEC);
+
+    assert_int_equal(kit_put(k, STORE_ROOT_INO, "whole", "text"), 0);
+    assert_int_equal(kit_put(k, STORE_ROOT_INO, "torn", "text"), 0);
+    assert_int_equal(pwrite(fd, zeros, sizeof zeros, wal_bytes(k->s->path) - PAGE_SUM_BYTES),
+                     sizeof zeros);
+    close(fd);
+    free(wal);
+    crash(k);
+    kit_assert_list(k, STORE_HEAD, STORE_ROOT_INO, "whole");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {KIT_TEST(its_neighbours_and_its_result_outlive_a_crash)};
+    const struct CMUnitTest tests[] = {KIT_TEST(commits_outlive_a_command_that_spilled_and_failed),
+                                       KIT_TEST(a_commit_that_lacks_only_a_page_checksum_is_torn)};
 
-    return cmocka_run_group_tests_name("spill", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("recovery", tests, NULL, NULL);
 }
