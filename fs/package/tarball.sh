@@ -33,7 +33,7 @@ mkdir "$licences"
     echo "libfuse and libxcrypt are under the LGPL. Their sources and that of quorumfs are in"
     echo "${name%-linux-*}-sources.tar, which is offered in the same place as this file."
     echo "Its README says how to link the program with changed libraries."
-    echo "libraft is under the LGPL with a linking exception: see libraft-dev in this directory."
+    echo "libraft is under the LGPL with a linking exception: see libraft2 in this directory."
     echo "The sources of the others are at https://snapshot.debian.org/package/NAME/VERSION/."
     echo
     # shellcheck disable=SC2016
