@@ -161,6 +161,7 @@ add_library(qfs_fs STATIC
     service/control/level.c
     service/control/lines.c
     service/control/members.c
+    service/control/old_tokens.c
     service/control/parts.c
     service/control/readers.c
     service/control/status.c

@@ -467,8 +467,10 @@ enum replica_change_kind {
 void replica_change(struct replica *r, struct replica_request *req, enum replica_change_kind kind, uint32_t id, int to);
 
 /* This member gets another key, by which the others know it from then on. QE_BUSY: it has had many since a member went away, which has to come
- * back first, or be removed. Any thread. */
-int replica_new_key(struct replica *r);
+ * back first, or be removed. If it has to drop an old key, `check` can refuse that by an error, unless it is NULL. Tokens that existed at
+ * `rev`, which may be STORE_HEAD, may know the member only by that key. Any thread. */
+typedef int (*replica_key_check)(void *data, int64_t rev, struct buf *why);
+int replica_new_key(struct replica *r, replica_key_check check, void *data, struct buf *why);
 
 /* Signs a text with this machine's key. QE_TIMEDOUT: it has none yet, since it has never had a
  * quorum; QE_NOMEM. Any thread. */

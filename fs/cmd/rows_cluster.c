@@ -206,9 +206,10 @@ const struct command rows_cluster[] = {
      .task = TASK_MEMBERS,
      .flags = NAME_FLAGS,
      .completes = "MOUNTPOINT",
-     .usage = "",
+     .usage = "[--force]",
      .summary = "Replaces the TLS key of this machine's member.",
      .text = "Run it on each member whose key is to change.\n",
+     .options = {{CLIENT_FORCE, 0, "force", NULL, "even if old tokens may stop working"}},
      .notes = DIR_NOTE,
      .example = "quorumfs member rotate-key"},
 

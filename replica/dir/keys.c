@@ -109,12 +109,15 @@ int keys_read_name(X509 *cert, struct keys_name *out)
 {
     enum { CLUSTER_AT = sizeof title_begin - 1 };
     char title[TITLE_SIZE] = "", again[TITLE_SIZE];
+    int64_t serial;
 
     X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, title, sizeof title);
     *out = (struct keys_name){.member = 0};
     if (strlen(title) < CLUSTER_AT || !hex_take(title + CLUSTER_AT, out->cluster, sizeof out->cluster))
         return QE_CORRUPT;
     out->member = (uint32_t)strtoul(title + CLUSTER_AT + 2 * sizeof out->cluster, NULL, 10);
+    if (ASN1_INTEGER_get_int64(&serial, X509_get0_serialNumber(cert)) && serial > 0)
+        out->rev = serial - 1;
     title_of(out, again);
     return strcmp(title, again) ? QE_CORRUPT : 0;
 }
@@ -127,7 +130,7 @@ static X509 *certificate(const struct keys_name *name, EVP_PKEY *key, EVP_PKEY *
     X509_NAME *subject = cert ? X509_get_subject_name(cert) : NULL;
 
     title_of(name, title);
-    if (cert && X509_set_version(cert, X509_VERSION_3) && ASN1_INTEGER_set(X509_get_serialNumber(cert), 1) &&
+    if (cert && X509_set_version(cert, X509_VERSION_3) && ASN1_INTEGER_set_int64(X509_get_serialNumber(cert), name->rev + 1) &&
         ASN1_TIME_set_string_X509(X509_getm_notBefore(cert), "20000101000000Z") && ASN1_TIME_set_string_X509(X509_getm_notAfter(cert), "99991231235959Z") &&
         X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const uint8_t *)title, -1, -1, 0) && X509_set_issuer_name(cert, subject) &&
         (EVP_PKEY_is_a(key, "ED25519") ? set_public(X509_get_X509_PUBKEY(cert), key) : X509_set_pubkey(cert, key)) && X509_sign(cert, signer, NULL))

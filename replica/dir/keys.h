@@ -23,6 +23,7 @@ struct keys {
 struct keys_name { /* what a certificate says */
     uint8_t cluster[STORE_CLUSTER_ID_SIZE];
     uint32_t member; /* 0: no member, or an invitation */
+    int64_t rev;     /* the revision at which the key has replaced another one; 0: none, or not known */
 };
 
 /* All return 0, QE_NOMEM, QE_CRYPTO, or QE_CORRUPT for what cannot be read. keys_fini in every case. */

@@ -31,6 +31,15 @@ int own_key_read(const char *dir, struct keys *k)
     return err;
 }
 
+/* Tokens name the oldest key of the chain until its successor is in the table. That is certain only
+ * by the time at which the successor was replaced in turn. */
+static int64_t last_rev_of_oldest(const struct keys *k)
+{
+    struct keys_name name;
+
+    return keys_read_name(k->chain[k->n - 3], &name) ? STORE_HEAD : name.rev;
+}
+
 static int use(struct replica *r)
 {
     struct own_key *o = &r->own_key;
@@ -40,6 +49,7 @@ static int use(struct replica *r)
         err = tls_side_new(&o->keys, r->authority.pki, &o->side);
     if (err)
         return err;
+    atomic_store(&o->drops_rev, o->keys.n == KEYS_CHAIN_MAX ? last_rev_of_oldest(&o->keys) : -1);
     EVP_PKEY_up_ref(o->keys.key);
     pthread_mutex_lock(&r->lock);
     EVP_PKEY_free(o->signer);
@@ -53,6 +63,8 @@ int own_key_open(struct replica *r, struct buf *why)
     struct store_glance g;
     int err = own_key_read(r->dir.path, &r->own_key.keys);
 
+    atomic_store(&r->own_key.n_needed, r->own_key.keys.n);
+    atomic_store(&r->own_key.drops_rev, -1);
     store_glance(r->store, &g);
     if (err == QE_NOENT && !g.closed && !r->id.is_reader)
         return 0;
@@ -91,22 +103,24 @@ static bool is_known_to_all(struct replica *r)
     return known;
 }
 
-/* A new key, for which the old one vouches, if there is one. What vouched for that is needed only by members that have not heard of it. */
+/* A new key, for which the old one vouches, if there is one. The chain keeps as many older keys as fit,
+ * because the files of tokens never learn a new one. */
 static void make(struct replica *r)
 {
     struct keys_name name = {.member = r->id.member_id};
     struct own_key *o = &r->own_key;
-    struct keys old = o->keys, by = old;
+    struct keys old = o->keys;
     struct tls_side *old_side = o->side;
+    struct store_glance g;
     struct buf why = {0};
     int err;
 
-    if (atomic_load(&o->settled) && atomic_load(&r->readers.count) == 0) /* nobody knows how far all readers are */
-        by.n = 1;
+    store_glance(r->store, &g);
+    name.rev = old.key ? g.rev : 0;
     memcpy(name.cluster, r->id.cluster_id, sizeof name.cluster);
     err = keys_make(&o->keys);
     if (!err)
-        err = keys_certify(&o->keys, &name, old.key ? &by : NULL);
+        err = keys_certify(&o->keys, &name, old.key ? &old : NULL);
     if (!err)
         err = init_save_keys(&r->dir, &o->keys, &why);
     if (!err)
@@ -123,7 +137,7 @@ static void make(struct replica *r)
         tls_side_free(old_side);
         keys_fini(&old);
         o->known_index = 0;
-        atomic_store(&o->settled, false);
+        atomic_fetch_add(&o->n_needed, 1);
     }
     buf_fini(&why);
 }
@@ -151,6 +165,11 @@ static void tell(struct replica *r)
     replica_submit(r, &o->req, &cmd); /* its time may run out: it is told again */
 }
 
+static bool is_in_row(const struct own_key *o, const struct member_row *row)
+{
+    return row->has_key && !memcmp(row->key, o->print, sizeof row->key);
+}
+
 void own_key_step(struct replica *r, int64_t now_ns)
 {
     struct own_key *o = &r->own_key;
@@ -163,15 +182,18 @@ void own_key_step(struct replica *r, int64_t now_ns)
     if (g.level < 2 || !submit_in_session(r) || !member_table_get(&r->members, r->id.member_id, &own))
         return;
     o->told_ns = now_ns;
-    /* The table has to have the old one, or nobody would trust what it vouches for. */
-    if (!o->keys.key || (own.has_key && !memcmp(own.key, o->print, sizeof own.key) && atomic_exchange(&o->replace, false)))
-        make(r);
-    if (o->keys.key && (!own.has_key || memcmp(own.key, o->print, sizeof own.key) != 0))
-        tell(r);
-    else if (!o->known_index)
+    if (is_in_row(o, &own) && !o->known_index)
         o->known_index = atomic_load(&r->applier.applied);
-    atomic_store(&o->n_chain, o->keys.n);
-    atomic_store(&o->settled, is_known_to_all(r));
+    if (is_known_to_all(r))
+        atomic_store(&o->n_needed, 1);
+    if (!o->keys.key) {
+        make(r);
+    } else if (atomic_load(&o->n_wanted) != atomic_load(&o->n_tried) && is_in_row(o, &own)) {
+        make(r); /* the table has to have the old one, or nobody would trust what it vouches for */
+        atomic_fetch_add(&o->n_tried, 1);
+    }
+    if (o->keys.key && !is_in_row(o, &own))
+        tell(r);
 }
 
 int own_key_show(struct replica *r)
@@ -187,14 +209,25 @@ int own_key_show(struct replica *r)
     return 0;
 }
 
-/* A chain that is full would lose its end, by which a member that has been away for long knows us. */
-int replica_new_key(struct replica *r)
+/* A chain that is full loses its end, by which old tokens, or a member that has been away for long, know us. */
+int replica_new_key(struct replica *r, replica_key_check check, void *data, struct buf *why)
 {
+    struct own_key *o = &r->own_key;
+    unsigned n_tried = atomic_load(&o->n_tried);
+    const int64_t drops_rev = atomic_load(&o->drops_rev);
+    int err;
+
     if (r->id.is_reader)
         return QE_PERM;
-    if (atomic_load(&r->own_key.n_chain) >= KEYS_CHAIN_MAX && !atomic_load(&r->own_key.settled))
+    if (atomic_load(&o->n_needed) >= KEYS_CHAIN_MAX) {
+        buf_printf(why, "member %" PRIu32 " has had many keys that not all members have heard of: start those that are offline, or remove them", r->id.member_id);
         return QE_BUSY;
-    atomic_store(&r->own_key.replace, true);
+    }
+    err = check && drops_rev >= 0 ? check(data, drops_rev, why) : 0;
+    if (err)
+        return err;
+    /* The checks hold for one replacement. If another call has asked for that one, it serves both. */
+    (void)atomic_compare_exchange_strong(&o->n_wanted, &n_tried, n_tried + 1);
     loop_wake(r);
     return 0;
 }

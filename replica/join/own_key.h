@@ -21,11 +21,11 @@ struct own_key {
     uint8_t print[STORE_KEY_SIZE];
     struct replica_request req; /* tells it, while `telling` */
     _Atomic bool telling;
-    _Atomic bool replace;    /* a new key is wanted */
+    _Atomic unsigned n_wanted, n_tried; /* replacements; they differ while a new key is wanted */
     int64_t told_ns;         /* when that was last tried */
     uint64_t known_index;    /* who has applied the log up to here knows the present key; 0: it is not in the table yet */
-    _Atomic bool settled;    /* all members do */
-    _Atomic unsigned n_chain; /* certificates of the present key */
+    _Atomic unsigned n_needed; /* the certificates of the chain that some member may still need */
+    _Atomic int64_t drops_rev; /* for replica_key_check; -1: the chain has room for another key */
 };
 
 int own_key_open(struct replica *r, struct buf *why); /* at the start, before there are connections. QE_CORRUPT, QE_IO with a sentence */

@@ -129,7 +129,7 @@ int client_member_rotate_key(struct client *c)
     if (status)
         return status;
     file = client_format(c, "members/%" PRId64 "/key", self);
-    error = endpoint_write(c, file, "new");
+    error = endpoint_write(c, file, c->option[CLIENT_FORCE] ? "new force" : "new");
     if (error) {
         endpoint_ask_why(c, file);
         return client_fail(c, "cannot replace the key: %s",

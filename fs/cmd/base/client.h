@@ -94,6 +94,7 @@ enum client_option {
     CLIENT_FORGET,
     CLIENT_NO_PAGER,
     CLIENT_WIPE,
+    CLIENT_FORCE,
     CLIENT_OPTIONS
 };
 

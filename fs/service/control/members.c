@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "fs/common/served_socket.h"
+#include "fs/service/control/old_tokens.h"
 #include "store/base/hex.h"
 
 const struct member_file member_files[N_FILES] = {
@@ -103,26 +104,22 @@ static int role_line(const struct service *sv, uint32_t id, const char *line,
     return 0;
 }
 
-/* Takes `new`: this member replaces its key. */
+/* Takes `new`: this member replaces its key. With `new force` it does so even if tokens may stop.
+ */
 static int key_line(const struct service *sv, uint32_t id, const char *line,
                     struct control_command *cmd, struct buf *why)
 {
+    const bool is_forced = !strcmp(line, "new force");
+
     (void)cmd;
     if (control__members_only(sv, why))
         return QE_PERM;
-    if (strcmp(line, "new") != 0 || id != sv->member) {
+    if ((!is_forced && strcmp(line, "new") != 0) || id != sv->member) {
         buf_printf(why, "bad line \"%.40s\": allowed is new, on member %" PRIu32 " itself", line,
                    id);
         return QE_INVAL;
     }
-    if (replica_new_key(sv->replica)) {
-        buf_printf(why,
-                   "member %" PRIu32 " has had many keys that not all members have heard of: start "
-                   "those that are offline, or remove them",
-                   sv->member);
-        return QE_BUSY;
-    }
-    return 0;
+    return replica_new_key(sv->replica, is_forced ? NULL : old_tokens_check, &sv, why);
 }
 
 /* ---- By paths ---- */
