@@ -32,11 +32,9 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
-enum { FILE_DIR, FILE_COMMIT, FILE_REQUIRE, FILE_STATUS, FILE_TAR, FILE_MESSAGE, FILES, FIRST_NODE = 16 };
-enum {
-    IDLE_LOOK_MS = 10000,       /* how often txn_tick looks for unused transactions */
-    VIEWS_FEW = 40,             /* view numbers with the failpoint txn.views */
-};
+/* FILE_EMPTY_TREE is tree/ of a transaction that is being removed: see remove_entry. */
+enum { FILE_DIR, FILE_COMMIT, FILE_REQUIRE, FILE_STATUS, FILE_TAR, FILE_MESSAGE, FILE_EMPTY_TREE, FILES, FIRST_NODE = 16 };
+enum { IDLE_LOOK_MS = 10000 }; /* how often txn_tick looks for unused transactions */
 
 struct txn_waiter { /* a write to `commit` that waits for the result */
     struct txn_waiter *next;
@@ -47,7 +45,7 @@ struct txn_waiter { /* a write to `commit` that waits for the result */
 static const struct { const char *name; mode_t mode; } files[FILES] = {
     [FILE_DIR] = {NULL, S_IFDIR | 0700}, [FILE_COMMIT] = {"commit", S_IFREG | 0200}, [FILE_REQUIRE] = {"require", S_IFREG | 0600},
     [FILE_STATUS] = {"status", S_IFREG | 0400}, [FILE_TAR] = {"tree.tar", S_IFREG | 0200},
-    [FILE_MESSAGE] = {"message", S_IFREG | 0600}};
+    [FILE_MESSAGE] = {"message", S_IFREG | 0600}, [FILE_EMPTY_TREE] = {"tree", S_IFDIR | 0700}};
 
 int txn_errno(int err)
 {
@@ -108,12 +106,6 @@ static struct txn *txn_of_node(const struct fs *fs, fuse_ino_t node, int *file)
 static fuse_ino_t node_of(const struct txn *t, int file)
 {
     return fs_node(FS_VIEW_TXN, FIRST_NODE + t->serial * FILES + (uint64_t)file);
-}
-
-/* The counts outlive a restart, so that a node of an old transaction never leads into a new one. */
-static uint64_t *known_counts(struct fs *fs)
-{
-    return fs->notebook ? fs->notebook->txn_views : fs->control->txns.known;
 }
 
 void txn_used(struct txn *t)
@@ -178,50 +170,22 @@ void txn_unknown(struct txn *t)
     waiters_end(t, QE_TIMEDOUT);
 }
 
-/* A view number for tree/ that no unfinished transaction has. 0: there is none. If possible the
- * kernel knows no node of that view any more: a process that still has a file open in the tree of a
- * finished transaction should not get into the tree of another one. */
-static uint64_t new_view(struct fs *fs)
-{
-    struct txns *txns = &fs->control->txns;
-    const uint64_t n = FAILPOINT("txn.views") ? VIEWS_FEW : sizeof txns->known / sizeof *txns->known;
-
-    for (uint64_t tried = 0; tried < 2 * n; tried++) {
-        uint64_t i = txns->views++ % n;
-
-        if ((tried >= n || !known_counts(fs)[i]) && !txn_of_view(fs, TXN_VIEW_FIRST + i))
-            return TXN_VIEW_FIRST + i;
-    }
-    return 0;
-}
-
-/* The counter of lookups, in the view of a node, that the kernel has not forgotten. */
-static uint64_t *known(struct fs *fs, fuse_ino_t node)
-{
-    assert(control__is_txn_tree(fs_view_of(node)));
-    return &known_counts(fs)[fs_view_of(node) - TXN_VIEW_FIRST];
-}
-
-int txn_view_reply_entry(fuse_req_t req, const struct fuse_entry_param *e, struct fuse_file_info *fi)
-{
-    uint64_t *n = known(fs_of(req), e->ino);
-    int rc;
-
-    ++*n;
-    rc = !fi ? fuse_reply_entry(req, e) : opened_reply(req, e, fi, NULL) ? 0 : -ENOENT;
-    if (rc == -ENOENT) /* the caller was killed: no FORGET will come */
-        --*n;
-    return rc;
-}
-
-void txn_view_forget(struct fs *fs, fuse_ino_t node, uint64_t nlookup)
-{
-    uint64_t *n = known(fs, node);
-
-    *n -= nlookup < *n ? nlookup : *n;
-}
-
 /* ---- Names ---- */
+
+/* FILES: a transaction has no such entry. */
+static int file_of_name(const char *name)
+{
+    int file = FILE_COMMIT;
+
+    while (file < FILES && strcmp(files[file].name, name))
+        file++;
+    return file;
+}
+
+static bool is_removed(const struct txn *t, int file)
+{
+    return t->removed >> file & 1;
+}
 
 /* Appends the content of one of the transaction's files. */
 static int read_file(struct txn *t, int file, struct buf *out)
@@ -249,6 +213,8 @@ static int fill(struct txn *t, int file, struct fuse_entry_param *e)
 
     control__entry_of(t->fs, node_of(t, file), files[file].mode, e);
     e->entry_timeout = e->attr_timeout = file == FILE_DIR ? TXN_KEPT_S : 0;
+    if (file == FILE_EMPTY_TREE) /* a remover compares it with what it has listed */
+        e->attr.st_ino = fs_node((enum fs_view)t->view, STORE_ROOT_INO);
     e->attr.st_uid = t->uid;
     e->attr.st_gid = t->gid;
     view_time(t->begun_ns, &e->attr.st_mtim);
@@ -279,15 +245,15 @@ static void lookup_in(fuse_req_t req, struct txn *t, const char *name)
 {
     struct fuse_entry_param e;
     struct store_attr a;
+    const int file = file_of_name(name);
     int err;
 
-    for (int i = FILE_COMMIT; i < FILES; i++)
-        if (!strcmp(files[i].name, name)) {
-            reply_entry(req, t, i);
-            return;
-        }
-    if (strcmp(name, "tree")) {
+    if (file == FILES || is_removed(t, file)) {
         fuse_reply_err(req, ENOENT);
+        return;
+    }
+    if (file != FILE_EMPTY_TREE || t->removed) {
+        reply_entry(req, t, file);
         return;
     }
     err = txn_of_view(t->fs, t->view) ? txn_attr_unread(t, STORE_ROOT_INO, &a) : QE_STALE;
@@ -318,7 +284,7 @@ static void txn_view_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     } else if ((t = txn_of_node(fs_of(req), parent, &file)) && file == FILE_DIR) {
         lookup_in(req, t, name);
     } else {
-        fuse_reply_err(req, t ? ENOTDIR : ESTALE);
+        fuse_reply_err(req, t ? ENOENT : ESTALE);
     }
 }
 
@@ -354,21 +320,29 @@ static int list_txn(const struct txn *t, struct listing *l)
 {
     int err = 0;
 
-    for (int i = FILE_COMMIT; i < FILES && !err; i++)
-        err = listing_add(l, files[i].name, strlen(files[i].name), node_of(t, i), S_IFREG);
-    if (!err && txn_of_view(t->fs, t->view))
+    for (int i = FILE_COMMIT; i < FILE_EMPTY_TREE && !err; i++)
+        if (!is_removed(t, i))
+            err = listing_add(l, files[i].name, strlen(files[i].name), node_of(t, i), S_IFREG);
+    if (!err && !t->removed && txn_of_view(t->fs, t->view))
         err = listing_add(l, "tree", 4, fs_node((enum fs_view)t->view, STORE_ROOT_INO), S_IFDIR);
     return err;
 }
 
 static void txn_view_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    int file = FILE_DIR, err;
+    int file = FILE_DIR, err = 0;
     bool root = fs_number_of(node) == VIEW_ROOT;
     struct txn *t = root ? NULL : txn_of_node(fs_of(req), node, &file);
     struct listing *l = listing_new(node, root ? FS_CONTROL_ROOT : fs_node(FS_VIEW_TXN, VIEW_ROOT));
 
-    err = !l ? QE_NOMEM : !root && !t ? QE_STALE : file != FILE_DIR ? QE_NOTDIR : root ? list_root(fs_of(req), l) : list_txn(t, l);
+    if (!l)
+        err = QE_NOMEM;
+    else if (root)
+        err = list_root(fs_of(req), l);
+    else if (!t)
+        err = QE_STALE;
+    else if (file == FILE_DIR)
+        err = list_txn(t, l);
     if (err) {
         listing_free(l);
         fuse_reply_err(req, fs_errno(err));
@@ -425,7 +399,7 @@ static void begin(fuse_req_t req, const char *name)
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
     struct fs *fs = fs_of(req);
     struct txns *txns = &fs->control->txns;
-    const uint64_t view = new_view(fs);
+    const uint64_t view = txn_new_view(fs);
     struct txn *t = view ? calloc(1, sizeof *t) : NULL;
     struct store_glance g;
 
@@ -497,6 +471,40 @@ static void txn_view_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, 
         fuse_reply_err(req, ENOMEM);
 }
 
+/* Programs that go on with a transaction try these removals too: they unlink tree.tar before they
+ * write it, or remove the parents of an empty directory until that fails. */
+static bool must_stay(struct txn *t, int file)
+{
+    bool is_empty = false;
+
+    if (file == FILE_EMPTY_TREE)
+        return txn_dir_is_empty(t, STORE_ROOT_INO, &is_empty) || !is_empty;
+    return file == FILE_TAR;
+}
+
+/* The removal of one of its own entries fails an open transaction, so that nobody can commit what
+ * `rm -r` does to tree/. rm has listed tree/ by then, so that name leads to an empty directory. */
+static void remove_entry(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    const uid_t uid = fuse_req_ctx(req)->uid;
+    const int file = file_of_name(name);
+    int dir = FILE_DIR;
+    struct txn *t = txn_of_node(fs_of(req), parent, &dir);
+
+    if (!t || dir != FILE_DIR || file == FILES) {
+        fuse_reply_err(req, ENOENT);
+    } else if ((uid != 0 && uid != t->uid) || (t->state == TXN_OPEN && must_stay(t, file))) {
+        fuse_reply_err(req, EPERM);
+    } else {
+        t->removed |= 1U << file;
+        if (t->state == TXN_OPEN) {
+            (void)buf_printf(&t->reason, "it was abandoned by the removal of %s", name);
+            txn_finish(t, TXN_FAILED, QE_STALE, 0);
+        }
+        fuse_reply_err(req, 0);
+    }
+}
+
 /* Replies: 0; ENOENT; EPERM: the caller is neither its owner nor root. If its commit has begun, the
  * transaction is freed when the result is known. */
 static void txn_view_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -505,7 +513,7 @@ static void txn_view_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct txn *t = fs_number_of(parent) == VIEW_ROOT ? txn_of_name(fs_of(req), name) : NULL;
 
     if (fs_number_of(parent) != VIEW_ROOT) {
-        fuse_reply_err(req, EPERM);
+        remove_entry(req, parent, name);
     } else if (!t) {
         fuse_reply_err(req, ENOENT);
     } else if (uid != 0 && uid != t->uid) {
@@ -786,4 +794,5 @@ const struct control_view control__txn_view = {
     .releasedir = opened_dir_release,
     .mkdir = txn_view_mkdir,
     .rmdir = txn_view_rmdir,
+    .unlink = remove_entry,
 };

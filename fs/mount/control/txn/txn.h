@@ -33,12 +33,19 @@ void txn_used(struct txn *t); /* puts off the end after TXN_IDLE_S */
 void txn_finish(struct txn *t, enum txn_state state, int err, int64_t rev);
 /* The member stops, and the result of the commit will never be known. */
 void txn_unknown(struct txn *t);
+void txn_view_close_files(struct fs *fs); /* at the end of the mount: no RELEASE comes for them any more */
+int txn_errno(int err); /* as fs_errno, but QE_2BIG is E2BIG: the transaction is too large */
+
+/* ---- txn_numbers.c ---- */
+
+/* A view number for tree/ that no unfinished transaction has. 0: there is none. If possible the
+ * kernel knows no node of that view any more: a process that still has a file open in the tree of a
+ * finished transaction should not get into the tree of another one. */
+uint64_t txn_new_view(struct fs *fs);
 /* Replies to LOOKUP, or to CREATE if there is a `fi`, with a node in tree/, and counts the node as
  * known to the kernel. Returns what libfuse returned. */
 int txn_view_reply_entry(fuse_req_t req, const struct fuse_entry_param *e, struct fuse_file_info *fi);
-void txn_view_close_files(struct fs *fs); /* at the end of the mount: no RELEASE comes for them any more */
 void txn_view_forget(struct fs *fs, fuse_ino_t node, uint64_t nlookup);
-int txn_errno(int err); /* as fs_errno, but QE_2BIG is E2BIG: the transaction is too large */
 
 /* ---- txn_copy.c ---- */
 
