@@ -53,7 +53,8 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
     conn->want = conn->capable & (FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_PARALLEL_DIROPS |
                                   FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_LOCKS);
 #ifdef FUSE_CAP_DIRECT_IO_ALLOW_MMAP /* else device.c asks for it */
-    conn->want |= conn->capable & FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
+    if (!fs->opt->no_shared_mappings)
+        conn->want |= conn->capable & FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
 #endif
     conn->time_gran = 1;
 }

@@ -11,3 +11,4 @@ awake='^a caller that is never seen asleep '
 [ "$(bats --count --filter "$awake" barrier.bats)" = 1 ]
 bats --print-output-on-failure --timing --filter "$awake" barrier.bats
 ../lib/tier.sh kernel.bats
+../lib/tier.sh bystander.bats

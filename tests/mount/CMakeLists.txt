@@ -4,7 +4,7 @@ set(QFS_MOUNT_TESTS stream txn concurrent start tree commit exec unseen version 
 list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 list(APPEND QFS_MOUNT_TESTS publish follow log run backup usage)
-list(APPEND QFS_MOUNT_TESTS kernel scripts linger holders rights losses)
+list(APPEND QFS_MOUNT_TESTS kernel scripts linger holders rights losses bystander abandon)
 
 if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`
     list(FILTER QFS_MOUNT_TESTS EXCLUDE REGEX "^replay")
@@ -36,7 +36,7 @@ if(TARGET quorumfs)
         endforeach()
     endif()
     # Once more with a kernel that keeps names and attributes.
-    foreach(subject tree commit edit rename version scripts programs differential txn leases locked mmap exec copies inotify tools)
+    foreach(subject tree commit edit rename version scripts programs differential txn leases locked mmap exec copies inotify tools bystander)
         qfs_bats_test(mount/${subject}-cached ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 QUORUMFS_READS=cached)
         qfs_long_tests(mount/${subject}-cached)
     endforeach()

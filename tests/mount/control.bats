@@ -50,6 +50,7 @@ config/reads-behind 444 file
 config/retain 644 file
 config/seeds 444 file
 config/session-ttl 644 file
+config/shared-mappings 444 file
 config/timeout 444 file
 config/tls-ca 444 file
 config/tls-cert 444 file

@@ -30,7 +30,7 @@ class Program:
         self.writer = os.open(path, os.O_WRONLY)
         rights = mmap.PROT_READ | mmap.PROT_WRITE
         self.at = libc.mmap(None, MAPPED, rights, mmap.MAP_SHARED, self.both, ctypes.c_long(0))
-        self.compare(b"")  # rare.md says what the very first access can miss
+        self.compare(b"")  # the first access can miss a write: fs/mount/commit/README.md
         fcntl.flock(self.both, fcntl.LOCK_EX)
 
     def near_end(self) -> int:

@@ -6,7 +6,6 @@ through its mapping must stay. For every second file, another process keeps aski
 """
 
 import ctypes
-import errno
 import fcntl
 import mmap
 import multiprocessing
@@ -54,15 +53,6 @@ def look(path: str, done: Event) -> None:
         os.stat(path)
 
 
-def copy_byte(source: int, target: int, offset: int) -> bool:
-    """False tells the caller to use write instead, as cp does."""
-    try:
-        return os.copy_file_range(source, target, 1, 0, offset) == 1
-    except OSError as error:
-        assert error.errno == errno.EINVAL, error
-        return False
-
-
 def append(path: str, started: Barrier) -> bytes:
     """Returns what the file has to contain behind its header."""
     source = os.open(path + ".source", os.O_RDWR | os.O_CREAT)
@@ -78,7 +68,9 @@ def append(path: str, started: Barrier) -> bytes:
     for step in range(APPENDS_PER_FILE):
         end = HEADER + step
         appends.value = step + 1
-        if step % 5 != 4 or not copy_byte(source, fd, end):
+        if step % 5 == 4:
+            assert os.copy_file_range(source, fd, 1, 0, end) == 1
+        else:
             fcntl.fcntl(fd, fcntl.F_SETFL, os.O_APPEND if step % 2 else 0)
             os.pwritev(fd, [b"."], end, os.RWF_DSYNC if step % 7 == 0 else 0)
             fcntl.fcntl(fd, fcntl.F_SETFL, 0)

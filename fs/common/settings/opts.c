@@ -188,14 +188,29 @@ static int show_reads(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->reads_local ? "local" : o->reads_cached ? "cached" : o->reads_leased ? "leased" : "linearizable");
 }
 
-static int set_inotify(struct fs_options *o, const char *value)
+static int set_negated(bool *is_off, const char *value)
 {
     bool yes;
 
     if (!value_yes(value, &yes))
         return QE_INVAL;
-    o->no_inotify = !yes;
+    *is_off = !yes;
     return 0;
+}
+
+static int set_shared_mappings(struct fs_options *o, const char *value)
+{
+    return set_negated(&o->no_shared_mappings, value);
+}
+
+static int show_shared_mappings(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", o->no_shared_mappings ? "no" : "yes");
+}
+
+static int set_inotify(struct fs_options *o, const char *value)
+{
+    return set_negated(&o->no_inotify, value);
 }
 
 static int show_inotify(const struct fs_options *o, struct buf *out)
@@ -377,6 +392,7 @@ static const struct opts_row rows[] = {
     {"insecure", "no", "yes or no", "let a cluster without TLS listen beyond this machine, so that anybody can join", set_insecure, show_insecure},
     {"auto-replace", "yes", "yes or no", "a member with a damaged or outdated log joins again by itself", set_auto_replace, show_auto_replace},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
+    {"shared-mappings", "yes", "yes or no", "whether programs may map files with MAP_SHARED", set_shared_mappings, show_shared_mappings},
     {"tls-ca", "", "the absolute path of a file, or nothing", "CA certificates: members without a certificate from one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},
     {"tls-key", "", "the absolute path of a file, or nothing if it stands in that of tls-cert", "key of that certificate", set_tls_key, show_tls_key},

@@ -584,7 +584,7 @@ static void stream_read_seen(fuse_req_t req, const struct caller_request *what, 
         fuse_reply_buf(req, NULL, 0);
         return;
     }
-    if (seen.kind == PROC_CALL_UNKNOWN) {
+    if (seen.kind == PROC_CALL_UNKNOWN && fs_of(req)->features.splices_by_reads) {
         s->unseen = true;
         features_lack(fs_of(req), LACKS_SPLICE);
     }
@@ -599,20 +599,20 @@ static void stream_read_seen(fuse_req_t req, const struct caller_request *what, 
  * have to give way to read(2). They hold the lock of a pipe while they wait, and the reader of that
  * pipe could not even be killed.
  *
- * An older kernel sends them as plain reads. Then the caller's system call tells. If that cannot be
- * seen, the second read tells: only these two calls move the position of a stream. The second part
- * of a very large read(2) has a position too, and the error ends that call with its first part. */
+ * Only some kernels send them as reads of pages, and stable updates change which ones do. So we look
+ * at the caller's system call on every kernel. If that cannot be seen, the second read tells: only
+ * these two calls move the position of a stream. The second part of a very large read(2) has a
+ * position too, and the error ends that call with its first part. */
 static void watch_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct watch_stream *s = (struct watch_stream *)(uintptr_t)fi->fh;
-    const bool plain = fs_of(req)->features.splices_by_reads;
 
     (void)node;
-    if (kernel_reads_page(fi) || (plain && off > 0))
+    if (kernel_reads_page(fi) || off > 0)
         fuse_reply_err(req, EINVAL);
     else if (fi->flags & O_NONBLOCK && (s->reads || !feed_ready(fs_of(req), s->feed)))
         fuse_reply_err(req, EAGAIN);
-    else if (plain && !(fi->flags & O_NONBLOCK))
+    else if (!(fi->flags & O_NONBLOCK))
         caller_see(req, &(struct caller_request){.file = s, .size = size}, stream_read_seen);
     else
         stream_read(req, s, size);

@@ -31,6 +31,7 @@ struct handle {
     struct draft draft;
     int64_t size;      /* of the cursor's version, with the draft on top */
     bool missed_edits; /* commit/reread.c has counted it */
+    bool paged;        /* the kernel has read or written a page through it */
     bool lost_pages;   /* its closes and its next fsync fail, but still commit: holder.h */
 
     /* Its end: commit/close.c. */

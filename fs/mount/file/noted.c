@@ -85,7 +85,7 @@ void noted_file(const struct handle *h)
               bit(h->in->runs, NOTE_RUNS) | bit(h->cursor.began, NOTE_BEGAN) |
               bit(h->cursor.in_middle, NOTE_IN_MIDDLE) | bit(h->cursor.at_end, NOTE_AT_END) |
               bit(h->cursor.was_read, NOTE_WAS_READ) | bit(h->cursor.follows, NOTE_FOLLOWS) |
-              bit(!draft_is_new_content(&h->draft), NOTE_IN_PLACE) |
+              bit(!draft_is_new_content(&h->draft), NOTE_IN_PLACE) | bit(h->paged, NOTE_PAGED) |
               bit(h->draft.error && !draft_is_pending(&h->draft), NOTE_MARKED);
 }
 

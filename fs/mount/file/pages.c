@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "fs/mount/file/dropped.h"
 #include "fs/mount/file/handle.h"
 #include "fs/mount/file/size.h"
 #include "fs/common/hash.h"
@@ -23,6 +24,7 @@ struct pages {
     pthread_mutex_t lock; /* of `mapped`; not held while the kernel is told */
     struct mapped *mapped;
     _Atomic size_t n_mapped; /* usually 0, which needs no lock to see */
+    bool has_warned;         /* pages_warn_of_append; FUSE loop */
 };
 
 int pages_open(struct fs *fs)
@@ -109,6 +111,36 @@ void pages_unmapped(struct fs *fs, const struct inode *in)
     pthread_mutex_lock(&fs->pages->lock);
     mapped_remove(fs->pages, in->ino, in->node);
     pthread_mutex_unlock(&fs->pages->lock);
+}
+
+bool pages_are_writable(const struct inode *in)
+{
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (h->paged && handle_can_change_pages(h))
+            return true;
+    return false;
+}
+
+static bool has_uncommitted_append(const struct inode *in, int64_t end)
+{
+    for (const struct handle *h = in->handles; h; h = h->next)
+        if (h->append && draft_is_pending(&h->draft) && h->size > end)
+            return true;
+    return false;
+}
+
+void pages_warn_of_append(const struct handle *reader, int64_t end)
+{
+    struct pages *c = reader->fs->pages;
+    struct buf path = {0};
+
+    if (c->has_warned || reader->writable || !has_uncommitted_append(reader->in, end))
+        return;
+    c->has_warned = true;
+    dropped_path(reader->fs, reader->in, &path);
+    log_warn("mount", "\"%s\" is read by sendfile or a mapping during an append, so a copy may end in NUL bytes: "
+                      "see \"sendfile and splice\" in quorumfs-rare(7); this is logged only once", buf_cstr(&path));
+    buf_fini(&path);
 }
 
 bool pages_can_go_to(const struct handle *h)

@@ -16,12 +16,17 @@ void pages_changed(struct fs *fs, const struct store_change *changes, size_t n);
 /* The kernel may have pages of the file from now on. Has to be called again when in->ino has
  * changed. FUSE loop. */
 void pages_mapped(struct fs *fs, struct inode *in);
-/* A READ of pages is about to be answered with less than it has asked for. The kernel takes `end` for
- * the size of the file then, also if a writer has made it longer. FUSE loop. */
+/* The kernel is about to take `end` for the size of the file, from a short READ of pages or from attributes.
+ * If a writer has made the file longer, the kernel gets that size back with the commit. FUSE loop. */
 void pages_ended(struct fs *fs, const struct inode *in, int64_t end);
 /* The newest size that the kernel has been given, in whichever way. The file is longer if another
  * member has appended to it under a lock, until an answer tells the kernel. FUSE loop. */
 int64_t pages_given_size(struct fs *fs, const struct inode *in);
+/* Whether the kernel has used an open file with O_RDWR for pages, as it does for a writable mapping. */
+bool pages_are_writable(const struct inode *in);
+/* A READ of pages ends at `end`, and the kernel fills the rest with zeros. sendfile(2) copies those if an
+ * append raises the kernel's size meanwhile. We cannot prevent that, so the log says it once. FUSE loop. */
+void pages_warn_of_append(const struct handle *reader, int64_t end);
 /* Whether the open file will still send a commit. That of its RELEASE may be waiting for an earlier one. If
  * newer pages went to another open file meanwhile, they could be committed first, and then be overwritten. */
 bool pages_can_go_to(const struct handle *h);

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "fs/mount/file/holder.h"
+#include "fs/mount/file/pages.h"
 #include "fs/mount/file/program.h"
 #include "fs/mount/host/kernel.h"
 
@@ -39,6 +40,19 @@ int64_t size_of_pages(const struct inode *in, int64_t size)
     return program_size(in, size);
 }
 
+/* Mappings show uncommitted bytes only beside O_RDWR, or in the session of the file's maker.
+ * Otherwise the kernel must not keep a writer's size, because sendfile(2) copies that much. */
+static int64_t size_for_kernel(const struct inode *in, int64_t size)
+{
+    for (const struct handle *h = in->mapped ? in->handles : NULL; h; h = h->next)
+        if (handle_can_change_pages(h) || h->makes)
+            return size_of_pages(in, size);
+    size = program_size(in, size);
+    if (in->handles)
+        pages_ended(in->handles->fs, in, size);
+    return size;
+}
+
 static void doubt(struct inode *in)
 {
     in->kernel_size.is_taken = false;
@@ -71,26 +85,27 @@ int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom)
 {
     const struct handle *writer;
 
-    if (whom != SIZE_FOR_PROGRAM && (writer = holder_writer(in)))
+    if (whom == SIZE_FOR_PROGRAM)
+        return pages_are_writable(in) ? size_of_pages(in, size) : program_size(in, size);
+    if ((writer = holder_writer(in)))
         size = cursor_newest_size(writer);
     else if (whom == SIZE_FOR_REPLAYER && !holder_locks(in) && (writer = last_writer(in)))
         size = cursor_newest_size(writer);
-    for (struct handle *h = whom == SIZE_FOR_PROGRAM ? NULL : in->handles; h; h = h->next)
+    for (struct handle *h = in->handles; h; h = h->next)
         h->draft.size_crossed =
             h->draft.size_crossed || (draft_is_dirty(&h->draft) && h->size != size);
     if (whom == SIZE_FOR_KERNEL || whom == SIZE_FOR_REPLAYER)
         in->size_told = true;
-    if (whom != SIZE_FOR_PROGRAM && in->n_writing)
+    if (in->n_writing)
         void_answer(in);
-    size = size_of_pages(in, size);
-    return whom == SIZE_FOR_PROGRAM ? size : note_told(in, size);
+    return note_told(in, size_for_kernel(in, size));
 }
 
 bool size_is_taken(struct inode *in, int64_t committed)
 {
     const struct handle *writer = holder_writer(in);
 
-    note_told(in, size_of_pages(in, writer ? cursor_newest_size(writer) : committed));
+    note_told(in, size_for_kernel(in, writer ? cursor_newest_size(writer) : committed));
     return in->kernel_size.is_taken;
 }
 

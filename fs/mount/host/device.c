@@ -47,7 +47,7 @@ static ssize_t device_read(int fd, void *buf, size_t len, void *userdata)
     const struct fuse_init_in *in = (const struct fuse_init_in *)(const void *)(h + 1);
 
     if (!fs->initialized && n >= (ssize_t)(sizeof *h + sizeof *in) && h->opcode == FUSE_INIT && (in->flags & FUSE_INIT_EXT))
-        fs->shared_mmap = in->flags2 & (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32);
+        fs->shared_mmap = !fs->opt->no_shared_mappings && (in->flags2 & (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32));
     return n;
 }
 
@@ -204,7 +204,7 @@ int device_mount(struct fs *fs, bool replaces, struct buf *why)
 
 uint64_t device_options(const struct fs_options *opt)
 {
-    return (uint64_t)device_flags(opt) << 2 | (uint64_t)opt->allow_other << 1 | opt->default_permissions;
+    return (uint64_t)opt->no_shared_mappings << 63 | (uint64_t)device_flags(opt) << 2 | (uint64_t)opt->allow_other << 1 | opt->default_permissions;
 }
 
 int device_clone(struct fs *fs)

@@ -11,7 +11,8 @@
 #include "fs/mount/host/proc.h"
 #include "store/base/failpoint.h"
 
-/* The first minor versions of the protocol whose kernels surely behave in the newer way. */
+/* The first minor versions of the protocol whose kernels behave in the newer way. Later kernels
+ * splice by plain reads again, and the protocol does not tell which ones. */
 enum { MINOR_UNLINKS_REPLACED = 35 /* Linux 5.16 */, MINOR_SPLICES_PAGES = 39 /* Linux 6.6 */ };
 enum { FIRST_WARNING = 2 }; /* control/status.c sets the warnings before it */
 _Static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");

@@ -49,6 +49,7 @@ enum note_bit {
     NOTE_IN_PLACE = 1 << 13, /* its writes are no new content */
     NOTE_MARKED = 1 << 14,   /* their loss has its mark already */
     NOTE_RELEASED = 1 << 15, /* no process has it open, but its commit is on its way */
+    NOTE_PAGED = 1 << 16,    /* as in struct handle */
 };
 
 /* The mark of lost writes: file/loss.h. */

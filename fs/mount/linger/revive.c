@@ -82,6 +82,7 @@ static int revive_file(struct fs *fs, struct note *n)
         draft_refuse(h, QE_STALE, false);
     else if (h->cursor.base && (n->bits & NOTE_RUNS))
         program_runs(h);
+    h->paged = n->bits & NOTE_PAGED;
     if ((n->bits & NOTE_MAPPED) && !in->mapped)
         pages_mapped(fs, in);
     n->object = (uintptr_t)h;

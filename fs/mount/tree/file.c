@@ -443,6 +443,7 @@ static struct handle *file_pager(struct handle *mapper, bool writes)
 {
     struct handle *writer;
 
+    mapper->paged = true;
     if (!mapper->in->mapped)
         pages_mapped(mapper->fs, mapper->in);
     if (holder_locks(mapper->in))
@@ -460,8 +461,10 @@ static int file_read_page(struct handle *mapper, size_t size, off_t off, const v
     reread_note(h, mapper->tgid);
     if (!err)
         err = program_read_page(h, size, off, data, len);
-    if (!err && *len < size)
+    if (!err && *len < size) {
         pages_ended(h->fs, mapper->in, off + (off_t)*len);
+        pages_warn_of_append(mapper, off + (off_t)*len);
+    }
     return err ? err : mirror_note_read(mapper, off, size, *data, *len);
 }
 
@@ -618,14 +621,16 @@ static bool file_is_cut(const struct handle *h, int64_t end)
     return !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr) && attr.size == end && attr.size < h->size;
 }
 
-/* After a copy the kernel discards the target's pages, with what the holders of other ranges have just changed in them. */
+/* After a copy the kernel discards the target's pages, with what has just been changed in them. The holder
+ * of another range may have found all its pages in the cache, so that we do not know of its mapping. */
 static bool file_copy_loses_pages(const struct inode *target)
 {
-    return target->mapped && holder_has_several(target) && mirror_is_kept(target);
+    return pages_are_writable(target) || (target->mapped && holder_has_several(target) && mirror_is_kept(target));
 }
 
 /* copy_file_range(2). Without it the kernel would copy page by page, which may be of several
- * versions. After EINVAL programs copy by read and write. */
+ * versions. After EINVAL programs copy by read and write. After EOPNOTSUPP the kernel copies by
+ * itself, and keeps the target's pages. */
 void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, struct fuse_file_info *to, off_t to_off, size_t size)
 {
     struct handle *h = file_handle(from);
@@ -637,7 +642,7 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     reread_note(h, fuse_req_ctx(req)->pid);
     file_handle(to)->append = false; /* the kernel refuses a copy to a file with O_APPEND, so fcntl(2) has cleared it */
     if (!err && file_copy_loses_pages(file_handle(to)->in))
-        err = QE_INVAL;
+        err = QE_NOTSUP;
     if (!err)
         err = cursor_read(h, SIZE_MAX, from_off, &data, &len);
     if (!err && size < len)
