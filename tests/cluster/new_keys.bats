@@ -72,6 +72,8 @@ is_refused() {
     token revoke edited
     quorumfs compact "$(on 1 rev)" --mount "$M1"
     is_refused 'access tokens ci, rotated, young; then run' # only history tells their age
+    for name in {1..8}; do create "$(printf 'z%059d' "$name")"; done
+    is_refused '4 and 4 more (see quorumfs token list); then run'
 }
 
 @test "where tokens are rotated too, there is no limit" {

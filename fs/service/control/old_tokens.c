@@ -8,7 +8,10 @@
 #include "store/base/hex.h"
 #include "store/base/units.h"
 
-enum { NAMES_BYTES_MAX = 1000, JOIN_ID_BYTES = 6 /* as `token list` shows it */ };
+enum {
+    NAMES_BYTES_MAX = 300, /* of each kind: a daemon's socket cuts a reason after 1 KiB */
+    JOIN_ID_BYTES = 6,     /* as `token list` shows it */
+};
 
 struct names {
     struct buf text;
@@ -24,7 +27,7 @@ struct search {
 static void add_name(struct names *names, const char *name)
 {
     names->n++;
-    if (names->text.len < NAMES_BYTES_MAX &&
+    if (names->text.len + strlen(name) < NAMES_BYTES_MAX &&
         !buf_printf(&names->text, "%s%s", names->n_shown ? ", " : "", name))
         names->n_shown++;
 }
