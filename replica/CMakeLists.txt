@@ -100,6 +100,7 @@ add_library(qfs_replica STATIC
     net/peer_out.c
     net/peer_raft.c
     net/pki.c
+    net/rival.c
     net/tls.c
     net/trust.c
     net/versions.c

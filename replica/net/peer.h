@@ -44,7 +44,7 @@ enum peer_refusal { /* on the wire: numbers stay */
     PEER_REFUSED_KEY = 10,        /* the cluster is closed, and does not know the key */
     PEER_REFUSED_CLEAR = 11,      /* the cluster is closed: only TLS is spoken */
     PEER_REFUSED_CONNECTED = 12,  /* another process of that member is still connected, and may have died: try again */
-    PEER_REFUSED_CLONE = 13,      /* that process has spoken since, so the caller is a clone */
+    PEER_REFUSED_CLONE = 13,      /* that process has answered since, so the caller is a clone (rival.h) */
 };
 
 enum peer_standing { PEER_UNKNOWN, PEER_MEMBER, PEER_REMOVED };

@@ -63,6 +63,7 @@ void peer__welcome(struct peers *p, enum peer_refusal refusal, const char *text,
 
     qfs__welcome__init(out);
     out->refusal = refusal;
+    out->proves_clone = refusal == PEER_REFUSED_CLONE;
     out->text = (char *)(uintptr_t)text;
     out->version = v.lowest;
     out->newest = v.newest;
@@ -99,14 +100,14 @@ static bool is_outdated(struct peers *p, struct peer *peer, uint64_t incarnation
         peer__gone(peer); /* the start before, if we knew one */
         peer->incarnation = incarnation;
         peer->run = run;
+        peer->rival = (struct rival){.run = 0};
         if (p->hooks.saw && p->hooks.saw(p->hooks.data, peer->id, incarnation, run))
             log_warn("peer", "cannot note that member %" PRIu32 " was seen at its start number %" PRIu64, peer->id, incarnation);
     }
     return false;
 }
 
-/* Two processes claim one id. The one that is connected stays. Its connections may also be left
- * over from a machine that has crashed, so only a later ping shows that it lives. */
+/* Two processes claim one id. The one that is connected stays. */
 static enum peer_refusal judge_rival(struct peers *p, struct peer *peer, uint64_t run, char *text, size_t size)
 {
     struct peer_state state;
@@ -114,14 +115,11 @@ static enum peer_refusal judge_rival(struct peers *p, struct peer *peer, uint64_
     peer_state(p, peer->id, &state);
     if (run == peer->run || (!state.up && !state.heard))
         return PEER_WELCOME;
-    if (run != peer->rival_run) {
-        peer->rival_run = run;
-        peer->rival_ms = peer__now_ms(p);
-    }
-    if (peer->pinged_ms > peer->rival_ms + PEER_PING_MS) {
+    if (rival_calls(&peer->rival, run)) {
         snprintf(text, size, "member %" PRIu32 " runs twice: the second process has a copy of its data directory", peer->id);
         return PEER_REFUSED_CLONE;
     }
+    peer__incoming_probe(p, peer->id);
     snprintf(text, size, "an earlier process of member %" PRIu32 " is still connected", peer->id);
     return PEER_REFUSED_CONNECTED;
 }
@@ -237,6 +235,10 @@ enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, 
     const struct versions own = own_versions(p), other = versions_heard(w->version, w->newest, w->raft, w->can, w->level);
     enum peer_refusal refusal = versions_judge(&own, &other, text, size);
 
+    if (w->refusal == PEER_REFUSED_CLONE && !w->proves_clone) {
+        snprintf(text, size, "it still gets messages from another process of this member");
+        return PEER_REFUSED_CONNECTED;
+    }
     if (w->refusal) { /* its own words say more */
         snprintf(text, size, "%.*s", (int)size - 1, w->text);
         text_mask_string(text, TEXT_LINE);

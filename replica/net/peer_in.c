@@ -77,6 +77,21 @@ void peer__incoming_refuse(struct incoming *in, enum peer_refusal refusal, const
     peer__arm(in->peers);
 }
 
+/* A process ignores a second Welcome. The kernel of a dead one resets the connection, and drops what
+ * it still had to send, which could take a minute on a slow link. */
+void peer__incoming_probe(struct peers *p, uint32_t id)
+{
+    struct incoming *in = p->incoming;
+    Qfs__Welcome w;
+
+    while (in && (in->from != id || in->refused))
+        in = in->next;
+    if (!in)
+        return;
+    peer__welcome(p, PEER_WELCOME, "", &w);
+    (void)link_send(in->link, FRAME_WELCOME, &w.base, NULL, 0, LINK_COPY, NULL, NULL); /* the rival calls again */
+}
+
 /* ---- Hello --------------------------------------------------------------------------------------------------------------- */
 
 static void replace_older(struct incoming *in)
@@ -221,7 +236,7 @@ static void on_ping(struct incoming *in, const Qfs__PeerMessage *m)
     Qfs__Ping body = QFS__PING__INIT;
 
     if (peer)
-        peer->pinged_ms = peer__now_ms(in->peers);
+        rival_note_ping(&peer->rival, m->ping);
     if (m->ping->answer && peer) {
         peer->round_trip_ns = clock_boottime_ns() - (int64_t)m->ping->sent_ns;
     } else if (!m->ping->answer) {

@@ -5,6 +5,7 @@
 #include "replica/net/link.h"
 #include "replica/net/listen.h"
 #include "replica/net/peer.h"
+#include "replica/net/rival.h"
 
 enum {
     PEER_GREETING_MS = 3000,      /* to connect, and again to be greeted */
@@ -40,8 +41,7 @@ struct peer { /* our connection to one member */
     char learned[PEER_ADDRESS_SIZE];  /* what its hello said; "" */
     bool learned_failed;              /* the last attempt there failed: the table's is next */
     uint64_t incarnation, run;        /* the newest that was seen */
-    uint64_t rival_run;               /* of a process that has called while `run` was connected */
-    int64_t rival_ms, pinged_ms;      /* when that one first called; when `run` last sent a ping */
+    struct rival rival;               /* a process that has called while `run` was connected */
     bool tells_progress;
     bool was_up;                      /* since it was last found to be gone */
     enum peer_refusal refusal;        /* the last answer to our hello */
@@ -109,6 +109,7 @@ void peer__flush(struct peer *peer, int status);       /* 0: sends what waits; e
 /* peer_in.c */
 void peer__accepted(void *data, struct wire *c);
 void peer__incoming_close(struct incoming *in);
+void peer__incoming_probe(struct peers *p, uint32_t id); /* that member's connection breaks soon if its process is dead */
 void peer__incoming_refuse(struct incoming *in, enum peer_refusal refusal, const char *text);
 
 /* peer_hello.c */

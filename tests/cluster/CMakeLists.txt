@@ -1,7 +1,7 @@
 # Several members on loopback, each with its mount: what users are promised of a cluster.
 set(QFS_CLUSTER_TESTS busy three reach killed members reads sharing inotify history txn linear serializable delay locks open programs running lockinstall lockstorm leases closed new_keys strangers pki upgrade exposure health)
 list(APPEND QFS_CLUSTER_TESTS commands rollout canaries readers fleet fleet_cut fleet_reads fleet_rules removal soak thin uplink wipe mend come_and_go kept warm linger)
-list(APPEND QFS_CLUSTER_TESTS lockfaults lockcopy lockcount carry budget damage hardship rolling replace)
+list(APPEND QFS_CLUSTER_TESTS lockfaults lockcopy lockcount carry budget damage hardship rolling replace restart_slow)
 list(APPEND QFS_CLUSTER_TESTS networks openssl aio costs remedies remedies_rare)
 
 if(TARGET quorumfs)
@@ -17,6 +17,6 @@ if(TARGET quorumfs)
         qfs_bats_test(cluster/upgrade-${release} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade.bats cluster 1200 QFS_RELEASE=${release})
     endforeach()
     qfs_bats_test(cluster/rolling-ff248f68 ${CMAKE_CURRENT_SOURCE_DIR}/rolling.bats cluster 1200 QFS_RELEASE=ff248f68)
-    set_tests_properties(cluster/lockcount cluster/hardship cluster/linear cluster/linear-cached PROPERTIES TIMEOUT 3600)
+    set_tests_properties(cluster/lockcount cluster/hardship cluster/linear cluster/linear-cached cluster/restart_slow PROPERTIES TIMEOUT 3600)
     qfs_slow_tests(60 cluster/members cluster/three cluster/reads cluster/locks cluster/election)
 endif()

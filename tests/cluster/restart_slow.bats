@@ -1,0 +1,66 @@
+#!/usr/bin/env bats
+# The leader restarts while its kernel still has seconds of messages for a member on a slow link.
+# shellcheck disable=SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/netns
+
+setup_file() {
+    netns_file 3
+    ip netns exec "$(netns_name 1)" sysctl -qw net.ipv4.tcp_wmem='4096 2097152 4194304' # room for the backlog
+    cluster_file 3
+}
+teardown_file() { netns_cluster_end; }
+setup() { enter_cluster_test; }
+teardown() { leave_cluster_test; }
+
+unsent_bytes() {
+    on 1 in_its_network ss -Htn state established dst 10.77.0.3:7400 | awk '{ n += $2 } END { print n + 0 }'
+}
+
+write_more() { timeout 60 dd if=/dev/urandom of="$M1/$T" bs=100k count=1 conv=fsync status=none; }
+
+# The link needs three seconds for that.
+has_backlog() { (($(unsent_bytes) >= 375000)) || { write_more && false; }; }
+
+# A ping is sent each second, so one waits near the end of a backlog that has lasted for longer.
+keep_backlog() {
+    local end
+    wait_until 60 has_backlog
+    end=$((${EPOCHREALTIME/./} + 1100000))
+    while ((${EPOCHREALTIME/./} < end)); do ! has_backlog || QFS_NAP=0.2 nap; done
+}
+
+is_back_or_dead() { ! member_runs 1 || [ "$(<"$M1/.quorum/members/3/state")" = ok ]; }
+
+restart_leader() { # restart_leader stop|kill
+    hand_over 1
+    throttle 3 1mbit
+    keep_backlog
+    "member_$1" 1
+    members_start 1
+    QFS_NAP=0.1 wait_until 60 is_back_or_dead
+    member_runs 1 || fail "the leader is banned: $(tail -1 "$M1.log")"
+    throttle 3
+    write_on 3 "$T" "$1"
+}
+
+@test "restarts of the leader beside a member on a link of 1 Mbit/s ban nobody" {
+    local round ways=(kill stop)
+    for round in $(seq "$(rounds_of 2 200)"); do
+        echo "round $round"
+        restart_leader "${ways[round % 2]}"
+    done
+    same ids "$(said_by 1 member) $(said_by 2 member) $(said_by 3 member)" '1 2 3'
+}
+
+# bats test_tags=long
+@test "a member of 0.6.0 on that link bans nobody either" {
+    local old
+    old=$("$QFS_LIB/release.sh" 60e9f7e9)
+    member_stop 3
+    QUORUMFS=$old members_start 3
+    restart_leader stop
+    restart_leader kill
+    grep 'runs twice' "$M3.log"
+}
