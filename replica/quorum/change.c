@@ -14,6 +14,7 @@
 #include "replica/quorum/raise.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "store/base/failpoint.h"
 #include "store/base/log.h"
 #include "store/base/units.h"
 
@@ -47,11 +48,12 @@ static bool is_healthy(const struct replica *r, const struct guard_server *s)
  * with them a majority of those who vote now? A member that stops voting may be among the
  * latter, so that two members can become one. If it is itself not healthy, a majority of the
  * others will do: they are no worse off without it, and when two are dead one of them has to be
- * the first to go. */
+ * the first to go. A majority will also do for the promotion of a healthy member, which never
+ * lowers the number of voters that may still fail. */
 static bool may_change(const struct replica *r, const struct view *v, uint32_t id, int role)
 {
     unsigned before = 0, before_healthy = 0, after = 0, after_healthy = 0;
-    bool relieves = false;
+    bool helps = false;
 
     for (unsigned i = 0; i < v->n; i++) {
         const struct guard_server *s = &v->servers[i];
@@ -61,9 +63,9 @@ static bool may_change(const struct replica *r, const struct view *v, uint32_t i
         before_healthy += votes && healthy;
         after += will;
         after_healthy += will && healthy;
-        relieves = relieves || (votes && !will && !healthy);
+        helps = helps || (votes && !will && !healthy) || (!votes && will && healthy && !FAILPOINT("replica.promote.needs_all"));
     }
-    return after_healthy * 2 > after && before_healthy * 2 > before && (after_healthy == after || relieves);
+    return after_healthy * 2 > after && before_healthy * 2 > before && (after_healthy == after || helps);
 }
 
 static bool changes_votes(const struct guard_server *s, int role)

@@ -12,7 +12,7 @@
  *   leaving                   none                 the row is removed; the others then tell the member that it is one no more
  *
  * A step that changes who votes needs all voters of the new configuration to be there and caught up, and a majority of the old one; if it takes
- * the vote of one that is not, a majority of both.
+ * the vote of one that is not, or gives a vote to one that is, a majority of both.
  * (Raft dissertation 4.1: one server at a time, and not before an entry of the leader's own term is committed; 4.2.1: a new server
  * catches up before it votes.)
  *
