@@ -52,18 +52,18 @@ static int ascending(const void *a, const void *b)
     return (*(const int64_t *)a > *(const int64_t *)b) - (*(const int64_t *)a < *(const int64_t *)b);
 }
 
-/* One clock alone may be the wrong one. */
-static int64_t earliest_plausible(const struct steady *s, const int64_t *sorted, unsigned n)
+/* The clocks of a minority may all be wrong. */
+static int64_t earliest_plausible(const struct steady *s, const int64_t *sorted, unsigned n, unsigned n_voters)
 {
     const int64_t stored = atomic_load(&s->newest_ns) - clock_boottime_ns();
 
-    for (unsigned i = 0; n > 1 && i < n; i++)
+    for (unsigned i = 0; n * 2 > n_voters && i < n; i++)
         if (sorted[i] > stored - STEADY_AGREE_MS * MS)
             return sorted[i];
     return stored;
 }
 
-void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n)
+void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n, unsigned n_voters)
 {
     const int64_t own = difference();
     unsigned agreeing = 0;
@@ -71,9 +71,9 @@ void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n)
     qsort(offsets_ns, n, sizeof *offsets_ns, ascending);
     for (unsigned i = 0; i < n; i++)
         agreeing += !far_apart(offsets_ns[i], offsets_ns[n / 2], STEADY_AGREE_MS);
-    if (agreeing < 2 || agreeing * 2 <= n) {
+    if (agreeing * 2 <= n_voters) {
         if (!s->had_median && !s->was_alone)
-            atomic_store(&s->offset_ns, earliest_plausible(s, offsets_ns, n));
+            atomic_store(&s->offset_ns, earliest_plausible(s, offsets_ns, n, n_voters));
         atomic_store(&s->source, STEADY_NO_MEDIAN);
         note_error(s, n < 2 ? 0 : own - offsets_ns[far_apart(own, offsets_ns[0], STEADY_AGREE_MS) ? 0 : n - 1]);
         return;

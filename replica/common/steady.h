@@ -1,8 +1,8 @@
 /* steady: the wall clock as a leader uses it, for the time of log entries and for the age of history.
  *
- * With several voters it is the median of their clocks, so that one wrong clock decides nothing. While no two of them agree, the time runs on
- * from the last agreement. If there was none since the start, it is the earliest clock that is not behind the store: that ends nothing early,
- * and sets nothing back.
+ * It is the median of the voters' clocks, if a majority of all voters agrees with that. Otherwise the time runs on from the last agreement.
+ * If there was none since the start, it is the earliest clock of a majority that is not behind the store, or else the store's time: that ends
+ * nothing early, and sets nothing back.
  *
  * A clock that jumps is often right again a moment later. So a jump counts only when it has lasted for STEADY_SETTLE_MS; until then the
  * time goes on as if there had been none. History is deleted for its age only when the clock has not jumped for STEADY_CALM_MS: what is
@@ -44,7 +44,8 @@ struct steady {
 /* `newest_ns`: the newest time that the store knows. */
 void steady_init(struct steady *s, int64_t newest_ns);
 void steady_use_own(struct steady *s, bool votes); /* raft loop: there is no other clock to compare with */
-void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n); /* raft loop: the voters' clocks less the boot time; sorts them */
+/* Raft loop: the clocks, less the boot time, of the `n` voters that are heard. It sorts them. */
+void steady_compare(struct steady *s, int64_t *offsets_ns, unsigned n, unsigned n_voters);
 /* Any thread: the own clock, unless the other voters do not confirm it. */
 int64_t steady_checked_ns(const struct steady *s);
 bool steady_is_outvoted(const struct steady *s); /* any thread: that is so */

@@ -115,10 +115,11 @@ static void compare_clocks(struct replica *r, int64_t now_ns)
         else
             has_older = has_older || is_of_older_release(r, (uint32_t)voters[i]);
     }
-    if (n_voters < 2 || (n < 2 && has_older) || FAILPOINT("replica.clocks.off"))
+    if ((n_voters == 1 && guard_votes(&r->guard)) || (n * 2 <= n_voters && has_older) ||
+        FAILPOINT("replica.clocks.off"))
         steady_use_own(&r->steady, guard_votes(&r->guard));
     else
-        steady_compare(&r->steady, offsets, n);
+        steady_compare(&r->steady, offsets, n, FAILPOINT("replica.clocks.heard") ? n : n_voters);
 }
 
 /* ---- Positions ---- */

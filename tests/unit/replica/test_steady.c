@@ -120,7 +120,7 @@ static void compare(unsigned others, int64_t first, int64_t second)
 {
     const int64_t own = now.wall - now.boot;
 
-    steady_compare(&s, (int64_t[]){own, own + first, own + second}, 1 + others);
+    steady_compare(&s, (int64_t[]){own, own + first, own + second}, 1 + others, 3);
 }
 
 static void one_clock_of_three_is_outvoted_however_long_it_lasts(void **state)
@@ -167,6 +167,18 @@ static void a_sole_voter_keeps_its_time_when_a_wrong_clock_joins(void **state)
     assert_true(steady_time_ns(&s) == now.wall);
 }
 
+static void two_clocks_of_five_set_no_time(void **state)
+{
+    const int64_t right = now.wall - now.boot, ahead = right + DAY;
+
+    (void)state;
+    for (unsigned heard = 2; heard <= 5; heard++) {
+        steady_compare(&s, (int64_t[]){ahead, ahead, right, right, right}, heard, 5);
+        assert_true(steady_checked_ns(&s) == now.wall);
+        assert_int_equal(steady_is_calm(&s), heard == 5);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -181,6 +193,7 @@ int main(int argc, char **argv)
         TEST(two_clocks_that_disagree_change_no_time_and_delete_nothing),
         TEST(after_a_start_the_earlier_of_two_clocks_counts_unless_it_precedes_the_last_write),
         TEST(a_sole_voter_keeps_its_time_when_a_wrong_clock_joins),
+        TEST(two_clocks_of_five_set_no_time),
     };
 
     if (argc > 1)
