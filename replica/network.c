@@ -185,8 +185,10 @@ bool network_abstains(void *replica)
     uint32_t ids[GUARD_MEMBERS_MAX];
     struct peer_state p;
 
-    if (!r->network.peers || r->network.has_called_all)
+    if (!r->network.peers || r->network.has_called_all || !peer_port(r->network.peers))
         return false;
+    if (member_failed(r)) /* it may just have been refused */
+        return true;
     for (size_t n = hook_members(r, ids, GUARD_MEMBERS_MAX); n--;) {
         peer_state(r->network.peers, ids[n], &p);
         if (!p.up && (!*p.said || p.refusal == PEER_REFUSED_CONNECTED))

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "replica/dir/aio.h"
 #include "replica/dir/marker.h"
@@ -24,6 +25,7 @@
 
 enum {
     STOP_PATIENCE_MS = 10000, /* for requests to be answered, when there is no timeout to go by */
+    STANDBYS_MS = 8000,       /* longer than the only voter needs to call a standby that does not answer */
     READER_CACHE_BYTES = 4 << 20, /* of the store's writer: a reader runs beside the programs that its machine is for */
     HANDOVER_ELECTIONS = 2,   /* so many election timeouts are given to a transfer of the leadership */
 };
@@ -130,6 +132,7 @@ static void hook_heard(void *data, raft_id leader, const struct raft_append_entr
     struct replica *r = data;
 
     r->loop.heard_term = ae->term;
+    progress_heard(r, leader, ae);
     fresh_heard(r, leader, ae);
 }
 
@@ -478,12 +481,27 @@ static int begin_reading(struct replica *r, struct buf *why)
     return r->failure_code;
 }
 
+/* Returns whether this member is the only voter, and leads. It does so when it has called its standbys. */
+static bool await_sole_lead(struct replica *r)
+{
+    const int64_t until_ns = clock_boottime_ns() + STANDBYS_MS * INT64_C(1000000);
+
+    while (atomic_load(&r->n_voters) == 1 && atomic_load(&r->votes)) {
+        if (atomic_load(&r->role) == RAFT_LEADER)
+            return true;
+        if (member_failed(r) || clock_boottime_ns() > until_ns)
+            break;
+        nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+    }
+    return false;
+}
+
 /* A member that is alone waits until everything is there: nobody else can keep it waiting,
  * and a full disk does not. One of several serves without a quorum as well, what needs none; so it
  * waits for as long as a request would. */
 static int begin_serving(struct replica *r, struct buf *why)
 {
-    bool alone = atomic_load(&r->n_voters) == 1 && atomic_load(&r->role) == RAFT_LEADER;
+    bool alone = await_sole_lead(r);
     int timeout_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS, err = 0;
 
     if (alone)

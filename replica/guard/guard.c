@@ -313,6 +313,8 @@ static int guard_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick,
         rv = check_term(g);
     if (!rv)
         rv = begin_term(g, io);
+    if (!rv)
+        guard_elect_start(g);
     return rv ? rv : g->saved.start(io, msecs, guard_tick, guard_recv);
 }
 

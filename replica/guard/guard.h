@@ -100,6 +100,7 @@ struct guard {
     int64_t heard_ns;                  /* when a leader of our term, or of a later one, last sent something */
     int64_t promised_ns;               /* until then a promise counts, or may count that was given before this start */
     struct raft_message stand;         /* a TimeoutNow that came before the promise was over, and waits for that; type 0: none */
+    bool defers_lead;                  /* the only voter has started, and leads when it no longer abstains */
     bool steps_down;                   /* guard_step_down */
     bool failed;                       /* after the first failed write: nothing is passed on */
     unsigned appends;                  /* writes under way */

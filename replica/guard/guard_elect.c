@@ -7,6 +7,7 @@
 #include "replica/guard/guard_peer.h"
 
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 enum { GONE_TICKS = 3 }; /* so many ticks, at most, until a candidate follows a leader that is gone */
 
@@ -53,6 +54,22 @@ static void stand_in(struct raft *r, raft_time wait)
         r->election_timer_start = now - (timeout - wait); /* differences only: it may be before the beginning of time */
 }
 
+static void set_own_role(struct raft *r, int role)
+{
+    for (unsigned i = 0; i < r->configuration.n; i++)
+        if (r->configuration.servers[i].id == r->id)
+            r->configuration.servers[i].role = role;
+}
+
+/* raft_start makes the only voter the leader. If that is an old copy, its new entries would hide from
+ * the standbys that it has lost others. So it passes for a standby until guard_started. */
+void guard_elect_start(struct guard *g)
+{
+    g->defers_lead = g->hooks.abstains && guard_sole_voter(g) && g->raft->configuration.n > 1 && !FAILPOINT("replica.sole.unasked");
+    if (g->defers_lead)
+        set_own_role(g->raft, RAFT_STANDBY);
+}
+
 /* A leader is heard within a heartbeat of a start, so there is no need to wait for a timeout.
  * Members that start together stand one after the other, or they would split their votes. If there
  * is a leader after all, the others refuse the pre-vote. */
@@ -60,6 +77,8 @@ void guard_started(struct guard *g)
 {
     struct raft *r = g->raft;
 
+    if (g->defers_lead)
+        set_own_role(r, RAFT_VOTER);
     for (unsigned i = 0; r->state == RAFT_FOLLOWER && i < r->configuration.n; i++) {
         raft_time turn = (i + r->current_term + g->cluster_id[0]) % r->configuration.n;
 
@@ -191,8 +210,11 @@ void guard_elect_tick(struct guard *g)
     if (g->steps_down && g->raft->state == RAFT_LEADER)
         lose_contact(g->raft);
     g->steps_down = false;
+    g->defers_lead = g->defers_lead && g->raft->state == RAFT_FOLLOWER && guard_sole_voter(g);
     if (g->raft->state == RAFT_FOLLOWER && must_wait(g))
         g->raft->election_timer_start = g->raft->io->time(g->raft->io);
+    else if (g->defers_lead && !g->hooks.abstains(g->hooks.data))
+        stand_in(g->raft, 0);
     else if (g->raft->state == RAFT_FOLLOWER && abstains(g))
         hold_candidacy(g);
 }

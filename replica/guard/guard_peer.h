@@ -40,6 +40,7 @@ void guard_peer_fini(struct guard *g);
 bool guard_elect_vote(struct guard *g, struct raft_message *m);
 bool guard_elect_timeout_now(struct guard *g, const struct raft_message *m);
 void guard_elect_promise(struct guard *g, unsigned ms);
+void guard_elect_start(struct guard *g);
 void guard_elect_tick(struct guard *g);
 void guard_elect_step(struct guard *g);
 

@@ -137,6 +137,13 @@ static void note_acknowledged(struct replica *r)
                                                   least(s->acknowledged, guard_commit(&r->guard))});
 }
 
+/* A leader commits only what it has stored. Its Progress would say so only with the next tick. */
+void progress_heard(struct replica *r, raft_id leader, const struct raft_append_entries *ae)
+{
+    witness_note(&r->progress.witness,
+                 &(struct witness_record){(uint32_t)leader, ae->term, 0, ae->leader_commit});
+}
+
 /* After a crash during an install, only the database may have what the log had. */
 void progress_position(struct replica *r, Qfs__LogPosition *out)
 {

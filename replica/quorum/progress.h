@@ -43,6 +43,7 @@ void progress_fini(struct replica *r);
 void progress_tick(struct replica *r, int64_t now_ns);
 void progress_up(struct replica *r, uint32_t id); /* there is a new connection to that member */
 bool progress_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m);
+void progress_heard(struct replica *r, raft_id leader, const struct raft_append_entries *ae);
 
 /* For the handshake: our position, and the verdict on that of another member. */
 void progress_position(struct replica *r, Qfs__LogPosition *out);
