@@ -21,6 +21,7 @@ add_library(qfs_replica STATIC
     start.c
     status.c
     apply/applier.c
+    apply/aside.c
     apply/copy.c
     apply/disk.c
     apply/export.c

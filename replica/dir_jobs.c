@@ -1,5 +1,6 @@
 #include "replica/dir_jobs.h"
 
+#include "replica/apply/aside.h"
 #include "replica/dir/successor.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
@@ -12,13 +13,14 @@ void dir_jobs_open(struct replica *r)
 {
     witness_load(&r->progress.witness, r->dir.path, r->id.epoch);
     r->dir_jobs.keeps_old = successor_keeps_old(&r->dir);
+    aside_look(r);
 }
 
 static void drop_old(struct replica *r)
 {
     struct buf why = {0};
 
-    if (successor_drop_old(&r->dir, &why)) {
+    if (aside_save_replaced(r, &why) || successor_drop_old(&r->dir, &why)) {
         pin_translate(&r->dir, &why);
         log_warn("replica", "the files of the replaced member stay: %s", buf_cstr(&why));
     } else {
@@ -36,6 +38,8 @@ static void work_cb(uv_work_t *work)
         jobs->witness.is_unsaved = false;
     if (jobs->drops_old)
         drop_old(r);
+    if (atomic_load(&r->applier.aside))
+        aside_look(r);
 }
 
 static void done_cb(uv_work_t *work, int status)
@@ -66,12 +70,14 @@ static bool has_taken_over(struct replica *r)
 void dir_jobs_tick(struct replica *r, int64_t now_ns)
 {
     struct dir_jobs *jobs = &r->dir_jobs;
+    const bool looks = atomic_load(&r->applier.aside) && now_ns - jobs->looked_ns >= SECOND;
 
     if (jobs->is_busy || now_ns < jobs->retry_ns)
         return;
     jobs->drops_old = jobs->keeps_old && has_taken_over(r);
-    if (!jobs->drops_old && !r->progress.witness.is_unsaved)
+    if (!jobs->drops_old && !r->progress.witness.is_unsaved && !looks)
         return;
+    jobs->looked_ns = now_ns;
     jobs->witness = r->progress.witness;
     r->progress.witness.is_unsaved = false;
     jobs->work.data = r;

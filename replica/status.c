@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/apply/aside.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 
@@ -121,6 +122,8 @@ int replica_warnings(struct replica *r, struct buf *out)
         err = put_line(out, rewrite_warning(r));
     if (!err)
         err = put_install_failure(r, out);
+    if (!err)
+        err = aside_warn(r, out);
     for (unsigned i = 0; !err && i < REPLICA_OWNER_WARNINGS; i++)
         err = put_line(out, atomic_load(&r->owner_warnings[i]));
     if (!err && free_bytes >= 0 && free_bytes < DISK_WARN_BYTES)

@@ -32,6 +32,7 @@ add_library(qfs_store STATIC
     db/recent.c
     db/stmt.c
     db/vfs.c
+    disk/aside.c
     disk/check.c
     disk/check_keys.c
     disk/check_lives.c

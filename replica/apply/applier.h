@@ -49,6 +49,8 @@ struct applier {
     uint64_t last_sync;              /* raft loop only: index of the last SYNC that was pushed */
     _Atomic bool broken;             /* the database is damaged: nothing is written until another one is installed */
     _Atomic bool held;               /* nothing is written while a member fetches another one: quorum/mend.h */
+    _Atomic bool has_diverged;       /* the state differs from that of the majority: aside.h */
+    _Atomic unsigned aside;          /* the number of a database that was set aside; 0: there is none */
     _Atomic bool discards;           /* the thread is to remove the database, to make room for another one */
     _Atomic bool rewrites;           /* a REWRITE is in the queue, or under way */
     _Atomic bool needs_room;         /* the thread waits for room on the disk */

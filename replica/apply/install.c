@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/apply/aside.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
@@ -225,8 +226,9 @@ static int switch_store(struct replica *r, struct buf *why)
         return 0; /* the log brought us farther meanwhile */
     }
     store_glance(r->store, &before);
-    err = FAILPOINT("replica.install.commit") ? QE_IO :
-          store_stage_commit(r->dir.path, in->fetch.name, in->fetch.what.applied, r->id.epoch, why);
+    err = aside_save_current(r, r->dir.path, in->fetch.name, why);
+    if (!err)
+        err = FAILPOINT("replica.install.commit") ? QE_IO : store_stage_commit(r->dir.path, in->fetch.name, in->fetch.what.applied, r->id.epoch, why);
     if (!err && FAILPOINT("replica.install.committed"))
         err = QE_IO;
     if (!err && (in->fetch.what.applied < pos.applied || in->fetch.what.rev < before.rev)) /* open files and watchers cannot go back */

@@ -1,5 +1,6 @@
 #include "replica/apply/pause.h"
 
+#include "replica/apply/aside.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -33,6 +34,18 @@ static bool take_out(struct applier *a, struct applier_item *item)
     return kind == APPLIER_SWITCH;
 }
 
+static void discard(struct replica *r)
+{
+    struct buf why = {0};
+
+    atomic_store(&r->applier.broken, true);
+    if (aside_save_current(r, NULL, NULL, &why))
+        member_fail(r, "cannot keep the old database: %s", buf_cstr(&why));
+    else
+        store_discard(r->store);
+    buf_fini(&why);
+}
+
 /* Reads wait for a database until their timeout. Room may never come, and a cluster of one gets no
  * other database, so they fail at once then. */
 static void wait_a_moment(struct replica *r, int err)
@@ -61,8 +74,7 @@ static void wait_a_moment(struct replica *r, int err)
     if (switches) {
         install_switch(r);
     } else if (atomic_load(&a->discards)) {
-        atomic_store(&a->broken, true);
-        store_discard(r->store);
+        discard(r);
         atomic_store(&a->discards, false);
     }
 }

@@ -359,8 +359,8 @@ static uint64_t compare(struct replica *r)
     return 0;
 }
 
-/* Without checksums this is how a flipped bit shows when its row is written. Until the copy is here
- * the store thread notes no more points. */
+/* Without checksums this is how a flipped bit shows when its row is written. But it may also be
+ * another history, so the database is kept (apply/aside.h). Until the copy is here the store thread notes no more points. */
 static void give_up_as_odd(struct replica *r, uint64_t index)
 {
     char what[STORE_DAMAGE_SIZE];
@@ -373,6 +373,7 @@ static void give_up_as_odd(struct replica *r, uint64_t index)
         return;
     }
     r->standing.was_odd = true;
+    atomic_store(&r->applier.has_diverged, true);
     snprintf(what, sizeof what, "its state differs from that of the majority at log index %" PRIu64, index);
     store_note_damage(r->store, STORE_UNREADABLE, what);
     atomic_store(&r->applier.broken, true);

@@ -183,6 +183,7 @@ copy_running_member() {
     QUORUMFS_FAILPOINTS=store.diverge=error on 3 daemon_launch
     wait_until 90 writes_end_member_3
     force_unmount "$M3"
+    rm -r "$D3/diverged-1" # its first database
     members_start 3
     is_replaced "$id"
 }

@@ -23,7 +23,7 @@ for room in store replica fs; do [ -d "$room" ] || { echo "no room \"$room\""; e
 forbid store 'replica/.*|fs/.*' 'store knows neither replica nor fs'
 forbid store/base '(store/.+|sqlite3)\.h' 'store/base knows nothing of the store' 'store/base/.*'
 forbid replica 'fs/.*' 'replica does not know fs'
-forbid replica 'store/.*' 'replica sees store/store.h only' 'store/(store|base/.*)\.h'
+forbid replica 'store/.*' 'replica sees store/store.h and store/aside.h only' 'store/(store|aside|base/.*)\.h'
 forbid fs 'store/.*' 'fs sees store/store.h and store/keys.h only' 'store/(store|keys|base/.*)\.h'
 forbid fs 'replica/.*' 'fs sees replica/replica.h and replica/lines.h only' 'replica/(replica|lines)\.h'
 
