@@ -60,7 +60,7 @@ qfs_sim_range(lives 60001 1 40 -l -t 12000)
 qfs_sim_range(reads 70001 1 40 -l -d -t 12000)
 qfs_sim_range(locks 90001 2 400 -k)
 qfs_sim_range(progress 100001 1 40 -p -d -t 12000)
-qfs_sim_range(sick 110001 2 400 -i)
+qfs_sim_range(sick 110001 10 400 -i)
 qfs_sim_test(lost_frames -l -s 60004 -n 1 -t 4000)
 qfs_sim_test(slewed -l -D -s 60079 -n 1 -t 12000)
 # Standbys are far behind a lone voter that proposes several entries in a row.
@@ -80,7 +80,8 @@ if(QFS_FAILPOINTS)
         set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)
     endforeach()
     # The same for the rules that keep one sick machine from doing harm.
-    foreach(point replica.stall.off replica.witness.off replica.replace.unchecked replica.clocks.off)
+    foreach(point replica.stall.off replica.witness.off replica.replace.unchecked replica.clocks.off
+            replica.rival.unproven replica.promote.needs_all replica.clocks.heard replica.aside.off replica.sole.unasked)
         qfs_sim_test(without/${point} -x -i -s 110001 -n 50)
         set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)
     endforeach()

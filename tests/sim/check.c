@@ -1,6 +1,7 @@
 /* What must hold at every moment (Raft, figure 3.2): one leader a term; what is committed is the same everywhere and stays; what was
  * acknowledged is in the log of every later leader; the state after an index is the same everywhere. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "sim.h"
 #include "wishes.h"
@@ -85,6 +86,8 @@ void check_member(struct member *m)
         member_crash(m, "stopped by its guard");
         return;
     }
+    if (m->has_other_history)
+        return;
     check_committed(m);
     check_leader(m);
     check_pending_change(m);
@@ -98,6 +101,8 @@ void check_applied(struct member *m, uint64_t index, uint64_t term, uint32_t crc
 {
     uint64_t hash;
 
+    if (m->has_other_history)
+        return;
     check_index(m, index);
     if (entries[index].crc == 0) {
         entries[index].crc = crc;
@@ -148,6 +153,8 @@ uint64_t check_commit(void)
 
 void check_state(struct member *m, uint64_t index, int64_t rev, uint64_t hash)
 {
+    if (m->has_other_history)
+        return;
     while (index > 0 && entries[index].crc == 0)
         index--;
     if (states[index].hash == 0) {
@@ -157,6 +164,15 @@ void check_state(struct member *m, uint64_t index, int64_t rev, uint64_t hash)
     if (states[index].hash != hash || states[index].rev != rev)
         world_fail(m, "the store after entry %" PRIu64 " is at revision %" PRId64 " with hash %016" PRIx64 ", elsewhere at %" PRId64 " with %016" PRIx64,
                    index, rev, hash, states[index].rev, states[index].hash);
+}
+
+void check_rewind(uint64_t index)
+{
+    for (; max_commit > index; max_commit--) {
+        memset(&entries[max_commit], 0, sizeof *entries);
+        memset(&states[max_commit], 0, sizeof *states);
+    }
+    memset(leaders, 0, sizeof leaders);
 }
 
 void check_once(struct member *m, uint64_t seq, uint64_t index)

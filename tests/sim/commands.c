@@ -9,6 +9,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "replica/apply/aside.h"
 #include "replica/member.h"
 #include "sim.h"
 
@@ -43,7 +44,7 @@ static void read_letter(struct member *m, void *arg)
         !keepalive_message(r, msg) && !tenure_message(r, in->from, msg) &&
         !rounds_message(r, in->from, msg) && !fresh_message(r, in->from, msg) &&
         !read_index_message(r, in->from, msg) && !change_message(r, in->from, msg) &&
-        !progress_message(r, in->from, msg))
+        !progress_message(r, in->from, msg) && !standing_message(r, in->from, msg))
         world_fail(m, "simulator: a message that nobody takes");
     qfs__peer_message__free_unpacked(msg, NULL);
     lives_step(m);
@@ -77,6 +78,7 @@ static int send_letter(struct replica *r, uint32_t to, const Qfs__PeerMessage *m
 
 void commands_open(struct member *m)
 {
+    static const struct member_hooks hooks = {.warnings = aside_warn};
     static struct upstream upstreams[2];
     struct upstream *up = &upstreams[m->is_reader];
     struct replica *r = lives_replica(m);
@@ -84,9 +86,15 @@ void commands_open(struct member *m)
     *up = m->is_reader ? readers_upstream : quorum_upstream;
     up->send = send_letter;
     r->up = up;
+    r->hooks = &hooks;
     memcpy(r->id.cluster_id, sim_cluster_id, sizeof r->id.cluster_id);
     submit_init(r);
     submit_number(r, m->life, m->id << 1);
+}
+
+void commands_rewind(void)
+{
+    HASH_CLEAR(hh, sessions);
 }
 
 void commands_link_up(struct member *m, void *to)
@@ -157,12 +165,27 @@ void commands_result(struct member *m, const struct store_result *result)
     submit_result(r, result);
 }
 
-/* ---- What propose.c and upstream.c use of the rest of a member ---- */
+/* ---- What propose.c and standing.c use of the rest of a member ---- */
 
-unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBERS_MAX])
+struct disk_room disk_room(struct replica *r)
 {
-    (void)r, (void)out;
-    return 0; /* only a fetch of the database asks, and none is simulated */
+    (void)r;
+    return (struct disk_room){DISK_PLENTY, DISK_PLENTY, DISK_PLENTY, DISK_PLENTY, 0, false};
+}
+
+bool disk_has_room(struct replica *r)
+{
+    return members[r->id.member_id - 1].room == ROOM_FOR_ALL;
+}
+
+bool mend_is_damaged(struct replica *r)
+{
+    return atomic_load(&r->applier.broken);
+}
+
+void member_note_unfit(struct replica *r, const char *why)
+{
+    world_fail(&members[r->id.member_id - 1], "is unfit: %s", why);
 }
 
 bool disk_room_is_coming(struct replica *r)

@@ -12,8 +12,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replica/apply/aside.h"
 #include "replica/dir/marker.h"
 #include "sim.h"
+#include "store/aside.h"
 
 const uint8_t sim_cluster_id[STORE_CLUSTER_ID_SIZE] = {"simulated id"};
 
@@ -104,13 +106,19 @@ static void copy_dir(struct member *to, const struct member *from)
 {
     char command[512];
 
-    snprintf(command, sizeof command, "rm -rf %s && cp -r %s %s && rm -f %s/*-shm", to->fsm.dir, from->fsm.dir, to->fsm.dir, to->fsm.dir);
+    snprintf(command, sizeof command, "to=%s from=%s; rm -f $to/state-* && cp $from/CURRENT $from/state-* $to && rm -f $to/*-shm", to->fsm.dir, from->fsm.dir);
     if (system(command) != 0)
         world_fail(to, "simulator: cannot copy a database");
 }
 
 void fsm_replace(struct member *m, const struct member *from)
 {
+    struct buf why = {0};
+
+    if (m->lives && aside_save_current(lives_replica(m), from->fsm.dir, NULL, &why))
+        world_fail(m, "cannot compare or keep its database: %s", buf_cstr(&why));
+    if (!m->has_other_history && store_find_aside(m->fsm.dir))
+        world_fail(m, "keeps a database that is only behind");
     store_end(m);
     copy_dir(m, from);
     fsm_open(m);

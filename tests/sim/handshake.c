@@ -4,16 +4,13 @@
 #include "sim.h"
 #include "store/base/clock.h"
 
-void handshake_start(struct member *m)
+static void call_all(struct member *m, void *arg)
 {
     Qfs__LogPosition position = QFS__LOG_POSITION__INIT;
-    const struct member *clock = world_member();
     struct replica *r = lives_replica(m);
     char text[160];
 
-    if (m->last_life)
-        r->progress.witness = m->last_life->progress.witness;
-    m->last_life = r;
+    (void)arg;
     progress_position(r, &position);
     for (struct member *other = members; other < members + MEMBERS_MAX; other++) {
         if (other == m || !other->alive ||
@@ -25,6 +22,31 @@ void handshake_start(struct member *m)
         m->dying = true;
         return;
     }
+    m->is_calling = false;
+}
+
+bool handshake_abstains(void *m)
+{
+    return ((const struct member *)m)->is_calling;
+}
+
+/* The only voter needs nobody's answer to append entries, so the time of its calls matters. */
+void handshake_start(struct member *m)
+{
+    const struct member *clock = world_member();
+    struct replica *r = lives_replica(m);
+    unsigned voters;
+
+    if (m->last_life)
+        r->progress.witness = m->last_life->progress.witness;
+    m->last_life = r;
+    m->is_calling = true;
+    if (guard_servers(m->guard, &voters) > 1 && voters == 1 && guard_votes(m->guard))
+        world_after(world_between(MS, 500 * MS), m, call_all, NULL);
+    else
+        call_all(m, NULL);
+    if (m->dying)
+        return;
     world_read_clock_of(m);
     steady_init(&r->steady, store_time(m->fsm.store));
     progress_tick(r, clock_boottime_ns());

@@ -111,6 +111,13 @@ uint64_t lives_newest(void)
     return news_index;
 }
 
+void lives_rewind(uint64_t index)
+{
+    news_index = index;
+    check_rewind(index);
+    commands_rewind();
+}
+
 uint64_t lives_new_ino(struct member *m)
 {
     struct lives *l = m->lives;
@@ -666,6 +673,8 @@ void lives_open(struct member *m)
     transfer_init(&l->r);
     change_init(&l->r);
     progress_init(&l->r);
+    standing_init(&l->r);
+    l->r.dir.path = l->r.dir.pin.name = m->fsm.dir;
     steady_init(&l->r.steady, store_time(m->fsm.store));
     member_table_init(&l->r.members);
     load_members(m);

@@ -138,7 +138,7 @@ static void hook_fail(void *data, const char *what)
 {
     struct member *m = data;
 
-    if (!world.opt.off && !m->disk.failed && !m->disk.fail_meta)
+    if (!world.opt.off && !m->disk.failed && !m->disk.fail_meta && !m->has_other_history)
         world_fail(m, "stops although its disk is sound: %s", what);
     world_log(m, "guard: %s", what);
     world.count.stops++;

@@ -13,6 +13,7 @@ struct link {
     uint64_t up_at;      /* it is made again then */
     uint64_t written;    /* when the newest message is written */
     uint64_t last;       /* when it arrives */
+    uint64_t delay;      /* in the sender's kernel */
     uint64_t stalled;    /* nothing is written before */
 };
 static struct link links[MEMBERS_MAX][MEMBERS_MAX];
@@ -113,7 +114,7 @@ static struct packet *pack(const struct member *from, const struct raft_message 
 static uint64_t arrival(struct link *l)
 {
     const struct knobs *k = &world.knobs;
-    uint64_t at = world.now + world_between(k->net_min, k->net_max);
+    uint64_t at = world.now + l->delay + world_between(k->net_min, k->net_max);
 
     if (l->up_at > world.now)
         at += l->up_at - world.now;
@@ -209,6 +210,8 @@ void net_break(unsigned from, unsigned to)
 {
     struct link *l = &links[from][to];
 
+    if (l->delay && !members[from].alive) /* its kernel goes on sending */
+        return;
     if (world.opt.seed % 4 == 3 && members[from].alive && !members[from].is_reader)
         world_after(25 * MS, &members[from], gone, (void *)(uintptr_t)to);
     l->epoch++;
@@ -234,6 +237,11 @@ void net_join(unsigned from, unsigned to)
 void net_mute(unsigned from, unsigned to)
 {
     links[from][to].mute = true;
+}
+
+void net_delay(unsigned from, unsigned to, uint64_t us)
+{
+    links[from][to].delay = us;
 }
 
 bool net_is_cut(unsigned from, unsigned to)

@@ -58,7 +58,7 @@ static uint64_t newest_known(struct member *m)
     uint64_t newest = atomic_load(&lives_replica(m)->applier.applied);
 
     for (unsigned i = 0; i < MEMBERS_MAX; i++)
-        if (&members[i] != m && members[i].fsm.applied > newest)
+        if (&members[i] != m && !members[i].has_other_history && members[i].fsm.applied > newest)
             newest = members[i].fsm.applied;
     return newest;
 }
@@ -110,6 +110,7 @@ void reads_look(struct member *m)
 
 static void heard(void *m, raft_id leader, const struct raft_append_entries *ae)
 {
+    progress_heard(lives_replica(m), leader, ae);
     fresh_heard(lives_replica(m), leader, ae);
 }
 
@@ -134,6 +135,7 @@ void reads_hook(struct guard_hooks *h)
     h->appended = appended;
     h->committed = committed;
     h->counts = counts;
+    h->abstains = world.opt.progress ? handshake_abstains : NULL;
 }
 
 /* ---- What fresh and barrier use of the rest of a member --------------------------------------------------------------------- */

@@ -55,6 +55,7 @@ void client_applied(uint64_t session, uint64_t ino)
 /* Nobody has leases here. */
 void lives_open(struct member *member) { (void)member; }
 void lives_start(struct member *member) { (void)member; }
+struct replica *lives_replica(struct member *member) { (void)member; return NULL; }
 void reads_hook(struct guard_hooks *h) { (void)h; }
 void lives_tick(struct member *member) { (void)member; }
 void lives_told(void *member, const struct store_life_event *e, size_t n) { (void)member; (void)e; (void)n; }

@@ -134,6 +134,7 @@ void net_cut(unsigned from, unsigned to, bool cut); /* one direction */
 void net_break(unsigned from, unsigned to);         /* the connection is lost with what is under way, and made again */
 void net_join(unsigned from, unsigned to);          /* a connection that was cut is there again at once */
 void net_mute(unsigned from, unsigned to);          /* what net_post is given is lost from now on, as when a queue is full */
+void net_delay(unsigned from, unsigned to, uint64_t us); /* messages take so much longer, and outlast their sender; 0 ends that */
 void net_heal(void);
 bool net_is_cut(unsigned from, unsigned to);
 bool net_is_up(unsigned from, unsigned to);         /* as the sender sees it: a cut does not end the connection */
@@ -180,6 +181,8 @@ struct member {
     bool dying;              /* the guard stopped it in this event */
     unsigned life;           /* number of starts */
     bool is_old_copy;        /* so the others may refuse it */
+    bool has_other_history;  /* the cluster has gone on without its writes, so it is compared with nobody */
+    bool is_calling;         /* the only voter, until its handshakes are over */
     int64_t clock_error_ns;  /* of its wall clock */
     struct replica *last_life; /* or NULL */
     uint64_t paused_until;
@@ -214,6 +217,7 @@ uint32_t check_crc_of(uint64_t index);  /* 0: not a command */
 uint64_t check_hash_of(uint64_t index); /* of the state after that command */
 uint64_t check_commit(void);            /* the highest index known to be committed */
 void check_state(struct member *m, uint64_t index, int64_t rev, uint64_t hash);
+void check_rewind(uint64_t index);      /* another history begins after that entry */
 void check_once(struct member *m, uint64_t seq, uint64_t index);
 
 /* ---- Clients and trouble: chaos.c ---------------------------------------------------------------------------------------- */
@@ -253,11 +257,13 @@ uint64_t lives_new_ino(struct member *m); /* for a file; 0: it has no numbers, o
 void lives_members(void *m);            /* of a struct store_sink */
 void lives_stop(struct member *m);      /* it hands its leadership over, as a member that is stopped does */
 uint64_t lives_newest(void);            /* index of the newest command that any member has applied */
+void lives_rewind(uint64_t index);      /* as check_rewind, for all checks; no member runs */
 void lives_describe(void);              /* on standard output: those that have not */
 
 /* sick.c, handshake.c */
 void sick_history(void);
 void handshake_start(struct member *m); /* with `progress`; a member that is refused crashes */
+bool handshake_abstains(void *m);       /* of a struct guard_hooks */
 
 /* readers.c */
 extern const struct upstream readers_upstream; /* but for `send` */
@@ -267,6 +273,7 @@ void readers_step(struct member *m);
 
 /* commands.c: the commands and messages of these members. */
 void commands_open(struct member *m);
+void commands_rewind(void); /* the ids of sessions may be given out again */
 void commands_result(struct member *m, const struct store_result *r); /* its store has applied one */
 void commands_link_up(struct member *m, void *to); /* its connection to the member with that id can be used again */
 void commands_given_up(struct member *m, const struct replica_request *req); /* its session may leave that command out */
