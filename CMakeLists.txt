@@ -98,6 +98,7 @@ endif()
 # Who does not say whether tests are wanted gets them where their library is.
 pkg_check_modules(CMOCKA QUIET IMPORTED_TARGET GLOBAL cmocka)
 option(QFS_TESTS "Build the tests" ${CMOCKA_FOUND})
+option(QFS_ALL_TESTS "Add the tests that are slow or need root to the quick ones" OFF)
 if(QFS_TESTS AND NOT CMOCKA_FOUND)
     message(FATAL_ERROR "the tests of quorumfs need cmocka and there is none: apt-get install libcmocka-dev, or configure with -DQFS_TESTS=OFF")
 endif()

@@ -1,6 +1,10 @@
 add_subdirectory(lib)
 # A folder for each kind of test, and its name is their label: ctest -L unit.
-foreach(folder unit/store unit/replica unit/fs model golden sim mount cluster etcd linear examples crash power services releases parts kubernetes guest fault fuzz bench lint)
+set(folders unit/store unit/replica unit/fs model golden sim fuzz)
+if(QFS_ALL_TESTS)
+    list(APPEND folders mount cluster etcd linear examples crash power services releases parts kubernetes guest fault bench lint)
+endif()
+foreach(folder IN LISTS folders)
     add_subdirectory(${folder})
     string(REGEX REPLACE "/.*" "" label ${folder})
     get_property(below DIRECTORY ${folder} PROPERTY SUBDIRECTORIES)
@@ -8,3 +12,10 @@ foreach(folder unit/store unit/replica unit/fs model golden sim mount cluster et
         set_property(DIRECTORY ${directory} PROPERTY LABELS ${label})
     endforeach()
 endforeach()
+
+# A plain `ctest` has no filter of labels, so this file leaves out all but the quick tests.
+set(ignored)
+if(NOT QFS_ALL_TESTS)
+    get_property(ignored GLOBAL PROPERTY QFS_NOT_QUICK)
+endif()
+file(WRITE ${PROJECT_BINARY_DIR}/CTestCustom.cmake "set(CTEST_CUSTOM_TESTS_IGNORE ${ignored})\n")

@@ -14,7 +14,7 @@ names_remedies() { # names_remedies WORD of quorumfs...
     names_remedies serve "$DIR"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so do init and a start on a disk with direct I/O, where libraft tries AIO at once" {
     truncate -s 1G "$QFS_ROOT/image"
     mkfs.ext4 -q "$QFS_ROOT/image"
@@ -25,7 +25,7 @@ names_remedies() { # names_remedies WORD of quorumfs...
     umount "$QFS_ROOT/disk"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a running member that gets no AIO for its next segment names the remedy, and loses nothing" {
     local tracer n=0
     mkdir -p "$MNT"

@@ -49,7 +49,7 @@ in_one_transaction() {
     wait_until 30 in_one_transaction 10
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a leader without room hands over, and writes go on" {
     hand_over 1
     fill_disk 1 $((20 << 20))
@@ -57,7 +57,7 @@ in_one_transaction() {
     wait_until 30 write_on 2 "$T/f" "goes on"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a disk without inodes counts as full, and its member goes on when it has some" {
     local disk
     disk=$(disk_of 3)
@@ -71,7 +71,7 @@ in_one_transaction() {
     wait_until 60 file_is 3 "$T/f" meanwhile
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what df shows can be published at once, and a larger one leaves nothing behind" {
     local id size
     for id in 1 2 3; do fill_disk $id $((170 << 20)); done
@@ -90,7 +90,7 @@ in_one_transaction() {
     rm -r "${QFS_ROOT:?}/$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a voter that the tree has outgrown costs no history, and comes back when the database has shrunk" {
     local i before
     hand_over 1
@@ -108,7 +108,7 @@ in_one_transaction() {
     members_start 2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "history gives way for a backup on a follower" {
     local i
     hand_over 1
@@ -119,7 +119,7 @@ in_one_transaction() {
     rm "$QFS_ROOT/backup.db"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "members that were killed on full disks start, and let files be deleted" {
     local id
     allow_log 'no session yet|for reading: a disk is full'

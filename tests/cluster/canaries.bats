@@ -2,7 +2,7 @@
 # A rollout to 100 read-only readers, each with a follower. r1 to r10 run nginx under requests. r1 to
 # r3 are the canaries, and all others have a delay.
 # shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands

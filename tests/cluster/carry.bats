@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # `may_fail` counts only the voters that could carry the cluster, and a cluster is founded once.
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/disks
@@ -50,7 +49,7 @@ fall_behind() { # member 3 misses more than the log keeps for it
     for _ in $(seq 190); do head -c 1000000 /dev/urandom >"$M1/$T"; done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "history gives way when the leader has no room to copy its database" {
     fall_behind
     fill_disk 1 $((225 << 20))
@@ -66,7 +65,7 @@ fall_behind() { # member 3 misses more than the log keeps for it
 is_small() { (($(stat -c %s "$(database_of "$1")") < 20 << 20)); }
 
 # Neither history nor the voter's own database can make room for the copy.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a voter that cannot catch up does not count, and health says why" {
     echo wipe >"$M1/.quorum/compact"
     wait_until 120 is_small 3

@@ -86,7 +86,7 @@ joins() {
 }
 
 # The file has the new key, the table of members perhaps not yet: the old one vouches for it then.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that is killed while it replaces its key comes back" {
     local i pem=$QFS_ROOT/d2/member.pem
     has_another() { ! cmp -s "$pem" "$QFS_ROOT/pem"; }
@@ -101,7 +101,7 @@ joins() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that was away for many changes of a key still knows who is who" {
     local was changes=0
     is_new() { [ "$(key_of 1)" != "$was" ]; }

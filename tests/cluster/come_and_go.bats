@@ -82,7 +82,7 @@ restore() {
     fails_with 'has a cluster already' q init "$QFS_ROOT/d$R" --join "$new"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader that was removed or has lost its key joins anew, and a crash at any step harms nothing" {
     local line point
     needs_failpoints
@@ -162,19 +162,19 @@ open_files_go_on() {
     becomes "old mounts that have ended" 1 old_mounts_ended
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a move ends no read: open files go on, and the mount point is never bare" {
     mount --make-shared "$QFS_ROOT"
     open_files_go_on ,fs.beneath.flag=error
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so it is in a private mount" {
     needs_linux 6.5 "mounts beneath others"
     open_files_go_on
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a move replaces only the topmost mount of the mount point" {
     mount --make-shared "$QFS_ROOT"
     mkdir "$QFS_ROOT/m$R"
@@ -188,7 +188,7 @@ open_files_go_on() {
     umount "$RM"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the old mount ends after linger, also where Linux cannot mount beneath it" {
     needs_failpoints
     begin_lingering 5s
@@ -211,7 +211,7 @@ reads() {
 without_fork() { local line && read -r line <"$1" && echo "$line"; }
 all_have_read() { ! grep -Lx "$1" "$QFS_ROOT"/read.f* | grep -q .; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "no cat fails in 30 moves" {
     local round pids=()
     mount --make-shared "$QFS_ROOT"
@@ -243,7 +243,7 @@ all_have_read() { ! grep -Lx "$1" "$QFS_ROOT"/read.f* | grep -q .; }
 
 setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the settings of a line go with it, and those of the administrator stay" {
     local line
     again "$(reader_line --reads local --forget-after 1h)"
@@ -268,7 +268,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     same "settings" "$(setting reads),$(setting forget-after)" local,10800s
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader that stays is warned of a line of another kind or with other settings" {
     local line said stays="$QFS_ROOT/d$R is a reader of this cluster already"
     line=$(reader_line --forget-after 1h --uses 2)
@@ -287,7 +287,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
 
 # ---- Forgetting ----
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "bad times are refused, and leaves beyond the members' room get a warning" {
     fails_with 'bad value "1s" for --forget-after' reader_line --forget-after 1s
     fails_with '--forget-after needs --reader' q invite "$M" --forget-after 1h
@@ -300,7 +300,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     [[ $(cat "$M/.quorum/readers-seen") == "2 "[1-9]*" 0 3600" ]]
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "readers that are away are forgotten if they have asked for it, and else by remove --away-for" {
     local line id
     line=$(reader_line --forget-after 4s --uses 3)
@@ -334,7 +334,7 @@ is_past() { ((EPOCHSECONDS > $1)); }
 
 # ---- Room ----
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "when nobody has room to feed a reader, it says so, and so does the member" {
     reader_join "$R" "$(reader_line --leaf)" >/dev/null
     member_end "$A"

@@ -23,7 +23,6 @@ teardown() { leave_cluster_test; }
     absent "$M1/$T/up"
 }
 
-# bats test_tags=long
 @test "the leader moves to a member by its address, and a member loses and regains its vote" {
     local key
     quorumfs status --wait "$M1"
@@ -43,7 +42,6 @@ teardown() { leave_cluster_test; }
     wait_until 30 grep -qv "$key" "$M2/.quorum/members/2/key"
 }
 
-# bats test_tags=long
 @test "remove takes a dead member by its address, and refuses what would cost the majority" {
     local address
     quorumfs status --wait "$M1"

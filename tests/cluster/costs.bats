@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # What a write waits for, by counts. Member 1 leads. The tests need pauses and read leases, which
 # go by time.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2154
 load ../lib/harness
 load ../lib/cluster

@@ -52,7 +52,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     member_stop 3
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a leader whose writer meets damage hands over, and loses no write" {
     local pid
     allow_log 'commit: commit of'
@@ -70,7 +70,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     same "its process" "$(on 2 daemon_pid)" "$pid"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "two damaged members are mended by the third, whatever has become of their files" {
     local damage id
     for damage in 'rm "$0"' 'truncate -s 9000 "$0"' 'echo x >"${0%/*}/CURRENT"' 'rm "${0%/*}/CURRENT"' \
@@ -91,7 +91,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a running member drops a damaged file of its log, and can start again" {
     local file at
     member_stop 3
@@ -108,7 +108,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
 }
 
 # A directory in the place of the next database puts the fetch off.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that fetches a database after the others have wiped wipes too" {
     local next
     write_on 1 "$T" "$(yes content-of-wiped | head -1000)"
@@ -127,7 +127,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
     ! grep -rl hunter2 "$QFS_ROOT/d3" || false
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a cluster of one names the page and the way back, and serves the other files" {
     within 60 "$QUORUMFS" init "$QFS_ROOT/dalone" 3>&-
     members_start alone
@@ -149,7 +149,7 @@ has_installed() { (($(installs_of "$1") > 0)); }
 }
 
 # It comes last, since it leaves member 1 out of the cluster.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member keeps the last copy of writes that the disk of another one has lost" {
     local status=0
     allow_log 'the leader lacks committed'

@@ -1,5 +1,5 @@
 # Members that are far apart: 40 ms there and back, as between cities, with timeouts chosen for it.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/between

@@ -70,7 +70,7 @@ queue() {
     touch "$S/B.end" "$S/C.end"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a waiter that gives up is passed over" {
     queue A B C
     kill "${started[1]}"
@@ -81,7 +81,7 @@ queue() {
     touch "$S/C.end"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "when the leader's member is killed, the next one leads after session-ttl, and not before" {
     local begun
     queue A B C
@@ -114,7 +114,7 @@ seen() { (($(grep -c CLOSE_WRITE "$1") >= $2)); }
     for i in $(members); do wait_until 10 is_free "$i"; done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an observer that reads at each event has the last leader in the end" {
     local i
     { inotifywait -m -e close_write "$(lock_on 3)" 2>"$S/err" | while read -r; do cat "$(lock_on 3)"; done >"$S/seen"; } 3>&- &
@@ -175,7 +175,7 @@ print("err" if events and events[0][1] & select.POLLERR else "none", said(lambda
 P
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a member that was away for longer than session-ttl has lost its locks, and every use of them says so" {
     holder >"$S/holder" 3>&- &
     started+=($!)
@@ -197,7 +197,7 @@ P
     touch "$S/A.end"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without a quorum nobody can enter the queue, and who waits goes on waiting" {
     candidate A 1
     wait_until 10 leads A
@@ -215,7 +215,7 @@ P
     touch "$S/B.end"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "flock of a lock is the same on all members" {
     timeout 120 flock "$(lock_on 1)" bash -c "echo > $S/A; until [ -e $S/A.end ]; do sleep 0.02; done" 3>&- &
     started+=($!)

@@ -35,14 +35,13 @@ only_the_invited_join() {
     only_the_invited_join
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so it does for all interfaces on the command line" {
     begin_alone
     mounts 1 --listen 0.0.0.0 --advertise host1
     only_the_invited_join
 }
 
-# bats test_tags=long
 @test "so it does for the name of its machine, which is a loopback address there" {
     begin_alone
     echo 'listen = host1' >>"$QFS_ROOT/d1/quorumfs.conf"
@@ -66,7 +65,7 @@ only_the_invited_join() {
     quorumfs_at 1 init "$QFS_ROOT/old" --cluster 10.77.0.1,10.77.0.2 --key "$QFS_ROOT/key"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a restored cluster keeps its TLS when insecure = yes was left over in quorumfs.conf" {
     quorumfs_at 1 init "$QFS_ROOT/old" --listen 10.77.0.1
     echo 'insecure = yes' >>"$QFS_ROOT/old/quorumfs.conf"
@@ -86,7 +85,6 @@ only_the_invited_join() {
     ! grep -s host1 "$QFS_ROOT/d2/quorumfs.conf" || fail "it advertises the other machine"
 }
 
-# bats test_tags=long
 @test "the directory of a dead machine is restored on another one, without its address" {
     quorumfs_at 1 init DIR --listen 10.77.0.1 --reads local
     begin_alone
@@ -97,7 +95,7 @@ only_the_invited_join() {
     same settings "$(cat "$QFS_ROOT/d2/quorumfs.conf")" 'reads = local'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a copy of a closed cluster makes a closed one on loopback, unless the owner says otherwise" {
     local from list=127.0.0.1:7411,127.0.0.1:7412
     quorumfs_at 1 init DIR --listen 127.0.0.1:7401 --closed yes

@@ -90,7 +90,7 @@ megabytes() {
     all_agree
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a stopped reader delays no write and no other reader, and its child leaves it" {
     local parent child id name
     pair
@@ -104,7 +104,6 @@ megabytes() {
     all_agree
 }
 
-# bats test_tags=long
 @test "a member that becomes the leader gives its readers away" {
     local id
     for id in $(others "$(leader)"); do [ "$(said_by "$id" readers_direct)" = 0 ] || break; done
@@ -116,7 +115,7 @@ megabytes() {
     all_agree
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader that was away for long gets a copy, and one that was away briefly does not" {
     local copies
     needs_failpoints
@@ -149,7 +148,7 @@ megabytes() {
     all_agree
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the largest value goes up the tree and down again" {
     local parent child name
     pair
@@ -162,7 +161,7 @@ megabytes() {
     rm "$M1/$T" "$QFS_ROOT/large"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "the lock of a killed reader ends with its session's time" {
     write_on r3 "$T" v
     exec 9<"$QFS_ROOT/mr3/$T"
@@ -175,7 +174,7 @@ megabytes() {
 lapses() { sed -n 's/^quorumfs_sessions_lapsed_total //p' "$QFS_ROOT/m$(leader)/.quorum/metrics"; }
 has_more_lapses() { (($(lapses) > $1)); }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a reader that has only written takes a lock after the leader has let its session lapse" {
     local before
     readers_end r3
@@ -187,7 +186,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     within 30 flock "$QFS_ROOT/mr3/$T" sh -c '! flock -n "$0" true' "$M1/$T"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "after a blackout the readers are back, and none has needed a copy" {
     local name copies
     write_on 1 "$T" before
@@ -203,7 +202,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     same copies "$(cat "$QFS_ROOT"/mr?.log | grep -c 'is installed' || true)" "$copies"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader with a full disk says so, delays nobody, and catches up when there is room" {
     allow_log 'the disk of .* is full'
     mkdir "$QFS_ROOT/dr6"
@@ -224,7 +223,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     umount "$QFS_ROOT/dr6"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader's directory can be checked, and a new cluster can begin with it" {
     allow_log "is a reader's"
     write_on r2 "$T" saved
@@ -237,7 +236,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     on 9 daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader does not keep what a member has lost by an old copy of its directory" {
     allow_log 'the state of this reader is not that of the cluster|the cluster is at an earlier revision'
     within 60 "$QUORUMFS" init "$QFS_ROOT/d8" --listen "127.0.0.1:$(free_port)"
@@ -264,7 +263,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     on 8 daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a copy of a reader's directory takes no lock away, and the machine that loses its session says why" {
     allow_log 'writes have to wait|cannot reserve inode numbers|commit of .* failed'
     reader_join r7 "$(reader_line --leaf)" >/dev/null
@@ -304,7 +303,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     fails_with 'no join token for readers' reader_join r12 "${line/#qfs1/qfr1}"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "readers that write much at once lose nothing, and the members keep their leader" {
     local name term writers=()
     term=$(said_by 1 term)
@@ -324,7 +323,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     all_agree
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a read-only reader tells what is left of a lease, and cannot renew it" {
     reader_join r10 "$(reader_line --read-only --leaf)" >/dev/null
     start r10
@@ -335,7 +334,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     readers_end r10
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader that was away while the members got new keys again and again comes back" {
     local id old
     readers_end "${ALL[@]}"
@@ -349,7 +348,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     start "${ALL[@]}"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "half of the inner readers are killed again and again, and no change is lost, repeated or out of order" {
     within 900 python3 -B "$BATS_TEST_DIRNAME/../bench/etcd/fleet.py" halves --program "$QUORUMFS" \
         --dir "$QFS_ROOT" --readers 24 --feeds 3 --files 100 --rounds 10 --seed "${QFS_SEED:-1}" 3>&-

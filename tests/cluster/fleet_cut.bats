@@ -2,7 +2,7 @@
 # Readers whose cable is pulled. Three members and three readers have a network namespace each. They
 # listen on all interfaces, and feed one reader each.
 # shellcheck disable=SC2016,SC2046,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 bats_require_minimum_version 1.5.0
 load ../lib/harness
 load ../lib/cluster

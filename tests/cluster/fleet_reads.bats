@@ -2,7 +2,7 @@
 # What programs on readers see while members and other readers die and sleep. Each machine feeds one
 # reader, so the five readers stand in chains. The programs run on r3, r4 and r5, which came last.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers

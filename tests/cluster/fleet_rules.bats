@@ -9,7 +9,6 @@ load ../lib/readers
 setup_file() {
     export CLUSTER_SIZE=3 QUORUMFS_TIMEOUT=10s
     # shellcheck disable=SC2034 # for cluster_init
-    PATIENT=(--session-ttl 1h --election-timeout 10s) # in the hunt too: the leader must outlast a pause
     root_file && allow_coming_and_going && allow_readers && cluster_init || return 1
     echo 'feeds = 1' >>"$QFS_ROOT/d1/quorumfs.conf"
     echo 'feeds = 0' | tee -a "$QFS_ROOT"/d{2,3}/quorumfs.conf >/dev/null

@@ -4,7 +4,7 @@
 # stopped, and writes go on. No member ends by itself, no read is wrong, and in the end all are equal
 # without a person. QFS_HARDSHIP_SECONDS says for how long (240).
 # shellcheck disable=SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers

@@ -46,7 +46,7 @@ calls() {
     members_start 3
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "right after a start a voter that is dead is not taken for healthy" {
     member_kill 3
     member_kill 2
@@ -56,14 +56,14 @@ calls() {
     members_start 3
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the warning of one member is in the health of the others" {
     mv "$QFS_ROOT/d3" "$QFS_ROOT/moved"
     wait_until 30 health_has 1 '^member 3: the data directory was moved'
     mv "$QFS_ROOT/moved" "$QFS_ROOT/d3"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what the probe of a pod with a mount asks is answered on each member of a majority" {
     local probe=("$QUORUMFS" control revision --mount "$QFS_ROOT/m1")
     grep -qx ' *ask control revision' "$BATS_TEST_DIRNAME/../../examples/container/member.sh"

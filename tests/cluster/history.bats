@@ -26,7 +26,6 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     DIR=$QFS_ROOT/dnew MNT=$NEW daemon_stop
 }
 
-# bats test_tags=long
 @test "a revision that was written on one member can be read on each other at once" {
     local i id other r
     for i in 1 2 3; do
@@ -46,7 +45,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that slept does not deny what was written meanwhile" {
     local i l f r
     l=$(wait_leader)
@@ -61,7 +60,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the tree of a revision is the same on all members" {
     local id r
     mkdir "$QFS_ROOT/m1/$T"
@@ -90,7 +89,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     for id in $(members); do wait_until 10 eval "! test -d '$(q "$id")/bookmarks/$T'"; done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a snapshot of any member begins a new cluster" {
     local id
     write_on 1 "$T" kept
@@ -101,7 +100,7 @@ new_cluster_has() { # new_cluster_has SOURCE CONTENT
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "most members are lost: the one that is left begins a new cluster" {
     local l f
     write_on 1 "$T" kept

@@ -76,7 +76,7 @@ on_each() {
 
 # ---- What a change looks like ---------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "files: new, overwritten, appended, removed" {
     on_each : 'echo v > f'
     on_each 'echo old > f' 'echo v > f' f
@@ -85,7 +85,7 @@ on_each() {
     on_each : 'echo a > d/f; echo b > d/f; rm d/f'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "directories, links, renames, attributes" {
     on_each : 'mkdir e; mkdir e/f; rmdir e/f; rmdir e'
     on_each : 'ln -s x l; rm l'
@@ -95,7 +95,6 @@ on_each() {
     on_each 'echo v > f; echo w > g' 'syscall exchange f g' f g
 }
 
-# bats test_tags=long
 @test "tools: an editor, sed -i, cp -r, mv of a new directory over a configuration" {
     on_each 'echo v > f' 'sed -i s/v/w/ f; chmod 600 f; rm f'
     on_each : 'mkdir new; echo a > new/a; mv new conf; mkdir new; echo b > new/a; syscall exchange new conf > /dev/null; rm new/a; rmdir new'
@@ -127,7 +126,7 @@ on_each() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "random changes on all members: the last event of each name is right on each" {
     local id n last seed=$QFS_SEED pids=()
     echo "seed $seed"
@@ -162,7 +161,7 @@ on_each() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "five thousand files of one member close once each on the others" {
     record "$S/2.events" "$M2/$T"
     record "$S/3.events" "$M3/$T"
@@ -180,7 +179,7 @@ EOF
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that is killed while it tells leaves no mount on which everybody hangs" {
     local f=$(others "$(wait_leader)" | head -1) writer
     record "$S/events" "$QFS_ROOT/m$f/$T"
@@ -200,7 +199,7 @@ EOF
 
 skipped_more() { (($(metric_on "$1" replay_skipped_total) >= $2)); }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what nobody has looked up on a member is not told there, though its directory was" {
     local l=$(wait_leader) f skipped
     f=$(others "$l" | head -1)
@@ -211,7 +210,6 @@ skipped_more() { (($(metric_on "$1" replay_skipped_total) >= $2)); }
     wait_until 10 skipped_more "$f" $((skipped + 20))
 }
 
-# bats test_tags=long
 @test "a member that was away tells what it missed" {
     local l=$(wait_leader) n=$(rounds_of 50 200) f
     f=$(others "$l" | head -1)

@@ -42,7 +42,7 @@ costs() { # costs MOUNT DIRECTORY JOB MOST
     same "old answers" "$(old_answers a)" ""
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a file in use costs few requests, on a reader and with reads = cached" {
     needs_linux 5.16 "close without a request"
     local mount deep=$T/a/b/c
@@ -139,7 +139,7 @@ too_large_to_look_into() {
     too_large_to_look_into "$T.c" 300000
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without each rule an answer is old" {
     export QUORUMFS_INOTIFY=no
     anew fs.keep.untouched=error
@@ -154,7 +154,7 @@ too_large_to_look_into() {
     [[ $(old_answers e) == *remove* ]] || fail "no old name without fences"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "nothing is kept beyond the bound of a reader" {
     write_on 1 "$T" old
     readers_end r1

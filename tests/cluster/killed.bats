@@ -2,7 +2,7 @@
 # afterwards, whole, on each member. tests/crash/ackwriter.c says what counts as acknowledged and how it is looked at.
 #
 # QFS_ROUNDS is how often. Those whose member lives go on writing.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 setup_file() {

@@ -49,7 +49,6 @@ make_leader() {
 
 # ---- What all see ---------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
 @test "a lease that one member grants is there on each other at once, with its files" {
     local id
     for id in $(members); do
@@ -73,7 +72,7 @@ make_leader() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "mkdir makes what is free everywhere and finds what was made anywhere, also on a member that lags behind" {
     needs_failpoints
     local l=$(wait_leader) f
@@ -128,7 +127,7 @@ make_leader() {
 
 # ---- Who holds ------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "alive on a follower goes on over kill -9 of the leader" {
     local old f begin
     old=$(wait_leader)
@@ -148,7 +147,7 @@ make_leader() {
     gone_everywhere web
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a member that is killed while it keeps a lease: the lease is gone within TTL, election and a second" {
     local f l begin
     l=$(wait_leader)
@@ -177,7 +176,7 @@ make_leader() {
     members_start "$l"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "the process that holds it is killed: its files go after the TTL, on every member" {
     local begin
     grant 2 web 60
@@ -189,7 +188,6 @@ make_leader() {
     wait_until 15 gone_everywhere web
 }
 
-# bats test_tags=long
 @test "a member that is cut off loses what it keeps, and is told: ESTALE and POLLERR" {
     local f l
     l=$(wait_leader)
@@ -220,7 +218,7 @@ P
 
 # ---- Changes of the leader ------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "changes of the leader neither shorten a lease nor prolong it without bound" {
     local l begin granted i
     l=$(wait_leader)
@@ -236,7 +234,7 @@ P
     there 1 long
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "without a quorum: nobody is told that a lease is granted, renewed or lost; what was held goes on afterwards" {
     local l f
     l=$(wait_leader)
@@ -257,7 +255,7 @@ P
     [ ! -e "$(leases "$f")/new" ] || (($(cat "$(leases "$f")/new/remaining") > 30))
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "many leases over many changes of the leader: none early, none twice, none very late" {
     local id args=() n=(200 4 10)
     # QFS_LEASE_STORM="5000 10 60": how many leases, changes, seconds

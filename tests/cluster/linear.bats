@@ -3,7 +3,6 @@
 #
 # QFS_SEED repeats a run's clients and faults (not the instants at which they meet); QFS_ROUNDS is how often (20
 # histories a round).
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns
@@ -38,11 +37,17 @@ rounds() {
     done
 }
 
+# bats test_tags=slow
 @test "without faults" { rounds; }
+# bats test_tags=timed
 @test "members are killed" { rounds kill leader-kill; }
+# bats test_tags=timed
 @test "members are paused" { rounds pause leader-pause; }
+# bats test_tags=timed
 @test "members lose their network" { rounds unplug leader-unplug; }
+# bats test_tags=timed
 @test "members end and come back" { rounds stop leader-stop; }
+# bats test_tags=timed
 @test "a member is slow to apply" {
     needs_failpoints
     with_slow_member 2 rounds
@@ -52,15 +57,18 @@ anew() { # anew: all members, one after the other; as the environment says
     for id in $(members); do member_stop "$id" && members_start "$id" || return 1; done
     wait_all_serve
 }
+# bats test_tags=timed
 @test "of the requests of one call some are answered by a read lease, and others not" {
     needs_failpoints
     QUORUMFS_FAILPOINTS=replica.fresh.none=half anew
     QFS_ROUNDS=${QFS_ROUNDS:-$(rounds_of 2 6)} rounds
     anew
 }
+# bats test_tags=timed
 @test "nobody takes a read lease" {
     QUORUMFS_READS=linearizable anew
     rounds kill pause unplug leader-kill leader-pause leader-unplug
     anew
 }
+# bats test_tags=timed
 @test "all of it" { rounds kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }

@@ -79,12 +79,12 @@ all_goes_on() { # all_goes_on MEMBER SIGNAL
 
 @test "bind mounts, open files, mappings and watchers go on after the crash of a member" { all_goes_on 2 KILL; }
 @test "and after the restart of a reader" { all_goes_on r1 HUP; }
-# bats test_tags=long
+# bats test_tags=slow
 @test "and after the restart of a member" { all_goes_on 2 HUP; }
-# bats test_tags=long
+# bats test_tags=slow
 @test "and after the crash of a reader" { all_goes_on r1 KILL; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a program runs on while it is replaced, and a compacted version is ESTALE" {
     local program
     cp /bin/dash "$W/program"
@@ -109,7 +109,7 @@ all_goes_on() { # all_goes_on MEMBER SIGNAL
     A fails ESTALE read 3 2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the unlink of a worker that outlives its daemon removes nothing" {
     needs_failpoints
     local worker helpers
@@ -155,9 +155,9 @@ storm() { # storm MEMBER SIGNAL
     becomes "names without an event" "" bash -c "ls $W | grep ^far | grep -vxFf $S/events"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "no call fails in a storm of clean restarts of a member" { storm 2 HUP; }
-# bats test_tags=long
+# bats test_tags=timed
 @test "nor of a reader" { storm r1 HUP; }
-# bats test_tags=long
+# bats test_tags=timed
 @test "nothing is lost or torn in a storm of crashes" { storm 2 KILL; }

@@ -2,7 +2,7 @@
 # A machine misses the answer to its request for a lock, loses its session, and comes back by a copy
 # of the database. The copy hides the loss, and the cluster still has the old answer.
 # shellcheck disable=SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/actor

@@ -3,7 +3,7 @@
 # daemons restart, crash and stand still, disks fill up, and machines come back by a copy of the
 # database. No count is lost, and no waiter is left. QFS_LOCK_SECONDS says for how long (240).
 # shellcheck disable=SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers

@@ -108,7 +108,7 @@ is_frozen() { grep -q ' rw-p .*quorumfs-notebook' "/proc/$(on "$1" daemon_pid)/m
 
 is_asked_or_over() { [ -e "$QFS_ROOT/restart" ] || ! process_runs "$1"; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "restarts while 40 waiters are granted their locks give no second holder" {
     local python
     wait_until 30 accepts_names 1

@@ -1,6 +1,6 @@
 # Locks of a member that is away for so long that it gets the database of others, but not for session-ttl: what it was granted meanwhile no
 # event tells it.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns

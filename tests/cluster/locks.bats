@@ -5,7 +5,7 @@ load ../lib/netns
 TTL=5 # a session outlives the pauses of a busy machine
 setup_file() {
     export QUORUMFS_TIMEOUT=10s QUORUMFS_INSECURE=yes QFS_TIMEOUTS=wanted
-    in_hunt || PATIENT+=(--session-ttl 10s)
+    is_timed || PATIENT+=(--session-ttl 10s)
     netns_file 3 && cluster_file 3 --session-ttl ${TTL}s
 }
 teardown_file() { netns_cluster_end; }
@@ -57,7 +57,6 @@ lost_lock() {
 }
 
 # The first test of the file: in the everyday run only this one has a session-ttl that can run out.
-# bats test_tags=long
 @test "a member that slept longer than session-ttl has lost its locks, and knows it when it wakes up" {
     local f near
     away_and_near
@@ -78,7 +77,7 @@ lost_lock() {
     actor_end C
     C pread 3 0 5
     same content "$(said)" fresh
-    in_hunt || long_sessions
+    is_timed || long_sessions
 }
 
 @test "a flock excludes on every member, shared and exclusive" {
@@ -193,7 +192,7 @@ hands_over() {
     actor_end C
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "when the holder's member dies, the lock goes after session-ttl" {
     local f start o
     f=$(follower)
@@ -226,7 +225,7 @@ hands_over() {
     actor_end B
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a member that is cut off loses its locks; who waits there is queued anew, who asks there is told ETIMEDOUT" {
     local f near
     away_and_near
@@ -247,7 +246,7 @@ hands_over() {
     actor_end C
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without a quorum who waits goes on waiting" {
     local l
     l=$(wait_leader)
@@ -268,7 +267,7 @@ hands_over() {
     actor_end B # A has lost it
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "flock(1): a counter that three mounts count up loses nothing" {
     local id pids=() pid
     mkdir "$M1/$T.d"
@@ -282,7 +281,7 @@ hands_over() {
     everywhere "$T.d/c" 45
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "lockf from python: a counter in the locked file itself loses nothing" {
     write_on 1 "$T" 0
     everywhere "$T" 0
@@ -306,12 +305,12 @@ E
     everywhere "$T" 60
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "lockf: who waits to make a write lock of its read lock, and gets a signal, holds it as before or has got it" {
     within 120 python3 "$BATS_TEST_DIRNAME/../lib/upgrades.py" 10 6 "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "git: two members commit to one repository" {
     local id pids=() pid
     git -c init.defaultBranch=main init -q "$M1/$T.g"
@@ -328,7 +327,7 @@ E
     git -C "$M1/$T.g" fsck --strict
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "sqlite3: two members write one database in turn" {
     within 100 python3 - "$M1/$T.db" "$M2/$T.db" <<'E'
 import os, sqlite3, sys
@@ -365,7 +364,7 @@ E
 
 long_sessions() { echo 1h >"$M1/.quorum/config/session-ttl"; } # longer than any deadline here
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that comes back at once makes way for others at once" {
     local f
     long_sessions

@@ -2,7 +2,7 @@
 # waiter is forgotten, who came first gets it first.
 #
 # QFS_LOCK_ACQUISITIONS is how many there shall be (200), QFS_SEED repeats the faults.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns

@@ -81,7 +81,6 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 
 # ---- Growing and shrinking ------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
 @test "one grows to three while somebody writes, and shrinks back, and no write fails" {
     begin_alone
     writing 1 3>&- &
@@ -115,7 +114,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     all_is_there 1
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member of several that was mounted without its address says so" {
     begin_alone
     same "id" "$(join 2 1)" 2
@@ -132,7 +131,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 10 flock -n "$QFS_ROOT/d1/lock" true
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a dead member is removed by its host name, also on a member that has restarted since" {
     begin_alone
     join 2 1
@@ -170,7 +169,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 
 # ---- Replacing ------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a wiped member comes back under a new id, with everything, and the old one is removed" {
     local i
     cluster_init; members_start; wait_leader >/dev/null
@@ -189,7 +188,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 10 everywhere after 3
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "members that start together do not wait for an election timeout" {
     cluster_init --election-timeout 60s
     members_start
@@ -197,7 +196,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     for id in $(members); do member_kill "$id"; done # the last to stop would wait so long for a successor
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that was away for long gets the database, and its mount shows it" {
     local i
     cluster_init; members_start; wait_leader >/dev/null
@@ -219,7 +218,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
 
 # ---- Roles and the leader -------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "roles are changed and leadership is handed over by writing a file" {
     local l f
     cluster_init; members_start; l=$(wait_leader)
@@ -235,7 +234,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     wait_until 5 eval '[ "$(leader)" = "$f" ]'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what would leave no healthy majority is refused with EBUSY" {
     local l f g
     cluster_init; members_start; l=$(wait_leader)

@@ -50,7 +50,7 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     file_is "$A" f two
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader mends each kind of damage, also if it is stopped before it has a copy" {
     local damage
     allow_log 'this reader gives up its database'
@@ -69,7 +69,7 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a running reader that meets damage fetches another database, and keeps its mount" {
     local at pid i
     allow_log 'damaged|corrupt'
@@ -103,7 +103,7 @@ is_placed_below() {
     return 1
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader takes its port when that is free again, and is named to others" {
     export QUORUMFS_FEEDS=1
     member_end "$A" && members_start "$A"
@@ -138,7 +138,7 @@ replace_member() {
     write_on "$new" f two
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader that was away while the members were replaced finds them by its seeds" {
     readers_add "$R"
     readers_end "$R"
@@ -148,7 +148,7 @@ replace_member() {
     fails_with 'bad value "a:b"' q init "$QFS_ROOT/dbad" --seeds a:b
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "it finds a new member at the address of an old one" {
     readers_add "$R"
     readers_end "$R"
@@ -157,7 +157,7 @@ replace_member() {
     wait_until 30 file_is "$R" f two
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "it finds them through a reader that it has fed, also if it needs a copy" {
     export QUORUMFS_FEEDS=1
     member_end "$A" && members_start "$A"

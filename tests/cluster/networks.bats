@@ -41,7 +41,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
 
 # ---- The five commands, a follower and a reader ----
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "IPv4, where nss-myhostname answers for the own name" {
     local id files
     families 4 4 4 4
@@ -57,13 +57,13 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     whole_cluster
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the first two machines have both families, and the others IPv4" {
     families 46 46 4 4
     whole_cluster
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "IPv6 alone, where the own name is 127.0.1.1" {
     local id
     families 6 6 6 6
@@ -71,13 +71,13 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     whole_cluster
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "IPv6 alone, with a right /etc/hosts" {
     families 6 6 6 6
     whole_cluster
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "IPv6 is disabled, and the names still have addresses of it" {
     local id
     families 46 46 46 46
@@ -97,7 +97,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     same "the newcomer's address" "$(reads 1 .quorum/members/2/address)" '[fd77::2]:7400'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so it is if only the command line of a later mount has the name" {
     families 46
     on 1 mount DIR MNT
@@ -107,7 +107,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     same "its sockets" "$(listens_at 1)" '10.77.0.1:7400 [fd77::1]:7400'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an address of the name that comes after the start is reached" {
     families 46 6
     at 1 ip address del fd77::1/64 dev eth0
@@ -116,7 +116,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     follows 2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "all interfaces are those of both families, also with bindv6only" {
     families 46 4 6
     resolves 1 host1 127.0.1.1
@@ -126,7 +126,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     follows 3
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "in a kernel without IPv6, all interfaces are those of IPv4" {
     families 4 4
     resolves 1 host1 127.0.1.1
@@ -136,7 +136,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     follows 2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without TLS a name opens one family, as ever" {
     families 46 46
     first_member --insecure yes
@@ -147,7 +147,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     same "those for a name on loopback" "$(listens_at 2)" 0.0.0.0:7400
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "after an upgrade, members and readers listen where 0.5.0 did" {
     local old id before=()
     families 46 46 46 46
@@ -177,7 +177,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     same warnings "$(grep -c 'has 2 addresses' "$QFS_ROOT/d1/log")" 2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a newcomer does not take a temporary address of IPv6" {
     families 6 4
     at 2 sysctl -q net.ipv6.conf.eth0.use_tempaddr=2
@@ -191,7 +191,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
 
 # ---- Calling ----
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a caller goes on to the next address of a name if the first is silent" {
     local id
     families 4 46 46 46
@@ -202,7 +202,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     whole_cluster
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a caller reports the refusal at one address, and not the missing route to another" {
     local token
     families 46 4
@@ -214,7 +214,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     fails_with 'Connection refused' on 2 follow for2 DIR.again --line DIR.line --once
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader on 0.0.0.0 calls by IPv4, since other readers will call it at that address" {
     families 46 46
     first_member

@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # Descriptors that stay open while other members change the file, and former holders of its lock.
 # shellcheck disable=SC2016 # texts for other shells
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 setup_file() {
@@ -92,7 +91,7 @@ lags() {
         "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "counters in a shared mapping, under a lock of the whole file, lose nothing" {
     needs_shared_mappings
     mkdir "$M1/$T"
@@ -144,6 +143,7 @@ has_written() { # has_written FILE TEXT: what another member reads when B is don
     B close 3
 }
 
+# bats test_tags=slow
 @test "a mapped page keeps what another member has appended" {
     local call
     late_sizes
@@ -161,6 +161,7 @@ has_written() { # has_written FILE TEXT: what another member reads when B is don
     inject go
 }
 
+# bats test_tags=slow
 @test "a program's zeros count, however the kernel has learnt the size" {
     late_sizes
     actor_start A
@@ -191,7 +192,7 @@ has_written() { # has_written FILE TEXT: what another member reads when B is don
     inject go
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "of two members that cannot see their callers, only one renames a file" {
     local id program=$QFS_ROOT/unseeing
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$program"

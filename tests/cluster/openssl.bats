@@ -43,7 +43,7 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     same ffdhe2048 "$(offers ffdhe2048)" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "members, a follower, a reader and etcd's API work in FIPS mode" {
     local PKI ETCD=https://127.0.0.1:2379 AS
     machines_file 4
@@ -64,14 +64,14 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     on 2 init DIR.restored --from "$QFS_ROOT/saved.db"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "machines with and without FIPS mode make one cluster" {
     machines_file 4
     fips 1 3
     whole_cluster
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower that shares no group with the member hears that the handshake has failed" {
     machines_file 2
     policy 1 'Groups = P-256'
@@ -81,7 +81,7 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     fails_with 'handshake failure' on 2 follow for2 DIR.again --line DIR.line --once
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a caller whose machine forbids TLS 1.3 says so" {
     local cause='no protocols available (OpenSSL)' id
     machines_file 4
@@ -96,7 +96,7 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     fails_with "$cause" on 4 init DIR.new --join "$(on 1 invite MNT --reader)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "FIPS mode without a provider is named by each command" {
     local cause='(OpenSSL in FIPS mode)' token
     machines_file 1

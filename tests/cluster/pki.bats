@@ -48,7 +48,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     same 'the setting' "$(cat "$M2/.quorum/config/tls-ca")" "$QFS_ROOT/root.pem"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a machine joins with an invitation and a certificate, not with one of them" {
     local line=$("$QUORUMFS" invite "$M1") port=$(next_ports)
     run within 30 "$QUORUMFS" init "$QFS_ROOT/d4" --join "$line" --listen "127.0.0.1:$port"
@@ -66,7 +66,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     member_take_out 4
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a command with a token needs a certificate too, and checks the member's" {
     local get=("$QUORUMFS" get "$T-f" --token-file "$S/token")
     allow_log "the token .* is refused"
@@ -83,7 +83,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     [[ $status = 6 && $output == *certificate* ]] || fail "with another authority: $status $output"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a certificate that was renewed is used without a restart, and a broken file changes nothing" {
     local pid=$(on 3 daemon_pid)
     echo 'no certificate' >"$QFS_ROOT/host3.pem"
@@ -96,7 +96,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     same 'the process' "$(on 3 daemon_pid)" "$pid"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member whose certificate is of another authority is out, and says why" {
     authority other
     CA=other certificate host2 IP:127.0.0.1
@@ -109,7 +109,7 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     wait_until 30 healthy 1
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "in an open cluster the certificates have no effect, and health says so" {
     local d=$QFS_ROOT/open port
     port=$(next_ports)

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # Random programs whose processes are spread over three members: see tests/programs/run.py.
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
@@ -20,10 +19,12 @@ programs() { # programs COUNT [JUDGE [TREE]]
         $((QFS_SEED + BATS_TEST_NUMBER * 1000)) "$1" "$reference" "$M1/$T" "$M2/$T" "$M3/$T" "${@:3}"
 }
 
+# bats test_tags=slow
 @test "random programs that keep to their locks get the results of a tmpfs" {
     programs "$(rounds_of 8 150)"
 }
 
+# bats test_tags=slow
 @test "so do random shell scripts, and watchers on members and readers get the final contents" {
     programs "$(rounds_of 8 200)" scripts "$QFS_ROOT/mr1/$T"
 }
@@ -32,6 +33,7 @@ programs() { # programs COUNT [JUDGE [TREE]]
     programs "$(rounds_of 6 150)" descriptors "$QFS_ROOT/mr1/$T"
 }
 
+# bats test_tags=slow
 @test "also when a member is slow to apply" {
     member_stop 2
     QUORUMFS_FAILPOINTS=store.apply=stall:5 members_start 2

@@ -43,7 +43,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     same "the address that the others are told" "$(address_of 1)" host1:7400
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the first of three machines says whom it waits for, when it is mounted and in health" {
     quorumfs_at 1 init DIR --id 1 --cluster 1=host1:7400,2=host2:7400,3=host3:7400 --insecure yes
     [[ $(mounts 1 2>&1) == *'waits for a majority: host2:7400 and host3:7400 do not answer'* ]]
@@ -51,7 +51,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     [[ $(quorumfs_at 1 status --mount "$QFS_ROOT/m1") == *'this member is empty; start the others'* ]]
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a machine that was given another list is told so, as are the others, and init shows the difference" {
     local id pids=() said=()
     for id in 1 2 3; do
@@ -68,7 +68,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
 
 # ---- One, and then others ---------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a cluster of one whose listen is the name of its machine is joined from others, also after another start" {
     begin_alone
     settings 'listen = host1:7400' 'insecure = yes'
@@ -86,7 +86,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     same "the address of who gave none" "$(address_of 3)" 10.77.0.3:7400
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that listens on all interfaces is known by the address at which the first newcomer found it, and so is the newcomer" {
     begin_alone
     settings 'listen = 0.0.0.0:7400' 'insecure = yes'
@@ -99,7 +99,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     same "the newcomer's address" "$(address_of 2)" 10.77.0.2:7400
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "when two of three machines are lost the third goes on as a new cluster, which others join as before" {
     local id pids=()
     for id in 1 2 3; do
@@ -123,7 +123,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     rm -rf "$QFS_ROOT/d1.old"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "who restores a backup is told how others can join" {
     begin_alone
     mounts 1
@@ -137,7 +137,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that could not accept two connections goes on listening" {
     needs_failpoints
     begin_alone
@@ -150,7 +150,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
 
 # ---- What must not open by itself ---------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that waited on loopback at the name of its machine goes on doing so, and says how others would reach it" {
     quorumfs_at 1 init DIR --listen host1:7400 --closed no
     settings 'insecure = yes' # an old data directory has both, and its cluster knows it by this name
@@ -165,14 +165,14 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without insecure = yes nobody outside gets in by a name" {
     quorumfs_at 1 init DIR --id 1 --cluster 1=host1:7400
     mounts 1
     same "where it waits" "$(waits_at)" 127.0.1.1:7400
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that is stopped while the name server is silent logs no error" {
     local server member
     echo 'nameserver 127.0.0.1' >"$QFS_ROOT/resolv.conf"

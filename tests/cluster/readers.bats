@@ -242,7 +242,7 @@ lone_member() {
     fails_with 'no such reader' q remove 5 --mount "$M1"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a line carries reads = local, so files stay when the cluster goes, and sqlite3 is told how to read" {
     local line mount=$QFS_ROOT/mrstays
     allow_log 'takes no locks|serving .* before it has caught up'
@@ -280,7 +280,6 @@ lone_member() {
     everywhere "$T/g" back
 }
 
-# bats test_tags=long
 @test "a reader mounts without its port if that is taken, or if its address is gone, and says so" {
     local listen
     allow_log 'this reader relays changes to no others'
@@ -299,7 +298,7 @@ lone_member() {
 
 # ---- Trees of readers ----
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "readers feed readers, also in an open cluster of one, and say when they are cut off" {
     local name
     export QUORUMFS_FEEDS=1
@@ -326,7 +325,7 @@ lone_member() {
     for name in ra rb rc; do becomes "health of $name" ok health_of "$name"; done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a removed reader gets nothing that was written after its removal from a parent that stood still" {
     export QUORUMFS_FEEDS=1
     lone_member
@@ -358,7 +357,7 @@ asks() {
     echo $(($(metric "$1" barriers_total) - before))
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the settings decide which reads ask, and opening for writing always does" {
     local name
     write_on 1 "$T/f" one
@@ -384,7 +383,7 @@ asks() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a reader that is cut off serves nothing old, and its door stays shut after a start" {
     local ETCD
     ETCD=127.0.0.1:$(free_port)
@@ -411,7 +410,7 @@ asks() {
     becomes "a get" old ctl get /f --print-value-only --consistency=s
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "each way to make a name waits for a new reader's first inode numbers" {
     local way n=0
     write_on 1 "$T/f" one
@@ -428,7 +427,7 @@ asks() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader joins without a port if the default one is taken, and serves without a mount" {
     local line ETCD
     line=$(reader_line --uses 3)
@@ -450,7 +449,7 @@ asks() {
     on rserve serve_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a counter under flock loses nothing between members and readers" {
     local name pids=()
     readers_add rp rq
@@ -468,7 +467,7 @@ asks() {
     everywhere "$T/n" 100
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader starts on a full disk, again and again, and catches up when there is room" {
     local dir=$QFS_ROOT/drfull
     allow_log 'the disk of .* is full|replica: serving'
@@ -497,7 +496,7 @@ asks() {
     umount "$dir"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "after a restore a reader says that it has to join anew" {
     lone_member
     readers_add rold
@@ -510,7 +509,7 @@ asks() {
 
 is_past() { ((${EPOCHREALTIME/[.,]/} > $1)); }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a reader that lacks a write refuses to read as soon as reads-behind has passed" {
     local name
     export QUORUMFS_FEEDS=1 QUORUMFS_TIMEOUT=2s

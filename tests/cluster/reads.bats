@@ -37,7 +37,7 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "also on a member that lags behind, with and without read leases" {
     needs_failpoints
     local f how
@@ -48,7 +48,6 @@ reads() { within 120 python3 "$BATS_TEST_DIRNAME/reads.py" "$QFS_ROOT/m$1" "$QFS
     done
 }
 
-# bats test_tags=long
 @test "with reads=local what is written goes to the file that has the name now" {
     needs_failpoints
     local f
@@ -70,7 +69,7 @@ END
     usual "$f"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a directory that was just looked at, and that another member has renamed, can be used by its new name" {
     mkdir "$M1/$T.0"
     within 60 python3 - "$M1/$T" "$M2/$T" <<'END'
@@ -86,7 +85,6 @@ for i in range(50):
 END
 }
 
-# bats test_tags=long
 @test "the planted stale read: without the barrier a member that lags shows what was" {
     needs_failpoints
     local f
@@ -98,7 +96,7 @@ END
     usual "$f"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what is read beside writers in place is one version, and its size is the one that was told" {
     local a b
     for a in $(members); do
@@ -133,13 +131,13 @@ END
     needs_no_barrier "$(others "$(wait_leader)" | head -1)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member reads its own writes" {
     local id
     for id in $(members); do reads "$id" "$id" "$T.$id" 5; done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a mapping shows what another member wrote" {
     local l f
     l=$(wait_leader)
@@ -160,7 +158,7 @@ for i in range(300):
 END
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "readers of a file that others replace all the time always read a whole version, never an older one" {
     local l f
     l=$(wait_leader)
@@ -193,7 +191,7 @@ END
     wait $writer
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "what is replaced all the time on one member can be used by name on each, without a failure" {
     local l f
     l=$(wait_leader)
@@ -206,7 +204,7 @@ END
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a directory that another member has just moved can be moved on at once" {
     mkdir -p "$M1/$T/x/d" "$M1/$T/y" "$M1/$T/z"
     within 60 python3 - "$M1/$T" "$M2/$T" <<'END'
@@ -233,7 +231,7 @@ assert stale <= 2, stale     # of 150: on a machine on which watchers are told t
 END
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "directories that all members move all the time can be used by name, with few failures" {
     mkdir "$M1/$T"
     allow_log 'replay: watchers were not told of a change'
@@ -248,7 +246,7 @@ at_once() {
     ((took <= 20000)) || fail "took $took ms: $*"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "without a quorum everything of the tree fails at once, what needs none works, and nothing hangs" {
     local l f m
     l=$(wait_leader)
@@ -285,7 +283,7 @@ at_once() {
     absent "$m/$T.new"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "with reads=local files can be read without a quorum, and opening for writing asks" {
     local f=3 m=$QFS_ROOT/m3 id
     write_on 3 "$T" x
@@ -332,7 +330,7 @@ at_once() {
     grep -q '^quorumfs_read_lease_wait_seconds_count ' "$QFS_ROOT/m$l/.quorum/metrics"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "of two members that rename one file one succeeds, with and without read leases" {
     local reads id
     mkdir "$M1/$T"
@@ -343,7 +341,7 @@ at_once() {
     for id in 2 3; do usual $id; done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "lseek gets the newest size on a member that lags, whenever a replay begins" {
     needs_failpoints
     local lag

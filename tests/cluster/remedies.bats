@@ -5,7 +5,7 @@
 
 # shellcheck disable=SC2030,SC2031 # $said is set and read within one test
 # shellcheck disable=SC2034,SC2153 # remedies.bash reads $FOLLOWER, and sets $LINE
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door

@@ -3,7 +3,7 @@
 # releases, of damage, and of limits.
 
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # $said is set and read within one test
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door

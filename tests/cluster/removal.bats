@@ -2,7 +2,7 @@
 # A reader is removed while its parent is in trouble, and then a secret changes: 100 times.
 # The member has one network namespace, and the readers another.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns

@@ -58,7 +58,7 @@ copy_running_member() {
     is_replaced 3
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the same copy can be put back a second time" {
     local id
     copy_running_member
@@ -72,7 +72,7 @@ copy_running_member() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an old clone that only claims the address does not replace the stopped original" {
     local id
     id=$(said_by 3 member)
@@ -87,7 +87,6 @@ copy_running_member() {
     same "id of the original" "$(said_by 3 member)" "$id"
 }
 
-# bats test_tags=long
 @test "a clone stops for good, and the original goes on" {
     local id
     id=$(said_by 3 member)
@@ -102,7 +101,7 @@ copy_running_member() {
     same "id of the original" "$(said_by 3 member)" "$id"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a replacement goes on after a crash at each step, and the setting turns it off" {
     needs_failpoints
     local id point
@@ -121,7 +120,7 @@ copy_running_member() {
     same "ids used" "$(said_by 3 member)" $((id + 1))
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without a majority of others a damaged member keeps its files, and tries again later" {
     local id
     id=$(said_by 3 member)
@@ -137,7 +136,6 @@ copy_running_member() {
     is_replaced "$id"
 }
 
-# bats test_tags=long
 @test "a directory that was copied before and after a stop has each entry of its log once" {
     local id
     allow_log 'earlier copy of a closed segment'
@@ -154,7 +152,7 @@ copy_running_member() {
     same id "$(said_by 3 member)" "$id"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a mount that lingers outlasts the replacement, with its open files" {
     local id fd
     id=$(said_by 3 member)
@@ -172,7 +170,7 @@ copy_running_member() {
     is_replaced "$id"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member whose state differs again with a new database replaces itself" {
     needs_failpoints
     local id
@@ -198,7 +196,7 @@ copy_running_member() {
     wait_until 30 all_healthy
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that was removed does not come back by replacing itself" {
     local id
     id=$(said_by 3 member)

@@ -4,7 +4,7 @@
 # the earlier release run all the time: one on a mount, and from 0.5.0 on one with a token.
 # QFS_RELEASE names an earlier release instead.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/linger

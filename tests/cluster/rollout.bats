@@ -65,7 +65,7 @@ revision() { cat "$M1/.quorum/revision"; }
     grep 'was refused, and is not undone: this command has changed nothing' "$S/said"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "publish --wait fails if nobody runs the change, and --undo rolls it back" {
     ! quorumfs publish "$S/src" "$M1/$T-typo" --wait --undo 2>"$S/said" || false
     grep 'runs nowhere (no follower of these files has answered), and is not undone: .* did not exist' "$S/said"
@@ -89,7 +89,7 @@ interrupted() {
     same status "$status" $((128 + $(kill -l "$1")))
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a signal ends the wait with a message, and a killed follower is noticed after a minute" {
     follow 2
     becomes followers '1 0 0 0 0' counts
@@ -106,7 +106,7 @@ interrupted() {
     QFS_NAP=1 becomes "after a minute" '0 0 0 0 1' counts
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "--wait fails for a change that is replaced, and for a follower that --now does not reach" {
     mkdir "$S/src/sub" && echo 1 >"$S/src/sub/f" && publish
     follow 2 --check "! grep slip conf || echo 1 >$M2/$T/conf; while [ -e $S/hold ]; do sleep 0.05; done"
@@ -137,7 +137,6 @@ wait_through() {
     return $status
 }
 
-# bats test_tags=long
 @test "--wait fails after a chmod, or if a removed name is back, and not after a touch" {
     local dest=$M2/$T
     echo 1 >"$S/src/old" && publish
@@ -157,7 +156,6 @@ wait_through() {
     grep 'may not have been tried .*old" was made since' "$S/said"
 }
 
-# bats test_tags=long
 @test "--undo puts back an announced file that it has overwritten, and leaves a later directory" {
     mkdir "$M1/.quorum/leases/$T" && echo up >"$M1/.quorum/leases/$T/keys/$T/address"
     follow 2 --check "! grep typo conf || { mkdir -p $M2/$T/later; false; }"
@@ -168,7 +166,7 @@ wait_through() {
     rmdir "$M1/$T/later" "$M1/.quorum/leases/$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a killed follower fails the wait, a stopped one is gone, and a later change is not undone" {
     follow 2
     becomes followers '1 0 0 0 0' counts
@@ -186,7 +184,7 @@ wait_through() {
     becomes "after SIGTERM" '0 0 0 0 0' counts
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "the followers of a machine that dies during the wait fail it, and later it only counts as away" {
     follow 2
     follow r1 --check "! grep 2 conf || kill -9 $(on r1 daemon_pid)"
@@ -201,7 +199,6 @@ wait_through() {
     becomes "after its restart" '2 0 0 0 0' counts
 }
 
-# bats test_tags=long
 @test "publish --wait --undo outlives the reader of its output" {
     echo 2 >"$S/src/conf"
     mkfifo "$S/pipe"
@@ -228,7 +225,7 @@ is_undone() {
     holds "$M1/$T/conf" '1\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "--undo waits for a member that is away, unless a signal ends that" {
     follow 2 --check "! grep typo conf || ! kill -9 \$(cat $M1.pid)"
     becomes followers '1 0 0 0 0' counts
@@ -257,7 +254,7 @@ commit_unseen() {
     wait_until 10 file_is 2 "$T/conf" typo
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "publish --wait goes on if its commit has timed out, and was made" {
     commit_unseen
     meets_outage
@@ -265,7 +262,7 @@ commit_unseen() {
     is_undone
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "publish --wait goes on if its member has died in the commit, and that was made" {
     commit_unseen
     kill -9 "$(on 1 daemon_pid)"

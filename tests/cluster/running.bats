@@ -82,7 +82,6 @@ for line in sys.stdin: print(m[int(line)])' "$M2/$T/data"
     done
 }
 
-# bats test_tags=long
 @test "so does a bound file that is replaced, since programs may map it" {
     local member round
     : >"$S/bound"
@@ -100,7 +99,6 @@ for line in sys.stdin: print(m[int(line)])' "$M2/$T/data"
     done
 }
 
-# bats test_tags=long
 @test "a program that runs from a bound file keeps its bytes, and the file is new when it has ended" {
     : >"$S/bound"
     cp /bin/cat "$S/src/p"

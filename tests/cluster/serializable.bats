@@ -4,7 +4,6 @@
 #
 # QFS_SEED repeats a run's clients and faults (not the instants at which they meet); QFS_ROUNDS is how many histories (1), QFS_OPS how long
 # each is (400).
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns
@@ -37,14 +36,20 @@ rounds() {
 }
 
 @test "without faults" { rounds; }
+# bats test_tags=timed
 @test "members are killed" { rounds kill leader-kill; }
+# bats test_tags=timed
 @test "members are paused" { rounds pause leader-pause; }
+# bats test_tags=timed
 @test "members lose their network" { rounds unplug leader-unplug; }
+# bats test_tags=timed
 @test "members end and come back" { rounds stop leader-stop; }
+# bats test_tags=timed
 @test "a member is slow to apply" {
     needs_failpoints
     with_slow_member 2 rounds
 }
+# bats test_tags=timed
 @test "all of it" { rounds kill pause unplug stop leader-kill leader-pause leader-unplug leader-stop; }
 
 # ---- What becomes of a commit that timed out ------------------------------------------------------------------------------------
@@ -80,6 +85,7 @@ is_refused() { # in the end: nothing of it is there
     rmdir "$X"
 }
 
+# bats test_tags=timed
 @test "a follower that cannot reach the leader does not know, and learns that it was committed" {
     local f
     f=$(others "$(wait_leader)" | head -1)
@@ -90,6 +96,7 @@ is_refused() { # in the end: nothing of it is there
     is_committed
 }
 
+# bats test_tags=timed
 @test "a follower that cannot reach the leader does not know, and learns that others were first" {
     local l f
     l=$(wait_leader)
@@ -102,6 +109,7 @@ is_refused() { # in the end: nothing of it is there
     is_refused
 }
 
+# bats test_tags=timed
 @test "a leader that is cut off does not know, and learns that others were first" {
     local l n
     l=$(wait_leader)
@@ -114,6 +122,7 @@ is_refused() { # in the end: nothing of it is there
     is_refused
 }
 
+# bats test_tags=timed
 @test "a leader that is cut off does not know, and its transaction is committed under the next one" {
     local l
     l=$(wait_leader)
@@ -125,6 +134,7 @@ is_refused() { # in the end: nothing of it is there
     is_committed
 }
 
+# bats test_tags=timed
 @test "the leader is killed with the commit in hand" {
     local l f
     l=$(wait_leader)
@@ -139,6 +149,7 @@ is_refused() { # in the end: nothing of it is there
 }
 
 has_no_leader() { ! [[ $(said_by "$1" leader) =~ ^[1-9] ]]; }
+# bats test_tags=timed
 @test "without a leader it is not begun: the transaction is open still" {
     local l f
     l=$(wait_leader)

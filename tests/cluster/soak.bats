@@ -6,7 +6,7 @@
 # touched at once. A machine with a busy mount still needs up to eight rounds to reach its size, so
 # the second half of sixteen counts. QFS_SOAK_ROUNDS makes the test longer.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door

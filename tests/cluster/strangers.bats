@@ -18,7 +18,7 @@ says() { grep -q "$1" "$QFS_ROOT/m1.log"; } # the log of member 1
     ! grep -qaE 'look.for' "$QFS_ROOT/passed" || fail "it can be read"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what is changed on its way ends the connection, and nothing is lost" {
     local i
     for i in 1 2 3 4 5; do
@@ -33,7 +33,7 @@ says() { grep -q "$1" "$QFS_ROOT/m1.log"; } # the log of member 1
 # calls [OPTION of s_client...]: what TLS hears that has no key of the cluster.
 calls() { timeout 10 openssl s_client -connect "127.0.0.1:$PORT1" "$@" </dev/null >"$QFS_ROOT/called" 2>&1 || true; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a caller without a key, with an old protocol or with none is refused, and the log says why" {
     calls
     wait_until 10 says 'a connection from .*did not return a certificate'
@@ -61,7 +61,7 @@ EOF
 }
 is_too_much() { call_at_once 127.0.0.9 && says 'a connection from 127.0.0.9 and others are closed at once'; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "many that call and say nothing are closed, and the cluster goes on" {
     wait_until 60 is_too_much
     write_on 1 "$T" 'still here'

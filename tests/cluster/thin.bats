@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # Machines behind thin links. Three members and a reader have a network namespace each.
 # shellcheck disable=SC2016,SC2046,SC2153,SC2154
-# bats file_tags=long
 bats_require_minimum_version 1.5.0
 load ../lib/harness
 load ../lib/cluster
@@ -68,12 +67,14 @@ fetch_slowly() { # fetch_slowly [RATE]
     on r4 daemon_launch
 }
 
+# bats test_tags=timed
 @test "a reader behind 100 kbit/s gets its copy once" {
     fetch_slowly 100kbit
     wait_until 60 has_copies 1
     was_sent_once 4 "$QFS_ROOT/dr4"
 }
 
+# bats test_tags=timed
 @test "a reader's copy goes on where it broke off" {
     local before
     before=$(copies)
@@ -84,6 +85,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     was_sent_once 4 "$QFS_ROOT/dr4" "$PIECE"
 }
 
+# bats test_tags=timed
 @test "a join goes on where it broke off" {
     local join
     throttle 4 1mbit
@@ -96,6 +98,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     was_sent_once 4 "$QFS_ROOT/drnew" "$PIECE"
 }
 
+# bats test_tags=timed
 @test "a member's copy goes on where it broke off" {
     local lead id
     needs_failpoints
@@ -117,6 +120,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     rm "$QFS_ROOT/m$lead/$T"
 }
 
+# bats test_tags=slow
 @test "a reader whose donor dies fetches from another member, and does not blame that one" {
     local before donor
     before=$(copies)
@@ -129,6 +133,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     ! grep 'its copy of the database has not come' "$QFS_ROOT/mr4.log" || fail "it has left a sound member"
 }
 
+# bats test_tags=slow
 @test "a reader gets its copy from the leader if no follower can make one" {
     local before id lead
     needs_failpoints
@@ -172,14 +177,17 @@ fetches_despite() { # fetches_despite FAILPOINT of the leader
     wait_all_follow
 }
 
+# bats test_tags=slow
 @test "a member gets its copy from another one if the leader cannot make one" {
     fetches_despite replica.copy.make
 }
 
+# bats test_tags=slow
 @test "and if the leader cannot read the copy that it has made" {
     fetches_despite replica.copy.piece
 }
 
+# bats test_tags=timed
 @test "a put that travels for longer than an election timeout costs the leader nothing" {
     local id lead term
     allow_log 'commit of .* failed: timed out'

@@ -62,7 +62,7 @@ teardown() { leave_cluster_test; }
     everywhere "$T" after
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a leader that was paused does not show what is out of date" {
     local old f
     old=$(wait_leader)
@@ -75,7 +75,7 @@ teardown() { leave_cluster_test; }
     everywhere "$T" new
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "without a quorum requests fail in time, and what needs none works" {
     local l f began=$SECONDS
     l=$(wait_leader)
@@ -94,7 +94,7 @@ teardown() { leave_cluster_test; }
 
 @test "what was acknowledged survives the kill of all members at once" {
     local i id
-    for i in $(seq "$(rounds_of 1 3)"); do
+    for i in 1 2 3; do
         for id in $(members); do write_on "$id" "$T.$i.$id" "$i $id"; done
         all_killed
         members_start
@@ -117,7 +117,7 @@ teardown() { leave_cluster_test; }
     members_start "$f"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that was away for more than two markers needs no copy of the database" {
     local l f i
     l=$(wait_leader)

@@ -41,9 +41,9 @@ transactors() { # says how many a second: at least fifty, on a machine that does
     rmdir "$QFS_ROOT/m2/.quorum/txn/t"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "transfers through three members keep the total in every snapshot" { transactors bank; }
-# bats test_tags=long
+# bats test_tags=slow
 @test "lists that three members read and write back lose nothing" { transactors append; }
 
 @test "a stream on one member has what the others write, and resumes on any of them" {
@@ -60,7 +60,7 @@ transactors() { # says how many a second: at least fifty, on a machine that does
 }
 
 # Everyday 3,000 revisions; QFS_EVENTS=100000 for long.
-# bats test_tags=long
+# bats test_tags=slow
 @test "readers that go from member to member have each revision once, in order and whole, over compaction and kill -9" {
     local out=$QFS_ROOT/out
     allow_log 'transport endpoint|is not connected|connection abort'
@@ -87,7 +87,7 @@ PY
 }
 stands_still() { [ -s "$1" ] && [ $(($(date +%s%N) - $(date -r "$1" +%s%N))) -gt 500000000 ]; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "files of a transaction that need more inode numbers than are in stock wait for the cluster" {
     local l id maker
     l=$(wait_leader)

@@ -2,7 +2,7 @@
 # each can go back. tests/crash/ackwriter.c says what counts as acknowledged and how it is looked at.
 #
 # QFS_RELEASE is the commit of that release, QFS_ROUNDS how often.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Many readers share the uplink of one member. They run in one network namespace, and it in another.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns

@@ -1,5 +1,4 @@
 #!/usr/bin/env bats
-# bats file_tags=long
 # Members with reads = cached, and a reader, with the real timeouts of the kernel.
 load ../lib/harness
 load ../lib/cluster
@@ -40,13 +39,16 @@ throttle() {
     fi
 }
 
+# bats test_tags=timed
 @test "a warm kernel gives no old answer" { all_are_fresh --rounds 5; }
 
+# bats test_tags=timed
 @test "nor does it beside callers that a cgroup throttles" {
     throttle
     all_are_fresh --cgroup "$CGROUP" --warm-ups 50 --asks 500
 }
 
+# bats test_tags=slow
 @test "all other kinds of reads are fresh too, and of two renames only one succeeds" {
     python -m reads "$M1" "$M2" "$T" 20
     python -m reads "$M2" "$M1" "$T.2" 20
@@ -55,6 +57,7 @@ throttle() {
     python -m renames 300 "$M2/$T.3" "$M3/$T.3"
 }
 
+# bats test_tags=slow
 @test "a stopped member answers nothing once a write has returned" {
     local lead idle asker
     lead=$(leader)

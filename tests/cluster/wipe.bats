@@ -35,7 +35,7 @@ follow_recipe() {
     within 60 bash -ec "$recipe" 3>&-
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a backup and a new reader get nothing that is compacted, and are as small as the tree" {
     write_secrets
     rm "$M1/app/password"
@@ -70,7 +70,7 @@ follow_recipe() {
     same "the hash" "$(cat "$QFS_ROOT/mr1/.quorum/hash")" "$(cat "$M2/.quorum/hash")"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that is killed in a wipe finishes it after its start, and all start again" {
     local id
     write_secrets

@@ -47,7 +47,6 @@ join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(door_port)";
     AS=${AS//1234/1235} fails_with 'Permission denied' ask config
 }
 
-# bats test_tags=long
 @test "a backup is made, and restored" {
     ask config max-value 77K
     quorumfs backup "$TOP/d1" "$TOP/copy.db"
@@ -61,7 +60,6 @@ join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(door_port)";
     absent "$TOP/d4/control"
 }
 
-# bats test_tags=long
 @test "machines are invited and listed, and a dead one is removed" {
     join 2 "$(quorumfs invite "$TOP/d1")"
     at 2 serve_start

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Beside etcd 3.5: roles, the way back, and what only that release can do.
-# bats file_tags=long
+# bats file_tags=slow
 
 load ../lib/harness
 load ../lib/cluster

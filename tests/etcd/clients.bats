@@ -131,7 +131,6 @@ assert not lock.is_acquired()
 END
 }
 
-# bats test_tags=long
 @test "a new cluster can begin above the revision of an etcd, whose watchers then list anew" {
     local keys DIR MNT ETCD
     for keys in "at its first start" "from the beginning"; do

@@ -20,10 +20,8 @@ keys() { client keys "$@"; }
 crowds() { client crowds "$@"; }
 entries() { find . -mindepth 1 | wc -l; }
 
-# bats test_tags=long
 @test "a watcher that is slow, or begins in the past, gets each event once" { keys slow; }
 
-# bats test_tags=long
 @test "random requests get the answers and events of a model of etcd, and the tree keeps its past" {
     local before
     before=$(cat "$MNT/.quorum/compact")
@@ -31,7 +29,7 @@ entries() { find . -mindepth 1 | wc -l; }
     same "compacted in the tree" "$(cat "$MNT/.quorum/compact")" "$before"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a real etcd gives the answers and events of the model, too" {
     etcd_start
     ETCD=${ETCDCTL_ENDPOINTS#http://} client model "$(rounds_of 1000 5000)" "${QFS_SEED:-1}" etcd
@@ -43,40 +41,40 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "a canceled watcher gets no more events, and the others of its stream do" { keys cancel; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "watchers that resume at different revisions get each event once" {
     crowds resuming "${QFS_SEED:-1}" "$(rounds_of 600 25000)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a long queue hands its lock on in order, while callers leave and join" { crowds long_queue; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the leader of a long queue is the first key that the user may read" {
     chmod 755 .
     crowds hidden_in_long_queue
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a chmod of a directory with too many keys makes the watchers that it concerns list anew" {
     chmod 755 .
     crowds large_chmod
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "10,000 watchers of other ranges add little to a large delete" { crowds many_ranges; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "2,500 watchers get their events of a large revision at little cost, also from the past" {
     crowds one_event_each
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "6,000 callers join the queue of a lock, and leave it or get the lock, at little cost" {
     crowds cost_of_queue
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a large answer is whole, and one that is too large is refused before it is made" {
     keys large_answers
 }
@@ -86,7 +84,7 @@ entries() { find . -mindepth 1 | wc -l; }
     keys too_many_rows
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so is one that would read too many directories, old versions or long values" {
     chmod 755 .
     keys too_many_other_rows
@@ -94,22 +92,22 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "a large revision comes in fragments to a watcher that allows them" { keys fragments; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a revision of 36M comes whole or in fragments, and before the next one" { keys long_responses; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an answer of 36M is sorted by its values" { keys sorted_by_value; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a Txn of 4,096 puts is checked at little cost" { crowds many_writes; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "long keys that need escapes cost the door no more for a user than for root" { crowds long_paths; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "events of keys with escapes hold up the door no longer than others" { crowds escaped_events; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a watcher with progress_notify hears of revisions without its keys" { keys progress_notify; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }
@@ -143,10 +141,10 @@ entries() { find . -mindepth 1 | wc -l; }
     keys unreadable_with_lease
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "pages are of one revision, and have exact counts" { keys pages; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "many empty directories of keys are swept, but not one that was touched" {
     needs_failpoints
     keys empty_dirs
@@ -161,7 +159,7 @@ entries() { find . -mindepth 1 | wc -l; }
     [ -d 7 ] && [ -d own ]
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "empty directories do not fill a small quota" {
     local quota
     quota=$(cat "$MNT/.quorum/config/quota")

@@ -6,10 +6,7 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/door
 
-setup_file() {
-    PATIENT+=(--election-timeout 10s) # in the hunt too: calls wait only while there is a leader
-    QUORUMFS_READS=linearizable door_cluster_file 3
-}
+setup_file() { QUORUMFS_READS=linearizable door_cluster_file 3; }
 teardown_file() { cluster_file_end; }
 setup() { enter_cluster_test; }
 teardown() { leave_cluster_test; }
@@ -58,7 +55,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     on 1 daemon_gone 0
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member without a majority lives, is not healthy, and has no leader for who asks" {
     all_killed
     on 1 daemon_launch --timeout 100ms
@@ -75,7 +72,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     rude leaderless
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that has restarted still names the URL of one that is down" {
     becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
     wait_until 30 grep -q "^3 " "$QFS_ROOT/d1/urls"
@@ -85,7 +82,7 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     has "$(post cluster/member/list '')" "\"clientURLs\":[\"http://$E3\"]"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a watch with hasleader ends when the majority is lost" {
     wait_until 30 ctl get key
     rude orphaned "$(on 2 daemon_pid)" "$(on 3 daemon_pid)"

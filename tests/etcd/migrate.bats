@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # quorumfs migrate, from a real etcd and from its snapshot.
 
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door
@@ -107,7 +106,7 @@ secure_old() {
 
 has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1/') < $2)); }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a lease does not end during the move, and then has the time that it had left" {
     local long short ttl left
     old_start http
@@ -179,7 +178,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     stops_with '"/b" had a value at revision'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a lease that ends on the etcd ends on the new side while the move follows" {
     local ends stays
     old_start http
@@ -209,7 +208,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     has "$(old lease timetolive "$idle")" 'TTL(1000s)'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an etcd that would give a user an empty password is refused" {
     [[ $(etcd --version) == *' 3.4.'* ]] || skip "this etcd takes hashes"
     old_start http
@@ -222,7 +221,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same "the users of etcd 3.5" "$(old user list)" ann
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that hangs is passed over" {
     python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 23999)); print(flush=True); signal.pause()' >"$S/deaf" 3>&- &
     PROXY=$!
@@ -245,7 +244,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same "after it was deleted in etcd" "$(ctl user list)" eve
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a permission without a key is left behind, and said to be" {
     old_start http
     old put /secret v
@@ -258,7 +257,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     fails_with 'permission denied' ctl --user eve:pw get /secret
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the move fails if the old revisions overtake the bump" {
     serve_stop
     rm -r "$DIR" && "$QUORUMFS" init "$DIR" --bump-revision 5
@@ -271,7 +270,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     has "$(cat "$S/out")" 'no longer begins above it'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "large values behind small ones are moved, and through etcd's proxy" {
     local proxy
     old_start http
@@ -304,7 +303,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     has "$(ctl lease timetolive "$lease")" expired
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "users with a UID stay, and one that the etcd has too is refused" {
     old_start http
     old put /k v
@@ -322,7 +321,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     serve_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a move that cannot work says why, and claims no success" {
     old_start http
     old put /k v
@@ -342,7 +341,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     fails_with 'cannot write the key "/0000' migrate "$OLD" "$NEW" --user root:top --once
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "changes that the etcd has compacted away are found by comparing" {
     old_start http
     old put /a 1 && old put /b 1
@@ -357,7 +356,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same keys "$(keys_of ctl)" "$(keys_of old)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a cluster that has TLS and a root of its own is reached, also when root gets the old password" {
     local new
     old_start http
@@ -374,7 +373,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same "the key" "$(ETCD=$new ctl --cacert "$PKI/ca.pem" --user root:top get /app/k --print-value-only)" v
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the move fails while a client still writes to the etcd" {
     local writer
     old_start http
@@ -405,7 +404,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     stops_at 'was granted'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "logins that only the new side had are named, and its root loses a password that the old one lacks" {
     old_start http
     old user add root --no-password && old user grant-role root root
@@ -423,7 +422,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     ctl get /k
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the way back is refused for a user who does not see all keys" {
     old_start http
     old put /k v
@@ -437,7 +436,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same "after a move as root" "$(keys_of old)" "$(keys_of ctl)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an unlock or a foreign put in the last step fails the move" {
     local lease side before
     has_more_leases_than() { (($(ctl lease list | wc -l) > $1)); }

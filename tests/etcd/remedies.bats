@@ -2,7 +2,7 @@
 # The advice of quorumfs migrate works: each test causes a message, does what it says, and moves again.
 # migrate.bats takes the advice of the messages that it meets.
 
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door

@@ -144,7 +144,7 @@ attach() {
     by_root kv/txn "\"success\":[${puts#,}]"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "who may write all keys of a lease may use it, however many they are" {
     local id
     enable 'readwrite /app/ /app0'

@@ -45,7 +45,7 @@ with_own_door() (
 
 @test "a client may cancel thousands of calls" { rude cancel; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "unfinished requests take bounded memory, and others are served" {
     needs_failpoints # on a busy machine the first would be given up before the last is sent
     QUORUMFS_TEST_ETCD_PATIENCE_MS=600000 with_own_door rude hoard
@@ -56,20 +56,19 @@ with_own_door() (
     rude deaf
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a client that stalls is dropped" {
     needs_failpoints
     QUORUMFS_TEST_ETCD_PATIENCE_MS=1000 with_own_door rude stall
 }
 
-# bats test_tags=long
 @test "connections leave descriptors to the mount, and silent ones make room" {
     printf '#!/bin/sh\nexec prlimit --nofile=1024 "%s" "$@"\n' "$QUORUMFS" >"$S/limited"
     chmod +x "$S/limited"
     QUORUMFS=$S/limited with_own_door rude crowd 495
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "10,000 connections are served, and the next one is refused" {
     (($(ulimit -Hn) >= 14000)) || skip "this machine allows too few descriptors"
     rude crowd 10000

@@ -86,7 +86,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     fails_with 'would be hidden by the mount' quorumfs mount "$DIR" "$MNT" --etcd "unix:$MNT/socket"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an address in use is refused, and the socket of a killed daemon is taken over" {
     serve_start --etcd "http://$ETCD,unix://$S/socket"
     fails_with "cannot listen at \"http://$ETCD\": Address already in use" \
@@ -141,7 +141,6 @@ first_of_watch() {
     grep -oE '"key":"[^"]*"|compact_revision' heard | head -1
 }
 
-# bats test_tags=long
 @test "a watch from revision 1 works in a new cluster, unless files came before the keys" {
     local options
     for options in '' '--bump-revision 1000' "--id 1 --cluster 1=127.0.0.1:$(door_port)"; do
@@ -160,7 +159,6 @@ first_of_watch() {
     same "with an earlier file" "$(first_of_watch)" compact_revision
 }
 
-# bats test_tags=long
 @test "an administrator's commands work beside serve, and the level debug logs failed calls without values" {
     local lease
     serve_start

@@ -75,7 +75,7 @@ signed() {
     same "with the key of a reader" "$(takers "$(signed "$claim" 3 ro)")" ""
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a token that is in use outlasts its end, and one that is not does not" {
     local ends=$((EPOCHSECONDS + 3)) token
     has_ended() { ((EPOCHSECONDS > ends)); }

@@ -86,7 +86,7 @@ from_afar() {
     serve_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a client of another machine has no name, unless etcd-user gives it one" {
     local run=(unshare --net bash -c ". $QFS_LIB/harness.bash; . $QFS_LIB/door.bash
         $(declare -f taken_for from_afar); from_afar \"\$@\"" -)
@@ -173,7 +173,7 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
 
 gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a revoked certificate is refused, and a new one of the same name is not" {
     certificate ann2 ann ca
     same "at first" "$(gets_in ann)" yes
@@ -215,7 +215,7 @@ subject() { showing admin --verbose | sed -n 's/^\* *subject: //p'; }
 
 health_has() { grep -q "$1" "$MNT/.quorum/health"; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "health tells of a certificate that has ended, and of one that is damaged" {
     local end='s/^quorumfs_certificate_end_timestamp_seconds //p'
     allow_log 'keeps the old certificates|has expired'

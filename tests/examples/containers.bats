@@ -41,7 +41,7 @@ lose_volume() {
     start "$1"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "no restart founds a tree, and one command mends a lost volume" {
     wait_until 20 grep 'has no data, and waits' "$S/log1"
     fails_with 'no member has data' cluster recover
@@ -55,7 +55,7 @@ lose_volume() {
     "$QUORUMFS" check "$S/backup.db"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "two lost volumes found no tree, and recover keeps the last change" {
     cluster found
     cluster config quota 8M
@@ -67,7 +67,7 @@ lose_volume() {
     same "the last change" "$(cluster config quota)" 8M
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that was removed keeps its data aside, and comes back by mend" {
     cluster found
     cluster remove 3
@@ -76,7 +76,7 @@ lose_volume() {
     has_three_voters
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that missed a restore is named, and recover does not take its data" {
     cluster found
     cluster backup "$S/backup.db"
@@ -102,7 +102,7 @@ lose_volume() {
 }
 
 # The stand-in runs the steps of member 1, and like kubectl has status 0 for a broken connection.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a connection to a pod that breaks is no success" {
     cat >"$S/bin/kubectl" <<'END'
 #!/bin/bash
@@ -117,7 +117,7 @@ END
 }
 
 # The first of two pods is on a node that hangs, and the stand-in runs the steps of the second.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a pod that never answers holds up no command" {
     cat >"$S/bin/kubectl" <<'END'
 #!/bin/bash
@@ -133,7 +133,7 @@ END
     PATIENCE=9 fails_with ' s for quorumfs/q-0 to run' pods recover
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "mend lets the other pods start although one never answers" {
     cat >"$S/bin/kubectl" <<'END'
 #!/bin/bash

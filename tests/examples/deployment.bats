@@ -71,7 +71,6 @@ E
     wait_until 20 flock -n "$S/data/lock" true
 }
 
-# bats test_tags=long
 @test "the unit and the container serve without a mount" {
     export QUORUMFS_ETCD=unix:$S/socket
     fails_with "does not exist" env DATA="$S/data" "$QFS_EXAMPLES/container/entrypoint.sh" serve
@@ -84,7 +83,7 @@ E
     "$QUORUMFS" stop "$S/data"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "quickstart runs where the examples are installed without the source, and what it says can be typed again and again" {
     local line times
     mkdir -p "$S/bin" "$S/doc"
@@ -109,7 +108,7 @@ E
     [ -e NEWDIR/CURRENT ]
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the runtime packages of the container hold every library of the program" { # others come with them
     local lib package
     for lib in $(readelf -d "$QUORUMFS" | sed -n 's/.*(NEEDED).*\[\(.*\)\].*/\1/p'); do
@@ -161,7 +160,7 @@ P
     daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "alerts fire for readers that are away or lag, and when only readers are left" {
     command -v promtool >/dev/null || skip "promtool is not installed: it is in the package prometheus"
     promtool test rules "$BATS_TEST_DIRNAME/alerts.yaml"

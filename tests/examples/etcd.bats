@@ -26,7 +26,7 @@ E
     same "left out" "$(sed 's/.*: //' "$S/left" | paste -sd' ')" '/dir/ /services/web/2'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a second time only what has changed is written" {
     local before
     etcd_says | "$QFS_EXAMPLES/from-etcd.py" . >/dev/null 2>&1 || true
@@ -37,7 +37,7 @@ E
     holds plain y
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a key that cannot be written ends it with a sentence" {
     mkdir "$S/readonly"
     mount --bind -o ro . "$S/readonly"
@@ -48,7 +48,7 @@ E
 
 # ---- There and back -----------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what goes to an etcd and comes back is the same, whatever its names and bytes" {
     etcd_start
     python3 -c '

@@ -58,7 +58,7 @@ teardown() {
     same content "$(cat conf/a)" 2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "backup makes snapshots that restore, and keeps so many" {
     local i name
     for i in 1 2 3; do

@@ -54,7 +54,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     same leases "$(ls "$MNT/.quorum/leases")" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "service-register.sh: killed, with its service: gone after the TTL" {
     background env TTL=5 "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" v "${runs[@]}" "$S/runs"
     wait_until 10 test -e "$S/runs" # announced before that
@@ -78,7 +78,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 
 # ---- work-queue.sh --------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "work-queue.sh: each job is done once, by whichever worker" {
     local i
     mkdir -p queue/todo
@@ -91,7 +91,7 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     same "left behind" "$(ls queue/doing queue/workers queue/todo queue/failed | grep -v : | tr -d '\n')" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "work-queue.sh: a job of a worker that is killed is done by another one, and finished once" {
     local i
     mkdir -p queue/todo

@@ -23,19 +23,19 @@ load ../lib/manual
         tokens.md#rotate-or-revoke-a-token
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the tutorial works from its first line to its last, and leaves nothing" {
     types tutorial.md
     same "what is left" "$(at 1 find /mnt "$QFS_ROOT/home/host1/" -mindepth 1 ! -name '.*')" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the pages on keys and on locks" {
     three_members
     types keys.md locks.md
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "history is limited, and a secret is wiped" {
     one_member
     types 'host1# mkdir /mnt/q/app && echo hunter2 >/mnt/q/app/password' history.md \
@@ -45,7 +45,7 @@ load ../lib/manual
     holds "$QFS_ROOT/of1/backups/conf/site.conf" 'listen 80;\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the page on followers" {
     one_member
     types 'host1# quorumfs put /mnt/q/hosts/web8/tls.key secret' \
@@ -61,14 +61,14 @@ load ../lib/manual
         'web7$ kill -9 $! && wait' follow.md#stop-following
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member without a network gets an address, and another machine joins it" {
     types 'host1# quorumfs init /var/lib/quorumfs/q && systemctl start quorumfs@q' \
         'host1# grep . /mnt/q/.quorum/members/1/key # after a moment' \
         guide.md#give-a-single-member-an-address guide.md#add-a-member
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a cluster is looked after, monitored and upgraded" {
     three_members
     at 3 ip address add 10.77.0.9/24 dev eth0
@@ -78,7 +78,7 @@ load ../lib/manual
     reads_greeting 3 moved
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a dead member is replaced by a machine of the same name" {
     three_members
     write_greeting hello
@@ -90,7 +90,7 @@ load ../lib/manual
     same members "$(at 1 ls /mnt/q/.quorum/members | xargs)" '1 2 4'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a cluster comes back from a survivor" {
     three_members
     write_greeting hello
@@ -100,7 +100,7 @@ load ../lib/manual
     reads_greeting 2 hello
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a backup is restored, and a reader and an access token come to the new cluster" {
     one_member
     write_greeting hello
@@ -113,14 +113,14 @@ load ../lib/manual
     reads_greeting 4 hello
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader is listed and removed" {
     one_member
     types readers.md#add-readers readers.md#see-and-remove-readers
     same readers "$(at 1 cat /mnt/q/.quorum/readers)" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a cluster on loopback gets TLS, and is uninstalled" {
     types 'host1# quorumfs init /var/lib/quorumfs/q --listen 127.0.0.1 && systemctl start quorumfs@q' \
         'host1# grep . /mnt/q/.quorum/members/1/key # after a moment' \
@@ -128,7 +128,7 @@ load ../lib/manual
     same "what is left" "$(at 1 find /mnt /var/lib/quorumfs -mindepth 1)" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "each error is provoked, and its remedy helps" {
     three_members
     types 'host1# echo 10.0.0.7:80 >/mnt/q/web1' troubleshooting.md#find-the-cause \
@@ -144,7 +144,7 @@ load ../lib/manual
         troubleshooting.md#transport-endpoint-is-not-connected
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "etcd's API is served to this machine and to another" {
     one_member
     types etcd.md#turn-it-on etcd-api.md#json etcd.md#confine-a-client-to-its-prefix \
@@ -152,7 +152,7 @@ load ../lib/manual
     same "the key's file" "$(at 1 cat /mnt/q/app/conf)" v2
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an etcd is moved into a cluster and back, and its keys are imported" {
     local url=http://10.77.0.4:2379
     types "host4# etcd --data-dir ~/etcd --listen-client-urls $url --advertise-client-urls $url 2>etcd.log &" \
@@ -162,7 +162,7 @@ load ../lib/manual
     same "the key's file" "$(at 1 cat /mnt/q/app/conf)" w
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what the quick start and three-members.sh say to try can be typed" {
     local program lines
     for program in quickstart three-members; do

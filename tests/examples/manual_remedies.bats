@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Transcripts of the task pages that take the advice of a message. cluster/remedies.bats has the
 # advice that the manual does not show.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/netns
 load ../lib/machines

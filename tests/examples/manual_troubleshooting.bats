@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Each test causes a fault of troubleshooting.md, and types its section. If the section leaves the
 # remedy to another page, the test then applies it. manual.bats has the errors that need no setup.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2016 # the shells on the machines expand these
 load ../lib/harness
 load ../lib/netns

@@ -77,7 +77,7 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     absent "$S/0/data"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "no cluster is created beside data that Kubernetes has no record of" {
     for n in 0 1 2; do start $n; done
     wait_until 60 has_voters
@@ -91,7 +91,7 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     same "the value" "$(ci get conf/k)" v
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "surplus pods leave although another member is down, and that one joins again" {
     set_replicas() { jq ".spec.replicas = $1" "$S/api/q" >"$S/new" && mv "$S/new" "$S/api/q"; }
     members_are() { [ "$("$QUORUMFS" member list "$S/1/data" | grep -o 'q-.\.peers' | sort | xargs)" = "$*" ]; }
@@ -109,7 +109,7 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     members_are q-{0,1,2}.peers
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a token that leaves the values stops, and comes back with its secret" {
     set_config() { jq ".metadata.annotations[] |= (fromjson | $1 | tojson)" "$S/q" >"$S/new" && mv "$S/new" "$S/api/q"; }
     jq '.spec.replicas = 1' "$S/api/q" >"$S/q"
@@ -127,7 +127,7 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     wait_until 60 ci get conf/k
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a secret that is in the tree and not in the Secret gets no grace period" {
     jq '.spec.replicas = 1' "$S/api/q" >"$S/q" && mv "$S/q" "$S/api/q"
     start 0
@@ -138,7 +138,7 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
 }
 
 # The stand-in for kubectl fails each call that contains the text in $S/broken.
-# bats test_tags=long
+# bats test_tags=slow
 @test "recover keeps what only the admin pod has, also after a failed try" {
     cat >"$S/bin/kubectl" <<'END'
 #!/bin/bash

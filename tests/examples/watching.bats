@@ -49,7 +49,6 @@ start() {
     wait_until 10 grep -q two "$S/seen"
 }
 
-# bats test_tags=long
 @test "on-change watches again after kill -9, though its working directory holds the dead mount" {
     put f 'one\n'
     start "$QFS_EXAMPLES/on-change.sh" . sh -c "cat f >> '$S/seen'"

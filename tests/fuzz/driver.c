@@ -64,7 +64,7 @@ static void keep(const char *path, const uint8_t *input, size_t len)
 
 int main(int argc, char **argv)
 {
-    size_t wanted = argc > 1 ? strtoul(argv[1], NULL, 10) : tier_is_long() ? 2000 : 500;
+    size_t wanted = argc > 1 ? strtoul(argv[1], NULL, 10) : 2000;
     unsigned start = tier_seed();
     static uint8_t input[INPUT_MAX];
     char path[] = "/tmp/fuzz-input.XXXXXX";

@@ -7,7 +7,7 @@
 #
 #   -k, --kernel VERSION   5.10, 6.1 (default), 6.12 or sid
 #   -b, --build FOLDER     the build to test (default: build/dev)
-#   -f, --filter REGEX     of bats files, run only the tests with such a name, long ones too
+#   -f, --filter REGEX     of bats files, run only the tests with such a name, whatever their tag
 #   -c, --cpus N           the number of processors (default: 1)
 #   -p, --preempt MODE     none, voluntary or full (default: the kernel's own; 5.10 has no choice)
 #   -y, --yama SCOPE       kernel.yama.ptrace_scope (default: 0; Ubuntu has 1)
@@ -100,8 +100,9 @@ name_in_guest() {
 }
 
 script_for() { # script_for TEST
-    local count choice=(--filter-tags '!long')
-    [ -z "${QFS_LONG:-}" ] || choice=()
+    local count choice=(--filter-tags '!slow,!timed')
+    [ -z "${QFS_LONG:-}" ] || choice=(--filter-tags '!timed')
+    [ -z "${QFS_TIMED:-}" ] || choice=(--filter-tags timed)
     [ -z "$filter" ] || choice=(--filter "$filter")
     if [[ $1 == *.bats && -f $1 ]]; then
         # Newer versions of bats load the file to count its tests, so they need its environment.

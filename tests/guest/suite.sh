@@ -30,7 +30,7 @@ sort_output() {
     done
 }
 
-mapfile -t chosen < <(ctest --test-dir "$build" -N -L '^(mount|cluster|etcd|examples)$' -LE long \
+mapfile -t chosen < <(ctest --test-dir "$build" -N -L '^(mount|cluster|etcd|examples)$' -LE 'slow|long' \
     -R "$regex" | sed -n 's/^ *Test *#[0-9]*: //p')
 [ ${#chosen[@]} -gt 0 ] || { echo "$0: no test of $build matches \"$regex\"" >&2; exit 2; }
 mkdir -p "$results"

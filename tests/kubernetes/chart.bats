@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # The Helm chart on real kubelets, under a writer with a token and an application that checks what it
 # reads. No pod is privileged. Where a job has a count of commands, its test types no more.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load story
 load pods

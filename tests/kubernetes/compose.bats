@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # The compose files of examples/container, with podman-compose: story.bash.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load story
 

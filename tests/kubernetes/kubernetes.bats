@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # A cluster of release 0.5.0 goes over to today's plain manifests, on real kubelets, and the commands of
 # cluster.sh and the readers on the nodes go on working. In the end Helm takes it over.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load story
 load pods

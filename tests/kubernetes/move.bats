@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # A control plane moves from etcd to quorumfs and back, while its controller-manager runs on.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 
 THEIRS=http://127.0.0.1:2379 OURS=http://127.0.0.1:3379

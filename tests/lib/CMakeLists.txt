@@ -1,5 +1,4 @@
 # Programs and functions that the tests of the mounted tree share.
-find_program(BATS bats REQUIRED)
 set(QFS_TESTBIN ${CMAKE_BINARY_DIR}/testbin)
 
 # A small program that test scripts call; all of them land in one directory.
@@ -36,30 +35,85 @@ function(qfs_script_env var)
     set(${var} "${${var}}" PARENT_SCOPE)
 endfunction()
 
-# qfs_bats_test(NAME FILE LABEL TIMEOUT [VARIABLE=VALUE...]): one file of bats tests is one test of
-# ctest. The command in QFS_TEST_WRAPPER runs it, if there is one.
+# The labels of the tiers, which tests/README.md describes. Each of these takes names of tests.
+
+function(qfs_slow_tests) # CI runs them, without sanitizers
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS slow)
+    set_property(GLOBAL APPEND PROPERTY QFS_NOT_QUICK ${ARGN})
+endfunction()
+
+function(qfs_long_tests) # only the hunt runs them
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS long)
+    set_property(GLOBAL APPEND PROPERTY QFS_NOT_QUICK ${ARGN})
+endfunction()
+
+function(qfs_timed_tests) # only the hunt runs them, with nothing beside them
+    qfs_long_tests(${ARGN})
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS timed)
+    set_tests_properties(${ARGN} PROPERTIES RUN_SERIAL ON)
+endfunction()
+
+# qfs_bats_tags(VAR FILE): which of `untagged`, `slow` and `timed` the cases of the file are.
+function(qfs_bats_tags var file)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+    file(READ ${file} text)
+    string(REGEX MATCHALL "\n@test " cases "${text}")
+    string(REGEX MATCHALL "\n# bats test_tags=" tagged "${text}")
+    list(LENGTH cases case_count)
+    list(LENGTH tagged tagged_count)
+    set(tags)
+    if(case_count GREATER tagged_count AND NOT text MATCHES "\n# bats file_tags=")
+        list(APPEND tags untagged)
+    endif()
+    foreach(tag slow timed)
+        if(text MATCHES "\n# bats (file|test)_tags=${tag}\n")
+            list(APPEND tags ${tag})
+        endif()
+        string(REGEX REPLACE "\n# bats (file|test)_tags=${tag}\n" "\n" text "${text}")
+    endforeach()
+    if(text MATCHES "\n(# bats [^\n]*)") # no tier would run that case
+        message(FATAL_ERROR "${file}: the tag in \"${CMAKE_MATCH_1}\" is neither slow nor timed")
+    endif()
+    set(${var} ${tags} PARENT_SCOPE)
+endfunction()
+
+# qfs_bats_test(NAME FILE LABEL TIMEOUT [LONG] [VARIABLE=VALUE...]): the cases of a bats file that
+# have the same tag are one test of ctest. The first of these tests is NAME, and further ones are
+# NAME-slow and NAME-timed. LONG is for a repetition with other settings, which only the hunt runs.
+# The command in QFS_TEST_WRAPPER runs the file, if there is one.
 function(qfs_bats_test name file label timeout)
+    cmake_parse_arguments(PARSE_ARGV 4 arg LONG "" "")
     qfs_script_env(env)
+    list(APPEND env ${arg_UNPARSED_ARGUMENTS})
     if(QFS_SANITIZE)
         math(EXPR timeout "${timeout} * 4")
     endif()
-    add_test(NAME ${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
-        COMMAND ${QFS_ALONE} ${QFS_TEST_WRAPPER} ${PROJECT_SOURCE_DIR}/tests/lib/tier.sh ${file})
-    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} ENVIRONMENT "${env};${ARGN}")
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
-    file(STRINGS ${file} all_long REGEX "^# bats file_tags=long$")
-    if(all_long)
-        qfs_long_tests(${name})
-    endif()
+    qfs_bats_tags(tags ${file})
+    foreach(tag IN LISTS tags)
+        set(test ${name})
+        if(TEST ${name})
+            set(test ${name}-${tag})
+        endif()
+        add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+            COMMAND ${QFS_ALONE} ${QFS_TEST_WRAPPER} ${PROJECT_SOURCE_DIR}/tests/lib/tier.sh ${tag} ${file})
+        set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT ${timeout} SKIP_RETURN_CODE 77 ENVIRONMENT "${env}")
+        if(tag STREQUAL "timed")
+            qfs_timed_tests(${test})
+        elseif(arg_LONG)
+            qfs_long_tests(${test})
+        elseif(tag STREQUAL "slow")
+            qfs_slow_tests(${test})
+        endif()
+    endforeach()
 endfunction()
 
-# qfs_long_tests(NAME...): only the hunt runs them.
-function(qfs_long_tests)
-    set_property(TEST ${ARGN} APPEND PROPERTY LABELS long)
+# qfs_basic_tests(NAME...): tests/run.sh runs them beside the quick tests. Each feature has one.
+function(qfs_basic_tests)
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS basic)
 endfunction()
 
-# qfs_slow_tests(SECONDS NAME...): they take about so long, on two processors, and begin before others, so that none is left over in the end.
-function(qfs_slow_tests seconds)
+# qfs_early_tests(SECONDS NAME...): they take about so long, on two processors, and begin before others, so that none is left over in the end.
+function(qfs_early_tests seconds)
     set_tests_properties(${ARGN} PROPERTIES COST ${seconds})
 endfunction()
 

@@ -2,10 +2,14 @@
 # alone.sh COMMAND...: runs a test with mounts and a loopback network of its own.
 #
 # A container that starts beside the test then gets no copy of its mounts, which would keep its
-# daemons alive after umount. No other program can have one of its ports. Only root can make
-# namespaces; the tests that need no root run without them.
+# daemons alive after umount. No other program can have one of its ports. Namespaces need the
+# capabilities SYS_ADMIN and NET_ADMIN, and iproute2. The quick tests also run without them.
 set -eu
-[ "$EUID" = 0 ] || exec "$@"
+# shellcheck source=tests/lib/machine.bash
+. "${0%/*}/machine.bash"
+if ! has_capability 21 || ! has_capability 12 || ! command -v ip >/dev/null; then
+    exec "$@"
+fi
 # shellcheck disable=SC2016 # the inner shell expands it
 exec unshare --mount --net --propagation private -- \
     sh -c 'ip link set lo up && exec "$@"' sh "$(dirname "$0")/apart.sh" "$@"

@@ -56,10 +56,10 @@ find_ports() {
 
 in_its_network() { ${QFS_IN:+nsenter --net="$QFS_IN"} "$@"; } # where its address is one of the machine's
 
-# Options of init. In the everyday run no session lapses and no leader is replaced because the machine is busy. The members
-# notice a killed leader by its connections. The hunt has the short times of the program, or of the test.
+# Options of init. With them no session lapses and no leader is replaced because the machine is busy. The members
+# notice a killed leader by its connections. Timed cases have the short times of the program, or of the test.
 PATIENT=(--session-ttl 1h --election-timeout 10s)
-! in_hunt || PATIENT=()
+! is_timed || PATIENT=()
 
 # cluster_init [OPTION...]: makes the directories of all members. The cluster is closed, unless CLUSTER_KEY is empty.
 cluster_init() {
@@ -193,10 +193,10 @@ no_majority_runs() {
 }
 
 # The last members to stop have no majority for the end of their sessions, and wait two election timeouts for one. With
-# those of the everyday run that is 20 s in each file. The hunt lets them end by themselves.
+# those of PATIENT that is 20 s in each file. The hunt lets them end by themselves.
 hurry_the_last() {
     local id
-    [ ${#PATIENT[@]} != 0 ] && wait_until 30 no_majority_runs || return 0
+    ! in_hunt && [ ${#PATIENT[@]} != 0 ] && wait_until 30 no_majority_runs || return 0
     for id in $(members); do ! member_runs "$id" || kill -9 "$(on "$id" daemon_pid)" 2>/dev/null || true; done
 }
 

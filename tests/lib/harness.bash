@@ -11,6 +11,7 @@
 # QFS_TEST_ON=tmpfs mounts a tmpfs instead (tests of plain POSIX behaviour must pass there: it tests the tests);
 # QFS_TEST_FAILPOINTS: failpoints of every daemon, beside those that a test sets.
 # QFS_TEST_UMASK and QFS_TEST_UID: how the commands given to `x` are run. QFS_LONG=1 is the hunt; QFS_SEED the seed of all that is random.
+# QFS_TIMED=1 is for the cases with the tag `timed`: the program then has its own timeouts.
 
 QFS_LIB=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 : "${QFS_TEST_ON:=quorumfs}" "${QFS_TIME_SCALE:=1}" "${QFS_TEST_UMASK:=022}" "${QFS_TEST_UID:=0}" "${QFS_TESTBIN:?names the directory of the test programs}"
@@ -66,9 +67,9 @@ nap() {
 }
 
 # nap_after POLLS: a poll often starts a program, which takes the processors from the other tests. So
-# the everyday run polls less often after the first tries. The hunt has tests that measure times.
+# polls become rarer after the first tries, except in the tests that measure times.
 nap_after() {
-    if (($1 < 2)) || [ -n "${QFS_LONG:-}${QFS_NAP:-}" ]; then nap; elif (($1 < 5)); then nap 0.06; else nap 0.2; fi
+    if (($1 < 2)) || [ -n "${QFS_TIMED:-}${QFS_NAP:-}" ]; then nap; elif (($1 < 5)); then nap 0.06; else nap 0.2; fi
 }
 
 within() { # within SECONDS COMMAND...: runs a program, and kills it when it hangs
@@ -78,6 +79,7 @@ within() { # within SECONDS COMMAND...: runs a program, and kills it when it han
 }
 
 in_hunt() { [ -n "${QFS_LONG:-}" ]; }
+is_timed() { [ -n "${QFS_TIMED:-}" ]; }
 
 # rounds_of EVERYDAY LONG: how often a test repeats what is a matter of chance.
 rounds_of() { if in_hunt; then echo "$2"; else echo "$1"; fi; }
@@ -308,8 +310,19 @@ daemon_kill() { # kill -9, and takes the dead mount away
 
 # ---- The log --------------------------------------------------------------------------------------------------------------------
 
-# allow_log REGEX: errors and warnings that match are expected, from now on, in this file's daemons.
-allow_log() { printf '%s\n' "$1" >>"$QFS_ROOT/allowed"; }
+# allow_log REGEX: errors and warnings that match are expected until the end of this case. In
+# setup_file, that holds for all cases.
+allow_log() { printf '%s\n' "$1" >>"$QFS_ROOT/allowed${BATS_TEST_NUMBER:-}"; }
+
+# After the last case, the lines that no teardown has checked can be from any case.
+allowed_in_log() {
+    if [ -z "${BATS_TEST_NUMBER:-}" ]; then
+        cat "$QFS_ROOT"/allowed*
+    else
+        cat "$QFS_ROOT/allowed"
+        [ ! -e "$QFS_ROOT/allowed$BATS_TEST_NUMBER" ] || cat "$QFS_ROOT/allowed$BATS_TEST_NUMBER"
+    fi
+}
 
 # allow_busy_machine: these warnings can be true of a sound program that gets no processor for a while.
 allow_busy_machine() {
@@ -335,7 +348,7 @@ log_check() {
         mapfile -t -s "$seen" new <"$log"
         echo $((seen + ${#new[@]})) >"$log.seen"
         [[ ${new[*]} =~ (error|warning):|Assertion|Sanitizer ]] || continue
-        bad=$(printf '%s\n' "${new[@]}" | grep -E '(^|: )(error|warning): |Assertion|Sanitizer' | grep -Evf "$QFS_ROOT/allowed") || true
+        bad=$(printf '%s\n' "${new[@]}" | grep -E '(^|: )(error|warning): |Assertion|Sanitizer' | grep -Evf <(allowed_in_log)) || true
         [ -z "$bad" ] || { fail "unexpected in the log: $bad"; rc=1; }
     done
     for log in "$QFS_ROOT"/sanitizer*; do
@@ -370,12 +383,12 @@ root_file() {
     echo 'leak:^fuse_session_mount$' >"$QFS_ROOT/known-leaks"
     LSAN_OPTIONS="suppressions=$QFS_ROOT/known-leaks:print_suppressions=0:${LSAN_OPTIONS:-}"
     export QFS_ROOT DIR MNT PATH ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS LSAN_OPTIONS
-    if in_hunt; then
+    in_hunt || ASAN_OPTIONS=$NO_LEAK_CHECK$ASAN_OPTIONS
+    if is_timed; then
         # What a slow build needs longer for is no timeout. (QFS_TIMEOUTS=wanted: for tests that are about what comes of one.)
         [ "$QFS_TIME_SCALE" = 1 ] || [ "${QFS_TIMEOUTS:-}" = wanted ] || export QUORUMFS_TIMEOUT=$((5 * QFS_TIME_SCALE))s
     else
         export QUORUMFS_TIMEOUT=60s
-        ASAN_OPTIONS=$NO_LEAK_CHECK$ASAN_OPTIONS
         allow_busy_machine
     fi
     guard $$ bash "$QFS_LIB/cleanup.bash" "$QFS_ROOT" </dev/null >/dev/null 2>&1 3>&-
@@ -393,6 +406,7 @@ left_behind() { # processes and mounts that name our directory; guard waits for 
 # nothing_left: everything of this file is gone; else says what is left, takes it away, and fails.
 nothing_left() {
     local left
+    [ -n "${QFS_ROOT:-}" ] || return 0 # root_file has failed, and every process would match
     wait_until 2 eval 'left=$(left_behind); [ -z "$left" ]' 2>/dev/null || true
     cleanup "$QFS_ROOT"
     [ -z "$left" ] || fail "left behind: $left"

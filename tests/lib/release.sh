@@ -1,10 +1,11 @@
 #!/bin/bash
-# release.sh COMMIT: builds the program of an earlier release, once for each build directory, and prints its path. The source comes from the history
+# release.sh COMMIT: builds the program of an earlier release, once for each build directory or QFS_RELEASE_CACHE, and prints its path. The source comes from the history
 # of this repository. Status 3: there is no such history (a tarball, a shallow clone).
 set -euo pipefail
 commit=$1
 root=$(cd "$(dirname "$0")/../.." && pwd)
-build=$(realpath -m "${QFS_TESTBIN:?names the directory of the test programs}/../releases/$commit")
+cache=${QFS_RELEASE_CACHE:-${QFS_TESTBIN:?names the directory of the test programs}/../releases}
+build=$(realpath -m "$cache/$commit")
 program=$build/fs/quorumfs
 
 mkdir -p "$build"
@@ -15,8 +16,9 @@ if [ ! -e "$build/done" ]; then
     mkdir -p "$build/source"
     git -C "$root" -c safe.directory="$root" archive "$commit" | tar x -C "$build/source"
     {
-        cmake -S "$build/source" -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DQFS_TESTS=OFF
-        cmake --build "$build" --target quorumfs
+        # Optimizing would take far longer than the tests run this program.
+        cmake -S "$build/source" -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-DNDEBUG -DQFS_TESTS=OFF &&
+            cmake --build "$build" --target quorumfs
     } >"$build/log" 2>&1 || { tail -20 "$build/log" >&2; exit 1; }
     touch "$build/done"
 fi

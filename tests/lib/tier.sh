@@ -1,6 +1,14 @@
 #!/bin/bash
-# tier.sh FILE: runs the bats tests of a file. Those with the tag `long` run only with QFS_LONG=1.
-set -eu
+# tier.sh TAG FILE: runs those cases of a bats file that are `untagged`, `slow` or `timed`.
+# The exit status is 77, which ctest reports as a skip, if no case could run here.
+set -euo pipefail
+# shellcheck source=tests/lib/machine.bash
+. "${0%/*}/machine.bash"
+
+skip_all() {
+    echo "1..0 # skip $1"
+    exit 77
+}
 
 # bats translates the file twice with this program: to list the tests, and to run them. That is slow,
 # most of all in a UTF-8 locale, so the second call gets the result of the first.
@@ -15,6 +23,15 @@ bats-preprocess() {
 }
 export -f bats-preprocess
 
-filter=(--filter-tags '!long')
-[ -z "${QFS_LONG:-}" ] || filter=()
-exec bats --print-output-on-failure --timing "${filter[@]}" "$1"
+reason=$(why_no_mounts)
+[ -z "$reason" ] || skip_all "$reason"
+command -v bats >/dev/null || skip_all "bats is missing: apt-get install bats"
+
+tags=$1
+[ "$tags" != untagged ] || tags='!slow,!timed'
+[ "$tags" != timed ] || export QFS_TIMED=1
+results=$(mktemp)
+trap 'rm "$results"' EXIT
+bats --tap --print-output-on-failure --timing --filter-tags "$tags" "$2" | tee "$results"
+grep -aq '^ok ' "$results" || { echo "$2 has no $1 case"; exit 1; }
+grep -a '^ok ' "$results" | grep -av ' # skip' >/dev/null || exit 77

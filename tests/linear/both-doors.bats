@@ -9,7 +9,7 @@ load ../lib/trouble
 
 setup_file() {
     export QFS_TIMEOUTS=wanted
-    ! in_hunt || export QUORUMFS_TIMEOUT=2s
+    ! is_timed || export QUORUMFS_TIMEOUT=2s
     door_cluster_file 3
     allow_log 'commit: commit of .* failed: (timed out without a quorum|input/output error)'
     allow_log 'commit: uncommitted changes to .* are lost: the member stops'
@@ -76,10 +76,10 @@ rounds() {
     all_are_sound
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "leaders are killed again and again" { rounds leader-kill; }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "members are killed, paused and stopped" {
     rounds kill pause stop leader-kill leader-pause leader-stop
 }

@@ -1,5 +1,5 @@
 # Many clients on one mount: each commit, creation, append and rename takes effect at one instant between call and answer.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }

@@ -24,6 +24,7 @@ endif()
 add_test(NAME lint/cross COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cross.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/arm64) # it needs the network
 set_tests_properties(lint/cross PROPERTIES TIMEOUT 1800)
 set_tests_properties(lint/tidy PROPERTIES TIMEOUT 1800) # the hunt adds the analyzer
-qfs_long_tests(lint/headers lint/cross lint/package lint/configure lint/selftest)
+qfs_slow_tests(lint/headers lint/package lint/configure lint/selftest)
+qfs_long_tests(lint/cross)
 qfs_busy_tests(60 lint/tidy)
-qfs_slow_tests(60 lint/format)
+qfs_early_tests(60 lint/format)

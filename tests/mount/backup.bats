@@ -47,7 +47,6 @@ load ../lib/commands
     umount to
 }
 
-# bats test_tags=long
 @test "a backup of another cluster or of a later revision is kept under a second name" {
     local id file=$S/to/b.db
     mkdir "$S/to"
@@ -127,7 +126,6 @@ load ../lib/commands
     daemon_gone 0
 }
 
-# bats test_tags=long
 @test "compact --wipe says how to wait for its end, and status speaks of access tokens" {
     daemon_start
     quorumfs compact --wipe 2>said
@@ -150,7 +148,6 @@ load ../lib/commands
     ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
 }
 
-# bats test_tags=long
 @test "join takes the token of member add as a word or in a file, before or after DIR" {
     local port
     port=$(next_ports)
@@ -164,7 +161,7 @@ load ../lib/commands
     quorumfs check second && quorumfs check third
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "long work shows its progress on a terminal only" {
     local port pid
     port=$(next_ports)

@@ -132,7 +132,7 @@ assert count(d) == 3
 END
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "readers of a file that is replaced all the time always read one version" {
     put f '0'
     python3 - <<'END' &
@@ -154,14 +154,13 @@ END
     holds f '399'
 }
 
-# bats test_tags=long
 @test "what is replaced all the time can be used by name without a failure, whether there are others or not" {
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 4 40)"
     off shared
     within 60 python3 "$BATS_TEST_DIRNAME/../cluster/storm.py" "$T" "$T" "$(rounds_of 8 80)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "git works behind barriers" {
     git init -q r 2>/dev/null
     cd r
@@ -228,7 +227,6 @@ END
     wait $pid
 }
 
-# bats test_tags=long
 @test "without an answer in time everything that asks ends with ETIMEDOUT" {
     put f 'x'
     ln -s f l
@@ -303,7 +301,6 @@ END
     holds "../../.quorum/local/${T##*/}/d/f" 'x'
 }
 
-# bats test_tags=long
 @test "a caller that is never seen asleep keeps its working directory too, and the way from it to .quorum" {
     daemon_stop
     QUORUMFS_FAILPOINTS+=,fs.call.awake=error daemon_start
@@ -322,7 +319,7 @@ END
     cd "$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a barrier that is not answered in time leaves the working directory, and the way from it to .quorum" {
     daemon_stop
     daemon_start --timeout 2s

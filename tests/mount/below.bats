@@ -36,7 +36,6 @@ by_mount8() {
     refuses_programs 'not permitted'
 }
 
-# bats test_tags=long
 @test "a mount point of /etc/fstab is protected by itself, and others are left as they are" {
     quorumfs init "$DIR"
     by_mount8 "$DIR /elsewhere fuse.quorumfs defaults 0 0" rw
@@ -46,7 +45,6 @@ by_mount8() {
     refuses_programs 'not permitted'
 }
 
-# bats test_tags=long
 @test "a dead mount stays for as long as the next start fails" {
     daemon_start
     kill -9 "$(daemon_pid)"

@@ -49,7 +49,7 @@ health() { cat "$MNT/.quorum/health"; }
         "$(date -d "$(openssl x509 -in middle.pem -noout -enddate | cut -d= -f2)" +%s)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so is that of the authority itself" {
     start_with '+2 days' '+1 year' '-1 day'
     [[ $(health) == 'the certificate "/CN=root", above that in '*' expires in '* ]]
@@ -61,7 +61,7 @@ health() { cat "$MNT/.quorum/health"; }
         'the certificate "/CN=machine" has not begun by the clock of this machine'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a renewed certificate is not used before it has begun" {
     local end
     end_of_chain() { grep '^quorumfs_certificate_end' "$MNT/.quorum/metrics"; }

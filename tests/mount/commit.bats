@@ -465,7 +465,7 @@ assert see() == b"123", see()'
     holds f aabb
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "one program has more than a thousand files open that it writes to, and others write as well" {
     python3 -c '
 import os, resource

@@ -1,5 +1,5 @@
 # Many at once: readers of streams beside writers, compaction and kill -9 (streams.py); transactions against each other (transactors.py).
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }

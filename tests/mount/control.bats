@@ -156,7 +156,6 @@ refused() { # refused TEXT FILE: the write fails with EINVAL and changes nothing
 
 # ---- Second law --------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
 @test "nothing can be made, removed, renamed or linked" {
     local before=$(state) path
     while read -r path _; do
@@ -483,7 +482,7 @@ as() { setpriv --reuid="$1" --regid="$1" --clear-groups "${@:2}"; } # as UID COM
 }
 
 @test "settings of the member are shown" {
-    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 $(rounds_of 1m $((5 * QFS_TIME_SCALE))s) leased no"
+    same "settings" "$(cd "$Q/config" && cat id timeout reads insecure | paste -sd' ')" "1 1m leased no"
 }
 
 # ---- compact -----------------------------------------------------------------------------------------------------------------------

@@ -41,7 +41,7 @@ is_whole() { # is_whole FILE COMMAND...
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "Java copies them whole" {
     command -v java >/dev/null || skip "there is no java"
     echo 'import java.nio.file.*; class Copy { public static void main(String[] a) throws Exception {
@@ -52,7 +52,7 @@ is_whole() { # is_whole FILE COMMAND...
     cmp "$S/copy2" <(cat "${copies[1]}")
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a copy that grows after the stat fails for a program that goes by the size, and no other" {
     local file grow="head -c 900000 /dev/urandom >\$(mktemp $T/d/XXXXXX)"
     for file in "${copies[@]}"; do

@@ -14,7 +14,7 @@ as_tmpfs() { # as_tmpfs SEED
     within 40 python3 "$BATS_TEST_DIRNAME/differential.py" "$T" "$S/reference" "$1" 2000
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "three sessions that take turns see what they would see on tmpfs" {
     as_tmpfs "$QFS_SEED"
 }

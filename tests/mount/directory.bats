@@ -19,7 +19,6 @@ begin_closed() {
     line=$(quorumfs invite "$MNT")
 }
 
-# bats test_tags=long
 @test "a member that lives on in a container harms neither the log nor the mount of its successor" {
     local old
     daemon_start
@@ -70,7 +69,7 @@ begin_closed() {
     quorumfs check "$DIR"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member of several stops when its directory is deleted" {
     begin_closed
     quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
@@ -96,7 +95,6 @@ begin_closed() {
     fails_with 'did not finish: repeat' quorumfs mount "$DIR" "$MNT"
 }
 
-# bats test_tags=long
 @test "a join that was killed goes on with the same line, as the same member" {
     needs_failpoints
     begin_closed
@@ -113,7 +111,7 @@ begin_closed() {
     same members "$(cd "$MNT/.quorum/members" && echo *)" '1 2'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a port that is in use is refused before the invitation is used" {
     begin_closed
     fails_with 'another process listens on' \

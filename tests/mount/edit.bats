@@ -65,7 +65,7 @@ teardown() { leave_test; }
     kill $tail
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "no reader ever sees an empty or a half-written file" {
     needs_quorumfs
     x 'echo "<start>" > f'
@@ -181,7 +181,7 @@ assert os.pread(fd, 1 << 20, 0) == old[:5]'
     cp f f.new && cmp f f.new
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what cp copies within the tree is one content, however often it is overwritten" {
     head -c 300000 /dev/zero | tr '\0' a >"$S/a"
     head -c 300000 /dev/zero | tr '\0' b >"$S/b"

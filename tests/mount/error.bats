@@ -131,7 +131,7 @@ leave_room() { # leave_room SIZE: the quota is that much above what is used; it 
     holds f 'old\nlater\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "one user's uncommitted writes leave room for others" {
     needs_quorumfs
     chmod 777 .
@@ -155,7 +155,6 @@ leave_room() { # leave_room SIZE: the quota is that much above what is used; it 
     same size "$(stat -c %s mine)" 1048576
 }
 
-# bats test_tags=long
 @test "the contents of one user's open files leave room for root, and for small files" {
     needs_quorumfs
     needs_failpoints
@@ -189,7 +188,7 @@ P
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what open files show of edits, and lists of directories, count as contents" {
     needs_quorumfs
     needs_failpoints

@@ -129,7 +129,6 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
 
 # ---- When processes cannot be looked at ------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
 @test "while a look at one process stands still everybody else goes on" {
     needs_quorumfs
     needs_failpoints
@@ -153,7 +152,7 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a close whose process cannot be looked at in time fails, and is committed when nobody has the file any more" {
     needs_quorumfs
     needs_failpoints

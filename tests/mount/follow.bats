@@ -96,7 +96,7 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     same "its first words" "$(head -2 out | xargs)" 'quorumfs: there is no check quorumfs: there is no reload'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a slow rm -r leaves DIR as it was" {
     local file
     mkdir "$T/d" && echo 1 | tee "$T"/d/{conf,{1..12}}
@@ -111,7 +111,7 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     same files "$(find "$live/..data/" -type f | wc -l)" 13
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "no depth of directories stops a follower" {
     local deep
     deep=$(printf 'd/%.0s' {1..600})
@@ -142,7 +142,6 @@ follow_large_directory() {
     wait_until 20 draft_is_ready
 }
 
-# bats test_tags=long
 @test "the next copy of a large directory is linked in advance, and no old copy is used again" {
     local draft round
     follow_large_directory
@@ -160,7 +159,7 @@ follow_large_directory() {
     same layout "$(layout)" 'COPY ..data conf d'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "links that were made in advance keep nothing of a refused revision, and hide no local edit" {
     follow_large_directory
     mv "$T/d/1" "$T/d/refused" && echo typo >"$T/conf"
@@ -290,7 +289,7 @@ follow_large_directory() {
     same reloads "$(xargs <loaded)" '1 3'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "follow waits for its mount, and outlives it" {
     daemon_end
     follow "${hooks[@]}"
@@ -325,7 +324,6 @@ follow_large_directory() {
     same reloads "$(xargs <loaded)" '3 2'
 }
 
-# bats test_tags=long
 @test "a follower whose good copy cannot be reloaded says so, and tries again" {
     follow --reload "[ ! -e $S/down ] && ! grep crash conf || ! touch $S/down"
     runs 1
@@ -360,7 +358,6 @@ follow_large_directory() {
     fails_with "revision $(($(rev) - 1)) is refused" once --delay 1h "${hooks[@]}"
 }
 
-# bats test_tags=long
 @test "the followers of other users do not decide a wait" {
     report() { setpriv --reuid 1234 sh -c "printf 'n\t$1\t${T#"$MNT/"}\t1\t1\t99999\t0\t0\tno\n' >$MNT/.quorum/followers"; }
     mkdir src && echo 2 >src/conf
@@ -450,7 +447,7 @@ with_file() {
     fails_with 'has no TO' with_file TO=
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower keeps a wiped secret until it switches" {
     echo hunter2 >"$T/secret"
     once
@@ -467,7 +464,7 @@ nginx_conf() {
     echo "pid $S/nginx.pid; error_log $S/nginx.log; events {} http { access_log off; server { listen 127.0.0.1:$1; return 200; } }" >"$T/conf"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the manual's RELOAD that waits for a worker notices that nginx cannot take a port" {
     local reload nginx signal="kill -HUP \$(cat $S/nginx.pid)" check='nginx -e stderr -t -c "$PWD/conf"' status=0
     reload=$(sed -n "s/^RELOAD='\(newest.*\)'$/\1/p" "$BATS_TEST_DIRNAME"/../../fs/manual/*.md)

@@ -45,7 +45,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     [ -s "$DIR/ballast" ]
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a file system of 8 EiB takes writes after history was forgotten" {
     small_disk nr_blocks=2251799813685247
     start_on_disk --retain bytes:8M
@@ -54,7 +54,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     holds "$MNT/.quorum/health" 'ok\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "health warns before history goes, each passed bookmark is logged, and a backup still fits" {
     local second warned=0
     small_disk size=400m
@@ -75,7 +75,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     quorumfs backup "$MNT" "$S/backup.db"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a backup that begins at the end of a compaction still makes history go" {
     local small
     needs_failpoints
@@ -91,7 +91,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
 }
 
 # The copy fits only if less than a fifth of the history stays.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a backup makes history go until its copy fits, also if little is left of it" {
     small_disk size=400m
     start_on_disk
@@ -105,7 +105,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
 }
 
 # statvfs does not show the quota of a subvolume. If the log meets it first, the member stops.
-# bats test_tags=long
+# bats test_tags=slow
 @test "a used-up quota is a full disk: the member starts, refuses writes, and goes on with a larger one" {
     local n=0
     truncate -s 2G image && mkfs.btrfs -q image >/dev/null && mkdir disk && mount -o loop image disk
@@ -131,7 +131,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     wait_until 30 health_has '^ok$'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "deletions and then writes work again when a used-up quota is raised in small steps" {
     truncate -s 2G image && mkfs.btrfs -q image >/dev/null && mkdir disk && mount -o loop image disk
     btrfs quota enable disk
@@ -172,7 +172,7 @@ two_members() {
     save "$MNT.2/f" kept
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower whose database has no room for what it has taken waits for room" {
     local i
     two_members
@@ -190,7 +190,7 @@ two_members() {
     save "$MNT.2/f" again
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower with a full disk stays mounted, says so on all members, and catches up" {
     local i
     two_members

@@ -115,7 +115,6 @@ shown_in_history() {
     fails_with 'Permission denied' as_nobody "ls $Q/history/${T##*/}/e"
 }
 
-# bats test_tags=long
 @test "what one user has open leaves room for others" {
     needs_failpoints
     daemon_stop
@@ -140,7 +139,7 @@ P
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what one user lists leaves room for others" {
     needs_failpoints
     daemon_stop
@@ -224,7 +223,7 @@ P
     same map "$(python3 -c 'import mmap,sys,hashlib; f=open(sys.argv[1],"rb"); print(hashlib.sha256(mmap.mmap(f.fileno(),0,prot=mmap.PROT_READ)).hexdigest())' "$(then_at $r f)")" "${sum%% *}"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a large directory is listed whole as it was" {
     local r
     mkdir d
@@ -450,7 +449,7 @@ versions() { ls -v "$(past "$1")" | paste -sd' '; }
     exec 8<&-
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a long history is listed whole" {
     local r
     python3 - "$T/f" <<'E'
@@ -465,7 +464,7 @@ E
     holds "$(past f/$((r - 1000)))" '1299\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "random changes: every revision and every version is as it was, over compactions and new starts" {
     local seed=$QFS_SEED steps=(300 200 100)
     # All revisions are compared after each part. What a sanitizer can see is seen in fewer.
@@ -495,7 +494,7 @@ E
 
 compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "retain compacts by itself, oldest first, and the space is used again" {
     local r size i
     x "echo revisions:300 > $Q/config/retain"
@@ -511,7 +510,6 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     x "echo revisions:100000,bytes:2G > $Q/config/retain"
 }
 
-# bats test_tags=long
 @test "a bookmark holds compaction back, up to twice what is retained" {
     local r
     mkdir "$Q/bookmarks/slow"
@@ -542,7 +540,7 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     rmdir "$Q/bookmarks/b"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "bookmarks belong to who made them, and stay over a new start" {
     local r
     as_nobody "mkdir $Q/bookmarks/mine"

@@ -152,7 +152,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     mkdir "$L/a" # the name is free
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "touch renews; reading, listing and stat do not" {
     local begin looks
     mkdir "$L/a" "$L/b"
@@ -200,7 +200,7 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
 
 # ---- alive ----------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "alive: renewed while a process has it open for writing, and for its TTL after the last close" {
     mkdir "$L/a"
     echo 1 >"$L/a/keys/$t/f"
@@ -224,7 +224,6 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     gone "$L/a"
 }
 
-# bats test_tags=long
 @test "alive: held by children, ends with a process that is killed" {
     local child ttl=$(rounds_of 10 2)
     mkdir "$L/a" "$L/witness"

@@ -77,7 +77,7 @@ what_cannot_go_on_fails() { # SIGNAL
         '"$0" mount "$1/data" "$1/mnt" && "$0" stop --keep-mount "$1/mnt" && : <"$1/mnt/f"' "$QUORUMFS" "$S"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "nor do those of systemd's generators, which run in its cgroup" {
     local top rc=0
     top=$(findmnt -nfo TARGET -t cgroup2)/quorumfs-test.$$ || skip "there is no cgroup2"
@@ -112,7 +112,7 @@ what_cannot_go_on_fails() { # SIGNAL
     rmdir "$Q/txn/a" "$Q/txn/b" "$Q/leases/$t"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "log -f, announce and subscribe.sh go on without a gap" {
     local signal made
     "$QUORUMFS" announce "$T/service" up --ttl 1h -- sleep 1000 3>&- &
@@ -169,7 +169,7 @@ what_cannot_go_on_fails() { # SIGNAL
 }
 
 # The daemon notes a commit up to 10 ms after its answer. If it dies before, it reports a loss once.
-# bats test_tags=long
+# bats test_tags=slow
 @test "after a crash right after fsync, close and one rename both fail or both succeed" {
     actor_start A
     A open 3 "$T/f" wt
@@ -196,13 +196,12 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     A _exit
 }
 
-# bats test_tags=long
 @test "with other mount options the tree is mounted anew" {
     mounts_anew "other mount options" -o noexec
     daemon_stop && daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so it is when the notes are of another version, or incomplete" {
     needs_failpoints
     QUORUMFS_FAILPOINTS=fs.notebook.version=error mounts_anew "cannot read the notes"
@@ -210,7 +209,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     FULL=1 mounts_anew incomplete
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "and for another cluster in the same directory, where calls that have waited go on" {
     actor_start A
     away HUP
@@ -226,7 +225,6 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     daemon_stop && daemon_start
 }
 
-# bats test_tags=long
 @test "the keeper ends with the mount, or after linger; health tells of one that SIGTERM has ended" {
     local pid
     pid=$(keeper)
@@ -245,7 +243,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     ! mounted || fail "SIGHUP has left a mount without a keeper"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a crash between a note and its answer loses nothing" {
     needs_failpoints
     local hit
@@ -265,7 +263,7 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a daemon leaves while programs change a mapping under a lock" {
     needs_shared_mappings
     allow_log 'commit: commit of .* failed'
@@ -288,7 +286,7 @@ while True:
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the first release with linger takes the mount over, and gives it back" {
     local other
     other=$("$QFS_LIB/release.sh" f644c60)
@@ -308,7 +306,6 @@ while True:
     daemon_stop && daemon_start
 }
 
-# bats test_tags=long
 @test "rollback reads a revision that the kernel knows from before the restart" {
     local before
     before=$(<"$Q/revision")
@@ -321,7 +318,7 @@ while True:
     holds "$T/f" old
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "random programs go on over restarts, or are told that their writes are lost" {
     QUORUMFS_FAILPOINTS=fs.notebook.compare=error within 500 python3 -B \
         "$BATS_TEST_DIRNAME/../programs/restarted.py" "$QFS_SEED" "$(rounds_of 3 40)" "$S"

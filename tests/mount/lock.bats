@@ -316,7 +316,7 @@ E
     python3 -c 'import fcntl; fcntl.lockf(open("f", "r+"), fcntl.LOCK_EX | fcntl.LOCK_NB)'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "who waits to make a write lock of its read lock, and gets a signal, holds it as before or has got it" {
     within 60 python3 "$BATS_TEST_DIRNAME/../lib/upgrades.py" 6 6 "$T/f"
 }
@@ -496,7 +496,7 @@ E
 }
 
 # Each finds the end of the file by lseek(2), for which the kernel asks for the size. The answers to several who ask at once can cross.
-# bats test_tags=long
+# bats test_tags=slow
 @test "mailboxes that several append to under lockf lose no line" {
     within 60 python3 - <<'E'
 import fcntl, os

@@ -68,7 +68,6 @@ for i in range(100):
     holds f 'one|two|'
 }
 
-# bats test_tags=long
 @test "so it does while what it wrote through the other descriptor is being committed" {
     within 120 python3 -c '
 import fcntl, os
@@ -280,7 +279,7 @@ for i in range(20):
     others_see f new
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a lock does not publish a new content that a process of its session had begun before" {
     needs_quorumfs
     put f old
@@ -489,7 +488,7 @@ child.communicate()"; cat f'
     holds f 'a\nb\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a shell that is killed together with its command publishes nothing" {
     local group
     needs_quorumfs
@@ -538,7 +537,7 @@ os.close(copy)
 assert open("f").read() == "first second"'
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "a put costs such a process little more than one without sockets" {
     [[ ${QFS_TEST_FAILPOINTS-} != *fs.call.forbidden* ]] || skip "the daemon cannot see which descriptor is closed, and searches them all"
     with_sockets '

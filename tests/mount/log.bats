@@ -69,7 +69,6 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     absent g
 }
 
-# bats test_tags=long
 @test "names outlive a restore on another host and a renamed user; status says how far history reaches" {
     local began=$EPOCHSECONDS
     echo 1 >f && mv f g
@@ -188,7 +187,7 @@ Binary files a/$t/binary and b/$t/binary differ
     quorumfs diff head-1 | grep -qF $'+\e[2J'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a revision is a number, or a time as people write it" {
     local now text
     from() { quorumfs diff --json "$1" | json 'j["from_revision"]'; }
@@ -209,7 +208,7 @@ Binary files a/$t/binary and b/$t/binary differ
     ends_with 1 'out of range' quorumfs diff 2199-01-01
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "one file of .quorum/log is bounded and says where to go on; log shows all of it" {
     local i
     mkdir "$S/src" && (cd "$S/src" && seq 1500 | xargs touch)
@@ -222,7 +221,6 @@ Binary files a/$t/binary and b/$t/binary differ
     mkdir "$S/empty" && quorumfs publish "$S/empty" . >/dev/null
 }
 
-# bats test_tags=long
 @test "log and diff go over the gap of a restore, and stop where history is compacted" {
     local before
     echo 1 >f && echo 2 >f

@@ -85,12 +85,11 @@ each_call_fails_once() { # HOW ERROR
     grep -q 'the rename of .* fails once' "$MNT.log"
 }
 
-# bats test_tags=long
 @test "and after a crash" {
     each_call_fails_once KILL "Stale file"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a mark outlasts restarts, and is not made twice" {
     A open 3 "$T/f" wt
     A write 3 new
@@ -184,7 +183,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     holds "$T/g" old+
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "marks are bounded, and one user's flood ends no mark of another" {
     lose fail "$T/f" wt
     mkdir -m 777 "$T/many"
@@ -237,13 +236,13 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     expect_log 'qfs-helpers has died: it is started again'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "every revision of random scripts is one that a writer meant" {
     within 500 python3 -B "$BATS_TEST_DIRNAME/../programs/revisions.py" "$QFS_SEED" \
         "$(rounds_of 12 150)" "$S"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "also when strangers hold locks, and when the majority is lost" {
     within 500 python3 -B "$BATS_TEST_DIRNAME/../programs/revisions.py" \
         --faults kill,restart,lock,outage "$QFS_SEED" "$(rounds_of 3 40)" "$S"

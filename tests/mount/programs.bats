@@ -9,14 +9,14 @@ teardown() {
     leave_test
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "random programs that keep to their locks get the results of a tmpfs" {
     mount -t tmpfs none "$S"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" "$QFS_SEED" \
         "$(rounds_of 20 300)" "$S" "$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "so do random shell scripts without locks, and watchers get the final contents" {
     mount -t tmpfs none "$S"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/scripts.py" "$QFS_SEED" \
@@ -29,7 +29,7 @@ teardown() {
         "$(rounds_of 15 300)" "$S" "$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "processes that share a new LMDB database lose no transaction" {
     local how round
     mount -t tmpfs none "$S"

@@ -416,7 +416,6 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     same files "$(cd "$T/part" && echo ./*)" './f ./g ./h'
 }
 
-# bats test_tags=long
 @test "each command has help, and refuses wrong arguments with one line" {
     local name
     for name in status publish follow rollout log diff rollback lock announce backup remove config control migrate stop; do
@@ -433,7 +432,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     ends_with 2 'VALUE is missing' quorumfs announce f -- sleep 1
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "10,000 files with odd names are published, removed and brought back, each in one revision" {
     local before
     python3 -c 'import os, sys

@@ -100,7 +100,7 @@ teardown() { leave_test; }
     holds f 'old\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "readers always find the name while it is replaced" {
     x 'echo "<0>" > f'
     x 'for i in $(seq 200); do echo "<$i>" > new && mv new f; done; : > done' &
@@ -185,7 +185,6 @@ teardown() { leave_test; }
     same target "$(readlink d/l)" g
 }
 
-# bats test_tags=long
 @test "a directory of many files is renamed in one revision" {
     mkdir d
     (cd d && for i in {1..200}; do echo $i >f$i; done)

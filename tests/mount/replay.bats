@@ -118,7 +118,6 @@ load ../lib/replay
     usual_daemon
 }
 
-# bats test_tags=long
 @test "what a caller asked for whose time was up is told when it is done" {
     allow_log 'stopping with requests that were not answered in time'
     held_daemon --timeout 1s
@@ -133,7 +132,6 @@ load ../lib/replay
     usual_daemon
 }
 
-# bats test_tags=long
 @test "a directory that was looked up in its new place, while a local rename between directories waits" {
     mkdir -p a/x b c d
     touch c/f

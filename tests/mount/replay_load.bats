@@ -1,11 +1,10 @@
 # inotify for what other members change: many of them, fast ones, more than there is memory for.
-# bats file_tags=long
 load ../lib/harness
 load ../lib/replay
 
 # ---- How much, how fast -------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "ten thousand files at once" {
     local i n=10000
     # A sanitizer makes the watcher so slow that the kernel's queue for it overflows.
@@ -19,6 +18,7 @@ load ../lib/replay
     same "in order" "$(grep CLOSE_WRITE "$S/events" | cut -f 2 | sort -c -V 2>&1)" ''
 }
 
+# bats test_tags=timed
 @test "deep in the tree each change is told in good time" {
     local deep=$(printf 'd/%.0s' {1..1500}) i
     within 60 mkdir -p "$deep"
@@ -29,7 +29,7 @@ load ../lib/replay
     same closed "$(grep -c CLOSE_WRITE "$S/events")" 50
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a watcher that does not read keeps nobody waiting" {
     record "$S/events" "$T"
     kill -STOP "$recorder"
@@ -41,6 +41,7 @@ load ../lib/replay
     grep -q OVERFLOW "$S/events"
 }
 
+# bats test_tags=slow
 @test "a file that changes fast: its last change is told, and who reads then finds it" {
     echo 0 >f
     # With two kinds of events by turns, the kernel merges none for a watcher that is late.
@@ -68,6 +69,7 @@ load ../lib/replay
     same "its last event" "$(tail -1 "$S/events")" $'1\tf\tCLOSE_WRITE'
 }
 
+# bats test_tags=slow
 @test "what holds up one directory holds up no other" {
     mkdir a b
     record "$S/events" "$T/a" "$T/b"
@@ -80,6 +82,7 @@ load ../lib/replay
     same "in a, last" "$(grep -vP 'local\tMODIFY' "$S/events" | tail -1)" $'1\tf\tCLOSE_WRITE'
 }
 
+# bats test_tags=slow
 @test "what nobody can watch is left out" {
     mkdir -p a/b
     touch a/b/f
@@ -93,6 +96,7 @@ load ../lib/replay
     cd "$T"
 }
 
+# bats test_tags=slow
 @test "more changes than there is memory for are told all the same, once" {
     cd "$QFS_ROOT"
     daemon_stop
@@ -120,6 +124,7 @@ load ../lib/replay
     cd "$T"
 }
 
+# bats test_tags=slow
 @test "more changes than there is memory for: the way to each is as it was then" {
     local i
     cd "$QFS_ROOT"
@@ -146,6 +151,7 @@ load ../lib/replay
     usual_daemon
 }
 
+# bats test_tags=slow
 @test "after a database was installed, what is new is told" {
     echo old >f
     echo old >same

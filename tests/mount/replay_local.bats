@@ -49,7 +49,6 @@ END
     same events "$(cat "$S/events")" ""
 }
 
-# bats test_tags=long
 @test "a lock waits for that size until the timeout, or until the member stops" {
     cd "$QFS_ROOT" && daemon_stop
     QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start --timeout 2s
@@ -304,7 +303,7 @@ END
     holds g v
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "random local changes among others: the last event of a name is right" {
     local seed=$QFS_SEED i n
     echo "seed $seed"

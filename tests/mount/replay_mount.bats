@@ -1,10 +1,10 @@
 # inotify for what other members change, and the mount itself: other mounts over it, its end, and the processes that tell.
-# bats file_tags=long
 load ../lib/harness
 load ../lib/replay
 
 # ---- The mount ------------------------------------------------------------------------------------------------------------------------
 
+# bats test_tags=slow
 @test "a file that is bind-mounted elsewhere wakes its watchers" {
     echo old >f
     touch "$S/bound"
@@ -17,6 +17,7 @@ load ../lib/replay
     umount "$S/bound"
 }
 
+# bats test_tags=slow
 @test "a tree that is bind-mounted elsewhere is watched there too" {
     mkdir "$S/bound" e
     mount --bind e "$S/bound"
@@ -27,6 +28,7 @@ load ../lib/replay
     umount "$S/bound"
 }
 
+# bats test_tags=slow
 @test "who has a lease on a file gives it up, and watchers are told" {
     echo old >f
     python3 - "$S" <<'END' 3>&- &
@@ -46,6 +48,7 @@ END
     wait $holder
 }
 
+# bats test_tags=slow
 @test "what is mounted over a name is left alone" {
     echo old >f
     mkdir e d
@@ -65,6 +68,7 @@ END
     holds e/g v
 }
 
+# bats test_tags=slow
 @test "inotifywait -r follows a tree that is made elsewhere" {
     inotifywait -q -m -r --format '%w%f %e' . >"$S/seen" 3>&- &
     local watcher=$!
@@ -76,6 +80,7 @@ END
     kill $watcher
 }
 
+# bats test_tags=timed
 @test "a daemon that is killed leaves no mount on which everybody hangs" {
     local i writer
     cd "$QFS_ROOT"
@@ -97,6 +102,7 @@ END
     cd "$T"
 }
 
+# bats test_tags=timed
 @test "a worker that is stuck is replaced" {
     cd "$QFS_ROOT"
     daemon_stop
@@ -113,6 +119,7 @@ END
     cd "$T"
 }
 
+# bats test_tags=slow
 @test "no worker for a while: what waits is told when there is one" {
     allow_log 'no worker can be had now'
     cd "$QFS_ROOT"
@@ -130,6 +137,7 @@ END
     usual_daemon
 }
 
+# bats test_tags=slow
 @test "the replayer out of descriptors: what waits is told when it has some" {
     usual_daemon
     local supervisor=$(pgrep -P "$(daemon_pid)" -f "mount $DIR" | head -1)
@@ -142,6 +150,7 @@ END
     sees $'f CREATE\nf MODIFY\nf CLOSE_WRITE'
 }
 
+# bats test_tags=slow
 @test "its process is started again after a kill, and watchers miss nothing" {
     usual_daemon
     record "$S/events" "$T"
@@ -157,6 +166,7 @@ END
     usual_daemon
 }
 
+# bats test_tags=slow
 @test "a read-only mount has no such process, and serves" {
     echo v >f
     cd "$QFS_ROOT"
@@ -167,6 +177,7 @@ END
     usual_daemon
 }
 
+# bats test_tags=slow
 @test "another user's mount below a directory that only the user may search" {
     local nobody=(setpriv --reuid=65534 --regid=65534 --clear-groups)
     within 5 "${nobody[@]}" fusermount3 --version || skip "fusermount3 is not there for others"

@@ -67,7 +67,7 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     A fails ENOTCONN close 3 || true
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "an acknowledged write survives the kill that follows it at once" {
     local i
     for i in 1 2 3 4 5; do
@@ -307,7 +307,7 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "fsync waits for what another process's close is committing, and says what becomes of it" {
     needs_failpoints
     daemon_stop
@@ -346,7 +346,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a write that is not answered in time fails with ETIMEDOUT, and the mount works on" {
     needs_failpoints
     daemon_stop
@@ -363,7 +363,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     [ ! -e f ] || same size "$(stat -c %s f)" 10
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a new file whose commit was not answered in time is a file like others once it has come" {
     needs_failpoints
     daemon_stop
@@ -384,7 +384,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
 }
 
 # A member without a quorum needs seconds to stop. Here a commit that is held makes it last.
-# bats test_tags=long
+# bats test_tags=slow
 @test "check and init --from wait for a member whose stop takes long" {
     needs_failpoints
     local check init
@@ -443,7 +443,7 @@ except OSError as e: said = os.strerror(e.errno)
 open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     CLOSING=$!
 }
-# bats test_tags=long
+# bats test_tags=slow
 @test "a close that is being looked at when the member stops is committed" {
     needs_failpoints
     echo old >f
@@ -479,7 +479,7 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     same content "$(cat f)" newer
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "many mounts and kills in a row" {
     local i
     for i in 1 2 3 4 5 6; do

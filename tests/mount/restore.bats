@@ -40,7 +40,6 @@ restore() {
     quorumfs check "$DIR"
 }
 
-# bats test_tags=long
 @test "retain counts the revisions that there are, and not those that were skipped" {
     restore
     mkdir "$MNT"/d{1..50}
@@ -50,7 +49,7 @@ restore() {
     same "the first compaction" "$(cat compact)" $(($(rev) - 40))
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the jump can be chosen, or left out" {
     restore --bump-revision 0
     same revision "$(rev)" "$backup"
@@ -63,7 +62,6 @@ restore() {
         quorumfs init "$S/x" --id 1 --cluster 1=127.0.0.1:1,2=127.0.0.1:2 --from "$S/none.db"
 }
 
-# bats test_tags=long
 @test "a mount after an interrupted restore creates no empty tree, and the restore can be repeated" {
     needs_failpoints
     daemon_start

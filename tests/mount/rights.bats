@@ -232,7 +232,6 @@ with open("t", "xb", buffering=0) as t:
     others_see f old
 }
 
-# bats test_tags=long
 @test "threads that each rewrite a file publish only their own values" {
     within 120 python3 -c '
 import sys, threading

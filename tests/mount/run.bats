@@ -124,7 +124,7 @@ END
     holds "$T/plain" 'kept\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "announce passes a signal on while the member is stopped" {
     background announce "$T/f" v -- sh -c 'trap "touch got" USR1; echo $$ >begun; until [ -e end ]; do sleep 0.05; done'
     wait_until 10 test -s begun
@@ -148,7 +148,7 @@ END
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member that is stopped cannot say that the lock is lost: the command is ended all the same" {
     echo 4s >"$MNT/.quorum/config/session-ttl"
     allow_log 'was not kept alive'

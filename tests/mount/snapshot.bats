@@ -68,7 +68,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     same "who" "$(sqlite3 "$S/b.db" "SELECT DISTINCT writer_uid, writer_command FROM history WHERE name = 'f'")" '0|bash'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "it is one revision while writers run" {
     local i
     echo 0 >a; echo 0 >b
@@ -115,7 +115,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     wait_until 5 eval 'exec 7<"$Q/snapshot.db"'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a reader that stalls holds nobody up" {
     local before i
     exec 8<"$Q/snapshot.db"
@@ -143,7 +143,6 @@ E
     same "files in DIR" "$(ls "$DIR" | grep -c snapshot)" 0
 }
 
-# bats test_tags=long
 @test "a data directory whose file system has no files without names" {
     needs_failpoints
     cd /
@@ -220,7 +219,7 @@ flip() { # flip FILE OFFSET: one bit
 f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek(int(sys.argv[2])); f.write(bytes([b ^ 0x10]))' "$@"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a flipped bit anywhere is found, or is where nothing is" {
     local size i off
     echo v >f
@@ -253,7 +252,7 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
 }
 
 # As after a power cut: SQLite has lost its newest transactions, the log has them. The disk can be read only.
-# bats test_tags=long
+# bats test_tags=slow
 @test "what only the log of a data directory has is in the new cluster, too" {
     local N
     DIR=$S/old MNT=$QFS_ROOT/old daemon_start
@@ -280,7 +279,6 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
 }
 
 # A byte that the disk has changed.
-# bats test_tags=long
 @test "a damaged log of a data directory is refused, with what can be done" {
     local N segment
     DIR=$S/old MNT=$QFS_ROOT/old daemon_start

@@ -5,7 +5,7 @@ teardown_file() { nothing_left; }
 # A directory and a mount point of its own for each test.
 setup() {
     needs_quorumfs
-    ! in_hunt || unset QUORUMFS_TIMEOUT
+    ! is_timed || unset QUORUMFS_TIMEOUT
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
     DIR=$S/data MNT=$S/mnt
     mkdir -p "$MNT"
@@ -205,7 +205,6 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     daemon_gone 0
 }
 
-# bats test_tags=long
 @test "a mount follows at once on an umount" {
     local i
     for i in 1 2 3 4 5; do
@@ -246,7 +245,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
 
 # ---- Refusals -------------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a second daemon on the same DIR is refused" {
     local what
     daemon_start
@@ -348,7 +347,6 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     absent "$DIR"
 }
 
-# bats test_tags=long
 @test "help and version are understood as words, and help about one command is short" {
     same version "$(quorumfs version)" "$(quorumfs --version)"
     same help "$(quorumfs help)" "$(quorumfs --help)"
@@ -679,7 +677,6 @@ by_mount8() { # it makes no cluster, and mounts one that is there
 }
 
 # The process still ends when umount has returned. A writer that stays unanswered for a moment makes sure of it.
-# bats test_tags=long
 @test "check and init --from wait for the process of a mount that was just taken away" {
     local i
     for i in 1 2 3; do
@@ -694,7 +691,6 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     done
 }
 
-# bats test_tags=long
 @test "check looks at a directory where nothing can be written, with a WAL and without one" {
     local revision
     daemon_start
@@ -779,7 +775,6 @@ by_mount8() { # it makes no cluster, and mounts one that is there
     same "after two have left" "$(summary)" "$S/joined: healthy, revision 7, 1 more voter may fail"
 }
 
-# bats test_tags=long
 @test "status of a mount that does not answer, or whose process has died, says so soon" {
     local rc=0 begin=$(date +%s%N)
     daemon_start

@@ -135,7 +135,7 @@ sys.exit(libc.renameat2(-100, b"b", -100, b"c", 2) and ctypes.get_errno())'
     becomes lines '' there a/b
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "in a tree that is deeper than any path each change is told, and costs little" {
     allow_log 'replay: watchers were not told of a change .*: File name too long' # streams have no such limit
     local before after
@@ -419,7 +419,7 @@ P
     becomes "from the compacted revision on" 'put a' here "$r"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a stream that is behind a compaction ends with ESTALE, never with a gap" {
     within 60 python3 - "$Q" "$t" "$T" <<'P'
 import errno, os, sys
@@ -525,7 +525,6 @@ P
     same "who names it may see it" "$(as_nobody head -1 "$Q/since/$R0/$t/open/d/f/.events" 2>/dev/null | cut -f2)" put
 }
 
-# bats test_tags=long
 @test "while it is looked up who has asked for events, others write and open streams" {
     needs_failpoints
     local i fd told
@@ -621,7 +620,7 @@ P
     becomes "and resumes" 'put g' here "$(tail -1 "$S/out" | cut -f1)"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "pages that were read for streams which nobody reads are bounded for each user" {
     needs_failpoints
     local from

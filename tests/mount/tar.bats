@@ -247,7 +247,7 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     becomes status 'failed tree.tar: it was closed before the end of the archive' cat "$X/status"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a tar that is killed publishes nothing" {
     local pid i
     mkdir -p "$S/in/$t"; for i in {1..300}; do head -c 9000 /dev/urandom >"$S/in/$t/$i"; done
@@ -332,7 +332,7 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     same "group and mode of a directory on the way" "$(stat -c '%g %a' group/way)" '77 2755'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "more than a transaction may have is told with its limits" {
     begin a
     python3 -c '
@@ -343,7 +343,7 @@ t.close()' "$t" >"$X/tree.tar" 2>/dev/null || true
     same status "$(cat "$X/status")" "failed tree.tar: \"$t/many/16383\": more than a transaction may have, which is 16384 changes and 64 MiB"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "more files than there are inode numbers in stock" {
     mkdir -p "$S/in/$t"
     python3 -c '

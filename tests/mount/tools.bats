@@ -149,7 +149,7 @@ chmod +x s.sh; printf "1 2\n3 4\n" > in; ./s.sh 2>/dev/null; cat out rw'
     (($(du -s here/t | cut -f1) >= 100)) # blocks
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "git: init, add, commit, branch, merge, clone, gc, fsck, status" {
     as_on_disk 'git init -q -b main repo && cd repo && for i in 1 2 3 4 5 6 7 8 9; do echo $i > f$i; done && git add . && git commit -q -m one
         git checkout -q -b side && echo side > s && git add s && git commit -q -m two && git checkout -q main && echo main > m && git add m && git commit -q -m three
@@ -158,7 +158,7 @@ chmod +x s.sh; printf "1 2\n3 4\n" > in; ./s.sh 2>/dev/null; cat out rw'
         git gc -q && git fsck --full && git stash list && git diff --stat main pushed && git tag -m t v1 && git describe && git archive v1 | tar -t && cd .. && rm -rf repo/.git copy/.git'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "git: a clone and a fetch of a pack, which threads unpack" {
     as_on_disk 'git init -q -b main repo && cd repo && for i in $(seq 120); do { seq 200; echo $i; } > f$i; done && git add . && git commit -q -m one && cd ..
         git -c pack.threads=4 clone -q --no-local repo copy && cd repo && for i in $(seq 120); do echo $i >> f$i; done && git commit -q -a -m two && cd ../copy

@@ -42,7 +42,7 @@ teardown() { leave_test; }
     rm -r directory-1
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a large directory lists each name once, also while it is being emptied" {
     (cd "$T" && for i in $(seq 1500); do : >f$i; done)
     same names "$(ls -f | grep -c '^f')" 1500

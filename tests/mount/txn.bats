@@ -673,7 +673,7 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     fails_with 'File too large' x "head -c 2000000 /dev/zero > $X/f"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "more than 64 MiB is E2BIG, and less is committed in parts" {
     begin a
     local i
@@ -687,7 +687,7 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     rm -f f*
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "nothing gets past 64 MiB, however it is written" {
     echo old >f
     begin a
@@ -755,7 +755,7 @@ P
     echo 1M >"$Q/config/max-value"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the last operation that there is room for can be used" {
     needs_failpoints
     daemon_stop
@@ -783,7 +783,7 @@ P
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "thousands of files are changed and then removed in one transaction" {
     begin a
     (cd "$X" && within 60 python3 -c 'for i in range(3000): open("%d" % i, "w").close()')
@@ -799,7 +799,7 @@ open("left", "w").close()')
     same "what is left" "$(ls)" left
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "what all transactions of a user keep in memory is bounded" {
     mkdir -m 777 d
     as_nobody timeout $((60 * QFS_TIME_SCALE)) python3 - "$Q/txn" "$t" <<'P'
@@ -875,7 +875,7 @@ P
     daemon_start
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "finished ones take no room from others, and when there is none that is said" {
     needs_failpoints
     local i uid
@@ -929,7 +929,6 @@ P
     fails_with 'Stale file handle' cat "$X/f"
 }
 
-# bats test_tags=long
 @test "one that nobody uses ends" {
     needs_failpoints
     begin a

@@ -118,7 +118,6 @@ restart_with() { # restart_with FAILPOINTS
 }
 
 # Here the kernel keeps names for 20 s and the replayer is slow, so neither hides a stale name.
-# bats test_tags=long
 @test "the names that the kernel keeps of a lease's files are gone when the lease ends" {
     needs_failpoints
     mkdir "$Q/leases/l"

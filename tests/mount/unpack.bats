@@ -162,7 +162,6 @@ refuses() { # refuses REASON COMMAND...
  and 16384 in all" odd too-many-xattrs
 }
 
-# bats test_tags=long
 @test "a directory that is repeated without end is refused" {
     rm "$QFS_ROOT/pause"
     refuses "\"$t/d\": more than a transaction may have, which is 16384 changes and 64 MiB" \
@@ -183,7 +182,7 @@ while not select.select([0], [], [], 0.001)[0]:
 print(most // 1000000)' "$(daemon_pid)" "$MNT"
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "no archive holds the mount's loop for more than 50 ms" {
     local kind most
     rm "$QFS_ROOT/pause"

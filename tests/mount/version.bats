@@ -79,7 +79,7 @@ os.write(3, b\"def\")"; exec 3>&-'
     holds f abcdef
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "threads of one process read whole versions while others of it write in place" {
     needs_quorumfs
     put f "$(printf 'a%.0s' {1..50})"
@@ -106,10 +106,10 @@ w.join()
 assert torn == 0, "%d torn" % torn'
 }
 
-# bats test_tags=long
 # With `reads = cached` the kernel answers a stat without a lock, and quorumfs-rare(7) has the race
 # that follows. It ends with the first answer that the kernel takes after the writer's open. So
 # there a stat counts only if it lies between the writer's fstat and the end of its close.
+# bats test_tags=slow
 @test "who asks for the size all the time is never told one that a writer has not committed" {
     needs_quorumfs
     local rounds=$(rounds_of 100 2000)
@@ -213,7 +213,7 @@ for i in range(30):
 assert compared'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "git finds a fresh clone unchanged" {
     git init -q g
     (cd g && for i in $(seq 20); do echo "$i" >"f$i"; done && git add . && git -c user.name=a -c user.email=a@b commit -qm 1)

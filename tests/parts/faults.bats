@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # Followers with a line while members die, lag, are replaced and are restored.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -33,6 +32,7 @@ change_some() {
     date +%N >"$M1/$T/nginx/conf"
 }
 
+# bats test_tags=timed
 @test "the copy comes to the part over kills, compactions and wipes" {
     local round id
     RANDOM=$QFS_SEED
@@ -57,6 +57,7 @@ change_some() {
     same "files with the secret" "$(grep -rl hunter2 "$S/out" "$live" 2>&1)" ''
 }
 
+# bats test_tags=slow
 @test "publish --wait waits for the only follower, whose member has just fallen silent" {
     local id other status=0
     invite --only "$T/nginx"
@@ -73,6 +74,7 @@ change_some() {
     wait_all_follow
 }
 
+# bats test_tags=slow
 @test "a token without a follower does not make --undo wait until a short delay is over" {
     invite --only "$T/nginx"
     quorumfs token create "$T-spare" --read "$T/nginx" --mount "$M1" -o spare
@@ -84,6 +86,7 @@ change_some() {
     holds "$live/conf" '1\n'
 }
 
+# bats test_tags=slow
 @test "nor does a delayed follower that connects only during the wait" {
     local id publisher
     invite --only "$T/nginx"
@@ -103,6 +106,7 @@ change_some() {
     holds "$live/conf" '1\n'
 }
 
+# bats test_tags=slow
 @test "a member that lags sends nothing that was written after the revocation" {
     local id other
     needs_failpoints
@@ -123,6 +127,7 @@ change_some() {
     holds live/conf '1\n'
 }
 
+# bats test_tags=slow
 @test "an announced file outlives its member without a write, and goes when its machine dies" {
     local id before keeper
     invite --write "$T/up"
@@ -140,6 +145,7 @@ change_some() {
     wait_until 60 test ! -e "$M1/$T/up"
 }
 
+# bats test_tags=slow
 @test "an announced file outlives a member that hangs" {
     local id before keeper
     invite --write "$T/up"
@@ -159,6 +165,7 @@ change_some() {
     same revision "$(getfattr --only-values -n user.quorum.mod_revision "$M1/$T/up")" "$before"
 }
 
+# bats test_tags=slow
 @test "a follower that is connected learns of a member's new address" {
     local id port
     invite --only "$T/nginx"
@@ -175,6 +182,7 @@ change_some() {
     has conf 2
 }
 
+# bats test_tags=slow
 @test "a line ends at its time, also for a follower that is connected" {
     invite --only "$T/nginx" --for 5s
     start_stranger follow "$T/nginx" live --line line
@@ -182,6 +190,7 @@ change_some() {
     quorumfs status "$M1" --parts | grep -E "^  $T +ended +0"
 }
 
+# bats test_tags=slow
 @test "after a restore a member without a mount serves the line, and manages lines" {
     local data=$QFS_ROOT/restored
     invite --only "$T/nginx"

@@ -2,7 +2,6 @@
 # Each scenario runs by mount and by token, as root and without, and in both layouts. The everyday run
 # takes two of the eight, which differ in all three.
 # shellcheck disable=SC2016,SC2153,SC2154
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -111,7 +110,7 @@ coming_and_going() {
 
 @test "a follower is starting until its service is there, and departs at SIGTERM" { in_each_way coming_and_going; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "each follower has its own lasting place in a span of delays" {
     local name
     for name in a b c a; do

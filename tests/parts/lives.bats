@@ -51,7 +51,7 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     quorumfs rollout "$M1/$T" | grep 'nobody follows it'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower that has moved to another member, and has departed there, is not lost" {
     follower a --via "$(<"$M1/.quorum/members/3/address")" && rollout_says '1 runs it'
     member_end 3 && cd "$S" && kill "$job" && { wait "$job" || true; }
@@ -63,7 +63,7 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     wait_until 60 total_is followers_silent 0
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower departs at the member that it was connected to, so that no other one has to say so" {
     local i all=()
     for i in {1..16}; do follower "f$i" && all+=("$job"); done
@@ -88,7 +88,7 @@ come_and_go() {
     done
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "of 100 good publishes while followers come and go, none is undone" {
     local i all=() failed=0
     follower canary && rollout_says '1 runs it'
@@ -102,7 +102,7 @@ come_and_go() {
     same undone "$failed" 0
 }
 
-# bats test_tags=long
+# bats test_tags=timed
 @test "of 100 publishes with one follower cut off, each report shows it" {
     local i
     follower a && follower b && rollout_says '2 run it'

@@ -38,7 +38,6 @@ teardown() { leave_parts_test; }
     ! grep -F "$(head -c 30 line | tail -c 24)" out "$M1.log" "$M2.log" || false
 }
 
-# bats test_tags=long
 @test "rollout, --wait, --undo and --now count followers with a line" {
     invite --only "$T/nginx" --only "$T/hosts"
     quorumfs invite "$M1" --name "$T-away" --only "$T/nginx" >/dev/null
@@ -60,7 +59,7 @@ teardown() { leave_parts_test; }
 }
 
 # The pipe "go" holds a follower while the announcement comes.
-# bats test_tags=long
+# bats test_tags=slow
 @test "an announcement takes neither --now from a change nor --undo from its publisher" {
     local publisher
     invite --only "$T/nginx"
@@ -92,7 +91,7 @@ teardown() { leave_parts_test; }
     rmdir "$M1/.quorum/leases/$T"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "clones that share a line count each, and a revoked follower is not waited for" {
     invite --only "$T/nginx" --only "$T/typo"
     quorumfs invite "$M1" --members >>line && quorumfs invite "$M1" --members >>line
@@ -139,7 +138,7 @@ teardown() { leave_parts_test; }
     same "leases that are left" "$(ls "$M1/.quorum/leases")" ''
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "announcements cannot leave directories without end, and hide no follower that has died" {
     local long way
     invite --only "$T/nginx" --write "$T/up"
@@ -157,7 +156,7 @@ teardown() { leave_parts_test; }
     quorumfs announce "$T/up/7/${way}f" x --line line -- true
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "--wait waits for a follower whose line has just been changed" {
     invite --only "$T/nginx"
     start_stranger follow "$T/nginx" live --line line --check '! grep typo conf'
@@ -170,7 +169,6 @@ teardown() { leave_parts_test; }
     fails_with 'was refused' quorumfs publish src "$M1/$T/nginx" --wait
 }
 
-# bats test_tags=long
 @test "a directory that was published with --now elsewhere waits for the delay" {
     mkdir src && echo other >src/f
     quorumfs publish src "$M1/$T/new/w" --now
@@ -183,7 +181,6 @@ teardown() { leave_parts_test; }
     absent live/f
 }
 
-# bats test_tags=long
 @test "an old --now does not hasten a follower that connects again" {
     invite --only "$T/nginx" --only "$T/hosts"
     start_stranger follow "$T" other --line line --delay 1h # it keeps the member's views
@@ -200,7 +197,7 @@ teardown() { leave_parts_test; }
     absent live/hosts/f
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member answers alike for what is outside and what is not there" {
     mkdir "$M1/$T"/{nginx2,hosts/web70,services} && touch "$M1/$T"/{nginx2,hosts/web70}/f
     ln -s ../db "$M1/$T/nginx/link" && ln -s ../db "$M1/$T/services/web7"
@@ -211,7 +208,7 @@ teardown() { leave_parts_test; }
     holds "$M1/$T/db/password" 'hunter2\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "bad input is refused by name, and no rollback of the root brings a revoked line back" {
     local before
     ends_with 2 'an access token needs --name' quorumfs invite "$M1" --only x

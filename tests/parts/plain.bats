@@ -20,7 +20,6 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
     fails_with 'Read-only file system' plain "$tree" etc --state small/a/b
 }
 
-# bats test_tags=long
 @test "random trees end as rsync leaves them, also after kills" {
     within 800 python3 -B "$BATS_TEST_DIRNAME/plain.py" "$tree" "$(rounds_of 12 300)" 3>&-
 }
@@ -196,7 +195,7 @@ flushes() { # flushes OPTION...: of one changed file
     ASAN_OPTIONS=detect_leaks=0 within 60 strace -fe fsync,syncfs,fdatasync "$QUORUMFS" follow "$tree" --once --state state "$@" 2>&1 | grep -c 'sync'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the flushes of a change do not grow with the directories" {
     local few
     mkdir "$tree"/a{1..20} && few="$(flushes live) $(flushes etc --plain)"
@@ -212,7 +211,7 @@ flushes() { # flushes OPTION...: of one changed file
     holds private/live/conf '1\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a running follower fills its directory again after that was removed" {
     "$QUORUMFS" follow --plain --state state "$tree" live &>>out 3>&- &
     jobs+=("$!")

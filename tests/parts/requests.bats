@@ -55,15 +55,15 @@ check() { within 300 python3 -B "$BATS_TEST_DIRNAME/token_requests.py" "$1" "$M1
 @test "a revocation ends an upload" { check revocation; }
 @test "requests past the limits are refused" { check limits; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a hundred slow uploads take bounded memory, and hold up nobody" { check slow_uploads; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a put whose connection is cut at any message commits at most once, and its status is true" { check cuts; }
 
 address_of() { cat "$M1/.quorum/members/$1/address"; }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the same if the member is killed" {
     local round status commits
     quorumfs token create "$T" --publish "$T" --via "$(address_of 3)" -o token --mount "$M1"
@@ -78,7 +78,7 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
     done
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower that is killed during --wait fails it" {
     quorumfs token create "ci$T" --publish "$T/nginx" -o token --mount "$M1"
     invite --only "$T/nginx"
@@ -91,7 +91,7 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
     holds "$M1/$T/nginx/conf" '1\n'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a change that was checked before a revocation does not commit after it" {
     needs_failpoints
     member_end 3
@@ -111,7 +111,7 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
 round_trips() { within 120 "$QFS_LIB/round_trips.py" "$QUORUMFS" "$@" --token-file token; }
 
 # They are TCP, TLS, the greeting, the listing and the change. A large change first asks for room.
-# bats test_tags=long
+# bats test_tags=slow
 @test "the round trips of a publish do not grow with its files" {
     local row
     quorumfs token create "$T" --publish "$T" -o token --mount "$M1"

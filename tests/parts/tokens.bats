@@ -61,7 +61,6 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     ends_with 1 'there is no token' token revoke "$T"
 }
 
-# bats test_tags=long
 @test "a rotation that would leave too many old secrets says so" {
     create --read "$T/nginx"
     for _ in {1..7}; do token rotate "$T" -o token; done
@@ -69,7 +68,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     token rotate "$T" --grace 0s -o token
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a watch with --read alone sees changes, until the grace period of its secret ends" {
     local status=0
     create --read "$T/nginx"
@@ -119,7 +118,6 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     wait_until 60 says 1 '^ok$'
 }
 
-# bats test_tags=long
 @test "a lasting address leads to members that the token never knew, but to no other cluster" {
     local address name
     address=127.0.0.1:$(free_port)
@@ -184,7 +182,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     ends_with 1 'older than the token may see' stranger get "$T/db/password" --at "$before"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a watch fails when a restore has taken back what it has shown" {
     local address watcher
     address=127.0.0.1:$(free_port)
@@ -204,7 +202,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     grep 'skipped by a restore' out
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a follower that has lost its members says so when they come back as a restored cluster" {
     local address
     address=127.0.0.1:$(free_port)

@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # Nothing outside a part leaves the member: worlds.py. Each world is a cluster of one.
 # shellcheck disable=SC2154
-# bats file_tags=long
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
@@ -28,7 +27,7 @@ worlds() { within 600 python3 -B "$BATS_TEST_DIRNAME/worlds.py" "$@" 3>&-; }
     worlds "$(rounds_of 25 300)" "$QFS_ROOT"/m{a,b}
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the control: without any one rule for waking, a listing goes wrong" {
     local rule
     needs_failpoints

@@ -3,7 +3,7 @@
 # a disk of its own. disks.py records them, and makes the disks of any moment from that record.
 #
 # QFS_CUTS says how many moments of each record are tried.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2119 # members_start starts all
 load ../lib/harness
 load ../lib/cluster

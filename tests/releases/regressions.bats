@@ -1,10 +1,10 @@
 #!/usr/bin/env bats
 # What worked in an earlier release goes on working. Add each new release to setup_file.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 setup_file() {
     local commit
-    for commit in ff248f68 c1222c0e; do # 0.4.1 and 0.5.0
+    for commit in ff248f68 c1222c0e 60e9f7e9; do # 0.4.1, 0.5.0 and 0.6.0
         "$QFS_LIB/release.sh" $commit ||
             fail "release $commit cannot be built: is it in the history of this source?"
     done >"$BATS_FILE_TMPDIR/releases"

@@ -3,7 +3,7 @@
 # QFS_SERVICES_SECONDS says for how long it goes on after its first round (60).
 # Run `tests/services/container.sh archive` once before, which needs the network.
 # shellcheck disable=SC2154
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
 

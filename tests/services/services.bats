@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # What `rollout` says is what the service serves: judge.py. QFS_SERVICES_SECONDS says for how long it
 # goes on after its first round (60), and QFS_SERVICES which services it asks.
-# bats file_tags=long
+# bats file_tags=timed
 load ../lib/harness
 load ../lib/commands
 setup_file() { mount_file; }

@@ -23,7 +23,7 @@ foreach(list leases writes changes wishes)
         set_tests_properties(sim/scenes/${list} PROPERTIES WORKING_DIRECTORY /dev/shm)
     endif()
 endforeach()
-qfs_long_tests(sim/scenes/leases) # it lets timeouts run, with each rule and without it
+qfs_slow_tests(sim/scenes/leases) # it lets timeouts run, with each rule and without it
 
 # qfs_sim_test(NAME OPTION...)
 function(qfs_sim_test name)
@@ -31,16 +31,20 @@ function(qfs_sim_test name)
     # The label, since that of the folder is lost with another working directory; no leaks, since crashed members leave their memory.
     set_tests_properties(sim/${name} PROPERTIES LABELS sim TIMEOUT 900 ENVIRONMENT "LSAN_OPTIONS=detect_leaks=0")
     if(name MATCHES "^without/")
-        qfs_long_tests(sim/${name})
+        qfs_slow_tests(sim/${name})
     endif()
     if(EXISTS /dev/shm) # where the stores are made
         set_tests_properties(sim/${name} PROPERTIES WORKING_DIRECTORY /dev/shm)
     endif()
 endfunction()
 
-# qfs_sim_range(NAME FIRST EVERYDAY LONG OPTION...): a few seeds from FIRST on every day, and many
-# from QFS_SEED on in the hunt.
+# qfs_sim_range(NAME FIRST EVERYDAY LONG OPTION...): a few seeds from FIRST on in the quick tests, a
+# tenth of LONG more in CI, and LONG seeds from QFS_SEED on in the hunt.
 function(qfs_sim_range name first everyday long)
+    math(EXPR next "${first} + ${everyday}")
+    math(EXPR more "${long} / 10")
+    qfs_sim_test(${name}-slow ${ARGN} -s ${next} -n ${more})
+    qfs_slow_tests(sim/${name}-slow)
     if(QFS_SANITIZE) # each costs about ten times as much
         math(EXPR long "${long} / 10")
     endif()
@@ -56,11 +60,11 @@ qfs_sim_range(five 10001 20 1500 -m 5)
 qfs_sim_range(seven 20001 20 1500 -m 7)
 qfs_sim_range(one_grows 30001 20 1500 -m 1)
 qfs_sim_range(store 40001 2 60 -f)
-qfs_sim_range(lives 60001 1 40 -l -t 12000)
-qfs_sim_range(reads 70001 1 40 -l -d -t 12000)
-qfs_sim_range(locks 90001 2 400 -k)
+qfs_sim_range(lives 60001 2 40 -l -t 12000)
+qfs_sim_range(reads 70001 2 40 -l -d -t 12000)
+qfs_sim_range(locks 90001 6 400 -k)
 qfs_sim_range(progress 100001 1 40 -p -d -t 12000)
-qfs_sim_range(sick 110001 10 400 -i)
+qfs_sim_range(sick 110001 5 400 -i)
 qfs_sim_test(lost_frames -l -s 60004 -n 1 -t 4000)
 qfs_sim_test(slewed -l -D -s 60079 -n 1 -t 12000)
 # Standbys are far behind a lone voter that proposes several entries in a row.
@@ -70,7 +74,7 @@ qfs_sim_test(catch_up -m 1 -s 998825783 -n 1)
 qfs_sim_test(undo_after_restart -m 5 -s 94583934 -n 1)
 # A leader resumes after a pause and begins a change, while its successor has granted a read lease.
 qfs_sim_test(deposed_changes -p -d -s 636148979 -n 1 -t 12000)
-qfs_long_tests(sim/deposed_changes)
+qfs_slow_tests(sim/deposed_changes)
 
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
 if(QFS_FAILPOINTS)

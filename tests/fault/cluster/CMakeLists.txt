@@ -7,5 +7,5 @@ if(TARGET quorumfs)
     foreach(subject gray copies clocks files space tokens)
         qfs_bats_test(fault/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats fault 1800)
     endforeach()
-    set_tests_properties(fault/files PROPERTIES TIMEOUT 3600) # 176 cases, beside other tests
+    set_tests_properties(fault/files-timed PROPERTIES TIMEOUT 3600) # 176 cases
 endif()

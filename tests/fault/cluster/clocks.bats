@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # One wrong wall clock among three decides nothing, even on the leader. It is that of member 3.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2154
 load ../../lib/harness
 load ../../lib/cluster

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # An old copy or a clone of member 3 never votes, and never puts the original out.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2154
 load ../../lib/harness
 load ../../lib/cluster

@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # Each file of the killed member 3 is deleted, truncated, zeroed, flipped or outdated. Only a lost
 # key or identity needs a person. QFS_ROWS selects rows by a regular expression: 'open.* flipped'.
-# bats file_tags=long
 # shellcheck disable=SC2154
 load ../../lib/harness
 load ../../lib/cluster
@@ -188,11 +187,15 @@ unreadable() {
     wait_until 30 has_tree 3
 }
 
+# bats test_tags=slow
 @test "an unreadable first sector of the database is fetched" {
     unreadable 'state-*.db'
     same "its id" "$(said_by 3 member)" 3
 }
 
+# bats test_tags=slow
 @test "an unreadable sector of the log has the member replaced" { unreadable 'raft/0*'; }
+# bats test_tags=timed
 @test "a damaged file, while the others are current" { matrix current; }
+# bats test_tags=timed
 @test "a damaged file, and at first only a lagging member" { matrix lagging; }

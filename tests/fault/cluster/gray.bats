@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Gray faults: a machine still runs, but does not do its work. The others write on within three
 # seconds, all members tell of it, and it recovers by itself. Member 1 leads, and member 2 writes.
-# bats file_tags=long
+# bats file_tags=timed
 # shellcheck disable=SC2034,SC2154
 load ../../lib/harness
 load ../../lib/netns

@@ -5,18 +5,17 @@
 #     teardown() { sick_end; }
 #
 # N is a machine: its directory, mount and address. Its member id changes if it replaces itself.
-# The program has its default timeouts, since the promises are made for those.
+# In timed cases the program has its default timeouts, since the promises are made for those.
 
 SICK_LIB=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-PATIENT=()
-STRETCH=1 # what has not happened after 30 s is a failure here
+! is_timed || STRETCH=1 # what has not happened after 30 s is a failure here
 
 # ---- Start and end ----
 
 sick_root() {
     export CLUSTER_SIZE=3
     root_file || return 1
-    unset QUORUMFS_TIMEOUT
+    ! is_timed || unset QUORUMFS_TIMEOUT
     allow_log '(error|warning): ' # assertions and sanitizers still fail a test
 }
 

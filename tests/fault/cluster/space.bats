@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # History goes only when a write would otherwise be refused, and only if that helps.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2154
 load ../../lib/harness
 load ../../lib/cluster

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Machines with an access token go to another member if member 3 hangs.
-# bats file_tags=long
+# bats file_tags=slow
 # shellcheck disable=SC2154
 load ../../lib/harness
 load ../../lib/cluster

@@ -56,7 +56,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 # ---- Disk full ------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a full disk: ENOSPC or a clean stop, nothing acknowledged is lost, and with space it works again" {
     small_disk 176M
     daemon_start
@@ -123,7 +123,6 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
 @test "a start on a full disk fails with a sentence, or serves what is there" {
     small_disk 128M
     daemon_start
@@ -162,7 +161,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     refused 'too little space' -- mount "$DIR" "$MNT"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a small disk is not filled by the log of files that are written again and again" {
     local i
     small_disk 200M
@@ -175,7 +174,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a disk that is full of files: df says so, deleting works, and then writing" {
     local i=0 n round free
     small_disk 200M
@@ -199,7 +198,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     within 60 "$QUORUMFS" check "$DIR"
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "writers that are faster than history goes are slowed down, and not refused" {
     local i=0 w pids=()
     local rewrite='import shutil, sys; [shutil.copyfile(*sys.argv[1:]) for _ in range(50)]'
@@ -219,7 +218,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "with keys on, what the newest revision has deleted makes room too" {
     local i=0
     small_disk 200M
@@ -238,7 +237,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 # ---- Read-only ------------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "archives that are held open take neither the room that writes need nor history" {
     local i n=0 Q=$MNT/.quorum
     small_disk 500M
@@ -331,7 +330,6 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     within 30 "$QUORUMFS" check "$DIR"
 }
 
-# bats test_tags=long
 @test "a copy whose database is ahead of its log is refused with the way that brings its files back" {
     daemon_start
     echo one >"$MNT/f"
@@ -366,7 +364,6 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
 @test "an init that was killed is completed by the next" {
     needs_failpoints
     local point
@@ -409,7 +406,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "names, directories and attributes count against the quota too" {
     daemon_start --quota 1M
     allow_log .
@@ -425,7 +422,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "the largest value is as large as it was set, up to 16 MiB" {
     daemon_start --max-value 16M
     head -c 16M /dev/urandom >"$S/source"
@@ -438,7 +435,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "too many uncommitted bytes of one user wait or fail, and hurt nobody else" {
     daemon_start --max-value 16M
     local i

@@ -2,10 +2,10 @@
 add_library(qfs_member_fixture STATIC member_fixture.c)
 target_link_libraries(qfs_member_fixture PUBLIC qfs_replica PkgConfig::CMOCKA)
 
-# qfs_member_test(PROGRAM [SOURCE...] [LONG_BUT [TEST...]]): with LONG_BUT its tests are for the
-# hunt, except those that are named.
+# qfs_member_test(PROGRAM [SOURCE...] [SLOW_BUT [TEST...]]): with SLOW_BUT its tests are slow,
+# except those that are named.
 function(qfs_member_test program)
-    cmake_parse_arguments(PARSE_ARGV 1 arg "" "" LONG_BUT)
+    cmake_parse_arguments(PARSE_ARGV 1 arg "" "" SLOW_BUT)
     add_executable(${program} ${program}.c ${arg_UNPARSED_ARGUMENTS})
     target_link_libraries(${program} PRIVATE qfs_member_fixture)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${program}.c)
@@ -13,7 +13,7 @@ function(qfs_member_test program)
     list(FILTER names EXCLUDE REGEX "#define")
     string(REGEX MATCHALL "(cmocka_unit_test|TEST)[a-z_]*\\([a-z_]+" names "${names}") # a line may have several
     list(TRANSFORM names REPLACE ".*\\(([a-z_]+).*" "\\1")
-    foreach(name IN LISTS arg_LONG_BUT)
+    foreach(name IN LISTS arg_SLOW_BUT)
         if(NOT name IN_LIST names)
             message(FATAL_ERROR "${program}.c has no test ${name}")
         endif()
@@ -22,15 +22,15 @@ function(qfs_member_test program)
         add_test(NAME replica/${program}/${name} COMMAND ${QFS_ALONE} $<TARGET_FILE:${program}> ${name})
         set_tests_properties(replica/${program}/${name} PROPERTIES TIMEOUT 900
             ENVIRONMENT TSAN_OPTIONS=die_after_fork=0) # idle threads of libuv are left from earlier members
-        if("LONG_BUT" IN_LIST ARGN AND NOT name IN_LIST arg_LONG_BUT)
-            qfs_long_tests(replica/${program}/${name})
+        if("SLOW_BUT" IN_LIST ARGN AND NOT name IN_LIST arg_SLOW_BUT)
+            qfs_slow_tests(replica/${program}/${name})
         endif()
     endforeach()
 endfunction()
 
 qfs_member_test(test_begin)
 qfs_member_test(test_inbox)
-qfs_long_tests(replica/test_inbox/readers_beyond_the_limit_are_not_served
+qfs_slow_tests(replica/test_inbox/readers_beyond_the_limit_are_not_served
     replica/test_inbox/the_place_of_a_silent_sender_goes_to_a_new_one)
 target_link_libraries(test_inbox PRIVATE PkgConfig::PROTOBUFC)
 foreach(program test_copy test_reports test_turns) # each stands in for the rest of a member
@@ -43,15 +43,17 @@ qfs_member_test(test_segment)
 qfs_member_test(test_share)
 qfs_member_test(test_lessor)
 qfs_member_test(test_cluster cluster_fixture.c)
-qfs_long_tests(replica/test_cluster/a_member_from_an_old_copy_stops) # it forks while members run
-qfs_member_test(test_writes cluster_fixture.c LONG_BUT large_commands_of_a_follower_arrive)
-qfs_member_test(test_full cluster_fixture.c LONG_BUT)
+qfs_slow_tests(replica/test_cluster/a_member_from_an_old_copy_stops) # it forks while members run
+qfs_member_test(test_writes cluster_fixture.c SLOW_BUT large_commands_of_a_follower_arrive)
+qfs_timed_tests(replica/test_writes/a_stopping_leader_hands_over
+    replica/test_writes/without_a_leader_requests_fail_at_once)
+qfs_member_test(test_full cluster_fixture.c SLOW_BUT)
 qfs_member_test(test_frame)
 qfs_member_test(test_hostile peer_fixture.c)
-qfs_member_test(test_change cluster_fixture.c LONG_BUT leadership_is_handed_over)
+qfs_member_test(test_change cluster_fixture.c SLOW_BUT leadership_is_handed_over)
 qfs_member_test(test_peer peer_fixture.c)
 qfs_member_test(test_salvage cluster_fixture.c)
-qfs_long_tests(replica/test_salvage/log_that_was_cut_goes_on_from_its_marker)
+qfs_slow_tests(replica/test_salvage/log_that_was_cut_goes_on_from_its_marker)
 qfs_member_test(test_recent)
 target_link_libraries(test_recent PRIVATE PkgConfig::PROTOBUFC)
 qfs_member_test(test_steady)
@@ -63,11 +65,11 @@ foreach(program test_frame test_hostile test_peer test_pki test_segment test_tru
     target_link_libraries(${program} PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
 endforeach()
 if(QFS_FAILPOINTS)
-    qfs_member_test(test_install cluster_fixture.c LONG_BUT the_odd_one_out_of_three_fetches_a_database)
-    qfs_member_test(test_lives cluster_fixture.c LONG_BUT)
+    qfs_member_test(test_install cluster_fixture.c SLOW_BUT the_odd_one_out_of_three_fetches_a_database)
+    qfs_member_test(test_lives cluster_fixture.c SLOW_BUT)
     qfs_member_test(test_join cluster_fixture.c)
-    qfs_long_tests(replica/test_join/a_copy_that_takes_its_time_is_waited_for)
+    qfs_slow_tests(replica/test_join/a_copy_that_takes_its_time_is_waited_for)
     qfs_member_test(test_member)
-    qfs_member_test(test_trouble LONG_BUT)
+    qfs_member_test(test_trouble SLOW_BUT)
     qfs_member_test(test_loss cluster_fixture.c)
 endif()

@@ -9,8 +9,8 @@ foreach(name allowance attr compact confine convert damage entry export fleet hi
     set_tests_properties(unit/store/${name} PROPERTIES TIMEOUT 600)
 endforeach()
 set_tests_properties(unit/store/many PROPERTIES TIMEOUT 900) # a million rows
-qfs_long_tests(unit/store/many)
-qfs_slow_tests(40 unit/store/life)
+qfs_slow_tests(unit/store/many)
+qfs_early_tests(40 unit/store/life)
 
 if(QFS_FAILPOINTS)
     add_executable(unit_store_checkpoint test_checkpoint.c)

@@ -361,7 +361,7 @@ static void a_flipped_byte_of_the_database_is_refused_or_harmless(void **state)
     struct said said = {{0}};
     char path[256];
     struct stat st;
-    const off_t step = tier_is_long() ? 97 : 997;
+    const off_t step = tier_is_long() ? 97 : 397;
     int fd, refused = 0;
 
     for (int i = 0; i < 40; i++)

@@ -8,7 +8,6 @@
 #include <cmocka.h>
 
 #include "store/base/err.h"
-#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -357,7 +356,7 @@ static void every_version_is_what_the_revisions_show(void **state)
 
     print_message("seed %u\n", seed);
 
-    for (int round = 0; round < (tier_is_long() ? 6 : 2); round++) {
+    for (int round = 0; round < 6; round++) {
         int64_t from = round ? kit_glance(k).compacted : 1;
 
         for (int i = 0; i < STEPS; i++)

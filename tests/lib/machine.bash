@@ -1,0 +1,27 @@
+# shellcheck shell=bash
+# Whether this machine and this user can run the tests that mount.
+
+has_capability() { # has_capability NUMBER
+    local field value
+    while read -r field value; do
+        [ "$field" != CapEff: ] || break
+    done </proc/self/status
+    (((0x$value >> $1) & 1))
+}
+
+# Prints the reason and its remedy, or nothing if the tests can mount.
+why_no_mounts() {
+    local advice="in a container add --device /dev/fuse --cap-add SYS_ADMIN --cap-add SYS_PTRACE"
+    advice+=" --cap-add NET_ADMIN --cap-add LINUX_IMMUTABLE"
+    if [ "$EUID" != 0 ]; then
+        echo "the tests that mount also change users and make networks: run them as root"
+    elif [ ! -c /dev/fuse ]; then
+        echo "there is no /dev/fuse: load the module (modprobe fuse), or $advice"
+    elif ! has_capability 21; then
+        echo "no right to mount: the capability SYS_ADMIN is missing; $advice"
+    elif ! has_capability 12; then
+        echo "no right to make networks: the capability NET_ADMIN is missing; $advice"
+    elif ! has_capability 9; then
+        echo "no right to protect mount points: the capability LINUX_IMMUTABLE is missing; $advice"
+    fi
+}
