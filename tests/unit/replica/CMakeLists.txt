@@ -33,10 +33,17 @@ qfs_member_test(test_inbox)
 qfs_slow_tests(replica/test_inbox/readers_beyond_the_limit_are_not_served
     replica/test_inbox/the_place_of_a_silent_sender_goes_to_a_new_one)
 target_link_libraries(test_inbox PRIVATE PkgConfig::PROTOBUFC)
-foreach(program test_copy test_reports test_turns) # each stands in for the rest of a member
+foreach(program test_copy test_read_lease test_reports test_token_expiry test_turns) # each stands in for the rest of a member
     qfs_member_test(${program})
     target_link_libraries(${program} PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
 endforeach()
+foreach(function raft_state raft_last_index guard_term guard_settled guard_changing guard_transferring guard_bind loop_call_fresh)
+    target_link_options(test_read_lease PRIVATE LINKER:--wrap=${function})
+endforeach()
+foreach(function tls_peer_key store_glance replica_members_line tell_used visitor_send visitor_refuse)
+    target_link_options(test_token_expiry PRIVATE LINKER:--wrap=${function})
+endforeach()
+target_link_libraries(test_token_expiry PRIVATE store_kit PkgConfig::OPENSSL)
 target_link_options(test_copy PRIVATE LINKER:--wrap=replica_export,--wrap=replica_passing_file,--wrap=peer_guest_send)
 target_link_options(test_turns PRIVATE LINKER:--wrap=raft_apply,--wrap=raft_state,--wrap=room_admits,--wrap=room_allow,--wrap=applier_full,--wrap=forward_aim)
 qfs_member_test(test_segment)

@@ -1,0 +1,226 @@
+/* Until when a member accepts an access token and its earlier secrets. The store is real. The clock
+ * and the connection are fakes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "replica/member.h"
+#include "replica/parts/server.h"
+#include "store/base/clock.h"
+#include "store/base/hex.h"
+#include "store/base/units.h"
+#include "tests/unit/store/kit.h"
+
+static const int64_t GRACE_END_S = 2208988800; /* 2040-01-01 */
+static const int64_t EXPIRY_S = 2209075200;    /* a day later */
+
+enum secret { CURRENT, PREVIOUS, UNKNOWN, SECRETS };
+
+static struct kit kit;
+static struct replica member;
+static struct parts server;
+static uint64_t directory;
+static EVP_PKEY *keys[SECRETS], *shown_key;
+static int64_t now_ns;
+
+static int64_t read_clock(void *data)
+{
+    (void)data;
+    return now_ns;
+}
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmissing-prototypes"
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
+EVP_PKEY *__wrap_tls_peer_key(const struct tls *t)
+{
+    return shown_key;
+}
+
+void __real_store_glance(struct store *s, struct store_glance *out);
+void __wrap_store_glance(struct store *s, struct store_glance *out)
+{
+    __real_store_glance(s, out);
+    out->closed = true; /* access tokens need TLS */
+}
+
+int __wrap_replica_members_line(struct replica *r, struct buf *out)
+{
+    return buf_printf(out, "members");
+}
+
+void __wrap_tell_used(struct parts *p, const char *name)
+{
+}
+
+void __wrap_visitor_send(struct parts *p, struct visitor *v, const Qfp__Answer *answer)
+{
+}
+
+void __wrap_visitor_refuse(struct parts *p, struct visitor *v, Qfp__Refusal__Cause cause,
+                           const char *text)
+{
+    v->is_refused = true;
+}
+
+#pragma GCC diagnostic pop
+
+static void hash_of(enum secret secret, char out[HEX_SIZE(STORE_KEY_SIZE)])
+{
+    uint8_t print[STORE_KEY_SIZE], hash[STORE_KEY_SIZE];
+
+    assert_int_equal(keys_print(keys[secret], print), 0);
+    assert_int_equal(part_key_of("ci", print, hash), 0);
+    hex_put(hash, sizeof hash, out);
+}
+
+static void write_token(const char *expiry)
+{
+    char current[HEX_SIZE(STORE_KEY_SIZE)], previous[sizeof current], text[400];
+
+    hash_of(CURRENT, current);
+    hash_of(PREVIOUS, previous);
+    snprintf(text, sizeof text, "key %s\n#!previous 2040-01-01 %s\nread app\n%s\n", current,
+             previous, expiry);
+    assert_int_equal(kit_put(&kit, directory, "ci", text), 0);
+    server.rev = kit_glance(&kit).rev;
+}
+
+static int setup(void **state)
+{
+    static const struct clock_source fake = {read_clock, read_clock, NULL};
+
+    (void)state;
+    for (int i = 0; i < SECRETS; i++)
+        keys[i] = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+    kit_init(&kit);
+    kit.uid = 0;
+    assert_int_equal(kit_mkdir(&kit, STORE_ROOT_INO, STORE_PARTS), 0);
+    directory = kit.res.ino;
+    member.store = kit.s;
+    server = (struct parts){.r = &member, .lock = PTHREAD_MUTEX_INITIALIZER, .views.reader = kit.r};
+    write_token("until 2040-01-02");
+    now_ns = GRACE_END_S * SECOND - 1;
+    clock_set(&fake);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    clock_set(NULL);
+    kit_fini(&kit);
+    for (int i = 0; i < SECRETS; i++)
+        EVP_PKEY_free(keys[i]);
+    return 0;
+}
+
+static void connect_with(enum secret secret, struct visitor *out)
+{
+    Qfp__Hello hello = QFP__HELLO__INIT;
+    Qfp__Call call = QFP__CALL__INIT;
+    uint8_t packed[100];
+
+    hello.name = "ci";
+    call.kind_case = QFP__CALL__KIND_HELLO;
+    call.hello = &hello;
+    *out = (struct visitor){.stage = VISITOR_WAITS};
+    out->hello = qfp__call__unpack(NULL, qfp__call__pack(&call, packed), packed);
+    shown_key = keys[secret];
+    server.n_strangers++;
+    grant_welcome(&server, out);
+    assert_int_equal(out->is_refused, out->stage != VISITOR_SERVED);
+}
+
+static bool accepts(enum secret secret)
+{
+    struct visitor connection;
+
+    connect_with(secret, &connection);
+    grant_leave(&server, &connection);
+    return !connection.is_refused;
+}
+
+static bool may_stay(const struct visitor *connection)
+{
+    assert_int_equal(grants_check(&server, kit_glance(&kit).rev), 0);
+    return connection->grant && !connection->grant->is_void;
+}
+
+static void a_token_is_refused_from_its_expiry_on(void **state)
+{
+    (void)state;
+    now_ns = EXPIRY_S * SECOND - 1;
+    assert_true(accepts(CURRENT));
+    now_ns++;
+    assert_false(accepts(CURRENT));
+    write_token("");
+    assert_true(accepts(CURRENT));
+}
+
+static void an_earlier_secret_is_refused_after_its_grace_period(void **state)
+{
+    (void)state;
+    assert_true(accepts(PREVIOUS));
+    assert_false(accepts(UNKNOWN));
+    now_ns++;
+    assert_false(accepts(PREVIOUS));
+    assert_true(accepts(CURRENT));
+}
+
+static void no_grace_period_outlasts_the_token(void **state)
+{
+    (void)state;
+    write_token("until 2039-12-31T23:59:59Z");
+    assert_false(accepts(PREVIOUS));
+}
+
+static void an_open_connection_ends_at_the_expiry(void **state)
+{
+    struct visitor connection;
+
+    (void)state;
+    connect_with(CURRENT, &connection);
+    now_ns = EXPIRY_S * SECOND - 1;
+    assert_true(may_stay(&connection));
+    now_ns++;
+    assert_false(may_stay(&connection));
+    grant_leave(&server, &connection);
+}
+
+static void an_open_connection_ends_when_its_token_changes(void **state)
+{
+    struct visitor connection;
+
+    (void)state;
+    connect_with(CURRENT, &connection);
+    grants_doubt(&server, NULL);
+    assert_true(may_stay(&connection));
+    write_token("until 2039-01-01");
+    grants_doubt(&server, NULL);
+    assert_false(may_stay(&connection));
+    grant_leave(&server, &connection);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_token_is_refused_from_its_expiry_on),
+        TEST(an_earlier_secret_is_refused_after_its_grace_period),
+        TEST(no_grace_period_outlasts_the_token),
+        TEST(an_open_connection_ends_at_the_expiry),
+        TEST(an_open_connection_ends_when_its_token_changes),
+    };
+
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
