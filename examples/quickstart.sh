@@ -90,7 +90,6 @@ is_running() {
 }
 
 build_it() {
-    need_fuse
     if ! has_source; then
         command -v "$quorumfs" >/dev/null || die "there is no source to build, and no program quorumfs in the PATH"
         return
@@ -127,6 +126,7 @@ start() {
         say_what_to_try
         return
     fi
+    need_fuse
     build_it
     mkdir -p "$base" "$mnt" 2>/dev/null || mkdir -p "$base" # a dead mount is there, but cannot be looked at
     "$quorumfs" mount "$data" "$mnt"

@@ -1,28 +1,30 @@
 #!/usr/bin/env python3
-"""The hunt: runs every test of several builds with new seeds, again and again, for some hours.
+"""The hunt: runs tests with new seeds and more rounds, and those that need chance or real time.
 
-    hunt.py presets                  names the builds that it needs
-    hunt.py run BUILDS HOURS JOBS    BUILDS is the directory that has them
+    hunt.py presets                  names the builds that `run` needs
+    hunt.py run BUILDS JOBS HOURS    all tests of all builds, again and again
+    hunt.py once BUILDS JOBS         each test of RISKS that has not yet passed on this commit
 
-`tests/run.sh long` calls it. It goes on after a failure. BUILDS/hunt/ keeps the output of each
-test that failed, and a journal of all runs. The builds share the time. In each, the test that has
-run least often comes next, so short hunts continue each other. In the end it prints the branch
-coverage of each room. The exit status is 1 if a test failed.
+`tests/run.sh long` calls it, with the directory of the builds. It goes on after a failure.
+BUILDS/hunt/ keeps the output of each test that failed, and a journal of all runs. The test that
+has passed least often on this commit comes next, so short hunts continue each other. A test with
+the label `timed` runs with nothing beside it. The exit status is 1 if a test failed.
 """
 
 import collections
 import concurrent.futures
+import hashlib
 import json
 import os
 import random
+import re
 import shlex
 import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import Collection, NamedTuple
+from typing import Callable, Collection, NamedTuple
 
-ROOMS = ("store", "replica", "fs")
 FAULTS = "/test_(kill|flip|syscall)/"
 
 # Which tests each preset runs, as options of ctest.
@@ -36,26 +38,39 @@ PLAN: dict[str, list[str]] = {
         "-E",
         "old_copy_stops|" + FAULTS,
     ],
-    "shipped": ["-LE", "long|lint"],
+    "shipped": ["-LE", "slow|long|lint"],
     "asan": ["-LE", "lint|fuzz|guest", "-E", "canaries"],
-    "coverage": ["-LE", "long|lint|guest"],
 }
-SHARES = {"dev": 4, "coverage": 2}  # of the time; each other build has one share
-EVERYDAY = ("shipped", "coverage")  # these builds run the everyday tests as they are
+SHARES = {"dev": 4}  # of the time; each other build has one share
+EVERYDAY = ("shipped",)  # these builds run the everyday tests as they are
 
+# What `once` runs in the build `dev`, with the worst that can happen to users first.
+RISKS = (
+    "power/cuts",
+    "crash/.*",
+    "cluster/killed",
+    "cluster/upgrade(-(da2453e|0150585|ff248f68|c1222c0e|60e9f7e9))?",
+    "cluster/rolling",
+    "sim/(three|five|one_grows|reads|locks|sick)-long",
+    "model/.*-long",
+    "parts/(worlds|tokens|requests|faults)(-slow)?",
+    "fault/(copies|clocks|space|tokens)",
+    "cluster/(linear|serializable|leases|locks)-timed",
+    "cluster/lockstorm",
+    "fault/gray",
+)
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.
 RESERVED = ("power/", "guest/", "kubernetes/")
-# These tests limit times and need all processors. No other test runs beside them.
-ALONE = ("cluster/budget", "cluster/busy", "cluster/canaries", "cluster/fleet")
+# These only compute, and must not take the processors from the daemons of other tests.
+COMPUTING = ("sim/", "model/", "fuzz/", "lint/", "fault/store/")
+TIMED_SHARE = 1 / 3  # of the hours; the timed tests come last
 
 
 class Test(NamedTuple):
     preset: str
     name: str
-
-    def runs_alone(self) -> bool:
-        return self.name in ALONE and self.preset not in EVERYDAY
+    is_timed: bool
 
     def group(self) -> str:
         """Groups take turns. They are the builds, each kernel, the power failures and Kubernetes."""
@@ -68,7 +83,7 @@ class Run(NamedTuple):
     test: Test
     seed: int
     line: str  # the shell command that repeats it
-    passed: bool
+    verdict: str  # passed, skipped or FAILED
     seconds: float
     output: bytes
 
@@ -86,7 +101,29 @@ def tests_of(builds: Path, preset: str) -> list[Test]:
     listing = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
     if not listing["tests"]:
         raise SystemExit(f"the build {preset} has no tests")
-    return [Test(preset, test["name"]) for test in listing["tests"]]
+    tests = []
+    for test in listing["tests"]:
+        properties = {entry["name"]: entry["value"] for entry in test["properties"]}
+        tests.append(Test(preset, test["name"], "timed" in properties.get("LABELS", [])))
+    return tests
+
+
+def by_risk(tests: list[Test]) -> list[Test]:
+    chosen = []
+    for pattern in RISKS:
+        matching = [test for test in tests if re.fullmatch(pattern, test.name)]
+        if not matching:
+            raise SystemExit(f'no test matches "{pattern}" of RISKS')
+        chosen += matching
+    return chosen
+
+
+def source_version() -> str:
+    """The commit, and a hash of the changes that are not committed."""
+    git = ["git", "-C", str(Path(__file__).parent)]
+    commit = subprocess.check_output([*git, "rev-parse", "--short=12", "HEAD"], text=True).strip()
+    changes = subprocess.check_output([*git, "diff", "HEAD"])
+    return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
 def run_test(builds: Path, test: Test) -> Run:
@@ -98,84 +135,76 @@ def run_test(builds: Path, test: Test) -> Run:
         settings.append("TMPDIR=" + os.environ["TMPDIR"])
     command = ["env", *settings, "ctest", "--test-dir", str(builds / test.preset)]
     command += ["-R", f"^{test.name}$", "--output-on-failure", "--no-tests=error"]
+    if test.name.startswith(COMPUTING):
+        command = ["nice", "-n", "19", *command]
     begun = time.monotonic()
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     seconds = time.monotonic() - begun
-    return Run(test, seed, shlex.join(command), done.returncode == 0, seconds, done.stdout)
-
-
-def share_counters(build: Path) -> None:
-    """Tests run programs as other users. These complain if they cannot write gcov's counters."""
-    for notes in build.rglob("*.gcno"):
-        counters = notes.with_suffix(".gcda")
-        if counters.exists() and counters.stat().st_mtime < notes.stat().st_mtime:
-            counters.unlink()  # they are of an earlier build
-        counters.touch()
-        counters.chmod(0o666)
-
-
-def branch_coverage(build: Path, room: str) -> str:
-    """Counts all runs since the build. A process that is killed counts nothing."""
-    counters = [path for path in (build / room).rglob("*.gcda") if path.stat().st_size]
-    notes = [str(path) for path in counters if ".pb-c." not in path.name]
-    if not notes:
-        return "no test has counted its branches"
-    command = ["gcov", "--branch-probabilities", "--json-format", "--stdout", *notes]
-    taken = [
-        branch["count"] > 0
-        for report in subprocess.run(command, check=True, capture_output=True).stdout.splitlines()
-        for file in json.loads(report)["files"]
-        for line in file["lines"]
-        for branch in line["branches"]
-    ]
-    return f"the everyday tests took {sum(taken) / len(taken):.0%} of {len(taken)} branches"
+    verdict = "passed"
+    if done.returncode != 0:
+        verdict = "FAILED"
+    elif b"***Skipped" in done.stdout:
+        verdict = "skipped"
+    return Run(test, seed, shlex.join(command), verdict, seconds, done.stdout)
 
 
 class Hunt:
-    def __init__(self, builds: Path, jobs: int) -> None:
+    def __init__(self, builds: Path, jobs: int, tests: list[Test]) -> None:
         self.builds = builds
         self.jobs = jobs
+        self.tests = [test for test in tests if re.search(os.environ.get("TESTS", ""), test.name)]
+        if not self.tests:
+            raise SystemExit("no test matches TESTS")
+        self.version = source_version()
         self.folder = builds / "hunt"
         self.folder.mkdir(exist_ok=True)
         self.journal = self.folder / "journal"
         self.journal.touch()
-        lines = self.journal.read_text().splitlines()
-        self.turns = collections.Counter(Test(*line.split()[:2]) for line in lines)
-        self.tests = [test for preset in chosen_presets() for test in tests_of(builds, preset)]
-        random.shuffle(self.tests)
+        self.passes: collections.Counter[Test] = collections.Counter()  # on this commit
+        self.earlier: collections.Counter[Test] = collections.Counter()  # passes on any commit
+        self.read_journal()
+        self.turns = self.passes.copy()  # and the runs that this hunt has begun
         self.spent: dict[str, float] = collections.defaultdict(float)  # seconds, by group
         self.runs = 0
         self.failures: list[str] = []
 
-    def take_next(self, running: Collection[Test]) -> Test:
+    def read_journal(self) -> None:
+        by_name = {(test.preset, test.name): test for test in self.tests}
+        for line in self.journal.read_text().splitlines():
+            version, preset, name, *_, verdict = line.split()
+            test = by_name.get((preset, name))
+            if test and verdict == "passed":
+                self.earlier[test] += 1
+            if test and version == self.version:
+                self.count(test, verdict)
+
+    def count(self, test: Test, verdict: str) -> None:
+        self.passes[test] = self.passes[test] + 1 if verdict == "passed" else 0
+
+    def take_next(self, tests: list[Test], running: Collection[Test], jobs: int) -> Test:
         busy = collections.Counter(test.group() for test in running)
 
         def used(group: str) -> float:
             return (self.spent[group] + 60 * busy[group]) / SHARES.get(group, 1)
 
         reserved = not any(test.name.startswith(RESERVED) for test in running)
-        if self.jobs == 1:  # the only job serves both kinds
+        if jobs == 1:  # the only job serves both kinds
             reserved = self.runs % 10 == 0
-        reserved = reserved and any(test.name.startswith(RESERVED) for test in self.tests)
         test = min(
-            (
-                t
-                for t in self.tests
-                if t.name.startswith(RESERVED) == reserved and not t.runs_alone()
-            ),
-            key=lambda test: (self.turns[test], used(test.group()), test.preset != "dev"),
+            [test for test in tests if test.name.startswith(RESERVED) == reserved] or tests,
+            key=lambda t: (self.turns[t], self.earlier[t], used(t.group()), t.preset != "dev"),
         )
         self.turns[test] += 1
         return test
 
     def record(self, run: Run) -> None:
-        verdict = "passed" if run.passed else "FAILED"
-        line = f"{run.test.preset} {run.test.name} seed={run.seed} {run.seconds:.0f}s {verdict}"
+        line = f"{run.test.preset} {run.test.name} seed={run.seed} {run.seconds:.0f}s {run.verdict}"
         with self.journal.open("a") as journal:
-            print(line, file=journal)
+            print(self.version, line, file=journal)
         self.runs += 1
+        self.count(run.test, run.verdict)
         self.spent[run.test.group()] += run.seconds
-        if not run.passed:
+        if run.verdict == "FAILED":
             log = (
                 self.folder / f"{run.test.preset}-{run.test.name.replace('/', '-')}-{run.seed}.log"
             )
@@ -184,18 +213,12 @@ class Hunt:
             self.failures.append(line)
         print(line, flush=True)
 
-    def go(self, hours: float) -> None:
-        """Begins tests until the time is over, and waits for those that still run."""
-        end = time.monotonic() + hours * 3600
+    def run_all(self, choose: Callable[[Collection[Test]], Test | None], jobs: int) -> None:
+        """Begins tests until `choose` has none, and waits for those that still run."""
         running: dict[concurrent.futures.Future[Run], Test] = {}
-        for test in self.tests:
-            if test.runs_alone():
-                self.turns[test] += 1
-                self.record(run_test(self.builds, test))
-        with concurrent.futures.ThreadPoolExecutor(self.jobs) as pool:
+        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
             while True:
-                while len(running) < self.jobs and time.monotonic() < end:
-                    test = self.take_next(running.values())
+                while len(running) < jobs and (test := choose(running.values())):
                     running[pool.submit(run_test, self.builds, test)] = test
                 if not running:
                     return
@@ -204,32 +227,57 @@ class Hunt:
                     del running[future]
                     self.record(future.result())
 
+    def repeat(self, tests: list[Test], jobs: int, hours: float) -> None:
+        end = time.monotonic() + hours * 3600
+
+        def choose(running: Collection[Test]) -> Test | None:
+            if not tests or time.monotonic() >= end:
+                return None
+            return self.take_next(tests, running, jobs)
+
+        self.run_all(choose, jobs)
+
+    def for_hours(self, hours: float) -> bool:
+        random.shuffle(self.tests)
+        self.repeat([t for t in self.tests if not t.is_timed], self.jobs, hours * (1 - TIMED_SHARE))
+        self.repeat([t for t in self.tests if t.is_timed], 1, hours * TIMED_SHARE)
+        return not self.failures
+
+    def once(self) -> bool:
+        for is_timed, jobs in (False, self.jobs), (True, 1):
+            left = (t for t in self.tests if t.is_timed == is_timed and not self.passes[t])
+            self.run_all(lambda running: next(left, None), jobs)
+        return all(self.passes[test] for test in self.tests)
+
     def report(self) -> None:
         print(f"== {self.runs} runs, {len(self.failures)} failed")
         for group in sorted({test.group() for test in self.tests}):
-            tried = [self.turns[test] > 0 for test in self.tests if test.group() == group]
-            print(f"== {group}: {sum(tried)} of {len(tried)} tests have had a turn")
-        for room in ROOMS:
-            print(f"== {room}: {branch_coverage(self.builds / 'coverage', room)}")
+            passed = [self.passes[test] > 0 for test in self.tests if test.group() == group]
+            print(f"== {group}: {sum(passed)} of {len(passed)} tests have passed on {self.version}")
         for failure in self.failures:
             print(failure)
 
 
 def main(arguments: list[str]) -> int:
-    if arguments == ["presets"]:
-        print(*chosen_presets())
-        return 0
-    if len(arguments) != 4 or arguments[0] != "run":
-        raise SystemExit(__doc__)
-    share_counters(Path(arguments[1], "coverage"))
-    hunt = Hunt(Path(arguments[1]), int(arguments[3]))
+    hours = None
+    match arguments:
+        case ["presets"]:
+            print(*chosen_presets())
+            return 0
+        case ["run", builds, jobs, hours]:
+            tests = [test for preset in chosen_presets() for test in tests_of(Path(builds), preset)]
+        case ["once", builds, jobs]:
+            tests = by_risk(tests_of(Path(builds), "dev"))
+        case _:
+            raise SystemExit(__doc__)
+    hunt = Hunt(Path(builds), int(jobs), tests)
     try:
-        hunt.go(float(arguments[2]))
+        passed = hunt.once() if hours is None else hunt.for_hours(float(hours))
     except KeyboardInterrupt:  # the terminal has ended the running tests, too: they do not count
         return 130
     finally:
         hunt.report()
-    return 1 if hunt.failures else 0
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":

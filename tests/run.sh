@@ -1,39 +1,56 @@
 #!/bin/bash
-# Runs the tests, as root on Debian 12 or 13. It installs the packages that are missing.
+# Runs the tests. As root on Debian 12 or 13, it installs the packages that are missing.
 #
-#   tests/run.sh                the everyday run, as CI does it
+#   tests/run.sh                the quick tests, and real mounts for each feature if it may mount
+#   tests/run.sh ci             all that needs neither chance nor real time; .ci/run calls both
 #   tests/run.sh long [HOURS]   the hunt: all tests in all builds, with new seeds (default: 1 hour)
+#   tests/run.sh long once      the hunt's tests of the highest risks, once for each commit
+#   tests/run.sh coverage       reports which lines the tests without a tag reach
 #
-# BUILD_DIR names the directory for the builds (default: build/ in the source tree). JOBS says how
-# many tests run at once (default: three for each processor, since most tests wait a lot; in the hunt
-# two, since its tests compute more and have shorter timeouts).
-# TESTS is a regular expression that chooses among the everyday tests (default: all). PRESETS chooses
-# among the builds of the hunt, like "dev fuzz" (default: all). The hunt needs Debian 12.
+# All but the first need root, and the hunt needs Debian 12. Environment:
+#
+#   BUILD_DIR   the directory for the builds (default: build/ in the source tree)
+#   JOBS        how many tests run at once (default: three for each processor, since tests often wait)
+#   TESTS       a regular expression that chooses among the tests, by their names in ctest
+#   PRESETS     chooses among the builds of the hunt, like "dev fuzz" (default: all)
 set -euo pipefail
 unset LANG LANGUAGE "${!LC_@}"
 export LC_CTYPE=C.UTF-8 TZ=UTC # with LC_ALL, each of the many short processes would load twelve files
 umask 022
-unset CDPATH QFS_LONG QFS_SEED
+unset CDPATH QFS_LONG QFS_TIMED QFS_SEED
 PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager puts before them
 
-# examples/quickstart.sh installs what the program needs. Earlier releases need http-parser.
-packages=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
-    libcmocka-dev etcd-client etcd-server python3-etcd3 python3-hpack curl jq
-    clang-format clang-tidy shellcheck black mypy pyflakes3 man-db groff-base bash-completion
-    bats openssl inotify-tools attr git make patch rsync vim strace python3 python3-lmdb python3-yaml systemd
-    sqlite3 e2fsprogs iproute2 netbase util-linux mount procps busybox libarchive-tools cpio
-    qemu-system-x86 xz-utils)
-grep -qx VERSION_CODENAME=bookworm /etc/os-release || packages+=(binutils-gold)
-packages_of_hunt=(clang libclang-rt-14-dev dpkg-dev file lintian
-    gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-fusepy libfuse2 xfsprogs prometheus nginx
+# examples/quickstart.sh installs what the program needs. Each list adds to those before it.
+packages_of_quick=(libcmocka-dev)
+packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount procps e2fsprogs
+    python3 curl jq etcd-client openssl strace git rsync vim sqlite3 busybox)
+# Earlier releases need http-parser.
+packages_of_ci=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
+    etcd-server python3-etcd3 python3-hpack python3-lmdb python3-yaml python3-fusepy
+    clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
+    man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
+    qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc)
+if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+    packages_of_ci+=(libfuse2)
+else
+    packages_of_ci+=(libfuse2t64 binutils-gold)
+fi
+packages_of_hunt=(clang libclang-rt-14-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     apache2 bind9 bind9-utils dnsmasq-base haproxy mmdebstrap buildah podman podman-compose
-    netavark aardvark-dns iptables containerd runc containernetworking-plugins faketime btrfs-progs
-    psmisc)
+    netavark aardvark-dns containerd runc containernetworking-plugins)
+
+# The earlier releases that tests run. A compiler beside the tests would slow their daemons down.
+releases_of_ci=(5760ea9 f644c60 ff248f68 c1222c0e 60e9f7e9)
+releases_of_hunt=(ff3bf84 0150585 da2453e 92a5e81 d69fadb)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m "${BUILD_DIR:-$root/build}")
+jobs=${JOBS:-$((3 * $(nproc)))}
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
+export QFS_RELEASE_CACHE=${QFS_RELEASE_CACHE:-$build/releases}
 export PKG_CONFIG_PATH=$build/libraft${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH} # for earlier releases
+# shellcheck source=tests/lib/machine.bash
+. "$root/tests/lib/machine.bash"
 
 die() {
     echo "tests/run.sh: $*" >&2
@@ -49,6 +66,7 @@ install_packages() {
             missing+=("$p")
     done
     [ ${#missing[@]} -gt 0 ] || return 0
+    [ "$EUID" = 0 ] || die "packages are missing, run as root: apt-get install ${missing[*]}"
     export DEBIAN_FRONTEND=noninteractive
     apt-get -q update
     apt-get -q install -y --no-install-recommends "${missing[@]}"
@@ -59,26 +77,13 @@ install_packages() {
     done
 }
 
-has_capability() { (((0x$(awk '/^CapEff:/ { print $2 }' /proc/self/status) >> $1) & 1)); }
-
-check_machine() {
-    local advice="in a container add --device /dev/fuse"
-    advice+=" --cap-add SYS_ADMIN --cap-add SYS_PTRACE --cap-add NET_ADMIN"
-    advice+=" --cap-add LINUX_IMMUTABLE"
-    [ "$(id -u)" = 0 ] || die "the tests mount, change users and kill daemons: run as root"
-    [ -e /dev/fuse ] || die "there is no /dev/fuse: load the module (modprobe fuse), or $advice"
-    has_capability 21 || die "no right to mount: the capability SYS_ADMIN is missing; $advice"
-    has_capability 12 || die "no right to make networks: NET_ADMIN is missing; $advice"
-    has_capability 9 || die "no right to protect mount points: LINUX_IMMUTABLE is missing; $advice"
-}
-
 # Test members make and remove gigabytes of small data directories. On a disk that discards what is
 # removed, that stalls every fsync of the machine for seconds. So they live in memory where there is
 # room, unless the caller names a place.
 choose_tmpdir() {
     local room probe
     [ -z "${TMPDIR:-}" ] || return 0
-    room=$(df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { print $4 }')
+    room=$(df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { print $4 }') || return 0
     [ "${room:-0}" -ge $((4 * 1024 * 1024)) ] || return 0
     probe=$(mktemp -p /dev/shm)
     ! setfattr -n user.probe "$probe" 2>/dev/null || export TMPDIR=/dev/shm # Linux 6.6 and later
@@ -91,43 +96,114 @@ build() { # build PRESET: it stops at the first warning
     cmake --build "$build/$1" -j "$(nproc)"
 }
 
-# Repeats in short what failed, for a reader who gets only the end of a long output.
-say_failures() {
-    echo "== failed"
-    grep -aE -A7 '^not ok |^\[  ERROR   \]' "$build/asan/Testing/Temporary/LastTest.log" |
-        grep -av '^ok ' | cut -c 1-300 | head -60 || true
+# prepare [PACKAGE...]: what all but the README's command need. Tests have no network, so this also
+# fills the cache of programs that are only unpacked.
+prepare() {
+    local reason
+    reason=$(why_no_mounts)
+    [ -z "$reason" ] || die "$reason"
+    install_packages "${packages_of_quick[@]}" "${packages_of_mounts[@]}" "${packages_of_ci[@]}" "$@"
+    choose_tmpdir
+    tests/etcd/newer.sh >/dev/null
+    tests/lib/unpacked.sh fips myhostname >/dev/null
 }
 
-everyday() {
-    local jobs=${JOBS:-$((3 * $(nproc)))}
-    install_packages "${packages[@]}"
-    choose_tmpdir
-    # The guest's kernel comes while the compiler works. The guest's test reports a failure of that.
-    { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
-    build asan
-    echo "== test"
-    # By default, a process touches 256 MB of new pages before it reuses freed memory.
-    export ASAN_OPTIONS=quarantine_size_mb=16:${ASAN_OPTIONS:-}
-    ctest --test-dir "$build/asan" -LE long -R "${TESTS:-.}" -j "$jobs" --output-on-failure \
-        --no-tests=error || { say_failures; exit 1; }
+build_releases() {
+    local commit
+    echo "== build earlier releases"
+    for commit; do
+        tests/lib/release.sh "$commit" >/dev/null ||
+            die "the release $commit cannot be built. A shallow clone needs: git fetch --unshallow"
+    done
+}
+
+logs=() failed=
+run_tests() { # run_tests PRESET OPTION of ctest...: `report` gives the verdict
+    echo "== test $1, after $SECONDS s"
+    ctest --test-dir "$build/$1" "${@:2}" -R "${TESTS:-.}" -j "$jobs" --output-on-failure || failed=yes
+    logs+=("$build/$1/Testing/Temporary/LastTest.log")
+}
+
+# report [FILE of expected skips]: it is for a reader who gets only the end of a long output.
+report() {
+    grep -aq '^[0-9/]* Test: ' "${logs[@]}" || die "no test matches \"${TESTS:-}\""
+    cat "${logs[@]}" | tests/lib/skips.sh "$@" || failed=yes
+    if [ -n "$failed" ]; then
+        echo "== failed"
+        grep -ahE -A7 '^not ok |^\[  ERROR   \]' "${logs[@]}" |
+            grep -av '^ok ' | cut -c 1-300 | head -60 || true
+        exit 1
+    fi
     echo "== passed in $SECONDS s"
 }
 
-hunt() {
-    local preset presets jobs=${JOBS:-$((2 * $(nproc)))}
-    [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is not a number of hours, like 1 or 0.5"
-    install_packages "${packages[@]}" "${packages_of_hunt[@]}"
+basic() {
+    local packages=("${packages_of_quick[@]}")
+    [ -n "$(why_no_mounts)" ] || packages+=("${packages_of_mounts[@]}")
+    install_packages "${packages[@]}"
     choose_tmpdir
-    presets=$(tests/hunt.py presets)
-    for preset in $presets; do build "$preset"; done
-    tests/etcd/newer.sh # the tests have no network, so these fill the cache
-    tests/kubernetes/image.sh prepare
-    tests/services/container.sh archive >/dev/null
-    tests/lib/unpacked.sh fips myhostname >/dev/null
-    exec tests/hunt.py run "$build" "$1" "$jobs"
+    build quick
+    run_tests quick -L 'unit|model|golden|sim|fuzz|basic' -LE 'slow|long'
+    report
 }
 
-[[ $# = 0 || ($1 = long && $# -le 2) ]] || die "usage: tests/run.sh [long [HOURS]]"
+ci() {
+    prepare
+    # The guest's kernel comes while the compiler works. The guest's test reports a failure of that.
+    { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
+    build quick
+    build asan
+    build_releases "${releases_of_ci[@]}"
+    # By default, a process touches 256 MB of new pages before it reuses freed memory.
+    export ASAN_OPTIONS=quarantine_size_mb=16:${ASAN_OPTIONS:-}
+    run_tests asan -LE 'slow|long'
+    run_tests quick -L slow -LE long
+    report tests/expected-skips
+}
+
+hunt() {
+    local preset presets
+    [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is neither once nor a number of hours, like 1 or 0.5"
+    prepare "${packages_of_hunt[@]}"
+    presets=$(tests/hunt.py presets)
+    for preset in $presets; do build "$preset"; done
+    build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
+    tests/kubernetes/image.sh prepare
+    tests/services/container.sh archive >/dev/null
+    exec tests/hunt.py run "$build" "$jobs" "$1"
+}
+
+hunt_once() {
+    prepare
+    build dev
+    build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
+    exec tests/hunt.py once "$build" "$jobs"
+}
+
+# A process that is killed counts no lines.
+coverage() {
+    local notes pages=$build/coverage/report
+    prepare gcovr
+    build coverage
+    # Tests also run programs as other users, which could not create these counters.
+    while read -r notes; do
+        install -m 666 /dev/null "${notes%.gcno}.gcda"
+    done < <(find "$build/coverage" -name '*.gcno')
+    run_tests coverage -LE 'slow|long|lint|guest'
+    find "$build/coverage" -name '*.gcda' -empty -delete
+    mkdir -p "$pages"
+    gcovr --filter '(store|replica|fs)/' --gcov-ignore-parse-errors -j "$(nproc)" --print-summary \
+        --html-details "$pages/index.html" "$build"/coverage/{store,replica,fs}
+    echo "== each line is shown in $pages/index.html"
+    report
+}
+
 cd "$root"
-check_machine
-if [ $# = 0 ]; then everyday; else hunt "${2:-1}"; fi
+case "$#:$*" in
+0:) basic ;;
+1:ci) ci ;;
+1:coverage) coverage ;;
+'2:long once') hunt_once ;;
+1:long | '2:long '*) hunt "${2:-1}" ;;
+*) die "usage: tests/run.sh [ci | long [HOURS] | long once | coverage]" ;;
+esac

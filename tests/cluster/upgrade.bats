@@ -229,7 +229,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
 # The old release makes a cluster of its own here, so that all of the directory is as it wrote it.
 @test "users with passwords of an earlier release log in, and get roles beside them" {
     local DIR=$QFS_ROOT/alone MNT=$QFS_ROOT/alone-mount token expected='invalid auth token'
-    [[ $RELEASE = 0150585 || $RELEASE = ff3bf84 || $RELEASE = f644c60 || $RELEASE = ff248f68 || $RELEASE = c1222c0e ]] || skip "no earlier release has passwords"
+    [[ $RELEASE = 0150585 || $RELEASE = ff3bf84 || $RELEASE = f644c60 || $RELEASE = ff248f68 || $RELEASE = c1222c0e || $RELEASE = 60e9f7e9 ]] || skip "no earlier release has passwords"
     allow_log 'etcd: refused'
     ETCD=127.0.0.1:$(door_port)
     QUORUMFS=$OLD QUORUMFS_ETCD=http://$ETCD daemon_start

@@ -75,7 +75,7 @@ of() {
 
 whole() {
     local container
-    command -v buildah mmdebstrap >/dev/null || { echo "this machine lacks buildah" && exit 77; }
+    command -v buildah mmdebstrap >/dev/null || { echo "1..0 # skip this machine lacks buildah" && exit 77; }
     folder=$(mktemp -d /var/tmp/quorumfs-image.XXXXXX)
     trap 'rm -rf "$folder"' EXIT
     cd "$folder"

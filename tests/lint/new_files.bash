@@ -4,7 +4,7 @@
 # Other releases of the formatters and linters demand other things, and no file could satisfy all.
 needs_debian_12() {
     grep -qx VERSION_CODENAME=bookworm /etc/os-release && return
-    echo "the style is that of Debian 12's formatters and linters"
+    echo "1..0 # skip the style is that of Debian 12's formatters and linters"
     exit 77
 }
 

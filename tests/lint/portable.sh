@@ -5,7 +5,7 @@ set -euo pipefail
 export LC_ALL=C
 root=$1 main=$2 build=$3 recipe=$1/fs/package/portable.cmake
 if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-    echo "the portable program is made of Debian 12's libraries"
+    echo "1..0 # skip the portable program is made of Debian 12's libraries"
     exit 77
 fi
 glibc=$(sed -n 's/^glibc=//p' "$root/fs/package/tarball.sh")
