@@ -82,7 +82,8 @@ all_run() {
 
 is_undone() { [[ $status == 1 && $output == *'unknown directive "retrun"'* && $output == *'has undone it'* ]]; }
 
-# Some 200 processes share the processors here, so single times scatter widely. The median counts.
+# Some 200 processes share the processors here, so single times scatter widely. The median counts,
+# and no single time may be half as long again.
 @test "a good change reaches all, and a broken one is named and undone within two seconds" {
     local round times=()
     write_site return second
@@ -93,6 +94,7 @@ is_undone() { [[ $status == 1 && $output == *'unknown directive "retrun"'* && $o
         write_site retrun "broken$round"
         publish 1
         is_undone
+        ((took <= 3000))
         times+=("$took")
         all_run second
     done

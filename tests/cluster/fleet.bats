@@ -316,9 +316,11 @@ has_more_lapses() { (($(lapses) > $1)); }
         done
     done
     allow_log 'commit of .* failed: timed out'
-    allow_log 'replay: replaced a worker that was stuck' # it waits in the kernel behind such writers
+    # A worker counts as stuck after two timeouts, and waits in the kernel behind writers that may each take one.
+    allow_log 'replay: replaced a worker that was stuck'
     for i in "${writers[@]}"; do wait "$i"; done
-    for name in "$M1/$T".r*; do cmp "$QFS_ROOT/value" "$name" && rm "$name"; done
+    for name in "$M1/$T".r*; do cmp "$QFS_ROOT/value" "$name"; done
+    rm "$M1/$T".r*
     same term "$(said_by 1 term)" "$term"
     all_agree
 }

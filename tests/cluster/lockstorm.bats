@@ -13,7 +13,7 @@ setup_file() {
     netns_file 3 && cluster_file 3 --session-ttl 3s
     allow_log 'commit: commit of .* failed: (timed out without a quorum|input/output error|stale)'
     allow_log 'lock: a lock on .* is lost'
-    allow_log 'replica: '
+    allow_log 'replica: (there is no session yet|the disk of .* is slow)' # a pause looks like that
     allow_log 'replay: replaced a worker that was stuck'
 }
 teardown_file() { netns_cluster_end; }

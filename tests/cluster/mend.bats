@@ -95,8 +95,8 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     same "its process" "$(on "$R" daemon_pid)" "$pid"
 }
 
-# A reader that comes before the member has heard of the port stays with the member. It asks again
-# only when it starts again.
+# A reader that comes before the member has heard of the port stays with the member, because a reader
+# leaves only a parent that is slow or gone. Nothing shows when the member has heard, so it starts again.
 is_placed_below() {
     [ "$(said_by rbelow parent)" != "$(reader_id "$1")" ] || return 0
     readers_end rbelow && QUORUMFS_FEEDS=0 readers_start rbelow

@@ -117,7 +117,8 @@ interrupted() {
     { wait_until 60 test -s "$S/said.out" && echo 1 >"$M2/$T/conf" && rm "$S/hold"; } 3>&- &
     ! publish --wait >"$S/said.out" 2>"$S/said" || false
     wait $!
-    grep 'nothing differs' "$S/said.out" && grep 'may not have been tried' "$S/said"
+    grep 'nothing differs' "$S/said.out"
+    grep 'may not have been tried' "$S/said"
 
     "$QUORUMFS" follow "$M2/$T/sub" "$S/below" --delay 1h 3>&- &
     jobs+=("$!")

@@ -6,8 +6,7 @@ load ../lib/cluster
 load ../lib/door
 load ../lib/etcd
 
-# One call deletes 25,000 keys. With a small share of a processor, that outlasts the default timeout.
-setup_file() { door_file --timeout 60s; }
+setup_file() { door_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {

@@ -45,11 +45,11 @@ keys() { ctl get --prefix '' --keys-only | grep . | paste -sd' '; }
     x251=$(printf 'x%.0s' {1..251})
     x255=${x251}xxxx
     local -A paths=(
-        [/app/conf]=app/conf [/app]=app/.value [/100%]=100% [/]=%%
-        [foo]=@/foo [traefik/http/x]=@/traefik/http/x ['@']=@/@ [/@]=%%@ [/a/@]=a/@
-        [/apisix/routes/]=apisix/routes/%% [/a//b]=a/%%/b [/a/.]=a/%%. [/a/..]=a/%%..
-        [/.quorum]=%%.quorum [/a/.value]=a/%%.value [/a/.env]=a/%%.env [/a/b~]=a/%%b%7E
-        [/%%a]=%%%25%25a ['/a\0000b']=%%a%00b ['\0000']=@/%%%00 [/.%25]=%%.%2525
+        ["/app/conf"]=app/conf ["/app"]=app/.value ["/100%"]=100% ["/"]=%%
+        [foo]=@/foo [traefik/http/x]=@/traefik/http/x ['@']=@/@ ["/@"]=%%@ ["/a/@"]=a/@
+        ["/apisix/routes/"]=apisix/routes/%% ["/a//b"]=a/%%/b ["/a/."]=a/%%. ["/a/.."]=a/%%..
+        ["/.quorum"]=%%.quorum ["/a/.value"]=a/%%.value ["/a/.env"]=a/%%.env ["/a/b~"]=a/%%b%7E
+        ["/%%a"]=%%%25%25a ['/a\0000b']=%%a%00b ['\0000']=@/%%%00 ["/.%25"]=%%.%2525
         ["/$x255"]=$x255 ["/${x255}x"]=%%${x251}x%/%%xxxx ["/$x251~"]=%%$x251%/%%%7E
     )
     other_puts "${!paths[@]}"

@@ -78,8 +78,8 @@ actor_do() {
     if [ "$1" = fails ]; then want=$2; shift 2; fi
     actor_send "$name" "$@"
     if [ "$1" = abort ] || [ "$1" = _exit ] || [ "$1" = exit ]; then
-        wait_until 10 actor_is_gone "$name"
-        return
+        wait_until 10 actor_is_gone "$name" || return 1
+        return 0
     fi
     if actor_answer "$name"; then
         [ -z "$want" ] || fail "actor $name: $*: expected $want, but it succeeded"

@@ -10,6 +10,7 @@ set -eu
 if ! has_capability 21 || ! has_capability 12 || ! command -v ip >/dev/null; then
     exec "$@"
 fi
+export QFS_ALONE=1
 # shellcheck disable=SC2016 # the inner shell expands it
 exec unshare --mount --net --propagation private -- \
     sh -c 'ip link set lo up && exec "$@"' sh "$(dirname "$0")/apart.sh" "$@"

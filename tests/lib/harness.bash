@@ -132,6 +132,16 @@ needs_failpoints() {
     [ "${QFS_FAILPOINTS:-1}" = 1 ] || skip "built without failpoints"
 }
 
+# let_users_mount: without udev, /dev/fuse is only for root. This covers it with one that all may open,
+# until the mount namespace of lib/alone.sh ends.
+let_users_mount() {
+    local place=$QFS_ROOT/devices
+    [ "$(stat -c %a /dev/fuse)" != 666 ] || return 0
+    [ -n "${QFS_ALONE:-}" ] || skip "other users cannot open /dev/fuse, and lib/alone.sh does not run this test"
+    mkdir "$place" && mount -t tmpfs none "$place" && mknod -m 666 "$place/fuse" c 10 229 &&
+        mount --bind "$place/fuse" /dev/fuse && umount "$place"
+}
+
 linux_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -VC; }
 
 needs_linux() { # needs_linux VERSION FEATURE
@@ -260,8 +270,8 @@ daemon_start() {
     if [ "$QFS_TEST_ON" = tmpfs ]; then
         mkdir -p "$MNT" && mount -t tmpfs -o mode=755 none "$MNT" && return
     fi
-    daemon_launch "$@" && wait_until 20 daemon_ready_or_dead
-    [ -e "$MNT.exit" ] || mounted || daemon_threads >&2
+    daemon_launch "$@" || return 1
+    wait_until 20 daemon_ready_or_dead || { daemon_threads >&2; cat "$MNT.log" >&2; return 1; }
     [ ! -e "$MNT.exit" ] && mounted || { cat "$MNT.log" >&2; fail "the daemon did not start: exit status $(cat "$MNT.exit" 2>/dev/null)"; return 1; }
 }
 
@@ -286,7 +296,7 @@ unmount() { wait_until 10 "${@:2}" timeout 60 umount "$1"; }
 # daemon_stop: a clean end by umount.
 daemon_stop() {
     cd "$QFS_ROOT" || return 1
-    unmount "$MNT"
+    unmount "$MNT" || return 1
     [ "$QFS_TEST_ON" = tmpfs ] || daemon_gone 0
 }
 
@@ -326,7 +336,6 @@ allowed_in_log() {
 
 # allow_busy_machine: these warnings can be true of a sound program that gets no processor for a while.
 allow_busy_machine() {
-    allow_log 'replay: replaced a worker that was stuck'
     allow_log 'replica: the disk of the data directory is slow or hangs'
     allow_log 'peer: (member [0-9]+ at|the connection of member)'
     allow_log 'replica: stopping with requests that were not answered in time'

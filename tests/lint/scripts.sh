@@ -1,6 +1,5 @@
 #!/bin/bash
-# scripts.sh ROOT: every shell script parses, can be executed where it is meant to be, and
-# what a test says must not succeed fails it if it does.
+# scripts.sh ROOT: every shell script parses, and can be executed where it is meant to be.
 set -euo pipefail
 cd "$1"
 bad=0 n=0
@@ -10,7 +9,4 @@ while IFS= read -r -d '' script; do
 done < <(find examples tests .ci -type f \( -name '*.sh' -o -name '*.bash' -o -name run \) -print0)
 [ $n -gt 0 ] || { echo "no scripts found"; exit 1; }
 for script in examples/*.sh tests/run.sh .ci/run; do [ -x "$script" ] || { echo "$script is not executable"; bad=1; }; done
-
-loose=$(grep -rnE '^ *! ' tests --include='*.bats' | grep -v '||') || true # bash leaves out what is negated when it looks for failures
-[ -z "$loose" ] || { echo "these cannot fail without '|| false': $loose"; bad=1; }
 exit $bad

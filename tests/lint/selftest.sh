@@ -124,8 +124,20 @@ echo 'if then' >>"$tree/tests/run.sh"
 finds scripts.sh 'a syntax error'
 chmod -x "$tree/.ci/run"
 finds scripts.sh 'a script that cannot be executed'
-printf '@test "t" {\n    ! true\n    true\n}\n' >"$tree/tests/one.bats"
-finds scripts.sh 'a test that cannot fail'
+one_case() { printf 'both() {\n    [ -e a ]\n    [ -e b ]\n}\n@test "t" {\n    %s\n    true\n}\n' "$1" >"$tree/tests/one.bats"; }
+for line in both '! true || false' '[ -e a ] && [ -e b ] || false' '[ -e a ] && return'; do
+    one_case "$line"
+    "$here/assertions.py" "$tree" || { echo "assertions.py refuses: $line"; exit 1; }
+done
+for line in '! true' '[ -e a ] && [ -e b ]' 'both || fail why' 'wait_until 5 both' 'for f in a b; do grep x $f && rm $f; done'; do
+    one_case "$line"
+    finds assertions.py "$line"
+done
+skips() { printf '%s\n' '1/1 Test: a/b' "$1" | "$here/../lib/skips.sh" <(echo 'a/b: listed') >"$tmp/out"; }
+skips 'ok 1 a case in 5ms # skip listed'
+for line in 'ok 1 a case in 5ms # skip other' '1..0 # skip other' '[  SKIPPED ] a_case'; do
+    ! skips "$line" || { echo "skips.sh accepts: $line"; exit 1; }
+done
 sed -i 's/= 2/= 3/' "$tree/store/constants.h"
 finds version.sh 'a new level in the same version'
 sed -i 's/0.2.0/0.3.0/' "$tree/CMakeLists.txt"

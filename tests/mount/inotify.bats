@@ -22,8 +22,8 @@ recorded() {
     rm -f "$2.ready"
     events "$2" "$1" "$1/d" 3>&- &
     recorder=$!
-    wait_until 10 test -e "$2.ready"
-    (cd "$1" && within 30 bash -c "$4" </dev/null) >/dev/null 2>&1 3>&- || fail "in $1: exit status $?: $4"
+    wait_until 10 test -e "$2.ready" || return 1
+    (cd "$1" && within 30 bash -c "$4" </dev/null) >/dev/null 2>&1 3>&- || { fail "in $1: exit status $?: $4"; kill "$recorder"; return 1; }
     kill "$recorder" && wait "$recorder"
 }
 

@@ -168,19 +168,34 @@ what_cannot_go_on_fails() { # SIGNAL
     wait "${started[0]}"
 }
 
-# The daemon notes a commit up to 10 ms after its answer. If it dies before, it reports a loss once.
-# bats test_tags=slow
-@test "after a crash right after fsync, close and one rename both fail or both succeed" {
+rename() { python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$@"; }
+
+write_and_fsync() {
     actor_start A
     A open 3 "$T/f" wt
     A write 3 new
     A fsync 3
+}
+
+@test "after a crash, close and rename succeed if the open file's commit was noted" {
+    write_and_fsync
+    cat "$Q/status" >/dev/null # the daemon notes a commit before it serves the next request
     restart KILL
-    if ! A close 3; then
-        same "the error of close" "$SAID" ESTALE
-        fails_with 'Input/output error' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$T/f" "$T/g"
-    fi
-    python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$T/f" "$T/g"
+    A close 3
+    rename "$T/f" "$T/g"
+    holds "$T/g" new
+}
+
+# Without a next request, the daemon notes a commit up to 10 ms after its answer.
+@test "after a crash before the commit was noted, close and one rename fail" {
+    needs_failpoints
+    away HUP
+    QUORUMFS_FAILPOINTS=fs.commit.settle=hold:$S back
+    write_and_fsync
+    restart KILL
+    A fails ESTALE close 3
+    fails_with 'Input/output error' rename "$T/f" "$T/g"
+    rename "$T/f" "$T/g"
     holds "$T/g" new
 }
 

@@ -212,7 +212,8 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     old=$(keeper)
     kill -9 "$old"
     expect_log 'qfs-linger was killed: it is started again'
-    [ "$(keeper)" != "$old" ] && [ "$(keeper)" != 0 ]
+    [ "$(keeper)" != "$old" ]
+    [ "$(keeper)" != 0 ]
     same health "$(cat "$MNT/.quorum/health")" ok
     A open 3 "$T/f" r
     restart KILL

@@ -8,7 +8,8 @@ teardown() { leave_test; }
 shared_or_skip() { # shared_or_skip ACTOR FD: maps it shared as number 1, or sees the documented error
     "$1" mmap "$2" 1 s 4096 2>/dev/null && return
     same "mmap shared" "$(said)" ENODEV
-    skip "this kernel has no shared mappings with direct I/O"
+    needs_shared_mappings
+    fail "the mount refuses a shared mapping, although this kernel has them"
 }
 
 @test "a private mapping shows the content and keeps its changes to itself" {

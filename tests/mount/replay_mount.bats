@@ -180,11 +180,11 @@ END
 # bats test_tags=slow
 @test "another user's mount below a directory that only the user may search" {
     local nobody=(setpriv --reuid=65534 --regid=65534 --clear-groups)
-    within 5 "${nobody[@]}" fusermount3 --version || skip "fusermount3 is not there for others"
+    let_users_mount
     install -d -o 65534 -g 65534 -m 700 "$S/own" "$S/own/mnt"
     cp "$QUORUMFS" "$QFS_ROOT/bin/quorumfs-copy"
     QUORUMFS_TEST_INJECT=$S/own/inject within 20 "${nobody[@]}" "$QFS_ROOT/bin/quorumfs-copy" mount "$S/own/data" "$S/own/mnt" >"$S/out" 2>&1 ||
-        { grep -q "no right to mount\|fusermount3" "$S/out" && skip "others may not mount here"; cat "$S/out"; return 1; }
+        { cat "$S/out"; return 1; }
     "${nobody[@]}" "$QFS_ROOT/bin/events" "$S/own/events" "$S/own/mnt" 3>&- &
     recorder=$!
     wait_until 10 test -e "$S/own/events.ready"

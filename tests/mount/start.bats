@@ -90,7 +90,7 @@ stopped() { ! pgrep -f -- "mount .*$S/" >/dev/null; }
     quorumfs mount "$DIR" "$MNT" >/dev/null
     local pid
     for pid in $(background_pid); do
-        ! ls -l "/proc/$pid/fd" | grep -E 'socket:' || ! grep -E "$(ls -l /proc/$pid/fd | grep -oE 'socket:\[[0-9]+' | grep -oE '[0-9]+' | paste -sd'|')" /proc/net/{tcp,tcp6,udp,udp6}
+        ! ls -l "/proc/$pid/fd" | grep -E 'socket:' || ! grep -E "$(ls -l /proc/$pid/fd | grep -oE 'socket:\[[0-9]+' | grep -oE '[0-9]+' | paste -sd'|')" /proc/net/{tcp,tcp6,udp,udp6} || false
     done
     umount "$MNT"
     wait_until 10 stopped
@@ -645,11 +645,11 @@ by_mount8() { # it makes no cluster, and mounts one that is there
 
 @test "-o noexec of another user's mount is handed on to fusermount3" {
     local nobody=(setpriv --reuid=65534 --regid=65534 --clear-groups)
-    within 5 "${nobody[@]}" fusermount3 --version >/dev/null || skip "fusermount3 is not there for others"
+    let_users_mount
     install -d -o 65534 -g 65534 -m 700 "$S/own" "$S/own/mnt"
     cp "$QUORUMFS" "$QFS_ROOT/bin/quorumfs-copy"
     within 20 "${nobody[@]}" "$QFS_ROOT/bin/quorumfs-copy" mount "$S/own/data" "$S/own/mnt" -o noexec,noatime,nodiratime >out 2>&1 3>&- ||
-        { grep -q "no right to mount\|fusermount3" out && skip "others may not mount here"; cat out; return 1; }
+        { cat out; return 1; }
     same options "$(findmnt -n -o OPTIONS "$S/own/mnt" | tr , '\n' | grep -cxE 'noexec|noatime|nosuid|nodev')" 4
     "${nobody[@]}" fusermount3 -u "$S/own/mnt"
     wait_until 10 bash -c "! pgrep -f -- '[m]ount $S/own/data'"

@@ -18,8 +18,8 @@ begin() { mkdir "$Q/txn/$1" && X=$Q/txn/$1/tree/$t; } # $X: this test's director
 commit() { x "echo > $Q/txn/$1/commit"; }
 conflicts() { # conflicts NAME REASON: committing fails, changes nothing, and says why
     local before=$(cat "$Q/hash")
-    fails_with 'Operation canceled' commit "$1"
-    same "revision" "$(cut -d' ' -f1 "$Q/hash")" "${before% *}"
+    fails_with 'Operation canceled' commit "$1" || return 1
+    same "revision" "$(cut -d' ' -f1 "$Q/hash")" "${before% *}" || return 1
     same "status of $1" "$(cat "$Q/txn/$1/status")" "conflict $2"
 }
 committed() { # committed NAME: in one revision, and all agree which

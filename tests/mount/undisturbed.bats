@@ -109,7 +109,7 @@ is_kept() {
     test -e "$1" || return 1
     before=$(requests)
     between=$(requests)
-    for _ in {1..20}; do test -e "$1"; done
+    for _ in {1..20}; do test -e "$1" || return 1; done
     (($(requests) - between < between - before + 10))
 }
 

@@ -117,7 +117,8 @@ coming_and_going() {
         : >out
         start_stranger follow /none "$name" --delay 1m..10h
         wait_until 60 grep -q 'the delay of this' out
-        grep -oP 'follower is \K[0-9]+' out >>delays && stop
+        grep -oP 'follower is \K[0-9]+' out >>delays
+        stop
     done
     same 'different ones in the span' "$(sort -u delays | awk '$1 >= 60 && $1 <= 36000' | wc -l)" 3
 }

@@ -102,7 +102,8 @@ class Put:
         self.log.append(f"{who}: {' '.join(map(str, words))}: {seen}")
         if state := state_of(self.reference / self.name):
             self.states.add(state)
-        self.may_lose |= words[0] in ("close", "fsync") and seen == "EACCES" and self.would_leak()
+        if words[0] in ("close", "fsync") and seen == "EACCES" and self.would_leak():
+            raise Stopped  # the manual states this refusal, and it excuses no later call
         is_owed = words[0] == "fsync" and self.has_lost and not self.is_whole
         if seen != wanted and not self.may_lose and not is_owed:
             raise Difference(f"the reference says {wanted}")

@@ -307,6 +307,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
         commit_failed(fs, k, in, err);
     else
         loss_committed(h, k->makes ? ino : in->ino, k->overwrites);
+    (void)FAILPOINT("fs.commit.settle");
     if (k->makes)
         commit_settle_creation(fs, in, err, ino);
     if (err)

@@ -8,7 +8,6 @@
 #include <cmocka.h>
 
 #include "store/base/le.h"
-#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define HOUR (INT64_C(3600) * 1000000000)
@@ -513,8 +512,6 @@ static void there_is_a_limit(void **state)
     static struct store_command cmds[BATCH];
     struct kit *k = *state;
 
-    if (!tier_is_long()) /* it takes several seconds to reach the limit */
-        skip();
     assert_int_equal(invite(k, 1, READER, STORE_FLEET_MAX), 0);
     for (uint32_t key = 0; key < STORE_FLEET_MAX; key += BATCH) {
         k->acked = k->seq;

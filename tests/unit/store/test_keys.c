@@ -10,7 +10,6 @@
 
 #include "store/base/le.h"
 #include "store/keys.h"
-#include "tests/lib/tier.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -646,8 +645,6 @@ static void a_rename_of_too_many_keys_is_refused(void **state)
     static struct store_op ops[FILES];
     static char names[FILES][8];
 
-    if (!tier_is_long()) /* it takes several seconds to reach the limit */
-        skip();
     assert_int_equal(kit_op(k, &(struct store_op){.kind = STORE_OP_KEYS}), 0);
     memset(name, 'd', sizeof name - 1);
     for (int i = 0; i < 64; i++, dir = k->res.ino)
