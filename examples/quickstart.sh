@@ -111,7 +111,7 @@ Try, with M='$mnt':
     cat "\$M/web1"
     getfattr --only-values -n user.quorum "\$M/web1"    # revisions, version, writer (package attr)
     $quorumfs publish /etc/default "\$M/conf"   # publish a directory at once, again after each change
-    cat "\$M/.quorum/README" "\$M/.quorum/status"
+    cat "\$M/.quorum/README"                   # leases, locks, history and transactions, with cat and echo
     cat "\$M/.quorum/watch/.events" &                  # every change as it happens, exactly once
     echo 10.0.0.8:80 > "\$M/web1"; $quorumfs diff head-1 "\$M"      # what the last change did
     $quorumfs backup "\$M" backup.db            # a backup, which brings all of it back:

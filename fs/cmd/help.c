@@ -190,6 +190,7 @@ void help_overview(struct buf *out)
                "\"quorumfs help settings\" explains the settings.\n"
                "The exit status is 0 for done, 1 for failed, and 2 for wrong usage.\n"
                "Some commands have further ones, which their help lists.\n"
+               "Leases, locks, watches and history are files too: cat /mnt/q/.quorum/README\n"
                "For the manual, see \"man 7 quorumfs\".\n");
 }
 

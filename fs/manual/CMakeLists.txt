@@ -8,6 +8,7 @@ set(pages
     settings.md:quorumfs-settings.5
     daemon.md:quorumfs-daemon.7
     tutorial.md:quorumfs-tutorial.7
+    tour.md:quorumfs-tour.7
     concepts.md:quorumfs-concepts.7
     keys.md:quorumfs-keys.7
     history.md:quorumfs-history.7

@@ -1,33 +1,32 @@
-/* README: the control tree on one screen. */
+/* README: a short form of fs/manual/tour.md, on one screen. */
 #include <string.h>
 
 #include "fs/mount/control/tree.h"
 
 static const char text[] =
-    "This is the control tree of quorumfs. Reading changes nothing. See quorumfs(7) for how to do it, quorumfs(5) for all of it.\n"
+    "These are the control files of quorumfs. Reading changes nothing. Try these commands in the mount point:\n"
     "\n"
-    "  status       facts about this member, `name: value` lines (status.json: as JSON); health: `ok`, or a line for each fault\n"
-    "  metrics      counters and durations in Prometheus' text format; followers: what each quorumfs follow reports\n"
-    "  revision     the current revision of the tree; hash: `REVISION HASH` of this member's state, the same on all members\n"
-    "  leader       the id of the member that leads; root may write another:  echo 2 > leader; readers, readers-seen: all readers\n"
-    "  members/N/   a member: address, host, release, role, state, applied, lag, key; root may write role, and rmdir removes the member\n"
-    "  config/NAME  a setting; root may write those of the cluster:  echo 4G > config/quota; invitations: who may still join\n"
-    "  parts        the access tokens, and who is connected; members-line: the members, for the files of tokens\n"
-    "  locks/NAME   exec 9> locks/NAME waits until it is held; what is written is its value; exec 9>&-: resigns; holders: all locks\n"
-    "  local/       the tree as this member has it, read-only, without asking anybody\n"
-    "  at/REV/      the tree as of a revision: also at/2026-11-22T10:00:00Z, at/head-1; tar/REV/PATH.tar: PATH as an archive\n"
-    "  history/PATH/  each retained version of that name: REV, REV.deleted, whatever is there now; a directory lists names it has or had\n"
-    "  watch/PATH/.events      each change of PATH and below, as it happens, a line: REVISION EVENT PATH; PATH may be anything\n"
-    "  since/REV/PATH/.events  the same from a revision on; log/REV..REV/PATH/.events: between two, with time and writer\n"
-    "  snapshot.db  a copy of the whole at one revision: cp it; quorumfs init DIR --from COPY begins with it; sqlite3 opens COPY\n"
-    "  txn/NAME/    a transaction: mkdir begins it; change tree/ (private), or tar c DIR > tree.tar; echo > commit: all or nothing;\n"
-    "               status says which; `exists PATH`, `version PATH = N` and others in require; rmdir abandons it\n"
-    "  leases/NAME/ mkdir grants a lease (60 s; ttl); touch, or an open `alive`, renews it; what is put below keys/ goes with it\n"
-    "  compact      the revision up to which history is forgotten; root may write a later one, or wipe\n"
-    "  bookmarks/NAME/revision  holds that back for a slow reader: mkdir bookmarks/NAME, then write where you are\n"
+    "  echo one > key; cat .quorum/revision                # each change of the tree gets the next revision\n"
+    "  getfattr --only-values -n user.quorum key           # the revisions, the writer and the lease of a file\n"
+    "  ls .quorum/history/key .quorum/at/head-1            # the versions of a file; the tree at a revision or a time\n"
+    "  cat .quorum/watch/key/.events &                     # each change at or below a path; since/REV/PATH/.events resumes\n"
+    "  L=.quorum/leases/web; mkdir $L; echo 30 > $L/ttl    # a lease of 30 seconds; rmdir ends it at once\n"
+    "  echo up > $L/keys/web1                              # writes the file web1 of the tree, which ends with the lease\n"
+    "  touch $L; cat $L/remaining                          # renews it once; exec 8> $L/alive renews it until that is closed\n"
+    "  exec 9> .quorum/locks/db; echo me >&9               # waits for a lock, and gives it a value; flock FILE works too\n"
+    "  cat .quorum/locks/db .quorum/holders; exec 9>&-     # shows that value, and who holds each lock; releases the lock\n"
+    "  T=.quorum/txn/t; mkdir $T; echo two > $T/tree/key   # a transaction, with a private view of the whole tree\n"
+    "  echo 'version key = 1' > $T/require                 # a condition; also exists PATH, absent PATH, mod_revision PATH = N\n"
+    "  echo > $T/commit; cat $T/status; rmdir $T           # commits all or nothing; rmdir before the commit abandons it\n"
     "\n"
-    "A write is one or more whole lines, each a command, and write(2) says whether it took effect; why: the reason if yours was refused.\n"
-    "About a file:  getfattr --only-values -n user.quorum FILE\n";
+    "why has the reason if a control file has refused your write. The other files are:\n"
+    "Cluster:  health (ok, or each fault), status, status.json, metrics (for Prometheus), hash, leader, members/N/, config/NAME\n"
+    "Settings: root may change those of the cluster, as in: echo 4G > .quorum/config/quota\n"
+    "Machines: readers, readers-seen, followers, invitations (join tokens), parts (access tokens), members-line\n"
+    "History:  log/REV..REV/PATH/.events (with times and writers), compact (what is forgotten), bookmarks/NAME/ (holds that back)\n"
+    "Copies:   snapshot.db (a backup: cp it), tar/REV/PATH.tar, local/ (this machine's copy, readable without a majority)\n"
+    "\n"
+    "man quorumfs-tour shows such commands with their output, and man 5 quorumfs has all rules.\n";
 
 int control__read_readme(const struct service *sv, const char *child, struct buf *out)
 {
