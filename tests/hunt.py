@@ -49,7 +49,7 @@ RISKS = (
     "power/cuts",
     "crash/.*",
     "cluster/killed",
-    "cluster/upgrade(-(da2453e|0150585|ff248f68|c1222c0e|60e9f7e9))?",
+    "cluster/upgrade(-(5760ea9|da2453e|0150585|ff248f68|c1222c0e))?",
     "cluster/rolling",
     "sim/(three|five|one_grows|reads|locks|sick)-long",
     "model/.*-long",

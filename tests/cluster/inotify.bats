@@ -161,7 +161,7 @@ on_each() {
     done
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "five thousand files of one member close once each on the others" {
     record "$S/2.events" "$M2/$T"
     record "$S/3.events" "$M3/$T"

@@ -147,7 +147,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     same "those for a name on loopback" "$(listens_at 2)" 0.0.0.0:7400
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "after an upgrade, members and readers listen where 0.5.0 did" {
     local old id before=()
     families 46 46 46 46

@@ -3,7 +3,6 @@
 # releases, of damage, and of limits.
 
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # $said is set and read within one test
-# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 load ../lib/door
@@ -41,6 +40,7 @@ mounts_there() {
     there "$@" ./program put "$S/mnt/f" v && there "$@" ./program stop "$S/mnt"
 }
 
+# bats test_tags=slow
 @test "a container without /dev/fuse or without SYS_ADMIN: --device and --cap-add" {
     new_machine
     says 1 'in a container add --device /dev/fuse --cap-add SYS_ADMIN' mounts_there
@@ -50,6 +50,7 @@ mounts_there() {
     is_quiet mounts_there
 }
 
+# bats test_tags=slow
 @test "a user who may not mount: chmod 666 /dev/fuse, and fusermount3 where set-user-id works" {
     local helper
     helper=$(command -v fusermount3)
@@ -64,6 +65,7 @@ mounts_there() {
     mounts_there "${NOBODY[@]}"
 }
 
+# bats test_tags=slow
 @test "root's dead mount is in a user's way: umount -l, as root" {
     new_machine
     add_device 666
@@ -76,6 +78,7 @@ mounts_there() {
     mounts_there "${NOBODY[@]}"
 }
 
+# bats test_tags=slow
 @test "a daemon in a pid namespace of its own: the host's" {
     allow_log 'in another pid namespace'
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >contained
@@ -90,6 +93,7 @@ mounts_there() {
     is_healthy "$M1"
 }
 
+# bats test_tags=slow
 @test "a seccomp filter without io_setup: allow it" {
     quorumfs init "$D1"
     mkdir -p "$M1"
@@ -102,6 +106,7 @@ mounts_there() {
 
 # ---- Other releases ----
 
+# bats test_tags=slow
 @test "a daemon that is older than the command: restart it" {
     QUORUMFS=$(old_release) starts 1
     says 1 'the daemon is of an older release: restart it' quorumfs status "$M1" --locks
@@ -110,6 +115,7 @@ mounts_there() {
     says 0 'no lock is held' quorumfs status "$M1" --locks
 }
 
+# bats test_tags=long
 @test "a directory of a newer release: use that one" {
     one_member
     write_on 1 f v
@@ -120,6 +126,7 @@ mounts_there() {
     file_is 1 f v
 }
 
+# bats test_tags=long
 @test "readers of an older release: upgrade them first, or install the release after they have stopped" {
     local old token
     allow_log 'relay: |raises the cluster to level'
@@ -148,6 +155,7 @@ mounts_there() {
 
 # ---- Damage ----
 
+# bats test_tags=slow
 @test "a damaged member that is alone: a copy of the whole data directory" {
     one_member
     write_on 1 f v
@@ -161,6 +169,7 @@ mounts_there() {
     write_on 1 f w
 }
 
+# bats test_tags=slow
 @test "damage during a replacement: move replaced/ away" {
     needs_failpoints
     allow_log 'replace|peer: '
@@ -184,6 +193,7 @@ mounts_there() {
     file_is 3 f v
 }
 
+# bats test_tags=slow
 @test "an interrupted restore that is given up: init" {
     needs_failpoints
     one_member
@@ -198,12 +208,14 @@ mounts_there() {
 
 # ---- Settings ----
 
+# bats test_tags=slow
 @test "an address for other machines with --closed no: leave that out" {
     says 1 'without --closed no there is TLS' quorumfs init "$D1" --listen "0.0.0.0:${A1#*:}" --advertise "$A1" --closed no
     one_member --listen "0.0.0.0:${A1#*:}" --advertise "$A1"
     same closed "$(quorumfs config get closed --mount "$M1")" yes
 }
 
+# bats test_tags=slow
 @test "a key with a password, and a chain that is too long: one without, and no certificates of the CA" {
     export PKI=$S
     certificate ca "authority" && certificate host host ca
@@ -220,6 +232,7 @@ mounts_there() {
     is_healthy "$M1"
 }
 
+# bats test_tags=slow
 @test "remount: umount and mount again" {
     one_member
     says 2 'remount is not supported: umount and mount again' quorumfs mount "$D1" "$M1" -o remount,ro
@@ -229,6 +242,7 @@ mounts_there() {
     quorumfs stop "$M1"
 }
 
+# bats test_tags=slow
 @test "protect for a directory of the tree: chmod and chown" {
     one_member
     install -d -o 1234 "$M1/conf"
@@ -239,6 +253,7 @@ mounts_there() {
     fails_with 'Permission denied' as_user put "$M1/conf/b" two
 }
 
+# bats test_tags=slow
 @test "etcd's socket below the mount point, and too many URLs: another path, and fewer" {
     mkdir -p "$M1"
     says 1 'give etcd another path' quorumfs mount "$D1" "$M1" --etcd "unix:$M1/socket"
@@ -250,6 +265,7 @@ mounts_there() {
 
 # ---- Tokens ----
 
+# bats test_tags=slow
 @test "too many join tokens: token revoke" {
     local n name
     one_with_tls
@@ -262,6 +278,7 @@ mounts_there() {
 
 to_full_disk() { "$@" >/dev/full; }
 
+# bats test_tags=slow
 @test "a secret that could not be printed: token rotate" {
     one_with_tls
     published
@@ -270,6 +287,7 @@ to_full_disk() { "$@" >/dev/full; }
     same "the file" "$(quorumfs get conf/a --token-file token)" one
 }
 
+# bats test_tags=slow
 @test "a token that was published: remove it, and rotate it without a grace period" {
     allow_log 'the token "ci" is refused'
     one_with_tls
@@ -283,6 +301,7 @@ to_full_disk() { "$@" >/dev/full; }
     is_quiet quorumfs publish conf conf --token-file new --exclude token
 }
 
+# bats test_tags=slow
 @test "a comment in a token's file: token update" {
     local file=$M1/.quorum-parts/t
     allow_log 'parts: |control: '
@@ -298,6 +317,7 @@ to_full_disk() { "$@" >/dev/full; }
 
 # ---- Files ----
 
+# bats test_tags=slow
 @test "get of a link, without a mount: its target" {
     one_with_tls
     published
@@ -307,6 +327,7 @@ to_full_disk() { "$@" >/dev/full; }
     same "the file" "$(quorumfs get "$(advised 'link to "([^"]*)"')" --token-file token)" one
 }
 
+# bats test_tags=slow
 @test "a snapshot that grows while it is copied by its size: cp first" {
     local by_size=(within 30 python3 "$QFS_LIB/../mount/copiers.py" by_size)
     local grow="head -c 900000 /dev/urandom >\$(mktemp $M1/XXXXXX)"
@@ -320,6 +341,7 @@ to_full_disk() { "$@" >/dev/full; }
 
 # ---- Followers ----
 
+# bats test_tags=slow
 @test "a DIR that is a mount point: the path DIR/..data/" {
     one_member
     published
@@ -335,6 +357,7 @@ to_full_disk() { "$@" >/dev/full; }
     same "what the service reads" "$(sort seen | xargs)" 'bad two'
 }
 
+# bats test_tags=slow
 @test "a user's link into a closed directory: make it as root" {
     one_member
     mkdir -m 700 "$M1/secret" && mkdir "$M1/secret/db" && echo one >"$M1/secret/db/a"
@@ -345,6 +368,7 @@ to_full_disk() { "$@" >/dev/full; }
     holds live/a 'one\n'
 }
 
+# bats test_tags=slow
 @test "OWNER, MODE and STATE in the unit's file: FILE_OWNER, FILE_MODE and STATE_DIR" {
     one_member
     published

@@ -10,7 +10,7 @@ load ../lib/cluster
 load ../lib/linger
 
 setup_file() {
-    OLD=$("$QFS_LIB/release.sh" "${QFS_RELEASE:-c1222c0e}") || return 1
+    OLD=$("$QFS_LIB/release.sh" "${QFS_RELEASE:-60e9f7e9}") || return 1
     export OLD NEW=$QUORUMFS
     QUORUMFS=$OLD cluster_file 3 && allow_restarts
     allow_log 'commit: commit of .* failed: (timed out|input/output error)|parts: '

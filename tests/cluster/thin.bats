@@ -120,7 +120,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     rm "$QFS_ROOT/m$lead/$T"
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a reader whose donor dies fetches from another member, and does not blame that one" {
     local before donor
     before=$(copies)
@@ -133,7 +133,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     ! grep 'its copy of the database has not come' "$QFS_ROOT/mr4.log" || fail "it has left a sound member"
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a reader gets its copy from the leader if no follower can make one" {
     local before id lead
     needs_failpoints
@@ -177,12 +177,12 @@ fetches_despite() { # fetches_despite FAILPOINT of the leader
     wait_all_follow
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a member gets its copy from another one if the leader cannot make one" {
     fetches_despite replica.copy.make
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "and if the leader cannot read the copy that it has made" {
     fetches_despite replica.copy.piece
 }

@@ -7,7 +7,7 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/door
 FIRST_RELEASE=5760ea9
-RELEASE=${QFS_RELEASE:-$FIRST_RELEASE}
+RELEASE=${QFS_RELEASE:-60e9f7e9}
 setup_file() {
     OLD=$("$QFS_LIB/release.sh" "$RELEASE") || { fail "release $RELEASE cannot be built: is it in the history of this source?"; return 1; }
     export OLD NEW=$QUORUMFS

@@ -22,5 +22,5 @@ if(TARGET quorumfs)
     endforeach()
     qfs_basic_tests(etcd/door)
     # In the hunt these files need minutes of processor time, and share two processors with five others.
-    set_tests_properties(etcd/keys etcd/keys-slow etcd/beside PROPERTIES TIMEOUT 3600)
+    set_tests_properties(etcd/keys etcd/keys-slow etcd/keys-long etcd/beside-long PROPERTIES TIMEOUT 3600)
 endif()

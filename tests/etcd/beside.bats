@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # Beside etcd 3.5: roles, the way back, and what only that release can do.
-# bats file_tags=slow
 
 load ../lib/harness
 load ../lib/cluster
@@ -48,14 +47,17 @@ bump() {
     theirs_start
 }
 
+# bats test_tags=long
 @test "what we allow, etcd allows too" {
     within 900 python3 -B "$BATS_TEST_DIRNAME/allowed.py" "$THEIRS" "$OURS" "$QFS_SEED" 5000 3>&-
 }
 
+# bats test_tags=long
 @test "after each move there or back, the same calls get the same answers" {
     within 900 python3 -B "$BATS_TEST_DIRNAME/moving.py" "$QUORUMFS" "$THEIRS" "$OURS" "$QFS_SEED" 12 3>&-
 }
 
+# bats test_tags=slow
 @test "the way back says how to raise the revisions, and then an old watch hears that it is too old" {
     local said revision
     ctl put /k v
@@ -69,6 +71,7 @@ bump() {
     same "a move into that etcd" "$(migrate "$OURS" "$THEIRS" --to-etcd --once --replace 2>&1 >/dev/null)" ''
 }
 
+# bats test_tags=slow
 @test "a snapshot of an etcd whose revisions were raised is moved" {
     theirs put /k v
     bump 1000
@@ -77,6 +80,7 @@ bump() {
     same "the key" "$(ctl get /k --print-value-only)" v
 }
 
+# bats test_tags=slow
 @test "keys of API 2 are said to be left behind" {
     etcd_end
     theirs_start --enable-v2
@@ -85,6 +89,7 @@ bump() {
     has "$(migrate "$THEIRS" "$OURS" --once 2>&1)" 'left behind: the keys of API 2'
 }
 
+# bats test_tags=long
 @test "no page has more than 64M, and all keys of a large etcd come" {
     local n odd=$'\xff\xff'
     for n in {1..40}; do

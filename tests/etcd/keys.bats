@@ -28,7 +28,7 @@ entries() { find . -mindepth 1 | wc -l; }
     same "compacted in the tree" "$(cat "$MNT/.quorum/compact")" "$before"
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a real etcd gives the answers and events of the model, too" {
     etcd_start
     ETCD=${ETCDCTL_ENDPOINTS#http://} client model "$(rounds_of 1000 5000)" "${QFS_SEED:-1}" etcd
@@ -83,7 +83,7 @@ entries() { find . -mindepth 1 | wc -l; }
     keys too_many_rows
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "so is one that would read too many directories, old versions or long values" {
     chmod 755 .
     keys too_many_other_rows
@@ -94,7 +94,7 @@ entries() { find . -mindepth 1 | wc -l; }
 # bats test_tags=slow
 @test "a revision of 36M comes whole or in fragments, and before the next one" { keys long_responses; }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "an answer of 36M is sorted by its values" { keys sorted_by_value; }
 
 # bats test_tags=timed
@@ -143,7 +143,7 @@ entries() { find . -mindepth 1 | wc -l; }
 # bats test_tags=slow
 @test "pages are of one revision, and have exact counts" { keys pages; }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "many empty directories of keys are swept, but not one that was touched" {
     needs_failpoints
     keys empty_dirs

@@ -270,7 +270,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     has "$(cat "$S/out")" 'no longer begins above it'
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "large values behind small ones are moved, and through etcd's proxy" {
     local proxy
     old_start http

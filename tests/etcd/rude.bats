@@ -68,7 +68,7 @@ with_own_door() (
     QUORUMFS=$S/limited with_own_door rude crowd 495
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "10,000 connections are served, and the next one is refused" {
     (($(ulimit -Hn) >= 14000)) || skip "this machine allows too few descriptors"
     rude crowd 10000

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # The remedies of releases.md help. Where an earlier release causes the trouble, that release runs first.
-# bats file_tags=slow
+# bats file_tags=long
 # shellcheck disable=SC2016 # the shells on the machines expand these
 load ../lib/harness
 load ../lib/netns

@@ -1,7 +1,6 @@
 #!/usr/bin/env bats
 # Each test causes a fault of troubleshooting.md, and types its section. If the section leaves the
 # remedy to another page, the test then applies it. manual.bats has the errors that need no setup.
-# bats file_tags=slow
 # shellcheck disable=SC2016 # the shells on the machines expand these
 load ../lib/harness
 load ../lib/netns
@@ -49,6 +48,7 @@ find_old_release() {
     export OLD=${OLD%/*}
 }
 
+# bats test_tags=slow
 @test "a handle is stale after a lost lock, and after a restart during a write" {
     three_members
     types 'host1# exec 9>/mnt/q/web1 && flock 9 && ip link set eth0 down' \
@@ -59,6 +59,7 @@ find_old_release() {
         troubleshooting.md#stale-file-handle
 }
 
+# bats test_tags=slow
 @test "a hard link and a write to a protected mount point are not permitted" {
     three_members
     types 'host1# echo 10.0.0.7:80 >/mnt/q/web1' 'host2# systemctl stop quorumfs@q' \
@@ -67,6 +68,7 @@ find_old_release() {
     at 3 test -e /mnt/q/web3
 }
 
+# bats test_tags=slow
 @test "a write hangs for as long as the disk does" {
     add_slow_disk
     three_members
@@ -75,6 +77,7 @@ find_old_release() {
         'host1# quorumfs status --wait /mnt/q && grep -x v /mnt/q/new'
 }
 
+# bats test_tags=slow
 @test "the daemon warns of a limit on FUSE requests until it is turned off" {
     [ -e /proc/sys/fs/fuse/default_request_timeout ] || skip "this kernel never ends requests"
     fake_sysctls fs/fuse/default_request_timeout=60 fs/fuse/max_request_timeout=0
@@ -82,6 +85,7 @@ find_old_release() {
         troubleshooting.md#the-mount-ends-while-a-program-waits-for-a-lock-or-an-event
 }
 
+# bats test_tags=slow
 @test "a command with a token is turned away until a majority is back" {
     three_members
     types 'host1# quorumfs put /mnt/q/nginx/site.conf v' tokens.md#create-a-token \
@@ -92,6 +96,7 @@ find_old_release() {
         'ci$ quorumfs ls nginx --token-file ci.token # after a moment'
 }
 
+# bats test_tags=slow
 @test "a token is refused until TLS is on" {
     types 'host1# quorumfs init /var/lib/quorumfs/q --listen 127.0.0.1 && systemctl start quorumfs@q' \
         'host1# grep . /mnt/q/.quorum/members/1/key # after a moment' \
@@ -99,6 +104,7 @@ find_old_release() {
         'host1# quorumfs token create ci --publish nginx -o ci.token --mount /mnt/q'
 }
 
+# bats test_tags=long
 @test "a feature is refused until the level of an upgraded cluster is raised" {
     find_old_release
     types 'host1# "$OLD/quorumfs" init /var/lib/quorumfs/q --listen host1' \
@@ -109,6 +115,7 @@ find_old_release() {
         'host1# quorumfs token create backup --backup -o backup.token --mount /mnt/q'
 }
 
+# bats test_tags=long
 @test "a machine with an old release joins only after its upgrade" {
     find_old_release
     one_member
@@ -119,12 +126,14 @@ find_old_release() {
         'host2# systemctl start quorumfs@q && quorumfs status --wait /mnt/q'
 }
 
+# bats test_tags=slow
 @test "status names a seccomp profile until the daemon runs without it" {
     types 'host1# quorumfs init /var/lib/quorumfs/q --listen host1' \
         'host1# lacking utimensat systemctl start quorumfs@q' \
         troubleshooting.md#status-says-that-the-kernel-lacks-something
 }
 
+# bats test_tags=slow
 @test "a member gets no AIO until the limit is raised" {
     fake_sysctls fs/aio-max-nr=65536
     types 'host1# quorumfs init /var/lib/quorumfs/q && mkdir /mnt/q' \
@@ -134,6 +143,7 @@ find_old_release() {
     write_greeting hello
 }
 
+# bats test_tags=slow
 @test "a removed member exits with status 3, and its machine joins again" {
     three_members
     types guide.md#remove-a-member 'host3# flock -w 60 /var/lib/quorumfs/q/lock true' \

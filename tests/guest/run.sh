@@ -100,7 +100,7 @@ name_in_guest() {
 }
 
 script_for() { # script_for TEST
-    local count choice=(--filter-tags '!slow,!timed')
+    local count choice=(--filter-tags '!slow,!long,!timed')
     [ -z "${QFS_LONG:-}" ] || choice=(--filter-tags '!timed')
     [ -z "${QFS_TIMED:-}" ] || choice=(--filter-tags timed)
     [ -z "$filter" ] || choice=(--filter "$filter")

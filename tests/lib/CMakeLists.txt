@@ -53,7 +53,7 @@ function(qfs_timed_tests) # only the hunt runs them, with nothing beside them
     set_tests_properties(${ARGN} PROPERTIES RUN_SERIAL ON)
 endfunction()
 
-# qfs_bats_tags(VAR FILE): which of `untagged`, `slow` and `timed` the cases of the file are.
+# qfs_bats_tags(VAR FILE): which of `untagged`, `slow`, `long` and `timed` the cases of the file are.
 function(qfs_bats_tags var file)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)
@@ -65,21 +65,21 @@ function(qfs_bats_tags var file)
     if(case_count GREATER tagged_count AND NOT text MATCHES "\n# bats file_tags=")
         list(APPEND tags untagged)
     endif()
-    foreach(tag slow timed)
+    foreach(tag slow long timed)
         if(text MATCHES "\n# bats (file|test)_tags=${tag}\n")
             list(APPEND tags ${tag})
         endif()
         string(REGEX REPLACE "\n# bats (file|test)_tags=${tag}\n" "\n" text "${text}")
     endforeach()
     if(text MATCHES "\n(# bats [^\n]*)") # no tier would run that case
-        message(FATAL_ERROR "${file}: the tag in \"${CMAKE_MATCH_1}\" is neither slow nor timed")
+        message(FATAL_ERROR "${file}: the tag in \"${CMAKE_MATCH_1}\" is none of slow, long and timed")
     endif()
     set(${var} ${tags} PARENT_SCOPE)
 endfunction()
 
 # qfs_bats_test(NAME FILE LABEL TIMEOUT [LONG] [VARIABLE=VALUE...]): the cases of a bats file that
 # have the same tag are one test of ctest. The first of these tests is NAME, and further ones are
-# NAME-slow and NAME-timed. LONG is for a repetition with other settings, which only the hunt runs.
+# NAME-TAG. LONG is for a repetition with other settings, which only the hunt runs.
 # The command in QFS_TEST_WRAPPER runs the file, if there is one.
 function(qfs_bats_test name file label timeout)
     cmake_parse_arguments(PARSE_ARGV 4 arg LONG "" "")
@@ -99,7 +99,7 @@ function(qfs_bats_test name file label timeout)
         set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT ${timeout} SKIP_RETURN_CODE 77 ENVIRONMENT "${env}")
         if(tag STREQUAL "timed")
             qfs_timed_tests(${test})
-        elseif(arg_LONG)
+        elseif(arg_LONG OR tag STREQUAL "long")
             qfs_long_tests(${test})
         elseif(tag STREQUAL "slow")
             qfs_slow_tests(${test})

@@ -1,5 +1,5 @@
 #!/bin/bash
-# tier.sh TAG FILE: runs those cases of a bats file that are `untagged`, `slow` or `timed`.
+# tier.sh TAG FILE: runs those cases of a bats file that are `untagged`, `slow`, `long` or `timed`.
 # The exit status is 77, which ctest reports as a skip, if no case could run here.
 set -euo pipefail
 # shellcheck source=tests/lib/machine.bash
@@ -28,7 +28,7 @@ reason=$(why_no_mounts)
 command -v bats >/dev/null || skip_all "bats is missing: apt-get install bats"
 
 tags=$1
-[ "$tags" != untagged ] || tags='!slow,!timed'
+[ "$tags" != untagged ] || tags='!slow,!long,!timed'
 [ "$tags" != timed ] || export QFS_TIMED=1
 results=$(mktemp)
 trap 'rm "$results"' EXIT

@@ -131,7 +131,7 @@ leave_room() { # leave_room SIZE: the quota is that much above what is used; it 
     holds f 'old\nlater\n'
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "one user's uncommitted writes leave room for others" {
     needs_quorumfs
     chmod 777 .

@@ -111,7 +111,7 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     same files "$(find "$live/..data/" -type f | wc -l)" 13
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "no depth of directories stops a follower" {
     local deep
     deep=$(printf 'd/%.0s' {1..600})

@@ -45,7 +45,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     [ -s "$DIR/ballast" ]
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a file system of 8 EiB takes writes after history was forgotten" {
     small_disk nr_blocks=2251799813685247
     start_on_disk --retain bytes:8M
@@ -54,7 +54,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     holds "$MNT/.quorum/health" 'ok\n'
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "health warns before history goes, each passed bookmark is logged, and a backup still fits" {
     local second warned=0
     small_disk size=400m
@@ -75,7 +75,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     quorumfs backup "$MNT" "$S/backup.db"
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a backup that begins at the end of a compaction still makes history go" {
     local small
     needs_failpoints
@@ -91,7 +91,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
 }
 
 # The copy fits only if less than a fifth of the history stays.
-# bats test_tags=slow
+# bats test_tags=long
 @test "a backup makes history go until its copy fits, also if little is left of it" {
     small_disk size=400m
     start_on_disk

@@ -464,7 +464,7 @@ E
     holds "$(past f/$((r - 1000)))" '1299\n'
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "random changes: every revision and every version is as it was, over compactions and new starts" {
     local seed=$QFS_SEED steps=(300 200 100)
     # All revisions are compared after each part. What a sanitizer can see is seen in fewer.

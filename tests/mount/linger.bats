@@ -301,7 +301,7 @@ while True:
     done
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "the first release with linger takes the mount over, and gives it back" {
     local other
     other=$("$QFS_LIB/release.sh" f644c60)

@@ -432,7 +432,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     ends_with 2 'VALUE is missing' quorumfs announce f -- sleep 1
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "10,000 files with odd names are published, removed and brought back, each in one revision" {
     local before
     python3 -c 'import os, sys

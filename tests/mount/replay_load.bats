@@ -4,7 +4,7 @@ load ../lib/replay
 
 # ---- How much, how fast -------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "ten thousand files at once" {
     local i n=10000
     # A sanitizer makes the watcher so slow that the kernel's queue for it overflows.

@@ -213,7 +213,7 @@ for i in range(30):
 assert compared'
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "git finds a fresh clone unchanged" {
     git init -q g
     (cd g && for i in $(seq 20); do echo "$i" >"f$i"; done && git add . && git -c user.name=a -c user.email=a@b commit -qm 1)

@@ -55,7 +55,7 @@ check() { within 300 python3 -B "$BATS_TEST_DIRNAME/token_requests.py" "$1" "$M1
 @test "a revocation ends an upload" { check revocation; }
 @test "requests past the limits are refused" { check limits; }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a hundred slow uploads take bounded memory, and hold up nobody" { check slow_uploads; }
 
 # bats test_tags=slow

@@ -27,7 +27,7 @@ worlds() { within 600 python3 -B "$BATS_TEST_DIRNAME/worlds.py" "$@" 3>&-; }
     worlds "$(rounds_of 25 300)" "$QFS_ROOT"/m{a,b}
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "the control: without any one rule for waking, a listing goes wrong" {
     local rule
     needs_failpoints

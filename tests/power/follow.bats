@@ -4,7 +4,7 @@
 #
 # With the mount option dirsync, ext4 commits its journal after each change of a directory. Without
 # it, a timer or another program can cause such a commit at any moment, but a test would not meet it.
-# bats file_tags=slow
+# bats file_tags=long
 load ../lib/harness
 load disks
 

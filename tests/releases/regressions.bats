@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # What worked in an earlier release goes on working. Add each new release to setup_file.
-# bats file_tags=slow
+# bats file_tags=long
 load ../lib/harness
 setup_file() {
     local commit

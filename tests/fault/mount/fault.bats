@@ -161,7 +161,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     refused 'too little space' -- mount "$DIR" "$MNT"
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a small disk is not filled by the log of files that are written again and again" {
     local i
     small_disk 200M
@@ -174,7 +174,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a disk that is full of files: df says so, deleting works, and then writing" {
     local i=0 n round free
     small_disk 200M
@@ -198,7 +198,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     within 60 "$QUORUMFS" check "$DIR"
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "writers that are faster than history goes are slowed down, and not refused" {
     local i=0 w pids=()
     local rewrite='import shutil, sys; [shutil.copyfile(*sys.argv[1:]) for _ in range(50)]'
