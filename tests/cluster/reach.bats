@@ -45,6 +45,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
 
 # bats test_tags=slow
 @test "the first of three machines says whom it waits for, when it is mounted and in health" {
+    export QUORUMFS_TIMEOUT=5s # a start waits so long for a majority, which never comes here
     quorumfs_at 1 init DIR --id 1 --cluster 1=host1:7400,2=host2:7400,3=host3:7400 --insecure yes
     [[ $(mounts 1 2>&1) == *'waits for a majority: host2:7400 and host3:7400 do not answer'* ]]
     at 1 grep -qx 'waits for a majority: host2:7400 and host3:7400 do not answer' "$QFS_ROOT/m1/.quorum/health"
@@ -53,6 +54,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
 
 # bats test_tags=slow
 @test "a machine that was given another list is told so, as are the others, and init shows the difference" {
+    export QUORUMFS_TIMEOUT=5s # a start waits so long for a majority, which never comes here
     local id pids=() said=()
     for id in 1 2 3; do
         said[id]=$(quorumfs_at "$id" init DIR --id "$id" --cluster "1=host1:7400,2=host2:7400,3=host3:740$((id / 3))" --insecure yes --listen 0.0.0.0:7400)
@@ -174,6 +176,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
 
 # bats test_tags=slow
 @test "a member that is stopped while the name server is silent logs no error" {
+    export QUORUMFS_TIMEOUT=5s # a start waits so long for a majority, which never comes here
     local server member
     echo 'nameserver 127.0.0.1' >"$QFS_ROOT/resolv.conf"
     at 1 mount --bind "$QFS_ROOT/resolv.conf" /etc/resolv.conf

@@ -54,7 +54,7 @@ restart_leader() { # restart_leader stop|kill
     same ids "$(said_by 1 member) $(said_by 2 member) $(said_by 3 member)" '1 2 3'
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "a member of 0.6.0 on that link bans nobody either" {
     local old
     old=$("$QFS_LIB/release.sh" 60e9f7e9)

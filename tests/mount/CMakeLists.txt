@@ -35,7 +35,7 @@ if(TARGET quorumfs)
         endforeach()
     endif()
     # Once more with a kernel that keeps names and attributes.
-    foreach(subject tree commit edit rename version scripts programs differential txn leases locked mmap exec copies inotify tools)
+    foreach(subject tree commit edit rename version scripts programs differential txn leases locked mmap exec copies inotify tools bystander)
         qfs_bats_test(mount/${subject}-cached ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats mount 600 LONG QUORUMFS_READS=cached)
     endforeach()
     # Once more with a notebook. These files kill no daemon.

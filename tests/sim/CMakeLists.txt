@@ -64,7 +64,7 @@ qfs_sim_range(lives 60001 2 40 -l -t 12000)
 qfs_sim_range(reads 70001 2 40 -l -d -t 12000)
 qfs_sim_range(locks 90001 6 400 -k)
 qfs_sim_range(progress 100001 1 40 -p -d -t 12000)
-qfs_sim_range(sick 110001 5 400 -i)
+qfs_sim_range(sick 110001 10 400 -i)
 qfs_sim_test(lost_frames -l -s 60004 -n 1 -t 4000)
 qfs_sim_test(slewed -l -D -s 60079 -n 1 -t 12000)
 # Standbys are far behind a lone voter that proposes several entries in a row.
