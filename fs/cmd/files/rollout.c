@@ -11,6 +11,7 @@
 
 #include "fs/cmd/admin/parts.h"
 #include "fs/cmd/base/show.h"
+#include "fs/cmd/base/table.h"
 #include "fs/cmd/base/terminal.h"
 #include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/open.h"
@@ -348,12 +349,9 @@ static void put_counts(const struct rollout *r, struct buf *out)
                    r->known.n_away == 1 ? " is" : "s are");
 }
 
-static const char *failure_text(struct client *c, const struct follower_report *f)
+static const char *one_line(struct client *c, const char *raw)
 {
-    const char *user =
-        f->uid == 0 || f->uid == geteuid() ? "" : client_format(c, " (uid %" PRId64 ")", f->uid);
-    char *text = client_format(c, "%s%s: %s", f->host, user,
-                               f->state == FOLLOWER_SILENT ? "no answer" : f->why);
+    char *text = client_format(c, "%s", raw);
     const char *shown = "";
 
     for (char *p = text; (p = strpbrk(p, c->columns ? "\n\t" : "\n"));)
@@ -362,6 +360,19 @@ static const char *failure_text(struct client *c, const struct follower_report *
         shown = client_format(c, "%s%s%s", shown, (char *)client_keep(c, show_escaped(field)),
                               text ? "\t" : "");
     return shown;
+}
+
+static const char *host_text(struct client *c, const struct follower_report *f)
+{
+    if (f->uid == 0 || f->uid == geteuid())
+        return f->host;
+    return client_format(c, "%s (uid %" PRId64 ")", f->host, f->uid);
+}
+
+static const char *failure_text(struct client *c, const struct follower_report *f)
+{
+    return one_line(c, client_format(c, "%s: %s", host_text(c, f),
+                                     f->state == FOLLOWER_SILENT ? "no answer" : f->why));
 }
 
 void rollout_print(const struct rollout *r)
@@ -377,6 +388,55 @@ void rollout_print(const struct rollout *r)
     buf_printf(&line, "%s%s\n", failed ? ". " : "", failed ? failure_text(r->c, failed) : "");
     terminal_write(stdout, buf_cstr(&line), r->c->columns);
     buf_fini(&line);
+}
+
+static void print_failures(const struct rollout *r)
+{
+    rollout_print(r);
+    for (size_t i = 0; i < r->known.n; i++) {
+        const struct follower_report *f = &r->known.list[i];
+
+        if (f->state < FOLLOWER_REFUSED && !*f->why)
+            continue;
+        printf("  ");
+        show_name("", f->name, "");
+        printf(" on %s\n", failure_text(r->c, f));
+    }
+}
+
+static const char *state_text(struct client *c, const struct follower_report *f)
+{
+    static const char *const texts[FOLLOWER_STATES] = {[FOLLOWER_RUNS] = "runs it",
+                                                       [FOLLOWER_BUSY] = "taking it",
+                                                       [FOLLOWER_REFUSED] = "refused",
+                                                       [FOLLOWER_SILENT] = "no answer"};
+
+    if (f->state == FOLLOWER_DUE)
+        return client_format(c, "due in %s", span(c, f->due_in_s));
+    return f->life == FOLLOWER_STARTING ? "starting" : texts[f->state];
+}
+
+static void print_table(const struct rollout *r)
+{
+    struct client *c = r->c;
+    struct table table = {
+        .c = c, .indent = 2, .columns = {{"STATE", 0}, {"COPY", 0}, {"ON", 0}, {"FOLLOWER", 0}}};
+    struct buf line = {0};
+
+    put_counts(r, &line);
+    buf_printf(&line, "\n");
+    terminal_write(stdout, buf_cstr(&line), c->columns);
+    buf_fini(&line);
+    for (size_t i = 0; i < r->known.n; i++) {
+        const struct follower_report *f = &r->known.list[i];
+        const char *copy = f->runs ? client_format(c, "%" PRId64, f->runs) : "none";
+
+        table_add(&table,
+                  (struct table_row){.cells = {state_text(c, f), copy, host_text(c, f), f->name},
+                                     .note = *f->why ? one_line(c, f->why) : NULL});
+    }
+    if (r->known.n)
+        table_print(&table);
 }
 
 struct json_object *rollout_json(const struct rollout *r)
@@ -457,21 +517,10 @@ int client_rollout(struct client *c)
     r.known.n_away += lines_away(&r, 0);
     if (c->option[CLIENT_JSON])
         show_json(rollout_json(&r));
+    else if (c->columns)
+        print_table(&r);
     else
-        rollout_print(&r);
-    for (size_t i = 0; !c->option[CLIENT_JSON] && i < r.known.n; i++) {
-        const struct follower_report *f = &r.known.list[i];
-
-        if (f->state < FOLLOWER_REFUSED && !*f->why)
-            continue;
-        printf("  ");
-        show_name("", f->name, "");
-        if (c->columns)
-            terminal_write(stdout, client_format(c, "\n    on %s\n", failure_text(c, f)),
-                           c->columns);
-        else
-            printf(" on %s\n", failure_text(c, f));
-    }
+        print_failures(&r);
     return r.n[FOLLOWER_REFUSED] || r.n[FOLLOWER_SILENT] ? OPTS_EXIT_FAILED : 0;
 }
 
