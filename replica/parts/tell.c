@@ -190,6 +190,7 @@ int parts_tell(struct replica *r, struct buf *out)
     count_visitors(p);
     for (const struct use *u = p->uses; !err && u && has_room(out); u = u->hh.next)
         err = buf_printf(out, "%s %" PRId64 " %u\n", u->name, u->time_s, u->n_visitors);
+    /* A follower's reports have to stand in a row: that decides which tokens see its reason. */
     for (const struct visitor *v = p->visitors; v; v = v->next)
         for (size_t i = 0; !err && v->grant && v->report && i < v->n_views && has_room(out); i++)
             err = append_report(p, v, i, out);

@@ -25,6 +25,14 @@ def token(right: str = "--publish", suffix: str = "") -> wire.Line:
     return wire.Line(quorumfs("token", "create", NAME + suffix, right, TOP.decode()))
 
 
+def lease_above() -> None:
+    line = quorumfs("token", "create", NAME, "--publish", f"{NAME}/db/password/below")
+    client = wire.connect(wire.Line(line))
+    above = wire.entry(f"{NAME}/db/password".encode(), b"", 0o40755)
+    error = client.request(wire.change_text(client.head(), [above, (9, 1), (10, 60000)]))[0]
+    assert error == errno.EACCES, error
+
+
 def rights() -> None:
     os.setxattr(HERE / "conf", "user.note", b"private")
     paths = ["--only", TOP.decode(), "--write", TOP.decode()]

@@ -4,13 +4,9 @@
 
 #include "fs/service/request/request.h"
 
-/* Appends what the token may see of a line, which it may overwrite. 0 or QE_NOMEM. */
-typedef int (*filter_line_cb)(const struct request *r, char *line, struct buf *out);
-
-int filter_lines(struct request *r, filter_line_cb filter); /* those of r->content */
-
-int filter_status(const struct request *r, char *line, struct buf *out);
-int filter_follower(const struct request *r, char *line, struct buf *out);
-int filter_token(const struct request *r, char *line, struct buf *out);
+/* These replace r->content. 0 or QE_NOMEM. */
+int filter_status(struct request *r);
+int filter_followers(struct request *r);
+int filter_tokens(struct request *r);
 
 #endif

@@ -127,6 +127,8 @@ static int check_change(struct request *r, const Qfr__Request *call)
         err = demand_all(r, x->touched, x->n_touched);
     for (size_t i = 0; !err && i < x->n_entries; i++)
         err = demand(r, PART_PUBLISH, x->entries[i]->path, S_ISDIR(x->entries[i]->mode));
+    if (!err && x->is_put && x->n_entries) /* the last entry gets or loses a lease */
+        err = demand(r, PART_PUBLISH, x->entries[x->n_entries - 1]->path, false);
     if (!err && x->from_revision)
         err = demand_revision(r, x->from_revision);
     return err ? err : x->base_revision ? demand_revision(r, x->base_revision) : QE_INVAL;
@@ -192,12 +194,12 @@ int permit_read_file(struct request *r, const char *path)
 {
     static const struct {
         const char *name;
-        enum part_right right; /* for any path */
-        filter_line_cb filter; /* NULL: it sees all */
+        enum part_right right;            /* for any path */
+        int (*filter)(struct request *r); /* NULL: it sees all */
     } rows[] = {{"revision", PART_HISTORY, NULL},
                 {"status", PART_HISTORY, filter_status},
-                {"followers", PART_HISTORY, filter_follower},
-                {"parts", PART_HISTORY, filter_token},
+                {"followers", PART_HISTORY, filter_followers},
+                {"parts", PART_HISTORY, filter_tokens},
                 {"snapshot.db", PART_BACKUP, NULL}};
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -208,7 +210,7 @@ int permit_read_file(struct request *r, const char *path)
         err = demand(r, rows[i].right, "", true);
         if (!err)
             err = request_read_file(r, path);
-        return err || !rows[i].filter ? err : filter_lines(r, rows[i].filter);
+        return err || !rows[i].filter ? err : rows[i].filter(r);
     }
     buf_printf(&r->why, "no token may read that control file");
     return QE_ACCES;
