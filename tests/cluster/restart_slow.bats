@@ -18,17 +18,18 @@ unsent_bytes() {
     on 1 in_its_network ss -Htn state established dst 10.77.0.3:7400 | awk '{ n += $2 } END { print n + 0 }'
 }
 
-write_more() { timeout 60 dd if=/dev/urandom of="$M1/$T" bs=100k count=1 conv=fsync status=none; }
+write_more() { timeout 60 dd if=/dev/urandom of="$M1/$T" bs=500k count=1 conv=fsync status=none; }
 
 # The link needs three seconds for that.
 has_backlog() { (($(unsent_bytes) >= 375000)) || { write_more && false; }; }
 
-# A ping is sent each second, so one waits near the end of a backlog that has lasted for longer.
+# A ping is sent each second, so one waits in a backlog that has lasted for longer.
 keep_backlog() {
     local end
     wait_until 60 has_backlog
     end=$((${EPOCHREALTIME/./} + 1100000))
     while ((${EPOCHREALTIME/./} < end)); do ! has_backlog || QFS_NAP=0.2 nap; done
+    write_more # the connection outlasts that ping
 }
 
 is_back_or_dead() { ! member_runs 1 || [ "$(<"$M1/.quorum/members/3/state")" = ok ]; }
