@@ -71,6 +71,7 @@ add_library(qfs_fs STATIC
     cmd/files/spare.c
     cmd/files/trust.c
     cmd/files/watch.c
+    cmd/follow/attrs.c
     cmd/follow/built.c
     cmd/follow/clone.c
     cmd/follow/edits.c

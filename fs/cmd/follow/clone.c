@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,13 +29,28 @@ static int remove_directory(struct walk *w, const char *name)
     return unlinkat(w->at.fd, name, AT_REMOVEDIR) ? errno : 0;
 }
 
+/* A walk comes back to where it began by "..", so it has to begin just above its top. */
+static int remove_tree(int dir, const char *path)
+{
+    char *above = client_memory(strdup(path)), *name = client_memory(strdup(path));
+    const int parent = openat(dir, dirname(above), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    struct walk w = {.enter = remove_entry, .leave = remove_directory};
+    const int error = parent < 0 ? errno : walk(&w, parent, basename(name));
+
+    if (parent >= 0)
+        close(parent);
+    free(above);
+    free(name);
+    return error;
+}
+
 int clone_remove(int dir, const char *name)
 {
     const int error = unlinkat(dir, name, 0) ? errno : 0;
 
     if (error != EISDIR)
         return error == ENOENT ? 0 : error;
-    return walk(&(struct walk){.enter = remove_entry, .leave = remove_directory}, dir, name);
+    return remove_tree(dir, name);
 }
 
 static int flush(int dir, const char *name)

@@ -340,12 +340,6 @@ static void attempt_fini(struct attempt *a)
     part_listing_fini(&a->one_file);
 }
 
-static int install(struct follower *f, bool *has_changed)
-{
-    *has_changed = false;
-    return f->plain.c ? plain_install(&f->plain, &f->mirror, has_changed) : 0;
-}
-
 static int reload(struct follower *f, int64_t rev)
 {
     const char *root = f->plain.manifest.root;
@@ -353,33 +347,27 @@ static int reload(struct follower *f, int64_t rev)
     return hook_run(f->c, &f->opt.reload, root ? root : f->mirror.dir, rev);
 }
 
-static int reload_good(struct follower *f)
+/* With --plain, it first makes DIR equal to the good copy, as far as it can, and reloads if that
+ * has changed a name. */
+static int use_good(struct follower *f, bool must_reload)
 {
     struct mirror *m = &f->mirror;
-    bool has_changed;
-    int status = install(f, &has_changed);
+    const int status = plain_restore(&f->plain, m);
 
-    if (!status)
-        status = reload(f, mirror_revision(m));
-    f->owed_ns = f->owes_reload ? f->owed_ns : clock_boottime_ns();
-    f->owes_reload = status != 0;
+    if (must_reload || f->plain.needs_reload) {
+        const bool has_failed = reload(f, mirror_revision(m)) != 0;
+
+        f->owed_ns = f->owes_reload ? f->owed_ns : clock_boottime_ns();
+        f->owes_reload = has_failed;
+    }
+    if (f->owes_reload)
+        return OPTS_EXIT_FAILED;
     if (status)
-        return status;
-    plain_confirm(&f->plain);
+        plain_note_reload(&f->plain);
+    else
+        plain_confirm(&f->plain);
     mirror_has_gone_back(m);
-    return 0;
-}
-
-/* With --plain, local edits are in DIR and not in the good copy. */
-static int repair(struct follower *f)
-{
-    bool has_changed;
-    const int status = install(f, &has_changed);
-
-    if (status || f->plain.manifest.is_dirty)
-        return status ? status : reload_good(f);
-    plain_confirm(&f->plain);
-    return 0;
+    return status;
 }
 
 /* There is no good copy. True: DIR is as it was before, and is reloaded. If that reload fails too,
@@ -390,10 +378,12 @@ static bool go_back_to_originals(struct follower *f)
 
     if (!f->plain.c || plain_uninstall(&f->plain, &has_changed, &has_restored) || !has_changed)
         return false;
-    if (!reload(f, 0))
+    if (!f->plain.needs_reload || !reload(f, 0)) {
+        plain_note_reload(&f->plain);
         return true;
+    }
     if (!has_restored)
-        (void)install(f, &has_changed);
+        (void)plain_install(&f->plain, &f->mirror);
     return false;
 }
 
@@ -401,18 +391,11 @@ static bool go_back_to_originals(struct follower *f)
 static bool go_back(struct follower *f, const struct comparison *k)
 {
     struct mirror *m = &f->mirror;
-    const bool needs_reload =
-        !k || (f->plain.c ? f->plain.manifest.is_dirty : mirror_has_switched(m));
+    const bool needs_reload = !k || (!f->plain.c && mirror_has_switched(m));
 
     if (!*m->good)
         return go_back_to_originals(f);
-    if (mirror_go_back(m, k))
-        return false;
-    if (needs_reload)
-        return !reload_good(f);
-    if (!f->owes_reload)
-        mirror_has_gone_back(m);
-    return false;
+    return !mirror_go_back(m, k) && !use_good(f, needs_reload);
 }
 
 /* A failed reload disturbs the service. So it is tried again only if the good copy could not be
@@ -420,7 +403,6 @@ static bool go_back(struct follower *f, const struct comparison *k)
 static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
 {
     struct mirror *m = &f->mirror;
-    bool has_changed;
     int status = mirror_prepare(m, k, rev);
 
     if (!status) {
@@ -432,7 +414,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         return status;
     status = mirror_switch(m, k);
     if (!status)
-        status = install(f, &has_changed);
+        status = plain_install(&f->plain, m);
     if (status) {
         (void)go_back(f, k);
         return status;
@@ -501,10 +483,10 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     if (!status && f->refused_sum)
         buf_clear(&f->refusal);
     if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
-        status = reload_good(f);
+        status = use_good(f, true);
     else if (!status && f->plain.c && *f->mirror.good &&
              (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
-        status = repair(f);
+        status = use_good(f, false); /* local edits are in DIR, and not in the good copy */
     if (!status && k->changes.n > 0 && clock_boottime_ns() < due_ns(f)) {
         f->next_ns = due_ns(f);
         printf("revision %" PRId64 " is due in %" PRId64 " s\n", f->newest,

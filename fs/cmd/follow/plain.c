@@ -1,33 +1,29 @@
 /* An installation saves the files that were there before, lists the new names in the manifest, and
  * writes each changed file under a temporary name. Only when all of that is on the disk does it
- * rename and remove. */
+ * rename, and it removes last. */
 #include "fs/cmd/follow/plain.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/symlinks.h"
 #include "fs/cmd/base/trees.h"
+#include "fs/cmd/follow/attrs.h"
 #include "fs/cmd/follow/clone.h"
 #include "fs/cmd/follow/edits.h"
 #include "fs/cmd/follow/plain_internal.h"
 #include "fs/cmd/follow/state_dir.h"
 #include "fs/cmd/follow/walk.h"
 #include "store/base/failpoint.h"
-
-#define ACL_XATTR "system.posix_acl_access"
 
 enum { OPEN_DIRECTORY = O_RDONLY | O_DIRECTORY | O_CLOEXEC };
 
@@ -54,14 +50,14 @@ int plain_begin(struct client *c, const struct owner *owner, struct plain *p)
     p->state = state_dir_path(c, p->dir, p->from);
     if (!p->state)
         return client_usage(c, "this user has no home for the follower's state: give --state DIR");
-    p->copies = client_format(c, "%s/copy", p->state);
+    p->copies = client_format(c, "%s/" STATE_DIR_COPY, p->state);
     return 0;
 }
 
-int plain_open(struct plain *p, struct mirror *m, bool *interrupted)
+/* `cause`: why the directories above could not be made, or 0. */
+static int open_state(struct plain *p, int cause, struct mirror *m, bool *interrupted)
 {
     struct client *c = p->c;
-    const int cause = state_dir_make_parents(c, p->state, 0711);
     struct stat st;
     int error;
 
@@ -78,7 +74,21 @@ int plain_open(struct plain *p, struct mirror *m, bool *interrupted)
     if (error && error != ENOENT)
         return client_fail(c, "cannot read \"%s/manifest\": %s; removing it deletes no files",
                            p->state, strerror(error));
+    p->needs_reload = p->manifest.is_dirty;
     return 0;
+}
+
+int plain_open(struct plain *p, struct mirror *m, bool *interrupted)
+{
+    const int cause = state_dir_make_parents(p->c, p->state, 0711);
+    const int all = state_dir_lock_all(p->c, p->state);
+    const int status = open_state(p, cause, m, interrupted);
+
+    if (all >= 0 && !status)
+        state_dir_sweep(p->c, p->state);
+    if (all >= 0)
+        close(all);
+    return status;
 }
 
 /* As for cp(1), DIR names the file itself unless it is a directory, or ends with a slash. */
@@ -127,34 +137,6 @@ static const char *saved_path(struct install *in, int64_t saved, const char *pat
     return client_format(in->p->c, "%s/saved/%" PRId64 "/%s", in->p->state, saved, path);
 }
 
-/* Not each file system has attributes. Only root may set one without the right to write. */
-static void set_attribute(const struct side_entry *e, const char *name, const void *value,
-                          size_t len)
-{
-    const int fd = side_open(e);
-    struct stat st;
-
-    if (fd < 0)
-        return;
-    if (fsetxattr(fd, name, value, len, 0) && errno == EACCES && !fstat(fd, &st) &&
-        !fchmod(fd, st.st_mode | S_IWUSR)) {
-        (void)fsetxattr(fd, name, value, len, 0);
-        (void)fchmod(fd, st.st_mode);
-    }
-    close(fd);
-}
-
-/* Returns its length, or -1. `value` has XATTR_SIZE_MAX bytes. */
-static ssize_t get_attribute(const struct side_entry *e, const char *name, char *value)
-{
-    const int fd = side_open(e);
-    const ssize_t len = fd < 0 ? -1 : fgetxattr(fd, name, value, XATTR_SIZE_MAX);
-
-    if (fd >= 0)
-        close(fd);
-    return len;
-}
-
 /* `cp -a` copies the mark, also with a whole directory, so it says which path it is meant for. */
 static uint64_t mark_of(struct install *in, const char *path)
 {
@@ -167,8 +149,8 @@ static void mark(struct install *in, const struct side_entry *e, const char *pat
 {
     const uint64_t hash = mark_of(in, path);
 
-    set_attribute(e, PLAIN_XATTR, in->p->state, strlen(in->p->state));
-    set_attribute(e, PLAIN_PATH_XATTR, &hash, sizeof hash);
+    attrs_set(e, PLAIN_XATTR, in->p->state, strlen(in->p->state));
+    attrs_set(e, PLAIN_PATH_XATTR, &hash, sizeof hash);
 }
 
 /* Whether some follower has written the file under this path. */
@@ -177,7 +159,7 @@ static bool is_marked(struct install *in, const struct side_entry *e, const char
     const uint64_t hash = mark_of(in, path);
     char value[XATTR_SIZE_MAX];
 
-    return get_attribute(e, PLAIN_PATH_XATTR, value) == sizeof hash &&
+    return attrs_get(e, PLAIN_PATH_XATTR, value) == sizeof hash &&
            !memcmp(value, &hash, sizeof hash);
 }
 
@@ -195,47 +177,42 @@ static int stat_original(const struct side_entry *e, struct stat *st)
     if (fstatat(e->dir, e->name, st, AT_SYMLINK_NOFOLLOW))
         return errno;
     if (geteuid() != 0) {
+        if (st->st_uid != geteuid())
+            st->st_mode &= ~(mode_t)(S_ISUID | S_ISGID);
         st->st_uid = OWNER_ANY;
         st->st_gid = group_member(st->st_gid) ? st->st_gid : OWNER_ANY;
     }
     return 0;
 }
 
-/* Without an ACL to set, this removes the one that the file may have inherited. */
-static int set_acl(const struct side_entry *e, const char *acl, ssize_t len)
+/* Like copy_file, and the copy gets the ACL of `model` and all bits of the mode. */
+static int copy_with_access(struct install *in, const struct side_entry *from,
+                            const struct side_entry *to, const struct side_entry *model,
+                            struct stat st)
 {
-    const int fd = side_open(e);
-    const int error =
-        len > 0 && (fd < 0 || fsetxattr(fd, ACL_XATTR, acl, (size_t)len, 0)) ? errno : 0;
+    const mode_t mode = st.st_mode;
+    int error;
 
-    if (fd >= 0 && len <= 0)
-        (void)fremovexattr(fd, ACL_XATTR);
-    if (fd >= 0)
-        close(fd);
-    return error;
+    st.st_mode = (mode & S_IFMT) | S_IRUSR | S_IWUSR;
+    error = copy_file(in, from, to, &st);
+    return error || S_ISLNK(mode) ? error : attrs_copy_access(model, to, mode);
 }
 
-/* With an ACL, the group's bits of the mode are its mask. So the copy is closed until it has the
- * ACL, which also sets the mode. */
 static int copy_original(struct install *in, const struct side_entry *from,
                          const struct side_entry *to)
 {
     static const char *const marks[] = {PLAIN_XATTR, PLAIN_PATH_XATTR};
     char value[XATTR_SIZE_MAX];
-    ssize_t len = get_attribute(from, ACL_XATTR, value);
     struct stat st;
     int error = stat_original(from, &st);
 
-    if (!error && len > 0)
-        st.st_mode &= ~(mode_t)(S_IRWXG | S_IRWXO);
     if (!error)
-        error = copy_file(in, from, to, &st);
-    if (!error)
-        error = set_acl(to, value, len);
+        error = copy_with_access(in, from, to, from, st);
     for (size_t i = 0; !error && i < sizeof marks / sizeof *marks; i++) {
-        len = get_attribute(from, marks[i], value);
+        const ssize_t len = attrs_get(from, marks[i], value);
+
         if (len > 0)
-            set_attribute(to, marks[i], value, (size_t)len);
+            attrs_set(to, marks[i], value, (size_t)len);
     }
     return error;
 }
@@ -270,6 +247,12 @@ static int flush_name(int dir, const char *name, bool with_file_system)
     return error;
 }
 
+/* A directory that comes or goes is not noted, since it is empty. */
+static void note_change(struct install *in)
+{
+    in->p->needs_reload = true;
+}
+
 static int restore_original(struct install *in, const struct manifest_entry *x,
                             const struct side_entry *e)
 {
@@ -282,7 +265,10 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
         error = flush_name(e->dir, temporary.name, false);
     if (error && error != ELOOP)
         return error;
-    return renameat(e->dir, temporary.name, e->dir, e->name) ? errno : 0;
+    if (renameat(e->dir, temporary.name, e->dir, e->name))
+        return errno;
+    note_change(in);
+    return 0;
 }
 
 /* A directory with other files in it stays, and so does a name that somebody has given another
@@ -296,17 +282,29 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
         is_saved(in, x->path, x->saved))
         return 0; /* the original was never replaced, and a full disk has no space for a copy */
     if (!error && x->saved && !x->is_directory &&
-        !faccessat(AT_FDCWD, saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW)) {
+        (!faccessat(AT_FDCWD, saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW) ||
+         errno != ENOENT)) {
         client_warn("\"%s/%s\" gets back what it had before it was followed", in->p->manifest.root,
                     x->path);
         return restore_original(in, x, &e);
     }
     if (!error && *x->path && unlinkat(e.dir, e.name, x->is_directory ? AT_REMOVEDIR : 0))
         error = errno;
+    if (!error && !x->is_directory)
+        note_change(in);
     return error == ENOENT || error == ENOTEMPTY || error == EEXIST || error == EISDIR ||
                    error == ENOTDIR
                ? 0
                : error;
+}
+
+static int make_directory(struct install *in, const struct step *s, const struct side_entry *e)
+{
+    if (s->found && !S_ISDIR(s->found) && unlinkat(e->dir, e->name, 0))
+        return errno;
+    if (s->found)
+        note_change(in);
+    return clone_put(e, &s->wanted, NULL);
 }
 
 static int stage(struct install *in, const struct step *s)
@@ -317,9 +315,7 @@ static int stage(struct install *in, const struct step *s)
     if (error)
         return error;
     if (S_ISDIR(s->wanted.st_mode))
-        return s->found && !S_ISDIR(s->found) && unlinkat(to.dir, to.name, 0)
-                   ? errno
-                   : clone_put(&to, &s->wanted, NULL);
+        return make_directory(in, s, &to);
     to.name = temporary_name(in, s->path);
     error = side_find(&in->copy, s->path, &from);
     if (!error)
@@ -342,6 +338,7 @@ static int rename_into_place(struct install *in, const struct step *s)
     if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
         renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
         return errno;
+    note_change(in);
     clock_gettime(CLOCK_REALTIME, &times[1]);
     (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW);
     return 0;
@@ -379,45 +376,83 @@ static int flush_path(struct install *in, struct flush *f, const char *path, boo
     return flush_name(e.dir, ".", true);
 }
 
-static int take_steps(struct install *in, int (*take)(struct install *in, const struct step *s))
+/* A new revision ends at its first failure. The way back takes every step that it can. */
+static bool goes_on(const struct install *in)
+{
+    return !in->status || in->is_way_back;
+}
+
+static void take_steps(struct install *in, int (*take)(struct install *in, const struct step *s))
 {
     struct flush flush = {0};
 
     for (int flushes = 0; flushes < 2; flushes++) {
         side_forget(&in->target);
-        for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
-            const int error = s->is_same ? 0
-                              : !flushes ? take(in, s)
-                                         : flush_path(in, &flush, s->path,
-                                                      take == stage && S_ISREG(s->wanted.st_mode));
+        for (size_t i = 0; i < in->n_steps && goes_on(in); i++) {
+            struct step *s = &in->steps[i];
+            const bool is_staged = take == stage && S_ISREG(s->wanted.st_mode);
+            int error;
 
+            if (s->is_same || s->has_failed)
+                continue;
+            error = flushes ? flush_path(in, &flush, s->path, is_staged) : take(in, s);
+            s->has_failed = error != 0;
             if (error)
-                return plain_fail(in, "write", s->path, error);
+                in->status = plain_fail(in, "write", s->path, error);
         }
     }
-    return 0;
 }
 
-static int remove_unwanted(struct install *in)
+/* Whether it lies in a directory that is to become a file. */
+static bool is_in_the_way(const struct manifest *m, const struct manifest_entry *x)
+{
+    char *path = client_memory(strdup(x->path));
+    bool is = false;
+
+    for (char *slash; !is && (slash = strrchr(path, '/'));) {
+        const struct manifest_entry *above;
+
+        *slash = 0;
+        above = manifest_find(m, path);
+        is = above && above->is_wanted && !above->is_directory;
+    }
+    free(path);
+    return is;
+}
+
+static void remove_unwanted(struct install *in, bool only_in_the_way)
 {
     struct manifest *m = &in->p->manifest;
     struct flush flush = {0};
 
-    manifest_sort(m);
     for (int flushes = 0; flushes < 2; flushes++) {
-        for (struct manifest_entry *x = m->entries, *next; x; x = next) {
-            const int error = x->is_wanted ? 0
-                              : flushes    ? flush_path(in, &flush, x->path, false)
-                                           : remove_name(in, x);
+        side_forget(&in->target);
+        for (struct manifest_entry *x = m->entries, *next; x && goes_on(in); x = next) {
+            int error;
 
             next = x->hh.next;
+            if (x->is_wanted || (only_in_the_way && !is_in_the_way(m, x)))
+                continue;
+            error = flushes ? flush_path(in, &flush, x->path, false) : remove_name(in, x);
+            x->is_wanted = error != 0; /* it stays listed, for the next try */
             if (error)
-                return plain_fail(in, "remove", x->path, error);
-            if (flushes && !x->is_wanted)
+                in->status = plain_fail(in, "remove", x->path, error);
+            else if (flushes)
                 manifest_remove(m, x);
         }
     }
-    return 0;
+}
+
+static int change_names(struct install *in)
+{
+    manifest_sort(&in->p->manifest);
+    take_steps(in, stage);
+    remove_unwanted(in, true);
+    take_steps(in, rename_into_place);
+    remove_unwanted(in, false);
+    if (in->status)
+        remove_temporaries(in);
+    return in->status;
 }
 
 static int note_newest(void *data, int dir, const char *name)
@@ -506,17 +541,11 @@ static int claim_names(struct install *in, bool changes)
     return OPTS_EXIT_FAILED;
 }
 
-/* Followers with the same place for their state claim names one after the other. Another program's
- * lock there only delays them. */
 static int claim_in_turn(struct install *in, bool changes)
 {
-    enum { TRIES = 200, PAUSE_MS = 10 };
-    const int lock = open(client_format(in->p->c, "%s/..", in->p->state), OPEN_DIRECTORY);
-    int status;
+    const int lock = state_dir_lock_all(in->p->c, in->p->state);
+    const int status = claim_names(in, changes);
 
-    for (int i = 0; i < TRIES && flock(lock, LOCK_EX | LOCK_NB) && errno == EAGAIN; i++)
-        (void)poll(NULL, 0, PAUSE_MS);
-    status = claim_names(in, changes);
     if (lock >= 0)
         close(lock);
     return status;
@@ -558,35 +587,44 @@ static void install_end(struct install *in)
     buf_fini(&in->other);
 }
 
-int plain_install(struct plain *p, const struct mirror *m, bool *has_changed)
+static int install(struct plain *p, const struct mirror *m, bool is_way_back)
 {
     struct install in;
-    bool changes;
     int status;
 
     if (!p->manifest.root)
         return 0;
     status = install_begin(p, &in);
+    in.is_way_back = is_way_back;
     if (!status && p->manifest.is_dirty)
         remove_temporaries(&in);
     if (!status && (in.copy.root = openat(m->fd, MIRROR_DATA, OPEN_DIRECTORY)) < 0)
         status = client_fail(p->c, "cannot read \"%s\": %s", m->dir, strerror(errno));
     if (!status)
         status = plain_plan(&in);
-    changes = !status && changes_anything(&in);
+    if (!status && !is_way_back)
+        status = plain_check_pinned(&in);
     if (!status)
-        status = claim_in_turn(&in, changes);
+        status = claim_in_turn(&in, changes_anything(&in));
     if (!status)
-        status = take_steps(&in, stage);
-    *has_changed = !status && changes;
-    if (!status)
-        status = remove_unwanted(&in);
-    if (!status)
-        status = take_steps(&in, rename_into_place);
-    if (status)
-        remove_temporaries(&in);
+        status = change_names(&in);
     install_end(&in);
+    state_dir_note_target(p->c, p->state, p->manifest.root);
     return status;
+}
+
+int plain_install(struct plain *p, const struct mirror *m)
+{
+    const int status = install(p, m, false);
+
+    if (!status && p->c)
+        p->needs_reload = true;
+    return status;
+}
+
+int plain_restore(struct plain *p, const struct mirror *m)
+{
+    return install(p, m, true);
 }
 
 static int find_foreign(void *data, int dir, const char *name)
@@ -609,8 +647,9 @@ int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
     if (!*has_changed)
         return 0;
     status = install_begin(p, &in);
+    in.is_way_back = true;
     if (!status)
-        status = remove_unwanted(&in);
+        status = change_names(&in);
     install_end(&in);
     return status ? status : save_manifest(p);
 }
@@ -630,11 +669,25 @@ static bool has_same_source(struct install *in, const struct manifest_entry *x,
 }
 
 /* If the manifest cannot be written, the next start only compares and reloads once more. */
+static void make_clean(struct plain *p, bool must_save)
+{
+    int error;
+
+    must_save = must_save || p->manifest.is_dirty;
+    p->manifest.is_dirty = p->needs_reload = false;
+    if (must_save && (error = manifest_save(p->c, p->state, &p->manifest)))
+        client_warn("cannot write to \"%s\": %s", p->state, strerror(error));
+}
+
+void plain_note_reload(struct plain *p)
+{
+    make_clean(p, false);
+}
+
 void plain_confirm(struct plain *p)
 {
     struct install in;
-    bool differs = p->manifest.is_dirty;
-    int error;
+    bool differs = false;
 
     if (!p->manifest.root)
         return;
@@ -651,7 +704,5 @@ void plain_confirm(struct plain *p)
         x->target = stamp;
     }
     install_end(&in);
-    p->manifest.is_dirty = false;
-    if (differs && (error = manifest_save(p->c, p->state, &p->manifest)))
-        client_warn("cannot write to \"%s\": %s", p->state, strerror(error));
+    make_clean(p, differs);
 }

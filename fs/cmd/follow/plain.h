@@ -17,6 +17,7 @@ struct plain {
     const char *from;   /* PATH, spelled the same at each start */
     const struct owner *owner;
     struct manifest manifest;
+    bool needs_reload; /* the service may have other files than DIR has */
 };
 
 int plain_begin(struct client *c, const struct owner *owner, struct plain *p);
@@ -27,12 +28,15 @@ int plain_open(struct plain *p, struct mirror *m, bool *interrupted);
  * there. */
 int plain_find_root(struct plain *p, bool is_file, const char **name);
 
-/* `has_changed`: a name in DIR was changed, also if it has failed after that. */
-int plain_install(struct plain *p, const struct mirror *m, bool *has_changed);
+/* These do nothing without --plain. The second is for the good copy: it goes on after a failure. */
+int plain_install(struct plain *p, const struct mirror *m);
+int plain_restore(struct plain *p, const struct mirror *m);
 /* For a first revision that has failed: removes its files, and puts back those that it has
  * replaced. If DIR had none of its own, all stays. */
 int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
 /* After a good reload. What that has changed in the files stays until they change in the tree. */
 void plain_confirm(struct plain *p);
+/* In its place, if DIR does not equal the copy: no reload is owed, and no file counts as right. */
+void plain_note_reload(struct plain *p);
 
 #endif

@@ -13,6 +13,7 @@ struct step {
     mode_t found;    /* the type of what is there; 0: nothing */
     bool is_foreign; /* the manifest lacks the name */
     bool is_same;    /* the name only has to be listed */
+    bool has_failed;
     uint64_t source;
 };
 
@@ -22,10 +23,14 @@ struct install {
     struct step *steps; /* owned; a directory comes before what is in it */
     size_t n_steps, cap_steps;
     struct buf content, other;
+    bool is_way_back;
+    int status; /* of the steps so far */
 };
 
 /* Changes nothing but the manifest in memory. 0 or an exit status. */
 int plain_plan(struct install *in);
+/* Fails if a file that has to change is immutable or a mount point. */
+int plain_check_pinned(struct install *in);
 /* Fails if another follower has one of the new names. */
 int plain_check_claims(struct install *in);
 

@@ -97,6 +97,9 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
     *denied = !known && S_ISDIR(s.found) ? denied_below(&s.wanted, &found) : 0;
     if (check_type(in, path, &s))
         return OPTS_EXIT_FAILED;
+    /* Somebody has put a file in the place of the follower's directory, so it is saved. */
+    if (known && known->is_directory && known->target && (S_ISREG(s.found) || S_ISLNK(s.found)))
+        s.is_foreign = true;
     if (known)
         known->is_wanted = true;
     if (known ? s.found && known->source == s.source && known->target == edits_stamp(path, &found)
@@ -133,6 +136,32 @@ int plain_plan(struct install *in)
     const int error = plan_name(&(struct level){in, "", 0}, in->copy.root, ".");
 
     return error ? plain_fail(in, "fill", "", error) : 0;
+}
+
+static int check_pinned(struct install *in, const char *doing, const char *path)
+{
+    struct side_entry e;
+    struct statx st;
+
+    if (side_find(&in->target, path, &e) ||
+        statx(e.dir, e.name, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) || S_ISDIR(st.stx_mode))
+        return 0;
+    if (st.stx_attributes & (STATX_ATTR_IMMUTABLE | STATX_ATTR_APPEND))
+        return plain_fail(in, doing, path, EPERM);
+    return st.stx_attributes & STATX_ATTR_MOUNT_ROOT ? plain_fail(in, doing, path, EBUSY) : 0;
+}
+
+/* Such a failure lasts. Each retry would change other files, put them back, and reload. */
+int plain_check_pinned(struct install *in)
+{
+    for (size_t i = 0; i < in->n_steps; i++)
+        if (in->steps[i].found && !in->steps[i].is_same &&
+            check_pinned(in, "write", in->steps[i].path))
+            return OPTS_EXIT_FAILED;
+    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+        if (!x->is_wanted && x->target && check_pinned(in, "remove", x->path))
+            return OPTS_EXIT_FAILED;
+    return 0;
 }
 
 /* ---- Other followers. They are found beside this one's state, and by an attribute of their files.

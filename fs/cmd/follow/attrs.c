@@ -1,0 +1,62 @@
+#include "fs/cmd/follow/attrs.h"
+
+#include <errno.h>
+#include <linux/limits.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define ACL_XATTR "system.posix_acl_access"
+
+/* Only root may set one without the right to write. */
+void attrs_set(const struct side_entry *e, const char *name, const void *value, size_t len)
+{
+    const int fd = side_open(e);
+    struct stat st;
+
+    if (fd < 0)
+        return;
+    if (fsetxattr(fd, name, value, len, 0) && errno == EACCES && !fstat(fd, &st) &&
+        !fchmod(fd, st.st_mode | S_IWUSR)) {
+        (void)fsetxattr(fd, name, value, len, 0);
+        (void)fchmod(fd, st.st_mode);
+    }
+    close(fd);
+}
+
+ssize_t attrs_get(const struct side_entry *e, const char *name, char *value)
+{
+    const int fd = side_open(e);
+    const ssize_t len = fd < 0 ? -1 : fgetxattr(fd, name, value, XATTR_SIZE_MAX);
+
+    if (fd >= 0)
+        close(fd);
+    return len;
+}
+
+static int unless_absent(int error)
+{
+    return error == ENODATA || error == ENOTSUP ? 0 : error;
+}
+
+/* Without an ACL to set, this removes the one that the file may have inherited. */
+int attrs_copy_access(const struct side_entry *from, const struct side_entry *to, mode_t mode)
+{
+    char acl[XATTR_SIZE_MAX];
+    const ssize_t len = attrs_get(from, ACL_XATTR, acl);
+    int fd, error = len < 0 ? unless_absent(errno) : 0;
+
+    if (error)
+        return error;
+    fd = side_open(to);
+    if (fd < 0)
+        return errno;
+    if (len > 0 && fsetxattr(fd, ACL_XATTR, acl, (size_t)len, 0))
+        error = errno;
+    if (len <= 0 && fremovexattr(fd, ACL_XATTR))
+        error = unless_absent(errno);
+    if (!error && fchmod(fd, mode & 07777))
+        error = errno;
+    close(fd);
+    return error;
+}
