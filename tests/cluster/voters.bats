@@ -67,6 +67,7 @@ start_with_clock() {
     (($(stat -c %Z "$M1/f") > EPOCHSECONDS - 3600))
 }
 
+# bats test_tags=slow
 @test "two clocks of five that start first do not set the time" {
     cluster_file 5
     all_killed
@@ -78,6 +79,7 @@ start_with_clock() {
     (($(stat -c %Z "$M3/f") < EPOCHSECONDS + 3600))
 }
 
+# bats test_tags=slow
 @test "a member that has replaced itself votes again while another of five is down" {
     cluster_file 5
     allow_log 'replace|voters tolerate'
