@@ -90,7 +90,7 @@ in_one_transaction() {
     rm -r "${QFS_ROOT:?}/$T"
 }
 
-# bats test_tags=slow
+# bats test_tags=timed
 @test "a voter that the tree has outgrown costs no history, and comes back when the database has shrunk" {
     local i before
     hand_over 1
@@ -108,7 +108,7 @@ in_one_transaction() {
     members_start 2
 }
 
-# bats test_tags=slow
+# bats test_tags=timed
 @test "history gives way for a backup on a follower" {
     local i
     hand_over 1

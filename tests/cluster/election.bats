@@ -197,7 +197,7 @@ P
     touch "$S/A.end"
 }
 
-# bats test_tags=slow
+# bats test_tags=timed
 @test "without a quorum nobody can enter the queue, and who waits goes on waiting" {
     candidate A 1
     wait_until 10 leads A

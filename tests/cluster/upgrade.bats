@@ -246,7 +246,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     same "its owner" "$(stat -c %u "$MNT/app/conf")" 1234
     fails_with 'permission denied' ctl --user ann:pw get /secret
     fails_with 'invalid user ID or password' ctl --user ann:top get /app/conf
-    [[ $RELEASE != f644c60 && $RELEASE != ff248f68 && $RELEASE != c1222c0e ]] || expected='"revision"' # it signs tokens as this release does; after the others, clients log in again
+    [[ $RELEASE != f644c60 && $RELEASE != ff248f68 && $RELEASE != c1222c0e && $RELEASE != 60e9f7e9 ]] || expected='"revision"' # it signs tokens as this release does; after the others, clients log in again
     has "$(post kv/range '{"key":"AA=="}' -H "Authorization: $token")" "$expected"
     (($(<"$MNT/.quorum/config/level") >= 6)) ||
         fails_with 'a move needs level 6' within 60 "$NEW" migrate "http://$ETCD" "http://$ETCD"
