@@ -30,6 +30,33 @@ static bool has_flag(const struct cmdline *l, enum command_flag flag)
     return l->command->flags & flag;
 }
 
+/* ---- An argument that may be a VALUE ---- */
+
+static bool is_at_value(const struct cmdline *l)
+{
+    struct client *c = l->c;
+
+    if (!has_flag(l, COMMAND_VALUE_WORD) || !c->n_words)
+        return false;
+    return c->n_words < l->command->max_words || endpoint_is_named_by(c, c->words[0]);
+}
+
+/* An unset or unquoted variable moves a value to another place, so the form counts too. */
+static bool may_be_value(const struct cmdline *l, const char *typed)
+{
+    return is_at_value(l) ||
+           (has_flag(l, COMMAND_VALUE_WORD) && typed[strspn(typed, "-abcdefghijklmnopqrstuvwxyz")]);
+}
+
+/* `hint` may be NULL. */
+static int refuse_unshown(struct client *c, const char *hint)
+{
+    return client_usage(c,
+                        "nothing was changed: an argument begins with a dash. If it is the VALUE, "
+                        "write -- before it. If it is an option%s%s",
+                        hint ? ": " : ", see quorumfs help ", hint ? hint : c->name);
+}
+
 /* ---- Options ---- */
 
 static int redirect(struct cmdline *l, const struct command_option *question)
@@ -108,6 +135,8 @@ static int refuse_option(const struct cmdline *l, const char *typed, const char 
     struct client *c = l->c;
     const char *hint = hints_for_option(c, l->command, name);
 
+    if (may_be_value(l, typed))
+        return refuse_unshown(c, hint);
     return client_usage(c, "%s takes no option \"%s\"%s%s", c->name, typed,
                         hint ? ": " : "; see quorumfs help ", hint ? hint : c->name);
 }
@@ -143,6 +172,10 @@ static int take_option(struct cmdline *l, const struct command_option *option, c
     if (!has_flag(l, COMMAND_SETTINGS) && means_revision(option, attached ? attached : *l->next))
         return refuse_option(l, attached ? typed : client_format(c, "%s %s", typed, *l->next),
                              "--version");
+    if (is_at_value(l) && (option->id == CLIENT_QUESTION || !value || (attached && !option->value)))
+        return refuse_unshown(c, NULL);
+    if (is_at_value(l) && (attached || !option->value) && (!c->maybe_value || typed[1] != '-'))
+        c->maybe_value = typed;
     if (attached && !option->value)
         return refuse_value(c, typed, "takes no value");
     if (!value || (needs_text && !*value))
@@ -251,6 +284,8 @@ static int take_word(struct cmdline *l)
         c->words[c->n_words++] = *word;
     else if (has_flag(l, COMMAND_RUNS))
         c->run = strcmp(*word, "--") ? word : word + 1;
+    else if (has_flag(l, COMMAND_VALUE_WORD))
+        return advise(l, client_usage(c, "one argument too many; see quorumfs help %s", c->name));
     else if (!has_flag(l, COMMAND_ANY_WORDS))
         return advise(l, client_usage(c, "one argument too many: \"%s\"; see quorumfs help %s",
                                       *word, c->name));
@@ -289,6 +324,8 @@ static int take_arguments(struct cmdline *l)
             continue;
         }
         l->next++;
+        if (!strcmp(arg, "--") && is_at_value(l) && !l->c->maybe_value)
+            l->c->maybe_value = arg;
         if (!strcmp(arg, "--"))
             return take_rest(l);
         status = arg[1] == '-' ? take_long(l, arg) : take_letters(l, arg);

@@ -15,6 +15,8 @@ enum command_flag {
     COMMAND_TAKES_TOKEN = 1 << 7,  /* it takes --token-file and --via */
     COMMAND_TELLS_OUTAGE = 1 << 8, /* by CLIENT_EXIT_UNREACHABLE */
     COMMAND_TAKES_NAMES = 1 << 9,  /* its words are no paths, so a mount point stands for --mount */
+    COMMAND_VALUE_WORD =
+        1 << 10, /* its last word is optional, may be any text, and is never shown */
 };
 
 enum command_task { /* under which `quorumfs help` lists a command */

@@ -167,3 +167,47 @@ crowd() {
 }
 
 @test "writers at the same time lose nothing" { by_each_way crowd; }
+
+dashes() {
+    local value
+    q put app/k good
+    for value in '-m 64 -p hunter2' -march=hunter2 '-h hunter2' -h --version -m --json=hunter2 $'-----BEGIN KEY-----\nhunter2'; do
+        ends_with 2 'write -- before it' q put app/k "$value" </dev/null
+    done
+    {
+        q put app/k "$value" || q put "$value" || q put app/k my "$value" || q put app/k my hunter2 || true
+    } </dev/null &>errors
+    same 'errors, and those with the value' "$(wc -l <errors) $(grep -c hunter2 errors)" '4 0'
+    same value "$(q get app/k)" good
+    q put app/k -- "$value"
+    same 'value behind --' "$(q get app/k)" "$value"
+    ends_with 0 revision q put app/k -mwhy 1
+    echo piped | q put app/k -mwhy 2>errors
+    grep 'taken from standard input' errors
+    same 'value beside a message' "$(q get app/k)" piped
+    q put app/new --message=x </dev/null 2>errors
+    grep 'taken for options' errors
+}
+
+@test "put neither loses nor shows a value that begins with a dash" { by_each_way dashes; }
+
+empty_input() {
+    local undo
+    ends_with 0 revision q put app/k </dev/null
+    q put app/k good
+    q put app/k </dev/null 2>errors
+    same value "$(q get app/k)" ''
+    read -ra undo < <(sed -n 's/.*has lost its value; to undo this: quorumfs //p' errors)
+    q "${undo[@]}"
+    same 'value after the advice' "$(q get app/k)" good
+    ends_with 0 revision q put app/k ''
+}
+
+@test "put says how to get back a value that an empty input has replaced" { by_each_way empty_input; }
+
+@test "put does not read the token and the value from one stream" {
+    quorumfs put app/k good --token-file /dev/stdin <token
+    ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/stdin <token
+    ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/fd/0 < <(cat token)
+    same value "$(<"$M1/app/k")" good
+}

@@ -120,6 +120,7 @@ struct client {
         const char *value;
     } * repeated; /* each --exclude and --trust, or each right of a token */
     size_t n_repeated;
+    const char *maybe_value; /* an argument that was taken for an option, where a VALUE may stand */
     const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
     struct fs_options member;                /* for a command that takes settings */
     struct buf *why;

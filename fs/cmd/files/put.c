@@ -15,11 +15,17 @@
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
+#define AMBIGUOUS \
+    "an argument begins with -m. If it is the VALUE, write -- before it. If it is a message, " \
+    "give -m and the text as two arguments"
+
 struct writing {
     struct client *c;
     const char *path;
     int64_t if_revision; /* -1: there is no condition */
     struct update_value value;
+    bool replaces_value; /* the file had a content */
+    int64_t rev;         /* of the commit */
     struct update txn;
     struct comparison k;
 };
@@ -41,6 +47,7 @@ static int stage_put(struct writing *w, const struct stat *st)
                            changes_type_name(st->st_mode));
     for (size_t i = 0; !status && i < w->k.changes.n; i++)
         status = update_mkdir(&w->txn, w->k.changes.list[i].path);
+    w->replaces_value = st && st->st_size > 0;
     changes_add(&w->k.changes, w->path, st ? CHANGE_CHANGED : CHANGE_ADDED, S_IFREG);
     return status ? status : update_put(&w->txn, &w->value);
 }
@@ -88,16 +95,16 @@ static int check_and_stage(struct writing *w, stage_cb stage)
     return CLIENT_EXIT_CONDITION;
 }
 
-static void report(const struct writing *w, int64_t rev)
+static void report(const struct writing *w)
 {
     struct json_object *all;
 
     if (!w->c->option[CLIENT_JSON]) {
-        printf("revision %" PRId64 "\n", rev);
+        printf("revision %" PRId64 "\n", w->rev);
         return;
     }
     all = show_json_object();
-    show_json_number(all, "revision", rev);
+    show_json_number(all, "revision", w->rev);
     show_json_set(all, "changes", changes_json(&w->k.changes));
     show_json(all);
 }
@@ -107,15 +114,14 @@ static int transact(struct writing *w, stage_cb stage)
     struct client *c = w->c;
     int status = update_begin(c, w->path, c->option[CLIENT_RECURSIVE] ? REVISION_DEEP : 0, &w->txn);
     struct side empty = SIDE_EMPTY;
-    int64_t rev = 0;
 
     w->k = (struct comparison){.c = c, .old = &w->txn.tree, .new = &empty};
     if (!status)
         status = check_and_stage(w, stage);
     if (!status)
-        status = update_commit(&w->txn, NULL, &rev);
+        status = update_commit(&w->txn, NULL, &w->rev);
     if (!status)
-        report(w, rev);
+        report(w);
     update_end(&w->txn);
     compare_fini(&w->k);
     w->k.new = NULL;
@@ -155,21 +161,66 @@ static int prepare(struct client *c, const char *path, bool follow, struct writi
                : client_usage(c, "\"%s\" is the whole tree: name something in it", c->words[0]);
 }
 
-/* More than the largest value is not read: the member refuses it anyway. */
-static int read_value(struct writing *w)
+/* ---- The value ---- */
+
+static int take_argument(struct writing *w)
 {
     const char *word = w->c->words[1];
-    size_t len = word ? strlen(word) : STORE_MAX_VALUE_CAP + 1;
+    struct stat input;
 
-    client_memory(buf_reserve(&w->value.content, len + 1) ? NULL : w);
-    if (!word && isatty(STDIN_FILENO))
+    if (!strcmp(word, "-") && !fstat(STDIN_FILENO, &input) && S_ISFIFO(input.st_mode))
+        client_warn("the value is a dash: to store standard input, give no VALUE");
+    client_memory(buf_printf(&w->value.content, "%s", word) ? NULL : w);
+    return 0;
+}
+
+static bool is_standard_input(const char *file)
+{
+    struct stat st, input;
+
+    return file && !stat(file, &st) && !fstat(STDIN_FILENO, &input) && st.st_dev == input.st_dev &&
+           st.st_ino == input.st_ino;
+}
+
+/* `put PATH -mTEXT` has either a message or a value like "-march=native". It is a message only if a
+ * value arrives on standard input, as it does in a script that means it so. More than the largest
+ * value is not read, since the member refuses it anyway. */
+static int read_input(struct writing *w)
+{
+    struct client *c = w->c;
+    struct buf *value = &w->value.content;
+    const bool is_ambiguous = c->maybe_value && c->maybe_value[1] != '-';
+    const bool is_typed = isatty(STDIN_FILENO);
+
+    if (is_standard_input(c->option[CLIENT_LINE]))
+        return client_usage(
+            c,
+            "VALUE is missing, and standard input has the token: give one of them in another way");
+    client_memory(buf_reserve(value, STORE_MAX_VALUE_CAP + 2) ? NULL : w);
+    if (is_typed && !is_ambiguous)
         client_warn("type the value, and end it with Ctrl-D");
-    if (word)
-        memcpy(w->value.content.data, word, len);
-    else
-        len = fread(w->value.content.data, 1, len, stdin);
-    w->value.content.len = len;
-    return ferror(stdin) ? client_fail(w->c, "cannot read standard input: %s", strerror(errno)) : 0;
+    if (!is_typed || !is_ambiguous)
+        value->len = fread(value->data, 1, STORE_MAX_VALUE_CAP + 1, stdin);
+    if (ferror(stdin))
+        return client_fail(c, "cannot read standard input: %s", strerror(errno));
+    if (is_ambiguous && !value->len)
+        return client_usage(c, "nothing was changed: " AMBIGUOUS);
+    if (is_ambiguous)
+        client_warn("the value is taken from standard input, although " AMBIGUOUS);
+    return 0;
+}
+
+/* An unset variable, or a failed command before a pipe, leads to an empty input. */
+static void warn_of_empty_input(const struct writing *w)
+{
+    struct client *c = w->c;
+
+    if (c->maybe_value)
+        client_warn("the value is empty, since all arguments after PATH were taken for options: if "
+                    "one is the VALUE, write -- before it");
+    if (w->replaces_value)
+        client_warn("standard input was empty, so \"%s\" has lost its value; to undo this: %s",
+                    w->path, endpoint_how_to_undo(c, w->path, w->rev - 1));
 }
 
 int client_put(struct client *c)
@@ -180,9 +231,11 @@ int client_put(struct client *c)
     if (!status && c->words[0][strlen(c->words[0]) - 1] == '/')
         status = client_usage(c, "\"%s\" ends in a slash, and put writes only files", c->words[0]);
     if (!status)
-        status = read_value(&w);
+        status = c->words[1] ? take_argument(&w) : read_input(&w);
     if (!status)
         status = run(&w, stage_put);
+    if (!status && !c->words[1] && !w.value.content.len)
+        warn_of_empty_input(&w);
     buf_fini(&w.value.content);
     return status;
 }
